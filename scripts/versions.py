@@ -53,7 +53,7 @@ def appeared() -> dict[str, list[str]]:
     """List the releases that the table lacks, by minor version and oldest first. Pre-releases count too."""
     found: dict[str, list[str]] = {}
     for tag in go("list", "-m", "-versions", "-json", MODULE)["Versions"]:
-        version = Version.leading(tag.removeprefix("v"))
+        version = Version.parse_leading(tag.removeprefix("v"))
         if not versions.is_listed(version):
             found.setdefault(version.line, []).append(tag.removeprefix("v"))
     return found

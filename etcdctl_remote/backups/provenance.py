@@ -45,7 +45,7 @@ class Provenance:
             return ""
         if not manifest.signature:
             return "it is not signed"
-        if self.signer.signed(manifest.text, manifest.signature):
+        if self.signer.has_signed(manifest.text, manifest.signature):
             return ""
         return (
             "it is not signed with this cluster's key"

@@ -180,14 +180,14 @@ class Authority:
         ends = [ca.not_valid_after_utc for ca in self.chain]
         return max(ends) if self.outside else min(ends)
 
-    def signed(self, leaf: x509.Certificate, carried: Sequence[x509.Certificate] = ()) -> bool:
+    def has_signed(self, leaf: x509.Certificate, carried: Sequence[x509.Certificate] = ()) -> bool:
         """Whether a certificate in this CA's chain signed `leaf`. The signature counts, not the name.
 
         An external CA may sign through its own intermediates, which the leaf includes.
         """
         if self.outside:
             return chain.leads_to(leaf, carried, self.chain)
-        return any(chain.signed(leaf, ca) for ca in self.chain)
+        return any(chain.is_signed_by(leaf, ca) for ca in self.chain)
 
     @property
     def key_lost(self) -> bool:

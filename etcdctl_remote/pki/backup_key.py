@@ -36,7 +36,7 @@ class Signer:
         """Return the signature of a text, in hex."""
         return self.keys[0].sign(text).hex()
 
-    def signed(self, text: bytes, signature: str) -> bool:
+    def has_signed(self, text: bytes, signature: str) -> bool:
         """Whether this is a signature of the text by one of the keys."""
         return any(_signed_by(key, text, signature) for key in self.keys)
 

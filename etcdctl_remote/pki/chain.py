@@ -31,7 +31,7 @@ def extension(certificate: x509.Certificate, kind: type[E]) -> E | None:
 
 
 @lru_cache(maxsize=1024)
-def signed(certificate: x509.Certificate, issuer: x509.Certificate) -> bool:
+def is_signed_by(certificate: x509.Certificate, issuer: x509.Certificate) -> bool:
     """Whether `issuer` signed `certificate`. The signature is verified: an equal name is not enough."""
     try:
         certificate.verify_directly_issued_by(issuer)
@@ -57,7 +57,7 @@ def is_root(certificate: x509.Certificate) -> bool:
     A root's own signature proves nothing, so a root with a weak hash, which cannot be verified, counts too.
     """
     self_issued = certificate.subject == certificate.issuer
-    return self_issued and (bool(weak_hash(certificate)) or signed(certificate, certificate))
+    return self_issued and (bool(weak_hash(certificate)) or is_signed_by(certificate, certificate))
 
 
 def roots(certificates: Iterable[x509.Certificate]) -> tuple[x509.Certificate, ...]:
@@ -68,7 +68,7 @@ def upwards(first: x509.Certificate, pool: Sequence[x509.Certificate]) -> tuple[
     """Return `first` and its issuers from `pool`, in order. The last one is a root if the pool has the whole chain."""
     path = [first]
     while not is_root(path[-1]):
-        issuer = next((ca for ca in pool if ca not in path and signed(path[-1], ca)), None)
+        issuer = next((ca for ca in pool if ca not in path and is_signed_by(path[-1], ca)), None)
         if issuer is None:
             break
         path.append(issuer)
@@ -79,4 +79,4 @@ def leads_to(
     leaf: x509.Certificate, carried: Iterable[x509.Certificate], trusted: Sequence[x509.Certificate]
 ) -> bool:
     """Whether one of `trusted` signed `leaf`, directly or through the intermediates in `carried`."""
-    return any(signed(link, ca) for link in upwards(leaf, (*carried, *trusted)) for ca in trusted)
+    return any(is_signed_by(link, ca) for link in upwards(leaf, (*carried, *trusted)) for ca in trusted)

@@ -91,7 +91,7 @@ def why_renew(
     """
     is_adopted = is_adopted_leaf(leaf, profile) and not ca.outside
     names = leaf.names | {*lacking_names(leaf, profile)} if is_adopted else profile.names
-    signed = ca.signed(leaf.certificate) if is_adopted else _has_complete_chain(leaf, ca)
+    signed = ca.has_signed(leaf.certificate) if is_adopted else _has_complete_chain(leaf, ca)
     texts = {Trigger.EXPIRED: _describe_expired(leaf, now)}
     if not texts[Trigger.EXPIRED]:
         texts[Trigger.EXPIRING] = _describe_expiring(leaf, ca, now, within)
@@ -115,7 +115,7 @@ def _names_to_compare(present: frozenset[str], desired: frozenset[str], ca: Auth
 def _has_complete_chain(leaf: Leaf, ca: Authority) -> bool:
     """Whether the CA signed the leaf, and the leaf includes the intermediates up to the root."""
     has_intermediates = ca.outside or chain.pem(leaf.carried) == ca.intermediates
-    return ca.signed(leaf.certificate, leaf.carried) and has_intermediates
+    return ca.has_signed(leaf.certificate, leaf.carried) and has_intermediates
 
 
 def _describe_expired(leaf: Leaf, now: datetime) -> str:

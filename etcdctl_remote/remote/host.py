@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 from typing import BinaryIO, Protocol
 
-from ..scripts import Script, joined, name_of
+from ..scripts import Script, join, name_of
 
 
 @dataclass(frozen=True)
@@ -41,7 +41,7 @@ class Command:
 
     def after(self, first: Script, *args: str) -> Command:
         """Return the same command, with another script and its arguments before it."""
-        return replace(self, script=joined(first, self.script), args=(*args, *self.args))
+        return replace(self, script=join(first, self.script), args=(*args, *self.args))
 
 
 @dataclass(frozen=True)
@@ -63,7 +63,7 @@ class HeldCommand(Protocol):
 
     first_line: str
 
-    def ended(self) -> str:
+    def why_ended(self) -> str:
         """Say why the command has ended, as far as we know; empty while it runs."""
         ...
 

@@ -84,11 +84,13 @@ class Lock:
         _take(self, lambda line: None, host)
 
     def alive(self) -> bool:
-        return not any(held.ended() for held in self.held.values())
+        return not any(held.why_ended() for held in self.held.values())
 
     def require(self) -> None:
         """Raise ConnectionLost naming the hosts whose lock is gone: another run may be active there."""
-        lost = {name: f"the lock is gone: {why}" for name, held in self.held.items() if (why := held.ended())}
+        lost = {
+            name: f"the lock is gone: {why}" for name, held in self.held.items() if (why := held.why_ended())
+        }
         if lost:
             raise ConnectionLost("the cluster's lock was lost", "run the task again", lost)
 

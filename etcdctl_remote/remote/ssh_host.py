@@ -372,7 +372,7 @@ class SshHeld:
     stderr: str = ""
     """What the command has written to standard error so far."""
 
-    def ended(self) -> str:
+    def why_ended(self) -> str:
         if not self.link.alive:
             return f"the SSH connection was lost: {self.link.ending or 'it was closed'}"
         if self.channel.status_event.is_set():

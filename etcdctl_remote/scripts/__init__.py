@@ -41,7 +41,7 @@ def load(name: str) -> Script:
     return script
 
 
-def joined(first: Script, then: Script) -> Script:
+def join(first: Script, then: Script) -> Script:
     """Join two scripts to run in one shell. The first must remove its own arguments with `shift`, or exit."""
     script = Script(first + then)
     _NAMES.setdefault(script, f"{name_of(first)}+{name_of(then)}")

@@ -16,7 +16,7 @@ from ..errors import Failed, UsageError
 from .certificate_store import passphrase_from
 from .runner.flags import choose_inventory, command, helps
 from .runner.inventory_choice import DEFAULT
-from .runner.printed_commands import naming
+from .runner.printed_commands import remember_inventory
 from .runner.running import ChangeFlags, changing, run_and_report, screen, user_interface
 
 if TYPE_CHECKING:
@@ -78,7 +78,7 @@ def attach(
     )
     choice = MemberChoice(_check_flag("--endpoint", attached.check_endpoint, endpoint), place)
     path = Path(inventory or DEFAULT).expanduser()
-    with naming(str(path)):  # the environment does not choose the file to write
+    with remember_inventory(str(path)):  # the environment does not choose the file to write
         out = screen(output)
     ui = user_interface(out)
     password = passphrase_from(root_password, ui.password, "--root-password")
@@ -165,7 +165,7 @@ def _look(flags: ChangeFlags, request: LookRequest) -> None:
 
     path = Path(flags.inventory or DEFAULT).expanduser()
     written = not flags.dry_run
-    with naming(str(path)):  # the environment does not choose the file to write
+    with remember_inventory(str(path)):  # the environment does not choose the file to write
         out = screen(flags.output)
     survey = write_from_hosts(path, request, user_interface(out), dry_run=flags.dry_run)
     out.result(survey_table(survey, written=written), survey_document(survey, written=written))

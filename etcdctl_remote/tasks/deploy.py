@@ -15,7 +15,7 @@ from ..errors import UsageError
 from .check import check
 from .runner.deferred import Deferred
 from .runner.flags import choose_inventory, command, helps
-from .runner.printed_commands import naming
+from .runner.printed_commands import remember_inventory
 from .runner.running import (
     ChangeFlags,
     changing,
@@ -78,7 +78,7 @@ def init(
     path = operation.init(
         inventory, cluster=cluster, nodes=node, version=version, login=SshFlags(user, key, ssh, known_hosts)
     )
-    with naming(str(path)):  # the environment does not choose the file to write
+    with remember_inventory(str(path)):  # the environment does not choose the file to write
         out = screen(output)
     for line in load(path).warnings:
         out.warn(line)

@@ -12,7 +12,7 @@ from invoke.exceptions import Exit
 from ..engine.session.task_policy import read_policy, refuse_attached
 from ..errors import Problem, UsageError
 from .runner.flags import choose_inventory, command, helps
-from .runner.printed_commands import commands, naming
+from .runner.printed_commands import commands, remember_inventory
 from .runner.running import screen, user_interface
 
 
@@ -44,8 +44,8 @@ def overview(context: Context, file: list[str] = [], output: str = "text") -> No
                 result = summary(session, path)
         except Problem as problem:
             result = Summary(path, problem=problem)
-        with naming(str(path)), suppress(SystemExit):  # raised if the pipe's reader has gone
-            documents[path] = commands().completed_all(document(result))
+        with remember_inventory(str(path)), suppress(SystemExit):  # raised if the pipe's reader has gone
+            documents[path] = commands().all_with_inventory(document(result))
             screen(output).show(OverviewRow(paths, result))
         return result
 

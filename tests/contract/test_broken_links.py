@@ -161,7 +161,7 @@ def test_a_link_that_was_reported_lost_is_not_used_again_although_the_host_answe
     with pytest.raises(ConnectionLost):
         next(stream)
 
-    assert "the SSH connection was lost" in held.ended()
+    assert "the SSH connection was lost" in held.why_ended()
     assert_stays_lost(host)
 
 

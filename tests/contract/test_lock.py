@@ -387,7 +387,7 @@ def test_preflight_listeners_and_the_lock_exclude_each_other(server: Sshd, conne
         held.close()
 
     with hold(connect(server), "ann", "deploy", SINCE, lock_path(server), tell):
-        assert held.ended()
+        assert held.why_ended()
     assert "waiting for a command of another run: listen on 2380 for a check by bob" in messages[0]
 
 

@@ -111,6 +111,6 @@ def test_too_much_unread_data_closes_the_connection(
     assert isinstance(host, SshHost)
     host.sudo = False
     held = host.hold(endless("echo; cat /dev/zero"))
-    until(lambda: "the host sent more data than was requested" in held.ended())
+    until(lambda: "the host sent more data than was requested" in held.why_ended())
     with pytest.raises(ConnectionLost, match="the host sent more data than was requested"):
         host.run(endless("true"))

@@ -101,7 +101,7 @@ def cluster(programs, tmp_path, monkeypatch):
         assert wait_for_leader(process, client)
         cluster = Cluster(int(client.rpartition(":")[2]))
         for module in (patroni, outage_pause):
-            monkeypatch.setattr(module, "serving", lambda session: ["n1"])
+            monkeypatch.setattr(module, "serving_members", lambda session: ["n1"])
         monkeypatch.setattr(patroni.admin, "connect_as_node", cluster.connect)
         cluster.ask("lease/grant", ID=LEASE, TTL=600)
         cluster.put("config", json.dumps(CONFIG))

@@ -46,7 +46,7 @@ def test_commands_get_every_session_that_a_server_allows(start: Start, connect: 
     host = connect(start("few", f"MaxSessions {most}")).hosts["n1"]
     held = [host.hold(Command("echo held; cat", root=False)) for _ in range(most - 1)]
     assert [host.run(ECHO).text for _ in range(3)] == ["word\n"] * 3
-    assert [command.ended() for command in held] == [""] * (most - 1)
+    assert [command.why_ended() for command in held] == [""] * (most - 1)
 
 
 def test_a_shell_that_was_killed_is_not_used(server: Sshd, host: SshHost) -> None:

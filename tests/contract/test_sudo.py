@@ -303,6 +303,6 @@ def test_streams_and_held_commands_become_root_too(prepare: Prepare) -> None:
     assert list(host.lines(Command("echo one; echo two"))) == ["one", "two"]
     held = host.hold(Command("echo held; cat >/dev/null"))
     assert held.first_line == "held"
-    assert not held.ended()
+    assert not held.why_ended()
     held.close()
-    assert held.ended()
+    assert held.why_ended()

@@ -17,7 +17,7 @@ class NoTerminal:
     def confirm(self, question: str) -> bool:
         raise errors.NoTerminal("there is nobody to ask")
 
-    def typed(self, cluster: str, cost: str) -> bool:
+    def confirm_by_name(self, cluster: str, cost: str) -> bool:
         raise errors.NoTerminal("there is nobody to ask")
 
 
@@ -31,7 +31,7 @@ class Person:
     def confirm(self, question: str) -> bool:
         return self.agrees
 
-    def typed(self, cluster: str, cost: str) -> bool:
+    def confirm_by_name(self, cluster: str, cost: str) -> bool:
         return self.agrees
 
 

@@ -224,7 +224,7 @@ def new_rescuer(installation, folder, monkeypatch):
     for module in LOG_READERS:
         monkeypatch.setattr(module, "read_logs", surviving_logs.read_logs)
     monkeypatch.setattr(other_members, "refuse_running", lambda *_: None)
-    monkeypatch.setattr(patroni, "serving", lambda session: [])
+    monkeypatch.setattr(patroni, "serving_members", lambda session: [])
     monkeypatch.setattr(status_module, "write_faults", lambda *_: [])
     monkeypatch.setattr(status_module, "read_recent_logs", lambda *_: {})
     monkeypatch.setattr(status_module, "_read_evidence", lambda *_: None)

@@ -273,9 +273,9 @@ def _connect_checks(terminal: Terminal, patch) -> None:
 
 
 def _answer_questions(terminal: Terminal, patch) -> None:
-    def typed(asker, cluster, cost) -> bool:
+    def confirm_by_name(asker, cluster, cost) -> bool:
         terminal.transcript.append(f"{TYPED} {cost}")
         return True
 
     patch(TerminalAsker, "confirm", lambda asker, question: True)
-    patch(TerminalAsker, "typed", typed)
+    patch(TerminalAsker, "confirm_by_name", confirm_by_name)

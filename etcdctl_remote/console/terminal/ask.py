@@ -37,7 +37,7 @@ class TerminalAsker:
         self.output.note(f"aborted (the answer was {answer!r}): nothing was changed")
         return False
 
-    def typed(self, cluster: str, cost: str) -> bool:
+    def confirm_by_name(self, cluster: str, cost: str) -> bool:
         """Ask for the cluster's name below a risky plan. Without a terminal, refuse and name the `cost`."""
         if not self.present:
             raise NoTerminal(

@@ -1,7 +1,7 @@
 """Add `-i PATH` to the commands in a message, so that they act on the cluster that the message is about.
 
 Messages write a command in backticks, without an inventory: `restart --node n2`. Typed as it is, it would act on
-inventory.yaml, which may be another cluster. `Output` passes all that it writes through `Commands.completed`.
+inventory.yaml, which may be another cluster. `Output` passes all that it writes through `Commands.with_inventory`.
 """
 
 from __future__ import annotations
@@ -27,17 +27,17 @@ class Commands:
     reads_inventory: Callable[[str], bool] = lambda task: False
     """Whether a word is the name of a task that takes the flag."""
 
-    def completed(self, text: str) -> str:
+    def with_inventory(self, text: str) -> str:
         """Add the flag to each command that does not name an inventory itself."""
         return _COMMAND.sub(self._with_flag, text) if self.flag else text
 
-    def completed_all(self, document: Any) -> Any:
+    def all_with_inventory(self, document: Any) -> Any:
         """Add the flag to the commands in every string of a JSON document."""
         if isinstance(document, Mapping):
-            return {key: self.completed_all(value) for key, value in document.items()}
+            return {key: self.all_with_inventory(value) for key, value in document.items()}
         if isinstance(document, list | tuple):
-            return [self.completed_all(value) for value in document]
-        return self.completed(document) if isinstance(document, str) else document
+            return [self.all_with_inventory(value) for value in document]
+        return self.with_inventory(document) if isinstance(document, str) else document
 
     def _with_flag(self, command: re.Match[str]) -> str:
         needs_flag = self.reads_inventory(command["task"]) and not _INVENTORY.search(command["flags"] or "")

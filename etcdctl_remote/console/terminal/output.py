@@ -182,7 +182,7 @@ class Output:
             self.show(content)
             return
         self.documented = True
-        document = redact_all(self.commands.completed_all(document))
+        document = redact_all(self.commands.all_with_inventory(document))
         self._put(self.stdout, escape_controls(json.dumps(document, indent=2, ensure_ascii=False)))
 
     def _render(self, content: str | Renderable, stream: TextIO) -> str:
@@ -192,7 +192,9 @@ class Output:
 
     def _write(self, stream: TextIO, text: str) -> None:
         if text:
-            self._put(stream, soft_wrap(redact(self.commands.completed(text)), columns(stream, self.environ)))
+            self._put(
+                stream, soft_wrap(redact(self.commands.with_inventory(text)), columns(stream, self.environ))
+            )
 
     def _put(self, stream: TextIO, text: str) -> None:
         """Write text whose logins are already redacted."""

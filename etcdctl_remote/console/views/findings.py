@@ -44,7 +44,7 @@ class Blocks:
         return "\n".join(line for block in blocks for line in _lines(block, advised, paint, width))
 
     def _with_inventory(self, block: Block) -> Block:
-        add_flag = self.commands.completed
+        add_flag = self.commands.with_inventory
         return replace(block, problem=add_flag(block.problem), fixes=tuple(map(add_flag, block.fixes)))
 
 

@@ -35,7 +35,7 @@ class Version:
         return cls(*(int(part) for part in parts))
 
     @classmethod
-    def leading(cls, text: str) -> Version:
+    def parse_leading(cls, text: str) -> Version:
         """Read a member's version without its suffix: 3.5.16 from `3.5.16+dfsg`, 3.7.0 from `3.7.0-rc.1`."""
         return cls.parse(text.partition("-")[0].partition("+")[0])
 

@@ -177,7 +177,9 @@ def advice(cluster: ClusterSpec, state: ClusterState) -> dict[str, Coded]:
     }
 
 
-def unfinished(cluster: ClusterSpec, state: ClusterState, removed_nodes: Collection[str]) -> list[Coded]:
+def unfinished_advice(
+    cluster: ClusterSpec, state: ClusterState, removed_nodes: Collection[str]
+) -> list[Coded]:
     """Name the command of every open change, even if all of its nodes are voters or gone.
 
     The note of a removal is on a voter that stays. If that voter missed the task's end, `removed_nodes` overrules it.

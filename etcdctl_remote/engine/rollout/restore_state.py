@@ -166,7 +166,7 @@ def read_note(cluster: ClusterSpec, state: ClusterState) -> RestoreNote | None:
     return _merge_notes(newest_notes(texts, members, len(cluster.nodes)))
 
 
-def unfinished(cluster: ClusterSpec, state: ClusterState) -> RestoreNote | None:
+def unfinished_note(cluster: ClusterSpec, state: ClusterState) -> RestoreNote | None:
     """Return the newest note unless it is done. Needs `Layout.restore_note` observed."""
     note = read_note(cluster, state)
     return None if note is None or note.done else note

@@ -26,7 +26,7 @@ class Asker(Protocol):
     @property
     def present(self) -> bool: ...
     def confirm(self, question: str) -> bool: ...
-    def typed(self, cluster: str, cost: str) -> bool: ...
+    def confirm_by_name(self, cluster: str, cost: str) -> bool: ...
 
 
 class Declined(Refused):
@@ -83,7 +83,7 @@ class Consent:
 
     def _has_typed_name(self, plan: Plan) -> bool:
         try:
-            return self.asker.typed(self.cluster, "; ".join(map(as_shown, dangers(plan))))
+            return self.asker.confirm_by_name(self.cluster, "; ".join(map(as_shown, dangers(plan))))
         except NoTerminal as problem:
             problem.hint = self._how_to_confirm(plan)
             raise

@@ -120,7 +120,7 @@ def _issuer_flaws(survey: Survey, node: str, kind: Kind, leaf: Leaf, fix: str) -
     ]
     if without_issuer:
         yield Flaw(Validity.WRONG_ISSUER, f"{leaf.issuer} is not in {' or in '.join(without_issuer)}", fix)
-    elif survey.generation and not survey.generation.authorities.signer(kind).signed(
+    elif survey.generation and not survey.generation.authorities.signer(kind).has_signed(
         leaf.certificate, intermediates
     ):
         current_ca = survey.generation.authorities.signer(kind).common_name

@@ -261,7 +261,7 @@ def _certificates(rows: Sequence[StatusRow]) -> Iterator[str]:
 def version_key(version: str) -> tuple[int, ...]:
     """Return a key that orders versions as numbers; 3.7.0-rc.1 counts as 3.7.0."""
     try:
-        parsed = Version.leading(version)
+        parsed = Version.parse_leading(version)
     except ValueError:
         return ()
     return parsed.major, parsed.minor, parsed.patch

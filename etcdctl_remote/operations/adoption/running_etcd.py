@@ -154,7 +154,9 @@ def read_running_etcd(host: Host, root: Login | None = None) -> RunningEtcd:
             running = replace(running, flags=config.from_file(text.decode("utf-8", "replace")))
     except ValueError as error:
         raise Refused(Coded("not-adoptable", f"{host.name}: {error}")) from None
-    ignored = tuple(config.ignored(running.flags, running.version, in_file=bool(running.config_file)))
+    ignored = tuple(
+        config.ignored_settings(running.flags, running.version, in_file=bool(running.config_file))
+    )
     flags = config.absolute(
         {name: value for name, value in running.flags.items() if name not in ignored}, running.cwd
     )
@@ -251,7 +253,7 @@ def read_process(etcd: FoundEtcd, output: str) -> RunningEtcd:
 def _version(text: str) -> Version:
     if not untrusted.matching(untrusted.RELEASE, text.strip()):
         raise ValueError("the running etcd does not say its version")
-    version = Version.leading(text.strip())
+    version = Version.parse_leading(text.strip())
     if version < OLDEST:
         raise ValueError(
             f"etcd {version} is older than 3.4: upgrade it with the tool that installed it first"

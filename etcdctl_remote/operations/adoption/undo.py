@@ -163,7 +163,7 @@ def _describe_change(cluster: ClusterSpec, host: HostState, files: OldFiles) -> 
         return "its version, settings, user or CAs have changed since the adoption"
     if files.missing:
         return f"the old unit would not start, because {files.missing[0]} is gone"
-    if files.version and Version.leading(files.version) != cluster.version:
+    if files.version and Version.parse_leading(files.version) != cluster.version:
         return f"the old unit would now start etcd {files.version} instead of {cluster.version}"
     return ""
 

@@ -244,7 +244,7 @@ def _drill(
     reporter: StageReporter, state: ClusterState, manifest: Manifest, path: Path
 ) -> tuple[Manifest, tuple[Coded, ...]]:
     """Test-restore a snapshot, and say what is wrong. Even a bad snapshot is stored, because it may be the last one."""
-    site = DrillSite(reporter.session, state, Version.leading(manifest.version))
+    site = DrillSite(reporter.session, state, Version.parse_leading(manifest.version))
     try:
         with reporter.stage("test restore and compare", site.place, manifest.size) as sent:
             file_check = start_in_background(_require_unchanged, path, manifest.sha256)

@@ -118,5 +118,5 @@ def save_from_member(
             nodes = dict.fromkeys((node, *(spec.name for spec in session.cluster.nodes)))
             denials = {node: f"{auth.user(node)} does not have that role ({denial[1]})"}
             raise _auth_refusal(tuple(nodes), denials, config.etcdctl) from error
-    version = Version.leading(status.version) if status.version else session.cluster.version
+    version = Version.parse_leading(status.version) if status.version else session.cluster.version
     return DownloadedSnapshot(node, status.cluster_id, status.member_id, version, sums)

@@ -117,7 +117,7 @@ class _Verifier:
         """Test-restore one backup. Damage is recorded in its manifest; any other failure is only reported."""
         at = datetime.now(UTC).replace(microsecond=0)
         try:
-            site = self._site(Version.leading(manifest.version))
+            site = self._site(Version.parse_leading(manifest.version))
             title = f"test restore of {manifest.name} from {store.url}"
             with reporter.stage(title, site.place, manifest.stored_size) as sent:
                 restored = self._fetch_and_restore(site, manifest, store, sent)

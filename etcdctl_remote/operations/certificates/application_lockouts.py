@@ -123,7 +123,7 @@ class Applications:
             return None
         old, new = _old_and_new_client_ca(current)
         registered = [entry.leaf for entry in read_register(self.store) if not entry.carried_over]
-        if old.key_lost and not any(old.signed(leaf.certificate, leaf.carried) for leaf in registered):
+        if old.key_lost and not any(old.has_signed(leaf.certificate, leaf.carried) for leaf in registered):
             return self._lockout_without_register(current)
         current_holders = holders(self.store, current, self.now)
         if state is State.TRUST_BOTH:
@@ -176,7 +176,7 @@ class Applications:
         concerned = dict.fromkeys(
             f"{entry.name} (serial {entry.leaf.serial}, valid until {entry.leaf.not_after:%Y-%m-%d})"
             for entry in entries
-            if old.signed(entry.leaf.certificate, entry.leaf.carried)
+            if old.has_signed(entry.leaf.certificate, entry.leaf.carried)
         )
         if concerned:
             renewal = "after state 2 and before the last state, issue new certificates for"

@@ -33,7 +33,7 @@ def export(
     for_clients = [entry for entry in issued.with_name(register, name) if "client" in entry.leaf.usages]
     entry = next((entry for entry in reversed(for_clients) if entry.accepted(generation, now)), None)
     signer = generation.authorities.client
-    from_old_ca = entry is not None and not signer.signed(entry.leaf.certificate, entry.leaf.carried)
+    from_old_ca = entry is not None and not signer.has_signed(entry.leaf.certificate, entry.leaf.carried)
     if name == OPERATOR and (entry is None or from_old_ca):
         return issue(cluster, IssueOptions(OPERATOR, out=out), now, keys)
     if entry is None:

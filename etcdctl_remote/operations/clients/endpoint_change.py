@@ -72,7 +72,7 @@ class EndpointChange(Part):
         changed = {name for name in before.keys() & after.keys() if before[name] != after[name]}
         if not changed:
             return Plan("")
-        if len(patroni.serving(session)) > 1:
+        if len(patroni.serving_members(session)) > 1:
             self.going = {
                 name for name in changed if _host_ports([before[name]]) != _host_ports([after[name]])
             }
@@ -101,7 +101,7 @@ class EndpointChange(Part):
         danger = Coded("locks-out", f"{why}. {RESTART}")
         if seconds or any(client.kind == "patroni" for client in session.cluster.clients):
             return Plan("").with_dangers([danger])
-        if patroni.serving(session):
+        if patroni.serving_members(session):
             return Plan("")
         return Plan("", notes=(LossNote(danger),))  # a stopped cluster shows no keys
 

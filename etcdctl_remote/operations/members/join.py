@@ -247,7 +247,7 @@ def _why_too_few(state: ClusterState) -> str | None:
 def _needs_all_voters(version: str) -> bool:
     """Whether this version adds no member while any voter is unavailable (etcd-io/etcd#21667)."""
     try:
-        running = Version.leading(version)
+        running = Version.parse_leading(version)
     except ValueError:
         return True
     fixed_in = {"3.5": Version(3, 5, 30), "3.6": Version(3, 6, 11)}.get(running.line)

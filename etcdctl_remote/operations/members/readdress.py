@@ -16,7 +16,7 @@ from ...desired.inventory.model import ClusterSpec
 from ...engine.rollout import apply, membership
 from ...engine.rollout.checks.safety import refuse_unreachable, refuse_wiped
 from ...engine.rollout.desired_state import DesiredState
-from ...engine.rollout.restore_state import unfinished
+from ...engine.rollout.restore_state import unfinished_note
 from ...engine.session.cache import work_folder
 from ...engine.session.consent import Consent
 from ...engine.session.session import Session, require_addresses
@@ -46,7 +46,7 @@ def follow_inventory(session: Session, consent: Consent, folder: Path, name: str
     cluster = require_addresses(session.cluster)
     desired = DesiredState(cluster, session.certs.prepare())
     state = apply.observe(session, desired)
-    note = unfinished(cluster, state)
+    note = unfinished_note(cluster, state)
     rebuild_unfinished = note is not None and note.switching and note.task == MOVE
     session = session.among(_members(cluster, state))
     if rebuild_unfinished or (majority_readdressed(cluster, state) and not name):

@@ -34,7 +34,7 @@ from ...plan.steps.keys import write_unchanged
 from ...plan.steps.reboot import Reboot
 from ...plan.unsafe_starts import hosts_to_start
 from .last_primary import list_names
-from .patroni import ask, require_scopes, serving
+from .patroni import ask, require_scopes, serving_members
 from .record import config_key, paused_by_us, write_record
 
 PATIENCE = 30.0
@@ -82,7 +82,7 @@ class PlannedOutage:
     def forecast(self, plan: Plan) -> Plan:
         """Decide whether the plan needs a pause, and return the notes that say so."""
         # `adopt` sees the old installation's members in its own way, and refuses unless they serve.
-        serves = serving(self.session) or any(isinstance(step, TakeOver) for step in plan.steps)
+        serves = serving_members(self.session) or any(isinstance(step, TakeOver) for step in plan.steps)
         if not (serves and has_temporary_outage(plan)):
             return Plan("")
         names = ["a Patroni that uses this cluster"]

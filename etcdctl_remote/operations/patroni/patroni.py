@@ -52,7 +52,7 @@ def ask(session: Session, question: Callable[[MemberApi], Answer], *, again: boo
     errors = {}
 
     def first_answer() -> list[Answer]:
-        for node in serving(session):
+        for node in serving_members(session):
             try:
                 with closing(admin.connect_as_node(session, node, keys.LARGEST_ANSWER)) as etcd:
                     return [question(etcd)]
@@ -84,7 +84,7 @@ def read_scopes(session: Session) -> scopes.Scopes:
         return {}
 
 
-def serving(session: Session) -> list[str]:
+def serving_members(session: Session) -> list[str]:
     """Name the members that served when they were last seen."""
     return list(ClusterState(dict(session.contact.listening), {}, 0).serving)
 

@@ -19,7 +19,7 @@ def refuse_newer(cluster: ClusterSpec, backup: FetchedBackup) -> None:
     if 0 < backup.minor <= cluster.version.minor:
         return
     if backup.manifest and backup.manifest.too_new_for(cluster.version):
-        saved_by = Version.leading(backup.manifest.version)
+        saved_by = Version.parse_leading(backup.manifest.version)
         if not allows(cluster, "upgrade"):
             raise UsageError(
                 f"{backup.name} was saved by etcd {saved_by}, but the members have {cluster.version}; nothing was changed",

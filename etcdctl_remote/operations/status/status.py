@@ -189,7 +189,7 @@ def _about_members(
     state = facts.state
     cluster = session.cluster
     restoring = _is_restoring(facts.unfinished)
-    member_changes = list(pending_change.unfinished(cluster, state, session.records.removed_nodes))
+    member_changes = list(pending_change.unfinished_advice(cluster, state, session.records.removed_nodes))
     findings = _with_open_changes(cluster, facts, _with_quorum_explained(cluster, facts, on_members))
     if has_store(cluster):
         learners = (change for change in facts.unfinished if change.code == "learner")

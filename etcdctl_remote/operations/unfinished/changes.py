@@ -93,7 +93,7 @@ def _adoption(state: ClusterState) -> Iterator[Coded]:
 def _member_changes(session: Session, state: ClusterState) -> Iterator[Coded]:
     """List the open member changes. A task leaves a note, and an addition by hand leaves only a learner."""
     cluster = session.cluster
-    yield from pending_change.unfinished(cluster, state, session.records.removed_nodes)
+    yield from pending_change.unfinished_advice(cluster, state, session.records.removed_nodes)
     noted = {note.joining for note in pending_change.read(state) if note.is_open(state)}
     for node in cluster.nodes:
         member = member_of(cluster, state, node)

@@ -43,7 +43,7 @@ def has_left_inventory_version(cluster: ClusterSpec, state: ClusterState) -> boo
 
 def has_traces(cluster: ClusterSpec, state: ClusterState) -> bool:
     return bool(
-        restore_state.unfinished(cluster, state)
+        restore_state.unfinished_note(cluster, state)
         or any(host.old_unit or Layout.PENDING_CHANGE in host.paths for host in state.hosts.values())
         or any(member.learner for member in state.members)
         or len(set(versions_on_hosts(cluster, state).values())) > 1

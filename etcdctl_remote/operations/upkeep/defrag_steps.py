@@ -131,7 +131,7 @@ def plan_step(host: HostState, limits: DefragLimits) -> Defragment:
     used = host.endpoint.db_in_use
     stall = defrag_time.estimate(host.node, used, limits.measurements).seconds
     version = host.endpoint.version
-    sync = not version or advisories.has_problem(advisory_table.UNSYNCED, Version.leading(version))
+    sync = not version or advisories.has_problem(advisory_table.UNSYNCED, Version.parse_leading(version))
     return Defragment(
         host=host.node,
         client=host.installed.client,
@@ -162,7 +162,7 @@ def refuse_no_room(databases: DefragState, plan: Plan) -> None:
 def refuse_risky_release(state: ClusterState) -> None:
     """Refuse versions whose data can diverge if they are killed during a defragmentation."""
     versions = {name: endpoint.version for name, endpoint in state.endpoints.items()}
-    running = {name: Version.leading(version) for name, version in versions.items() if version}
+    running = {name: Version.parse_leading(version) for name, version in versions.items() if version}
     if affected := [name for name, version in running.items() if advisories.diverges_when_killed(version)]:
         raise Refused(
             "in this etcd version, a member that is killed during a defragmentation may end up with wrong data "

@@ -24,7 +24,7 @@ from ...errors import BadInventory, Failed, Interrupted, LeftAtQuestion, Problem
 from ...values.secret import redact
 from .inventory_choice import ENVIRONMENT, choose_inventory
 from .last_lines import ending_with_unfinished
-from .printed_commands import commands, naming
+from .printed_commands import commands, remember_inventory
 from .signals import interrupt_on_sigterm
 
 __all__ = ["ENVIRONMENT", "HELP", "SHORT", "ShortFlagTask", "choose_inventory", "command", "helps"]
@@ -169,7 +169,7 @@ def command(body: Body) -> ShortFlagTask:
         changes = "dry_run" in arguments and not (arguments["dry_run"] or context.config.run.dry)
         with (
             interrupt_on_sigterm(),
-            naming(arguments.get("inventory", "")),
+            remember_inventory(arguments.get("inventory", "")),
             ending_with_unfinished(),
             report_problems(output, changes=changes),
             SIGN_OF_LIFE.shown_on(sys.stderr, os.environ),

@@ -25,7 +25,7 @@ def program_name() -> str:
 
 
 @contextmanager
-def naming(inventory: str) -> Iterator[None]:
+def remember_inventory(inventory: str) -> Iterator[None]:
     """Remember the inventory that a task was given, while it runs."""
     token = _FLAG.set(inventory_flag(inventory))
     try:

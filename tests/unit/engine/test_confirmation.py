@@ -29,7 +29,7 @@ class NoTerminal:
     def confirm(self, question):
         raise UsageError("no terminal")
 
-    def typed(self, cluster, cost):
+    def confirm_by_name(self, cluster, cost):
         raise UsageError(cost)
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from etcdctl_remote.observed.member.member_state import Served, Wire
-from tests.unit.plan.clusters import Voter, observed
+from tests.unit.plan.clusters import Voter, cluster_state
 
 ALL = frozenset((1, 2, 3))
 N1 = "10.226.82.11"
@@ -18,7 +18,7 @@ def state_with_links(links, *members, age=60.0):
 
     `links` maps a node to the IDs of the peers that it reports as linked. Other nodes report all their peers.
     """
-    state = observed(members or [Voter()] * 3)
+    state = cluster_state(members or [Voter()] * 3)
     hosts = {
         name: replace(
             host,

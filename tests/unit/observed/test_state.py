@@ -11,7 +11,7 @@ from etcdctl_remote.observed.host.file_state import Marker
 from etcdctl_remote.observed.host.unit_state import UnitState
 from etcdctl_remote.observed.member.member_state import Endpoint, Member
 from etcdctl_remote.observed.state import ClusterState, HostState, quorum
-from tests.unit.plan.clusters import Voter, observed
+from tests.unit.plan.clusters import Voter, cluster_state
 
 
 @pytest.mark.parametrize(("voters", "needed"), [(1, 1), (2, 2), (3, 2), (4, 3), (5, 3), (6, 4), (7, 4)])
@@ -22,13 +22,13 @@ def test_quorum_is_the_smallest_majority(voters: int, needed: int) -> None:
 
 @pytest.mark.parametrize(("alive", "total", "spare"), [(1, 1, 0), (2, 3, 0), (3, 3, 1), (5, 5, 2), (3, 5, 0)])
 def test_tolerates_counts_the_voters_that_may_still_fail(alive: int, total: int, spare: int) -> None:
-    state = observed([Voter(alive=number < alive) for number in range(total)])
+    state = cluster_state([Voter(alive=number < alive) for number in range(total)])
     assert state.tolerates == spare
     assert state.has_quorum
 
 
 def test_tolerates_is_minus_one_without_a_quorum() -> None:
-    state = observed([Voter(alive=False)] * 3)
+    state = cluster_state([Voter(alive=False)] * 3)
     assert (state.tolerates, state.has_quorum, state.members, state.voters, state.leader) == (
         -1,
         False,
@@ -39,21 +39,21 @@ def test_tolerates_is_minus_one_without_a_quorum() -> None:
 
 
 def test_learners_do_not_vote() -> None:
-    state = observed([Voter(), Voter(), Voter(alive=False), Voter(learner=True)])
+    state = cluster_state([Voter(), Voter(), Voter(alive=False), Voter(learner=True)])
     assert len(state.members) == 4
     assert len(state.voters) == 3
     assert state.tolerates == 0
 
 
 def test_leader_is_known_only_from_its_own_status() -> None:
-    state = observed([Voter(), Voter(), Voter()], leader=1)
+    state = cluster_state([Voter(), Voter(), Voter()], leader=1)
     assert state.leader == "n2"
     others = {name: host for name, host in state.hosts.items() if name != "n2"}
     assert ClusterState(others).leader is None
 
 
 def test_cluster_ids_map_to_the_nodes_that_reported_them() -> None:
-    state = observed([Voter(), Voter(cluster=0xC2), Voter()])
+    state = cluster_state([Voter(), Voter(cluster=0xC2), Voter()])
     assert state.cluster_ids == {0xC1: ("n1", "n3"), 0xC2: ("n2",)}
 
 
@@ -66,7 +66,7 @@ def test_serving_needs_both_a_status_and_a_member_list() -> None:
 
 
 def test_member_is_matched_to_its_node_by_id() -> None:
-    state = observed([Voter(), Voter(alive=False), Voter()])
+    state = cluster_state([Voter(), Voter(alive=False), Voter()])
     assert [state.node_of(member) for member in state.members] == ["n1", None, "n3"]
 
 
@@ -88,7 +88,7 @@ LIE = 1 << 62
 
 def with_indexes(*indexes: int | None) -> ClusterState:
     """Return the state of voters with these commit indexes. A voter with None does not answer."""
-    state = observed([Voter() for _ in indexes])
+    state = cluster_state([Voter() for _ in indexes])
     hosts = {}
     for (name, host), index in zip(state.hosts.items(), indexes, strict=True):
         assert host.endpoint

@@ -71,8 +71,8 @@ def test_client_certificate_is_refused_as_a_server_certificate(ca: Authority) ->
 def test_leaf_of_another_ca_with_the_same_name_is_refused(ca: Authority) -> None:
     twin = Authority.create("demo etcd CA", "ecdsa-p256", 3650, NOW)
     leaf = _certificate(twin.issue(SERVER, NOW))
-    assert twin.signed(leaf)
-    assert not ca.signed(leaf)
+    assert twin.has_signed(leaf)
+    assert not ca.has_signed(leaf)
     with pytest.raises(verification.VerificationError):
         _policy(ca).build_server_verifier(x509.DNSName("n1")).verify(leaf, [])
 

@@ -27,8 +27,8 @@ def test_signing_key_is_created_with_mode_600_on_first_use(cluster: ClusterSpec,
     signature = store.ensure_backup_signer().sign(TEXT)
     assert (store.root / backup_key.FILE).stat().st_mode & 0o777 == 0o600
     with hold_lock(store.root / ".lock"):  # another run holds the lock, but signing need not wait for it
-        assert Store.beside(cluster).ensure_backup_signer().signed(TEXT, signature)
-    assert not store.ensure_backup_signer().signed(TEXT + b"!", signature)
+        assert Store.beside(cluster).ensure_backup_signer().has_signed(TEXT, signature)
+    assert not store.ensure_backup_signer().has_signed(TEXT + b"!", signature)
     assert store.load() == before
     assert store.prepare(cluster, NOW).issued == ()
     assert backup_key.FILE in tree(store.root), "it goes into a copy of the store"
@@ -45,7 +45,7 @@ def test_killed_key_creation_leaves_a_whole_key_or_none(store: Store) -> None:
     for change in itertools.count():
         status = killed_at(change, store.ensure_backup_signer)
         surviving_keys = backup_key.read(store.root).keys
-        assert store.ensure_backup_signer().signed(TEXT, store.ensure_backup_signer().sign(TEXT))
+        assert store.ensure_backup_signer().has_signed(TEXT, store.ensure_backup_signer().sign(TEXT))
         assert not surviving_keys or surviving_keys[0].sign(TEXT).hex() == store.ensure_backup_signer().sign(
             TEXT
         )
@@ -61,7 +61,7 @@ def test_key_file_with_several_keys_signs_with_the_first(store: Store) -> None:
     ours = store.ensure_backup_signer()
     key_file.write_bytes(theirs)
     other = store.ensure_backup_signer()
-    assert not ours.signed(TEXT, other.sign(TEXT))
+    assert not ours.has_signed(TEXT, other.sign(TEXT))
     key_file.write_bytes(key_file.read_bytes() + b"\n" + backup_key.new() + theirs)
     assert len(store.ensure_backup_signer().keys) == 3
     assert store.ensure_backup_signer().sign(TEXT) == other.sign(TEXT)

@@ -101,7 +101,7 @@ def test_a_passphrase_is_asked_once_and_only_to_sign(cluster: ClusterSpec) -> No
     assert before is not None
     assert after is not None
     assert before.ca_bundle == after.ca_bundle
-    assert all(after.authorities.client.signed(leaf.certificate) for leaf in after.leaves.values())
+    assert all(after.authorities.client.has_signed(leaf.certificate) for leaf in after.leaves.values())
     assert not {leaf.serial for leaf in before.leaves.values()} & {
         leaf.serial for leaf in after.leaves.values()
     }

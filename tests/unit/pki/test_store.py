@@ -123,7 +123,7 @@ def test_a_new_node_is_signed_by_the_existing_ca(store: Store, cluster: ClusterS
         f"{kind.value} certificate for n4" for kind in Kind
     ]
     assert (after.token, after.ca_bundle) == (before.token, before.ca_bundle)
-    assert after.authorities.peer.signed(after.leaf("n4", Kind.PEER).certificate)
+    assert after.authorities.peer.has_signed(after.leaf("n4", Kind.PEER).certificate)
 
 
 def test_removing_a_node_issues_no_certificates(store: Store, cluster: ClusterSpec) -> None:

@@ -27,7 +27,7 @@ class Voter:
     digest: str = "new"
 
 
-def observed(members: Sequence[Voter], leader: int = 0) -> ClusterState:
+def cluster_state(members: Sequence[Voter], leader: int = 0) -> ClusterState:
     """Return the cluster's state. Members serve only if a majority of all voters is alive. All know the committed index."""
     voters = [member for member in members if not member.learner]
     living = sum(voter.alive and voter.started for voter in voters)
@@ -63,7 +63,7 @@ def _host(
     return HostState(node, unit=unit, data=Data.MEMBER, endpoint=endpoint, members=listed)
 
 
-def lost(state: ClusterState, node: str, why: str = "timed out") -> ClusterState:
+def with_unreachable(state: ClusterState, node: str, why: str = "timed out") -> ClusterState:
     """Return the state with one host unreachable."""
     hosts = {name: host for name, host in state.hosts.items() if name != node}
     return replace(state, hosts=hosts, unreachable={**state.unreachable, node: why})

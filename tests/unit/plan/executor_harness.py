@@ -13,7 +13,7 @@ from etcdctl_remote.plan.execute import Executor
 from etcdctl_remote.plan.permit import disturbance
 from etcdctl_remote.plan.step import Gate, Plan, Progress, Stage, Step
 from etcdctl_remote.remote.fleet import Fleet
-from tests.unit.plan.clusters import Voter, observed
+from tests.unit.plan.clusters import Voter, cluster_state
 
 Work = Callable[[str, Progress], None]
 
@@ -72,7 +72,7 @@ class ExecutorHarness:
     dialled: list[tuple[str, ...]] = field(default_factory=list)
     takes: float = 0.0
     """Seconds an observation takes."""
-    state: Callable[[int], ClusterState] = lambda number: observed([Voter()] * 3)
+    state: Callable[[int], ClusterState] = lambda number: cluster_state([Voter()] * 3)
     members: Callable[[ClusterState], ClusterState | None] = lambda seen: None
     """Returns the result of an observation that asks only the members."""
 

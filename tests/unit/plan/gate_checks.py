@@ -11,7 +11,7 @@ from etcdctl_remote.observed.host.file_state import Marker
 from etcdctl_remote.observed.host.unit_state import UnitState
 from etcdctl_remote.observed.member.member_state import Member, Served, Wire
 from etcdctl_remote.observed.state import ClusterState
-from tests.unit.plan.clusters import CLUSTER, Voter, lost, observed
+from tests.unit.plan.clusters import CLUSTER, Voter, cluster_state, with_unreachable
 from tests.unit.plan.gate_model import ACTS, BEHIND, Case, Gate, actual_verdict, agrees, cases, cut_link_cases
 
 # -- verdicts ----------------------------------------------------------------------------------
@@ -168,7 +168,7 @@ def judges_health(gate: Gate) -> None:
     """Which meanings of healthy hold for a unit, a status, a read and a denial."""
     meanings = ("serves_reads", "learning", "ok", "may_vote", "uncertain", "stalled")
     ready, starting, stopping = (UnitState(each, pid=7) for each in ("active", "activating", "deactivating"))
-    follows = observed([Voter()]).hosts["n1"].endpoint
+    follows = cluster_state([Voter()]).hosts["n1"].endpoint
     alone = replace(follows, leader=0)
     learner = replace(follows, learner=True)
     for answers, holds in (
@@ -194,8 +194,8 @@ def sees_members(gate: Gate) -> None:
     dead = Voter(alive=False)
     learner = Voter(learner=True)
     strange = [Voter(started=False, alive=False, host=False), Voter(alive=False, host=False)]
-    state = observed([*[Voter()] * 4, dead, *strange, learner])
-    members = _members_by_name(gate, lost(state, "n3"))
+    state = cluster_state([*[Voter()] * 4, dead, *strange, learner])
+    members = _members_by_name(gate, with_unreachable(state, "n3"))
     assert {name for name, member in members.items() if member.counts_for_quorum} == {"n1", "n2", "n4", "n8"}
     assert {name for name, member in members.items() if not member.voter} == {"n8"}
     assert {name for name, member in members.items() if not member.known} == {"6", "n7"}
@@ -206,7 +206,7 @@ def sees_members(gate: Gate) -> None:
 
 def sees_learners(gate: Gate) -> None:
     """Learners refuse linearizable reads, so a learner counts as live if it has a leader."""
-    state = observed([Voter(), Voter(learner=True)])
+    state = cluster_state([Voter(), Voter(learner=True)])
     quiet = _with_host(state, "n2", members=None)
     assert _members_by_name(gate, quiet)["n2"].live
     for leader, live in ((0, False), (1, True)):
@@ -217,24 +217,24 @@ def sees_learners(gate: Gate) -> None:
     assert not _members_by_name(
         gate, _with_host(quiet, "n2", endpoint=None, marker=Marker("demo", CLUSTER, 2, "n2"))
     )["n2"].live
-    assert not _members_by_name(gate, lost(quiet, "n2"))["n2"].voter
+    assert not _members_by_name(gate, with_unreachable(quiet, "n2"))["n2"].voter
 
 
 def sees_lag(gate: Gate) -> None:
     """Lag is measured against the members that are furthest ahead."""
     members = _members_by_name(
-        gate, observed([Voter(applied=9000), Voter(applied=3000), Voter(applied=9000)])
+        gate, cluster_state([Voter(applied=9000), Voter(applied=3000), Voter(applied=9000)])
     )
     assert {name: member.lag for name, member in members.items()} == {"n1": 0, "n2": 6000, "n3": 0}
-    silent = _members_by_name(gate, _with_host(observed([Voter(applied=9000)] * 3), "n2", endpoint=None))
+    silent = _members_by_name(gate, _with_host(cluster_state([Voter(applied=9000)] * 3), "n2", endpoint=None))
     assert silent["n2"].lag == 0
 
 
 def ignores_one_exaggerated_index(gate: Gate) -> None:
     """One member that claims to be far ahead changes no verdict, also about itself. A lagging member still lags."""
     for size in (3, 5):
-        even = observed([Voter(applied=9000)] * size)
-        late = observed([Voter(applied=9000)] * (size - 1) + [Voter(applied=100)])
+        even = cluster_state([Voter(applied=9000)] * size)
+        late = cluster_state([Voter(applied=9000)] * (size - 1) + [Voter(applied=100)])
         for honest, act, name in itertools.product((even, late), gate.Act, ("n1", "n2", f"n{size}")):
             endpoint = honest.hosts["n1"].endpoint
             intents = [gate.Intent(act, name)]
@@ -248,7 +248,7 @@ def ignores_one_exaggerated_index(gate: Gate) -> None:
 
 def sees_links(gate: Gate) -> None:
     """A member's metrics show its missing links to serving members. Without metrics, no link counts as missing."""
-    state = observed([Voter(), Voter(), Voter(), Voter(alive=False)])
+    state = cluster_state([Voter(), Voter(), Voter(), Voter(alive=False)])
     assert _members_by_name(gate, state)["n1"].cut == frozenset()
     assert (
         _members_by_name(gate, _with_host(state, "n1", wire=Wire(Served(), Served(), None)))["n1"].cut
@@ -267,7 +267,7 @@ def sees_links(gate: Gate) -> None:
 
 def sees_hosts(gate: Gate) -> None:
     """A host that goes down, changes packages, came up a moment ago, or whose etcd is about to restart."""
-    state = observed([Voter()] * 3)
+    state = cluster_state([Voter()] * 3)
     for fields, why, leaving in (
         ({"halting": "reboot is scheduled"}, "n1 is shutting down (reboot is scheduled)", True),
         ({"packaging": "dpkg (process 7)"}, "packages are being changed on n1 (dpkg (process 7))", True),
@@ -284,13 +284,15 @@ def sees_hosts(gate: Gate) -> None:
 
 def sees_alarms(gate: Gate) -> None:
     """Every member reports the alarms of all members. NOSPACE does not make a member corrupt."""
-    state = observed([Voter()] * 3)
+    state = cluster_state([Voter()] * 3)
     endpoint = state.hosts["n2"].endpoint
     assert endpoint is not None
     for kind, corrupt in (("CORRUPT", ["n3"]), ("NOSPACE", [])):
         alarmed = _with_host(state, "n2", endpoint=replace(endpoint, errors=(f"memberID:3  alarm:{kind} ",)))
         assert [name for name, member in _members_by_name(gate, alarmed).items() if member.corrupt] == corrupt
-        assert [n for n, m in _members_by_name(gate, lost(alarmed, "n3")).items() if m.corrupt] == corrupt
+        assert [
+            n for n, m in _members_by_name(gate, with_unreachable(alarmed, "n3")).items() if m.corrupt
+        ] == corrupt
 
 
 def _with_member_list(state: ClusterState, *members: Member) -> ClusterState:
@@ -307,13 +309,13 @@ def _owner(gate: Gate, member: Member, state: ClusterState) -> str | None:
 
 def sees_namesakes(gate: Gate) -> None:
     """Names outlive hosts, so a member must not be mistaken for another one with the same name."""
-    state = observed([Voter(), Voter(), Voter()])
+    state = cluster_state([Voter(), Voter(), Voter()])
     ghost = Member(0xD1, "n3", ("https://10.0.9.1:2380",), ("https://10.0.9.1:2379",))
     both = _members_by_name(gate, _with_member_list(state, ghost, *state.members))
     assert set(both) == {"n1", "n2", "n3", "d1"}
     assert both["n3"].live
     assert not both["d1"].known
-    away = _members_by_name(gate, _with_member_list(lost(state, "n3"), ghost, *state.members))
+    away = _members_by_name(gate, _with_member_list(with_unreachable(state, "n3"), ghost, *state.members))
     assert set(away) == {"n1", "n2", "3", "d1"}, "which of them is n3 nobody knows"
     twins = replace(ghost, name="old"), replace(ghost, id=0xD2, name="old")
     assert set(_members_by_name(gate, _with_member_list(state, *state.members, *twins))) == {
@@ -334,13 +336,15 @@ def sees_namesakes(gate: Gate) -> None:
     assert set(_members_by_name(gate, readded)) == {"n1", "n3", "d3"}, (
         "n2 answers as another member, so it is nobody's"
     )
-    renamed = _with_member_list(lost(state, "n3"), replace(state.members[0], name="n3"), state.members[1])
+    renamed = _with_member_list(
+        with_unreachable(state, "n3"), replace(state.members[0], name="n3"), state.members[1]
+    )
     assert set(_members_by_name(gate, renamed)) == {"n1", "n2"}, (
         "who answers is who it is, whatever it calls itself"
     )
-    clone = _with_host(observed([Voter(), Voter(), Voter(alive=False)]), "n3", marker=marked)
+    clone = _with_host(cluster_state([Voter(), Voter(), Voter(alive=False)]), "n3", marker=marked)
     assert gate.owners(clone)[2] == "n2", "who answers is who it is"
-    dead = observed([Voter(), Voter(), Voter(), Voter(alive=False), Voter(alive=False)])
+    dead = cluster_state([Voter(), Voter(), Voter(), Voter(alive=False), Voter(alive=False)])
     for node in ("n4", "n5"):
         dead = _with_host(dead, node, marker=Marker("demo", CLUSTER, 4, "n4"))
     assert gate.owners(dead)[4] == "n4"
@@ -348,7 +352,7 @@ def sees_namesakes(gate: Gate) -> None:
 
 def sees_who_may_vote(gate: Gate) -> None:
     """A member may be part of the quorum without answering: if its process runs, or a serving member has a link to it."""
-    state = observed([Voter(), Voter(), Voter(), Voter(alive=False)])
+    state = cluster_state([Voter(), Voter(), Voter(), Voter(alive=False)])
     assert [name for name, member in _members_by_name(gate, state).items() if member.votes] == [
         "n1",
         "n2",
@@ -363,7 +367,7 @@ def sees_who_may_vote(gate: Gate) -> None:
     )
     alone = _with_host(state, "n3", endpoint=replace(endpoint, leader=0), members=None)
     assert not _members_by_name(gate, alone)["n3"].votes
-    gone = lost(state, "n3")
+    gone = with_unreachable(state, "n3")
     assert not _members_by_name(gate, gone)["n3"].votes
     for links, votes in ((None, False), (frozenset({2}), False), (frozenset({3}), True)):
         changed = _with_host(gone, "n1", wire=Wire(Served(), Served(), links))
@@ -376,12 +380,12 @@ def sees_who_may_vote(gate: Gate) -> None:
 
 def sees_owners(gate: Gate) -> None:
     """A member's host is found by the ID in the host's answer, else in its marker. A blank host is matched by name."""
-    state = observed([Voter(), Voter(), Voter(alive=False)])
+    state = cluster_state([Voter(), Voter(), Voter(alive=False)])
     third = state.members[2]
     assert _owner(gate, third, state) == "n3", "a blank host of that name"
     assert _owner(gate, third, _with_host(state, "n3", marker=Marker("demo", CLUSTER, 3, "n3"))) == "n3"
     assert _owner(gate, third, _with_host(state, "n3", marker=Marker("demo", CLUSTER, 99, "n3"))) is None
-    assert _owner(gate, third, lost(state, "n3")) == "n3"
+    assert _owner(gate, third, with_unreachable(state, "n3")) == "n3"
     renamed = replace(third, name="other")
     assert _owner(gate, renamed, state) is None
     assert _owner(gate, renamed, _with_host(state, "n3", marker=Marker("demo", CLUSTER, 3, "n3"))) == "n3"
@@ -396,11 +400,11 @@ def sees_owners(gate: Gate) -> None:
 
 def sees_undecidable_states(gate: Gate) -> None:
     """Nothing can be decided if etcd's auth denies us, two clusters respond, or a CORRUPT alarm names no member."""
-    two_clusters = observed([Voter(), Voter(), Voter(cluster=0xC2)])
+    two_clusters = cluster_state([Voter(), Voter(), Voter(cluster=0xC2)])
     assert (
         gate.quorum_view(two_clusters).undecidable == "more than one cluster responds: c1 on n1 n2, c2 on n3"
     )
-    one_cluster = observed([Voter()] * 3)
+    one_cluster = cluster_state([Voter()] * 3)
     assert gate.quorum_view(one_cluster).undecidable == ""
     denied = _with_host(one_cluster, "n1", endpoint=None, endpoint_error="etcdserver: permission denied")
     assert "n1" in gate.quorum_view(denied).undecidable
@@ -423,14 +427,14 @@ def sees_undecidable_states(gate: Gate) -> None:
 
 def waits_for_booted_hosts(gate: Gate) -> None:
     """The verdict says how long to wait until the most recently booted host counts again."""
-    state = observed([Voter()] * 3)
+    state = cluster_state([Voter()] * 3)
     intents = [gate.Intent(gate.Act.RESTART, "n1")]
     assert gate.may(intents, state).waits == 0.0
     assert gate.may(intents, _with_host(state, "n2", booted=15.0)).waits == 0.0
     assert gate.may(intents, _with_host(_with_host(state, "n2", booted=5.0), "n3", booted=9.0)).waits == 10.0
     both = [*intents, gate.Intent(gate.Act.MOVE_LEADER, "n1")]
     assert gate.may(both, state).risks == (gate.Risk.SPARE,)
-    unhealthy = gate.may(both, observed([Voter(), Voter(), Voter(alive=False)]))
+    unhealthy = gate.may(both, cluster_state([Voter(), Voter(), Voter(alive=False)]))
     assert len(unhealthy.refusals) == 1
     assert gate.may([gate.Intent(gate.Act.REMOVE, "n9"), *intents], state).refusals == (
         "n9 is not a member of the cluster: see `members`",

@@ -15,7 +15,7 @@ from etcdctl_remote.observed.member.member_state import Served, Wire
 from etcdctl_remote.observed.state import ClusterState, HostState
 from etcdctl_remote.plan import conditions
 from etcdctl_remote.plan.step import Gate, Transient
-from tests.unit.plan.clusters import Voter, lost, observed
+from tests.unit.plan.clusters import Voter, cluster_state, with_unreachable
 
 KINDS = (
     Voter(),
@@ -34,14 +34,14 @@ def states(voters: int) -> Iterator[tuple[Voter, ...]]:
 
 def test_no_quorum_gate_needs_every_host_to_be_observed() -> None:
     """The hosts that were not observed may form the quorum."""
-    state = observed([Voter(alive=False)] * 3)
+    state = cluster_state([Voter(alive=False)] * 3)
     assert conditions.no_quorum(state) is None
-    assert conditions.no_quorum(lost(state, "n2")) == "n2: timed out"
+    assert conditions.no_quorum(with_unreachable(state, "n2")) == "n2: timed out"
 
 
 def test_learner_counts_as_serving_once_it_has_a_leader() -> None:
     """A learner answers no linearizable read, so following a leader is all that can be waited for."""
-    state = observed([Voter()] * 3)
+    state = cluster_state([Voter()] * 3)
     endpoint = state.hosts["n3"].endpoint
     assert endpoint
     for leader, why in ((endpoint.leader, None), (0, "n3: etcdserver: rpc not supported for learner")):
@@ -56,7 +56,7 @@ def test_learner_counts_as_serving_once_it_has_a_leader() -> None:
 
 def test_removal_waits_until_members_have_been_up_long_enough() -> None:
     """etcd refuses a removal within five seconds of a start. Members that are down or report no age are not waited for."""
-    state = observed([Voter(), Voter(), Voter(alive=False)])
+    state = cluster_state([Voter(), Voter(), Voter(alive=False)])
 
     def with_ages(**ages: float | None) -> ClusterState:
         units = {name: replace(host.unit, age=ages.get(name)) for name, host in state.hosts.items()}
@@ -78,7 +78,7 @@ def test_removal_waits_until_members_have_been_up_long_enough() -> None:
 @pytest.mark.parametrize("size", range(1, 5))
 def test_all_serve_holds_only_if_every_named_node_serves(size: int) -> None:
     for members in states(size):
-        state = observed(members)
+        state = cluster_state(members)
         names = [f"n{number}" for number in range(1, size + 1)]
         reason = conditions.all_serve(names)(state)
         silent = [
@@ -89,7 +89,7 @@ def test_all_serve_holds_only_if_every_named_node_serves(size: int) -> None:
 
 
 def test_all_serve_fails_if_members_are_in_different_clusters() -> None:
-    state = observed([Voter(), Voter(), Voter(cluster=0xC2)])
+    state = cluster_state([Voter(), Voter(), Voter(cluster=0xC2)])
     assert (
         conditions.all_serve(["n1", "n2", "n3"])(state)
         == "more than one cluster responds: c1 on n1 n2, c2 on n3"
@@ -119,7 +119,7 @@ def test_why_silent_gives_the_unit_state_or_the_etcdctl_error(host: HostState, w
 def test_why_silent_gives_the_connection_error_of_an_unreachable_host() -> None:
     assert conditions.name_unhealthy(ClusterState({}, {"n1": "no route"}), "n1") == "n1: no route"
     assert conditions.name_unhealthy(ClusterState({}), "n1") == "n1: not observed"
-    assert conditions.name_unhealthy(observed([Voter()]), "n1") is None
+    assert conditions.name_unhealthy(cluster_state([Voter()]), "n1") is None
 
 
 # -- caught_up and restarted -----------------------------------------------------------------
@@ -142,7 +142,7 @@ def is_outdated(unit: UnitState) -> bool:
 def test_caught_up_measures_lag_against_the_committed_index(
     applied: tuple[int, ...], late: str | None
 ) -> None:
-    state = observed([Voter(applied=index) for index in applied])
+    state = cluster_state([Voter(applied=index) for index in applied])
     assert conditions.caught_up(["n2", "n3"])(state) == late
     endpoint = state.hosts["n1"].endpoint
     assert endpoint
@@ -155,14 +155,14 @@ def test_caught_up_measures_lag_against_the_committed_index(
 
 
 def test_caught_up_fails_for_a_member_that_does_not_serve() -> None:
-    state = observed([Voter(), Voter(), Voter(alive=False)])
+    state = cluster_state([Voter(), Voter(), Voter(alive=False)])
     assert conditions.caught_up(["n3"])(state) == "n3: etcd is failed (failed, exit-code)"
-    assert conditions.caught_up(["n1"])(lost(state, "n1")) == "n1: timed out"
+    assert conditions.caught_up(["n1"])(with_unreachable(state, "n1")) == "n1: timed out"
 
 
 def test_caught_up_holds_only_within_the_allowed_lag() -> None:
     for applied in itertools.product((0, 10, 11), repeat=3):
-        state = observed([Voter(applied=index) for index in applied])
+        state = cluster_state([Voter(applied=index) for index in applied])
         for number, index in enumerate(applied, 1):
             behind = max(applied) - index
             assert (conditions.caught_up([f"n{number}"], lag=10)(state) is None) == (behind <= 10)
@@ -173,13 +173,13 @@ def test_caught_up_holds_only_within_the_allowed_lag() -> None:
 @pytest.mark.parametrize("applied", [100, 9000])
 def test_restarted_needs_a_new_serving_and_caught_up_process(alive: bool, digest: str, applied: int) -> None:
     others = Voter(applied=applied)
-    state = observed([Voter(alive=alive, digest=digest), others, others])
+    state = cluster_state([Voter(alive=alive, digest=digest), others, others])
     holds = conditions.has_restarted("n1", is_outdated)(state) is None
     assert holds == (alive and digest == "new" and applied == 100)
 
 
 def test_restarted_says_what_is_missing() -> None:
-    old = observed([Voter(digest="old"), Voter(), Voter()])
+    old = cluster_state([Voter(digest="old"), Voter(), Voter()])
     gate = conditions.has_restarted("n1", is_outdated)
     assert gate(old) == "n1: the old process has not exited yet"
     between = replace(old.hosts["n1"], unit=UnitState("inactive", "dead", result="success"), endpoint=None)
@@ -189,7 +189,7 @@ def test_restarted_says_what_is_missing() -> None:
     assert gate(replace(old, hosts={**old.hosts, "n1": failed})) == "n1: etcd is failed (failed, exit-code)"
     bare = replace(old.hosts["n1"], unit=UnitState("active", pid=7))
     assert gate(replace(old, hosts={**old.hosts, "n1": bare})) is not None
-    assert gate(lost(old, "n1")) == "n1: timed out"
+    assert gate(with_unreachable(old, "n1")) == "n1: timed out"
 
 
 def leaf(name: str) -> tuple[bytes, str]:
@@ -207,7 +207,7 @@ GOOD = Wire(Served(SERVER[0], True), Served(PEER[0], True), frozenset((2, 3)))
 
 def state_with_wire(wire: Wire | None, *voters: Voter) -> ClusterState:
     """Return the state of `voters`, by default three healthy ones. `wire` is the result of new connections to n1."""
-    state = observed(voters or [Voter()] * 3)
+    state = cluster_state(voters or [Voter()] * 3)
     return replace(state, hosts={**state.hosts, "n1": replace(state.hosts["n1"], wire=wire)})
 
 
@@ -222,7 +222,7 @@ def test_shows_holds_if_both_ports_serve_the_new_certificates() -> None:
 def test_shows_fails_if_the_ports_were_not_checked() -> None:
     assert shows_refusal(None) == "n1: its ports were not checked"
     gate = conditions.shows("n1", SERVER[1], PEER[1])
-    assert gate(lost(state_with_wire(GOOD), "n1")) == "n1: timed out"
+    assert gate(with_unreachable(state_with_wire(GOOD), "n1")) == "n1: timed out"
 
 
 @pytest.mark.parametrize("port", ["client", "peer"])
@@ -286,7 +286,7 @@ def test_linked_holds_if_the_links_are_unknown(wire: Wire | None) -> None:
 
 
 def test_every_stops_at_the_first_closed_gate() -> None:
-    state = observed([Voter()] * 3)
+    state = cluster_state([Voter()] * 3)
     evaluated = []
 
     def gate(reason: str | None) -> Gate:

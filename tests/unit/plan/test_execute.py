@@ -22,7 +22,7 @@ from etcdctl_remote.plan.events import (
 from etcdctl_remote.plan.execute import Executor
 from etcdctl_remote.plan.step import Plan, Progress, Stage
 from etcdctl_remote.remote.fleet import Fleet
-from tests.unit.plan.clusters import Voter, observed
+from tests.unit.plan.clusters import Voter, cluster_state
 from tests.unit.plan.executor_harness import (
     CLOSED,
     ExecutorHarness,
@@ -167,7 +167,7 @@ def test_an_interrupt_passes_through(where: str) -> None:
         raise KeyboardInterrupt
 
     time = FakeClock()
-    state = observed([Voter()])
+    state = cluster_state([Voter()])
     executor = Executor(
         Fleet({"n1": NamedHost("n1")}),  # type: ignore[dict-item]
         interrupt if where == "observe" else lambda dials: state,

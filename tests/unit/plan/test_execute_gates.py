@@ -24,7 +24,7 @@ from etcdctl_remote.plan.quorum_gate import Act, Intent
 from etcdctl_remote.plan.step import Gate, Plan, Progress, Stage, Transient
 from etcdctl_remote.plan.steps.leadership import MoveLeader
 from etcdctl_remote.remote.fleet import Fleet
-from tests.unit.plan.clusters import Voter, observed
+from tests.unit.plan.clusters import Voter, cluster_state
 from tests.unit.plan.executor_harness import CLOSED, OPEN, ExecutorHarness, FakeClock, FunctionStep
 
 
@@ -177,7 +177,7 @@ class RecordingMoveLeader(MoveLeader):
 def test_move_leader_is_skipped_for_a_known_follower_about_to_stop(
     leader: int, stops: bool, runs: int
 ) -> None:
-    harness = ExecutorHarness(state=lambda number: observed([Voter()] * 3, leader))
+    harness = ExecutorHarness(state=lambda number: cluster_state([Voter()] * 3, leader))
     step = RecordingMoveLeader("n2", "n3", 3, (), stops)
     gate = RecordingPermit((Intent(Act.MOVE_LEADER, "n2"),))
     harness.run(Stage("restart", (step, FunctionStep("n2", "restart")), gate=gate))
@@ -348,7 +348,7 @@ def test_the_deadline_is_explained() -> None:
 
 def test_without_an_explanation_the_reason_is_raised() -> None:
     time = FakeClock()
-    state = observed([Voter()])
+    state = cluster_state([Voter()])
     executor = Executor(Fleet({}), lambda dials: state, lambda event: None, clock=time, sleep=time.sleep)
     with pytest.raises(TimedOut, match="start: not now"):
         executor.run_stages(Plan("p", (Stage("start", (), until=CLOSED, deadline=1),)))
@@ -393,7 +393,7 @@ def test_crash_looping_process_is_not_waited_for() -> None:
 def test_a_running_member_is_waited_for_unless_it_is_a_silent_learner_on_a_full_disk(
     learner, free, responds, waited
 ):
-    state = observed([Voter(learner=learner), Voter(), Voter()], leader=1)
+    state = cluster_state([Voter(learner=learner), Voter(), Voter()], leader=1)
     first = replace(state.hosts["n1"], disk=Disk("/var/lib/etcd", 2 << 30, free))
     assert first.endpoint
     first = first if responds else replace(first, endpoint=None)

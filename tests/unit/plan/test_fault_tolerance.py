@@ -6,12 +6,12 @@ import pytest
 
 from etcdctl_remote.observed.member.member_state import Served, Wire
 from etcdctl_remote.plan import fault_tolerance
-from tests.unit.plan.clusters import Voter, observed
+from tests.unit.plan.clusters import Voter, cluster_state
 
 
 def state_with_cuts(size, *apart, down=(), one_sided=()):
     """Return a state in which the pairs in `apart` have no link. Of a pair in `halves`, only the first reports that."""
-    state = observed([Voter(alive=number not in down) for number in range(1, size + 1)])
+    state = cluster_state([Voter(alive=number not in down) for number in range(1, size + 1)])
     cut = {*apart, *((two, one) for one, two in apart), *one_sided}
     hosts = {}
     for name, host in state.hosts.items():
@@ -22,7 +22,7 @@ def state_with_cuts(size, *apart, down=(), one_sided=()):
 
 def test_quorum_with_two_silent_members_tolerates_no_failure():
     """n2 is down, and n3 has lost its certificates and answers only its peers. Writes work, but no more may fail."""
-    state = observed([Voter()] * 3)
+    state = cluster_state([Voter()] * 3)
     silent = {name: replace(state.hosts[name], endpoint=None, members=None) for name in ("n2", "n3")}
     state = replace(state, hosts={**state.hosts, **silent})
     assert (state.has_quorum, fault_tolerance.tolerates(state)) == (True, 0)
@@ -43,8 +43,8 @@ def test_quorum_with_two_silent_members_tolerates_no_failure():
         (state_with_cuts(5, (1, 2), (3, 4), (1, 5)), 1, "n1 and n5"),
         (state_with_cuts(5, (4, 5), down=(1,)), 1, "n4 and n5"),
         (state_with_cuts(5, (4, 5), down=(1, 2)), 0, "n4 and n5"),
-        (observed([Voter()] * 3), 1, ""),
-        (observed([Voter(), Voter(alive=False), Voter(alive=False)]), -1, ""),
+        (cluster_state([Voter()] * 3), 1, ""),
+        (cluster_state([Voter(), Voter(alive=False), Voter(alive=False)]), -1, ""),
     ],
 )
 def test_broken_links_lower_the_failure_tolerance(state, tolerance, expected):

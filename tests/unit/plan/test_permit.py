@@ -13,10 +13,10 @@ from etcdctl_remote.plan.quorum_gate import Act, Intent, Risk
 from etcdctl_remote.plan.step import Progress, Stage
 from etcdctl_remote.plan.steps.node import RestartEtcd
 from etcdctl_remote.remote.host import Host
-from tests.unit.plan.clusters import Voter, observed
+from tests.unit.plan.clusters import Voter, cluster_state
 from tests.unit.plan.executor_harness import ExecutorHarness, FunctionStep
 
-THREE = observed([Voter()] * 3)
+THREE = cluster_state([Voter()] * 3)
 RESTART = Intent(Act.RESTART, "n2")
 
 

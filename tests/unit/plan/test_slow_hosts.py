@@ -11,10 +11,10 @@ from etcdctl_remote.plan.permit import ROUTINE, permit, permit_to_stop_all
 from etcdctl_remote.plan.quorum_gate import Act, Intent, Risk
 from etcdctl_remote.plan.step import Stage
 from etcdctl_remote.remote.fence import StartBy
-from tests.unit.plan.clusters import Voter, observed
+from tests.unit.plan.clusters import Voter, cluster_state
 from tests.unit.plan.executor_harness import OPEN, ExecutorHarness, FunctionStep, NamedHost
 
-HEALTHY = observed([Voter()] * 3)
+HEALTHY = cluster_state([Voter()] * 3)
 
 
 def turn(node, *before):
@@ -73,7 +73,7 @@ def test_the_deadline_of_a_step_counts_from_the_last_question(asked_at, later):
 
 
 def test_restarting_one_of_two_members_needs_quick_answers_although_it_is_an_outage():
-    harness = replace(slow_harness(lambda state: None), state=lambda number: observed([Voter()] * 2))
+    harness = replace(slow_harness(lambda state: None), state=lambda number: cluster_state([Voter()] * 2))
     with pytest.raises(Refused, match="too slow"):
         harness.run(replace(turn("n1"), gate=permit(Intent(Act.RESTART, "n1"), accepted=[Risk.OUTAGE])))
 

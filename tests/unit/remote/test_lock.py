@@ -73,7 +73,7 @@ class HeldLock:
     node: Node
     first_line: str
 
-    def ended(self) -> str:
+    def why_ended(self) -> str:
         return "" if self.node.owner else "it was killed"
 
     def beat(self) -> None:

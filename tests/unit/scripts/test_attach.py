@@ -150,7 +150,7 @@ def test_a_binary_is_asked_for_its_version_but_a_script_is_not_run(tmp_path):
 
 @runs("lock/check")
 def test_a_change_through_the_api_is_refused_after_the_gates_deadline():
-    guarded = scripts.joined(scripts.load("lock/due"), scripts.load("lock/check"))
+    guarded = scripts.join(scripts.load("lock/due"), scripts.load("lock/check"))
     assert script_output("lock/check") == ""
     assert subprocess.run(sh(guarded, 0, ""), check=False).returncode == 79
 

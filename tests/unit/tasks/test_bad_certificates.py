@@ -139,6 +139,7 @@ def assert_refused(folder: Path, words: tuple[str, ...], *messages: str) -> None
     assert not [text for text in messages if text not in process.stderr], process.stderr
     assert process.stdout == ""
     error, hint = (line for line in process.stderr.splitlines() if line.startswith(("error: ", "  → ")))
-    assert error, hint
+    assert error.startswith("error: ")
+    assert hint.startswith("  → ")
     assert "hunter2" not in process.stderr
     assert files_without_journal(folder) == before

@@ -97,7 +97,7 @@ def test_unverified_certificate_backup_needs_the_cluster_name(tmp_path: Path) ->
     assert unproven in process.stderr
     assert "certs/demo restored" in process.stderr
     assert "127.0.0.1" in process.stderr, "it goes on to the hosts"
-    assert Store.beside(cluster).ensure_backup_signer().signed(b"x", signer.sign(b"x")), (
+    assert Store.beside(cluster).ensure_backup_signer().has_signed(b"x", signer.sign(b"x")), (
         "the key has come back with them"
     )
     again = run("restore", "--from", "latest", "--confirm", "demo", folder=tmp_path)

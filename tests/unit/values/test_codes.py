@@ -25,7 +25,7 @@ from etcdctl_remote.plan.step import Stage
 from etcdctl_remote.values.codes import Coded, code_of
 from tests.simulation.builders import deployed_world, desired_cluster
 from tests.unit.observed.host_states import HANGING_HOST, healthy_hosts, serving_host, status_of, stopped_host
-from tests.unit.plan.clusters import Voter, observed
+from tests.unit.plan.clusters import Voter, cluster_state
 from tests.unit.plan.executor_harness import ExecutorHarness
 from tests.unit.syntax import find_all, name_of, tree_of
 
@@ -169,7 +169,7 @@ def test_each_host_of_an_error_keeps_its_own_code() -> None:
 
 
 def test_a_gate_that_closes_during_a_run_gives_its_code_to_the_error() -> None:
-    harness = ExecutorHarness(state=lambda _: observed([Voter(), Voter(), Voter(alive=False)]))
+    harness = ExecutorHarness(state=lambda _: cluster_state([Voter(), Voter(), Voter(alive=False)]))
     stage = Stage("Restart n1", (), gate=permit(Intent(Act.RESTART, "n1")))
     with pytest.raises(Refused) as refused:
         harness.run(stage)

@@ -193,7 +193,7 @@ class AttachedObserver(Observer):
     def version(self, state: ClusterState) -> Version | None:
         """Return etcd's version: from the members' answers, or else from a program's output or an image's tag."""
         if reported := [status.version for status in state.endpoints.values() if status.version]:
-            return min(map(Version.leading, reported))
+            return min(map(Version.parse_leading, reported))
         for name, member in self.connections.members.items():
             etcd = member.etcd
             text = etcd.program

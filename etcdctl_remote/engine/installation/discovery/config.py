@@ -120,7 +120,7 @@ def key_in_file(flag: str) -> str:
     return f"{'client' if key == name else 'peer'}-transport-security.{key}"
 
 
-def ignored(flags: Flags, version: Version, *, in_file: bool) -> Iterator[str]:
+def ignored_settings(flags: Flags, version: Version, *, in_file: bool) -> Iterator[str]:
     """Name the settings that have no effect. As flags in our unit, they would take effect, or make etcd exit."""
     for name in sorted(flags):
         if not settings.flags()[name].known_to(version) or (in_file and name in _NOT_IN_FILES):

@@ -64,7 +64,7 @@ def refuse_early_repair(cluster: ClusterSpec, hosts: Mapping[str, HostState]) ->
 
 
 @reports("not-installed")
-def undeployed(desired: DesiredState, state: ClusterState) -> dict[str, str]:
+def undeployed_hosts(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     return {
         name: "etcdctl-remote has not installed etcd on this host: run `deploy` first"
         for name, host in state.hosts.items()

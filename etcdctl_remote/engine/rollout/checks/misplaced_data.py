@@ -19,7 +19,7 @@ MOVE_GUIDE = f'{page("docs/files.md")}, "Move the data to another disk"'
 REVERT_ADVICE = f"change the inventory back to match the host. To move data, see {MOVE_GUIDE}"
 
 
-def misplaced(desired: DesiredState, state: ClusterState) -> dict[str, str]:
+def misplaced_data(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     """Explain for each host why a deploy would separate the member from its data."""
     postponed = postponed_replacements(desired, state)
     return {

@@ -119,7 +119,7 @@ def during_downgrade(names: Collection[str], desired: DesiredState, state: Clust
     return {name: f"{cause}. {advise(name)}" for name in names}
 
 
-def unreleased(desired: DesiredState, state: ClusterState) -> dict[str, str]:
+def unreleased_versions(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     """Name members that run an unreleased version, such as a release candidate or a custom build."""
     link = desired.cluster.paths.etcd
     releases = {name: release_of(link, host) for name, host in state.hosts.items()}

@@ -24,13 +24,13 @@ from .identity import (
     other_members_data,
     refuse_adoption,
     two_clusters,
-    undeployed,
+    undeployed_hosts,
     wiped_members,
 )
 from .member_list import differences, interrupted_changes, unexplained_differences
-from .misplaced_data import misplaced
+from .misplaced_data import misplaced_data
 from .quota import quota_too_small
-from .release import during_downgrade, other_minor, other_release, unknown_release, unreleased
+from .release import during_downgrade, other_minor, other_release, unknown_release, unreleased_versions
 from .tls import loses_tls, new_without_tls, tls_differs, tls_differs_everywhere, two_schemes
 
 Check = Callable[[DesiredState, ClusterState], Mapping[str, str]]
@@ -56,7 +56,7 @@ def refuse_unsafe(desired: DesiredState, state: ClusterState, *, any_release: bo
         two_clusters,
         other_members_data,
         wiped_members,
-        misplaced,
+        misplaced_data,
         *host_setup.SETUP,
         host_setup.first_start_cleared,
         host_setup.user_missing,
@@ -64,7 +64,7 @@ def refuse_unsafe(desired: DesiredState, state: ClusterState, *, any_release: bo
         new_without_tls,
         tls_differs,
         two_schemes,
-        unreleased,
+        unreleased_versions,
         *last_checks,
     )
     _refuse_failing(f"deploy to {desired.cluster.name} would be unsafe", checks, desired, state)
@@ -72,7 +72,14 @@ def refuse_unsafe(desired: DesiredState, state: ClusterState, *, any_release: bo
 
 def refuse_non_members(desired: DesiredState, state: ClusterState) -> None:
     """Refuse to give certificates to a host that is not, or not yet, a member of this cluster."""
-    checks = (undeployed, foreign_process, other_cluster, two_clusters, other_members_data, misplaced)
+    checks = (
+        undeployed_hosts,
+        foreign_process,
+        other_cluster,
+        two_clusters,
+        other_members_data,
+        misplaced_data,
+    )
     _refuse_failing(f"not every host is a member of {desired.cluster.name}", checks, desired, state)
 
 
@@ -82,10 +89,10 @@ def refuse_unfit_hosts(desired: DesiredState, state: ClusterState, names: Collec
         refuse_unreachable(replace(state, unreachable=unseen))
     lost_certificates.refuse_lost(desired, state)
     title = f"cannot add {', '.join(names)} to {desired.cluster.name}"
-    host_checks = (foreign_process, foreign_data, other_cluster, misplaced, *host_setup.SETUP)
+    host_checks = (foreign_process, foreign_data, other_cluster, misplaced_data, *host_setup.SETUP)
     checks = [partial(_check_only, check, names) for check in host_checks]
     join_checks = partial(former_member, names), partial(other_minor, names), partial(during_downgrade, names)
-    cluster_checks = (two_clusters, unreleased, tls_differs_everywhere)
+    cluster_checks = (two_clusters, unreleased_versions, tls_differs_everywhere)
     _refuse_failing(title, (*checks, *join_checks, *cluster_checks), desired, state)
 
 
@@ -103,7 +110,14 @@ def refuse_unrestorable(desired: DesiredState, state: ClusterState) -> None:
     """
     refuse_unreachable(state)
     lost_certificates.refuse_lost(desired, state)
-    checks = (foreign_process, foreign_to_restore, misplaced, *host_setup.SETUP, unreleased, unknown_release)
+    checks = (
+        foreign_process,
+        foreign_to_restore,
+        misplaced_data,
+        *host_setup.SETUP,
+        unreleased_versions,
+        unknown_release,
+    )
     title = f"{desired.cluster.name} cannot be restored onto these hosts"
     _refuse_failing(title, (*checks, loses_tls), desired, state)
 

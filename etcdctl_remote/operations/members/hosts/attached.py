@@ -328,7 +328,7 @@ class AttachedHost(MemberHosts):
         etcd = self.located.etcd
         version = self.cluster.version
         owners_flags = {name: value for name, value in etcd.flags.items() if name.startswith(_FOR_PEERS)}
-        ignored = set(config.ignored(owners_flags, version, in_file=bool(etcd.config_file)))
+        ignored = set(config.ignored_settings(owners_flags, version, in_file=bool(etcd.config_file)))
         other_entries = [f"{member.id:x}={url}" for member in members for url in member.peer_urls]
         own_entries = [f"{owners_flags['name']}={url}" for url in urls]
         flags = {

@@ -166,7 +166,7 @@ def test_question_between_stages_is_not_overdrawn() -> None:
         live(StageStarted(1, 1, "Try it", ("laptop",)))
         live(StepDone("laptop", "try it", 0.1))
         asker = TerminalAsker(output, Terminal("demo\n"))
-        assert asker.typed("demo", "all is lost")
+        assert asker.confirm_by_name("demo", "all is lost")
         assert "✓ [1/1] Try it (laptop, 0.0 s)\n" in err.getvalue()
         time.sleep(0.25)
         assert err.getvalue().endswith("Type the name of the cluster (demo) to continue: ")

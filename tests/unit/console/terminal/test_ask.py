@@ -54,7 +54,7 @@ def test_an_abort_echoes_the_answer() -> None:
 def test_data_loss_is_confirmed_only_by_the_cluster_name() -> None:
     for answer, agreed in (("demo\n", True), ("yes\n", False), ("demo2\n", False), ("", False)):
         asker, err = asker_with(answer)
-        assert asker.typed("demo", "the data of demo is moved aside") is agreed
+        assert asker.confirm_by_name("demo", "the data of demo is moved aside") is agreed
         assert err.getvalue().startswith("Type the name of the cluster (demo) to continue: ")
 
 
@@ -72,7 +72,7 @@ def test_without_a_terminal_the_flag_is_named(redirected: str) -> None:
     with pytest.raises(UsageError) as yes:
         asker.confirm("Run this plan?")
     with pytest.raises(UsageError) as name:
-        asker.typed("demo", "data is lost")
+        asker.confirm_by_name("demo", "data is lost")
     with pytest.raises(UsageError) as password:
         asker.password("sudo password")
     assert "--yes" in yes.value.hint

@@ -8,12 +8,13 @@ from dataclasses import replace
 from typing import cast
 
 import pytest
-from hypothesis import given
+from hypothesis import example, given
 from hypothesis import strategies as st
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.engine.rollout import membership, restore_state
+from etcdctl_remote.engine.rollout.host_notes import stamp_of
 from etcdctl_remote.errors import Failed, Problem, Refused
 from etcdctl_remote.observed.host.file_state import Marker, PathState
 from etcdctl_remote.observed.host.unit_state import UnitConfig, UnitState
@@ -75,11 +76,11 @@ def test_hostile_member_name_cannot_inject_lines_into_units(name: str, urls: lis
     assert [line for line in after if line[1] != "ExecStart"] == [
         line for line in before if line[1] != "ExecStart"
     ]
-    (old_words,), (new_commands) = (
+    (old_words,), (new_words,) = (
         [systemd.arguments(value) for _, key, value in lines if key == "ExecStart"]
         for lines in (before, after)
     )
-    assert [word for word in new_commands[0] if word not in old_words] == (
+    assert [word for word in new_words if word not in old_words] == (
         [f"--initial-cluster={flag_value}"] if flag_value not in str(old_words) else []
     )
     pairs = [pair.partition("=") for pair in flag_value.split(",")]
@@ -205,6 +206,7 @@ def test_any_journal_line_gives_a_valid_timestamp_or_is_skipped(text: str) -> No
 
 @untrusted_input.few_examples
 @given(untrusted_input.TEXT | st.from_regex(r"\d{4,5}\d{4}T\d{6}( \w+)*", fullmatch=True))
+@example("20270103T094000 n2")
 def test_any_restore_note_is_well_formed_or_ignored(text: str) -> None:
     """Its stamp becomes part of a path, so a note with any other format is ignored."""
     state = serving_state(member_list())
@@ -214,7 +216,7 @@ def test_any_restore_note_is_well_formed_or_ignored(text: str) -> None:
         CLUSTER, replace(state, hosts={**state.hosts, "n2": replace(host, paths=paths)})
     )
     if note:
-        assert note.stamp == restore_state.stamp_of(note.began)
+        assert note.stamp == stamp_of(note.began)
         assert note.hosts == ("n2",)
         assert note.task in restore_state.TASKS
 

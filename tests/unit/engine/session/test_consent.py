@@ -29,7 +29,7 @@ class RecordingAsker:
         self.asked.append(question)
         return self.answer
 
-    def typed(self, cluster: str, cost: str) -> bool:
+    def confirm_by_name(self, cluster: str, cost: str) -> bool:
         self.asked.append(f"{cluster}: {cost}")
         return self.answer
 
@@ -148,9 +148,9 @@ class SlowAsker(RecordingAsker):
         self.now += self.after
         return super().confirm(question)
 
-    def typed(self, cluster: str, cost: str) -> bool:
+    def confirm_by_name(self, cluster: str, cost: str) -> bool:
         self.now += self.after
-        return super().typed(cluster, cost)
+        return super().confirm_by_name(cluster, cost)
 
 
 def test_two_minutes_are_time_enough_to_read_a_plan() -> None:

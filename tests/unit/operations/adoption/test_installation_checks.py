@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from etcdctl_remote.desired.inventory.model import Version
-from etcdctl_remote.engine.installation.discovery.config import ignored
+from etcdctl_remote.engine.installation.discovery.config import ignored_settings
 from etcdctl_remote.operations.adoption.installation_checks import member_obstacles, obstacles_between_members
 
 from .installations import cluster_of, installation
@@ -67,4 +67,4 @@ def test_a_gomaxprocs_computed_by_nproc_is_no_difference(gomaxprocs, differences
     ],
 )
 def test_what_etcd_ignores_in_a_config_file_is_left_out(version, flags, left_out):
-    assert list(ignored(flags, Version.parse(version), in_file=True)) == left_out
+    assert list(ignored_settings(flags, Version.parse(version), in_file=True)) == left_out

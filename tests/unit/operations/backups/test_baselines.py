@@ -24,7 +24,7 @@ from etcdctl_remote.plan.journal_entries import Baseline, beside
 from etcdctl_remote.remote.fleet import Fleet
 from tests.simulation.fake_hosts import ReplaySession, cluster_spec
 from tests.unit.backups.manifests import NOW, backup_with_keys, store, with_signing_key
-from tests.unit.plan.clusters import Voter, observed
+from tests.unit.plan.clusters import Voter, cluster_state
 
 GOOD = Baseline(1, 288, "good", accepted=True)
 EMPTY = Baseline(1, 7, "empty", fell_from=288)
@@ -100,9 +100,9 @@ def test_a_folder_that_cannot_be_looked_up_is_skipped(cluster, tmp_path):
 
 
 def state_at_revision(revision):
-    host = observed([Voter()]).hosts["n1"]
+    host = cluster_state([Voter()]).hosts["n1"]
     endpoint = replace(host.endpoint, cluster_id=1, revision=revision)
-    return replace(observed([Voter()]), hosts={"n1": replace(host, endpoint=endpoint)})
+    return replace(cluster_state([Voter()]), hosts={"n1": replace(host, endpoint=endpoint)})
 
 
 def observe_revisions(cluster, baselines, first, *later):

@@ -163,7 +163,7 @@ def test_verify_does_not_sign_unsigned_or_foreign_backups(
         assert drill(backup.content if restorable else Unrestorable("etcd does not take it")).doubt == ""
         (after,) = read_listing(folder, "demo").manifests
         assert after.drilled is restorable
-        assert signer.signed(after.text, after.signature)
+        assert signer.has_signed(after.text, after.signature)
 
 
 class ChangingStore(Folder):

@@ -145,7 +145,7 @@ def test_confirmed_lockout_does_not_cover_an_application_that_appears_later(
     class Overtaken(Person):
         """An operator during whose answer another application's folder appears."""
 
-        def typed(self, cluster: str, cost: str) -> bool:
+        def confirm_by_name(self, cluster: str, cost: str) -> bool:
             late.rename(tmp_path / "billing")
             return True
 

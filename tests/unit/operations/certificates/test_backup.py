@@ -246,11 +246,11 @@ def test_restoring_an_old_copy_keeps_the_backup_signing_key(
 
         assert os.WIFSIGNALED(killed_at(change, run_restore, "rename")) is (change < 2)
         restore(cluster, store, old, keyring_of(identity), NOW + timedelta(seconds=2 * change + 1))
-        assert store.ensure_backup_signer().signed(b"x", signer.sign(b"x"))
+        assert store.ensure_backup_signer().has_signed(b"x", signer.sign(b"x"))
     assert restore(cluster, store, old, keyring_of(identity), NOW) == ""
     (store.root / FILE).write_bytes(backup_key.new())
     restore(cluster, store, new, keyring_of(identity), NOW + timedelta(seconds=9))
-    assert store.ensure_backup_signer().signed(b"x", signer.sign(b"x"))
+    assert store.ensure_backup_signer().has_signed(b"x", signer.sign(b"x"))
 
 
 def test_restore_refuses_a_file_over_the_size_limit(

@@ -65,7 +65,7 @@ def test_a_client_is_signed_by_the_ca_for_clients_and_registered(spec: ClusterSp
     assert generation is not None
     (entry,) = read_register(store_root(spec))
     assert entry == issuance.certificate
-    assert generation.authorities.client.signed(entry.leaf.certificate)
+    assert generation.authorities.client.has_signed(entry.leaf.certificate)
     assert (entry.name, entry.leaf.subject, entry.leaf.usages) == ("app", "app", ("client",))
     assert entry.authority == "0001"
     assert entry.leaf.not_after == NOW + timedelta(days=spec.pki.leaf_days)

@@ -55,7 +55,7 @@ def test_replacement_takes_two_rolling_restarts_and_none_for_leaves(
     assert new.rotation is None
     assert new.ca_bundle == new.authorities.client.certificate != old.ca_bundle
     assert new.peer_ca_bundle == new.authorities.peer.certificate != old.peer_ca_bundle
-    assert not old.authorities.client.signed(new.leaf("n1", Kind.SERVER).certificate)
+    assert not old.authorities.client.has_signed(new.leaf("n1", Kind.SERVER).certificate)
     assert deployment.world.strangers == []
     if size > 1:
         deployment.assert_never_disrupted()

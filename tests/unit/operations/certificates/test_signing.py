@@ -37,7 +37,7 @@ class FixedAnswer:
     def confirm(self, question: str) -> bool:
         return self.answer
 
-    def typed(self, cluster: str, cost: str) -> bool:
+    def confirm_by_name(self, cluster: str, cost: str) -> bool:
         return self.answer
 
 

@@ -76,7 +76,7 @@ class DecliningOperator:
         self.asked.append(question)
         return False
 
-    def typed(self, cluster: str, cost: str) -> bool:
+    def confirm_by_name(self, cluster: str, cost: str) -> bool:
         raise AssertionError(cost)
 
 

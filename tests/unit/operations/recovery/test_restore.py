@@ -13,7 +13,7 @@ from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.engine.rollout import pending_change
 from etcdctl_remote.engine.rollout.restore_state import (
     advice,
-    unfinished,
+    unfinished_note,
 )
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.observed.host.file_state import PathState
@@ -156,7 +156,7 @@ def test_interrupted_undo_is_reported_with_advice_to_rerun_undo(tmp_path: Path) 
     count = 0
     for world in killed_runs(restored_world(desired), lambda world: plan_undo(desired, world, LATER)):
         state = observe_for_restore(desired, world)
-        last_restore = unfinished(desired.cluster, state)
+        last_restore = unfinished_note(desired.cluster, state)
         if last_restore and last_restore.undone and not state.has_quorum:
             assert str(last_restore).startswith("the undo of the restore that started on")
             assert "run `restore --undo` to finish it" in advice(last_restore)

@@ -110,7 +110,7 @@ class Lockable(CannedHost):
         self.run(command)
         return self
 
-    def ended(self) -> str:
+    def why_ended(self) -> str:
         return ""
 
     def beat(self) -> None:

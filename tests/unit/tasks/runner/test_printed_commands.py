@@ -196,7 +196,7 @@ STAGING = Commands(" -i staging.yaml", lambda task: task in TASKS)
     ],
 )  # fmt: skip
 def test_printed_command_gets_the_inventory_flag(written, printed):
-    assert STAGING.completed(written) == printed
+    assert STAGING.with_inventory(written) == printed
 
 
 @pytest.mark.parametrize(
@@ -204,7 +204,7 @@ def test_printed_command_gets_the_inventory_flag(written, printed):
     ["`deploy -i lab.yaml`", "`sudo systemctl start etcd`", "`etcdctl endpoint health`", "`nodes`", "start"],
 )
 def test_other_text_stays_as_it_is(text):
-    assert STAGING.completed(text) == text
+    assert STAGING.with_inventory(text) == text
 
 
 @pytest.mark.parametrize(
