@@ -1,6 +1,6 @@
 """The canary's counters and its report: the outages that applications would notice while a plan runs.
 
-Times are measured by one client that sends requests all the time, so they are upper bounds. A gap
+The canary is one client that sends requests all the time. The times that it measures are upper bounds. A gap
 is the time between two acknowledged writes. A stop is the time between two answers of a member that missed a request.
 """
 
@@ -72,12 +72,12 @@ class Tally:
         self._nodes = {name: _Streak() for name in nodes}
         self._stopped: dict[str, _Streak] = {}
         """The streaks of nodes that were down when the connection to them was lost, as in a reboot."""
-        self._leaders: dict[int, int] = {}
+        self._leaders: dict[int, int] = {}  # the leader's member ID, by raft term
         self.acknowledged = 0
         self.stale = 0
 
     def start_clock(self) -> None:
-        """Start the clock when a member can first be asked: the first write may have to wait, too."""
+        """Begin to measure gaps once a member can be asked, so that the wait for the first write counts as a gap too."""
         with self._lock:
             if self._writes.last is None:
                 self._writes.last = self._clock()

@@ -78,8 +78,9 @@ def none_runs(nodes: Collection[str]) -> Gate:
 
 
 def would_start(node: str, *, gets_data: bool = False) -> Gate:
-    """Nothing would keep `node` from starting again. If it is unhealthy already, only overrides count.
+    """Nothing would keep `node` from starting again.
 
+    If the member is unhealthy already, only `overrides` count: settings that would change its identity, membership or data.
     Pass `gets_data` if the restart makes etcd's user the owner of the data. It is then no obstacle that this user has
     no access to the data yet.
     """
@@ -99,7 +100,8 @@ def would_start(node: str, *, gets_data: bool = False) -> Gate:
 def has_restarted(node: str, outdated: Callable[[UnitState], bool]) -> Gate:
     """`node` runs with the desired configuration, is healthy, and has caught up.
 
-    Without the first condition, the old process would pass just before it exits.
+    `outdated` says whether a unit's process still has the old configuration. Without that check, the old process would
+    pass just before it exits.
     """
     ready = caught_up([node])
 
@@ -124,7 +126,7 @@ def has_all_links(node: str) -> Gate:
 
 def _why_unlinked(state: ClusterState, node: str) -> str:
     host = state.hosts.get(node)
-    if host is None or host.wire is None or host.wire.links is None:
+    if host is None or host.wire is None or host.wire.links is None:  # `wire`: what new connections showed
         return ""
     peer_ids = {name: other.member_id for name, other in state.serving.items() if name != node}
     unlinked = [

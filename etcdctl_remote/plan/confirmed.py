@@ -1,7 +1,7 @@
 """What the operator has confirmed. A step outside it never runs.
 
 A long task plans each part again just before it runs, and certificates, sizes or the leader may differ by then. So
-steps are compared only by their kind and their node. Those that disturb a member are also counted.
+steps are compared only by their kind and their node. A step that disturbs a member may run only as often as confirmed.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ class ConfirmedPlan:
     plan: Plan
     announced: tuple[type[Step], ...] = ()
     """Further kinds of steps, which could not be listed beforehand."""
-    used: Counter[Action] = field(default_factory=Counter)
+    used: Counter[Action] = field(default_factory=Counter)  # the disturbing steps admitted so far
 
     def admit(self, part: Plan) -> Plan:
         """Return `part` with gates that accept only the confirmed risks, and count its disturbing steps as used.
@@ -74,8 +74,8 @@ class ConfirmedPlan:
     def _with_confirmed_risks(self, stage: Stage) -> Stage:
         """Drop from a permit the severe risks that the confirmed plan did not show, and add the routine ones that it did.
 
-        A permit that was planned while a member was slow accepts no risk, because the verdict was a refusal. It needs
-        the routine risks to open once that member is back.
+        If a member was slow while `stage` was planned, the gate's verdict was a refusal, so the permit accepts no risk.
+        Without the routine risks, which a plain yes accepts, that permit would stay closed even after the member is back.
         """
         if not isinstance(stage.gate, Permit):
             return stage

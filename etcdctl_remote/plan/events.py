@@ -48,7 +48,7 @@ class Said:
 
 @dataclass(frozen=True)
 class StepFailed:
-    """A step has failed; the host may be anywhere between before and after."""
+    """A step has failed. It may have made none, some or all of its changes on the host."""
 
     host: str
     step: str
@@ -75,7 +75,7 @@ class Waiting:
 
 @dataclass(frozen=True)
 class Watched:
-    report: CanaryReport
+    report: CanaryReport  # what the canary saw while the plan ran
 
 
 @dataclass(frozen=True)
@@ -105,7 +105,7 @@ class AtRevision:
 
 @dataclass(frozen=True)
 class BackedUp:
-    """A backup and its manifest were stored. The journal vouches for a backup that no key has signed."""
+    """A backup and its manifest were stored. This journal entry proves the origin even of an unsigned backup."""
 
     name: str
     sha256: str

@@ -98,10 +98,10 @@ class Executor:
         Return the observation after the last step; None if there was none.
         """
         refuse_unpermitted(plan)
-        refuse_recorded(self.fleet, plan)
-        undisturbed_state = planned_from
+        refuse_recorded(self.fleet, plan)  # no private key may pass through a sudo that records its input
+        undisturbed_state = planned_from  # the last observation, unless a member was disturbed since
         state_after_stage = None
-        started: dict[str, HostState] = {}
+        started: dict[str, HostState] = {}  # members that this run started, as seen before their start
         for number, stage in enumerate(plan.stages, 1):
             permit_follows = number < len(plan.stages) and isinstance(plan.stages[number].gate, Permit)
             self.still_ours()
@@ -125,7 +125,7 @@ class Executor:
         return state_after_stage
 
     def _check_starts(self, stage: Stage, state: ClusterState | None) -> dict[str, HostState]:
-        """Refuse an unsafe start, and return the hosts that start with a log. Without a `state`, observe first."""
+        """Refuse an unsafe start, and return the starting hosts that have a write-ahead log. Observe if `state` is None."""
         if not hosts_to_start(stage.steps):
             return {}
         state = state or self.observe(())
@@ -295,7 +295,7 @@ class Executor:
                     rerun=True,
                 )
             crashes = {node: state.hosts[node].unit.crashes for node in stage.hosts if node in state.hosts}
-            initial_crashes = crashes | initial_crashes
+            initial_crashes = crashes | initial_crashes  # keep each node's first count
             crashing = sorted(
                 node for node, count in crashes.items() if count - initial_crashes[node] >= CRASHES
             )
@@ -307,7 +307,7 @@ class Executor:
 
 
 def _may_move_data(stage: Stage, state: ClusterState | None) -> bool:
-    """Whether a stage works on the host of a stopped member, which may then have another log."""
+    """Whether a stage works on the host of a stopped member. Its steps may replace that member's data and log."""
     hosts = state.hosts if state else {}
     return any(name in hosts and not hosts[name].unit.running for name in stage.hosts)
 
@@ -327,16 +327,20 @@ def _is_down(host: HostState, state: ClusterState) -> bool:
     """Whether etcd will not get ready by itself. A learner that has no room for its snapshot never exits."""
     if host.unit.running:
         return host.endpoint is None and full(host) and any(member.learner for member in state.members)
+    # kubelet and container engines start etcd with a delay, so it may still come up.
     if host.installed and not host.installed.runner.acts_at_once:
         return False
     return not host.unit.preparing
 
 
 def with_start_deadline(host: Host, state: ClusterState | None) -> Host:
-    """Return the host with a deadline: its first write must start soon after the observation `state`."""
+    """Return the host with a deadline: its first write must start soon after the observation `state`.
+
+    The deadline is a value of the host's uptime (`up`), which unlike its time of day cannot be set.
+    """
     host_state = state.hosts.get(host.name) if state else None
     if state is None or host_state is None or host_state.up is None:
         return host
-    asked_later = max(0.0, state.taken_at - host_state.read_at)
+    asked_later = max(0.0, state.taken_at - host_state.read_at)  # members may be asked after the host
     start_by = StartBy(host_state.up + asked_later + START_WITHIN, halting=bool(host_state.halting))
     return FencedHost(host.name, host, start_by)

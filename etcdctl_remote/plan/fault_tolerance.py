@@ -36,7 +36,7 @@ def broken_links(state: ClusterState) -> tuple[BrokenLink, ...]:
 
 
 def _lack_link(first: MemberView, second: MemberView) -> bool:
-    return second.name in first.cut or first.name in second.cut
+    return second.name in first.cut or first.name in second.cut  # `cut`: the members it has no link with
 
 
 def tolerates(state: ClusterState) -> int | None:

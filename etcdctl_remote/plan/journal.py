@@ -153,7 +153,7 @@ class Journal:
         with self._lock:
             descriptor = os.open(self._path, os.O_RDWR | os.O_APPEND | os.O_CREAT, 0o600)
             try:
-                _lock_file(descriptor, 0.0 if self._warned else PATIENCE)
+                _lock_file(descriptor, 0.0 if self._warned else PATIENCE)  # wait only until the first failure
                 os.write(descriptor, _missing_newline(descriptor) + line.encode())
                 if event != "done":
                     durable.sync(descriptor)

@@ -55,9 +55,9 @@ class Baseline:
     cluster_id: int
     revision: int
     name: str = ""
-    """The backup; empty if the task only asked the members."""
+    """The name of the backup that has this revision; empty if the task only asked the members."""
     accepted: bool = False
-    """Whether it replaces the earlier baselines, as a sound backup does. If not, it can only raise them."""
+    """Whether this revision replaces the earlier baselines, as that of a sound backup does. If not, it only raises them."""
     fell_from: int = 0
     """The revision that the cluster had reached before it lost its history; 0 if it has lost none."""
 
@@ -85,7 +85,7 @@ class NewerMember:
     cluster_id: int
     member_id: int
     log_id: str
-    """See `HostState.log_id`. A restore by hand keeps the cluster ID and the member ID, but changes this one."""
+    """Identifies the member's write-ahead log. A restore by hand keeps the cluster and member IDs, but changes `log_id`."""
     revision: int
     """The revision of its database; 0 if unknown."""
     at: datetime
@@ -171,7 +171,7 @@ def read_backwards(path: Path) -> Iterator[str]:
             return
         with path.open("rb") as file:
             offset = file.seek(0, os.SEEK_END)
-            rest = b""
+            rest = b""  # the end of a line that begins in an earlier block
             while offset:
                 size = min(offset, max(BLOCK, len(rest)))
                 offset = file.seek(offset - size)

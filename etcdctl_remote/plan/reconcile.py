@@ -19,6 +19,7 @@ def files(desired: HostSpec, host: HostState, loads: Iterable[str] = ()) -> list
     """Return the steps that bring directories, files, links and the unit to the desired state.
 
     The unit goes last: it must never name a file that is not there yet.
+    `loads` names other changes that etcd loads at its next start, such as a new version.
     """
     changed_units = files_to_write([spec for spec in desired.files if spec.path == Layout.UNIT], host)
     other_files = [spec for spec in desired.files if spec.path != Layout.UNIT]
@@ -76,7 +77,7 @@ def _dir_differs(desired: DirSpec, present: PathState | None) -> bool:
     if present is None:
         return True
     usable_shared = desired.shared and present.foreign_entries and _can_stay(desired, present)
-    if not present.orphan and (desired.keeps_permissions or usable_shared):
+    if not present.orphan and (desired.keeps_permissions or usable_shared):  # orphan: owner deleted
         return False
     expected = ("directory", desired.mode, desired.owner, desired.group)
     return (present.kind, present.mode, present.owner, present.group) != expected
@@ -90,13 +91,13 @@ def _keeps_mode(desired: DirSpec, host: HostState) -> bool:
     present = directory(host, desired.path)
     if present is None or present.owner != desired.owner:
         return False
-    only_owner_writes = present.mode & 0o722 == 0o700
+    only_owner_writes = present.mode & 0o722 == 0o700  # the owner has rwx, and nobody else has w
     return only_owner_writes and has_other_files(host, desired.path)
 
 
 def _can_stay(desired: DirSpec, present: PathState) -> bool:
     """Whether a directory can stay as it is: root's files are safe in it, and those who need them have access."""
-    return present.holds_files_for("" if desired.mode & 1 else desired.group)
+    return present.holds_files_for("" if desired.mode & 1 else desired.group)  # mode & 1: all may enter
 
 
 def _link_differs(desired: LinkSpec, present: PathState | None) -> bool:

@@ -98,7 +98,7 @@ class Stage:
     deadline: float = 120.0
     """Seconds to wait for `until`."""
     dials: tuple[str, ...] = ()
-    """Nodes whose ports get a new connection for `until`, which checks what they present."""
+    """Nodes whose ports are tested with a new connection, so that `until` can check their certificates and links."""
     kind: StageKind = StageKind.OTHER
     outlined: bool = False
     """Whether the title says enough, so that the plan lists the steps only with --diff."""

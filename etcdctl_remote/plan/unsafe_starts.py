@@ -36,7 +36,10 @@ def planned_copies(steps: Iterable[Step]) -> dict[str, StartCopy]:
 
 
 def unsafe_start(steps: Sequence[Step], state: ClusterState) -> Refused | None:
-    """Return a refusal if the steps start a member with an override that they do not remove, or without its copy."""
+    """Return a refusal if the steps start a member with an override that they leave, or without a needed copy of its data.
+
+    An override is a setting with which the start would change the member's identity, membership or data.
+    """
     rewritten = {step.host for step in steps if isinstance(step, InstallUnit | LoadUnit | TakeOver)}
     reasons = {}
     for name in sorted(hosts_to_start(steps) & state.hosts.keys()):
@@ -53,7 +56,7 @@ def unsafe_start(steps: Sequence[Step], state: ClusterState) -> Refused | None:
 
 
 def with_logs(steps: Iterable[Step], state: ClusterState) -> dict[str, HostState]:
-    """Select the hosts whose member these steps start with a log."""
+    """Select the hosts whose member these steps start, and that have a write-ahead log before that start."""
     started = (state.hosts.get(step.host) for step in steps if isinstance(step, StartEtcd | RestartEtcd))
     return {host.node: host for host in started if host and host.log_id}
 
@@ -61,7 +64,7 @@ def with_logs(steps: Iterable[Step], state: ClusterState) -> dict[str, HostState
 def lost_logs(before: Mapping[str, HostState], state: ClusterState) -> Failed | None:
     """Return a failure if a member no longer has the log that it was started with. It may well look healthy.
 
-    The wait ends at the first such member. The copies of the others are named too, because they may be next.
+    The executor stops waiting at the first such member. Others may lose their data next, so their copies are named too.
     """
     lost = sorted(name for name, host in before.items() if _has_lost_log(host, state))
     if not lost:

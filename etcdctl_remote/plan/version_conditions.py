@@ -9,7 +9,7 @@ from .step import Gate
 
 
 def agreed_on(line: str, nodes: Collection[str]) -> Gate:
-    """Every one of `nodes` reports this minor version as the cluster version.
+    """Every one of `nodes` reports the minor version `line`, such as 3.6, as the cluster version.
 
     The leader sets it to the lowest minor version of all members, every four seconds, while all are reachable.
     """

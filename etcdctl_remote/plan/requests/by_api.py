@@ -37,8 +37,8 @@ from .interface import (
 
 WAIT = 30.0
 """Seconds for an answer. etcd gives up on a request by itself before that."""
-_ALARMS = {1: "NOSPACE", 2: "CORRUPT"}
-_DEACTIVATE = 2
+_ALARMS = {1: "NOSPACE", 2: "CORRUPT"}  # by etcd's numbers
+_DEACTIVATE = 2  # etcd's number for the action that disarms an alarm
 _NEVER_TRUE = {"result": 2, "target": 2, "mod_revision": 0}
 """The condition of a transaction that never holds: a key's last revision is less than 0."""
 _BLOB = 3

@@ -38,7 +38,7 @@ class ByEtcdctl:
     def cluster_id(self) -> int:
         text = self._member_list()
         with self._explain_bad_output("member list", text):
-            return etcdctl.listed_by(text)[0]
+            return etcdctl.listed_by(text)[0]  # the cluster ID in the answer's header
 
     def count(self, key: str, *, prefix: bool = False, revision: int = 0, wait: int = 5) -> int:
         selection = (key, "--prefix") if prefix else (key,)

@@ -18,7 +18,7 @@ class BeginRecord:
 
     host: str
     unit: str
-    obsolete: tuple[str, ...]
+    obsolete: tuple[str, ...]  # the files that only the old unit needs
     programs: tuple[str, ...]
     diff: str = ""
 
@@ -67,7 +67,7 @@ class CopyRelease:
 
     host: str
     version: str
-    build: str
+    build: str  # the version of the package that the programs come from; empty if none
     pid: int
     etcdctl: str
     etcdutl: str

@@ -28,7 +28,7 @@ MANIFEST = "/etc/kubernetes/manifests/kube-apiserver.yaml"
 class WriteClientFiles(WriteFiles):
     """Write a set of files on a host and switch the links to it. Containers with an earlier set get the files too."""
 
-    to: str = field(kw_only=True)
+    to: str = field(kw_only=True)  # the client's directory on the host
 
     def run(self, host: Host, progress: Progress) -> None:
         write(host, self.files, self.dirs, self.links, by=Command(scripts.load("clients/write"), (self.to,)))
@@ -58,6 +58,7 @@ class WriteFolder:
             gitignore.ignore(self.folder, gitignore.CLIENT_FILES)
             for file in self.files.files:
                 disk.put(Path(file.path), file.data)
+            # The links still point to the previous set.
             sets_to_keep = {links[0].resolve(), new_set.resolve()}
             for link in links:
                 disk.link(link, self.files.name)

@@ -35,7 +35,7 @@ class EditSnapshot:
     """Returns the lines of the transaction for a snapshot, which may not exist yet when the plan is made."""
     data: str
     user: str
-    tool: str
+    tool: str  # etcdutl, or etcdctl for 3.4
     login: Login | None = None
     """A user that gets this password and the role root."""
     diff: str = ""
@@ -50,6 +50,7 @@ class EditSnapshot:
             self.into.symlink_to(self.snapshot.absolute())
             return "no key was found to change"
         size = self.snapshot.stat().st_size
+        # The last value is the free space that the host needs, in KiB.
         values = (self.data, self.user, self.tool, temporary_root(), str((2 * size + MARGIN) >> 10))
         command = Command(
             scripts.load("restore/edit"), values, about=self.title, timeout=restore_timeout(size)

@@ -105,6 +105,7 @@ def _with_slow_upload_advice(progress: Progress) -> Callable[[int, int], None]:
     def report(done: int, total: int) -> None:
         nonlocal advised
         took = time.monotonic() - began
+        # At the speed so far, the whole upload takes at most SLOW_UPLOAD_SECONDS.
         fast_enough = took * (total - WINDOW) <= SLOW_UPLOAD_SECONDS * (done - WINDOW)
         if advised or took < SPEED_SAMPLE_SECONDS or fast_enough:
             progress(done, total)
@@ -122,7 +123,7 @@ class UnpackPackage:
 
     host: str
     version: str
-    build: str
+    build: str  # the version of the distribution's package
     diff: str = ""
 
     def __str__(self) -> str:

@@ -120,4 +120,4 @@ def _transact(etcd: MemberApi, keys: Sequence[KeyValue]) -> int | SkipReason:
 
 
 def _size(keys: Sequence[KeyValue]) -> int:
-    return sum(2 * len(pair.key) + len(pair.value) for pair in keys)
+    return sum(2 * len(pair.key) + len(pair.value) for pair in keys)  # a key is in the comparison and the put

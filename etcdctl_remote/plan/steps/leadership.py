@@ -40,6 +40,7 @@ class MoveLeader:
         """
         host = state.hosts.get(self.host)
         endpoint = host.endpoint if host else None
+        # A `leader` of 0 means that the member knows none.
         return self.stops and endpoint is not None and endpoint.leader not in (0, endpoint.member_id)
 
     def run(self, host: Host, progress: Progress) -> str | None:

@@ -28,7 +28,7 @@ from .trial_start import NO_OTHER_COMMANDS, TRIAL_SERVICE, UNIT
 NOT_TRIED = 84
 """Exit code of the script for a unit that cannot safely run beside its member."""
 NOT_LOADED = 85
-"""Exit code of the script if the files pass, but systemd would use an earlier state of them."""
+"""Exit code of the script if the unit's files pass the trial, but systemd has not loaded their last edit."""
 
 _ISOLATION = f"""\
 PrivateNetwork=yes
@@ -39,7 +39,7 @@ PIDFile=
 WatchdogSec=0
 FailureAction=none
 """
-"""Settings that keep the copy from using the member's network and files. Those files may not exist any more."""
+"""Settings that keep the copy from using the member's network and files. The member's files may not exist any more."""
 
 
 @dataclass(frozen=True)

@@ -120,7 +120,7 @@ class StartEtcd:
     wait: bool = False
     """Whether the host then waits briefly for etcd to be ready. Waiting costs the host less than being observed."""
     runner: Stoppable = OUR_UNIT
-    copy: StartCopy | None = None
+    copy: StartCopy | None = None  # a copy of the data to make first, if the start may erase the data
 
     def __str__(self) -> str:
         start = f"start etcd{_reload_remark(self.runner)}"
@@ -159,7 +159,7 @@ class RestartByRunner(RestartEtcd):
     runner: Stoppable = OUR_UNIT
     pid: int = 0
     copy: StartCopy | None = None
-    """Made while the member is stopped. If that fails or is interrupted, the member stays stopped."""
+    """The copy of the data to make while the member is stopped. If copying fails or is interrupted, it stays stopped."""
 
     def __str__(self) -> str:
         restart = f"stop etcd, {self.copy}, and start etcd" if self.copy else super().__str__()

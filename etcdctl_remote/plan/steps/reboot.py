@@ -79,7 +79,7 @@ class Reboot:
     reconnect: Callable[[str], None] = field(repr=False, compare=False)
     lock_again: Callable[[str], None] = field(repr=False, compare=False)
     needed: Callable[[], bool] | None = field(default=None, repr=False, compare=False)
-    """Asks whether the host needs a reboot. It must cache the answer: after a slow one, the step is repeated."""
+    """Asks whether the host needs a reboot. It must cache its answer, because a slow answer makes the step run again."""
     diff: str = ""
 
     def __str__(self) -> str:

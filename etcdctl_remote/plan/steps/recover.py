@@ -35,7 +35,7 @@ class SnapshotFromData:
     programs: str
     last: str
     """The name of the log's last file."""
-    tail: Tail
+    tail: Tail  # where the log ends, and the records that mark all of it as committed
     into: Path
     diff: str = ""
     copy: str = f"{PREPARED}.new"

@@ -98,6 +98,7 @@ class SaveSnapshot:
         finally:
             part.unlink(missing_ok=True)
         durable.sync_folder(folder)
+        # A snapshot is named STAMP-etcd-VERSION.db.
         same_version = folder.glob(f"*-etcd-{self.into.name.rpartition('-')[2]}")
         for old in sorted(same_version, key=lambda path: path.stat().st_mtime)[: -self.keep]:
             old.unlink()
@@ -108,7 +109,7 @@ class EnableDowngrade:
     """Enable a downgrade to a minor version. The cluster changes its storage format, and accepts older binaries."""
 
     host: str
-    line: str
+    line: str  # the minor version, such as 3.5
     etcdctl: tuple[str, ...]
     title: str = ""
     diff: str = ""
@@ -155,7 +156,7 @@ class RewriteMembers:
 
     def run(self, host: Host, progress: Progress) -> None:
         for member in read_member_list(host, self.etcdctl):
-            if member.learner or member.odd or not member.peer_urls:
+            if member.learner or member.odd or not member.peer_urls:  # `odd`: it has an invalid peer URL
                 continue
             urls = f"--peer-urls={','.join(member.peer_urls)}"
             words = (*self.etcdctl, "member", "update", f"{member.id:x}", urls)

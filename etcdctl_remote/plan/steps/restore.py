@@ -98,6 +98,7 @@ class Places:
     @property
     def first(self) -> bool:
         """Whether no earlier run has moved anything, so the present data is the data to keep."""
+        # In a first run, both stamps begin with that run's time.
         return self.superseded_stamp.startswith(self.old_data_stamp)
 
     @property

@@ -151,7 +151,7 @@ def _save(source: SnapshotSource, into: Path, sent: Callable[[int], None]) -> Su
     """Save a snapshot, limited to the size that the database can have grown to, and to the free space on this disk."""
     try:
         free = shutil.disk_usage(into.parent).free
-        room = free - free // 20
+        room = free - free // 20  # 5 % stays free
         limit = room if source.size is None else min(room, 2 * source.size + GROWTH)
         return _write(source, into, sent, limit)
     except OSError as error:

@@ -83,7 +83,7 @@ class TrialStart:
     user: str
     unit: str
     """The unit, as it is written or will be."""
-    release: str
+    release: str  # the directory of etcd's binaries
     name: str
     address: str
     """The host's address, in the form used in a URL."""
