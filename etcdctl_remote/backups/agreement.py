@@ -9,7 +9,7 @@ from ..values.untrusted import line
 from .manifest_fields import MESSAGE_LENGTH, Message, NodeName
 
 NEVER_TRUE = "The cluster never had this state"
-"""Marks a partial salvage in `why`. Stored manifests have no other sign of one: never change these words."""
+"""Words in `why` that mark data salvaged only in part. Stored manifests have no other sign of that: never change them."""
 
 
 class Confirmation(StrEnum):

@@ -293,7 +293,7 @@ class Upload:
     file: BinaryIO
     sent: Sent
     size: int
-    sums: list[bytes] = field(default_factory=list)
+    sums: list[bytes] = field(default_factory=list)  # the MD5 of each part
     furthest: int = 0
     """How many bytes were reported as progress."""
     over: threading.Event = field(default_factory=threading.Event)
@@ -302,7 +302,7 @@ class Upload:
     @property
     def part(self) -> int:
         """The size of a part: `PART`, or as much more as keeps the upload within `PARTS` parts."""
-        return max(PART, -(-self.size // PARTS))
+        return max(PART, -(-self.size // PARTS))  # the division rounds up
 
     def read(self, size: int = -1) -> bytes:
         if self.over.is_set():

@@ -1,6 +1,6 @@
-"""Keep a file that was damaged after its drill from taking the place of a good backup.
+"""Keep a file that was damaged after its drill (test restore) from taking the place of a good backup.
 
-The policy reads only manifests. So before anything is deleted, the files that it relies on are compared with their
+The retention policy reads only manifests. So before anything is deleted, the files that it relies on are compared with their
 checksums. A backup that differs stays, but no longer counts, and the policy decides again without it.
 """
 
@@ -37,7 +37,7 @@ def without_damaged(
 
 def _relied_on(decisions: Sequence[Decision]) -> list[Manifest]:
     """List the kept backups that justify deleting others; none if nothing is deleted."""
-    if all(decision.reasons for decision in decisions):
+    if all(decision.reasons for decision in decisions):  # a backup with `reasons` is kept
         return []
     best = (decision.manifest for decision in decisions if RELIED_ON.intersection(decision.reasons))
     return [backup for backup in best if not backup.failed]

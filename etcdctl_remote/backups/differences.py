@@ -39,8 +39,8 @@ class History:
 
     node: str
     path: Path
-    compacted: int
-    last: int
+    compacted: int  # the revision up to which the history is compacted
+    last: int  # the newest revision
 
     @classmethod
     def read(cls, node: str, path: Path) -> History:
@@ -84,6 +84,7 @@ def differences(first: History, second: History, reached: int = 0) -> Iterator[D
             yield Difference(key, revision)
         elif revision > lacking.compacted:
             yield Difference(key, revision, lacking.node)
+        # `lacking` may have compacted this put away. That can be judged only if `holder` goes up to that compaction.
         elif key and len(name) == _PUT_NAME_BYTES and holder.last >= lacking.compacted:
             suspects[key] = Difference(key, revision, lacking.node)
     yield from suspects.values()
@@ -109,7 +110,7 @@ def _read_bucket(path: Path, name: bytes) -> Iterator[Entry]:
 
 
 def _revision_number(name: bytes) -> int:
-    return int.from_bytes(name[:8])
+    return int.from_bytes(name[:8])  # a name begins with its revision, in 8 big-endian bytes
 
 
 def _key(message: bytes) -> bytes:

@@ -2,6 +2,7 @@
 
 The same shell functions do this on this computer and on a node. The member listens on sockets in its own directory, so it
 uses no port and no other user can reach it. If the snapshot has etcd's auth enabled, we are its root user.
+The argument `compact` is a revision to which the member compacts its history before it is asked, or 0 for none.
 """
 
 from __future__ import annotations
@@ -39,7 +40,7 @@ NO_ROOM = 28
 _ABOUT = "run a test restore of the snapshot"
 _LONGEST = 24 * 3600.0
 """Seconds for a test restore on this computer, which has the lowest priority and may sleep meanwhile."""
-_AUTH = "Authentication Status"
+_AUTH = "Authentication Status"  # begins a line that the script prints only if auth is on
 
 
 class Unrestorable(Failed):

@@ -40,10 +40,10 @@ from .manifest_fields import (
     with_keys,
 )
 
-PLAIN = 1
+PLAIN = 1  # the numbers of the formats above
 WITH_SIGNATURE = 2
 WITH_AGREEMENT = 3
-FORMAT = 4
+FORMAT = 4  # the newest format
 MAX_MANIFEST_BYTES = 1 << 20
 """The most bytes of a manifest. A real one has a few thousand."""
 SUFFIX = ".json"

@@ -27,8 +27,8 @@ def newest_first(
 ) -> list[Manifest]:
     """Sort backups by date. With `by_revision`, assume a wrong clock wherever revisions contradict the dates.
 
-    `journal_order` names the backups whose order is known, oldest first. `doubted` backups are placed by date, and
-    never move another backup.
+    `journal_order` names the backups whose order is known, oldest first. `doubted` backups, whose origin is not
+    proven, are placed by date, and never move another backup.
     """
     backups = list(manifests)
     proven = {backup.name: backup for backup in backups if backup.name not in doubted}

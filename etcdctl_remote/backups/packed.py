@@ -34,8 +34,8 @@ SPARE = 64 << 20
 _GZIP = b"\x1f\x8b"
 _ZIP = (b"PK\3\4", b"PK\5\6")
 _TAR = b"ustar"
-_TAR_AT = 257
-_HEAD = 512
+_TAR_AT = 257  # the offset of those bytes in a tar file
+_HEAD = 512  # bytes that are read to recognise a format
 _UNSUPPORTED = {
     b"\xfd7zXZ\0": "xz",
     b"BZh": "bzip2",

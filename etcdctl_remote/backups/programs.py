@@ -55,7 +55,7 @@ def unpack_local_programs(
 def _fetch(
     release: ReleaseSpec, version: Version, arch: str, cache: Path, tell: Callable[[str], None]
 ) -> Archive | None:
-    """Older releases have no build for every Mac, and a mirror may keep only those for Linux. That stops no task."""
+    """Download the archive; None if there is none for this Mac. Older releases and some mirrors lack that build."""
     try:
         return acquire(release, version, arch, cache, tell)
     except UsageError as problem:
@@ -71,7 +71,7 @@ def _unpack(archive: Path, names: tuple[str, ...], folder: Path) -> None:
     partial = Path(tempfile.mkdtemp(prefix="unpacking.", dir=folder.parent))
     try:
         for path, content in _files_in(archive):
-            name = path.partition("/")[2]
+            name = path.partition("/")[2]  # the archive has one folder at its top
             if name in names:
                 with (partial / name).open("wb") as file:
                     shutil.copyfileobj(content, file)

@@ -15,7 +15,7 @@ from ..etcd_files.bbolt import MAGIC
 _MAGIC = struct.pack("<I", MAGIC)
 """The bytes that bbolt writes after the header of its first page."""
 _MAGIC_OFFSET = 16
-_SECTOR = 512
+_SECTOR = 512  # a database's size is a multiple of this; a snapshot has 32 bytes more
 
 
 def has_magic(head: bytes) -> bool:
@@ -33,5 +33,5 @@ def append_checksum(path: Path) -> None:
     """Turn a database file into a snapshot, by appending its SHA-256."""
     with path.open("r+b") as file:
         checksum = hashlib.file_digest(file, "sha256").digest()
-        file.seek(0, 2)
+        file.seek(0, 2)  # the end of the file
         file.write(checksum)

@@ -1,7 +1,8 @@
 """Which backups stay, and why. Pure.
 
-One backup is kept for each hour, day, week and month (UTC) that has any: the newest drilled one, or else the newest. If
-the cluster was rebuilt with another id in that period, one is kept for each id.
+One backup is kept for each hour, day, week and month (UTC) that has any: the newest that *counts*, or else the newest. If
+the cluster was rebuilt with another id in that period, one is kept for each id. A backup counts if it has passed its
+drill (test restore), and nothing suggests that its data is not the cluster's true data.
 
 The policy is also applied without the backups that are disputed, are unconfirmed or have failed their drill, so that a
 long outage or a damaged database pushes out no good one.

@@ -188,7 +188,7 @@ class SftpUpload:
     sent: Sent
     begun: bool = False
     """Whether the partial file on the server is from this upload."""
-    furthest: int = 0
+    furthest: int = 0  # how many bytes were hashed and reported as progress
     total: hashlib._Hash = field(default_factory=hashlib.sha256)
 
     def begin(self, partial_size: int) -> int:

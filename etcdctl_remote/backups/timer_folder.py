@@ -16,7 +16,7 @@ from ..values.untrusted import line
 from .local_files import open_new_file, piece_writer
 from .store import Check, Sent
 
-_ROW = re.compile("([0-9]{1,15}) ([A-Za-z0-9][A-Za-z0-9._-]{0,199})")
+_ROW = re.compile("([0-9]{1,15}) ([A-Za-z0-9][A-Za-z0-9._-]{0,199})")  # SIZE NAME
 
 
 @dataclass
@@ -54,7 +54,7 @@ class TimerFolder:
     def _read(self, name: str, take: Callable[[bytes], None]) -> None:
         command = Command(scripts.load("backups/send"), (self.path, name), f"send {name}", writes=False)
         errors = ErrorTail()
-        if self.host.stream(command, None, take, errors.take):
+        if self.host.stream(command, None, take, errors.take):  # it returns the exit status
             message = f"{self.url}: {self.path}/{name} cannot be read: {line(errors)}"
             raise mark_unchanged(Failed(message, "`backup.schedule --show` shows the backups of all hosts"))
 

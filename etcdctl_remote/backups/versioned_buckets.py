@@ -52,7 +52,7 @@ def keeps_deleted(store: BackupStore, name: str) -> bool:
     answer = store.query({"versioning": ""})
     if answer is not None and answer.findtext("{*}Status") == "Enabled":
         return True
-    return store.version(name) not in (None, "null")
+    return store.version(name) not in (None, "null")  # S3 reports "null" without versioning
 
 
 def hidden_backups(store: BackupStore, cluster: str) -> tuple[HiddenBackup, ...]:
