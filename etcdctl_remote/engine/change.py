@@ -23,7 +23,7 @@ class Part:
         return Plan("")
 
     def before_stage(self, session: ConfirmedSession, stage: Stage) -> None:
-        """Prepare for a stage of the task, or of an earlier part. `session` has no hooks, and an empty plan."""
+        """Prepare for a stage of the task, or of an earlier part. `session` calls no part, and has an empty plan."""
 
     def finish(self, change: ChangeRun, plan: Plan) -> Plan:
         """Do this part's work after `plan` has run, and return what it adds to the result."""
@@ -43,7 +43,8 @@ class ChangeRun:
     asked: bool = False
     """Whether a plan was shown for confirmation. That plan included the forecasts of all remaining parts."""
     holds_rebuild_open: bool = False
-    """Set if the comparison, the clients or Patroni are left to do, unless the cause is an unreachable host."""
+    """Whether a rebuild must stay recorded as unfinished, because the comparison of the members, the clients or Patroni
+    are left to do. Work that is left only because a host is unreachable does not count."""
     _forecasts: dict[Part, Plan] = field(default_factory=dict)
 
     def run_in_order(self, operation: Operation) -> Plan:
@@ -70,7 +71,7 @@ class ChangeRun:
     def confirm(self, part: Part, plan: Plan) -> ConfirmedSession:
         """Return a session that may run the steps that a part has forecast. Ask the operator, unless that was done.
 
-        The session has only the hooks of later parts: a delivery could otherwise enter its own hook.
+        The session calls `before_stage` only for later parts, so that the stages of a part never call that part's own hook.
         """
         place = self.parts.index(part)
         if not self.asked:

@@ -33,7 +33,7 @@ def confirm_and_execute(
     """Refuse a plan that cannot finish, have it confirmed, and run it. False in a dry run; Declined after a no.
 
     `procedure` is for a task that does more than execute `plan`, such as signing first or verifying afterwards.
-    Pass `canary=False` if the cluster will not take writes anyway.
+    The canary is a client that writes test keys during the plan. Pass `canary=False` if the cluster takes no writes anyway.
     """
     consent.uphold_objection(plan)
     refuse_unfinishable(session, plan, state)
@@ -63,6 +63,6 @@ def refuse_unfinishable(session: Session, plan: Plan, state: ClusterState) -> No
 
 
 def _refuse_without_room(session: Session, plan: Plan) -> None:
-    """Refuse before any member stops if its copy would not fit. Require twice the size: a restore also adds new data."""
+    """Refuse, before any stop, if a planned copy of a member's data would not fit twice: a restore also adds new data."""
     for name, copy in planned_copies(plan.steps).items():
         copy.require_room(session.fleet.hosts[name], times=2)

@@ -154,7 +154,7 @@ def _certificate_notes(session: Session, desired: DesiredState) -> Iterator[str]
             "confirm: run `certs.restore --from FILE` first"
         )
     try:
-        if stored and not session.access.proven:
+        if stored and not session.access.proven:  # `proven`: a host's files tie it to these certificates
             refuse_other_nodes(stored, desired.cluster)
     except Refused:
         yield LossNote(

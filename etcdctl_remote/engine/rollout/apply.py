@@ -74,9 +74,9 @@ def check(session: Session, desired: DesiredState, state: ClusterState, plan: Pl
 
 
 def check_leaves(session: Session, desired: DesiredState, state: ClusterState, plan: Plan) -> None:
-    """Refuse certificates that running members would reject.
+    """Refuse leaf certificates that running members would reject.
 
-    Unsigned stand-ins cannot be tested, so call this again after `sign_certificates`.
+    Placeholders that still wait for a signature (`pending`) cannot be tested. Call this again after `sign_certificates`.
     """
     if not desired.generation.pending:
         refuse_rejected_leaves(session, desired, state, switched_members(plan), restarted_members(plan))

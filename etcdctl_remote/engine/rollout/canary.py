@@ -54,7 +54,7 @@ LEASE_NOT_FOUND = "requested lease not found"
 """etcd's errors for a repeated grant and revoke. We repeat a request if its first answer is late."""
 EXPIRED = "the lease of the test keys expired, perhaps because this computer was asleep"
 
-Role = Literal["write", "read", "look"]
+Role = Literal["write", "read", "look"]  # `look` asks for the member's status
 
 
 class MemberClient:
@@ -113,7 +113,7 @@ class Canary:
         self._prefix = f"{PREFIX}{session.journal.run if session.journal else time.time_ns()}/"
         self._plan_ended = threading.Event()
         self._stopped = threading.Event()
-        self._lease = str(secrets.randbits(62) | 1)
+        self._lease = str(secrets.randbits(62) | 1)  # the lease's ID, which must not be 0
         self._lease_renewed_at = 0.0
         self._lost_writes: int | None = None
         self._why_unchecked = ""
@@ -277,7 +277,7 @@ class Canary:
                 self._stopped.wait(PAUSE)
             else:
                 break
-        if self._lost_writes and clock() - self._lease_renewed_at > TTL / 2:
+        if self._lost_writes and clock() - self._lease_renewed_at > TTL / 2:  # the lease may have expired
             self._lost_writes = None
             self._why_unchecked = EXPIRED
             self._expired = True

@@ -24,7 +24,7 @@ class DesiredState:
     """All that a plan is computed from, besides the observation."""
 
     cluster: ClusterSpec
-    generation: Generation
+    generation: Generation  # the certificates, keys and cluster token
     archives: Mapping[str, Source] = field(default_factory=dict)
     """Where the release comes from, by architecture; only where a host lacks it."""
     moving: frozenset[str] = frozenset()

@@ -14,7 +14,7 @@ _ENDED = "ended"
 
 
 class RunPhase(IntEnum):
-    """How far a run, or its undo, has come."""
+    """How far a run, or its undo, has come. A later phase compares as greater."""
 
     SWITCHING = auto()
     SERVING = auto()
@@ -24,14 +24,14 @@ class RunPhase(IntEnum):
 
 @dataclass(frozen=True)
 class HostNote:
-    """The content of one host's file."""
+    """The content of one host's file: `STAMP WORD...`, or `ended STAMP done`."""
 
     stamp: str
     words: tuple[str, ...]
 
     @classmethod
     def ended(cls, stamp: str) -> HostNote:
-        """Return the note of an ended run. It has `done` for the fast path in every release's `scripts/observe/owner.sh`."""
+        """Return the note of an ended run. Every release's `scripts/observe/owner.sh` needs `done` for its fast path."""
         return cls(stamp, (_ENDED, "done"))
 
     @classmethod

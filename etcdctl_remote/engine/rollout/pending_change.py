@@ -37,6 +37,7 @@ class Task(StrEnum):
     REPLACE = "replace-node"
 
 
+# A line is `TASK NAME MEMBER_ID`, with the ID in hex.
 _NOTE = re.compile(rf"({'|'.join(Task)}) ({untrusted.MEMBER.pattern}) ({untrusted.HEX.pattern})\n")
 
 
@@ -86,10 +87,10 @@ class PendingChange:
             return False
         voter = _started_voter(state, self.name)
         if voter is None:
-            return bool(state.voters)
+            return bool(state.voters)  # without a member list, nothing is known
         if self.leaving:
             return bool(self.joining) and voter.id == self.member_id
-        return voter.id != self.member_id
+        return voter.id != self.member_id  # the node's new member already votes
 
     def has_result(self, cluster: ClusterSpec, state: ClusterState) -> bool:
         """Whether the member list and the inventory are as the change wants them."""

@@ -61,6 +61,7 @@ def repair_without_quorum(desired: DesiredState, state: ClusterState) -> Plan:
     needs_restart = any(isinstance(step, RestartEtcd) for step in start)
     data_missing = any(host.data is not Data.MEMBER for host in hosts.values())
     has_repairs = install or needs_restart or stopping
+    # Members that are `uncertain` may have a quorum that we cannot see, so none may restart or stop.
     if data_missing or not has_repairs or (needs_restart and observed.uncertain):
         raise lost_quorum(desired, observed)
     if stopping and observed.uncertain:

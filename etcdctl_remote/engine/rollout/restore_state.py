@@ -46,6 +46,7 @@ TASKS = {"restore": "restore", "recover": "recovery", "readdress": "address chan
 """The tasks that rebuild a cluster, and their names in messages."""
 SALVAGED = "salvaged"
 """The `source` of a recovery from damaged data. Once its members are stopped, nothing else shows the damage."""
+# A note is one line, such as `20260101T120000 restore from=SOURCE:CLUSTER_ID backup=NAME done`. IDs are in hex.
 _UNDONE = re.compile("undone=([0-9a-f]{1,16})")
 _FROM = re.compile(f"from=(?P<source>{NAME.pattern}):(?P<id>[0-9a-f]{{1,16}})")
 _BACKUP = re.compile("backup=(.+)")
@@ -216,7 +217,7 @@ def read_moved_aside(cluster: ClusterSpec, note: RestoreNote, observe: Observe) 
     """Return what each host has moved aside. A host where nothing was moved yet is left out."""
     place = f"{cluster.paths.data}/{note.aside}"
     member = f"{place}/member"
-    whole = f"{place}/whole"
+    whole = f"{place}/whole"  # `scripts/restore/swap.sh` creates it once all old data is moved aside
     identity = f"{place}/{IDENTITY}"
     state = observe(dict.fromkeys(note.hosts, (member, whole, identity)))
     if lost := {name: why for name, why in state.unreachable.items() if name in note.hosts}:
@@ -250,7 +251,7 @@ def notes_at_login(session: Session) -> dict[str, HostNote]:
     """Return the newest run's notes, as our own hosts had them at login. Hosts that did not answer are left out."""
     hosts = session.records.hosts
     texts = {name: host.restore_note for name, host in hosts.items() if host.restore_note}
-    members = [name for name, host in hosts.items() if host.directory]
+    members = [name for name, host in hosts.items() if host.directory]  # those with etcd installed
     return newest_notes(texts, members, len(session.cluster.nodes))
 
 

@@ -41,7 +41,7 @@ def plan_rolling(desired: DesiredState, state: ClusterState) -> Plan:
     stopping = failing_first_starts(state, waiting)
     down = [name for name in hosts if not hosts[name].unit.running]
     restart = [name for name in hosts if name not in down + waiting and stale(specs[name], hosts[name].unit)]
-    if restart and state.denied:
+    if restart and state.denied:  # etcd's auth denies our health checks
         raise auth_refusal(desired, state)
     not_restarting = [specs[name] for name in hosts if name not in restart]
     writes, switches = _without_restart(desired, state, not_restarting)

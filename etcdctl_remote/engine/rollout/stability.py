@@ -78,6 +78,7 @@ def _why_unstable(state: ClusterState, node_count: int) -> str:
     if changing := [name for name, host in state.hosts.items() if _starts_or_stops(host, state)]:
         return f"etcd is starting or stopping on {', '.join(changing)}"
     running = sum(host.unit.running and not host.missing for host in state.hosts.values())
+    # A stalled member is a voter that runs, but serves no reads.
     awaited = [name for name in state.stalled if not state.hosts[name].missing]
     if not state.has_quorum:
         if running >= quorum(node_count):

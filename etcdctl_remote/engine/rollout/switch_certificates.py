@@ -156,7 +156,7 @@ def with_deployed_auth(desired: DesiredState, state: ClusterState) -> DesiredSta
     """
     path = f"{desired.cluster.paths.certificates}/etcdctl.key"
     modes = {host.paths[path].mode for host in state.hosts.values() if path in host.paths}
-    if modes not in ({0o600}, {0o640}):
+    if modes not in ({0o600}, {0o640}):  # the key is 0600 with auth and 0640 without; hosts may disagree
         return desired
     return replace(desired, cluster=replace(desired.cluster, auth=modes == {0o600}))
 

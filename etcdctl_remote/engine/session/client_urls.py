@@ -19,7 +19,10 @@ def try_client_urls(session: Session) -> WorkingUrls:
 
 
 def doubts_client_urls(state: ClusterState, working: WorkingUrls) -> bool:
-    """Whether a member that serves advertises a URL that is not known to work."""
+    """Whether a member that serves advertises a URL that is not known to work.
+
+    A member with `listed_as` is skipped: a copy of it on another node has written its entry in the member list.
+    """
     return any(
         (node, url) not in working
         for member in state.members

@@ -1,4 +1,4 @@
-"""Find exposed CAs: members still trust them, and a removed recipient of the shared store has their key."""
+"""Find exposed CAs: members still trust them, but a person who was removed from the shared store has their key."""
 
 from __future__ import annotations
 
@@ -33,4 +33,5 @@ def removed_recipient_has_access(session: Session) -> bool:
     """Whether members trust an exposed CA. False with an outdated store, which does not show the trusted CAs."""
     generation = session.certs.readable()
     record = session.records.last
+    # `behind` lists the parts of our store that another operator's folder has changed since.
     return bool(generation and record and not session.access.behind and trusts_exposed_ca(generation, record))

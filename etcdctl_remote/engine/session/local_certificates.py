@@ -32,7 +32,7 @@ class StoreAccess:
     proven: bool = False
     """Whether a host proved that it belongs to the cluster of these certificates. Then no address has to match."""
     behind: Mapping[str, Author | None] = field(default_factory=dict)
-    """The parts of the store that another folder has changed: see `team/store_check.py`."""
+    """The outdated parts of this store, each with the run from another folder that changed it: see `team/store_check.py`."""
     ignored: bool = False
     """Whether to act as a computer that has no store, because this one is outdated or the cluster is attached."""
     still_connects: bool = False

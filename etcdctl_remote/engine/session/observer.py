@@ -98,6 +98,7 @@ class Observer:
         def ask(host: Host) -> HostState:
             if generation is None or host.name not in dials:
                 return observe_host(host)
+            # With `AllLinks`, only the nodes in `shown` are asked for their certificates too.
             with_certificates = dials.shown if isinstance(dials, AllLinks) else dials
             dial = probe_ports if host.name in with_certificates else links
             running = self.running(host.name)
@@ -284,7 +285,7 @@ class Observer:
         observed = as_running(self.cluster, host_state)
         asked_right_listener = observed.node(host.name).bind == address and observed.tls == running.tls
         if asked_right_listener:  # otherwise its address or its use of TLS has just changed
-            connections.given_up.add(host.name)
+            connections.given_up.add(host.name)  # from now on, ask it with etcdctl
         lacks_leader = start_in_background(connections.lacks_leader, host, address, running.ports.client)
         host_state = observe(self.cluster, question, host)
         if at_expected_endpoint and host_state.endpoint is None and result_within(SECONDS, lacks_leader):

@@ -68,7 +68,7 @@ def matches_store(generation: Generation, host: HostState) -> bool:
         return False
     if host.marker:
         return host.marker.cluster_id == generation.formed.cluster_id
-    if host.written_by:
+    if host.written_by:  # the cluster ID and member ID in its log
         cluster_id, _ = host.written_by
         return cluster_id == generation.formed.cluster_id
     return False
@@ -182,6 +182,7 @@ def wrong_identity_reason(
             f"from a snapshot, run `sudo sed -i s/{marker.cluster_id:x}/{host.cluster_id:x}/ {identity}` on {name}. "
             f"If not, stop etcd on {name} and move its data aside"
         )
+    # A store that was just created has a new token, which no host can have.
     return "" if generation.new_authorities else other_cluster_reason(cluster, host, generation.token)
 
 

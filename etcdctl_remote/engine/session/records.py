@@ -23,6 +23,7 @@ class Records:
     @property
     def voters(self) -> dict[str, HostRecord]:
         """The hosts that have etcd installed, or else, as after a destroy, those with a record. A backup counts too."""
+        # A host has a `directory` of certificates only if etcd is installed there.
         installed = {name: host for name, host in self.hosts.items() if host.directory}
         former = {name: host for name, host in self.hosts.items() if host.record}
         return {**(installed or former), **self.backup}
@@ -50,6 +51,7 @@ class Records:
     def removed_nodes(self) -> set[str]:
         """The nodes whose removal from the inventory is recorded. `remove-node` records that last."""
         entries = self.last.inventory.items() if self.last else ()
+        # A removed key stays, with no value.
         removed_keys = (key for key, entry in entries if not entry.value)
         return {key.removeprefix("nodes.") for key in removed_keys if key.startswith("nodes.")}
 

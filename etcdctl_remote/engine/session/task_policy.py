@@ -67,7 +67,7 @@ class BackupRecord:
 
     name: str
     text: str
-    proven: bool
+    proven: bool  # whether a signature or the journal proves the backup's origin
 
 
 @dataclass(frozen=True)
@@ -97,7 +97,7 @@ class TaskPolicy:
     during_restore: bool = False
     """Whether the task may run while a restore is unfinished: it finishes the restore, undoes it, or only stops members."""
     ends_rebuild: bool = False
-    """Whether the task runs the ending of a restore, a recovery or an undo: its own, or an unfinished one."""
+    """Whether the task runs the last steps of a restore, a recovery or an undo, its own or an unfinished one."""
     during_adoption: bool = False
     """Whether the task may run while an adoption is unfinished: it brings members back, and knows their old units."""
     adopts: bool = False
@@ -105,7 +105,7 @@ class TaskPolicy:
     replaces_other: bool = False
     """Whether the task itself judges the etcd of another installation, and moves it aside."""
     outdated: bool | None = None
-    """Whether `--outdated` was given; None if the task has no such flag."""
+    """Whether `--outdated` lets the task run although another folder has newer changes; None if it has no such flag."""
     unshared: bool | None = None
     """Whether hosts may get a CA that `pki.shared` lacks; None if the task has no `--unshared`."""
     backup: BackupRecord | None = None

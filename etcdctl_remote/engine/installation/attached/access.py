@@ -84,6 +84,7 @@ def borrow(host: Host, member: Located, attach: AttachSpec) -> Access:
         if _may_fit(files[path], ca)
     }
     accesses = _with_keys(host, reader, Access(server, trusted=ca.pem), candidates)
+    # `leaves` is empty if we cannot parse a file. Then, or with restrictions, only a connection shows what is accepted.
     is_understood = all(file.leaves for file in (ca, *candidates.values()))
     if is_understood and flags.keys().isdisjoint(_RESTRICTIONS):
         chosen = next(accesses, None)

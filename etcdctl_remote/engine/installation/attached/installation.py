@@ -196,11 +196,12 @@ class AttachedInstallation(Installation):
 
     def moved_aside(self, note: RestoreNote, state: ClusterState) -> dict[str, MovedAside]:
         prepared = self.observer.data_in(PREPARED)
-        restored_ids = self._restores.ids[1:]
+        restored_ids = self._restores.ids[1:]  # all but the cluster's original ID
         moved = {}
         for name, old in self.observer.data_in(note.aside).items():
             if old.data is not Data.ABSENT and name in state.hosts:
                 marker = state.hosts[name].marker
+                # The old data is moved aside, and the new data is not in its place yet.
                 between_renames = old.data is Data.MEMBER and prepared[name].data is Data.MEMBER
                 has_unknown_id = marker is not None and marker.cluster_id not in restored_ids
                 started_empty = between_renames and has_unknown_id

@@ -96,7 +96,8 @@ class AttachedObserver(Observer):
     def _alone_without_v3_keys(self, hosts: Mapping[str, HostState]) -> dict[str, Problem]:
         """Find the members without v3 keys that keep the identity of their first start.
 
-        If the inventory has a cluster ID, the comparison with that ID has found them already.
+        Such a member first started alone, and still is a cluster of its own. If the inventory has a cluster ID, the
+        comparison with that ID has found these members already.
         """
         if self.cluster.cluster_id is not None:
             return {}
@@ -205,6 +206,7 @@ class AttachedObserver(Observer):
                     writes=False,
                 )
                 text = self.fleet.hosts[name].run(command, check=False).text
+            # The program prints `etcd Version: 3.5.1`, and an image is named like `etcd:v3.5.1`.
             if version := re.search(r": ?v?(3\.[0-9]{1,2}\.[0-9]{1,3})", text):
                 return Version.parse(version[1])
         return None
@@ -233,6 +235,7 @@ class AttachedObserver(Observer):
             etcd = stack.enter_context(closing(self.connections.open(host, answers.TIMEOUT)))
             answer = answers.ask_status_and_members(etcd, quorum=False)
         except ConnectionRefusedError:
+            # `unasked` means that the member may serve, although we could not ask it. A new process may just not listen yet.
             return replace(silence, unasked=(observed.unit.age or 0) > RETRY), None
         except TimeoutError:
             if self.connections.lacks_leader(host, *member.place):
@@ -249,7 +252,10 @@ class AttachedObserver(Observer):
         return replace(observed, endpoint=answer.endpoint, own_members=answer.members or ()), etcd
 
     def _is_silent(self, host: Host, member: AttachedMember) -> bool:
-        """Briefly test an etcd that has not told systemd that it is ready. Skip a wrapped one: its notice may be lost."""
+        """Briefly test an etcd that has not told systemd that it is ready.
+
+        An etcd inside a container or a platform is not tested, because its notice may never reach systemd.
+        """
         if member.etcd.is_wrapped:
             return False
         request = PortRequest(self.connections.context(host.name, HTTP2), path=None, seconds=LINK_SECONDS)

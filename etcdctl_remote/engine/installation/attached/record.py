@@ -158,7 +158,7 @@ def _restores_of_host(cluster: ClusterSpec, files: Mapping[str, RestoreRun]) -> 
     ours = {path: run for path, run in files.items() if cluster.cluster_id in (None, *run.ids)}
     unfinished = _newest(run for path, run in ours.items() if path.endswith("unfinished"))
     last = _newest(run for path, run in ours.items() if path.endswith("last"))
-    superseded = unfinished and last and len(unfinished.ids) < len(last.ids)
+    superseded = unfinished and last and len(unfinished.ids) < len(last.ids)  # a later run has ended
     return Restores(None if superseded else unfinished, last)
 
 

@@ -101,7 +101,7 @@ class RejoinByHand:
             *self.etcd,
             "--data-dir=.",
             "--initial-cluster-state=existing",
-            "--quota-backend-bytes=-1",
+            "--quota-backend-bytes=-1",  # a quota below the cluster's would raise an alarm for all members
             "--listen-client-urls=unix://localhost:0",
         ]
         options = [word for setting in properties for word in ("-p", setting)]

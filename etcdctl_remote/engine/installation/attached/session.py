@@ -124,7 +124,7 @@ def connect_members(session: Session, members: Mapping[str, AttachedMember]) -> 
     return replace(
         session,
         cluster=_with_owners_settings(session.cluster, members),
-        access=replace(session.access, ignored=True),
+        access=replace(session.access, ignored=True),  # an attached cluster uses no certificate store
         contact=replace(session.contact, connections=connections),
         make_observer=partial(AttachedObserver, connections=connections),
     )

@@ -113,7 +113,7 @@ def obstacles_to_restart(member: Located, host: HostState, facts: Mapping[str, s
     yield from map(str, host.overrides)
     if host.unit.enabled == "masked":
         yield describe_masked(host)
-    elif etcd.undeclared and not etcd.program:
+    elif etcd.undeclared and not etcd.program:  # the unit starts etcd through a script
         yield (
             f"the running etcd and {etcd.runner} differ in {', '.join(etcd.undeclared)}, so its next start is unknown: have "
             "the unit start etcd itself, with the settings that it runs with"
@@ -135,7 +135,11 @@ def bound_units(node: str, facts: Mapping[str, str]) -> Iterator[str]:
 
 
 def read_surroundings(host: Host, member: Located) -> dict[str, str]:
-    """Read what `scripts/attach/before_restore.sh` prints."""
+    """Read the `facts` that `scripts/attach/before_restore.sh` prints.
+
+    `user` and `owner` are the IDs of etcd's user and of the data's owner. `missing` lists needed files, `strays` extra pod
+    manifests, and `bound` the units that stop with etcd. `api_server` is the manifest of this member's API server.
+    """
     etcd = member.etcd
     manifests = (path for pod in (KUBEADM_ETCD, API_SERVER) for path in (pod.manifest, pod.stopped_manifest))
     user = etcd.user if isinstance(etcd.runner, Unit | StaticPod) else etcd.container_user
@@ -153,4 +157,5 @@ def _needed_files(etcd: FoundEtcd) -> list[str]:
     files = {
         flag: path for flag, path in etcd.flags.items() if flag.endswith("-file") and flag not in ignored
     }
+    # A container's file that is in no volume has a path below /proc.
     return [path for path in files.values() if not path.startswith("/proc/")]

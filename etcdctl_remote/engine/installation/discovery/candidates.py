@@ -1,6 +1,7 @@
 """Read what `scripts/attach/find.sh` prints: every etcd on a host, running or not, and what runs it. Pure.
 
-The output is untrusted. What cannot be read is left out.
+The output has sections such as `unit NAME`, `pod PATH` and `process PID`, with lines of `key=base64`. A process has the
+key `contained` if it runs in a container. The output is untrusted. What cannot be read is left out.
 """
 
 from __future__ import annotations

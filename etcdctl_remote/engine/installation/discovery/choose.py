@@ -88,7 +88,7 @@ def _is_ambiguous(cluster: ClusterSpec, fitting: Sequence[FoundEtcd]) -> bool:
     first = fitting[0]
     if first.pid:
         return True
-    is_confirmable = cluster.cluster_id is not None and first.mounts is None
+    is_confirmable = cluster.cluster_id is not None and first.mounts is None  # no mounts: no container
     return not (isinstance(first.runner, StaticPod) or is_confirmable)
 
 

@@ -30,7 +30,7 @@ _IN_SECURITY = (
     "trusted-ca-file",
     "auto-tls",
 )
-_ALLOWED = {
+_ALLOWED = {  # the flag for each key of those sections that has another name than its flag
     "allowed-hostname": "client-cert-allowed-hostname",
     "peer-allowed-hostname": "peer-cert-allowed-hostname",
     "peer-allowed-cn": "peer-cert-allowed-cn",
@@ -55,6 +55,7 @@ def from_process(words: Sequence[str], environment: Sequence[str], *, strict: bo
     Unless `strict`, an unknown flag is skipped: it may be the reason why a member does not start.
     """
     pairs = (entry.partition("=") for entry in environment if entry.startswith("ETCD_"))
+    # `name[5:]` drops the prefix ETCD_.
     variables = {name[5:].lower().replace("_", "-"): value for name, _, value in pairs if name.isupper()}
     known_variables = {name: value for name, value in variables.items() if name in settings.flags()}
     return _normalize(known_variables | dict(_parse_flags(list(words), strict=strict)))

@@ -68,7 +68,7 @@ class ContainerService:
         name = container.runner.name
         runner = replace(self._runner, container=name, engine_has_log=container.engine_has_log)
         etcd = replace(container.etcd, runner=runner, unsafe_stop=self._unsafe_stop)
-        if self.command.verb == "start":
+        if self.command.verb == "start":  # the unit reuses this container, with all its volumes
             return etcd
         mounts = {
             path: source

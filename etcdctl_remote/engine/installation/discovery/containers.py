@@ -40,6 +40,7 @@ class FoundContainer:
 def read_volumes(lines: Sequence[str]) -> Iterator[tuple[str, str]]:
     """Yield names with directories. A volume that is mounted only while its container runs is left out."""
     for line in lines:
+        # A line is NAME|DRIVER|MOUNTPOINT|TYPE|DEVICE, where the last two are the volume's options.
         match untrusted.clean(line).replace("<no value>", "").split("|"):
             case [name, "local", directory, "", ""] | [name, "local", _, "" | "none" | "bind", directory]:
                 yield name, directory
@@ -64,6 +65,7 @@ def read_container(
     if not (etcd.pid or etcd.flags or may_hold_data):
         return None
     log_driver = details["HostConfig"].get("LogConfig", {}).get("Type")
+    # The engine names an anonymous volume with 64 hex digits.
     anonymous = (mount for mount in details["Mounts"] if untrusted.SHA256.fullmatch(mount.get("Name", "")))
     return FoundContainer(
         runner,

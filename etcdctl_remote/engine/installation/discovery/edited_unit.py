@@ -22,7 +22,7 @@ _FROM_FILES = (*_COMMANDS, *_PLAIN, "EnvironmentFiles")
 def after_reload(shown: str, settings: str) -> str:
     """Put the `settings` of a unit's files into the output of `systemctl show`; empty if only systemd can tell.
 
-    That is so for a specifier which the host has not replaced, and for a unit that a reload generates anew.
+    Only systemd can tell if a specifier such as `%i` is left in the settings, or if a reload generates the unit anew.
     """
     files = [StartSource(SourceKind.UNIT, text=settings.replace("%%", "%"))]
     has_specifier = "%" in settings.replace("%%", "")

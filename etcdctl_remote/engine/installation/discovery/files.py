@@ -15,11 +15,11 @@ from .found import FoundEtcd
 
 def read_settings(host: Host, etcd: FoundEtcd) -> FoundEtcd:
     """Read the config file if there is one, and turn all paths into the host's."""
-    if etcd.unread:
+    if etcd.unread:  # its settings are already known to be unreadable
         return etcd
     flags = etcd.flags
     path = etcd.on_host(posixpath.join(etcd.cwd, flags["config-file"])) if "config-file" in flags else ""
-    if path.startswith(UNREACHABLE):
+    if path.startswith(UNREACHABLE):  # the file is inside a stopped container
         flags = {}
     elif path:
         text = read_files(host, etcd.config_reader, "whole", [path]).get(path, b"")

@@ -31,7 +31,7 @@ class FoundEtcd:
     """The address of its container, if that has a network of its own."""
     program: str = ""
     """The path in its unit, or the name of its image."""
-    ours: bool = False
+    ours: bool = False  # whether etcdctl-remote manages it
     undeclared: tuple[str, ...] = ()
     """The flags that decide which data it uses, if its unit sets them to other values or hides them in a script."""
     config_file: str = ""
@@ -84,7 +84,7 @@ class FoundEtcd:
     @property
     def has_volume(self) -> bool:
         """Whether the host can reach its data without its process."""
-        return not self.data.startswith("/proc/")
+        return not self.data.startswith("/proc/")  # see `on_host`
 
     @property
     def is_wrapped(self) -> bool:

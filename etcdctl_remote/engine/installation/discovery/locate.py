@@ -112,7 +112,7 @@ def _may_use(etcd: FoundEtcd, data: str) -> bool:
     if etcd.pid or etcd.has_volume:
         return False
     sources = (etcd.mounts or {}).values()
-    is_default = etcd.data.endswith(f"/{etcd.flags['name']}.etcd")
+    is_default = etcd.data.endswith(f"/{etcd.flags['name']}.etcd")  # etcd's default is NAME.etcd
     is_in_volume = any(map(PurePosixPath(data).is_relative_to, sources))
     return etcd.mounts_unknown or bool(etcd.unread) or (is_default and is_in_volume)
 

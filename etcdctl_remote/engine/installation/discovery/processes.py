@@ -50,7 +50,7 @@ class EtcdProcess:
     def read_flags(self, *, strict: bool) -> dict[str, str]:
         """Read its flags and variables. k3s has none for etcd, and writes a config file into the data directory."""
         program, *words = self.facts["words"].removesuffix("\0").split("\0")
-        if posixpath.basename(program).startswith(("k3s", "exe")):
+        if posixpath.basename(program).startswith(("k3s", "exe")):  # k3s may also run as /proc/self/exe
             words = [f"--config-file={self.data}/config"]
         return config.from_process(words, self.facts["environment"].split("\0"), strict=strict)
 

@@ -33,7 +33,10 @@ class FoundService:
 
     @cached_property
     def _reloaded(self) -> str:
-        """Its properties after a reload; empty if it needs none, or starts a script: only the loaded script was read."""
+        """The unit's properties after a reload; empty if it needs none.
+
+        Also empty if the unit starts a script, because only the script of the loaded unit was read.
+        """
         if "script" in self.facts:
             return ""
         return after_reload(self.facts.get("show", ""), self.facts.get("edited", ""))

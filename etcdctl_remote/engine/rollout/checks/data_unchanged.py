@@ -48,6 +48,7 @@ def _describe_change(
             )
         was_unused = old.blank or old is Data.NO_LOG
         expected = new.blank or new is Data.NO_LOG or (new is Data.MEMBER and started_by_our_unit)
+        # A log directory inside the data directory also shows as other files.
         got_foreign_files = new is Data.OTHER and old in (Data.ABSENT, Data.EMPTY) and not wal_in_data_dir
         harmless = was_unused and expected and not got_foreign_files
         if not (old is new or harmless):

@@ -41,8 +41,9 @@ def data_directory_faults(cluster: ClusterSpec, host: HostState) -> Iterator[str
     """
     user = cluster.user
     for path in cluster.paths.directories:
-        folder = host.paths.get(f"{path}/.")
+        folder = host.paths.get(f"{path}/.")  # the directory itself, even if `path` is a link to it
         if not is_link(host, path):
+            # `foreign_entries` are files that no task creates. An `orphan` has lost its owner or group.
             shared = folder and folder.foreign_entries and folder.owner != user and not folder.orphan
             if folder and shared and ("etcd" not in path or "root" not in (folder.owner, user)):
                 yield (

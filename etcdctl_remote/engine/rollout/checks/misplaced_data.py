@@ -72,7 +72,7 @@ def _why_misplaced(cluster: ClusterSpec, state: ClusterState, name: str) -> str 
     host = state.hosts[name]
     if Data.MEMBER not in (host.data, host.wal):
         return None
-    if host.wrong_dir and host.wrong_dir.by:
+    if host.wrong_dir and host.wrong_dir.by:  # a drop-in points etcd away from its data
         return str(missing_files(host))
     return _advise_replacement(cluster, state, host) or describe_changed_paths(cluster, host)
 

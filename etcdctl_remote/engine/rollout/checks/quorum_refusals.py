@@ -44,7 +44,7 @@ def _why_unhealthy(desired: DesiredState, state: ClusterState, name: str) -> str
 def lost_quorum(desired: DesiredState, state: ClusterState) -> Refused:
     """List the unhealthy members and the task that helps. An unknown quorum is reported as unknown."""
     reasons = {name: why for name in sorted(state.hosts) if (why := _why_unhealthy(desired, state, name))}
-    if state.uncertain:
+    if state.uncertain:  # these members may have a quorum that we cannot see
         hint = (
             "see `health` and `logs`. A client certificate or a permission may be missing, or the members may need "
             "more time"

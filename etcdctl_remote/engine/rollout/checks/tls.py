@@ -61,7 +61,7 @@ def new_without_tls(desired: DesiredState, state: ClusterState) -> dict[str, str
 def loses_tls(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     """Find members that would lose TLS in a rebuild, which writes all units anew from a possibly old inventory."""
     desired_tls = desired.cluster.tls
-    order = get_args(ClientTls)
+    order = get_args(ClientTls)  # from no TLS to only TLS: off, both, preferred, on
     reasons = {}
     for name, config in state.installed.items():
         present = state.hosts[name].unit.tls or TlsSpec(

@@ -125,7 +125,7 @@ def _try_certificates(
         served = trial.result()
         if served.accepted:
             continue
-        if not served.refused:
+        if not served.refused:  # the connection failed without a rejection of the certificate
             if kind is Kind.CLIENT:
                 faults.append(f"cannot check which certificate it serves: {served.error}")
             continue

@@ -102,6 +102,7 @@ def _trial_step(desired: DesiredState, state: ClusterState, spec: HostSpec, plac
     elif on_own_host:
         missing_dirs = (cluster.paths.config, *dirs, *logs.directories(flags))
     writable_dirs = [f"{path}/." for path in dirs if path not in given_to_user]
+    # Members would reject unsigned placeholder certificates.
     peers = () if desired.generation.pending else tuple(_healthy_peer_urls(desired, state, trial_node.name))
     return TrialStart(
         trial_node.name,

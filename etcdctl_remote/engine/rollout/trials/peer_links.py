@@ -83,6 +83,7 @@ def broken_connections(
     from ...session.connectivity import follow_connections  # noqa: PLC0415 (most changes restart no member)
 
     test = follow_connections(session, state, sides=[Port.PEER])
+    # `restart` and `by_restart` mark causes that a restart may end; `victims` are the nodes that a cause makes unhealthy.
     in_network = [
         cause for cause in test.causes if not (cause.tls or cause.restart) and cause.victims & set(nodes)
     ]
