@@ -36,11 +36,11 @@ TAKEN = ("the certificates of the adopted members",)
 def build_generation(
     session: Session, state: ClusterState, running: RunningMembers, imports: Imports
 ) -> Generation:
-    """Build the store in memory. Once all hosts have our files, it is read from them, so any computer can continue."""
+    """Build the store in memory. Once all hosts have our files, those are its source, so any computer can continue."""
     cluster = session.cluster
     current = session.certs.load()
     now = datetime.now(UTC)
-    formed = current.formed if current else None
+    formed = current.formed if current else None  # the cluster that this store has seen running
     if formed and state.cluster_ids and formed.cluster_id not in state.cluster_ids:
         raise Refused(
             f"certs/{cluster.name} belongs to another {formed}; nothing was changed",
@@ -119,6 +119,7 @@ def _build_from_installations(
         credentials=credentials,
         leaves=leaves,
     )
+    # `("-",)` is the `change_marker` of an empty store.
     return renew_leaves(replace(adopted, issued=TAKEN, state_when_read=("-",)), cluster, now)
 
 

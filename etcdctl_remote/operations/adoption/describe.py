@@ -32,7 +32,7 @@ _EVERYWHERE = tuple(address.strip("[]") for address in value_checks.EVERYWHERE)
 
 
 def describe(etcd: RunningEtcd) -> Data:
-    """Return the inventory of this member alone, without `cluster` and `ssh`."""
+    """Return the inventory of this member alone, without the keys `cluster` and `ssh`."""
     flags = etcd.flags
     member = own_entry(etcd)
     peer = urlsplit(member.peer_urls[0])
@@ -162,6 +162,7 @@ def _service(etcd: RunningEtcd) -> Data:
 
 def _settings(etcd: RunningEtcd) -> Data:
     """Keep every setting of the member, and switch off each of our defaults that the member does not have."""
+    # `OWNED` are the flags that we derive from other keys of the inventory.
     member_settings: Data = {name: value for name, value in sorted(etcd.flags.items()) if name not in OWNED}
     for port, prefix in (("client", ""), ("peer", "peer-")):
         if (

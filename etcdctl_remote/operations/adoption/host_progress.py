@@ -21,7 +21,7 @@ from ...observed.state import AllLinks, ClusterState, HostState
 from ...remote.host import Command, Host
 from ...values import untrusted
 
-RECORD = (
+RECORD = (  # the files from which the progress of an adoption is read
     Layout.UNIT,
     Layout.STAGED_UNIT,
     Layout.ADOPTED_UNIT,
@@ -32,7 +32,7 @@ RECORD = (
 
 
 def observe_adoption(session: Session, desired: DesiredState | None = None) -> ClusterState:
-    """Observe the hosts with their records and links, once their state is stable; with `desired`, its paths too."""
+    """Observe the hosts, their `RECORD` and their peer links, once they are stable. `desired` adds our files' paths."""
     desired_paths = verify.paths_to_observe(desired) if desired else {}
     paths = {
         name: (*RECORD, session.cluster.paths.log, *desired_paths.get(name, ()))
@@ -71,7 +71,7 @@ def unit_digest(host: HostState, path: str) -> str:
 
 
 def log_linked(host: HostState, paths: Layout) -> bool:
-    """Whether the link exists through which our unit finds the log in the old `wal-dir`."""
+    """Whether the old `wal-dir` has the link to itself (`.`) through which our unit finds the write-ahead log there."""
     return paths.log in host.paths and host.paths[paths.log].target == "."
 
 

@@ -208,7 +208,7 @@ def _host_obstacles(cluster: ClusterSpec, host: Host, etcd: RunningEtcd) -> Iter
     """Look at the directories that we would use, at the old unit's next start, and at sudo."""
     paths = Layout(data=etcd.flags["data-dir"], wal=etcd.wal)
     cluster = replace(cluster, paths=paths, user=etcd.user)
-    inside = (f"{path}/." for path in paths.directories)
+    inside = (f"{path}/." for path in paths.directories)  # `/.` follows a symlink
     observed_paths = (
         Layout.RELEASES,
         Layout.OLD_UNIT_NAME,

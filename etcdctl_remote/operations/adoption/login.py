@@ -29,7 +29,7 @@ def create(session: ConfirmedSession, state: ClusterState, our_login: Login, roo
 
 
 def deletion_stages(session: Session, state: ClusterState) -> tuple[Stage, ...]:
-    """Plan to delete our user in etcd. The role that marks the user goes first, because our access ends with the user."""
+    """Plan to delete our user in etcd. The role that marks it as ours goes first: without the user we have no access."""
     our_login = session.certs.login()
     try:
         access = admin.find_root_access(session, state) if our_login and not state.denied else None

@@ -27,6 +27,7 @@ OPTIONS = {
     "SupplementaryGroups": ("SupplementaryGroups", "none"),
 }
 """The options of a unit whose change is reported: their name in `systemctl show`, and systemd's default."""
+# The names for the numbers that `systemctl show` prints.
 IO_CLASSES = {"0": "best-effort", "1": "realtime", "2": "best-effort", "3": "idle"}
 
 

@@ -24,7 +24,7 @@ RunningMembers = Mapping[str, RunningEtcd]
 class HostSurvey:
     running: RunningMembers
     unfit: Mapping[str, str]
-    """For each other host, why it has no etcd that could be examined."""
+    """For each host that is not in `running`, why it has no etcd that could be examined."""
 
 
 def survey(

@@ -67,7 +67,7 @@ class RunningEtcd:
     tools: Mapping[str, str] = field(default_factory=dict)
     """The paths of etcdctl and etcdutl."""
     build: str = ""
-    """The version of Debian's package, if the running program is its file."""
+    """The version of Debian's package, if the running program comes from that package."""
     timers: tuple[str, ...] = ()
     """Timers and cron files that mention etcd."""
     agents: tuple[str, ...] = ()
@@ -76,7 +76,7 @@ class RunningEtcd:
     """The paths in `Layout.RELEASES` that are named like one of our releases."""
     certificates: CertificateFiles = field(default_factory=CertificateFiles)
     ca_keys: tuple[str, ...] = ()
-    """Files beside its CAs that are named like their keys. They are never read."""
+    """Files beside the CA certificates whose names suggest that they are the CAs' keys. They are never read."""
     member: HostState = field(default_factory=lambda: HostState(""))
     """What the member answered."""
     unasked: tuple[str, ...] = ()
@@ -124,7 +124,7 @@ class RunningEtcd:
 
     @property
     def dependents(self) -> list[str]:
-        """The units that systemd stops with its unit."""
+        """The units that systemd stops together with etcd's unit."""
         return " ".join((*self.shown("RequiredBy"), *self.shown("BoundBy"))).split()
 
     def shown(self, name: str) -> list[str]:
@@ -132,6 +132,7 @@ class RunningEtcd:
         return [value for value in self.systemd.get(name, []) if value]
 
     def environment_files(self) -> list[str]:
+        # Each value is `PATH (ignore_errors=no)`.
         return [value.partition(" (")[0] for value in self.shown("EnvironmentFiles")]
 
     def files(self) -> list[str]:
@@ -141,7 +142,7 @@ class RunningEtcd:
 
 
 def read_running_etcd(host: Host, root: Login | None = None) -> RunningEtcd:
-    """Find the one etcd of a host, and ask its member; as `root`, if that is given."""
+    """Find the one etcd of a host, and ask its member. `root` is the login of etcd's root user, if auth is on."""
     try:
         etcd = require_one_running(search(host))
         values = (str(etcd.pid), str(etcd.runner), Layout.RELEASES)
@@ -200,7 +201,7 @@ def read_files(host: Host, pid: int, paths: Sequence[str]) -> list[bytes]:
 
 def require_one_running(scan: HostScan) -> FoundEtcd:
     """Return the only etcd that runs on a host; ValueError says why this host cannot be adopted."""
-    drill_folder = f"{Layout.OWN}/"
+    drill_folder = f"{Layout.OWN}/"  # a backup's test restore runs an etcd with its data there
     running = [
         candidate
         for candidate in scan.processes

@@ -1,8 +1,8 @@
-"""Take a running cluster over from another installation. Only the manager changes.
+"""Take a running cluster over from another installation. Only the tool that manages it changes.
 
 First every host gets all our files, with our unit staged beside the old one. From then on every observation also sees the
-members that still run from their old unit. After a drilled backup the members restart from our unit, one at a time, the
-leader last.
+members that still run from their old unit. After a backup with a test restore, the members restart from our unit, one at a
+time, the leader last.
 
 Dangers, and what is done about them:
 
@@ -158,6 +158,7 @@ def plan(desired: DesiredState, state: ClusterState, running: RunningMembers) ->
 
 
 def _runs_old(host: HostState) -> bool:
+    """Whether the member still runs from its old unit. Only our unit gives a process a digest."""
     has_old_process = host.unit.running and host.unit.digest is None
     return bool(host.old_unit) and has_old_process and not unit_digest(host, Layout.UNIT)
 

@@ -1,6 +1,6 @@
 """Give the members back to their old units, one at a time, and remove our files.
 
-The old unit knows only the old version, settings, user and CAs. With others, its member might not start, or be cut off.
+The old unit knows only the old version, settings, user and CAs. If those differ, its member may not start, or be cut off.
 So an undo is refused once any of them has changed. It is also refused if the old files have changed, as after an update
 of the package.
 The data is not touched.
@@ -92,7 +92,7 @@ def _needs_giving_back(host: HostState, state: ClusterState) -> bool:
 
 
 def _lacks_data(host: HostState) -> bool:
-    """Whether the old unit would find no log. It does not need our link to a separate log directory."""
+    """Whether the old unit would find no log. A log that only lacks our link (`unlinked_log`) is there for the old unit."""
     return host.data is not Data.MEMBER and not host.unlinked_log
 
 
