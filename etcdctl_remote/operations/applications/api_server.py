@@ -18,7 +18,7 @@ _OVERRIDES = "--etcd-servers-overrides"
 
 
 def read(files: ApplicationFiles) -> list[EtcdSettings]:
-    """Return the settings for its main etcd, then for each override. Raises `BadSettings` or `NotJudged`."""
+    """Return the API server's settings for its main etcd, then for each override. Raises `BadSettings` or `NotJudged`."""
     program = files.program
     ca, certificate, key = (_setting(program, f"--etcd-{name}file") for name in ("ca", "cert", "key"))
     servers = _setting(program, _SERVERS)
@@ -28,6 +28,7 @@ def read(files: ApplicationFiles) -> list[EtcdSettings]:
         )
         place = Setting("its manifest", program.syntax_error)
         raise BadSettings(ClientFault(problem, "correct the file at that line, or just above it", place))
+    # The states after FAILED are those of a program that is stopped without an error.
     if not (servers.value or ca.value or certificate.value) and program.state > ProgramState.FAILED:
         raise NotJudged("it is stopped, and has no settings")
     if bool(certificate.value) != bool(key.value):
@@ -51,6 +52,7 @@ def read(files: ApplicationFiles) -> list[EtcdSettings]:
             proxies=program.environment,
         )
 
+    # An override is `group/resource#URL;URL`.
     overrides = dict.fromkeys(entry.partition("#")[2] for entry in _entries(program, _OVERRIDES))
     return [
         settings(servers, _entries(program, _SERVERS)),

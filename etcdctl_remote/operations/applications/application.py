@@ -39,7 +39,7 @@ class ApplicationResult:
 def check_application(
     host: ApplicationHost, program: FoundProgram, users: Collection[str] | None
 ) -> list[ApplicationResult]:
-    """Return a result for each etcd cluster in a program's settings."""
+    """Return a result for each etcd cluster in a program's settings. `users` are etcd's users; None if unknown."""
     name, read = _READERS[program.name]
     files = ApplicationFiles(host.host, program)
     untested = ApplicationResult(name, program.origin, program.is_running)

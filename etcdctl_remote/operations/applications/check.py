@@ -30,7 +30,7 @@ from .members import MemberDemands, read_members
 from .needs import ClientNeeds, client_needs, gateway_warnings
 
 JUST_NOW = 10.0
-"""Seconds in which Patroni tries again."""
+"""The age in seconds up to which a rejection counts as current. Patroni tries again within that time."""
 
 
 def check_from(session: Session, target: SshTarget) -> HostReport:
@@ -71,7 +71,7 @@ def _quorum_findings(cluster: ClusterSpec, state: ClusterState) -> list[StatusFi
 def _rejection_warnings(
     rejected: Sequence[RejectedClient], state: ClusterState, report: HostReport
 ) -> list[StatusFinding]:
-    """Report the clients on that host that etcd has rejected. They are only warnings: the client may be another program.
+    """Report the clients on the tested host that etcd has rejected. These are warnings: the client may be another program.
 
     If an application's settings are right, they may just have been corrected, so only a very recent rejection counts.
     """

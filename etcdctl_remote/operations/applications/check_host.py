@@ -26,10 +26,10 @@ class HostReport:
     host: str
     addresses: Collection[str]
     reached: Mapping[str, Url]
-    """The members whose advertised URL works from there."""
+    """By node, the advertised URL that works from this host."""
     applications: Sequence[ApplicationResult]
     findings: Sequence[StatusFinding]
-    """A failure is in the layer CONNECTION, and all else is a warning."""
+    """A failure has `Layer.CONNECTION`. Every other finding is a warning."""
     untried: Sequence[str]
 
     @property

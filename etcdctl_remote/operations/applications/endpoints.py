@@ -110,7 +110,11 @@ class ApplicationHost:
         return list(trials.values())
 
     def _member_at(self, route: IpRoute) -> MemberDemands | None:
-        """Find the member at an address. Hosts may share a local one (Docker's bridge), so all addresses must match."""
+        """Find the member at an address.
+
+        An address of this host may exist on other hosts too (Docker's bridge). So it leads to a member only if that
+        member's host has exactly the addresses of this host.
+        """
         if _stays_on_host(route.address) or route.address in self.facts.addresses:
             own = self.facts.addresses
             return next((member for member in self.members if own and member.host.addresses == own), None)
@@ -163,10 +167,12 @@ class _NetworkPath:
         address = str(self.route.address)
         port = PortClient(self.source.host, self.url, address, self.member.setup.client).ask_all()
         greeting = port.greeting
+        # Where sshd forbids forwarding, bash relays the connection, and a failed one looks silent or closed.
         is_unclear = greeting.outcome is Reach.UNTRIED or (
             greeting.relayed and not (port.apis or greeting.certificate)
         )
         if greeting.outcome in BLOCKED or is_unclear:
+            # A firewall may treat the application's user differently, so try as that user.
             if not opens_for_etcd(self.source.host, self.reader, Destination(address, self.url.port)):
                 return EndpointTrial(self.endpoint, fault=self._blocked_fault(greeting.outcome))
         elif greeting.outcome is Reach.SILENT:

@@ -47,7 +47,7 @@ class ApplicationFile:
     has_key: bool = False
     is_encrypted: bool = False
     public_key: PublicKeyTypes | None = None
-    """The public half of the private key in the file; None also if the host has no openssl."""
+    """The public half of the private key in the file; None if there is no key, or the host has no openssl."""
 
 
 @dataclass(frozen=True)

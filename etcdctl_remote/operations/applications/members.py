@@ -148,7 +148,7 @@ def _needs_certificate(client: PortClient) -> bool | None:
 
 
 def _tls_versions(client: PortClient, setup: MemberSetup, newest: str) -> tuple[str, ...]:
-    """List the accepted versions. A forbidden one is not tried: etcd would log that as an attempt by an old client."""
+    """List the accepted TLS versions. A forbidden one is not tried: etcd would log that as an attempt by an old client."""
     if newest != TLS_1_3 or setup.flags.get("tls-min-version") == "TLS1.3":
         return (newest,) if newest else ()
     request = PortRequest(unverified_context(client.own, HTTP2, ssl.TLSVersion.TLSv1_2), path=None)

@@ -20,7 +20,7 @@ RECENT = 30
 """Seconds of the log that are read."""
 LINES = 300
 _FAILURE = re.compile("(?i)(?!.*(cancel|use of closed)).*(error|fail)")
-"""A healthy API server keeps logging the connections that it has canceled or closed itself."""
+"""Matches an error, unless the client canceled or closed the connection: a healthy API server keeps logging that."""
 
 
 def own_complaints(
@@ -39,7 +39,7 @@ def own_complaints(
     errors = (
         line
         for line in reversed(log)
-        if line.start == log[-1].start
+        if line.start == log[-1].start  # only the program's latest run
         and _FAILURE.match(line.text)
         and any(endpoint in line.text for endpoint in endpoints)
     )

@@ -26,10 +26,10 @@ NAME = "Patroni"
 _STORES = ("consul", "etcd", "etcd3", "exhibitor", "kubernetes", "raft", "zookeeper")
 """Patroni uses the first of these sections that it has."""
 _APIS = {"etcd": Api.V2, "etcd3": Api.GATEWAY}
-_VARIABLE = re.compile(
+_VARIABLE = re.compile(  # the groups are the section and the key, as in PATRONI_ETCD3_HOSTS
     r"PATRONI_([A-Z0-9]+)_(HOSTS?|PORT|USE_PROXIES|PROTOCOL|SRV|URL|PROXY|CACERT|CERT|KEY|USERNAME|PASSWORD)"
 )
-_WHOLE = "PATRONI_CONFIGURATION"
+_WHOLE = "PATRONI_CONFIGURATION"  # a variable with the whole YAML, in place of a file
 _DEFAULT_PORT = 2379
 
 
@@ -75,6 +75,7 @@ def read(files: ApplicationFiles) -> list[EtcdSettings]:
         if store not in _APIS:
             raise NotJudged(f"it uses {store}, and not etcd")
         return [_etcd_settings(sections[store])]
+    # The states after FAILED are those of a program that is stopped without an error.
     if file.state is PathKind.MISSING and program.state > ProgramState.FAILED:
         raise NotJudged("it is stopped, and has no settings")
     unreadable = next(filter(None, faults.values()), None)
@@ -205,6 +206,7 @@ def _etcd_settings(section: _Section) -> EtcdSettings:
             "cacert" if section.text("cacert") or not section.text("ca_cert") else "ca_cert"
         ),
         certificate=certificate,
+        # Without `key`, the certificate's file holds the key. Without `cert`, no key is used.
         key=replace(private_key, value=certificate.value and (private_key.value or certificate.value)),
         user=user,
         has_password=has_password,
@@ -214,14 +216,14 @@ def _etcd_settings(section: _Section) -> EtcdSettings:
 
 
 def _from_url(section: _Section, key: str) -> tuple[tuple[Url, ...], Setting, bool]:
-    """The URL replaces the section's user and password, even if it has none."""
+    """Return the URL, its user, and whether it has a password. These replace the section's login, even if they are empty."""
     parts = urlsplit(section.text(key))
     urls = _urls(parts.scheme, parts.hostname or "", parts.port or _DEFAULT_PORT)
     return tuple(urls), replace(section.setting(key), value=parts.username or ""), bool(parts.password)
 
 
 def _from_hosts(section: _Section, key: str) -> tuple[tuple[Url, ...], Setting, bool]:
-    """Parse `hosts` or `host`. Patroni goes on after an invalid host, but exits if a port is not a number."""
+    """Like `_from_url`, for `hosts` or `host`. Patroni skips an invalid host, but exits if a port is not a number."""
     value = section.values[key]
     entries = value.split(",") if isinstance(value, str) and key == "hosts" else value
     own_port = section.text("port")

@@ -80,7 +80,7 @@ class FoundProgram:
     arguments: tuple[str, ...] = field(repr=False)
     environment: Mapping[str, str] = field(repr=False)
     texts: Mapping[str, str] = field(default_factory=dict, repr=False)
-    """The files that give it its arguments and variables, by their paths. Later ones override."""
+    """The content of the files that set its arguments and variables, by path. A later file overrides an earlier one."""
     reader: Reader = ROOT
     view: FileView = FileView()
     state: ProgramState = ProgramState.ACTIVE
@@ -202,6 +202,7 @@ def _in_unit(service: FoundService) -> Iterator[FoundProgram]:
         key.removeprefix("file "): text for key, text in service.facts.items() if key.startswith("file ")
     }
     binds = f"{service.shown('BindPaths')} {service.shown('BindReadOnlyPaths')}".split()
+    # A bind is `[-]HOST_PATH:PATH_IN_UNIT[:OPTIONS]`.
     mounts = {paths[1]: paths[0] for bind in binds if len(paths := bind.lstrip("-").split(":")) > 1}
     view = FileView(service.cwd, mounts, is_exact=not any(map(_OWN_FILES.search, texts.values())))
     for program, arguments in _split_command(service.start.words):
@@ -231,7 +232,7 @@ def _status(facts: Facts) -> dict[str, str]:
 
 
 def _in_process(pid: str, facts: Facts) -> Iterator[FoundProgram]:
-    """Describe a process. Any user can give one such a name, so a setuid process, which has two user ids, is left out."""
+    """Describe a process. Any user can name a process `patroni`, so a setuid one, which has two user ids, is left out."""
     with suppress(*UNREADABLE):
         status = _status(facts)
         (user,) = set(status["Uid"].split())

@@ -36,7 +36,7 @@ class ReachedMember:
 
     @property
     def chain(self) -> Bundle:
-        """The member's certificates at this URL. If only the application may connect, those seen from the member's host."""
+        """The certificates that the member showed at this URL. If we got none, those that it showed on its own host."""
         return (self.port.greeting.chain or self.member.port.greeting.chain) if self.url.has_tls else ()
 
     def server_faults(self) -> Iterator[ClientFault]:
@@ -173,7 +173,7 @@ class ApplicationAccess:
             problem = Coded("client-api", f"{uses}, which {self.reached.host.cluster} does not serve")
             rename = (
                 "rename that section to etcd3:"
-                if settings.section.name.endswith(":")
+                if settings.section.name.endswith(":")  # a section in YAML, and not a variable
                 else "write ETCD3 for ETCD"
             )
             yield ClientFault(problem, rename, settings.section, Basis.SEEN)
@@ -189,7 +189,7 @@ class ApplicationAccess:
 
     @property
     def _serves_no_v2(self) -> bool:
-        """Whether v2 is off on all members. Otherwise a Patroni that alone moved to v3 would miss the leader's lock."""
+        """Whether v2 is off on all members. If not, we advise no move to v3: another Patroni may hold the lock in v2."""
         return all(member.port.answer(Api.V2).state is ApiState.OFF for member in self.reached.host.members)
 
     def _login(self) -> Iterator[ClientFault]:
@@ -200,7 +200,7 @@ class ApplicationAccess:
         name = settings.application
         shows_name = self._is_asked_for_certificate and self.member.reads_common_names
         common_name = _common_name(self.tls.chain[0]) if shows_name and self.tls.chain else ""
-        if settings.user is None:
+        if settings.user is None:  # the application has no setting for a login
             if not common_name and (self.tls.chain or not shows_name):
                 problem = f"etcd's auth is on, and {name} can log in only by the common name of a certificate"
                 fix = "give it a certificate that names a user, and give etcd https with client-cert-auth"

@@ -67,7 +67,7 @@ class EtcdSettings:
     """None if it has no setting for a login."""
     has_password: bool = False
     follows_members: bool = False
-    """Whether it uses `urls` only to ask for the members' advertised URLs."""
+    """Whether the application uses `urls` only to ask for the members' advertised URLs, and then connects to those."""
     needs_root_ca: bool = False
     """Whether a chain may have to end at a CA that has signed itself, as in Python before 3.13."""
     always_loads_files: bool = False

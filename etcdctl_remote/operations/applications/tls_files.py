@@ -19,7 +19,7 @@ class ClientTlsFiles:
     """What an application has for TLS. A bundle is empty if it has none, or if we cannot parse all of it."""
 
     fault: ClientFault | None
-    """Why it cannot load them."""
+    """Why the application cannot load its TLS files; None if it can."""
     trusted: Bundle
     has_more_cas: bool
     """Whether it may trust CAs that we have not read."""
@@ -79,7 +79,7 @@ def _content_faults(
         )
     if key.is_encrypted:
         yield fault(settings.key, "the key is encrypted", "store it without a passphrase")
-    leaves = certificate.dated
+    leaves = certificate.dated  # includes certificates that we can parse only in part
     if key.public_key and leaves and key.public_key != leaves[0].certificate.public_key():
         problem = (
             f"it is not the key of {printable_path(settings.certificate.value)} ({settings.certificate.name})"
