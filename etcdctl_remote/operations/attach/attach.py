@@ -208,13 +208,14 @@ def _without_empty(**values: Any) -> dict[str, Any]:
 def _choose_cluster_id(named: ClusterSpec, members: Members, state: ClusterState) -> int | None:
     """Take the id that most hosts have. `status` then reports a host of another cluster.
 
-    Return None for members that have not formed their cluster: the ID may change when their settings are corrected.
+    Return None if the members have not formed their cluster: etcd derives the ID from settings that may yet be corrected.
     """
     ids = {
         name: host.cluster_id or (host.marker.cluster_id if host.marker else 0)
         for name, host in state.hosts.items()
     }
     counts = Counter(filter(None, ids.values()))
+    # `remembered` means that only --data-dir says where the data is, so that path may be wrong.
     if not counts and not any(member.etcd.remembered for member in members.values()):
         return None
     if not counts:
@@ -226,7 +227,7 @@ def _choose_cluster_id(named: ClusterSpec, members: Members, state: ClusterState
     ((id, count),) = counts.most_common(1)
     if 2 * count > counts.total():
         return id
-    if peer_settings.are_peers(_settings(members)):
+    if peer_settings.are_peers(_settings(members)):  # one cluster that has failed to form
         return None
     hint = "name only the hosts of one cluster"
     if not any(host.shows_keys for host in state.hosts.values()):
@@ -386,6 +387,7 @@ def _notes(cluster: ClusterSpec, state: ClusterState, peers: Mapping[str, SplitR
             filter(None, (f"{host} is in the inventory, but was not read: {why}", state.hints.get(host)))
         )
     unasked = {name: host.endpoint_error for name, host in state.hosts.items() if host.may_serve_unasked}
+    # In a split, the members did answer: we have dropped their answers, and marked them as not asked.
     for why in dict.fromkeys(unasked.values()) if not describe_split(state) else ():
         yield f"{join_words(name for name in unasked if unasked[name] == why)} could not be asked: {why}"
     accounted_for = {word for node in cluster.nodes for word in (node.name, node.advertised)}

@@ -1,4 +1,4 @@
-"""What the members' settings say of each other. One of them may be the mistake that keeps a cluster from forming. Pure."""
+"""What the members' settings say of each other. Any setting may be the mistake that keeps a cluster from forming. Pure."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ def own_url(flags: Flags) -> SplitResult:
 
 
 def initial_members(flags: Flags) -> Iterator[tuple[str, SplitResult]]:
-    """Yield the names and URLs in a member's `initial-cluster`."""
+    """Yield the names and URLs in a member's `initial-cluster`, which is `NAME=URL,NAME=URL`."""
     for name, text in map(untrusted.name_and_value, flags.get("initial-cluster", "").split(",")):
         if url := untrusted.url(text):
             yield name, urlsplit(url)
