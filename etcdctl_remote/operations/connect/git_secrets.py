@@ -95,7 +95,7 @@ def _tracked_secrets(folder: SecretFolder) -> list[str]:
     with suppress(OSError, subprocess.TimeoutExpired):
         place = folder.path.resolve(strict=True)
         if any((above / ".git").exists() for above in (place, *place.parents)):
-            git = ["git", "-C", str(place), "-c", "core.fsmonitor="]
+            git = ["git", "-C", str(place), "-c", "core.fsmonitor="]  # run no repository's fsmonitor hook
             argv = [*git, "ls-files", "-z", "--", *folder.secrets]
             process = subprocess.run(argv, capture_output=True, timeout=SECONDS, check=False)  # noqa: S603 (no shell)
             return os.fsdecode(process.stdout).split("\0")[:-1]

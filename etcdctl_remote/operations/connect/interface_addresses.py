@@ -60,6 +60,7 @@ def candidates(output: str) -> list[str]:
     """
     by_family: dict[str, list[tuple[str, bool]]] = {"inet": [], "inet6": []}
     for line in output.split("\n"):
+        # A line is `2: eth0 inet 10.0.0.5/24 scope global FLAGS eth0\ LIFETIMES`.
         fields = line.partition("\\")[0].split()
         if len(fields) > 3 and fields[2] in by_family and not _TRANSIENT & set(fields):
             text, _, prefix = fields[3].partition("/")

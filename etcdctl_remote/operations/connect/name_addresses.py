@@ -35,7 +35,7 @@ def certified_addresses(session: Session) -> dict[str, str]:
 
 
 def read(session: Session, former: Mapping[str, str]) -> tuple[dict[str, str], dict[str, Problem]]:
-    """Return the addresses that the connected hosts report, and a problem for each host without one."""
+    """Return the addresses that the hosts report, and a problem for each without one. `former` is `certified_addresses`."""
     hosts = {name: host for name, host in session.fleet.hosts.items() if session.cluster.node(name).dns_name}
     answers = session.fleet.spread(hosts, partial(_find_address, session, former))
     return split_answers(answers, "resolve the nodes' names")
@@ -55,7 +55,7 @@ def _find_address(session: Session, former: Mapping[str, str], host: Host) -> st
     usable = sorted(resolved & on_host)
     if former_address in usable:
         return former_address
-    usable = [address for address in usable if ":" not in address] or usable
+    usable = [address for address in usable if ":" not in address] or usable  # prefer IPv4
     if len(usable) == 1:
         return usable[0]
     problem = _no_single_address(host.name, name, resolved, on_host)

@@ -23,6 +23,7 @@ def refuse_foreign_hosts(session: Session, policy: TaskPolicy) -> Session:
 
     If the task does not need all hosts, and some belong to this cluster, the foreign ones are only left out.
     """
+    # Such tasks may have no store, or another cluster's, so the cluster's name decides.
     by_name = policy.adopts or policy.store is StoreUse.REPLACES
     generation = session.certs.readable()
     token = generation.token if generation and not by_name else None

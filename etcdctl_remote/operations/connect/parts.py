@@ -32,7 +32,7 @@ def run_with_parts(session: Session, consent: Consent, policy: TaskPolicy, opera
     """Run an operation, and the parts that its policy asks for. Return the plan that ran, or would in a dry run."""
     cluster = session.cluster
     managed = cluster.managed
-    note = installation_of(session).note_at_login()
+    note = installation_of(session).note_at_login()  # the hosts' note of the last rebuild
     refuse_task(cluster, note, policy)
     policy = with_ending(session, policy, note)
     unfinished = note if note and not note.done and policy.ends_rebuild else None
@@ -63,6 +63,7 @@ def run_with_parts(session: Session, consent: Consent, policy: TaskPolicy, opera
             yield RevisionsPart(policy.repairs_data)
 
     change = ChangeRun(session, consent, list(parts()))
+    # `access.behind` has the parts of the certificate store that another folder has changed since.
     if managed and policy.needs_users and not session.access.behind:
         node_users.create_before_task(_without_record(session), consent)
     with inventory_check.correct_advice(session, reverts):

@@ -1,4 +1,4 @@
-"""A task that ends another task's rebuild takes over the work that is left."""
+"""A task that ends another task's rebuild (a restore, a recovery or an undo) takes over the work that is left."""
 
 from __future__ import annotations
 
@@ -11,10 +11,11 @@ from ..team import inventory_check
 
 
 def with_ending(session: Session, policy: TaskPolicy, note: RestoreNote | None) -> TaskPolicy:
-    """Add to the policy what is left of an unfinished rebuild, if this folder is current.
+    """Add to the policy what is left of an unfinished rebuild, if this folder's store and inventory are current.
 
     An outdated folder would revert a colleague's changes. `start` then only starts the members, and says so.
     """
+    # A task with `sets_auth` does that work anyway.
     if note is None or note.done or not policy.ends_rebuild or policy.sets_auth:
         return policy
     if session.access.behind or session.certs.readable() is None:
