@@ -140,7 +140,7 @@ def _sample_metrics(session: Session, host: Host) -> Samples:
 
 
 def _metrics(page: str) -> dict[str, float]:
-    """Read what the rules need. `uptime` is the clock of `Samples.rate`."""
+    """Read the metrics that the rules need. `uptime` is the time of this reading, by which `Samples.rate` divides."""
     return {"uptime": time.monotonic()} | {
         name: metrics.total(page, *series) for name, series in _METRICS.items()
     }
@@ -190,7 +190,7 @@ def _gaps(evidence: Evidence, member: MemberEvidence) -> Iterator[str]:
         yield "etcd's log: it is read only from the journal, and `log-outputs` names only files"
     elif member.log.complete_since == math.inf:
         yield "etcd's log: `journalctl` gave no line in time"
-    elif before := member.log.complete_since:
+    elif before := member.log.complete_since:  # 0 if the log is complete
         yield f"etcd's log is long: all of it was read only for the last {evidence.now - before:.0f} s"
     if host.first and not host["uptime"]:
         yield "the host's counters: the second sample is missing"

@@ -45,7 +45,7 @@ class Samples:
         return self.ratio(name, "uptime")
 
     def items(self, counter: str) -> Iterator[str]:
-        """List the processes or connections that have this counter."""
+        """List the processes or connections that have this counter. Their counters are named `COUNTER:ITEM`."""
         return (name.partition(":")[2] for name in self.second if name.startswith(f"{counter}:"))
 
     def fastest(self, counter: str) -> tuple[str, float]:
@@ -87,5 +87,5 @@ class Evidence:
 
 
 def far_end(ends: str) -> str:
-    """Return the other side's address, from both ends of a connection or from `ADDRESS:PORT`."""
+    """Return the remote address in `LOCAL:PORT,REMOTE:PORT`, or in `REMOTE:PORT` alone."""
     return ends.rpartition(",")[2].rpartition(":")[0].strip("[]").removeprefix("::ffff:")

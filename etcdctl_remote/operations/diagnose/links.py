@@ -33,7 +33,7 @@ class Absence:
     ended: float
     witness: str
     running: bool
-    """Whether the member logged meanwhile that it missed the others."""
+    """Whether the member logged any event meanwhile, which shows that it was cut off, and not paused."""
 
 
 def links(member: MemberEvidence, evidence: Evidence) -> Iterator[MeasuredLink]:

@@ -61,6 +61,7 @@ def with_stop_signals(
 def _outages(cluster: ClusterSpec, state: ClusterState) -> Iterator[FoundCause]:
     members = rows(cluster, state, {})
     for row in members:
+        # A node that has not joined yet is no outage.
         joined = member_of_row(state, row) or not state.members or (row.node in state.installed)
         if row.node and joined and (outage := _outage(state, row)):
             cause, description = outage

@@ -1,7 +1,7 @@
 """The causes of a slow cluster: one function each, and one table. Pure.
 
 A rule looks at one member, and yields a `Sign` only from numbers that show the cause itself. A symptom is not enough:
-etcd blames the disk for every late heartbeat.
+etcd blames the disk for every late heartbeat. The counters in `member.host` come from `scripts/diagnose/sample.sh`.
 """
 
 from __future__ import annotations
@@ -56,10 +56,11 @@ def memory_limit(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
     """Find a lack of memory. The page cache fills any limit, which harms only if etcd then waits for its own pages."""
     host = member.host
     limits = (host[f"memory.{name}"] for name in ("max", "high", "limit_in_bytes"))
-    limit = min((cap for cap in limits if 0 < cap < 1 << 50), default=0)
+    limit = min((cap for cap in limits if 0 < cap < 1 << 50), default=0)  # huge means no limit
     used = host["memory.current"] or host["memory.usage_in_bytes"]
-    free = 1024 * host["MemAvailable:"]
+    free = 1024 * host["MemAvailable:"]  # /proc/meminfo counts in KiB
     help = f"{wording_of(evidence.cluster).say(Remedy.RAISE_MEMORY_LIMIT)}, add memory, or see `usage`"
+    # `faults` are major page faults. The pressure is the microseconds a second spent waiting for memory.
     if host.rate("faults") >= 10 or host.rate("pressure:memory.pressure") >= 100_000:
         waits = f"it read {host.rate('faults'):.0f} pages a second back from disk"
         if limit and used >= 0.8 * limit:
@@ -74,9 +75,9 @@ def memory_limit(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
 
 def busy_neighbour(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
     host = member.host
-    waited = host.rate("waited") / 1e9
+    waited = host.rate("waited") / 1e9  # seconds per second that etcd's threads waited for a CPU
     stolen = host.ratio("steal", "ticks")
-    name, ticks = host.fastest("ticks")
+    name, ticks = host.fastest("ticks")  # the busiest other program; 100 ticks a second are one core
     if stolen >= 0.2:
         description = f"the hypervisor gave {stolen:.0%} of this host's CPU time to other machines (steal)"
         yield Sign(description, "move the VM, or give it dedicated cores")
@@ -121,6 +122,7 @@ def slow_disk(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
         if on_other_nodes:
             description += f" ({on_other_nodes})"
         yield Sign(description + other_load, help)
+    # `blocked` counts etcd's threads that wait for the disk.
     elif host["blocked"] and host.first.get("blocked") and metrics["syncs"] and not metrics.rise("syncs"):
         yield Sign(
             f"etcd waited for the disk in both samples, and finished no sync between them{other_load}", help
@@ -160,7 +162,7 @@ def large_lists(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
 
 
 def many_logins(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
-    """Find frequent logins. etcd hashes the password at each, slowly on purpose. A sound client logs in once in minutes."""
+    """Find frequent logins. Each costs a password hash, which is slow on purpose. A sound client waits minutes."""
     metrics = member.metrics
     if metrics.rate("logins") >= 2:
         yield Sign(
@@ -199,7 +201,7 @@ def client_rejected(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign
 def large_log(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
     """Find a large write-ahead log.
 
-    Every cluster reaches etcd's usual six files in time. They are a finding only if they were filled just now.
+    Every cluster reaches etcd's usual six files in time. Six are a finding only if they were filled in the examined period.
     """
     wal = member.wal
     database = int(member.metrics["database"])
@@ -234,7 +236,7 @@ def bad_link(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
             yield Sign("; ".join(map(describe, bad_links)), help)
     while_running = [absence for absence in absences(member, evidence) if absence.running]
     witnesses = {absence.witness for absence in while_running}
-    if len(witnesses) != len(evidence.others(member)):
+    if len(witnesses) != len(evidence.others(member)):  # the member is blamed only if all peers lost it
         return
     for absence in while_running:
         description = f"it ran, but {absence.witness} heard nothing from it for {seconds(absence.ended - absence.began)}"
@@ -256,7 +258,7 @@ _LINK_FAULTS: tuple[tuple[Callable[[MeasuredLink], bool], Callable[[MeasuredLink
 
 
 def _pressure(member: MemberEvidence, resource: str) -> str:
-    share = member.host.rate(f"pressure:{resource}") / 1e6
+    share = member.host.rate(f"pressure:{resource}") / 1e6  # the counter is in microseconds
     return f"; the host's {resource} pressure is {share:.0%}" if share >= 0.1 else ""
 
 

@@ -13,7 +13,7 @@ from .evidence import Evidence, MemberEvidence
 
 GAP = 30.0
 """Seconds without slow work that end a slow period."""
-_LEADER = re.compile(r" ([0-9a-f]{1,16}) at term ([0-9]{1,20})$")
+_LEADER = re.compile(r" ([0-9a-f]{1,16}) at term ([0-9]{1,20})$")  # as in `elected leader ID at term 5`
 _VERBS = {EventKind.STARTING: "starts", EventKind.STOPPING: "is stopped", EventKind.EXITED: "exits"}
 _NOUNS = {
     EventKind.LATE_HEARTBEAT: "late heartbeat",
@@ -60,6 +60,7 @@ def _restarts(member: MemberEvidence, evidence: Evidence) -> Iterator[Moment]:
     if member.booted_at and member.booted_at > evidence.since:
         yield Moment(member.booted_at, member.node, "the host boots")
     for event in member.log.of(*_VERBS):
+        # systemd logs `Main process exited, code=…, status=…`.
         how = f" ({event.text.partition(', ')[2]})" if event.kind is EventKind.EXITED else ""
         yield Moment(event.at, member.node, f"etcd {_VERBS[event.kind]}{how}")
 
