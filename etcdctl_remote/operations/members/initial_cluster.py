@@ -59,6 +59,6 @@ def update_stage(
 
 
 def in_unit(unit: str, flag_value: str) -> str:
-    """Return the unit with another `initial-cluster`, and nothing else changed."""
+    """Return the unit with another `initial-cluster`. The flag has a line of its own, whose final backslash is kept."""
     line = escape_argument(f"--initial-cluster={flag_value}")
     return _FLAG.sub(lambda match: f"  {line}{match[2] or ''}", unit)

@@ -111,7 +111,7 @@ def _record_ids(joiner: Joiner) -> Iterator[Stage]:
     path = cluster.paths.identity
     if path in joiner.host.paths or not joiner.host.written_by:
         return
-    cluster_id, member_id = joiner.host.written_by
+    cluster_id, member_id = joiner.host.written_by  # from the write-ahead log
     if joiner.member and joiner.member.id == member_id:
         file = FileSpec(path, Identity(cluster.name, f"{cluster_id:x}", f"{member_id:x}", name).encode())
         yield Stage(f"Record the ids of {name}", (WriteFiles(name, f"write {path}", (file,)),))
@@ -203,6 +203,7 @@ def why_not_addable(
         return f"{len(state.cluster_ids)} different clusters respond"
     peer = own_peer_url(cluster, state, node)
     other_members = (member for member in state.members if peer not in member.peer_urls)
+    # `odd` means that a peer URL of the member is invalid.
     if blocker := next((member for member in other_members if member.learner or member.odd), None):
         blocker_name = blocker.name or f"{blocker.id:x}"
         if blocker.learner:

@@ -1,4 +1,4 @@
-"""The stages by which a member leaves: the member list first, then its host, then certificate store and inventory.
+"""The stages of a removal: from the member list first, then from the host, then from certificate store and inventory.
 
 A member that is still in the member list counts for the quorum, even if its host is cleared. So every stage on the
 host waits until a majority of the others has confirmed the removal.

@@ -81,7 +81,7 @@ def _prepare_desired(session: Session, names: Sequence[str]) -> DesiredState:
 def _refuse_uncertified_members(cluster: ClusterSpec, desired: DesiredState, state: ClusterState) -> None:
     for node in cluster.nodes:
         if node.name in state.hosts and member_of(cluster, state, node):
-            desired.generation.credential(node.name, Kind.SERVER)
+            desired.generation.credential(node.name, Kind.SERVER)  # raises Refused if there is none
 
 
 def refuse_unfit_nodes(desired: DesiredState, state: ClusterState, names: Sequence[str]) -> None:

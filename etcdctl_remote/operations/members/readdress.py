@@ -47,6 +47,7 @@ def follow_inventory(session: Session, consent: Consent, folder: Path, name: str
     desired = DesiredState(cluster, session.certs.prepare())
     state = apply.observe(session, desired)
     note = unfinished_note(cluster, state)
+    # `note` is the hosts' note of a rebuild, and `MOVE` this task's name in it.
     rebuild_unfinished = note is not None and note.switching and note.task == MOVE
     session = session.among(_members(cluster, state))
     if rebuild_unfinished or (majority_readdressed(cluster, state) and not name):

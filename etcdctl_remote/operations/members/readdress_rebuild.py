@@ -57,7 +57,7 @@ def readdress_rebuild(session: Session, consent: Consent, folder: Path) -> Plan:
     other_members.refuse_running(installation, state)
     choice = _choose_survivor(CopySurvey(session, state, read_logs(session, state), folder))
     refuse_beyond_quota(cluster, choice.best.node, choice.best.size)
-    refuse_newer_data(cluster, state, choice.best.node, stored_minor=0)
+    refuse_newer_data(cluster, state, choice.best.node, stored_minor=0)  # 0 means unknown
 
     installation = installation.with_release(state, dry_run=consent.dry_run)
     command = revisions.restore_command(cluster.version)
@@ -80,13 +80,13 @@ def readdress_rebuild(session: Session, consent: Consent, folder: Path) -> Plan:
         task_plan,
         state,
         lambda ready: copy_and_switch(ready, task_plan, job, choice),
-        canary=False,
+        canary=False,  # no test writes: the cluster has no quorum
     )
     return task_plan
 
 
 def _finish_with_units(session: Session, consent: Consent, end_of_switch: Stage, state: ClusterState) -> Plan:
-    """Finish a move after which the cluster serves, but a member still has its old unit. `start` would not help it."""
+    """Finish a move after which the cluster serves, but a member's unit has its old address. `start` would not mend that."""
     task_plan = Plan(f"finish the move of {session.cluster.name}", (end_of_switch,))
     task_plan = task_plan.with_notes(
         ["a second plan follows, which gives the remaining members their new units"]

@@ -4,7 +4,7 @@ Dangers, and what is done about them:
 
 - Peers reject a member whose certificate does not name the address that it connects from. Each host is asked
   for its source address, which certificates and inventory then name as well.
-- Between the change of the member list and its restart, the others cannot reach a member. Members move one at a
+- The others cannot reach a member from its change in the member list until its restart. Members move one at a
   time, behind the same gate as any restart, and certificates name both addresses until then.
 """
 
@@ -160,7 +160,7 @@ def misplaced_members(cluster: ClusterSpec, state: ClusterState) -> set[str]:
 
 
 def read_source_addresses(session: Session, cluster: ClusterSpec) -> Mapping[str, tuple[str, ...]]:
-    """Return each host's source addresses towards its peers, if new certificates would no longer name them.
+    """Return the addresses from which each host connects to its peers, if its new certificates would no longer name them.
 
     A host's answer is not trusted: an address that its present certificate does not name never enters a new one.
     """

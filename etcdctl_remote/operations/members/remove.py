@@ -77,7 +77,7 @@ def remove_node(session: Session, consent: Consent, name: str) -> Plan:
 
 
 def _report_removed(cluster: ClusterSpec, generation: Generation, name: str) -> Plan:
-    """Report that a former node is gone. UsageError if its certificates remain: a removal drops them last."""
+    """Report that a former node is gone. UsageError if its certificates remain, because a finished removal drops them."""
     source = cluster.source.name
     if any(node == name for node, _ in generation.leaves):
         raise UsageError(

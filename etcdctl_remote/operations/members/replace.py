@@ -57,6 +57,7 @@ def replace_node(session: Session, consent: Consent, old: str, new: str) -> Plan
     change = replaced_member.identify(hosts.is_joining, state, leaver, hosts.cluster.node(new))
     leaving = change.name if change.member_to_remove else ""
     comparison = refuse_different(session, state, leaving, dry_run=consent.dry_run)
+    # The old member serves, but its data could not be compared. A dry run compares too little to tell.
     unreadable = leaving in comparison.serving and leaving in comparison.skipped and not consent.dry_run
     change = replace(change, odd=unreadable or leaving in comparison.differing)
     refuse(hosts, state, change)

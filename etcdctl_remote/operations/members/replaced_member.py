@@ -27,7 +27,7 @@ class Replacement:
     """The member that leaves. After its removal, `old.target.member` is None."""
     new: NodeSpec
     resumed: bool
-    """Whether an interrupted run began this replacement. Then that run added the new node's member."""
+    """Whether an interrupted run began this replacement. If the new node has a member by now, that run has added it."""
     odd: bool = False
     """Whether the old member serves data that the majority does not confirm."""
 

@@ -113,7 +113,7 @@ class AttachedHost(MemberHosts):
     installation: AttachedInstallation
     node: str
     runner: Stoppable
-    surroundings: Mapping[str, str]
+    surroundings: Mapping[str, str]  # the facts of `scripts/attach/before_restore.sh`, by name
 
     @property
     def cluster(self) -> ClusterSpec:
@@ -166,7 +166,7 @@ class AttachedHost(MemberHosts):
     def join_stages(
         self, state: ClusterState, change: Replacement, members: tuple[Member, ...]
     ) -> Iterator[Stage]:
-        """Plan the join. The promotion comes last: after it, `status` no longer reports the run as unfinished."""
+        """Plan the join. The promotion comes last, because `status` reports the run as unfinished only until then."""
         node = self.node
         successor = self._successor(state, change)
         if successor and not successor.learner:
@@ -248,9 +248,9 @@ class AttachedHost(MemberHosts):
         )
 
     def _source(self, state: ClusterState) -> str:
-        """Choose the node whose database is copied. The comparison has approved the leader, or else all other members.
+        """Choose the node whose database is copied. `refuse_different` has approved the leader, or else all other members.
 
-        It must lead during the join: on 3.4, a follower's database may look older than the snapshot that the leader sends.
+        That node must lead during the join: on 3.4, a follower's database may look older than the leader's snapshot.
         """
         others = [name for name in state.serving if name != self.node]
         return min(others, key=lambda name: name != state.leader)
@@ -293,7 +293,7 @@ class AttachedHost(MemberHosts):
         return None if change.member_to_remove else member_of(self.cluster, state, change.new)
 
     def _stops_api_server(self, state: ClusterState, change: Replacement) -> bool:
-        """Whether the host has an API server whose caches may be those of an empty cluster."""
+        """Whether the host's API server may have cached an empty cluster, which this etcd would form without its data."""
         if self._successor(state, change) or not self.surroundings.get("api_server"):
             return False
         return lists_only_itself(state.hosts[self.node])

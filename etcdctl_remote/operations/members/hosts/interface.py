@@ -77,5 +77,5 @@ class MemberHosts(ABC):
         change: Replacement,
         plan: Callable[[MemberHosts], Plan],
     ) -> None:
-        """Run the confirmed plan. It is made again, because certificates are signed only now."""
+        """Run the confirmed plan. `plan` makes it again, because an implementation may sign certificates only now."""
         session.execute(plan(self))

@@ -61,6 +61,7 @@ class OurHosts(MemberHosts):
         host = state.hosts.get(node.name)
         if host and membership.lost_data(member, host):
             return False
+        # A member has no name until its first start. A founding member is left to `deploy`.
         return member.learner or not (member.name or member.id == self.desired.bootstrap_member_id(node))
 
     def refuse_unfit(self, state: ClusterState, change: Replacement) -> None:
@@ -158,7 +159,7 @@ def _has_remains(change: Replacement, state: ClusterState) -> bool:
     if change.member_to_remove:
         return True
     claimed_id = host.marker.member_id if host.marker else host.member_id
-    if successor := member_of(cluster, state, change.new):
+    if successor := member_of(cluster, state, change.new):  # the new member's files are not remains
         return claimed_id not in (None, successor.id)
     return host.unit.running or host.data in (Data.MEMBER, Data.NO_LOG) or claimed_id is not None
 
