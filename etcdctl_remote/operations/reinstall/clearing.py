@@ -64,7 +64,7 @@ def _unit(other: OtherEtcd) -> Unit:
 
 
 def _move_data(other: OtherEtcd, stamp: str) -> Iterator[Step]:
-    """Move the log first. A database without its log still shows the next run that it has no keys."""
+    """Plan to move the log, then the data. If the run ends between both, the database still shows that it has no keys."""
     etcd = other.etcd
     wal = etcd.flags.get("wal-dir", "")
     if wal and not _is_below(wal, f"{etcd.data}/member"):
@@ -82,7 +82,7 @@ def _files(cluster: ClusterSpec, host: HostState, other: OtherEtcd) -> tuple[str
     config = cluster.paths.config
     programs = [path for path in program_paths(cluster) if path in host.paths]
     unit_files = [
-        *etcd.unit_files[:1],
+        *etcd.unit_files[:1],  # the unit itself; the rest are drop-ins
         *(path for path in etcd.unit_files[1:] if PurePosixPath(path).parent.name == f"{etcd.runner}.d"),
     ]
     settings = [path for path in (etcd.config_file, *etcd.environment_files.values()) if "etcd" in path]

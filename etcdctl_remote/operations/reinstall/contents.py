@@ -72,6 +72,7 @@ def _sign_in_entry(bucket: bytes, name: bytes, value: bytes) -> str:
         return _describe_key(key_of(name, value) if value else b"")
     if bucket == b"authUsers":
         return f"it has the user {untrusted.key(name)}"
+    # The value begins with the revision of a compaction, which outlasts the deleted keys.
     if bucket == b"meta" and name in _COMPACTIONS and int.from_bytes(value[:8]) > _FIRST_REVISION:
         return _describe_key(b"")
     return ""
@@ -95,6 +96,7 @@ def _gaps(files: MemberFiles, log: MemberLog) -> Iterator[str]:
     extent = log.extent
     if log.first_damaged or files.uncut_log or (files.log and not log.member_id):
         yield "its log is damaged"
+    # A snapshot from a peer, or a gap after entry 0, hides entries.
     if files.received_databases or extent.end_after(0) < max(extent.reached, files.snapshot_index):
         yield "its log does not reach back to its first entry"
     if extent.reached and not (files.database and files.database.stat().st_size):

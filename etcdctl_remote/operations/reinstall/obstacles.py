@@ -89,8 +89,8 @@ def _hosts_of_members(
 ) -> list[tuple[ListedMember, str]]:
     """Pair each member with its node; the node is empty if the member is on another host.
 
-    A wrong address is a common mistake. So a member is also matched by its ID, or else by its name, if no other member
-    has matched the etcd of that name.
+    A wrong address is a common mistake. So a member is also matched by its ID. Failing that, it is matched by its name,
+    if no other member has matched the etcd of that name.
     """
     addresses = {node.name: set(names_in_inventory(node)) for node in cluster.nodes}
     for etcd in examined:
