@@ -44,7 +44,7 @@ from .upgrade import UpgradeRequest, upgrade
 
 
 def downgrade(session: Session, consent: Consent, newest: Version, *, exact: bool = False) -> Plan:
-    """Downgrade to the minor version of `newest`. Without `exact`, prefer the patch from before an upgrade."""
+    """Downgrade to the minor version of `newest`: with `exact` to that patch, else preferably to the one that ran before."""
     cluster = require_addresses(session.cluster)
     change = ReleaseChange(cluster, release_change.require_current_certificates(session))
     desired = change.desired(newest)
@@ -56,7 +56,7 @@ def downgrade(session: Session, consent: Consent, newest: Version, *, exact: boo
         resume = partial(downgrade, session, consent, newest, exact=exact)
         return put_back_stranded(session, consent, change, fallback, resume)
     running = release_change.require_running_releases(cluster, state)
-    if exact and max(running.values()).line == newest.line:
+    if exact and max(running.values()).line == newest.line:  # only the patch changes
         return upgrade(session, consent, UpgradeRequest(newest, older_patch=True))
     former = {"inventory": cluster.version} if is_installed(cluster.version, state) else {}
     target = newest if exact else upgrade_path.downgrade_patch(former | running, newest)
@@ -117,6 +117,7 @@ def _preparation(change: ReleaseChange, target: Version, state: ClusterState) ->
     """
     preparation = release_change.plan_preparation(change, state, datetime.now(UTC))
     running = release_change.require_running_releases(change.cluster, state)
+    # `no_downgrade` is a gate: it returns None if no downgrade is in progress.
     if min(running.values()).line == target.line and version_conditions.no_downgrade(state) is None:
         return preparation
     newer = [name for name, version in running.items() if version.line != target.line]

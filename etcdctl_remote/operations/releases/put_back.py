@@ -2,7 +2,7 @@
 
 The run that restarted the member tries the rollback, once. If that run was killed, `replace-node` fixes the member. A later
 run rolls the member back only if `replace-node` cannot help: without a quorum, during a downgrade, and for the last
-member on the old minor version. It also rolls back a host that has booted between the writes of its links and its unit.
+member on the old minor version. It also rolls back a host that has booted with the new binaries but the old unit.
 
 The previous version can start only until the cluster version changes. A member that runs but reaches no peer is
 left as it is, because another version would not open its ports. So is a member whose host is shutting down.
@@ -100,7 +100,7 @@ def find_stranded(
 
 
 def _is_half_written(state: ClusterState, way_back: Fallback) -> bool:
-    """Whether a host has the links of the new version, and still the unit of the old one."""
+    """Whether a host has the symlinks to the new version's binaries, but still the unit of the old version."""
     unit = state.hosts[way_back.node].paths.get(Layout.UNIT)
     return unit is not None and way_back.spec.digest in (unit.text or "")
 
@@ -108,8 +108,8 @@ def _is_half_written(state: ClusterState, way_back: Fallback) -> bool:
 def _find_failing_member(change: ReleaseChange, state: ClusterState, target: Version) -> Fallback | None:
     """Find a member that fails with a version other than the inventory's.
 
-    The member goes back to the inventory's version, the last one that all members ran. Only in a downgrade may that be
-    newer than the member's. Otherwise the operator has raised `version` in advance, and only a full upgrade may install it.
+    The member goes back to the inventory's version, the last one that all members ran. That version may be newer than
+    the member's only in a downgrade. Otherwise the operator has raised `version` early, and only an upgrade may install it.
     """
     old = change.cluster.version
     for node, version in installed_versions(change.cluster, state).items():

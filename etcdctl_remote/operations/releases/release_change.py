@@ -185,7 +185,7 @@ def plan_preparation(
         for release in change.releases
         for step in trial_starts(change.desired(release), state, change.nodes)
     ]
-    checks = () if has_v2 else v2_checks(change, running)
+    checks = () if has_v2 else v2_checks(change, running)  # `leave_v2` checks after it has removed the keys
     stages = [
         Stage("Install etcd on all hosts", tuple(_installs(change, state))),
         Stage("Test the new binaries while the old ones keep running", (*trials, *checks)),

@@ -78,7 +78,7 @@ def upgrade(session: Session, consent: Consent, request: UpgradeRequest) -> Plan
     running = release_change.require_running_releases(cluster, state)
     releases = upgrade_path.find_upgrade_path(running, target, back=request.older_patch)
     if not releases and _has_former_unit(change, state, target):
-        releases = (target,)
+        releases = (target,)  # restart once more, to give that host the right unit
     refuse_unfit_inventory(cluster.source, releases)
     refuse_status_denied(session, state, releases)
 
@@ -188,7 +188,7 @@ def _preparation(change: ReleaseChange, state: ClusterState, usage: V2Usage | No
         preparation = release_change.plan_preparation(change, state, datetime.now(UTC), has_v2=bool(usage))
     else:
         preparation = Plan("no member restarts")
-    if version_conditions.no_downgrade(state) is None:
+    if version_conditions.no_downgrade(state) is None:  # the gate is open: no downgrade is in progress
         return preparation
     lowest = min(release_change.require_running_releases(change.cluster, state).values())
     cancel = Stage(

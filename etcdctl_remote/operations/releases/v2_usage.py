@@ -42,7 +42,7 @@ class V2Usage:
     """The file in which the removed keys are saved."""
     enabled: bool
     keys: tuple[V2Key, ...]
-    """The present keys if the API is enabled; otherwise those of the last raft snapshots."""
+    """The present keys if the v2 API is enabled; otherwise those of the last raft snapshots."""
 
     @property
     def notes(self) -> Iterator[str]:
