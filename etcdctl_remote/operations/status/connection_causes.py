@@ -24,6 +24,7 @@ from .connection_report import ConnectionFaults, PriorFindings
 
 
 def find_connection_causes(session: Session, state: ClusterState, prior: PriorFindings) -> ConnectionFaults:
+    # Nodes that other advice covers.
     elsewhere = {*prior.nodes, *nodes_with_own_cause(session.cluster, state)}
     test = follow_connections(session, state, elsewhere, revision_fell=prior.revision_fell)
     lost_data = {

@@ -1,6 +1,6 @@
 """What `status` says of certificates, addresses and connections. Only observes.
 
-A cluster that looks healthy gets one connection to each client URL. The full test is imported and run only in doubt.
+A cluster that looks healthy gets one connection to each client URL. The full test is loaded and run only if something fails.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ def connection_faults(
     survey = Survey(session.cluster, session.certs.readable(), on_disk, {}, datetime.now(UTC))
     if any(host.copy_of for host in state.hosts.values()):
         return ConnectionFaults()  # the copy and its original disturb each other
-    if has_store(session.cluster):
+    if has_store(session.cluster):  # a managed cluster; the rest is for attached ones
         wrong = dict(uncertified_addresses(session.cluster, state, on_disk)) if survey.generation else {}
         wrong |= certificate_causes(survey)
         tested = _test_if_in_doubt(session, state, replace(prior, nodes={*prior.nodes, *wrong}))

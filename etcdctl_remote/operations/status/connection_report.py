@@ -20,11 +20,11 @@ class ConnectionFaults:
     wrong_certificates: tuple[str, ...] = ()
     """The nodes whose certificates are not those of our store."""
     unusable: tuple[str, ...] = ()
-    """The nodes that clients cannot use, whatever they answer us."""
+    """The nodes that clients cannot use, even if their members answer our own requests."""
     files: frozenset[tuple[str, str]] = frozenset()
     """The nodes and topics, such as the path of a file, that the test has blamed."""
     links: Mapping[tuple[str, str], str] = field(default_factory=dict)
-    """How far each member gets to each other one; empty if all get through."""
+    """The outcome of a connection between peers, by source and target node; empty if all get through."""
 
 
 @dataclass(frozen=True)
@@ -35,9 +35,9 @@ class PriorFindings:
     nodes: Collection[str] = ()
     """The nodes with a known cause, or in the middle of a change."""
     expired: Collection[str] = ()
-    """The nodes that are told to renew a certificate."""
+    """The nodes for which `status` already advises renewing a certificate."""
     readdressed: Collection[str] = ()
-    """The nodes that are told to correct a former address."""
+    """The nodes for which `status` already advises correcting a former address."""
     revision_fell: bool = False
     restoring: bool = False
     """Whether a restore is unfinished. The members then have different data on purpose."""

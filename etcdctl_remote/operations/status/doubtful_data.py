@@ -22,7 +22,7 @@ from ..deploy.empty_members import advise_empty, describe_empty, empty_beside_re
 def judge_data(session: Session, state: ClusterState, *, revision_fell: bool) -> DataDoubt:
     state, ranking = rank_if_in_doubt(session, state)
     choice = DataChoice(session, state, newer_members(session, state))
-    advice = [choice.advice()] if choice.ahead else []
+    advice = [choice.advice()] if choice.ahead else []  # `ahead`: members with data that the others lack
     if not state.has_quorum:
         return DataDoubt(state, None if _never_had_keys(session, ranking) else ranking, choice.ahead, advice)
     copies = choice.ranking if choice.ahead or revision_fell else None

@@ -25,7 +25,7 @@ def advise_during_restore(
 ) -> list[StatusFinding]:
     """Report every fault that the unfinished run does not explain.
 
-    It explains stopped members, and missing or mixed data. The `usual` advice for those would start members with the
+    That run explains stopped members, and missing or mixed data. The `usual` advice for those would start members with the
     wrong data, so it applies only once the members serve as one cluster. Until then, only the hosts are judged.
     """
     cluster_ids = mixed_cluster_ids(cluster, state)

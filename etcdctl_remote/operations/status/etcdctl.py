@@ -52,6 +52,7 @@ def run_etcdctl(
     default_flags = tuple(flag for flag in our_flags if flag.split("=", 1)[0] not in typed_flags)
     # Keep the command out of errors: its words may hold a password (--user root:…), or etcdctl may ask for one.
     secret = bool(typed_flags & {"--user", "--password"}) or next(_positional_words(words), "") == "user"
+    # With "own", the script uses the running member's endpoint in place of the inventory's.
     args = ("typed" if "--endpoints" in typed_flags else "own", program, *default_flags, *words)
     command = Command(scripts.load("etcdctl/run"), args, about="etcdctl", secret=secret)
     refused = False
@@ -111,7 +112,7 @@ def _positional_words(words: Iterable[str]) -> Iterator[str]:
             if word:
                 yield word
         elif "=" not in word and word not in SWITCHES and (word.startswith("--") or len(word) == 2):
-            next(remaining, None)
+            next(remaining, None)  # skip the flag's value
 
 
 def verb(arguments: str) -> str:

@@ -30,7 +30,7 @@ class StatusEvidence:
     def added_to(self, findings: Sequence[StatusFinding]) -> tuple[StatusFinding, ...]:
         """Put each member's evidence into the first finding about it.
 
-        Members that only wait for the others have no finding. The evidence of the first one is shown with the cause.
+        A member that only waits for the others has no finding. The first such member is shown with what keeps it waiting.
         """
         named = {node for finding in findings for node in finding.nodes}
         waiting = [node for node in self.not_serving if node not in named]
@@ -76,7 +76,7 @@ def read_evidence(session: Session, state: ClusterState, suspects: Collection[st
 def _causes(session: Session, members: Sequence[HostEvidence]) -> Iterator[StatusFinding]:
     """Yield the causes in the evidence, except where another rule has better advice.
 
-    That is so if something forbids the start, and for our own installation, whose rules know the inventory.
+    Another rule has it if a setting or damaged data forbids the start, or if our own installation has a known fault.
     """
     for member in members:
         host = member.observed

@@ -25,8 +25,8 @@ from ..backups.newer_records import read_records
 
 TIMEOUT = 5
 """Seconds: etcdctl's own default for one command."""
-_NOT_INSTALLED = 127
-_STATUS = "\n@@status\n"
+_NOT_INSTALLED = 127  # the exit code if the host has no etcdctl
+_STATUS = "\n@@status\n"  # separates the two answers of `scripts/etcdctl/health.sh`
 
 
 def health(session: Session) -> HealthReport:
@@ -78,7 +78,7 @@ def health(session: Session) -> HealthReport:
 
 
 def _proves_writes(read: EndpointHealth, status: Endpoint | None) -> bool:
-    """Whether `etcdctl endpoint health` has passed our test write too: from 3.5 on, it lists the alarms."""
+    """Whether `etcdctl endpoint health` also proves writes. From 3.5 on it lists the alarms, which goes through the log."""
     return read.healthy and not (status and status.version.startswith("3.4."))
 
 
@@ -95,7 +95,10 @@ def _differing_members(
 
 
 def _has_newer_record(session: Session, statuses: Mapping[str, Endpoint]) -> bool:
-    """Whether a member that answers was once seen with newer data than the others. Its revision may now equal theirs."""
+    """Whether a member that answers was once seen with newer data than the others.
+
+    Equal revisions then prove nothing: the others may have reached the same number since, with different writes.
+    """
     recorded = {record.member_id for record in read_records(session.cluster).values()}
     return any(status.member_id in recorded for status in statuses.values())
 

@@ -35,6 +35,7 @@ class HealthFaults:
 
 def find_faults(session: Session, answers: dict[str, HealthAnswer]) -> HealthFaults:
     """Observe the hosts, and test a write through each member that serves reads."""
+    # The client URLs are tried only in an attached cluster, which has no programs of ours.
     trying_urls = None if has_programs(session.cluster) else start_in_background(try_client_urls, session)
     state = session.observe()
     comparing = start_in_background(observed_gap, session.fleet, state)

@@ -68,6 +68,7 @@ def _entry(node: str, line: str) -> Entry | None:
     try:
         fields = json.loads(line)
         message = fields.get("MESSAGE") or ""
+        # journalctl writes a message that is not plain text as a list of bytes.
         text = bytes(message).decode("utf-8", "replace") if isinstance(message, list) else str(message)
         timestamp = untrusted.digits(str(fields["__REALTIME_TIMESTAMP"]), MAX_TIMESTAMP)
         return timestamp, node, without_secrets(text)

@@ -92,7 +92,7 @@ def _row_of(member: Member, role: Role, node: str | None, fix: str = "") -> Memb
 
 def _role(row: StatusRow, member: Member) -> Role:
     if row.node is None:
-        return "ghost"
+        return "ghost"  # a member that the inventory lacks
     if not member.started:
         return "unstarted"
     if member.learner:

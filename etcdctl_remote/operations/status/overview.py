@@ -55,5 +55,5 @@ def inventories(folder: Path) -> Iterator[Path]:
                 yield path
         except UsageError:
             with suppress(OSError), path.open("rb") as file:
-                if len(set(_KEYS.findall(file.read(1 << 20)))) == 2:
+                if len(set(_KEYS.findall(file.read(1 << 20)))) == 2:  # it has both `cluster:` and `nodes:`
                     yield path

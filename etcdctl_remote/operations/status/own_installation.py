@@ -24,7 +24,7 @@ from ..team import inventory_check, store_check
 
 
 def not_ours(session: Session, state: ClusterState) -> list[Coded]:
-    """Name the hosts of another installation. This replaces the usual advice, as a deploy would replace their etcd."""
+    """Name the hosts of another installation. The usual advice is then dropped: a deploy would replace their etcd."""
     theirs = [str(problem) for problem in session.unreachable.values() if isinstance(problem, NotOurs)]
     return [] if state.formed else [Coded("not-ours", " ".join(line.split())) for line in theirs]
 

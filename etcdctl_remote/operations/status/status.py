@@ -68,8 +68,8 @@ class _StatusFacts:
     unfinished: Sequence[Coded]
     logs: Mapping[str, Log]
     write_faults: Sequence[WriteFault]
-    fall: Fall | None
-    gap: RevisionGap | None
+    fall: Fall | None  # set if the revision has fallen below one that was recorded here
+    gap: RevisionGap | None  # set if the members stay at different revisions
     auth: AuthFindings
     evidence: StatusEvidence | None
 
@@ -121,6 +121,7 @@ def _gather_facts(session: Session) -> _StatusFacts:
     cluster = session.cluster
     paths = dict.fromkeys(session.fleet.hosts, trace_paths(cluster))
     generation = session.certs.readable()
+    # `access.ignored` means that the store is outdated, or that the cluster is attached.
     dials = tuple(session.fleet.hosts) if generation or session.access.ignored else ()
     reading_certificates = start_in_background(session.observer.certificates)
     reading_pause = start_in_background(has_our_pause, session)
@@ -213,7 +214,7 @@ def _about_members(
 def _with_quorum_explained(
     cluster: ClusterSpec, facts: _StatusFacts, findings: Sequence[StatusFinding]
 ) -> list[StatusFinding]:
-    """Put a lost quorum after its causes. It needs advice only if data is missing, but scripts look for its code."""
+    """Put a lost quorum after its causes. If they explain it, its advice is dropped, but its code stays for scripts."""
     state = facts.state
     silent = [host for host in state.hosts.values() if not host.unit.running]
     all_fail = silent and not state.unreachable and all(map(fails_to_start, silent))

@@ -42,7 +42,7 @@ def read_recent_logs(session: Session, state: ClusterState) -> dict[str, Log]:
 def find_told_to_stop(
     session: Session, state: ClusterState, logs: Mapping[str, Log]
 ) -> dict[str, ToldToStop]:
-    """Return, by node, the members that something keeps stopping. A host whose etcd has run for `WINDOW` is not asked."""
+    """Return, by node, the members that something keeps stopping. An etcd that has run for `WINDOW` seconds is left out."""
     suspects = {name: state.hosts[name] for name in logs if _stopped_lately(state.hosts[name])}
     examined = session.fleet.spread(suspects, lambda host: _examine(session, host, logs[host.node]))
     findings, _ = split_answers(examined, "look for stop signals")

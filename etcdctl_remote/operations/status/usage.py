@@ -47,7 +47,7 @@ class Share(NamedTuple):
     """The revisions that are kept."""
     last: int = 0
     """For a single key, the revision of its last write or its deletion."""
-    below: tuple[Share, ...] = ()
+    below: tuple[Share, ...] = ()  # the largest prefixes on the next level
 
     @property
     def size(self) -> int:
@@ -87,7 +87,7 @@ def usage(path: Path, prefix: bytes = b"", depth: int = 2) -> Usage:
 
 def _measure(table: sqlite3.Connection, path: Path, prefix: bytes, depth: int) -> Usage:
     revisions = Revisions(path)
-    table.executescript("PRAGMA journal_mode = OFF; PRAGMA cache_size = -32768")
+    table.executescript("PRAGMA journal_mode = OFF; PRAGMA cache_size = -32768")  # a cache of 32 MiB
     table.execute("CREATE TABLE revisions (key BLOB, deleted, size, number)")
     table.executemany("INSERT INTO revisions VALUES (?, ?, ?, ?)", (row[:4] for row in revisions))
     table.execute(_BY_KEY)

@@ -117,7 +117,7 @@ def _offers(session: Session, state: ClusterState) -> dict[str, Offer]:
 
 
 def _from_distribution(running: dict[str, Version], offers: dict[str, Offer]) -> Iterator[Coded]:
-    """Advise only what the hosts can get. A distribution fixes bugs in rebuilds, which the advisories do not know."""
+    """Advise only what the package mirrors offer. Our advisories are not used: they miss a distribution's own fixes."""
     offered = {offer.version for offer in offers.values()}
     if running and len(offered) == 1 and all(offered):
         target = Version.parse(min(offered))
@@ -166,6 +166,7 @@ def _upgrade_advice(running: dict[str, Version], desired: Version) -> Iterator[C
         message = f"etcdctl-remote does not know the minor version of etcd {in_use[-1]}"
         yield Coded("unknown-version", f"{message}; a newer etcdctl-remote may")
         return
+    # The oldest patch of the newest minor version in use.
     low = next(version for version in in_use if version.line == in_use[-1].line)
     newest_patch = versions.newest(low.line)
     maintained = low.line in versions.SAFE

@@ -23,10 +23,10 @@ from ...remote.host import Command, Host
 from ...values import untrusted
 
 QUICK = 1.0
-"""Seconds for the answer over an open connection. After that a second test write gets all of `WAIT`."""
+"""Seconds to wait for the test write over an open connection. Then a second one is sent from the host, with `WAIT`."""
 LOOK_AFTER = 2.0
 """Seconds without an answer, after which the members are observed to find the cause."""
-_CUT_LOG = re.compile(r"[0-9a-f]{16}-[0-9a-f]{16}\.wal\.broken")
+_CUT_LOG = re.compile(r"[0-9a-f]{16}-[0-9a-f]{16}\.wal\.broken")  # etcd's copy of a log file that it has cut
 
 
 def write_faults(session: Session, state: ClusterState) -> list[WriteFault]:
@@ -44,7 +44,7 @@ def write_faults(session: Session, state: ClusterState) -> list[WriteFault]:
 
 
 def _faults_of_only_member(session: Session, state: ClusterState) -> list[WriteFault]:
-    """Look for a cut log where no test write can be sent. Among several members, silence may be a lost quorum."""
+    """Look for a cut log if a cluster's only member is silent. Among several members, silence may be a lost quorum."""
     if len(state.stalled) != 1 or state.size(len(session.cluster.nodes)) != 1:
         return []
     (name,) = state.stalled
