@@ -1,8 +1,8 @@
 """Handle a CORRUPT alarm: find the member that really differs, by etcd's own hash, and advise how to replace it.
 
-The alarm stays until all members agree, because disarming it would serve wrong data. It may be false, or belong to a
-removed member. If it names no member (always before 3.6), we raise one for the member that differs, so that the gate
-allows its replacement.
+The alarm stays until all members agree, because disarming it would serve wrong data. The alarm may be false, or belong
+to a removed member. If it names no member (always before 3.6), we raise another alarm for the member that differs, so that
+the gate allows its replacement.
 """
 
 from __future__ import annotations

@@ -84,6 +84,7 @@ def plan(
 ) -> Plan:
     """Plan a turn for each member that is due, and explain why the others are skipped."""
     due = _due(cluster, databases, thresholds)
+    # Only the basis of each estimate is needed, so the size is 0.
     bases = dict.fromkeys(defrag_time.estimate(name, 0, databases.limits.measurements).by for name in due)
     unavailable = {name: why for name in selected if (why := _why_unavailable(databases.state, name))}
     return Plan(

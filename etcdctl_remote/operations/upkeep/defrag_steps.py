@@ -131,6 +131,7 @@ def plan_step(host: HostState, limits: DefragLimits) -> Defragment:
     used = host.endpoint.db_in_use
     stall = defrag_time.estimate(host.node, used, limits.measurements).seconds
     version = host.endpoint.version
+    # A crash can undo the rename of the new file in these versions, so the directory is synced.
     sync = not version or advisories.has_problem(advisory_table.UNSYNCED, Version.parse_leading(version))
     return Defragment(
         host=host.node,

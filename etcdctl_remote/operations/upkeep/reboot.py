@@ -137,6 +137,7 @@ def _plan_turn(
     _, restart = restart_stages(
         name, state, prepare=(), stayed=stayed, back=conditions.caught_up([name]), repaired=due
     )
+    # All steps but the last transfer leadership.
     yield Stage(f"Stop {name}", (*restart.steps[:-1], StopForReboot(name)), gate=restart.gate)
     if request.command:
         yield Stage(f"Patch {name}", (RunCommand(name, PlainLines(request.command), session.ui.tell),))
@@ -145,6 +146,7 @@ def _plan_turn(
     needs_reboot = cache(lambda: read_boot(host, directories).needs_reboot)
     only_if = needs_reboot if request.if_needed and request.command else None
     step = Reboot(name, request.within, session.fleet.reconnect, session.guards.lock_again, only_if)
+    # With one or two voters, the stop itself ends the quorum.
     precondition = conditions.all_gates(stayed, _has_quorum) if len(state.voters) > 2 else stayed
     gate = planned_permit(Intent(Act.RESTART, name), state=state, repaired=due, also=precondition)
     yield replace(restart, title=f"Reboot {name}", steps=(step, StartEtcd(name)), gate=gate)
@@ -184,7 +186,7 @@ def own_boot() -> str:
     """Return this computer's boot id as `reboot/look.sh` writes it; empty if it is not Linux."""
     with suppress(OSError, IndexError):
         fields_after_name = Path("/proc/1/stat").read_text("utf-8", "replace").rpartition(") ")[2].split()
-        init_start_time = fields_after_name[19]
+        init_start_time = fields_after_name[19]  # containers share the boot id, but not this time
         boot_id = Path("/proc/sys/kernel/random/boot_id").read_text("ascii").strip()
         return f"{boot_id} {init_start_time}"
     return ""

@@ -95,6 +95,7 @@ def resolve(session: Session, consent: Consent) -> Plan:
         if not_compared:
             session.ui.tell(not_compared)
 
+    # No canary, because an alarm rejects its test writes.
     confirm_and_execute(session, consent, resolve_plan, state, shrink_and_disarm, canary=False)
     return resolve_plan
 
@@ -159,6 +160,7 @@ def disarm_stage(state: ClusterState, case: Case) -> Iterator[Stage]:
 
 
 def _disarm_only_stage(state: ClusterState, *, agreed: bool) -> Stage:
+    """Plan to disarm. A CORRUPT alarm is disarmed only with `agreed`: the members were seen to hold the same data."""
     node, _ = membership.choose_voter(state)
     return Stage("Disarm the alarms", (DisarmAlarms(node, state.installed[node].client, agreed),))
 

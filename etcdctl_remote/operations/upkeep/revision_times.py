@@ -39,8 +39,8 @@ def read_marks(
 ) -> tuple[Mark, ...]:
     """List the marks of a cluster id, oldest first. Marks of another id are ignored, even with this cluster's name.
 
-    A higher revision cannot be older than a lower one. Such a mark came from a slow clock, and gets the later time. A mark
-    above the `current` revision is from before a manual restore, so it is dropped with all earlier marks.
+    A mark with a higher revision but an earlier time than another came from a slow clock, and gets the later time. A mark
+    above `current` (by default no limit) is from before a manual restore, so it is dropped with all earlier marks.
     """
     folders = [
         open_backup_store(place, cluster.source) for place in cluster.backup.to if not is_address(place)
