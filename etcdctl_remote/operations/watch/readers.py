@@ -24,10 +24,10 @@ from ...values.secret import Secret
 from ..status.status import days_left
 from .timeline import Counters, MemberReading
 
-PERIOD = 1.0
+PERIOD = 1.0  # seconds between two requests to the member
 METRICS = 2.0
 """Seconds between two readings of the metrics, which are most of the bytes."""
-CERTIFICATES = 300.0
+CERTIFICATES = 300.0  # seconds between two readings of the node's certificates
 WAIT = 1.5
 """Seconds for an answer."""
 NOT_LISTENING = "etcd does not listen"
@@ -59,6 +59,7 @@ class NodeReader:
             self._read_through(self._session.fleet.hosts[self._name])
         with_short_timeout = replace(node, ssh=replace(node.ssh, timeout=min(node.ssh.timeout, 5)))
         only_this_node = replace(cluster, nodes=(with_short_timeout,))
+        # The endpoint of an attached member is found on its host, at the first login.
         endpoint_known = node.address and (allows(cluster, "deploy") or problem is None)
         while True:
             if problem:

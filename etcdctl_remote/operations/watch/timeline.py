@@ -20,7 +20,7 @@ STEP = 10
 """Seconds between two points of a graph."""
 STEPS = 30
 """The number of points in a graph."""
-EVENTS = 50
+EVENTS = 50  # how many of the last changes are kept
 
 
 @dataclass(frozen=True)
@@ -142,6 +142,7 @@ class Timeline:
         }
         voters = sum(not member.learner for member in self._listed) or len(readings)
         unseen = sum(not (reading.status or reading.down) for reading in readings.values())
+        # Unknown (None) if the members that we cannot see could be a quorum.
         has_quorum = None if not following and unseen >= quorum(voters) else bool(following)
         cluster_ids = {reading.status.cluster_id for reading in readings.values() if reading.status}
         all_follow = {member.id for member in self._listed} == following and len(following) == len(readings)
@@ -181,7 +182,7 @@ class Timeline:
             quota=last.quota,
             writes=series(lambda old, new: (new.writes - old.writes) / (new.at - old.at)),
             fsync=series(lambda old, new: metrics.percentile(0.99, new.fsync, old.fsync)),
-            # etcd measures the round trip only twice a minute.
+            # etcd measures the round trip only twice a minute. So in the view's first minute, all measurements count.
             round_trip=metrics.percentile(
                 0.99, last.round_trip, since_start[0].round_trip if len(since_start) > 6 else {}
             ),
