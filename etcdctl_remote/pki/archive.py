@@ -1,6 +1,6 @@
 """Pack a certificate store into a tar and unpack it. The tar has one folder, named after the cluster.
 
-On disk the tar is always encrypted. That does not prove who created it: anyone who knows a recipient can encrypt.
+On disk the tar is always encrypted. Encryption does not prove who created it: anyone who knows a recipient can encrypt.
 So unpacking accepts only what a store contains: folders, files, and one link that points into the store.
 """
 

@@ -34,7 +34,7 @@ class Credential:
     certificate_pem: bytes
     key_pem: Secret
     csr_pem: bytes = field(default=b"", compare=False)
-    """The request that was signed. Adopted and older leaves have none, and no host gets it."""
+    """The request that was signed. No host gets it. A leaf that was adopted, or issued by an older release, has none."""
 
     @property
     def carried(self) -> tuple[x509.Certificate, ...]:

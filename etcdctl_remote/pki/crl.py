@@ -152,14 +152,14 @@ def _is_version_2(der: bytes) -> bool:
     """Whether the signed part begins with a version; without one it is version 1 (RFC 5280, 5.1)."""
     outer = _sequence_content(der)
     inner = _sequence_content(outer) if outer else None
-    return inner is not None and inner.startswith(b"\x02\x01\x01")
+    return inner is not None and inner.startswith(b"\x02\x01\x01")  # INTEGER 1, which means version 2
 
 
 def _sequence_content(der: bytes) -> bytes | None:
     """The content of a DER sequence; None if this is not one."""
-    if len(der) < 2 or der[0] != 0x30:
+    if len(der) < 2 or der[0] != 0x30:  # the tag of a sequence
         return None
-    if der[1] < 0x80:
+    if der[1] < 0x80:  # the length itself; otherwise its low bits count the bytes of the length
         return der[2:]
     return der[2 + (der[1] & 0x7F) :]
 

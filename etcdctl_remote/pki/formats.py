@@ -67,6 +67,7 @@ def _der_length(content: bytes) -> int:
 
     The result is 0 if there is none, or if it has fewer than 128 bytes, which is too short for a certificate.
     """
+    # 0x30 starts a sequence, and 0x80 + N means that N bytes with its length follow.
     if len(content) < 2 or content[0] != 0x30 or not 0x80 <= content[1] <= 0x84:
         return 0
     length_bytes = content[1] - 0x80

@@ -49,7 +49,7 @@ def rebuild_generation(cluster: ClusterSpec, token: str, nodes: Mapping[str, Fil
 
 
 def with_keys_of(old: Generation, on_nodes: Generation) -> Generation | None:
-    """Return the nodes' files as the next state of an outdated store; None if the nodes have other CAs."""
+    """Update the outdated store `old` from the nodes, keeping its CA keys; None if the CAs differ or are being replaced."""
     if old.rotation or (old.ca_bundle, old.peer_ca_bundle) != (on_nodes.ca_bundle, on_nodes.peer_ca_bundle):
         return None
     return replace(on_nodes, authorities=old.authorities, state_when_read=old.state_when_read)
@@ -103,7 +103,7 @@ def _generation(cluster: ClusterSpec, token: str, nodes: Mapping[str, Files]) ->
         leaves=leaves,
         issued=("what the nodes hold",),
         revocations=_revocations(nodes.values()),
-        state_when_read=("-",),
+        state_when_read=("-",),  # the `change_marker` of an empty store
         shared=_shared_secrets(nodes),
     )
 
@@ -119,7 +119,7 @@ def _shared_secrets(nodes: Mapping[str, Files]) -> dict[str, Secret]:
 def _choose_bundle(nodes: Mapping[str, Files], name: str) -> bytes:
     """Return a bundle of the CAs that most nodes trust: a node's own file if one matches.
 
-    During a replacement the bundles differ, but a CA does not sign before all nodes trust it.
+    While a CA is replaced, the bundles differ. The signing CA is still among these: no CA signs before all nodes trust it.
     """
     trusted = [ca for ca, holders in _holders(nodes, name).items() if _is_majority(holders, nodes)]
     if not trusted:

@@ -30,7 +30,7 @@ Slot = tuple[str, Kind]
 
 @dataclass(frozen=True)
 class Authorities:
-    """The signing CAs: one for clients and servers, and one for peers unless they share."""
+    """The signing CAs: one for clients and servers, and one for peers, unless peers use the same CA."""
 
     client: Authority
     own_peer: Authority | None
@@ -121,7 +121,7 @@ class Generation:
     """Whether these CAs were made for an empty store: no member trusts them."""
     rotation: Rotation | None = None
     formed: Formed | None = None
-    """The cluster with this token; None if it was never seen running."""
+    """The record that the cluster with this token was seen running; None if it never was."""
     revocations: Revocations = field(default_factory=Revocations)
     state_when_read: tuple[str, ...] = ()
     """The store's state when this was read; `save` refuses if it has changed since."""

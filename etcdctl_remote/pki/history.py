@@ -1,4 +1,4 @@
-"""Name the state of a certificate store, and remember the states that it descends from.
+"""Give each state of a certificate store a stamp, and remember the states that it descends from.
 
 A store is up to date if the state that the hosts have recorded is its current state, or is in its history.
 Clocks play no part.

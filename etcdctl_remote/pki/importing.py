@@ -113,7 +113,7 @@ def _load_key(content: Secret, path: Path, passphrase: Ask) -> object:
     load = serialization.load_pem_private_key if is_pem else serialization.load_der_private_key
     try:
         return load(content.reveal, None)
-    except TypeError:
+    except TypeError:  # the key is encrypted
         phrase = passphrase(f"of {path}")
     except ValueError:
         raise ValueError(

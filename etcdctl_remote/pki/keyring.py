@@ -31,7 +31,7 @@ Opener = Callable[[bytes, str], Secret]
 HEADER = b"age-encryption.org/v1\n"
 _SCRYPT = b"-> scrypt "
 TRIES = 5
-"""How often a busy computer tries to decrypt with a passphrase."""
+"""How often to try a decryption with a passphrase. The library gives up if this computer is busy."""
 PAUSE = 1.0
 """The seconds between two of these tries."""
 MIN_WORK_FACTOR = 15
@@ -304,7 +304,7 @@ def _unlock_ssh_key(content: bytes, path: Path, ask: Ask) -> bytes:
         with suppress(ValueError, UnsupportedAlgorithm):  # age's library says what is wrong with it
             keys.load_ssh_private_key(content, None)
         return content
-    except TypeError:
+    except TypeError:  # the key is encrypted
         phrase = ask(f"Passphrase of {path}")
     try:
         key = keys.load_ssh_private_key(content, phrase.reveal)

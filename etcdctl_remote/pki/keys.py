@@ -40,4 +40,4 @@ def load_key(pem: Secret) -> PrivateKey:
 
 
 def digest_for(signer: PrivateKey) -> hashes.SHA256 | hashes.SHA384:
-    return hashes.SHA384() if signer.key_size == 384 else hashes.SHA256()
+    return hashes.SHA384() if signer.key_size == 384 else hashes.SHA256()  # a P-384 key

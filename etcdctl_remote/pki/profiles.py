@@ -154,7 +154,7 @@ def split_names(names: Iterable[str]) -> tuple[tuple[str, ...], tuple[Address, .
 
 def _address(text: str) -> Address | None:
     try:
-        return ipaddress.ip_address(text.partition("%")[0])
+        return ipaddress.ip_address(text.partition("%")[0])  # without an IPv6 zone, such as %eth0
     except ValueError:
         return None
 
@@ -189,4 +189,4 @@ def common_name(prefix: str, name: str) -> str:
     if len(whole) <= _MAX_COMMON_NAME:
         return whole
     digest = hashlib.sha256(name.encode()).hexdigest()[:12]
-    return f"{whole[: _MAX_COMMON_NAME - 13]}-{digest}"
+    return f"{whole[: _MAX_COMMON_NAME - 13]}-{digest}"  # room for a hyphen and the digest

@@ -120,7 +120,7 @@ def _content(generation: Generation) -> tuple[object, ...]:
 
 
 def change_marker(root: Path) -> tuple[str, ...]:
-    """Return what a concurrent change would alter: the CA sets and the current generation."""
+    """Return what a concurrent change would alter: the numbers under `ca/`, then the current generation's or "-"."""
     directory = find_current(root)
     return (*list_numbered(root / "ca"), directory.name if directory else "-")
 

@@ -84,7 +84,7 @@ def renewals(changes: Iterable[Change]) -> list[Renewal]:
 def why_renew(
     leaf: Leaf, profile: Profile, ca: Authority, now: datetime, within: timedelta | None = timedelta(0)
 ) -> list[Reason]:
-    """List the reasons to replace `leaf`. `within` None: the last third of its lifetime.
+    """List the reasons to replace `leaf`. It is due `within` this time of its end; None means the last third of its life.
 
     A leaf that expires with its CA is not renewed early: the next one would expire on the same day. A different
     common name or lifetime is no reason, because a new default would then renew every user's certificates.

@@ -118,6 +118,7 @@ def _slots(cluster: ClusterSpec, due: Due) -> Iterator[tuple[Slot, Profile]]:
 
 
 def _remark(leaf: Leaf, signer: Authority, profile: Profile, now: datetime) -> str:
+    """Say what is unusual about a new leaf: an external CA signs it, or the end of its CA has cut its lifetime short."""
     if signer.outside:
         return "to be signed by the external CA"
     if leaf.not_after < signer.not_after or now + timedelta(days=profile.days) <= signer.not_after:

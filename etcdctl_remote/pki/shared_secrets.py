@@ -16,7 +16,7 @@ from .profiles import Kind, common_name
 
 USER = "etcdctl-remote"
 """The etcd user of tasks, if they log in with a password."""
-USERS = re.compile(rf"{USER}(@[0-9]{{1,9}})?")
+USERS = re.compile(rf"{USER}(@[0-9]{{1,9}})?")  # each new password gets a new user: USER@2, USER@3
 TITLES = {Layout.TOKEN_KEY: "key that signs etcd's tokens", Layout.LOGIN: f"password of the etcd user {USER}"}
 
 
@@ -38,7 +38,7 @@ def needed_names(cluster: ClusterSpec, leaves: Mapping[tuple[str, Kind], Leaf]) 
 
 
 def new(name: str, after: Login | None = None) -> Secret:
-    """Create the shared secret with this file name.
+    """Create the shared secret with this file name. `after` is the login that a new one replaces.
 
     A new password comes with a new user, so that the old login works until every host has the new one.
     """

@@ -110,7 +110,7 @@ class Store:
         return renew_leaves(current, cluster, now, due, moving=moving)
 
     def require_former(self) -> Generation:
-        """Return the previous state, to be saved as the next one; Refused if this cluster has none."""
+        """Return the previous generation, to be saved as the next one; Refused if this cluster has none."""
         current = self.load()
         earlier = reading.former(self.root, self.keys.open)
         if current is None or earlier is None:
@@ -133,7 +133,7 @@ class Store:
         return replace(former, revocations=current.revocations, issued=(Reversal(name),))
 
     def before_destroy(self, current: Generation, cluster_id: int) -> Generation:
-        """Return the last state of a destroyed cluster, to be saved as the next one.
+        """Return the last generation of a destroyed cluster, to be saved as the store's next one.
 
         A restore changes the cluster's id. So if no generation has `cluster_id`, the newest one with leaves is taken.
         The data can run with any generation, but only the matching one has its CAs and its login for etcd's auth.

@@ -15,7 +15,7 @@ from .profiles import Profile
 
 
 def temporary_root() -> str:
-    """Create a certificate and key for the user root, encoded as one argument of a script.
+    """Create a certificate and key for the user root, as one argument of a script: `CERTIFICATE,KEY`, each DER in base64.
 
     The certificate is valid whatever a host's clock says. No cluster trusts it.
     """

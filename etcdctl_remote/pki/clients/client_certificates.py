@@ -18,7 +18,7 @@ from .issued import Issued
 
 
 def newest(store: Store) -> dict[str, Issued]:
-    """Return the newest certificate of each client that was ever in the inventory."""
+    """Return the newest certificate of each client that was ever in the inventory. Such certificates are `declared`."""
     return {
         entry.name: entry
         for entry in issued.read_register(store.root)
