@@ -39,10 +39,11 @@ def list_backups(session: Session, state: ClusterState, recent: int = RECENT_BAC
 
 
 def bridge_gap(session: Session, findings: Examination, backups: Sequence[DataCopy], folder: Path) -> None:
-    """If no sound database leads up to a log's entries, add the newest backup of its cluster as their base."""
+    """If a member's log has entries that no sound database leads up to, add the newest backup to replay them on."""
     if not findings.has_unused_entries:
         return
-    # An unconfirmed backup may come from a temporary etcd, whose log has other entries.
+    # An unconfirmed backup may come from a temporary etcd, whose log has other entries. A backup of the side `ANEW` was
+    # taken after the cluster had lost its history.
     bases = (copy for copy in backups if copy.usable and not copy.unconfirmed and copy.side != ANEW)
     of_this_log = [copy for copy in bases if copy.cluster_id == findings.log.cluster_id]
     for copy in sorted(of_this_log, key=lambda copy: copy.revision or 0, reverse=True)[:MAX_BASES_TRIED]:
@@ -61,7 +62,7 @@ def fetch_copy(session: Session, copy: DataCopy, folder: Path, sent: Sent) -> Pa
     if copy.kind is CopyKind.BACKUP:
         stores = open_backup_stores(cluster, session.ui.password)
         return Fetcher(cluster, stores, folder, sent).take(copy.name).path
-    node, _, name = copy.name.partition(":")
+    node, _, name = copy.name.partition(":")  # a timer's backup is named NODE:NAME
     timer = read_timer_folder(session.fleet.hosts[node], schedule.folder(cluster))
     return Fetcher(cluster, [with_only_backup(session, timer, node, name)], folder, sent).take(name).path
 
@@ -80,7 +81,7 @@ def with_only_backup(session: Session, timer: TimerFolder, node: str, name: str)
 
 
 def _stored_backups(session: Session, recent: int) -> list[Manifest]:
-    """Read the recent backups of all locations, the newest first. Of a backup in two locations, take the first."""
+    """Read the recent backups of all locations, the newest first. If two have a backup, the first location wins."""
     cluster = session.cluster
     provenance = read_provenance(cluster)
     backups: dict[str, Manifest] = {}
@@ -91,6 +92,7 @@ def _stored_backups(session: Session, recent: int) -> list[Manifest]:
                 backups.setdefault(manifest.name, manifest)
         except Problem as problem:
             session.ui.tell(f"a location may have newer backups, but cannot be read: {problem.what}")
+    # A backup that is dated in the future is left out.
     current = (manifest for manifest in backups.values() if not manifest.ahead(datetime.now(UTC)))
     return sorted(current, key=lambda manifest: manifest.taken_at, reverse=True)
 
@@ -120,7 +122,7 @@ def copy_of_backup(manifest: Manifest) -> DataCopy:
 
 
 def _lacks_only_quorum(manifest: Manifest) -> bool:
-    """Whether a backup that does not count is still as good as the member that it was taken from."""
+    """Whether a backup passed its drill, and is doubted only because it was taken without a quorum."""
     return manifest.drilled and bool(manifest.agreement and manifest.agreement.lacks_only_quorum)
 
 

@@ -1,7 +1,8 @@
 """Notice that a cluster has lost its history: under one cluster ID, etcd's revision never falls.
 
 A member that starts again without its data keeps its ID, and so may a restore by hand. Our own restores, and a deploy
-after `destroy`, make a new ID. What the cluster had reached is known from the journal and from the newest manifests.
+after `destroy`, make a new ID. A *baseline* is a revision that a task has seen; the journal and the newest manifests have
+them. A *sighting* is a baseline that records a fall, and belongs to no backup.
 
 A revision is compared with the last accepted backup, not with the highest ever seen. After a restore by hand, `backup
 --accept` therefore only has to store a new backup, which every operator's tasks find.
@@ -50,7 +51,7 @@ class Fall:
     backup: str
     """The last backup from before the fall; empty if none is known."""
     sighting: Baseline | None = field(default=None, compare=False)
-    """The journal's entry that keeps this fall reported; None if the fall is recorded already."""
+    """The entry to add to the journal, so that new writes cannot hide this fall; None if the fall is recorded already."""
 
     def advice(self, cluster: str, rebuild: str = "") -> Coded:
         """Describe the fall. `rebuild` is the advice from a ranking of all copies, if one was made."""
@@ -102,7 +103,7 @@ def _without_settled_sightings(baselines: Iterable[Baseline], cluster_id: int) -
 
     The task that saw the fall did not know of that backup: it holds no lock, and reads no remote location.
     """
-    since_accepted: set[int] = set()
+    since_accepted: set[int] = set()  # the revisions of the last accepted backup, and of later baselines
     for baseline in baselines:
         if baseline.cluster_id == cluster_id:
             if baseline.is_sighting and since_accepted and baseline.fell_from not in since_accepted:
@@ -190,7 +191,7 @@ def local_baselines(cluster: ClusterSpec) -> list[Baseline]:
 
 
 def stored_fall_since(cluster: ClusterSpec, time: datetime) -> bool:
-    """Whether the journal has a backup since `time` that records a fall. Only `--accept` makes a later one count."""
+    """Whether the journal has a backup since `time` that records a fall. A later backup then counts only by `--accept`."""
     since = time.replace(microsecond=0)
     recent = (baseline for at, baseline in _read_journal_baselines(cluster) if at >= since)
     return any(baseline.fell_from and baseline.name for baseline in recent)

@@ -53,9 +53,9 @@ def _ambiguous_history(best_members: list[DataCopy], request: SalvageRequest) ->
 
 
 def agreeing_log(survey: CopySurvey, best: DataCopy) -> Survivor:
-    """Return the log of the `best` member, which is sound. If its keys differ from a majority's, return theirs.
+    """Return the log of the sound member `best`. If a majority agrees on other keys, return that majority's newest log.
 
-    A majority that has lost committed entries has no say.
+    If `best` is outvoted, a majority lacks entries that it has committed. Then only the outvoted members are compared.
     """
     sound = (copy.name for copy in survey.ranking.history_of(best) if copy.is_member and not copy.damaged)
     outvoted = outvoted_members(survey.session.cluster, survey.state, survey.logs)

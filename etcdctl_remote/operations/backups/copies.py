@@ -137,7 +137,7 @@ class Catalog:
 
     @cached_property
     def drilled(self) -> dict[str, Manifest]:
-        """The backups that passed their drill and count, by name."""
+        """The backups that count, by name: they passed their drill (a test restore), and their data is not in doubt."""
         return {name: manifest for name, manifest in self.manifests.items() if manifest.counts}
 
     @property
@@ -182,7 +182,7 @@ class Catalog:
         return self.manifests.keys() - self.proven_names if self.proven_names else ()
 
     def newer(self, name: str) -> dict[str, str]:
-        """Return the untested backups that may be newer than `name`, and why they do not count."""
+        """Return the backups that do not count but may be newer than `name`, each with the reason why it does not count."""
         older = self.order[self.order.index(name) :]
 
         def may_be_newer(other: str) -> bool:
@@ -209,7 +209,7 @@ def _read_catalog(
     for store in stores:
         if store.url in catalog.silent:
             continue
-        for hidden in hidden_backups(store, cluster)[:1]:
+        for hidden in hidden_backups(store, cluster)[:1]:  # only the newest deleted backup
             if hidden.name not in catalog.manifests:
                 catalog.unknown[hidden.name] = f"its copy in {store.url} {BEHIND_MARKER}; {hidden.advice}"
     return catalog

@@ -2,6 +2,9 @@
 
 A stopped member's files are downloaded and examined, because its database alone may be damaged, or far behind its log.
 A copy that cannot be read is reported, and the survey goes on.
+
+A copy's `side` keeps histories with the same cluster ID apart. It is `ANEW` for the history that began when members lost
+their data, `ENDED` for a history that the operator has given up, and the node's name in a split cluster.
 """
 
 from __future__ import annotations
@@ -66,7 +69,8 @@ class CopySurvey:
     def anew(self) -> set[str]:
         """The members that have lost the cluster's history, and have begun another.
 
-        Stopped members that are still behind may never have served, so their logs decide as usual.
+        These are all members but the `newer` ones, once they have a quorum, or a newer member is no longer outvoted.
+        Until then they may never have served, so the set is empty, and their logs are ranked as usual.
         """
         outvoted = outvoted_members(self.session.cluster, self.state, self.logs)
         others_served = self.state.has_quorum or any(
@@ -78,7 +82,7 @@ class CopySurvey:
     def _backups(self) -> list[DataCopy]:
         """List the backups, and assign those taken since a loss was seen to the new history: a timer knows of no loss.
 
-        The backups of a member that is ahead stay in the old history.
+        A backup of a member that still has the lost writes stays in the old history.
         """
         backups = list_backups(self.session, self.state)
         ahead = set(undecided_nodes(self.newer))
@@ -142,7 +146,7 @@ class CopySurvey:
         return copy
 
     def _with_database(self, copy: DataCopy) -> DataCopy:
-        """Read the database of a member that runs but does not answer. It has applied all that it knows as committed."""
+        """Read the database of a member that runs but does not answer. Such a member has applied its committed entries."""
         database = old_keys.on_host(self.session, copy.name, self.state.installed[copy.name].data)
         copy = replace(copy, condition="running, without an answer", members=len(database.cluster.peer_urls))
         return copy if database.revision is None else _at_revision(copy, database.revision, database.count)
@@ -195,7 +199,7 @@ def _with_status(copy: DataCopy, answer: Endpoint, *, serves: bool) -> DataCopy:
 
 def _at_revision(copy: DataCopy, revision: int, keys: int | None) -> DataCopy:
     """Give a running member its revision. Each entry that it does not know to be committed may add one."""
-    uncommitted = max(0, copy.position[1] - copy.committed)
+    uncommitted = max(0, copy.position[1] - copy.committed)  # `position` is (term, index)
     return replace(copy, revision=revision + uncommitted, proven_revision=revision, keys=keys)
 
 
@@ -216,7 +220,7 @@ def as_examined(copy: DataCopy, findings: Examination) -> DataCopy:
         complete=method.outcome is Outcome.EVERYTHING,
     )
     damaged_parts = findings.damaged_parts()
-    if not (damaged_parts or copy.damaged) and copy.position != (0, 0):
+    if not (damaged_parts or copy.damaged) and copy.position != (0, 0):  # (0, 0): no log was read
         return replace(copy, condition="sound, stopped")
     states = (f"{part} {'damaged' if part in damaged_parts else 'sound'}" for part in ("database", "log"))
     readable = "does not start, but is readable" if copy.is_member else "sound"

@@ -101,7 +101,7 @@ def has_every_write(chosen: Examination, examined: Mapping[str, Examination]) ->
 
 
 def _shares_past(log: MemberLog, chosen: MemberLog) -> bool:
-    """Whether a log has the chosen log's past. One begun anew has the same IDs, but may lack acknowledged writes."""
+    """Whether a log has the chosen log's past. IDs cannot tell: a member that started again without data keeps them."""
     index = min(log.committed, chosen.committed)
     entry = log.entry_at(index)
     return log.had_leader and (log is chosen or (bool(entry) and entry == chosen.entry_at(index)))

@@ -103,7 +103,7 @@ def drill_and_compare(
     """Restore a new snapshot and compare it with its member: the revision, the key count, HashKV at that revision.
 
     If the cluster compacts its history meanwhile, its hash changes. Then the snapshot is restored again and compacted
-    the same way. The first result is returned, because that is what any later restore will find.
+    the same way. The result of the first restore is returned, because any later restore will find that content.
     """
     restored = site.restore(snapshot, sent)
     in_snapshot = restored.content

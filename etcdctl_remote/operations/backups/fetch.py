@@ -141,7 +141,7 @@ class Fetcher:
         failures: dict[str, Problem] = {}
         for copy in copies.best_first:
             self._refuse_other_cluster(copy.manifest)
-            if not copy.problem:
+            if not copy.problem:  # an encrypted copy needs room for the decrypted file too
                 refuse_full(self.folder, copy.size * (2 if copy.name.endswith(SEALED) else 1))
             try:
                 backup = self._fetch_copy(copy, with_pki=with_pki)

@@ -18,7 +18,7 @@ from ...remote.host import Command, Host
 
 _ENDING = r"\.[A-Za-z0-9][A-Za-z0-9._-]{0,99}"
 _PLACES = f"{_ENDING}|(?:{_ENDING})?/{ASIDE}{_ENDING}"
-"""The suffixes that a move adds to the path of a directory."""
+"""What a move adds to a directory's path: `.DATE`, `/moved-aside.NAME`, or both."""
 
 
 @dataclass(frozen=True)
@@ -66,7 +66,7 @@ def read_folders_of(host: Host, paths: UnitConfig | Layout) -> list[MovedFolder]
 
 
 def parse_folders(node: str, text: str, data: str, wal: str) -> list[MovedFolder]:
-    """Parse the lines of `data/list_aside.sh`. Leave out any path that no move can have made."""
+    """Parse lines of `FOLDER<tab>UNIX_TIME<tab>LOG_FOLDER`. Leave out any path that no move can have made."""
     row = re.compile(f"({re.escape(data)}(?:{_PLACES}))\t([0-9]*)\t({re.escape(wal)}(?:{_PLACES}))?")
     folders = [
         MovedFolder(node, match[1], wal=match[3] if wal and match[3] else "", written=parse_time(match[2]))

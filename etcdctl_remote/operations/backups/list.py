@@ -40,14 +40,14 @@ class StoreListing:
     url: str
     listing: Listing = field(default_factory=Listing)
     verdicts: tuple[Decision, ...] = ()
-    """Newest first, after those that are dated in the future."""
+    """Whether the policy keeps each backup. Those dated in the future come first, then the others from the newest."""
     problem: Problem | None = None
     unproven: frozenset[str] = frozenset()
     """The backups that do not count because our key has not signed them. Empty if there is no key."""
     hidden: tuple[HiddenBackup, ...] = ()
     """The deleted backups that a versioned bucket still stores, newest first."""
     versioned: bool = False
-    """Whether deleting what the policy does not keep would free no space."""
+    """Whether the bucket keeps deleted files, so that pruning would free no space."""
     too_new: Manifest | None = None
     """The newest backup that passed its drill, if the inventory's etcd version is too old to restore it.
 

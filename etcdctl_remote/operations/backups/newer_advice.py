@@ -1,4 +1,7 @@
-"""Tell the operator of members with newer data, and of the two ways out."""
+"""Tell the operator of members that are *ahead*: they have writes that the other members have lost.
+
+The operator must choose: rebuild the cluster from a member that is ahead, or accept the data of the others.
+"""
 
 from __future__ import annotations
 
@@ -136,6 +139,7 @@ class DataChoice:
             if any(differences(own, theirs)):
                 return Overlap.BOTH_HAVE_OWN
             has_caught_up = name in state.serving or state.endpoints[other].revision >= revisions[name]
+            # The comparison proves something only if the other database still has the history at the last revision of `own`.
             if has_caught_up and theirs.compacted < own.last <= theirs.last:
                 return Overlap.OTHERS_HAVE_ALL
         has_gone_further = state.endpoints[other].revision > revisions[name] > 0
@@ -143,12 +147,13 @@ class DataChoice:
 
     def _is_backup_newer(self) -> bool:
         """Whether a backup has more of the lost history than the members that are ahead."""
+        # Copies of the side `ANEW` belong to the history that began after the loss.
         usable = [copy for copy in self.ranking.copies if copy.usable and copy.side != ANEW]
         of_members = max((copy.revision or 0 for copy in usable if copy.name in self.ahead), default=0)
         return any((copy.revision or 0) > of_members for copy in usable if not copy.is_member)
 
     def _files_differ(self) -> bool:
-        """Whether a member that is ahead and another have different writes at one revision. None needs to run."""
+        """Whether a member that is ahead and another member have different writes at one revision. Both may be stopped."""
         readable = self.state.installed.keys() & with_data(self.state)
         ahead = readable.intersection(self.ahead)
         others = sorted(readable - self.records.keys())

@@ -1,7 +1,7 @@
 """Find the members that have data which the other members have lost.
 
 etcd keeps its IDs if a majority starts again without data, or with older data. The member that still has the newest data
-then looks like the broken one. Replacing it would leave the older state. If it is started, the leader overwrites its data,
+then looks like the broken one. Replacing it would lose that data. If it is started, the leader overwrites its data,
 or it serves other keys than the rest. So each such member is recorded (`newer_records.py`), and the operator decides.
 """
 
@@ -123,7 +123,7 @@ def _has_more_entries(state: ClusterState, log: Survivor) -> bool:
 
 
 def _observe_caught_up(session: Session) -> ClusterState:
-    """Observe twice. A member's status is asked before the read that lets it catch up, so the first may be behind."""
+    """Observe twice. The first observation may be behind: it takes a member's status before its read makes it catch up."""
     session.observe()
     return session.observe()
 
@@ -196,7 +196,10 @@ def _record_of(session: Session, state: ClusterState, log: Survivor) -> NewerMem
 
 
 def _accepted_after(session: Session, written: datetime) -> bool:
-    """Whether `backup --accept` has run since `written`. It names no unreachable member, and in 0.6.0 no member."""
+    """Whether `backup --accept` has run since `written`.
+
+    That run records no decision for an unreachable member, and in release 0.6.0 for none. So the run itself is looked for.
+    """
     accepting_runs = set()
     for entry in session.past_entries():
         if entry["event"] == "start" and entry.get("arguments", {}).get("accept"):

@@ -42,6 +42,7 @@ def undecided_nodes(records: NewerMembers) -> list[str]:
 
 
 def _still_applies(record: NewerMember, state: ClusterState) -> bool:
+    """Whether the recorded data may still exist. Another cluster ID, log ID or member ID shows that it was replaced."""
     if any(host.cluster_id != record.cluster_id for host in state.serving.values()):
         return False
     host = state.hosts.get(record.host)

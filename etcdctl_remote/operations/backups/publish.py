@@ -103,7 +103,7 @@ def publish(
     if removed := _removed_recipients(session):
         problems.append(_describe_removed(removed, _remaining_recipients(session), with_pki=bool(pki)))
         pki = b""
-    elif cluster.backup.encrypt and CAS in session.access.behind:
+    elif cluster.backup.encrypt and CAS in session.access.behind:  # this folder's store has outdated CAs
         session.ui.warn(
             "another folder has replaced the CAs. If a colleague has left, `backup.encrypt` here may still have their "
             "key, so that they can read this backup: get the newer inventory"

@@ -13,8 +13,9 @@ Dangers, and what is done about them:
 - CA keys could leak from a store. They are stored encrypted, or not at all.
 - Others may write to a store. The manifest is signed, and `restore` checks the signature.
 
-The snapshot is encrypted during its drill, because the download keeps Python busy, and the drill does not. Each
-location gets a file of its own, so one bad sector cannot damage two copies.
+A backup that does not *count* is stored, but is never taken as the `latest`. The snapshot is encrypted during its drill
+(the test restore), because the download keeps Python busy, and the drill does not. Each location gets a file of its own,
+so one bad sector cannot damage two copies.
 """
 
 from __future__ import annotations
@@ -90,7 +91,7 @@ def backup(
     baselines = read_baselines(cluster, earlier_backups)
     state = observe_stable(session)
     optional_stages = (state.has_quorum, request.drill)  # the comparison, and the test restore
-    reporter = StageReporter(session, 2 + sum(optional_stages))
+    reporter = StageReporter(session, 2 + sum(optional_stages))  # 2: save the snapshot, and store it
     manifest = _take_snapshot(reporter, state, request, folder)
     path = folder / manifest.name
     problems: tuple[Coded, ...] = ()
@@ -110,7 +111,7 @@ def backup(
         session.announce(baseline)
         if request.accept:
             accept_serving_data(session, newer, manifest.agreement)
-    if not has_store(cluster):
+    if not has_store(cluster):  # an attached cluster
         _mention_kubernetes(session, state)
     return replace(
         saved,
@@ -136,7 +137,7 @@ def _find_loss(
     fell_from = 0
     problems = []
     if ahead := undecided_nodes(newer):
-        fell_from = max(1, *(newer[name].revision for name in ahead))
+        fell_from = max(1, *(newer[name].revision for name in ahead))  # 0 would mean no fall
         loss = describe_newer(state, ahead)
         message = (
             f"{loss}. So this backup of the serving data does not count: `status` shows how to choose a side"
@@ -151,7 +152,7 @@ def _find_loss(
 
 
 def back_up_stopped_member(session: Session, state: ClusterState, node: str, taken_at: datetime) -> None:
-    """Store all that one member has as an unconfirmed backup. Its host must have our copy of etcd."""
+    """Store one member's data, with its whole log, as a backup that does not count. Its host must have our copy of etcd."""
     cluster = session.cluster
     reporter = StageReporter(session, 2)
     with work_folder() as folder:
@@ -326,7 +327,7 @@ def _take_snapshot(
     taken_at = datetime.now(UTC) - max(offset, timedelta(0))
     path = folder / name_of(session.cluster.name, taken_at)
     began = time.monotonic()
-    if state.has_quorum or state.denied:
+    if state.has_quorum or state.denied:  # etcd's auth may hide a quorum from us
         downloaded = save_from_majority(reporter, state, path, request.node)
     else:
         with reporter.stage("save a member's data without a quorum"):

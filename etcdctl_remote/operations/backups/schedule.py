@@ -60,7 +60,7 @@ def parse_schedule_flags(every: str, keep: int, days: int, max_size: str) -> Sch
     """Read the flags; UsageError before any host is asked."""
     span = parse_duration(every, "--every", schedule.SHORTEST) if every else None
     if span is not None:
-        schedule.calendar(span)
+        schedule.calendar(span)  # refuses an interval that does not divide an hour or a day
     return ScheduleRequest(
         every=span,
         keep=keep or None,
@@ -219,7 +219,7 @@ def _install_steps(
     """Yield the steps that update one host. The units go last: they must never name a file that is not there yet."""
     script, *units = schedule.files(cluster, desired, host.node)
     yield from write_steps(host.node, host, [script], [schedule.directory(cluster)])
-    if files_to_write(units, host) or not report.waits:
+    if files_to_write(units, host) or not report.waits:  # `waits`: the timer is running
         yield timer_step(host.node, tuple(units), host)
 
 
@@ -309,7 +309,7 @@ def cron(cluster: ClusterSpec, program: Path) -> str:
         hours for hours in (2, 3, 4, 6, 8, 12, 24) if 2 * timedelta(hours=hours) <= cluster.backup.max_age
     ]
     hours = max(short_enough, default=1)
-    hour_field = {24: "3", 1: "*"}.get(hours, f"*/{hours}")
+    hour_field = {24: "3", 1: "*"}.get(hours, f"*/{hours}")  # a daily job runs in the hour after 03:00
     with_pki = cluster.backup.encrypt and Store.beside(cluster).root.exists()
     flags = ["--with-pki"] if with_pki else []
     save = shlex.join([str(program), "backup", *flags, "-i", str(inventory)])

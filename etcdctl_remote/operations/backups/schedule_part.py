@@ -1,7 +1,7 @@
 """The part of a change that keeps the backup schedule current.
 
-Its files name the members, etcd's user and etcd's programs. A cluster has a schedule while any of its hosts has the
-timer. Nothing here may hold up a repair, so a problem only makes the task incomplete.
+The schedule's files name the members, etcd's user and etcd's programs. A cluster has a schedule while any of its hosts
+has the timer. Nothing here may hold up a repair, so a problem only makes the task incomplete.
 """
 
 from __future__ import annotations

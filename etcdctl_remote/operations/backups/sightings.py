@@ -12,7 +12,7 @@ if TYPE_CHECKING:
 
 
 def record_sighting(session: Session, task: str, sighting: Baseline | NewerMember, message: str) -> None:
-    """Add the sighting to this run's journal. Without one, it becomes a run of `task` that ends with `message`."""
+    """Add the sighting to this run's journal. If none is open, write a whole run of `task` that ends with `message`."""
     from ...plan.journal import Journal  # noqa: PLC0415 (a healthy cluster needs no journal)
 
     if session.journal:

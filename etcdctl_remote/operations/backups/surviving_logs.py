@@ -49,11 +49,11 @@ class Survivor:
     @property
     def had_leader(self) -> bool:
         """Whether the log shows an election since its cluster was restored. Only then can the log hold a new write."""
-        return self.tail.term > RESTORED
+        return self.tail.term > RESTORED  # a restored log starts in the term `RESTORED`
 
     @property
     def may_be_restored(self) -> bool:
-        """Whether the log may have begun with a snapshot. Only its first file can disprove that."""
+        """Whether the log may have begun with a restore. Only its first file can disprove that, and we read only its end."""
         return self.tail.restored or self.last != FIRST_FILE
 
     def __str__(self) -> str:
@@ -82,7 +82,7 @@ def keep_agreeing_logs(
 ) -> Mapping[str, Survivor]:
     """Keep the logs of a majority whose keys agree: such a majority has every acknowledged write.
 
-    Without one, return all logs if no keys differ, and refuse otherwise.
+    Without such a majority, return all logs if no keys differ, and refuse otherwise.
     """
     # A copy of a member's directory on another host gets no second vote.
     by_member = {log.tail.member: log.node for log in sorted(logs.values(), key=lambda log: log.rank)}
@@ -168,7 +168,7 @@ def _read_log(host: Host, state: HostState) -> Survivor:
 
 
 class _LogReceiver:
-    """Takes the output of `restore/send_log`: two header lines, then the log file."""
+    """Takes the output of `restore/send_log`: a line `UNIX_TIME DATABASE_BYTES`, a line with the file's name, the file."""
 
     def __init__(self) -> None:
         self.head = bytearray()

@@ -50,7 +50,7 @@ def save_from_remains(
         survey = CopySurvey(session, state, read_logs(session, state), folder)
         members = members_by_log(survey.ranking.copies)
         if members and not members[0].damaged:
-            # The backup's own revision proves no fall, because the end of its log may never be committed.
+            # Record only the proven revision: the backup's own may be too high, as the log's end may never be committed.
             session.announce(Baseline(members[0].cluster_id, members[0].proven_revision))
         if not (members and members[0].damaged):
             with suppress(AllDamaged):
