@@ -21,7 +21,7 @@ from ..backups.surviving_logs import read_logs
 
 
 def better_copy_notes(session: Session, state: ClusterState, backup: FetchedBackup) -> list[LossNote]:
-    """Survey all copies, and compare them with the backup. Without a manifest, its history is unknown."""
+    """Survey all copies, and compare them with the backup. One without a manifest has an unknown history."""
     if backup.manifest is None:
         return []
     session = replace(session, ui=replace(session.ui, password=None))  # the task has asked for what it needs
@@ -51,6 +51,7 @@ def compare_with(chosen: DataCopy, ranking: CopyRanking) -> Iterator[LossNote]:
             f"{describe(largest)} has {counted(largest.keys, 'key')}, and this backup only {chosen.keys}: to use that "
             f"copy, run {command_for(largest)}"
         )
+    # Copies of the side `ANEW` are left out: they are from after the cluster had lost its data.
     usable = (copy for copy in ranking.copies if copy.usable and copy.side != ANEW)
     last = max((chosen, *usable), key=written_at)
     if last.cluster_id != chosen.cluster_id:

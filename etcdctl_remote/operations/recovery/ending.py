@@ -1,4 +1,4 @@
-"""The parts that end a rebuild. Whichever task ends one runs them all, so it ends as if it had never been interrupted.
+"""The parts that end a rebuild. Any task that ends a rebuild runs them all, so an interruption skips none of them.
 
 The clients, the schedule and Patroni lie between `VerificationPart` and `ClosingPart`: see `connect/parts.py`.
 """
@@ -77,7 +77,7 @@ class ClosingPart(Part):
     unfinished: RestoreNote | None
     """The run that was unfinished when this task began."""
     catching_up: str
-    """How this outdated folder catches up; empty unless the clients' part was left out for that reason."""
+    """How to update the operator's outdated folder; empty unless the clients' part was left out for that reason."""
 
     forecasts_again = True
 
@@ -105,7 +105,7 @@ class ClosingPart(Part):
         return closing.with_notes([DO_NOT_REPEAT] if is_restore and plan.incomplete else [])
 
     def _update_returned_hosts(self) -> None:
-        """Update the hosts that missed the end of a rebuild. It needs no plan: the other hosts' records outrank theirs."""
+        """Update the hosts that missed the end of a rebuild. That needs no plan: their old records are outranked already."""
         try:
             for step in installation_of(self.session).steps_for_returned_hosts():
                 step.run(self.session.fleet.hosts[step.host], ignore_progress)

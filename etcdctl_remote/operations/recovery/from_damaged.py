@@ -100,6 +100,7 @@ def recover_salvaged(
                 ready, signed_job, replace(plan, stages=rebuild.switch(signed_job)), expected
             )
 
+    # No canary (a client that keeps writing, to measure the disruption): all members stop anyway.
     confirm_and_execute(session, consent, plan, job.state, prepare_and_switch, canary=False)
     return plan
 

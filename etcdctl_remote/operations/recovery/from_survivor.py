@@ -72,8 +72,8 @@ def plan(job: Rebuild, choice: Choice, cost: str) -> Plan:
 
 def _before_stop(job: Rebuild, choice: Choice) -> tuple[Stage, ...]:
     def still_no_quorum(state: ClusterState) -> str | None:
-        # A silent member is no obstacle if it cannot be in a quorum, or if the operator has named the node. A quorum
-        # that the plan has seen has lost the cluster's history.
+        # A silent member is no obstacle if it cannot be in a quorum, or if the operator has named the node. If the plan
+        # was made beside a quorum, that quorum is known to have lost the cluster's history, and is no obstacle either.
         counts_as_down = not state.has_quorum and (choice.named or not may_serve_unseen(state))
         if (counts_as_down or job.state.has_quorum) and not state.unreachable:
             return None

@@ -11,7 +11,7 @@ from ...errors import Problem, Unreachable
 from ...observed.diagnosis.remedies import Remedy, wording_of
 
 UNDO_HINT = "run `restore --undo` to get the previous data back"
-"""Until the hosts have this run's note, that command would undo an older restore."""
+"""Give this hint only once the hosts have this run's note. Before that, the command would undo an older restore."""
 
 
 @contextmanager

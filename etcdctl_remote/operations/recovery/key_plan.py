@@ -103,7 +103,7 @@ class KeyPlanner:
         return tuple(steps)
 
     def _to_write(self, key: bytes) -> KeyValue:
-        """Return a former key with the revision that it must still have in the cluster."""
+        """Return a former key with the revision that it must still have in the cluster; 0 if it must still be missing."""
         return replace(self.former[key], modified=self.present[key].modified if key in self.present else 0)
 
     def _unmatched_notes(self, selection: Selection) -> Iterator[str]:

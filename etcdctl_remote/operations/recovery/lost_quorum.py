@@ -36,7 +36,7 @@ def _only_host_with_data(state: ClusterState) -> str:
 
 
 def may_serve_unseen(state: ClusterState) -> list[str]:
-    """Name the silent members that may be in a quorum: all but those that never had data, or have damaged data."""
+    """Name the running members that do not say whether they have a quorum, except those with damaged data, or never any."""
     hosts = (state.hosts[name] for name in state.uncertain)
     return [
         host.node

@@ -25,7 +25,7 @@ from ..backups.newer_records import NewerMembers, undecided_nodes
 
 @dataclass(eq=False)
 class NewerDataPart(Part):
-    """Refuse such a plan until the operator has decided. After that, a plan that discards the data names its loss."""
+    """Refuse a plan that starts or discards newer data, until the operator has chosen a side. Then name what is lost."""
 
     session: Session
 
@@ -38,7 +38,7 @@ class NewerDataPart(Part):
         return self._judge(state, records, discarded) if records else self._warn_after_fall(state, touched)
 
     def _warn_after_fall(self, state: ClusterState, touched: set[str]) -> Plan:
-        """After a fall, a member that is down may have the lost writes, although this folder did not see it in time."""
+        """If the cluster's revision has fallen, warn of members that are down: unseen, they may have the lost writes."""
         down = [name for name in with_remains(state) if name in touched and not state.hosts[name].health.ok]
         if not (down and state.has_quorum and observed_fall(local_baselines(self.session.cluster), state)):
             return Plan("")

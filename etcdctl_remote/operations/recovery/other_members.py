@@ -29,7 +29,7 @@ def _unlisted_members(installation: Installation, state: ClusterState) -> dict[s
     entries = sorted(entry for member in members.values() for entry in member.initial_cluster)
     names_by_url = {}
     for entry in entries:
-        name, _, url = entry.partition("=")
+        name, _, url = entry.partition("=")  # NAME=URL
         names_by_url[untrusted.url(url)] = name
     for listed in state.last_members:
         names_by_url |= dict.fromkeys(listed.peer_urls, listed.name or f"{listed.id:x}")

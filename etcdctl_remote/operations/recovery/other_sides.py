@@ -147,7 +147,7 @@ def _find_diverged_hosts(
 def _have_diverged(kept: History, given_up: History, *, has_older_log: bool) -> bool:
     """Whether keys or member lists differ. `--force-new-cluster` keeps the IDs, but changes the member list.
 
-    A member that has missed a member change has another list too. It is no side if the kept history has all its writes.
+    A member that has missed a member change has another list too. It has not diverged if `kept` has all its writes.
     """
     if any(differences(kept, given_up)):
         return True

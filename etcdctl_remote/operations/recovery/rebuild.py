@@ -128,7 +128,7 @@ def needs_login(cluster: ClusterSpec, old: OldKeys) -> bool:
 
 
 def begin(job: Rebuild) -> Iterator[Stage]:
-    """Plan to mark the previous run's note, so that after an early stop an undo does not mistake that run for this one."""
+    """Plan to mark the previous run's note. If this run then stops early, an undo does not undo that run by mistake."""
     if former := _former_run(job):
         yield job.installation.write_note(
             replace(former, next_run_began=True), "Record that this task has begun"
@@ -138,7 +138,7 @@ def begin(job: Rebuild) -> Iterator[Stage]:
 def _former_run(job: Rebuild) -> RestoreNote | None:
     """Return the note that this run replaces, if an undo can still reach its old data."""
     former = None if job.earlier else job.installation.read_note(job.state)
-    return None if former and former.is_undo and former.serving else former
+    return None if former and former.is_undo and former.serving else former  # already undone
 
 
 def trials(installation: Installation, state: ClusterState) -> Iterable[Stage]:
@@ -284,7 +284,7 @@ def with_warnings(job: Rebuild, plan: Plan) -> Plan:
     auth = None
     if job.pause:
         plan = plan.with_notes(job.pause.notes())
-        auth = None if job.pause.old.revision is None else job.pause.old.cluster.auth
+        auth = None if job.pause.old.revision is None else job.pause.old.cluster.auth  # None: unreadable data
     plan = plan.with_notes(job.installation.rebuild_notes(auth=auth))
     return plan.as_outline().with_dangers(v2_dangers(job.cluster, job.state.hosts.values(), plan))
 

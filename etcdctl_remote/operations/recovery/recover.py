@@ -67,7 +67,7 @@ def recover(
     installation, in_place = installation_of(session).for_rebuild()
     cluster = installation.cluster
     note = installation.unfinished(in_place)
-    if note and in_place.has_quorum and _agrees_with_source(node, note):
+    if note and in_place.has_quorum and _agrees_with_source(node, note):  # the new cluster serves already
         return resume.finish(session, consent, note)
     # After an interrupted run, `state` shows the data that this `earlier` run has moved aside.
     earlier, state = resume.find_data_to_recover(installation, in_place)
@@ -85,7 +85,7 @@ def recover(
     copies = _compare_with_backups(survey.ranking, best, named=bool(node or partial))
     if salvage or best.damaged:
         job, member = salvage_for_rebuild(installation, survey, best, request)
-        revision = member.result.proof.content.revision
+        revision = member.result.proof.content.revision  # exact only now, so compare again
         copies = _compare_with_backups(survey.ranking, best, revision, named=bool(node or partial))
         return recover_salvaged(session, consent, replace(job, earlier=earlier), member, copies)
 
@@ -98,6 +98,7 @@ def recover(
     def rebuild_cluster(ready: ConfirmedSession) -> None:
         copy_and_switch(ready, recovery, job, choice)
 
+    # No canary (a client that keeps writing, to measure the disruption): all members stop anyway.
     confirm_and_execute(session, consent, recovery, state, rebuild_cluster, canary=False)
     return recovery
 
@@ -131,7 +132,7 @@ def _agrees_with_source(node: str, note: RestoreNote) -> bool:
 
 
 def _choose_survivor(survey: CopySurvey, best: DataCopy, *, named: bool) -> Choice:
-    """Take the `best` member's log. If nobody has named it and its keys differ from a majority's, take theirs."""
+    """Take the `best` member's log. If it was not `named` and a majority agrees on other keys, take that majority's log."""
     session = survey.session
     state = survey.state
     logs = survey.logs

@@ -9,7 +9,7 @@ Dangers, and what is done about them:
 - A member's history may be damaged. Every member that serves must have the same keys at that revision.
 - The keys could fill the database, and etcd would reject all writes. That is refused.
 - Kubernetes' controllers act on each object at once. The folder `kubernetes/` has the order of the writes, what the
-  plan leaves out or warns of, and the second look.
+  plan leaves out or warns of, and the *second look*, which checks later that the objects are still there.
 """
 
 from __future__ import annotations

@@ -36,7 +36,7 @@ def is_in_place(session: Session, note: RestoreNote, state: ClusterState) -> boo
         and host.marker.cluster_id == note.cluster_id
     }
     if state.has_quorum:
-        return not holders.keys().isdisjoint(state.serving or state.denied)
+        return not holders.keys().isdisjoint(state.serving or state.denied)  # one of them answers
     can_start = len(holders) >= quorum(len(state.hosts)) and not mixed_cluster_ids(session.cluster, state)
     return can_start and had_leader(session, replace(state, hosts=holders))
 

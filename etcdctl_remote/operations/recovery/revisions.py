@@ -45,7 +45,7 @@ def restore_command_with_bump(
     plausible = [reported for reported in _revisions(state).values() if reported <= _highest_plausible(at)]
     highest = max(plausible, default=0)
     lowest_new = max(highest + JUMP, int(at.timestamp()) * PACE)
-    bump_flag = (
+    bump_flag = (  # with `RAISE`, each host works out the bump itself
         f"{RAISE}{JUMP}:{lowest_new}" if revision is None else f"{_BUMP}{max(JUMP, lowest_new - revision)}"
     )
     return (*words, bump_flag, "--mark-compacted")
@@ -91,7 +91,7 @@ def _revisions(state: ClusterState) -> dict[str, int]:
 
 
 def _highest_plausible(at: datetime) -> int:
-    """Return the highest plausible revision: twice the first revision that the clock alone gives."""
+    """Return the highest plausible revision: twice `PACE` times the Unix time."""
     return 2 * int(at.timestamp()) * PACE
 
 

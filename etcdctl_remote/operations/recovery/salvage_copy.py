@@ -25,7 +25,7 @@ from ...salvage.salvage import PARTIAL, Salvaged, Stage, TemporaryEtcd, describe
 from ...values.quantities import size
 
 Tell = Callable[[str], None]
-_ANY_ARCH = {"ETCD_UNSUPPORTED_ARCH": "arm64"}
+_ANY_ARCH = {"ETCD_UNSUPPORTED_ARCH": "arm64"}  # older releases do not start on arm64 without this
 
 
 @dataclass(frozen=True)
@@ -131,7 +131,7 @@ def _check_programs(folder: Path, minor: int) -> Path:
     if version is None:
         raise _cannot_run_etcd(f"{folder / 'etcd'} does not tell its version")
     program_minor = int(version[1])
-    if minor not in (0, program_minor):
+    if minor not in (0, program_minor):  # 0: the data does not show its version
         raise UsageError(
             f"--etcd {folder}: it has etcd 3.{program_minor}, but etcd 3.{minor} has written the data"
         )

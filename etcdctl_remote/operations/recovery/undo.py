@@ -68,7 +68,7 @@ def undo(session: Session, consent: Consent, folder: Path) -> Plan:
     cluster = installation.cluster
     installation.refuse_unrestorable(state)
     note = installation.read_note(state)
-    if note and note.next_run_began:
+    if note and note.next_run_began:  # a later run stopped before it changed any data
         return _undo_preparation(installation, consent, note, state)
     if note and _is_undone(session, note, state):
         return resume.finish(session, consent, note)
@@ -115,6 +115,7 @@ def undo(session: Session, consent: Consent, folder: Path) -> Plan:
         with hint_on_failure():
             rebuild.switch_and_verify(session, signed_job, replace(undo_plan, stages=_switch(signed_job)))
 
+    # No canary (a client that keeps writing, to measure the disruption): all members stop anyway.
     confirm_and_execute(session, consent, undo_plan, state, prepare_and_switch, canary=False)
     return undo_plan
 
@@ -172,7 +173,7 @@ def _prepare(
 def _is_undone(session: Session, note: RestoreNote, state: ClusterState) -> bool:
     """Whether an earlier undo has put the old data back on all hosts.
 
-    If the cluster has had a leader since, a host without data does not count: it has lost its data after that undo.
+    If the cluster has had a leader since, a host without data is ignored: it has lost its data after that undo.
     """
     if note.is_undo and note.serving:
         return True

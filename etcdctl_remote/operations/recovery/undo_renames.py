@@ -53,6 +53,7 @@ def undo_by_renames(session: Session, consent: Consent, why: str, notes: Sequenc
         undo_plan = replace(undo_plan, title=f"{undo_plan.title} by renaming directories")
         undo_plan = undo_plan.with_notes([note]).with_dangers([WATCHERS])
     procedure = partial(_rename_and_start, undo_plan=undo_plan, why=why)
+    # No canary (a client that keeps writing, to measure the disruption): this plan stops or starts all members.
     confirm_and_execute(installation.session, consent, undo_plan, state, procedure, canary=False)
     return undo_plan
 
@@ -153,7 +154,7 @@ def _refuse_without_old_data(
 ) -> None:
     """Refuse if a host would stay in the restored cluster: it was added later, or its old data was removed."""
     marked_ids = {name: host.marker.cluster_id for name, host in state.hosts.items() if host.marker}
-    old_ids = {0, *(old.cluster_id for old in moved_aside.values())}
+    old_ids = {0, *(old.cluster_id for old in moved_aside.values())}  # 0: no cluster ID is known
     if moved_aside:
         staying = [name for name, id in marked_ids.items() if id not in old_ids and name not in moved_aside]
     else:
@@ -161,7 +162,7 @@ def _refuse_without_old_data(
     if not staying:
         return
     names = ", ".join(staying)
-    if 2 * len(staying) < len(state.hosts):
+    if 2 * len(staying) < len(state.hosts):  # only a minority
         fix = (
             f"take {names} out of the inventory and run `restore --undo`. Then put {names} back in, and run "
             "`replace-node --name NODE` for each"

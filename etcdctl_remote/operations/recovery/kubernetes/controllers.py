@@ -7,9 +7,9 @@ from ....observed.kubernetes.objects import KubeObject
 
 _SHORT_LIVED = (b"events", b"leases")
 _DISPOSABLE = (places.PODS, b"endpointslices")
-"""Their owners remove them at any time, and make others, mostly under new names."""
+"""Resources whose owners remove them at any time, and make others, mostly under new names."""
 _REMADE_IN_PLACE = (b"replicasets", b"controllerrevisions")
-"""Their owners make the current one again under the same name. The others are history, which nothing makes again."""
+"""Resources whose owners make the current object again under the same name. Nothing makes the older ones again."""
 _RUN_WHEN_WRITTEN = (places.JOBS, places.PODS)
 
 

@@ -1,4 +1,8 @@
-"""Warn of the side effects of writing objects: on access, Jobs, volumes and encryption."""
+"""Warn of the side effects of writing objects: on access, Jobs, volumes and encryption.
+
+A claim's `bound_to` is the key of its volume, and a volume's that of its claim. An `opaque` object's metadata cannot be
+read, as when it is encrypted.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +27,7 @@ _CHECKED = (places.NAMESPACES, places.SERVICES, places.CLAIMS, places.VOLUMES, p
 def warnings(writes: Objects, doomed: Objects, live: LiveObjects, naming: Naming) -> Iterator[str]:
     """List the plan's notes on these writes. All role bindings are named, however many they are.
 
-    `doomed` are the objects without owners. The garbage collector deletes a written one at once, a live one at any time.
+    `doomed` objects lose all their owners. The garbage collector deletes a written one at once, a live one at any time.
     """
     if bindings := sorted(naming.word(obj) for obj in writes.values() if obj.place.resource in _BINDINGS):
         yield LossNote(
@@ -61,7 +65,7 @@ def _claims_without_volume(writes: Objects, live: LiveObjects, naming: Naming) -
 
 
 def kept_claim_warnings(kept: Objects, present: Objects, live: LiveObjects, naming: Naming) -> Iterator[str]:
-    """Warn of claims that were created again, and lack the former volume. `kept` are the former objects."""
+    """Warn of claims that were created again, and lack the former volume. `kept` has their former, unwritten versions."""
     claims = _bound_objects(kept.values(), places.CLAIMS)
     volumes = live.get_undeleted(claim.bound_to for claim in claims)
     for claim in claims:
@@ -116,6 +120,7 @@ def _bound_objects(objects: Iterable[KubeObject], resource: bytes) -> list[KubeO
 
 
 def _is_bound(volume: KubeObject, claim: KubeObject) -> bool:
+    # A volume without a `claim_uid` is only reserved for that name, so any claim of that name fits.
     return volume.bound_to == claim.key and (claim.opaque or volume.claim_uid in (b"", claim.uid))
 
 
@@ -169,7 +174,7 @@ def unknown_encryption(writes: Objects, live: LiveObjects) -> Iterator[Coded]:
 
 
 def _unused_keys(of_one_resource: list[KubeObject], live: LiveObjects) -> set[bytes]:
-    """Return the encryption keys that no live object uses. "None" is a key too, if the resource has live objects."""
+    """Return the encryption keys that no live object uses. The empty key (no encryption) counts if live objects exist."""
     unused = {obj.encryption_key for obj in of_one_resource}
     has_objects = False
     for obj in live.like(of_one_resource):

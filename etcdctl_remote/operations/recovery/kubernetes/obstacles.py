@@ -50,7 +50,7 @@ def taken_addresses(writes: Objects, live: LiveObjects, naming: Naming) -> Itera
 
 
 def missing_definitions(writes: Objects, live: LiveObjects) -> Iterator[KubeObstacle]:
-    """Find the custom resources that no API server could show. One in an unknown version breaks the list of all."""
+    """Find the custom resources that no API server could show. A single one in an unknown version makes listing fail."""
     custom = defaultdict(list)
     for obj in writes.values():
         if key := obj.place.definition_key:
@@ -103,7 +103,7 @@ def _possible_dependents(owners: list[KubeObject], live: LiveObjects) -> Objects
     for obj in owners:
         if obj.place.resource == places.NAMESPACES:
             namespaces.add(obj.place.name)
-        elif not obj.place.namespace:
+        elif not obj.place.namespace:  # a cluster-wide object may own objects anywhere
             return live.find(lambda place: True)
     return live.find(lambda place: place.namespace in namespaces)
 
@@ -118,7 +118,7 @@ def _live_owners(writes: Objects, former: Objects, live: LiveObjects) -> list[Ku
             if former_owners := index.find(obj, owner):
                 keys |= {match.key for match in former_owners}
             else:
-                names |= {(obj.place.namespace, owner.name), (b"", owner.name)}
+                names |= {(obj.place.namespace, owner.name), (b"", owner.name)}  # same namespace, or none
     by_name = live.find(lambda place: (place.namespace, place.name) in names) if names else {}
     candidates = {**live.get(keys - writes.keys()), **by_name}
     return [obj for key, obj in candidates.items() if key not in writes and not obj.deleting]

@@ -41,7 +41,7 @@ class Phase(enum.IntEnum):
     """A volume is reclaimed if its claim is missing."""
     OTHERS = enum.auto()
     ENCRYPTED = enum.auto()
-    """Their owners are unknown, so they come as late as they can: pods need them."""
+    """The owners of encrypted objects are unknown, so these come late; but before the workloads, whose pods need them."""
     WORKLOADS = enum.auto()
 
 
@@ -132,6 +132,7 @@ class _Waiting:
         """Note that an object comes in this wave, and list those that have waited for nothing else."""
         for follower in self._followers[written.key]:
             needs_pause = bool(written.owners) and written in self._index.owners_of(follower)
+            # A follower that needs a pause comes one wave later.
             self._first_wave[follower.key] = max(self._first_wave[follower.key], wave + needs_pause)
             self.missing[follower.key].remove(written.key)
             if not self.missing[follower.key]:

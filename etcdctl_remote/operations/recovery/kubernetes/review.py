@@ -77,7 +77,7 @@ class NamespaceReview:
     live: LiveObjects
 
     def choose(self, missing: Objects, differ: Objects) -> tuple[Objects, Plan]:
-        """Return the objects to write, and a plan with all but the steps."""
+        """Return the objects to write, and a plan with their notes and dangers, but without steps."""
         self._refuse_terminating()
         naming = Naming(self.name)
         changed = {**missing, **differ} if self.request.overwrite else missing
@@ -88,6 +88,7 @@ class NamespaceReview:
         self._refuse_orphaned(_without(orphans, differ))
         chosen = _without(lasting, {*left_out, *orphans})
         disowned = obstacles.find_disowned(_without(chosen, missing), chosen, self.live)
+        # Of the orphans, only a claim makes the task incomplete.
         left_out |= {key: obj for key, obj in orphans.items() if obj.place.resource == places.CLAIMS}
         notes = (
             *self._counts(chosen, missing),

@@ -61,6 +61,7 @@ class SecondLook:
         # Once its owner is written again, such a Job would look like one that has ended.
         collected_jobs = obstacles.orphans(_select(gone, _is_job), objects, self.live)
         if taken := _with_endpoints(self._could_stay(_select(gone, _may_be_taken_by_mistake), objects), gone):
+            # With `modified=0`, a key is written only if it is still missing.
             self._write_again({key: replace(written[key], modified=0) for key in taken}, taken)
             present = self._look_later(objects)
         alive = _select(present, lambda obj: not obj.deleting)
@@ -83,14 +84,14 @@ class SecondLook:
         return _select(objects, lambda obj: obj.key not in present and obj.key not in self.results.skipped)
 
     def _could_stay(self, candidates: Objects, objects: Objects) -> Objects:
-        """Find the objects whose namespace stays, and which have no owner, a living one, or one among themselves."""
+        """Find the candidates whose namespace stays, and that have no owner, a living owner, or one among the candidates."""
         namespaces = self.live.get_undeleted(obj.place.namespace_key for obj in candidates.values())
         in_namespace = _select(candidates, lambda obj: obj.place.namespace_key in (b"", *namespaces))
         orphans = obstacles.orphans(in_namespace, objects, self.live)
         return _select(in_namespace, lambda obj: obj.key not in orphans)
 
     def _write_again(self, entries: Keys, objects: Objects) -> None:
-        """Write these objects again. Encrypted ones come last, unless they are owners: they may have hidden owners."""
+        """Write these objects again. Encrypted ones may have hidden owners, so they come last, unless they are owners."""
         self.session.ui.tell(f"the garbage collector may have taken {self.naming.listed(objects.values())}")
         index = OwnerIndex(objects.values())
         owners = {owner.key for obj in objects.values() for owner in index.owners_of(obj)}

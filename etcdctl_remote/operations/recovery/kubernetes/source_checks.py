@@ -31,7 +31,7 @@ _SYSTEM = tuple(folder + b"kube-system" for folder in NAMESPACE_FOLDERS)
 
 
 def check_same_cluster(request: KeyRequest, former: FormerKeys, live: LiveObjects) -> Plan:
-    """Warn of objects from another Kubernetes cluster. A namespace is refused, or with `--foreign` a danger."""
+    """Warn of objects from another Kubernetes cluster. `--namespace` is refused, or with `--foreign` is a danger."""
     backup = request.source
     if not isinstance(backup, FetchedBackup) or not former.objects:
         return Plan("")
@@ -62,7 +62,7 @@ def require_namespace(
     names = _active_names(former.namespaces)
     if name in names:
         return
-    is_terminating = any(key in former.namespaces for key in former.entries)
+    is_terminating = any(key in former.namespaces for key in former.entries)  # it exists, but is not active
     message = f"{request.origin} has no namespace {name}"
     if is_terminating:
         message = f"{request.origin} has the namespace {name} only while it was being deleted"
