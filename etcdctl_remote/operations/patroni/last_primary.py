@@ -1,4 +1,4 @@
-"""Decide which server of a paused scope was the last primary, or say why that is in doubt. Pure."""
+"""Decide which server of a paused scope (one Patroni cluster) was the last primary, or say why that is in doubt. Pure."""
 
 from __future__ import annotations
 

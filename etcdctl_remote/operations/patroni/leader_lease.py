@@ -1,4 +1,4 @@
-"""Find out whether Patroni's leader reaches etcd. Its key proves nothing, because etcd extends all leases when it starts."""
+"""Find out whether Patroni's leader reaches etcd. The leader key proves nothing: etcd extends all leases when it starts."""
 
 from __future__ import annotations
 
@@ -32,4 +32,5 @@ class LeaderLeases:
             return False
         term = answer.get("header", {}).get("raft_term", 0)
         latest_expiry = self.clock() + seconds + 1  # etcd rounds down
+        # The lease was renewed if its earliest possible expiry is now after the latest possible one of the first call.
         return asked_at + seconds > self._expiries.setdefault((lease, term), latest_expiry)

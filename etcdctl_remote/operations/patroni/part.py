@@ -15,8 +15,8 @@ from .resume import MAY_BE_PAUSED, resume, resume_led, with_resume_notes
 class PatroniPart(Part):
     """Keeps Patroni paused during an outage in the task's plan.
 
-    A task that `revives` the cluster, or that has set a pause, fails if a pause set by any task remains. Any other task
-    may be the rerun of a killed one, so it ends the pause of each scope whose primary leads.
+    A task that `revives` the cluster (brings it back), or that has set a pause, fails if a pause set by any task remains.
+    Any other task may be the rerun of a killed one, so it ends the pause of each Patroni cluster whose primary leads.
     """
 
     forecasts_again = True
@@ -47,7 +47,7 @@ class PatroniPart(Part):
         return pause
 
     def after_failure(self, error: BaseException) -> None:
-        """A majority may serve, and PostgreSQL must not wait for the repair of one member or client."""
+        """Try to end the pause anyway: a majority may serve, and PostgreSQL must not wait for one member or client."""
         paused = self._outage.may_have_paused
         if isinstance(error, KeyboardInterrupt) and paused:
             self._session.ui.warn(MAY_BE_PAUSED)
@@ -57,7 +57,7 @@ class PatroniPart(Part):
 
 
 def _lacks_client_host(session: Session) -> bool:
-    """Whether the pause may only wait for a host that is away. Its record in etcd then reminds the operator."""
+    """Whether a client's host is unreachable. The rebuild may then close: the pause's record in etcd keeps it reported."""
     _, unreachable = session.client_hosts()
     return bool(unreachable)
 

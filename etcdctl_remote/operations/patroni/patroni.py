@@ -31,9 +31,10 @@ _NEEDS_LOGIN = (Version(3, 4, 42), Version(3, 5, 28), Version(3, 6, 9))
 
 In exactly these three patches, only root may list the members.
 """
+# The first patches of Patroni that log in for all requests, and those that keep the lease if etcd loses its leader.
 _LOGS_IN = (Version(3, 3, 9), Version(4, 0, 8), Version(4, 1, 1))
 _KEEPS_LEASE = (Version(3, 3, 10), Version(4, 0, 9), Version(4, 1, 3))
-_RENEWS_TOKEN = Version(3, 2, 0)
+_RENEWS_TOKEN = Version(3, 2, 0)  # the first Patroni that logs in again when its token is stale
 _STAYS_DENIED = (
     "is denied for up to 5 minutes after any change of etcd's users, as by `add-node`, and demotes its primary "
     f"(#2911): update it to {_RENEWS_TOKEN} or later, or run `patronictl pause` until it works again"

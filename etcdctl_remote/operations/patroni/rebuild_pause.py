@@ -3,10 +3,10 @@
 A paused Patroni neither promotes nor demotes, and only a running primary takes the leader key.
 `patroni/resume.py` ends the pause.
 
-With the old leader key, a replica promotes itself. Without a leader key, a replica that lags can win the race. A copy
-of the current leader key may be outdated by the time of the switch, and is lost if etcd is lost. A pause set beforehand
-is overwritten by the restore, and one set afterwards comes too late. So a temporary etcd writes the pause into the
-snapshot.
+Nothing simpler is safe. If the old leader key comes back, the replica that it names promotes itself. Without a leader
+key, a replica that lags can win the race for it. A copy of the current leader key may be outdated by the time of the
+switch, and is lost if etcd is lost. A pause set beforehand is overwritten by the restore, and one set afterwards comes
+too late. So a temporary etcd writes the pause into the snapshot.
 """
 
 from __future__ import annotations
@@ -50,7 +50,7 @@ class Pause:
 
     @property
     def needed(self) -> bool:
-        return bool(self.old.scopes or self.today) or self.old.revision is None
+        return bool(self.old.scopes or self.today) or self.old.revision is None  # None: unreadable data
 
     def requests(self, snapshot: Path) -> Iterator[str]:
         """List the changes to the snapshot. It is read here if the plan has seen only a host's database file."""
@@ -59,6 +59,7 @@ class Pause:
         current = replace(self, old=readable, today=self.read_again() or self.today)
         for scope, record in current._new_scopes():
             refuse_full(self.folder, 2 * snapshot.stat().st_size)
+            # `LASTING` are the keys that have no lease, and do not ask Patroni to act.
             values = {name: scope.value(name) for name in LASTING if name in scope.keys}
             if record:
                 values[CONFIG] = config_key(scope, paused=True).value
@@ -95,7 +96,7 @@ class Pause:
             # The old `sync` key is dropped: the replica that it names as synchronous may lag by now.
             restored = PatroniScope(prefix, {name: key for name, key in old.keys.items() if name != SYNC})
             scope = today if today.configured else restored
-            may_run = today.members or not today.configured
+            may_run = today.members or not today.configured  # without present keys, Patroni may run unseen
             pause = paused_by_us(scope) or (scope.configured and not scope.paused and may_run)
             yield scope, PauseRecord.of(today, old) if pause else None
 

@@ -65,7 +65,7 @@ def read_records(etcd: MemberApi) -> dict[bytes, PauseRecord]:
     values = {entry.key: entry.value for entry in keys.read(etcd, Selection((RECORD,)))}
     records = {}
     for key, members in values.items():
-        if key.startswith(RECORD + b"/"):
+        if key.startswith(RECORD + b"/"):  # a list of members, not a `_PRIMARY` key
             prefix = key.removeprefix(RECORD)
             primary = document(values.get(_PRIMARY + prefix, b""))
             name = str(primary.get("name", "")).encode(errors="replace")

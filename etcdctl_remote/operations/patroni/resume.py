@@ -1,4 +1,4 @@
-"""End a pause that a task has given Patroni, once its primary leads again.
+"""End a pause that a task has given a scope (one Patroni cluster), once its primary leads again.
 
 Dangers, and what is done about them:
 
