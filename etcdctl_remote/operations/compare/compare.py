@@ -43,7 +43,7 @@ def compare_serving(session: Session, state: ClusterState) -> Comparison:
 def compare_for_backup(session: Session, state: ClusterState, node: str, snapshot: Path) -> Comparison:
     """Compare the members that serve, given the `snapshot` of `node`.
 
-    The databases of members that were spared a hash are downloaded only until a majority agrees.
+    Some members are `spared` a hash, which would delay their writes. Their databases are read only until a majority agrees.
     """
     comparison = compare_hashes(session, state)
     optional = comparison.spared - {node}

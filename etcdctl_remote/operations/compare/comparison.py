@@ -51,7 +51,7 @@ class Comparison:
 
     @property
     def ok(self) -> bool:
-        """Whether every member was compared in full, and all agree. One that is down may be behind."""
+        """Whether every member serves and was compared, and all agree. A member that is down may agree, yet be behind."""
         return len(self.groups) == 1 and not self.skipped and self.serving.issuperset(self.compared)
 
     @property

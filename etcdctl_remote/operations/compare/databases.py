@@ -1,6 +1,6 @@
 """Compare members by copies of their databases, on this computer.
 
-That takes a download from each. But it delays no write, names the keys, and works for a member that is stopped.
+Unlike a hash, that takes a download from each member. But it delays no write, names the keys, and works if etcd is stopped.
 """
 
 from __future__ import annotations

@@ -39,7 +39,7 @@ class Hash:
 
 def group_by_hashes(session: Session, state: ClusterState, comparison: Comparison) -> Comparison:
     """Group the serving members by their hashes. One that gives no comparable hash is skipped."""
-    # The furthest member chooses the revision. One that has lost writes never reaches it, so it cannot pass.
+    # The furthest member chooses the revision. A member that has lost writes never reaches it, and so cannot agree.
     names = sorted(comparison.serving, key=lambda name: (-state.endpoints[name].revision, name))
     obstacles = {name: why for name in names if (why := prepare_hash(session.fleet.hosts[name], state))}
     names = [name for name in names if name not in obstacles]

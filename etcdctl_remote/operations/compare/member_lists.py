@@ -15,7 +15,7 @@ from ...observed.state import ClusterState
 def refuse_list_mismatch(cluster: ClusterSpec, state: ClusterState) -> None:
     """Refuse if members have different member lists.
 
-    3.6 reads the list from a place that older patches of 3.5 did not keep up to date. A removed member may be back
+    etcd 3.6 reads the list from a place that older patches of 3.5 did not keep up to date. A removed member may be back
     there, and a promoted one may be a learner again (etcd-io/etcd#19557, #20793).
     """
     lists = {name: _describe_members(host.members) for name, host in state.serving.items() if host.members}

@@ -18,7 +18,8 @@ class RevisionsPart(Part):
     """Compare the members' revisions after a plan has run. It has no steps."""
 
     is_repair: bool
-    """A repair may take several tasks. Each fails only for a member that it has started, and warns of the others."""
+    """Whether the task is one of several that repair different data. It then fails only for a member that it has started,
+    and warns of the others."""
 
     def finish(self, change: ChangeRun, plan: Plan) -> Plan:
         session = change.session

@@ -45,7 +45,7 @@ def prepare_hash(host: Host, state: ClusterState) -> str:
     """Bring a member's database into memory. Return why it must not compute a hash, or an empty string if it may."""
     status = state.endpoints[host.name]
     takes_writes = not any(kind == CORRUPT for _, kind in status.alarms)
-    if not takes_writes or _bytes_in_use(status) <= SMALL:
+    if not takes_writes or _bytes_in_use(status) <= SMALL:  # no write would wait, or not for long
         return ""
     config = state.installed[host.name]
     try:
