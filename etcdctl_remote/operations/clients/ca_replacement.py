@@ -46,7 +46,7 @@ def deliver_for_ca_state(session: ConfirmedSession, reached: Generation) -> None
     if not session.cluster.clients or "client" not in rotation.ports_being_replaced(reached):
         return
     behind = deliver(session.allowing(*STEPS), ClientUpdate())
-    if behind and rotation.require_rotation(reached).state is not State.TRUST_NEW:
+    if behind and rotation.require_rotation(reached).state is not State.TRUST_NEW:  # not the last state
         raise Failed(
             f"paused after {rotation.ca_state_title(reached)}; the cluster keeps working. "
             "The next state would lock out clients",

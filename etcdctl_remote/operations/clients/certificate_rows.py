@@ -21,7 +21,7 @@ RENEW = "`rotate-certs`"
 
 
 def rows(session: Session, survey: Survey) -> Iterator[Row]:
-    """Judge the certificate at every place of every client."""
+    """Judge the certificate of every client, on each of its hosts."""
     delivered, problems = observe_directories(session)
     revoked = survey.generation.revocations.serials if survey.generation else ()
     stored = {
@@ -62,8 +62,9 @@ def _flaws(
     if generation and delivered.texts[CA] != generation.ca_bundle:
         problem = "has other CAs than the certificate store" if delivered.texts[CA] else "is missing or empty"
         yield Flaw(Validity.DIFFERS_FROM_LAPTOP, f"{CA} {problem}", RENEW)
-    if key and key.mode & 0o007:
+    if key and key.mode & 0o007:  # any permission for other users
         fix = f"`certs.revoke --name {client.name}`, then {RENEW}"
         yield Flaw(Validity.OPEN_KEY, f"every user can read {KEY}", fix)
+    # `loaded` and `current` name the set of files that the client last reloaded, and the set that is installed.
     if (client.reload or client.ready) and delivered.loaded != delivered.current:
         yield Flaw(Validity.NOT_LOADED, "the client has not been reloaded since it got these files", RENEW)

@@ -48,7 +48,7 @@ def survey(
 ) -> tuple[DesiredClients, ClientState]:
     """Observe the clients, and work out what they should have.
 
-    With `ahead`, work it out for the time after the task, when the members are those of the inventory.
+    With `ahead`, plan for the time after the task, when the members are those of the inventory.
     """
     cluster = session.cluster
     desired = read_desired_clients(session, update)
@@ -60,7 +60,7 @@ def survey(
     inventory_urls = {node.name: cluster.client_url(node) for node in nodes if node.address or node.advertise}
     member_urls = _voter_urls(observed.cluster_state, inventory_urls)
     urls = inventory_urls if ahead or not member_urls else member_urls
-    configurations = (
+    configurations = (  # the inventory's, if the task is about to apply it; else those that run
         [cluster] if ahead and update.sets_auth else [session.observer.running(node.name) for node in nodes]
     )
     # With `tls.clients: both`, members serve https but still advertise http.

@@ -45,7 +45,7 @@ class DesiredClients:
     endpoints: Mapping[str, str] = field(default_factory=dict)
     """The client URL of each member."""
     was_on: bool = False
-    """Whether this task replaces the data. The clients have their passwords already, so auth need not wait for them."""
+    """Whether this task replaces etcd's data. The clients then have their passwords already, so auth is enabled at once."""
     retired: Mapping[str, Login] = field(default_factory=dict)
     """The last login of each client that now logs in by certificate. A restore may make that login valid again."""
     new_ca: bool = False

@@ -3,8 +3,8 @@
 Dangers, and what is done about them:
 
 - A client's files may list no endpoint that stays. It gets new files, and is reloaded, before its last one goes.
-- Patroni does not read `hosts` on a reload. It asks a member for the list: after a failure, and once in ten times its
-  ttl. So an endpoint stays until Patroni is sure to know another one, or no client is connected to it.
+- Patroni does not read `hosts` on a reload. It asks a member for the member list: after a failure, and every 10 * `ttl`
+  seconds. So an endpoint stays until Patroni is sure to know another one, or no client is connected to it.
 - All endpoints may go at once, or change their scheme. That is a danger of the plan, with the commands that help.
 
 A member that listens on both endpoints would be faster than that wait, but costs one more restart, and cannot help when
@@ -89,9 +89,9 @@ class EndpointChange(Part):
             url and urlsplit(url).scheme != urlsplit(before[name]).scheme for name, url in changed.items()
         )
         if scheme_changes:
-            scheme = urlsplit(max(changed.values())).scheme
+            scheme = urlsplit(max(changed.values())).scheme  # `max` skips the empty URL of a removed member
             why = f"Patroni loses etcd and demotes its primary, unless it was started with its settings for {scheme}"
-        elif self.going or before.keys() - changed.keys():
+        elif self.going or before.keys() - changed.keys():  # they go one at a time, or some stay
             wait = (
                 f"before an endpoint goes, the task waits up to {seconds} s, until Patroni knows another one"
             )
@@ -165,7 +165,7 @@ def _stranded_places(session: Session, staying: Iterable[str]) -> list[Place]:
     places, _ = state.observe_directories(session)
     stranded = []
     for place, delivered in places.items():
-        if not delivered.current:
+        if not delivered.current:  # it has no files yet
             continue
         awaits_reload = delivered.loaded != delivered.current
         if awaits_reload or staying_endpoints.isdisjoint(_delivered_host_ports(delivered)):
@@ -174,7 +174,7 @@ def _stranded_places(session: Session, staying: Iterable[str]) -> list[Place]:
 
 
 def _delivered_host_ports(delivered: Delivered) -> set[str]:
-    """Return the endpoints in a client's files, as `host:port`."""
+    """Return the endpoints in a client's files, which list URLs separated by commas, as `host:port`."""
     return _host_ports(delivered.texts[ENDPOINTS].decode("latin-1").strip().split(","))
 
 

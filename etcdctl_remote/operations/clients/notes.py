@@ -96,11 +96,13 @@ def dangers(desired: DesiredClients, observed: ClientState) -> Iterator[Coded]:
         if (account := desired.account(client)) is None:
             continue
         replaced = any(client_of(user) == client.name and user != account.user for user in accounts.ours)
+        # A client that now logs in by certificate loses its password too, unless a restore has only brought that back.
         replaced |= desired.retired.get(client.name) in accounts.logins and not desired.was_on
         if replaced and accounts.enabled and not client.reload:
             yield Coded(
                 "locks-out", f"{client.name} has no `reload`: it is locked out until it reads its new login"
             )
+        # `MARK` is the role that marks the users that we created.
         if account.user in accounts.users and not accounts.users[account.user] & {MARK, account.role}:
             text = f"etcdctl-remote did not create the user {account.user}, but would give it the role {account.role}"
             yield Coded("existing-user", f"{text}; if that is another application's user, rename the client")
@@ -112,7 +114,7 @@ def _unknown_clients(desired: DesiredClients, accounts: Accounts) -> Iterator[Co
         return
     known_clients = {*desired.certificates, *(client.name for client in desired.cluster.clients)}
     for name in sorted({*map(client_of, accounts.ours)} - known_clients):
-        if name != ROOT and not name.startswith(auth.user("")):
+        if name != ROOT and not name.startswith(auth.user("")):  # neither root nor a node's user
             text = (
                 f"the client {untrusted.line(name)} loses its access, but this certificate store never had it"
             )

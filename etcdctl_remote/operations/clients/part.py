@@ -92,8 +92,7 @@ def _has_clients_or_auth(session: Session) -> bool:
 def _finish(session: ConfirmedSession, update: ClientUpdate) -> Mapping[Place, str]:
     """Carry out the clients' part; return the places that still lack their files.
 
-    After a failure, the advice must not be to repeat the task: a second restore would make the first impossible
-    to undo.
+    After a failure, the advice must not be to repeat the task: a second restore would make the first impossible to undo.
     """
     try:
         return deliver(session, update)

@@ -25,7 +25,7 @@ _TITLES = {CERTIFICATE: "certificate", CA: "CAs", ENDPOINTS: "endpoints", PASSWO
 
 
 class LacksUser(str):
-    """Why a client is left out, if only a task that sets auth can help it."""
+    """A reason why a client is left out, which only a task that sets auth can remove."""
 
 
 @dataclass(frozen=True)
@@ -82,6 +82,7 @@ def restrictions(desired: DesiredClients, observed: ClientState, behind: Collect
     roles = {account.role for account in desired.accounts}
     unwanted = removable - users - set(_logins_in_use(desired, observed))
     changes = [*password_ends, *plan_deletions(unwanted, accounts, kept_roles={*roles, MARK})]
+    # After a restore (`was_on`) the clients have their passwords already, so auth does not wait for their files.
     awaits_passwords = bool(waiting & desired.logins.keys()) and not desired.was_on
     return changes if accounts.enabled or awaits_passwords else [*changes, ENABLE]
 
@@ -108,7 +109,7 @@ def _obsolete_users(desired: DesiredClients, observed: ClientState, waiting: Col
 
 
 def _logins_in_use(desired: DesiredClients, observed: ClientState) -> Iterator[str]:
-    """Name the present and earlier users of our tasks, as long as a host may still have an earlier login."""
+    """Name the etcd users that our own tasks log in as, now or earlier, while a host may still have an earlier login."""
     generation = desired.generation
     has_login = generation and generation.login
     replacing_login = generation and generation.rotation and generation.rotation.state is State.TRUST_BOTH
@@ -148,7 +149,7 @@ def _steps(client: ClientSpec, host: str, files: ClientFiles, delivered: Deliver
         or not all(map(delivered.has, files.files))
     )
     if differs:
-        links = (CURRENT,) if reloads else (CURRENT, LOADED)
+        links = (CURRENT,) if reloads else (CURRENT, LOADED)  # `Reload` moves the link `LOADED` itself
         title = _title(client, files, delivered)
         if client.hosts:
             folder = (DirSpec(f"{client.to}/{files.name}", 0o755),)

@@ -19,7 +19,7 @@ from .state import ClientState
 def try_access(session: Session, desired: DesiredClients, observed: ClientState, client: ClientSpec) -> str:
     """Say why no member serves this client; empty if one does, or if none serves at all.
 
-    While auth is off, etcd checks only the certificate. Without `desired.auth`, a denied user is no failure.
+    While auth is off, etcd checks only the certificate. A denied user is a failure only if this task sets `auth: true`.
     """
     caller = admin.Caller(desired.certificates[client.name].credential, desired.logins.get(client.name))
     account = desired.account(client) if desired.auth else None
