@@ -61,7 +61,7 @@ def _check_nodes(session: Session) -> tuple[Finding, ...]:
     ]
     examined = narrowed.observer.examine(observe_stable(narrowed, within=SHORT_SETTLE))
     state = narrowed.observer.with_unusable(examined, on_disk)
-    if certificate_faults or session.access.behind:
+    if certificate_faults or session.access.behind:  # either one explains the failed TLS handshakes
         findings = tuple(finding for finding in findings if not finding.tls)
     return (*certificate_faults, *findings, *_member_findings(narrowed.cluster, state))
 
@@ -72,6 +72,7 @@ def _member_findings(cluster: ClusterSpec, state: ClusterState) -> Iterator[Find
         if wrong_data := describe_clone(state, name) or describe_other_data(state, state.hosts[name]):
             yield Finding(name, "member", Grade.FAIL, f"this host {wrong_data}")
         elif cause := find_cause(cluster, state, name):
+            # `overrides` are settings with which the next start would change the member's identity, membership or data.
             grade = Grade.WARN if cause.by_deploy and not state.hosts[name].overrides else Grade.FAIL
             yield Finding(name, "member", grade, f"{name} {describe_cause(cluster, state, name)}")
 

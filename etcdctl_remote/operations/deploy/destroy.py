@@ -40,7 +40,10 @@ UNLISTED_MEMBER_WARNING = (
 
 
 def destroy(session: Session, consent: Consent, *, delete_data: bool, outdated: bool = False) -> Plan:
-    """Destroy the cluster after the operator has typed its name. Observe again before reporting success."""
+    """Destroy the cluster after the operator has typed its name. Observe again before reporting success.
+
+    `outdated` is the flag `--outdated`: go on although the cluster has members that the inventory lacks.
+    """
     cluster = session.cluster
     generation = require_certificates(session)
 
@@ -55,11 +58,12 @@ def destroy(session: Session, consent: Consent, *, delete_data: bool, outdated: 
     if not outdated:
         refuse_unlisted(unlisted, "If their hosts are lost for good, add --outdated")
     destroy_plan = with_unlisted(destroy_plan, unlisted, UNLISTED_MEMBER_WARNING)
-    if not destroy_plan and generation.credentials:
+    if not destroy_plan and generation.credentials:  # the hosts are clean, but the store is not
         destroy_plan = replace(destroy_plan, notes=(_only_record_note(cluster, generation),))
     elif not destroy_plan:
         return destroy_plan
     destroy_plan = _with_dangers(cluster, destroy_plan, delete_data=delete_data)
+    # No canary (a client that keeps writing, to measure the disruption): all members stop for good.
     if not confirm_and_execute(session, consent, destroy_plan, state, canary=False):
         return destroy_plan
     if remaining := plan_for(session.observe(installed_paths(cluster))):

@@ -46,12 +46,13 @@ def advise_empty(cluster: ClusterSpec, state: ClusterState, name: str) -> str:
 
 
 def _may_be_unstarted_founder(cluster: ClusterSpec, state: ClusterState, host: HostState) -> bool:
-    """Whether this may be an original member that never started. It reads no log. An added member has no name yet."""
+    """Whether this may be an original member that never started, judged without its log. Added ones have no name yet."""
     if host.health.ok or host.denied:
         return False
     if state.has_quorum:
         member = member_of(cluster, state, cluster.node(host.node))
         return bool(member and member.name and not member.started)
+    # Our own unit leaves a marker at the first start. An attached member is judged by the bytes of its database.
     return host.marker is None if has_start_guard(cluster) else host.received <= EMPTY_DATABASE
 
 

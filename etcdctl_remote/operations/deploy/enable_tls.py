@@ -65,7 +65,7 @@ def members_ending_http(desired: DesiredState, state: ClusterState) -> list[str]
 
 def with_notes(plan: Plan, desired: DesiredState, state: ClusterState) -> Plan:
     """Say what changes for clients. A step back from TLS needs the cluster's name: the inventory may be an old copy."""
-    order = get_args(ClientTls)
+    order = get_args(ClientTls)  # off, both, preferred, on
     new_mode = desired.cluster.tls.clients
     running_modes = [tls.clients for host in state.hosts.values() if (tls := host.unit.tls)]
     if any(order.index(mode) > order.index(new_mode) for mode in running_modes):

@@ -38,7 +38,7 @@ def refuse_half_swapped(installation: Installation, state: ClusterState) -> None
             Refused(message, rerun, dict.fromkeys(at_old_address, "its unit has the old address"))
         )
     empty = {name for name, old in installation.moved_aside(note, state).items() if old.started_empty}
-    if empty and state.serving.keys() <= empty:
+    if empty and state.serving.keys() <= empty:  # no member with data serves
         hint = "run `restore --undo` to put the old data back"
         raise mark_unchanged(
             Refused(message, hint, dict.fromkeys(sorted(empty), "etcd has started there without data"))
@@ -53,12 +53,13 @@ def with_restore_ended(installation: Installation, state: ClusterState, start: P
     original_run = note.without_undo()
     swapped = installation.moved_aside(note, state)
     ids_in_use = {host.marker.cluster_id for host in (state.serving or state.hosts).values() if host.marker}
+    # `note.undone` is the ID of the cluster that an undo puts in place.
     ids_of_old_data = {note.undone, *(old.cluster_id for old in swapped.values())}
     if swapped and ids_in_use.isdisjoint(ids_of_old_data):
         end = installation.mark_serving(original_run)
         origin = f"the data on {', '.join(swapped)} is from {original_run}"
     else:
-        # Data that an undo has put back may have older users than the clients have, so it needs the ending too.
+        # Data that an undo has put back may have older users than the clients have, so the last steps are still due.
         title = f"Give up {original_run}"
         end = installation.mark_serving(note) if note.is_undo else installation.end_note(note, title)
         origin = f"the data is from before {original_run}"

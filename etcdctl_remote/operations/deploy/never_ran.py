@@ -16,14 +16,14 @@ def never_ran(session: Session, state: ClusterState) -> frozenset[str]:
     """Name the members without a log for which the member list, or all other logs, show no earlier start."""
     cluster = session.cluster
     without_log = frozenset(name for name, host in state.hosts.items() if _has_no_log(cluster, host))
-    if has_start_guard(cluster) or not without_log:
+    if has_start_guard(cluster) or not without_log:  # only our own units have that guard
         return frozenset()
     if state.has_quorum:
         unstarted = {member.name for member in state.voters if not member.started}
         return frozenset(
             name for name in without_log & unstarted if state.hosts[name].unit.active == "activating"
         )
-    if cluster.cluster_id is not None or state.unreachable:
+    if cluster.cluster_id is not None or state.unreachable:  # an ID shows that the cluster has formed
         return frozenset()
     logs = read_logs(session, state, tell=False)
     all_read = logs.keys() == state.hosts.keys() - without_log
@@ -34,5 +34,6 @@ def _has_no_log(cluster: ClusterSpec, host: HostState) -> bool:
     """Whether a member has no log, and its settings still name the directory that it was attached with."""
     attached_with = cluster.attach.members.get(host.node, MemberPlace()).data_dir
     is_same_directory = host.installed is not None and attached_with in (None, host.installed.data)
+    # `received` is the size of its database or largest snapshot, in bytes.
     looks_new = host.data.blank or (host.data is Data.NO_LOG and host.received <= EMPTY_DATABASE)
     return is_same_directory and host.endpoint is None and looks_new

@@ -82,6 +82,7 @@ def destroys(cluster: ClusterSpec, state: ClusterState, moved: Moved) -> Iterato
             if name in in_place:
                 continue
             for moved_on, identity in sorted(by_date.items()):
+                # Dates sort as text. A later one fits too, because a second run may have finished the destroy.
                 fits = moved_on >= date and identity.cluster_id == cluster_id
                 if fits and (majority_has_date or marked_member_ids.get(name) == identity.member_id):
                     aside[name] = (moved_on, identity)

@@ -6,8 +6,8 @@ Dangers, and what is done about them:
 - A member that reaches its peers only over old connections would be isolated by a restart: new ones are tested first.
 - Settings that etcd rejects may wait in another tool's unit: they are tried before any member stops.
 - A second unavailable member costs the quorum: the gate is asked before each restart.
-- Without a quorum, one member alone cannot become healthy: the members restart together. If they do not say that they
-  have no quorum, the operator must confirm an outage. If one could not be asked, it may serve: that is refused.
+- Without a quorum, one member alone cannot become healthy: the members restart together. Unless they report that they
+  have no quorum, the operator must confirm an outage. If a member could not be asked, it may serve: the task is refused.
 
 Nothing is remembered: after an interrupted run, the next one restarts every member again.
 """
@@ -66,7 +66,7 @@ def plan(installation: Installation, state: ClusterState, nodes: Sequence[str]) 
     refuse_unfit(cluster, state, reachable, may_be_stopped=retrying)
     refuse_too_few(cluster, state, starting=retrying)
     due = order(reachable, state)
-    together = len(due) > 1 and not (state.has_quorum or state.denied)
+    together = len(due) > 1 and not (state.has_quorum or state.denied)  # auth may hide a quorum from us
     restarts = _together if together else _one_by_one
     stages = (*installation.trial_stages(due), *restarts(installation, state, due))
     unreachable = [name for name in selected if name not in state.hosts]

@@ -69,6 +69,7 @@ def start(session: Session, consent: Consent) -> Plan:
     start_plan = plan_whole_start(installation, state, generation, new, held_back)
     plan = with_restore_ended(installation, state, start_plan)
     if plan:
+        # No canary (a client that keeps writing, to measure the disruption): this plan stops no healthy member.
         confirm_and_execute(session, consent, plan, state, canary=False)
     return plan
 
@@ -258,7 +259,7 @@ def _why_not_to_start(state: ClusterState, host: HostState) -> str:
         return clone
     if host.unit.enabled == "masked":
         return describe_masked(host)
-    if host.overrides and not host.unit.running:
+    if host.overrides and not host.unit.running:  # settings that would change its identity, members or data
         return str(host.overrides[0])
     return hidden_data(host)
 

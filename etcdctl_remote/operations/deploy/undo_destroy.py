@@ -48,7 +48,7 @@ def undo_destroy(session: Session, consent: Consent, date: str = "") -> Plan:
     refuse_unreachable(state)
     candidates = list(destroys(cluster, state, read_moved_data(session)))
     chosen = _choose_destroy(cluster, state, candidates, date)
-    if not chosen.aside:
+    if not chosen.aside:  # an interrupted undo has moved all data back already
         return _with_lost(cluster, chosen, _deploy(session, consent, chosen.nodes))
     former = session.certs.store().before_destroy(generation, chosen.cluster_id)
     notes = (*_store_notes(generation, former), *_other_cluster_notes(candidates, chosen))
@@ -67,6 +67,7 @@ def undo_destroy(session: Session, consent: Consent, date: str = "") -> Plan:
         agreed = replace(consent, yes=True, show=show_if_dangerous, extend=lambda plan: plan)
         _deploy(session, agreed, chosen.nodes)
 
+    # No canary (a client that keeps writing, to measure the disruption): no member runs yet.
     confirm_and_execute(session, consent, undo_plan, state, move_back_and_deploy, canary=False)
     return undo_plan
 
