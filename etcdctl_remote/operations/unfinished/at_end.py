@@ -35,7 +35,7 @@ def report_unfinished_after(session: Session) -> Iterator[None]:
     try:
         yield
     except Problem:
-        report_changes(failed_half_way=session.journal is not None)
+        report_changes(failed_half_way=session.journal is not None)  # only tasks that write have a journal
         raise
     report_changes(failed_half_way=False)
 

@@ -46,7 +46,7 @@ def unfinished_changes(session: Session, state: ClusterState) -> list[Coded]:
 
 
 def _restore(session: Session, state: ClusterState) -> Iterator[Coded]:
-    if has_store(session.cluster):
+    if has_store(session.cluster):  # a managed cluster; an attached one has another kind of record
         note = restore_state.read_note(session.cluster, state)
     else:
         restores = read_restores(session)
@@ -57,7 +57,7 @@ def _restore(session: Session, state: ClusterState) -> Iterator[Coded]:
 
 
 def _leftovers(state: ClusterState, returned_hosts: Collection[str]) -> Iterator[Coded]:
-    """Report the hosts that missed the end of a restore. Skip one with other data: `start` fails until it is replaced."""
+    """Report the hosts that missed the end of a restore. Skip a host with other data, for which `start` would fail."""
     for name, host in state.hosts.items():
         if name in returned_hosts and not describe_other_data(state, host):
             yield Coded(
@@ -127,7 +127,7 @@ def _version_change(session: Session, state: ClusterState) -> Iterator[Coded]:
 
 
 def _inventory_lags(session: Session, state: ClusterState) -> bool:
-    """Whether a change of the version has only the inventory left to write. This run may have just written it."""
+    """Whether a change of the version has only the inventory left to write. This run may have written it: read it again."""
     if not has_left_inventory_version(session.cluster, state) or version_was_changed_elsewhere(session):
         return False
     return reader.load(session.cluster.source).version == session.cluster.version

@@ -1,4 +1,4 @@
-"""The traces that are in etcd, and not on the hosts: a pause of Patroni, a learner, a client with two users."""
+"""The signs of an unfinished change that only etcd has: a pause of Patroni, a learner, a client with two users."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def has_trace_in_etcd(session: Session) -> bool:
 def _has_pause_record(etcd: MemberApi) -> bool:
     request = {
         "key": to_base64(f"{PAUSE_RECORD}/"),
-        "range_end": to_base64(f"{PAUSE_RECORD}0"),
+        "range_end": to_base64(f"{PAUSE_RECORD}0"),  # "0" follows "/" in ASCII
         "serializable": True,
     }
     return bool(etcd.ask("/v3/kv/range", request).get("kvs"))
@@ -46,12 +46,12 @@ def _has_learner(etcd: MemberApi) -> bool:
 def _has_second_user(etcd: MemberApi) -> bool:
     from ...observed.member.auth import client_of, user_names  # noqa: PLC0415 (only with auth)
 
-    clients = [client_of(user) for user in user_names(etcd)]
+    clients = [client_of(user) for user in user_names(etcd)]  # a change of passwords adds a user NAME@2
     return len(set(clients)) < len(clients)
 
 
 def ask_first_member(session: Session, question: Callable[[MemberApi], Answer]) -> Answer | None:
-    """Return the answer of the first member that gives one, or None. It needs no observation, so both can run at once."""
+    """Return the answer of the first member that gives one, or None. This needs no observation, and can run beside one."""
     connections = session.contact.connections
     if connections is None:
         return None
