@@ -117,12 +117,13 @@ class Applications:
         return Transition(tuple(states), waits, tuple(dict.fromkeys(left_behind)), tuple(notes))
 
     def cutoff(self, current: Generation) -> Lockout | None:
-        """Say what the state after `current` would cut off; None if nothing. A peer CA concerns no application."""
+        """Say which applications the state after `current` would cut off; None if none, as when only the peer CA changes."""
         state = rotation.require_rotation(current).state
         if "client" not in rotation.ports_being_replaced(current) or state is State.TRUST_NEW:
             return None
         old, new = _old_and_new_client_ca(current)
         registered = [entry.leaf for entry in read_register(self.store) if not entry.carried_over]
+        # A lost key, and no registered certificate of that CA, show that the store was rebuilt from the hosts.
         if old.key_lost and not any(old.has_signed(leaf.certificate, leaf.carried) for leaf in registered):
             return self._lockout_without_register(current)
         current_holders = holders(self.store, current, self.now)

@@ -42,7 +42,7 @@ def with_auth_state(
 
 
 def _ask_auth_enabled(session: Session) -> bool | None:
-    """Ask the JSON gateway, which Patroni uses. With auth it refuses a node's certificate, even without a quorum."""
+    """Ask the JSON gateway, which Patroni uses. If auth is on, it refuses a node's certificate, even without a quorum."""
     generation = session.certs.load()
     cluster = session.cluster
     for name, host in session.fleet.hosts.items():

@@ -57,12 +57,13 @@ def replace_expired_ca(session: Session, consent: Consent, generation: Generatio
 
     def install_new_ca(session: ConfirmedSession) -> None:
         nonlocal desired, planned
-        if generation.pending:
+        if generation.pending:  # placeholders, which are signed only after consent
             desired = apply.sign_certificates(session, desired)
             planned = plan(desired, state)
             refuse_invalid_leaves(desired, state)
         apply.save_and_execute(session, desired, state, planned)
 
+    # No canary (a client that keeps writing, to measure the disruption): it could not connect with an expired CA.
     if not planned or not confirm_and_execute(session, consent, planned, state, install_new_ca, canary=False):
         return planned
     if remaining := plan(desired, apply.observe(session, desired)):
@@ -70,7 +71,7 @@ def replace_expired_ca(session: Session, consent: Consent, generation: Generatio
             "the CA was replaced, but some steps are still left", "run the task again", remaining.by_host
         )
     saved = session.certs.load()
-    if saved and saved.rotation and not state.unreachable:
+    if saved and saved.rotation and not state.unreachable:  # every host has the new CA: close the record
         session.certs.save(rotation.next_ca_state(saved))
     return planned
 

@@ -62,7 +62,7 @@ def restore_from_hosts(session: Session, now: datetime) -> RecoveredStore:
     }
     token = _require_one_token(session, hosts)
     stored = _signing_store(session, token)
-    if stored and not session.access.behind:
+    if stored and not session.access.behind:  # the store can sign, and is up to date
         return _restore_shared_secrets(session, replace(state, hosts=hosts))
     files, unread = _read_hosts(session, hosts)
     generation = from_nodes.rebuild_generation(cluster, token, files)
@@ -95,7 +95,7 @@ def _update_copy(session: Session, copy: Store, generation: Generation, now: dat
     """
     cluster = session.cluster
     behind = session.access.behind
-    if history.CLIENTS in behind or None in behind.values():
+    if history.CLIENTS in behind or None in behind.values():  # None: no record says what else has changed
         # Issue in the real store, not in the copy: requests to an external CA must outlast this run.
         client_certificates.issue(session.certs.store(), cluster, generation, cluster.clients, now)
     stale = (passwords.FILE, passwords.SEALED) if history.PASSWORDS in behind else ()
@@ -196,7 +196,7 @@ def _with_hint(name: str, problem: Problem) -> str:
 
 def _parse_files(node: str, text: str) -> Files:
     try:
-        lines = (line.partition("|") for line in text.splitlines())
+        lines = (line.partition("|") for line in text.splitlines())  # NAME|BASE64
         return {name: base64.b64decode(coded, validate=True) for name, _, coded in lines if name in NAMES}
     except ValueError:  # the error's text could contain a key
         raise Failed(

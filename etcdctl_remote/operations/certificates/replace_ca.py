@@ -81,7 +81,7 @@ def replace_ca(session: Session, consent: Consent, task: CaRequest) -> Plan:
     desired = DesiredState(cluster, session.certs.prepare(replacing=True))
     state = apply.observe(session, desired)
     refuse_wrong_clock(state)
-    if expired_ca.was_interrupted(desired, state):
+    if expired_ca.was_interrupted(desired, state):  # an earlier run began to replace an expired CA
         return expired_ca.replace_expired_ca(session, consent, stored)
     _refuse_unready(desired, state)
 
@@ -132,7 +132,10 @@ def _plan_route(
     requested: tuple[Generation, ...],
     user_plan: Plan,
 ) -> tuple[Applications, Transition, Plan]:
-    """Plan `user_plan`, then the states before the first lockout. If all that is done, offer the lockout."""
+    """Plan `user_plan`, then the states before the first lockout.
+
+    If none of that is left to do, plan the state that locks applications out, with an objection for the operator.
+    """
     route = applications.route(requested)
     plan = _plan_all_states(cluster, route, state)
     if route.waits and not (plan or user_plan) and (lockout := applications.obstacle(route.states[-1])):

@@ -100,7 +100,7 @@ def _refuse_unfit(cluster: ClusterSpec, restored: Store, source: Path, *, moving
 
 
 def swap_in(store: Store, partial: Path, now: datetime) -> str:
-    """Replace the store, and keep its issued certificates. Return what was done; empty if both are the same."""
+    """Replace the store with the one in `partial`, keeping its issued certificates. Say what was done; empty if nothing."""
     carried_over = carry_over(store.root, replace(store, root=partial), now)
     if carried_over and store.root.exists() and tree(store.root) == tree(partial):
         return ""

@@ -28,7 +28,7 @@ def import_lists(
 
     The lists decide on which port a certificate is refused: each CA has its own list.
     """
-    carried = {ca for leaf in generation.leaves.values() for ca in leaf.carried}
+    carried = {ca for leaf in generation.leaves.values() for ca in leaf.carried}  # intermediate CAs
     for target in targets:
         carried |= set(target.credential.carried if target.credential else ())
     lists = _read_lists(paths, signers, tuple(carried))

@@ -191,7 +191,7 @@ def _parse_serial(text: str) -> str:
         number = int(digits, 16) if digits.isalnum() else 0
     except ValueError:
         number = 0
-    if not 0 < number < 1 << 160:
+    if not 0 < number < 1 << 160:  # a serial has at most 20 bytes
         raise UsageError(
             f"--serial {text} is not a certificate serial number",
             "give it in hex, as `openssl x509 -serial` shows it",

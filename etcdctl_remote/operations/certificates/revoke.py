@@ -117,7 +117,7 @@ def plan(desired: DesiredState, state: ClusterState, before: Generation, targets
         raise Refused(f"{desired.cluster.name} is not running yet; nothing was changed", "run `deploy` first")
     if not state.has_quorum:
         raise lost_quorum(desired, state)
-    drift = planner.plan(replace(desired, generation=before), state)
+    drift = planner.plan(replace(desired, generation=before), state)  # what a plain deploy would change
     unregistered = [target.revoked.serial for target in targets if not target.in_register]
     if drift and any(_is_newly_refused(desired, state, serial) for serial in unregistered):
         switch_certificates.refuse_lost_revocations(replace(desired, generation=before), state)

@@ -39,6 +39,8 @@ def roll_back(session: Session, consent: Consent) -> Plan:
     desired = DesiredState(cluster, session.certs.store().require_former())
     state = apply.observe(session, desired)
     refuse_wrong_clock(state)
+    # The former generation is the last state of a CA replacement, the members run with other CAs, and there is no quorum.
+    # That counts as an interrupted replacement of an expired CA, which is finished instead of the rollback.
     if expired_ca.was_interrupted(desired, state):
         return expired_ca.replace_expired_ca(session, consent, current)
 

@@ -1,4 +1,4 @@
-"""Renew leaf certificates under a running cluster: one member at a time, without a restart.
+"""Renew the nodes' certificates (leaves) under a running cluster: one member at a time, without a restart.
 
 Dangers, and what is done about them:
 
@@ -59,7 +59,7 @@ def rotate(session: Session, consent: Consent, due: Due) -> Plan:
     desired = DesiredState(cluster, session.certs.prepare_leaves(due))
     state = apply.observe(session, desired)
     refuse_wrong_clock(state)
-    if expired_ca.was_interrupted(desired, state):
+    if expired_ca.was_interrupted(desired, state):  # an earlier run began to replace an expired CA
         return expired_ca.replace_expired_ca(session, consent, stored)
 
     planned = with_unsigned(plan(desired, state, now), desired)
