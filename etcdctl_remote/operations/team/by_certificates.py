@@ -48,12 +48,13 @@ def read_public_files(cluster: ClusterSpec, host: Host) -> Files:
     """Read a host's certificates and revocation lists."""
     values = (cluster.paths.certificates, *(name for names in _NAMES.values() for name in names))
     command = Command(scripts.load("observe/read_files"), values, about="read certificates", writes=False)
+    # Each line is NAME|BASE64.
     lines = (line.partition("|") for line in host.run(command, check=False).text.splitlines())
     return {name: untrusted.from_base64(content) or b"" for name, _, content in lines}
 
 
 def newer_parts(stored: Generation, node: str, files: Files) -> set[str]:
-    """Name the parts in which a host is ahead of the store, for files that this store has not made.
+    """Name the parts of the store (CAs, revocations and so on) in which a host is ahead. Its `files` are from another store.
 
     If the host's certificates are only older, or cannot be compared, only its revocations can be ahead.
     """

@@ -34,6 +34,7 @@ def has_new_key(session: Session, policy: TaskPolicy, generation: Generation, re
 
 def unshared_refusal(policy: TaskPolicy, reason: str) -> Refused:
     """Say why no host gets the new CA, and how to go on with an urgent repair."""
+    # `policy.unshared` is None if the task has no such flag.
     override = "point `pki.shared.at` to a local folder" if policy.unshared is None else "add --unshared"
     return Refused(
         Coded("store-not-shared", f"no host gets a new CA while its key cannot be shared: {reason}"),

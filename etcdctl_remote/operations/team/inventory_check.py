@@ -41,7 +41,7 @@ class Revert:
         elif not self.applied:
             change = "removed"
             here = "still has it"
-        elif HASHED in self.applied + self.ours or self.applied == "listed":
+        elif HASHED in self.applied + self.ours or self.applied == "listed":  # no value worth showing
             change = "set"
             here = "has another value" if self.ours else "lacks it"
         else:
@@ -53,11 +53,11 @@ class Revert:
     def changes_access(self) -> bool:
         """Whether the revert takes away TLS, auth or some access, or gives access back to someone who was removed."""
         section = self.key.partition(".")[0]
-        order = get_args(ClientTls)
+        order = get_args(ClientTls)  # off, both, preferred, on
         if section == "tls":
             stricter = order[order.index(self.ours) + 1 :]
             return self.applied in stricter
-        if section == "clients":
+        if section == "clients":  # the value has a hash for each right of the client, separated by spaces
             return not self.applied or not set(self.applied.split()) <= set(self.ours.split())
         return (self.key, self.applied) == ("auth", "true") or self.key.startswith(RECIPIENT)
 
@@ -135,7 +135,7 @@ def warn_or_refuse(session: Session, policy: TaskPolicy, reverts: Sequence[Rever
     A task that always needs the cluster's name is refused without `--outdated`, if a revert changes access.
     """
     severe = [revert for revert in reverts if revert.changes_access]
-    if severe and policy.outdated is False:
+    if severe and policy.outdated is False:  # None means that the task has no `--outdated`
         message = f"{session.cluster.source.name} is an old copy: {'; '.join(map(str, severe))}"
         fix = f"{FETCH}. To go on with this one, add `--outdated`"
         raise mark_unchanged(Refused(Coded("inventory-outdated", message), fix))

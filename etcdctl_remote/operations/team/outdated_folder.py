@@ -1,4 +1,4 @@
-"""Why a folder cannot do the last steps of a rebuild, and how it catches up."""
+"""Say why an operator's folder is too outdated for the last steps of a rebuild, and how to update it."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ def advise_catching_up(session: Session) -> str:
         return f"certs/{cluster.name} is an old copy: {store_check.advise(session)}"
     if session.certs.readable() is None:
         return f"this folder has no certificates: {lost_certificates.advise_restore(cluster)}"
-    ending = TaskPolicy("start", writes_units=False, clients=REBUILT)
+    ending = TaskPolicy("start", writes_units=False, clients=REBUILT)  # what those last steps apply
     if reverts := inventory_check.reverted_by_task(ending, inventory_check.unseen_changes(session)):
         return f"{reverts[0]}: {inventory_check.FETCH}"
     return ""

@@ -3,8 +3,8 @@
 The store's history is written first, then the shared location, then the hosts. So after a kill at any point, this
 folder knows the hosts' state, and the hosts name no file that is missing.
 
-The record comes first, because a killed run that has changed one host would otherwise leave none. A failure to write it
-is only a warning, because a full disk must not hold up its own repair.
+The record precedes the steps, because a killed run that has changed one host would otherwise leave none. A failure to
+write it is only a warning, because a full disk must not hold up its own repair.
 """
 
 from __future__ import annotations
@@ -84,6 +84,7 @@ class Recorder:
         self._update()
         if self._share_failure and not self._policy.unshared:
             self._refuse_unshared_ca()
+        # Only a host that has etcd installed has a `directory` of certificates.
         self._write([name for name, host in self._session.records.hosts.items() if host.directory])
 
     def finish(self) -> None:

@@ -79,6 +79,7 @@ def is_shared(session: Session, record: Record) -> bool:
     copy = record.shared
     if copy is None or record.unshared or copy.content != content_of(session.certs.store().root):
         return False
+    # Each of our recipients can read the file, and no removed recipient can.
     return _recipients(session, record).keys() <= {*copy.recipients} <= record.recipients
 
 
@@ -159,7 +160,7 @@ def _is_needed(session: Session, records: Records, copy: SharedCopy) -> bool:
     if copy.name not in history.read(session.certs.store().root).copies:
         return True
     generation = session.certs.readable()
-    if generation is None or generation.leaves or records.last is None:
+    if generation is None or generation.leaves or records.last is None:  # a destroy drops the leaves
         return False
     installed = any(host.directory for host in records.hosts.values())
     return installed and records.last.token != token_of(generation)

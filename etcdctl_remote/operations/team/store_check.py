@@ -56,6 +56,7 @@ def check_store(session: Session, policy: TaskPolicy, records: Records) -> Sessi
     """Return the session with the hosts' records and the verdict. Refused if the task must not use this store."""
     generation = session.certs.readable()
     session = replace(session, records=records)
+    # A store that is about to be replaced may be another cluster's, unless a host has `proven` that it is this one's.
     if generation is None or (policy.store is StoreUse.REPLACES and not session.access.proven):
         return session
     try:
@@ -65,9 +66,9 @@ def check_store(session: Session, policy: TaskPolicy, records: Records) -> Sessi
     except UsageError as damage:
         if policy.installs:
             raise
-        session.ui.warn(damage.message)
+        session.ui.warn(damage.message)  # a damaged store then counts as one with outdated node certificates
         return replace(session, access=replace(session.access, behind=dict.fromkeys((history.NODES,))))
-    if _forbids(policy, session.access.behind) and not policy.outdated:
+    if _forbids(policy, session.access.behind) and not policy.outdated:  # no `--outdated` was given
         raise mark_unchanged(Refused(describe(session), advise(session, policy)))
     if session.access.behind and policy.store is StoreUse.OPTIONAL:
         still_connects = _can_connect(session.access.behind)
@@ -95,7 +96,7 @@ def _forbids(policy: TaskPolicy, behind: Behind) -> bool:
 
 
 def _can_connect(behind: Behind) -> bool:
-    """Whether the members accept a store that is behind in these parts."""
+    """Whether the members accept a store that is behind in these parts. Only old CAs or old auth secrets prevent that."""
     return behind.keys().isdisjoint({CAS, SECRETS})
 
 
@@ -154,7 +155,7 @@ def _find_outdated_parts(session: Session, generation: Generation, records: Reco
         name: dict.fromkeys(by_certificates.newer_parts(generation, name, host_files))
         for name, host_files in files.items()
     }
-    votes |= {name: {history.NODES: None} for name in failed}
+    votes |= {name: {history.NODES: None} for name in failed}  # an unread host votes for "outdated"
     objecting = {name: vote for name, vote in votes.items() if vote}
     renewal_proven = any(
         by_certificates.proves_renewal(generation, name, host_files) for name, host_files in files.items()
