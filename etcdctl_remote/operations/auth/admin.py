@@ -67,9 +67,9 @@ class Admin:
 def connect_as_node(session: Session, node: str, limit: int) -> MemberApi:
     """Connect by gRPC as that node's etcdctl would, for answers of up to `limit` bytes."""
     host = session.contact.listening.get(node)
-    if host and host.installed and host.installed.connect:
+    if host and host.installed and host.installed.connect:  # an attached member has its own way
         return host.installed.connect(session.fleet.hosts[node], SECONDS)
-    if session.access.still_connects:
+    if session.access.still_connects:  # the store is outdated, but the members accept its certificates
         session = replace(session, access=replace(session.access, ignored=False))
     return connect(session, node, _node_caller(require_certificates(session), node), limit=limit)
 

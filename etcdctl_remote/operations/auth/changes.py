@@ -1,7 +1,7 @@
 """Plan the requests that bring etcd's users and roles to the desired state. Pure.
 
 Any change makes all JWT tokens stale, so only real differences are written. Only users and roles that
-etcdctl-remote created ever lose permissions or are deleted.
+etcdctl-remote created ever lose permissions or are deleted. Such a user is known by the empty role `MARK`.
 """
 
 from __future__ import annotations

@@ -30,7 +30,7 @@ from .changes import Account, plan_grants
 
 def accounts(generation: Generation | None, nodes: Collection[str]) -> list[Account]:
     """Return the accounts that these nodes need. An adopted certificate gets none."""
-    if generation and generation.login:
+    if generation and generation.login:  # our tasks log in with one password, not by the nodes' certificates
         return [Account(generation.login.user, password=generation.login.password)]
     leaves = {
         auth.user(node): generation.leaves.get((node, Kind.CLIENT)) if generation else None for node in nodes
