@@ -22,7 +22,7 @@ from .state import HostState, clock
 
 ETCDCTL_TIMEOUT = 1.0
 """Seconds for one etcdctl call. A local read takes milliseconds. A hung call must not make the observation too old for
-a gate (`plan.execute.FRESH`), even on a busy host, so it gets half of that time."""
+a gate, even on a busy host. So it gets half of the age that a gate accepts (`FRESH` in `state.py`)."""
 
 
 END = "\n@@end\n"
@@ -68,7 +68,7 @@ def observe(cluster: ClusterSpec, question: Question, host: Host) -> HostState:
 
 
 def same_activity(observed: HostState, host: Host) -> bool:
-    """Whether etcd's process, a shutdown and the package manager are as they were `observed`. Cheaper than `observe`."""
+    """Whether etcd's process, a shutdown and the package manager are unchanged since `observed`. Cheaper than `observe`."""
 
     def activity(state: HostState) -> tuple[object, ...]:
         return state.unit.active, state.unit.pid, state.unit.job, state.halting, state.packaging

@@ -87,7 +87,7 @@ def status(
 ) -> Status:
     """Compute the whole report.
 
-    `cert_days` is by node; None or absent means not seen. `advise` explains `served`, `pending` and `explained`.
+    `cert_days` is by node; None or absent means not seen. The last three arguments go to `advise`, which documents them.
     """
     members = rows(cluster, state, cert_days)
     return Status(
@@ -130,7 +130,7 @@ def _does_not_start(state: ClusterState, row: StatusRow) -> bool:
 
 
 def _is_ejected(state: ClusterState, row: StatusRow) -> bool:
-    """Whether the member list lacks a node that was a member: by its own marker, or by the units of the others."""
+    """Whether the member list lacks a node whose marker, or another member's `--initial-cluster`, shows it as a member."""
     if not (row.node and state.members) or member_of_row(state, row):
         return False
     host = state.hosts.get(row.node)
@@ -138,7 +138,7 @@ def _is_ejected(state: ClusterState, row: StatusRow) -> bool:
     entries = (
         entry for other in state.serving.values() if other.installed for entry in other.installed.listed
     )
-    return bool(marked) or any(entry.startswith(f"{row.node}=") for entry in entries)
+    return bool(marked) or any(entry.startswith(f"{row.node}=") for entry in entries)  # NAME=URL
 
 
 def _unseen_quorum(cluster: ClusterSpec, state: ClusterState) -> bool:
@@ -148,6 +148,7 @@ def _unseen_quorum(cluster: ClusterSpec, state: ClusterState) -> bool:
         for name in state.uncertain
         if not state.hosts[name].unit.frozen and not state.hosts[name].endpoint
     ]
+    # A host that keeps its first identity is listed as unreachable, but is known to be a cluster of its own.
     unseen = [name for name in state.unreachable if not keeps_first_identity(state, name)]
     return not state.has_quorum and len(unseen) + len(unasked) >= quorum(state.size(len(cluster.nodes)))
 

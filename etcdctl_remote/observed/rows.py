@@ -56,7 +56,7 @@ def _why_no_status(node: str, state: ClusterState) -> Coded:
         return Coded("masked", f"{runner_on(host)} is masked")
     if not host.unit.running:
         result = host.unit.result if host.unit.result not in ("", "success") else host.unit.sub
-        restarts = "restarting" if host.unit.result == "success" else "crashing"
+        restarts = "restarting" if host.unit.result == "success" else "crashing"  # for a pending restart
         activity = restarts if host.unit.sub == "auto-restart" else host.unit.active
         return Coded("not-running", f"etcd is {activity} ({result})")
     if host.denied:

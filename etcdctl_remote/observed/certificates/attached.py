@@ -67,13 +67,13 @@ def _issuer_flaws(survey: Survey, node: str, file: OwnersCertificate) -> Iterato
     usual = usual_bundle(other.bundle for other in owners if other.role == role)
     if not (usual and file.bundle):
         return
-    if file.role == role and not any(anchors([ca], file.bundle) for ca in usual):
+    if file.role == role and not any(anchors([ca], file.bundle) for ca in usual):  # a CA file
         other_key = ", with the same name but another key" if has_namesake(usual, file.bundle) else ""
         problem = f"{file.path} holds another CA than most members trust{other_key}"
         yield Flaw(
             Validity.WRONG_ISSUER, problem, f"copy that file from another member to {node}, and restart etcd"
         )
-    elif file.role != role and not anchors(file.bundle, usual):
+    elif file.role != role and not anchors(file.bundle, usual):  # a peer certificate
         problem = f"{file.path} is not signed by the CA that most members trust, so they reject it"
         yield Flaw(Validity.WRONG_ISSUER, problem, "replace it by a certificate from that CA")
 

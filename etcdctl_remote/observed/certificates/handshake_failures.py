@@ -25,7 +25,7 @@ _EFFECT = "so new connections fail. Do not restart any member"
 def certificate_causes(survey: Survey) -> dict[str, Coded]:
     """Return the advice for each affected node. Nodes with the same cause share one sentence."""
     nodes = {name: on_node for name, on_node in survey.nodes.items() if on_node.files}
-    if not survey.generation or not any(_kinds_in_use(survey)):
+    if not survey.generation or not any(_kinds_in_use(survey)):  # no certificate store, or no port with TLS
         return {}
     if rotation.expired_ports(survey.generation.authorities, survey.now):
         end = min(ca.not_after for ca in survey.generation.authorities.by_port.values())

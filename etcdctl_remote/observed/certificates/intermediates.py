@@ -1,6 +1,6 @@
 """Intermediate CAs: one row for each, at every place where it is stored or served. Pure.
 
-No CA bundle contains them. Each leaf's file must include them, or the leaf cannot be verified.
+No CA bundle contains an intermediate. So each leaf's file must include its own, or the leaf cannot be verified.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from .report_model import (
     Validity,
 )
 
-_RENEW = "rotate-certs --force"
+_RENEW = "rotate-certs --force"  # for an external CA, once its owner has a new intermediate
 
 
 def intermediates(survey: Survey) -> Iterator[Row]:

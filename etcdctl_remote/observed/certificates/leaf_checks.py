@@ -56,7 +56,7 @@ def signer_fingerprint(survey: Survey, role: str) -> str:
 def leaf_flaws(
     survey: Survey, node: str, kind: Kind, leaf: Leaf, fix: Advice, ahead: timedelta | None = None
 ) -> Iterator[Flaw]:
-    """Check a leaf's dates, issuer, names and usages."""
+    """Check a leaf's dates, issuer, names and usages. `ahead` is as in `date_flaws`."""
     renew = _advise_renewal(survey, kind, leaf) if fix is ROTATE else fix
     yield from date_flaws(survey, node, leaf, ahead=ahead, window=survey.within or leaf.last_third, fix=renew)
     yield from _issuer_flaws(survey, node, kind, leaf, fix)
@@ -73,7 +73,7 @@ def leaf_flaws(
 
 def _advise_renewal(survey: Survey, kind: Kind, leaf: Leaf) -> str:
     if survey.generation and leaf.not_after >= survey.generation.authorities.signer(kind).not_after:
-        return ROTATE_CA
+        return ROTATE_CA  # the leaf ends with its CA, so a new leaf would last no longer
     if survey.within and survey.within > leaf.last_third:
         return f"`rotate-certs --within {duration(survey.within)}`"
     return ROTATE

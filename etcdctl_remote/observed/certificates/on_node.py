@@ -119,7 +119,7 @@ def parse(node: str, output: str, asked_at: float) -> NodeCertificates:
         line.split("=", 1) for line in map(untrusted.clean, by_section.get("facts", [])) if "=" in line
     )
     clock = untrusted.seconds(facts.get("clock", ""))
-    started_config = facts.get("started", "")
+    started_config = facts.get("started", "")  # digests of the configuration: in the process, and in the unit
     unit_config = facts.get("wanted", "")
     return NodeCertificates(
         node=node,
@@ -138,10 +138,10 @@ def _files(by_section: Mapping[str, list[str]]) -> Iterator[tuple[str, File]]:
         sums[name] = digest
     contents = {}
     for line in by_section.get("certificates", []):
-        name, _, encoded = line.partition("|")
+        name, _, encoded = line.partition("|")  # NAME|BASE64
         contents[name] = encoded
     for line in by_section.get("stat", []):
-        fields = line.rsplit("|", 3)
+        fields = line.rsplit("|", 3)  # NAME|MODE|OWNER|GROUP
         if len(fields) == 4 and re.fullmatch(r"[0-7]{1,5}", fields[1], re.ASCII):
             name, mode, owner, group = map(untrusted.clean, fields)
             pem = untrusted.from_base64(contents.get(name))

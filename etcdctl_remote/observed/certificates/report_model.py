@@ -150,7 +150,7 @@ class CertReport:
     """How long a new leaf would live; 0: not known here."""
     ca_days: int = 0
     """How long a new CA would live."""
-    from_store: bool = True
+    from_store: bool = True  # false for an attached cluster, which has no certificate store
 
     @property
     def verdict(self) -> Validity:

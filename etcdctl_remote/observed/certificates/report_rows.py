@@ -39,7 +39,7 @@ def judge(survey: Survey) -> tuple[Row, ...]:
     for entry in survey.applications:
         row = _application_row(survey, entry)
         expired = row.left and row.left <= timedelta(0)
-        if not (row.gone and expired):
+        if not (row.gone and expired):  # a revoked or retired certificate is listed only until it expires
             rows.append(row)
     return tuple(rows)
 
@@ -111,6 +111,7 @@ def _ca_row(survey: Survey, row: Row, *other_flaws: Flaw) -> Row:
         return row
     window = survey.within or min(row.leaf.last_third, timedelta(days=survey.cluster.pki.leaf_days))
     ahead = survey.nodes[row.node].ahead if row.node in survey.nodes else None
+    # `renew_by` is set only for an external CA's intermediate.
     fix = _ASK_OWNER if row.renew_by else ROTATE_CA
     date_flaws = leaf_checks.date_flaws(survey, row.node, row.leaf, ahead=ahead, window=window, fix=fix)
     usage_flaws = []

@@ -85,8 +85,8 @@ def _trust_bundle(generation: Generation, bundle: bytes) -> bytes:
 def _contexts(generation: Generation, node: str) -> Contexts:
     """Load one node's certificates for both sides of both ports.
 
-    Placeholders are trusted too, because this tests the network. A running member does not trust them,
-    so a node connects with its current certificate, if it has one.
+    A placeholder stands in for a certificate that is not signed yet. Placeholders are trusted here, because this tests the
+    network. A running member does not trust them, so a node connects with its current certificate, if it has one.
     """
     clients = _trust_bundle(generation, generation.ca_bundle + generation.placeholder_trust)
     peers = _trust_bundle(generation, generation.peer_ca_bundle + generation.placeholder_trust)

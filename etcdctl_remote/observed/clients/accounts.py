@@ -29,7 +29,7 @@ class Permission:
 
     @classmethod
     def on_prefix(cls, prefix: str, access: int) -> Permission:
-        """Return the access to all keys that begin with a text. No text in UTF-8 ends with the byte 0xff."""
+        """Return the access to all keys with a prefix. Its last byte can be raised for the end: UTF-8 never has 0xff."""
         key = prefix.encode()
         start = key or b"\0"
         end = key[:-1] + bytes([key[-1] + 1]) if key else b"\0"

@@ -50,7 +50,7 @@ def own_ends(connections: Connections, pid: int) -> set[Socket]:
 
 
 def read_connections(lines: Iterable[str]) -> dict[tuple[Socket, Socket], str]:
-    """Read the lines of `ss`."""
+    """Read the lines of `ss`: two queue sizes, the local end, the remote end, and the process."""
     connections = {}
     for words in map(str.split, lines):
         if len(words) >= 4 and (ends := read_sockets(words[2:4])):

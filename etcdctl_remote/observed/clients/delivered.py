@@ -1,4 +1,4 @@
-"""What a client has in its directory: on one of its hosts, or on this computer."""
+"""What a client has in its directory, on a host or on this computer. A set is one version of all its files."""
 
 from __future__ import annotations
 
@@ -25,11 +25,11 @@ _TEXTS = (SOURCE, ENDPOINTS, CA, CERTIFICATE)
 class Delivered:
     current: str = ""
     """The name of the set in use; empty if there is none."""
-    loaded: str = ""
+    loaded: str = ""  # the name of the set that the client last reloaded
     files: Mapping[str, PathState] = field(default_factory=dict)
     """The files of the set in use, by name. On this computer they have no owner or mode to compare."""
     texts: Mapping[str, bytes] = field(default_factory=dict)
-    """The content of its CAs, its certificate, its endpoints and `SOURCE`."""
+    """The content of its CAs, its certificate, its endpoints, and the file `SOURCE`, which names cluster and client."""
     addresses: frozenset[str] = frozenset()
     """The addresses of the client's host."""
     outdated_mount: bool = False

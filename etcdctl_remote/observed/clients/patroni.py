@@ -72,7 +72,7 @@ class PatroniScope:
 
     @property
     def primaries(self) -> list[bytes]:
-        """The members that report the role of a leader."""
+        """The Patroni members that report the role of a leader."""
         roles = ("standby_leader",) if self.config.get("standby_cluster") else ("primary", "master")
         return [name for name, report in self.members.items() if report.get("role") in roles]
 

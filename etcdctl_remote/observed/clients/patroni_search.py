@@ -33,7 +33,7 @@ def find_scopes(etcd: MemberApi, searches: dict[int, Search]) -> patroni.Scopes:
     search = searches.get(cluster_id, Search())
     if revision < search.revision:  # the cluster has older data now
         search = Search()
-    if not 0 < revision == search.revision:
+    if not 0 < revision == search.revision:  # search on, unless nothing was written since the last search
         search = searches[cluster_id] = _continue_search(etcd, search, revision)
     return patroni.read(etcd, patroni.prefixes(search.signs))
 
@@ -47,7 +47,7 @@ def _continue_search(etcd: MemberApi, search: Search, revision: int) -> Search:
         for count, key in enumerate(keys.names_created_after(etcd, part, search.revision)):
             if patroni.is_sign(key):
                 signs.add(key)
-            if count and count % keys.NAMES_PAGE == 0:
+            if count and count % keys.NAMES_PAGE == 0:  # split a long range here, for the next search
                 parts.append((start, key))
                 start = key
         parts.append((start, end))

@@ -21,7 +21,7 @@ ObservedClients = set[tuple[str, str]]
 
 
 def watch(host: Host, port: int, pid: int, http_addresses: Collection[str]) -> ObservedClients:
-    """Watch one member's clients. `pid` is etcd's; `kept` are its addresses on which http stays."""
+    """Watch one member's clients. `pid` is etcd's. Connections to `http_addresses` are ignored: http stays on there."""
     about = "watch for connections without TLS"
     words = (str(port), str(SECONDS))
     command = Command(scripts.load("observe/plain_clients"), words, about=about, writes=False)
@@ -40,7 +40,7 @@ def read(output: str, port: int, pid: int, http_addresses: Collection[str] = ())
         for (server_address, server_port), client in before.keys() & after.keys()
         if server_port == str(port) and server_address not in http_addresses
     }
-    for words in map(str.split, answer.get("packets", [])):
+    for words in map(str.split, answer.get("packets", [])):  # tls|plain SERVER:PORT CLIENT:PORT
         if len(words) == 3 and (ends := read_sockets(words[1:])):
             (server_address, _), client = ends
             if server_address not in http_addresses:

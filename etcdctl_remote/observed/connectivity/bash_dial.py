@@ -55,7 +55,7 @@ def dial(
         process = host.hold(command)
         stack.callback(process.close)
         results = dict.fromkeys(outgoing, "")
-        for entry in process.first_line.split("|")[1:]:
+        for entry in process.first_line.split("|")[1:]:  # dialled|NUMBER RESULT|NUMBER RESULT|…
             number, _, text = entry.partition(" ")
             index = untrusted.digits(number)
             if index < len(outgoing):

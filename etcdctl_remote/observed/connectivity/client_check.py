@@ -1,6 +1,6 @@
 """A quick test for a cluster that looks healthy: connect once to each client URL, from the next member's host.
 
-It runs no command on a host, except to resolve a name that the inventory lacks. If a URL fails, the full test runs.
+It runs no command on a host, except to resolve a name that the inventory lacks. If a URL fails, `gather.py` tests in full.
 """
 
 from __future__ import annotations

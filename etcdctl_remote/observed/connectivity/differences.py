@@ -29,6 +29,7 @@ def odd_flags(setup: MemberSetup, others: Sequence[MemberSetup]) -> list[str]:
 def _comparable(setup: MemberSetup, flag: str) -> frozenset[str]:
     value = setup.flags.get(flag, "")
     if flag not in _SHARED:
+        # Replace the member's own name and addresses by one placeholder, the longest first.
         own = sorted({setup.node, *setup.addresses}, key=len, reverse=True)
         value = re.sub(rf"(?<![A-Za-z0-9])({'|'.join(map(re.escape, own))})(?![A-Za-z0-9])", "\0", value)
     return frozenset(value.split(","))

@@ -54,7 +54,7 @@ class MemberFacts:
 
     @property
     def may_be_restored(self) -> bool:
-        return self.host.has_snapshot or self.observed.received > EMPTY_DATABASE
+        return self.host.has_snapshot or self.observed.received > EMPTY_DATABASE  # larger than a new one
 
     @property
     def exits(self) -> bool:
@@ -87,7 +87,7 @@ class MemberFacts:
         return all(end.health.ok for end in ends) and not any(missing)
 
     def is_proven_with(self, other: MemberFacts) -> bool:
-        """Whether both members are linked, and have started with their present files. That proves those files work."""
+        """Whether both members are linked, and have started with their present files. That proves that the files work."""
         return self.is_linked_to(other) and all(
             each.has_started_with(each.peer_files) for each in (self, other)
         )
@@ -146,7 +146,7 @@ class Attempt:
 
     @property
     def outcome(self) -> Reach:
-        """How far it got. Without a certificate, a rejection proves nothing."""
+        """How far the connection got. If we had no certificate to present, a rejection proves nothing."""
         inconclusive = self.anonymous and self.reply.outcome in (Reach.REJECTED, Reach.CLOSED)
         return Reach.UNTRIED if inconclusive else self.reply.outcome
 

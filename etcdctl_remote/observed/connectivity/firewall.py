@@ -82,7 +82,7 @@ def read_rules(fleet: Fleet, nodes: Iterable[str]) -> dict[str, Rules]:
 
 
 def read(lines: Iterable[str]) -> Rules:
-    """Parse the script's output. Invalid chain names are left out."""
+    """Parse lines of `iptables RULE`, `service NAME` and `nft FAMILY TABLE CHAIN SIDE`. Invalid names are left out."""
     tables: dict[str, list[str]] = {}
     chains = []
     services = set()
@@ -141,6 +141,7 @@ def _nft_commands(end: HostRules, side: Side, packet: Packet) -> Iterator[str]:
     """Yield a command for every nftables chain, because a drop in any one of them is final."""
     family = "ip6" if ":" in packet.source else "ip"
     for kind, table, chain, hook in end.rules.chains:
+        # The chains INPUT and OUTPUT of the table `filter` belong to iptables, and `may_drop` has judged them.
         if hook == side and kind in ("inet", family) and not (table == "filter" and chain == side):
             yield (
                 f"sudo nft insert rule {kind} {table} {chain} {family} saddr {packet.source} {family} daddr "
@@ -158,12 +159,12 @@ def may_drop(end: HostRules, side: Side, packet: Packet) -> bool:
     for rule in (rule for rule in rules if rule.startswith(f"-A {side} ")):
         match = _TARGET.search(rule)
         target = match[1] if match else ""
-        if packet.answer and "--dport" in rule:
+        if packet.answer and "--dport" in rule:  # an answer goes to a random port
             continue
         if target in ("DROP", "REJECT"):
             return True
         if packet.answer and target == "ACCEPT" and "ESTABLISHED" in rule:
             return False
-        if target not in _NON_FINAL and end.rules.services:
+        if target not in _NON_FINAL and end.rules.services:  # a jump into a chain of ufw or firewalld
             return False
-    return any(rule.startswith(f":{side} DROP") for rule in rules)
+    return any(rule.startswith(f":{side} DROP") for rule in rules)  # the chain's policy

@@ -117,7 +117,7 @@ def _read_certificates(host: Host, setup: MemberSetup, paths: Collection[str]) -
 
 
 def _read_system_cas(host: Host, setup: MemberSetup, bundles: Bundles) -> Bundles:
-    """Read the system's CAs, but only if the member's CA has not signed its certificate: there are many."""
+    """Read the system's CAs. They are many, so that is done only if the member's CA file does not cover its certificate."""
     for side in filter(setup.uses_tls_files, Port):
         own, cas = (
             bundles.get(setup.flags.get(side.flag(name), ""), ()) for name in ("cert-file", "trusted-ca-file")
@@ -140,7 +140,7 @@ def _read_complaints(
 
 
 def _read_keys(host: Host, setup: MemberSetup, paths: Mapping[str, str]) -> dict[str, PrivateKeyTypes | None]:
-    """Read the private keys, by flag. No key is read if sudo would record it."""
+    """Read an attached member's private keys, by flag. No key is read if sudo would record the command's output."""
     if paths and not setup.from_inventory:
         with suppress(Problem):
             files = read_files(host, setup.reader, "whole", sorted(set(paths.values())), secret=True)
@@ -152,21 +152,21 @@ def _peer_credential(
     member: MemberFacts, pairs: Mapping[str, tuple[CertificateFile, PrivateKeyTypes | None]]
 ) -> Credential | None:
     flag = peer_client_flag(member.setup)
-    if stored := member.setup.stored_peer:
+    if stored := member.setup.stored_peer:  # usable only if the host has this same certificate
         return stored if member.certificates(flag)[:1] == parse_bundle(stored.certificate_pem)[:1] else None
     file, key = pairs.get(key_flags(member.setup).get(flag, ""), (CertificateFile(), None))
     return file.with_key(key) if key and file.has_key(key) else None
 
 
 def _ask_own_port(host: Host, member: MemberFacts, peer: Credential | None) -> tuple[Member, ...]:
-    """Ask a member that is not ready for its member list. etcd checks our source address, so avoid the loopback."""
+    """Ask an unready member for its member list. Avoid the loopback: the certificate must name our source address."""
     urls = member.setup.urls(Port.PEER.listen)
     if not (urls and member.runs) or member.setup.own_network:
         return ()
     url = min(urls, key=lambda url: url.is_local)
     own = sorted(map(str, member.host.addresses), key=lambda address: address not in member.setup.addresses)
     address = next(iter(own), "") if url.is_everywhere else url.host
-    if address not in (*own, "127.0.0.1", "localhost", "::1"):
+    if address not in (*own, "127.0.0.1", "localhost", "::1"):  # connect only to this host
         return ()
     return ask_own_list(host, url, address, peer)
 

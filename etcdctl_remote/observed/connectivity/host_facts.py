@@ -17,8 +17,9 @@ from ..host.addresses import HostNetwork, read_network
 from .setup import MemberSetup
 from .sockets import as_address
 
+# A line of `ss`. The groups are the local address, the port, and the name of the process.
 _LISTENER = re.compile(r"LISTEN +\d+ +\d+ +\[?([^\]\s%]+)\S*:(\d{1,5}) +\S+ *(?:users:\(\(\"([^\"]*)\")?")
-_CONNECTIONS = re.compile(r" *(\d{1,9}) (\d{1,5}) \[?([^\]\s]+)\]?")
+_CONNECTIONS = re.compile(r" *(\d{1,9}) (\d{1,5}) \[?([^\]\s]+)\]?")  # COUNT LOCAL_PORT REMOTE_ADDRESS
 _ETCD = ("etcd", "k3s", "exe")
 """The prefixes of the process names under which etcd runs."""
 

@@ -65,11 +65,12 @@ class Hop:
 
     @property
     def basis(self) -> Basis:
-        """How we know that this connection fails. An address that may belong to a NAT is not tried, so there we infer it."""
+        """How we know that this connection fails. An address that may be a NAT's is not tried: its failure is inferred."""
         attempt = self.attempt
         if attempt.unresolved or attempt.reply.outcome is not Reach.UNTRIED:
             return Basis.SEEN
         address = attempt.address
+        # An address that is local, or is another node's, surely does not lead to the target.
         if address and (self.url.is_local or address.is_loopback or self.evidence.owner_of(address)):
             return Basis.CERTAIN
         both_serve = self.source.observed.health.ok and self.target.observed.health.ok
@@ -213,7 +214,7 @@ def _answer_fault(hop: Hop) -> ConnectionCause | None:
     """Explain a connection that reaches etcd, and gets no answer."""
     if hop.attempt.outcome in (Reach.REJECTED, Reach.CLOSED) and hop.url.has_tls:
         return tls_rules.rejection(hop.evidence, hop.attempt)
-    if hop.attempt.reply.outcome is not Reach.SILENT or not hop.target.stored:
+    if hop.attempt.reply.outcome is not Reach.SILENT or not hop.target.stored:  # `stored`: its member list
         return None
     target = hop.target.node
     from_own_host = (
@@ -269,6 +270,7 @@ def file_limit_fault(member: MemberFacts) -> ConnectionCause | None:
     for port in {url.port for url in member.setup.urls(Port.CLIENT.listen)}:
         holders += host.connections.get(port, Counter())
     room = host.file_limit - RESERVED_FILES
+    # Neither the room for clients nor the whole limit is used up.
     if min(holders.total(), host.open_files) < room and host.open_files < host.file_limit:
         return None
     limit = host.limits.get("LimitNOFILE")

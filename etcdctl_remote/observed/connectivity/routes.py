@@ -52,7 +52,7 @@ def parse(output: str, names: Collection[str]) -> Routes:
 
 def _routes(name: str, lines: Sequence[str], hosts_lines: Sequence[str]) -> Iterator[IpRoute]:
     for line in lines:
-        line_name, text, source, *_ = *line.split(), "", "", ""
+        line_name, text, source, *_ = *line.split(), "", "", ""  # NAME ADDRESS SOURCE; SOURCE may be `none`
         if line_name == name and (address := as_address(text)):
             number = _hosts_line(name, address, hosts_lines)
             yield IpRoute(address, as_address(source), exists=source != "none", hosts_line=number)
@@ -60,7 +60,7 @@ def _routes(name: str, lines: Sequence[str], hosts_lines: Sequence[str]) -> Iter
 
 def _hosts_line(name: str, address: Address, lines: Sequence[str]) -> str:
     for line in lines:
-        number, entry = untrusted.name_and_value(line, ":")
+        number, entry = untrusted.name_and_value(line, ":")  # NUMBER:ADDRESS NAME… # COMMENT
         first, *names = entry.partition("#")[0].lower().split() or [""]
         if number.isdecimal() and as_address(first) == address and name in names:
             return number

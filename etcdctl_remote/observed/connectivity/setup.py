@@ -62,7 +62,7 @@ def urls_in(*texts: str) -> tuple[Url, ...]:
 
 
 def founders_in(initial_cluster: str) -> dict[str, set[Url]]:
-    """Parse `initial-cluster` into the peer URLs of each member name."""
+    """Parse `initial-cluster`, which is `NAME=URL,NAME=URL,…`, into the peer URLs of each member name."""
     by_name: dict[str, set[Url]] = {}
     for entry in filter(None, initial_cluster.split(",")):
         name, url = untrusted.name_and_value(entry.strip())

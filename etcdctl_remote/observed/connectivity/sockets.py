@@ -9,7 +9,7 @@ from dataclasses import dataclass
 
 from ...pki.profiles import Address
 
-ESTABLISHED = "01"
+ESTABLISHED = "01"  # the states as /proc/net/tcp writes them
 LISTEN = "0A"
 
 
@@ -110,7 +110,7 @@ def is_admitted(source: Address, names: Collection[str], resolved: Collection[Ad
     This follows etcd's `checkCertSAN`. A certificate without any IP address or DNS name passes. Otherwise it must list
     the source address, or a DNS name that resolves to it. `resolved` is what its DNS names resolve to on the server.
     """
-    listed = [name for name in names if not name.startswith("urn:")]
+    listed = [name for name in names if not name.startswith("urn:")]  # our certificates also have a URI
     if not listed:
         return True
     return source in [as_address(name) for name in listed] or source in resolved

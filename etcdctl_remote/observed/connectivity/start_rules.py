@@ -59,6 +59,7 @@ def _cause(member: MemberFacts, topic: str, problem: str, fix: str) -> Connectio
 
 def _moved_data(evidence: ConnectionEvidence, member: MemberFacts) -> ConnectionCause | None:
     setup = member.setup
+    # Old data elsewhere is a fault only if the member now has no data, or the cluster's revision has fallen.
     if not member.host.former_log or (member.has_data and not evidence.revision_fell):
         return None
     place = setup.place("data-dir")
@@ -75,7 +76,7 @@ def _moved_data(evidence: ConnectionEvidence, member: MemberFacts) -> Connection
 
 
 def _former_founders(evidence: ConnectionEvidence, member: MemberFacts) -> ConnectionCause | None:
-    """Blame data that keeps an earlier `initial-cluster`. If the cluster never served, no member change explains that."""
+    """Blame data whose member list differs from `initial-cluster`. Without a first quorum, no member change explains it."""
     setup = member.setup
     stored = {url for entry in member.stored for url in urls_in(*entry.peer_urls)}
     configured = {url for urls in setup.founders.values() for url in urls}
@@ -95,7 +96,7 @@ def _former_founders(evidence: ConnectionEvidence, member: MemberFacts) -> Conne
 def _unloaded_edit(member: MemberFacts) -> ConnectionCause | None:
     """Blame an edited unit that systemd has not loaded: etcd's last error is then about the old settings."""
     runner = member.setup.runner
-    if not runner.reloads:
+    if not runner.reloads:  # systemd has loaded the unit's present files
         return None
     problem = f'etcd logs "{_last_error(member)}", but systemd has not loaded the edited {runner.service}'
     return _cause(member, "edited", problem, "check that edit")
@@ -130,7 +131,7 @@ def _taken_port(member: MemberFacts) -> ConnectionCause | None:
 
 
 def _not_among_founders(member: MemberFacts) -> ConnectionCause | None:
-    """Blame an `initial-cluster` that lacks the member's name with its peer URLs. It counts only without data."""
+    """Blame an `initial-cluster` that lacks the member's name with its peer URLs. etcd reads it only without data."""
     setup = member.setup
     founders = setup.founders
     advertised = set(setup.urls(Port.PEER.advertise))
@@ -139,6 +140,7 @@ def _not_among_founders(member: MemberFacts) -> ConnectionCause | None:
     if member.has_data or not (founders and rejected) or listed == advertised:
         return None
     own = {*setup.addresses, *map(str, member.host.addresses)}
+    # The peer URL is listed under another name. If that URL is this host's, the name is wrong; otherwise the URL is.
     if advertised in founders.values() and not any(url.host in own for url in listed):
         suspects = ["name"] if any(url.host in own for url in advertised) else [Port.PEER.advertise]
     else:
@@ -226,6 +228,7 @@ def other_clusters(evidence: ConnectionEvidence) -> Iterator[ConnectionCause]:
     for member in (*evidence.members.values(), *evidence.outsiders):
         if member.observed.written_by:
             clusters.setdefault(member.observed.written_by[0], []).append(member)
+    # The inventory's cluster is the largest group among the hosts that are not known to be outsiders.
     ours = max(
         clusters.values(), key=lambda group: (group[0].node in evidence.members, len(group)), default=[]
     )

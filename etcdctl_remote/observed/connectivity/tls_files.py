@@ -61,7 +61,7 @@ def _file_fault(member: MemberFacts, flag: str) -> tuple[str, str] | None:
         return "does not exist", "put that file back, or correct the setting"
     if state.access == "denied":
         return "cannot be read by etcd's user", "give that user access to the file and to its folders"
-    if certificate is None:
+    if certificate is None:  # the file is a certificate or a CA, not a key
         return None if path in member.bundles else ("holds no valid certificate", "put the right file back")
     if member.observed.health.ok and member.has_started_with((path, setup.flags.get(certificate, ""))):
         return None  # etcd has loaded this key
@@ -85,7 +85,7 @@ def _cause(member: MemberFacts, flag: str, problem: str, fix: str, *, restart: b
         Basis.CERTAIN,
         ours=DEPLOY,
         restart=restart,
-        side=side if member.runs else Port.PEER,
+        side=side if member.runs else Port.PEER,  # a member that is down fails its peers too
         victims=frozenset({member.node}),
         shuts_out=side is Port.CLIENT and not flag.endswith("ca-file"),
         tls=True,

@@ -187,6 +187,7 @@ def _trust_fault(evidence: ConnectionEvidence, check: _Check) -> ConnectionCause
         return None
     if side is Port.CLIENT and flag in verifier.setup.flags and anchors(check.shown, check.owner.system_cas):
         return None  # that file is for the clients' certificates, and their system trusts the server's
+    # The fault is then the CA file of one of the two members, not this certificate.
     if _has_odd_ca(evidence, verifier, side) or (
         _has_odd_ca(evidence, check.owner, side) and anchors(check.shown, check.owner.trusted(side))
     ):
@@ -217,7 +218,10 @@ def _admits_clients(evidence: ConnectionEvidence, member: MemberFacts) -> bool:
 
 
 def _other_server_ca(check: _Check, problem: str) -> ConnectionCause | None:
-    """Only warn: `trusted-ca-file` verifies clients, which may trust another CA. A new certificate would lock them out."""
+    """Warn of a server certificate from another CA than `trusted-ca-file`, which only verifies the clients.
+
+    The clients may well trust that other CA, and a new certificate would then lock them out.
+    """
     if anchors(check.shown, check.owner.certificates("peer-trusted-ca-file")):
         return None  # one CA for the members, and another for the clients
     fix = (
@@ -252,7 +256,7 @@ def _date_fault(check: _Check) -> ConnectionCause | None:
 
 
 def _usage_fault(check: _Check) -> ConnectionCause | None:
-    """Check the usages and the names."""
+    """Blame a certificate that lacks the needed usage, or the host of a URL at which it is served."""
     leaf = check.shown[0]
     if not usable_as(leaf, check.usage):
         problem = f"may not be used as a {check.usage} certificate, so {check.who} reject it"

@@ -50,12 +50,15 @@ def _nodes(causes: Iterable[ConnectionCause], *sides: Port) -> set[str]:
 def _port_causes(
     evidence: ConnectionEvidence, side: Port, settled: Collection[str], certificates: list[ConnectionCause]
 ) -> list[ConnectionCause]:
-    """Judge the connections to one port. A wrong certificate explains a failed handshake, unless the URL is wrong."""
+    """Judge the connections to one port. The `settled` nodes have a known cause already, and are left out.
+
+    A wrong certificate is reported instead of the handshakes that it makes fail, unless the node's URL is wrong.
+    """
     causes = []
     blocked = []
     certificates = [cause for cause in certificates if cause.side is side]
     with_wrong_certificate = _nodes(certificates, side)
-    confirmed: set[str] = set()
+    confirmed: set[str] = set()  # the nodes at which a failed handshake confirms a wrong certificate
     for hop in _hops(evidence, side, settled):
         ends = {hop.source.node, hop.target.node} if side is Port.PEER else {hop.target.node}
         cause = path_rules.proxy_fault(hop) if hop.attempt.works else path_rules.first_fault(hop)

@@ -24,7 +24,7 @@ def findings(
         groups.setdefault((cause.symptom.code, cause.topic, cause.fix), []).append(cause)
     first_closed = next((key for key in groups if key[0] == "client-port-closed"), None)
     for key, group in groups.items():
-        if key == first_closed:
+        if key == first_closed:  # one summary comes before the findings about closed client ports
             yield StatusFinding(_closed_ports(evidence), layer, Basis.SEEN)
         basis = next((cause.basis for cause in group if cause.basis.is_decisive), Basis.INFERRED)
         nodes = tuple(dict.fromkeys(cause.node for cause in group))
@@ -58,7 +58,7 @@ def _describe_fix(evidence: ConnectionEvidence, group: Sequence[ConnectionCause]
     """Say what to change, and which task makes etcd notice it."""
     first = group[0]
     members = [evidence.members[cause.node] for cause in group if cause.node in evidence.members]
-    if first.ours and any(member.setup.from_inventory for member in members):
+    if first.ours and any(member.setup.from_inventory for member in members):  # we manage the cluster
         return first.ours
     if not first.restart:
         return first.fix

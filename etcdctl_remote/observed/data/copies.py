@@ -40,9 +40,10 @@ class DataCopy:
     cluster_id: int = 0
     """0 if unknown."""
     side: str = ""
-    """Sets a copy apart from others with its cluster ID: etcd keeps that ID through a split, and if it starts empty."""
+    """Tells apart histories that have one cluster ID, which etcd keeps through a split and through an empty start.
+    Usually empty; otherwise `ANEW`, `ENDED`, or the node's name in a split."""
     revision: int | None = None
-    """The highest revision that it can give; None if unknown. A write in a log may have changed nothing."""
+    """The highest revision that it can give; None if unknown. An upper bound: a write in a log may have changed nothing."""
     proven_revision: int = 0
     """A revision that it surely has."""
     position: tuple[int, int] = (0, 0)
@@ -131,8 +132,8 @@ def members_by_log(copies: Iterable[DataCopy]) -> tuple[DataCopy, ...]:
 def _current_ids(histories: Sequence[CopyHistory], last_id: int) -> set[int]:
     """Return the cluster IDs that no restore is known to have ended.
 
-    A host that has missed a restore keeps the old ID, so the members' IDs do not rule out a later one. A folder does
-    not show a later one: an undo may have moved it aside on purpose.
+    A host that has missed a restore keeps the old ID. So the ID of a backup that is newer than the members' data counts
+    too. The ID of a moved-aside folder does not: the undo of a restore may have moved that folder aside on purpose.
     """
     with_members = [history for history in histories if history.usable_members]
     members_ended = max(map(_last_written, with_members), default=inf)
@@ -151,7 +152,7 @@ def is_provably_newer(copy: DataCopy, other: DataCopy) -> bool:
 
 
 def _with_ended_sides(copies: Sequence[DataCopy]) -> Iterator[DataCopy]:
-    """Mark a copy as `ENDED` if a later confirmed backup has a lower revision: the operator has accepted that fall."""
+    """Mark a copy as `ENDED` if a later backup with a quorum has a lower revision: the operator accepted that loss."""
     stored = (copy for copy in copies if copy.kind is CopyKind.BACKUP and copy.usable and copy.revision)
     counting = [copy for copy in stored if not copy.unconfirmed and copy.side != ANEW]
     for copy in copies:
@@ -180,20 +181,20 @@ def _are_apart(one: DataCopy, other: DataCopy) -> bool:
     if (one.cluster_id, one.side) != (other.cluster_id, other.side):
         return True
     earlier, later = sorted((one, other), key=lambda copy: copy.position)
-    return (0, 0) < earlier.position < later.position and is_provably_newer(earlier, later)
+    return (0, 0) < earlier.position < later.position and is_provably_newer(earlier, later)  # (0, 0): no log
 
 
 def _best_first(copies: Sequence[DataCopy]) -> tuple[DataCopy, ...]:
     by_revision = sorted(copies, key=_revision_order, reverse=True)
     best = max((copy for copy in by_revision if copy.usable), key=_log_order, default=None)
     for copy in by_revision:
-        if best and copy.usable and copy.position == (0, 0) and is_provably_newer(copy, best):
+        if best and copy.usable and copy.position == (0, 0) and is_provably_newer(copy, best):  # no log
             best = copy
     return tuple(sorted(by_revision, key=lambda copy: copy is not best))
 
 
 def _log_order(copy: DataCopy) -> tuple[tuple[int, int], bool, bool, bool, int, str]:
-    """Rank by the end of the log. Among equals a member wins, then a sound one, then one that proves its own end.
+    """Rank by the end of the log. Among equals a member wins, then an undamaged copy, then a complete one.
 
     A member that was restored by hand has the log of an empty one, so its revision counts next.
     """
@@ -202,7 +203,7 @@ def _log_order(copy: DataCopy) -> tuple[tuple[int, int], bool, bool, bool, int, 
 
 
 def _revision_order(copy: DataCopy) -> tuple[bool, int, int, bool, float]:
-    kind = -list(CopyKind).index(copy.kind)
+    kind = -list(CopyKind).index(copy.kind)  # negative, so that the earlier kind ranks higher
     return copy.usable, copy.revision or 0, kind, not copy.unconfirmed, written_at(copy)
 
 

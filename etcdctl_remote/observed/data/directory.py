@@ -16,7 +16,10 @@ from ..state import Data
 
 
 def read_contents(lines: Sequence[str]) -> tuple[Data, Data]:
-    """Return what the data directory and the log directory hold. If there is no log directory, the second is `ABSENT`."""
+    """Return what the data directory and the log directory hold. If there is no log directory, the second is `ABSENT`.
+
+    `scripts/lib/holds.sh` prints one word for each directory, then facts: `unread ERROR`, `db BYTES`, and `log ID`.
+    """
     directories = [_word(line) for line in lines if " " not in line]
     has_log_dir = len(directories) > 1
     data = directories[0] if directories else Data.UNKNOWN
@@ -25,7 +28,7 @@ def read_contents(lines: Sequence[str]) -> tuple[Data, Data]:
     if "unread" in facts:
         data = Data.UNKNOWN
         log_dir = Data.UNKNOWN
-    elif facts.get("log") == "bare":
+    elif facts.get("log") == "bare":  # the log has its head, but no record
         data = Data.NO_LOG
         log_dir = Data.NO_LOG
     elif "log" in facts:
@@ -44,7 +47,7 @@ def log_ids(lines: Sequence[str]) -> tuple[int, int] | None:
 
 
 def read_log_id(lines: Sequence[str]) -> str:
-    """Read what `scripts/lib/log_id.sh` says of a log with records; empty if there is none."""
+    """Read the `INODE-BIRTH` of the log's directory (`scripts/lib/log_id.sh`); empty unless the log has records."""
     matches = (re.fullmatch(r"log ([0-9]{1,20}-[0-9]{1,20})", line) for line in lines)
     return next((match[1] for match in matches if match), "")
 

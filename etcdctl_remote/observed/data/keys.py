@@ -112,7 +112,7 @@ def _fetch_pages(
                     raise ValueError("the member returned a key that was not asked for")
                 modified = pair.get("mod_revision", 0)
                 yield KeyValue(key, value, bool(pair.get("lease")), modified, pair.get("create_revision", 0))
-                start = key + b"\0"
+                start = key + b"\0"  # the smallest key after this one
                 more = answer.get("more", False)
                 largest = max(largest, len(key) + len(value))
             limit = max(1, min(most, PAGE_BYTES // largest))
@@ -123,6 +123,6 @@ def to_base64(data: bytes) -> str:
 
 
 def _range_end(prefix: bytes) -> bytes:
-    """Return the end of a prefix's range. For etcd, a zero byte means that there is none."""
+    """Return the end of a prefix's range. For etcd, a zero byte means that the range has no end."""
     stem = prefix.rstrip(b"\xff")
     return stem[:-1] + bytes([stem[-1] + 1]) if stem else _NO_END

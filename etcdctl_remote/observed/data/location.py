@@ -40,7 +40,7 @@ def places(answer: Mapping[str, Sequence[str]]) -> tuple[DataLocation, ...]:
 
 
 def _place(lines: Sequence[str]) -> DataLocation:
-    named = dict(line.split("=", 1) for line in lines[:2] if "=" in line)
+    named = dict(line.split("=", 1) for line in lines[:2] if "=" in line)  # data=PATH and wal=PATH
     return DataLocation(
         named.get("data", ""), named.get("wal", ""), read_contents(lines[2:]), log_ids(lines[2:])
     )

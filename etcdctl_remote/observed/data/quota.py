@@ -20,7 +20,7 @@ NEARLY_FULL_SHARE = 0.8
 DEFAULT_QUOTA = 2 * 1024**3
 """Bytes; etcd's `DefaultQuotaBytes`, for a setting of 0 or none."""
 
-MAX_WRITE_BYTES = 3 << 19
+MAX_WRITE_BYTES = 3 << 19  # 1.5 MiB
 """Bytes of the largest write that etcd accepts by default (`max-request-bytes`)."""
 
 

@@ -76,6 +76,7 @@ def read_files(host: Host, data: str, log: str, tries: int = 3) -> V2Files:
     try:
         directories = _top_directories(untrusted.from_base64(encoded) or b"") if "snapshot" in answer else {}
         keys = tuple(_keys_in_snapshot(directories.get("1", {})))
+        # An account is /2/users/NAME or /2/roles/NAME.
         accounts = any(entry.key.count("/") > 2 for entry in _keys_in_snapshot(directories.get("2", {})))
     except _MALFORMED:
         if tries > 1:
@@ -111,7 +112,7 @@ def _top_directories(file: bytes) -> Any:
 def _keys_in_snapshot(directory: Any) -> Iterator[V2Key]:
     for node in (directory.get("Children") or {}).values():
         value = node["Value"] if node["Children"] is None else None
-        expires = None if node["ExpireTime"].startswith("0001-") else node["ExpireTime"]
+        expires = None if node["ExpireTime"].startswith("0001-") else node["ExpireTime"]  # Go's zero time
         yield V2Key(node["Path"].removeprefix("/1"), value, int(node["ModifiedIndex"]), expires)
         yield from _keys_in_snapshot(node)
 

@@ -19,7 +19,7 @@ from . import data_loss
 from .remedies import RESTORE
 from .split import describe_split
 
-_USUAL_SIZE = 3
+_USUAL_SIZE = 3  # members
 
 
 @dataclass(frozen=True)
@@ -50,7 +50,7 @@ def shows_loss(cluster: ClusterSpec, state: ClusterState) -> bool:
     """Whether the hosts show that the cluster may need other data than its members would start with."""
     sound = data_loss.with_data(state)
     has_lost_data = any(name not in sound for name in state.installed)
-    # Lost hosts are deleted from `nodes`. Only the data then says whether the rest is a majority.
+    # In an attached cluster, lost hosts are deleted from `nodes`. Only the data then shows if the rest is a majority.
     may_be_minority = (
         not (has_start_guard(cluster) or state.last_members) and len(cluster.nodes) < _USUAL_SIZE
     )
@@ -66,7 +66,7 @@ def start_is_enough(cluster: ClusterSpec, state: ClusterState, ranking: CopyRank
     members = ranking.candidates[0].usable_members
     sound = [copy for copy in members if not copy.damaged and copy.name in data_loss.voters_with_data(state)]
     needed = quorum(cluster_size(cluster, state, ranking))
-    # A member votes for any log that is not behind its own.
+    # A member votes for any log that is not behind its own. So the worst `needed` members could elect `sound[-needed]`.
     return len(sound) >= needed and not is_provably_newer(best, sound[-needed])
 
 
@@ -80,7 +80,7 @@ def cluster_size(cluster: ClusterSpec, state: ClusterState, ranking: CopyRanking
 def advise_rebuild(ranking: CopyRanking) -> str:
     """Name the task that rebuilds the cluster from its best copy, or the choices; empty if no copy is usable."""
     bests = [history.best for history in ranking.candidates if history.best]
-    lost = [copy for copy in bests if copy.side != ANEW]
+    lost = [copy for copy in bests if copy.side != ANEW]  # ANEW: begun after the cluster lost its history
     if len(lost) > 1:
         choices = ", or ".join(f"{command_for(copy)} for {describe(copy)}" for copy in lost)
         return f"choose among copies of different histories: run {choices}"

@@ -1,7 +1,7 @@
 """Recognise a host that runs a copy of another member's data directory. Pure.
 
-The id is in the data, so the copy answers as that member, and writes its own name into that member's entry in the
-list. If they were believed, these answers would make every task mistake one member for the other.
+A member's id is in its data. So the copy answers as the original, and writes its own name into the original's entry in the
+member list. If they were believed, these answers would make every task mistake one member for the other.
 """
 
 from __future__ import annotations
@@ -40,6 +40,7 @@ def without_copies(cluster: ClusterSpec, state: ClusterState) -> ClusterState:
 
     def without_copy(host: HostState) -> HostState:
         owner = owners.get(host.data_member_id or 0, host.node)
+        # A host counts as a copy only if its etcd runs, and its marker shows that it has a member of its own.
         if owner == host.node or not host.unit.running or host.node not in owners_by_marker.values():
             return replace(host, members=host.members and tuple(map(with_own_name, host.members)))
         error = f"it runs a copy of {owner}'s data"

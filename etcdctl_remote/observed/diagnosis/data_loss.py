@@ -20,7 +20,7 @@ from .start_obstacles import current_obstacle, damaged_database, just_failed, ob
 
 _PAGE = page("docs/troubleshooting.md")
 NEVER_START = "Never start it without its data. If its disk is just not mounted, mount it. Otherwise"
-"""The harmless cause comes first, because operators follow advice in its order."""
+"""The start of the advice on lost data. The harmless cause comes first, because operators follow advice in its order."""
 GUIDE = f'{_PAGE}, "A member lost its data"'
 BLANK = (
     "The cluster's data is lost or not mounted. Do not create a new cluster: "
@@ -104,12 +104,14 @@ def rescue_commands(cluster: ClusterSpec, state: ClusterState, name: str) -> str
 
 
 def describe_loss(cluster: ClusterSpec, state: ClusterState, row: StatusRow) -> str:
-    """Describe the lost data of a host that was a member, according to its marker or the member list."""
+    """Describe the lost data of a host that was a member; empty if it has its data, or is not known to have been one."""
     host = state.hosts.get(row.node or "")
     if host is None or row.role == "not a member":
         return ""
     marked = host.marker is not None and (row.role != "unstarted" or row.id == host.marker.member_id)
     listed = any(member.id == row.id and member.started for member in state.members)
+    # An attached host keeps no marker when its data is lost. So once that cluster has run, each of its nodes counts as a
+    # member. An ID in the inventory shows that it has run, and so does a database that is larger than an empty one.
     has_run = cluster.cluster_id is not None or state.formed or host.received > EMPTY_DATABASE
     never_blank = has_run and not allows(cluster, "deploy") and row.role != "unstarted"
     was_member = marked or listed or never_blank
@@ -139,7 +141,7 @@ def _without_unit_or_marker(state: ClusterState) -> dict[str, HostState]:
 
 
 def quorum_may_be_unasked(cluster: ClusterSpec, state: ClusterState) -> bool:
-    """Whether a quorum may exist among members that run, but lack the files with which we would ask them."""
+    """Whether running members may have a quorum that we cannot see, for lack of a program or certificate to ask them."""
     if not has_store(cluster):  # etcd may reject the certificates that we borrow on its host
         return any(name not in state.endpoints for name in state.uncertain)
     lacking = sum(bool(state.hosts[name].missing) for name in state.uncertain)
@@ -172,7 +174,7 @@ def with_remains(state: ClusterState) -> tuple[str, ...]:
 
 
 def needs_salvage(state: ClusterState, node: str = "") -> bool:
-    """Whether all that is left is damaged: on `node`, or else on all hosts."""
+    """Whether some data is left, but all of it is damaged: on `node`, or else on all hosts."""
     remains = {name for name in with_remains(state) if node in ("", name)}
     sound = {name for name in with_data(state) if node in ("", name)}
     return bool(remains) and not sound
@@ -296,19 +298,19 @@ def _advise_without_quorum(cluster: ClusterSpec, state: ClusterState, node: str)
     if state.rebuild_advice and not state.unreachable:
         return state.rebuild_advice
     blocked = _obstacles_by_node(able_hosts)
-    if able - len(blocked) < needed <= able:
+    if able - len(blocked) < needed <= able:  # enough members have data, but too few of them can start
         return _advise_unblocking(blocked)
     is_new = allows(cluster, "deploy") and not (state.formed or state.unreachable)
     task = "run `deploy`" if is_new else wording_of(cluster, state).say(Remedy.START, node)
     waiting = [
         name for name, host in state.hosts.items() if host.unit.running and not host.health.serves_reads
     ]
-    if able >= needed and len(waiting) >= max(voters, able):
+    if able >= needed and len(waiting) >= max(voters, able):  # every member runs already
         return NoneToStart("all members run, so none can be started. `status` tests why they have no quorum")
     if able >= needed or is_new:
         return task
     if state.unreachable:
-        if able + len(state.unreachable) < needed:
+        if able + len(state.unreachable) < needed:  # even with those hosts, a start would give no quorum
             task = state.rebuild_advice or "run `recover`"
         return f"make {' '.join(sorted(state.unreachable))} reachable, then {task}"
     unseen = sorted(name for name, host in state.hosts.items() if host.data is Data.UNKNOWN)
@@ -322,7 +324,10 @@ def _advise_without_quorum(cluster: ClusterSpec, state: ClusterState, node: str)
 
 
 def _may_be_new(cluster: ClusterSpec, state: ClusterState) -> bool:
-    """Whether nothing shows that the cluster has ever served. A first start makes its database before its log."""
+    """Whether nothing shows that the cluster has ever served.
+
+    A first start makes its database before its log. So a database of the size of an empty one, without a log, is no sign.
+    """
     all_blank = all(
         host.data.blank or (host.data is Data.NO_LOG and host.received <= EMPTY_DATABASE and not host.marker)
         for host in state.hosts.values()
@@ -346,9 +351,9 @@ def _advise_missing_files(cluster: ClusterSpec, state: ClusterState, missing_pat
     )
     if state.has_quorum or not without_data:
         return "run `deploy`"
-    if not quorum_has_data(cluster, state):
+    if not quorum_has_data(cluster, state):  # the caller then advises a recovery
         return ""
-    if all(Layout.CURRENT in path for path in missing_paths):
+    if all(Layout.CURRENT in path for path in missing_paths):  # only certificates are missing
         return "run `rotate-certs`, which writes the missing certificates"
     return f"take {without_data} out of the inventory for one `deploy`, which repairs and starts the other members"
 

@@ -32,7 +32,7 @@ def examine(
 ) -> HostState:
     """Return the host's state, with the failure in its journal and its own member list. Never raises."""
     observed = state.hosts[host.name]
-    needs_own_list = (
+    needs_own_list = (  # the peer port needs a certificate from `generation`, the store's content
         generation
         and observed.unit.running
         and not (state.has_quorum or observed.unit.frozen or describe_split(state))
@@ -65,7 +65,7 @@ def failure_in(observed: HostState, journal: Iterable[str]) -> Failure | None:
     if failure is None:
         return None
     fix = failure.fix and wording_on(observed).say(Remedy.FIX_LOGGED, observed.node, fix=failure.fix)
-    # Only systemd logs the exit of a process.
+    # Only systemd logs the exit of a process. For any other runner, a missing process shows that etcd has exited.
     in_container = isinstance(runner_on(observed), Container | ContainerUnit) or kubelet_retries(observed)
     exited = not observed.unit.running and (in_container or by_hand(observed))
     return replace(failure, fix=fix, ended=failure.ended or exited)

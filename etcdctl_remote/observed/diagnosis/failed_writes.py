@@ -65,19 +65,19 @@ def explain(cluster: ClusterSpec, timeouts: WriteTimeouts) -> list[WriteFault]:
 
 
 def waits_for_own_write(host: HostState) -> bool:
-    """Whether only a skipped write can explain why an only member does not answer.
+    """Whether the sole member of a cluster is silent for no other visible reason than a skipped write.
 
     A member that still loads its data does not count: it logs no timeout.
     """
     if host.unit.frozen or host.missing or full(host) or host.health.lacks_leader:
         return False
     if host.failure:
-        return host.failure.kind is Topic.PEERS
+        return host.failure.kind is Topic.PEERS  # it has no peers, so a logged timeout is about its own write
     return host.unit.active == "active"
 
 
 def silent_fault(node: str, cut_log: str) -> WriteFault:
-    """Describe an only member that cannot be asked. A login by password is a write, and so is the start of etcd 3.6."""
+    """Describe a sole member that cannot be asked. A login by password is a write, and so is the start of etcd 3.6."""
     return WriteFault(
         node,
         f"it runs, but does not answer us. {_CUT} {cut_log}. If the trouble began at that file's date, etcd skips new log "
@@ -90,8 +90,8 @@ def silent_fault(node: str, cut_log: str) -> WriteFault:
 def _skips_entries(timeouts: WriteTimeouts, name: str) -> bool:
     """Whether a member advanced in its log although its revision stayed the same and our write got no answer.
 
-    A member with a slow disk applies nothing meanwhile, or its reads wait too. But it may have caught up once the test
-    write has timed out, so an observation after that counts only together with a cut log.
+    A slow disk looks different while the write waits: the member applies nothing, or its reads wait too. After the
+    timeout, a slow member may have caught up. So a later observation counts only if etcd has also cut its log.
     """
     before = timeouts.before.endpoints.get(name)
     during = timeouts.during.endpoints.get(name)

@@ -72,7 +72,7 @@ def diagnose(cluster: ClusterSpec, state: ClusterState) -> tuple[Diagnosis, ...]
         Diagnosis(row, fault, advice)
         for fault, check in checks.items()
         for row, advice in check(cluster, state, all_rows)
-        if fault is Fault.COPY or not describe_clone(state, row.node or "")
+        if fault is Fault.COPY or not describe_clone(state, row.node or "")  # a clone gets no other advice
     )
 
 
@@ -127,7 +127,7 @@ def _membership(cluster: ClusterSpec, state: ClusterState, all_rows: Sequence[St
     for row, name in names.items():
         if name in replacement_advice:
             continue
-        if row.role == "unstarted" and not allows(cluster, "add-node"):
+        if row.role == "unstarted" and not allows(cluster, "add-node"):  # an attached cluster
             host = state.hosts.get(name)
             if host and fails_to_start(host) and host.data_member_id in (None, row.id):
                 continue  # its own error is the finding
@@ -162,7 +162,7 @@ def _advise_first_start(cluster: ClusterSpec, state: ClusterState, row: StatusRo
     if host.data is Data.MEMBER or (url and token and row.id == member_id([url], token)):
         return "run `deploy`"
     resume = f"run `add-node --name {row.node}` to finish adding it"
-    if url and token:
+    if url and token:  # its id is not that of a founding member, so it was added later
         return resume
     return f"run `deploy` if a deploy was interrupted. If the member was added later, {resume}"
 
@@ -187,7 +187,7 @@ def _down(cluster: ClusterSpec, state: ClusterState, all_rows: Sequence[StatusRo
         if row.role == "unreachable":
             hint = state.hints.get(row.name)
             parts = [f"the state of {row.node} is unknown: {row.error}", hint]
-            # In a cluster that we manage, only a host that answers has a hint.
+            # In a cluster that we manage, a hint means that the host answers, so it is not advised to give it up.
             host_answers = hint and allows(cluster, "deploy")
             if (
                 not host_answers
@@ -207,6 +207,7 @@ def _why_down(cluster: ClusterSpec, state: ClusterState, row: StatusRow, host: H
     name = host.node
     fix = data_loss.advise_start(cluster, state, name)
     disturbed_by_copy = name in state.stalled and any(other.copy_of for other in state.hosts.values())
+    # `_copies` and `_data_gone` report these cases.
     if disturbed_by_copy or serves_alone(host) or data_loss.describe_loss(cluster, state, row):
         return None
     if description := describe_other_data(state, host):
@@ -228,7 +229,7 @@ def _why_down(cluster: ClusterSpec, state: ClusterState, row: StatusRow, host: H
     if name in (blank := data_loss.never_deployed(state)):
         first = f"get the quorum back first: {fix}" if state.formed else "run `deploy`"
         message = Coded("not-installed", f"etcd is not installed on {name}: {first}")
-        return message if len(blank) < len(state.hosts) else None
+        return message if len(blank) < len(state.hosts) else None  # if all are blank, `status` says so once
     condition = "is running but unhealthy" if name in state.stalled else "is down"
     return Coded("unhealthy", f"{name} {condition}: {row.error}").with_fix(
         f"See `logs --node {name}`, then {fix}", ". "
@@ -236,7 +237,7 @@ def _why_down(cluster: ClusterSpec, state: ClusterState, row: StatusRow, host: H
 
 
 def _coded_cause(cluster: ClusterSpec, host: HostState, message: str) -> Coded:
-    """Give a cause its code.
+    """Give the message about a member's trouble its code for JSON.
 
     Only attached clusters get `frozen` and `data-lost` here. Earlier releases gave those codes, and scripts may use them.
     """
@@ -262,7 +263,7 @@ def _risks(cluster: ClusterSpec, state: ClusterState, all_rows: Sequence[StatusR
                 fix = wording_of(cluster, state).say(Remedy.ENABLE, host.node)
                 yield row, Coded("unit-disabled", f"{message}: {fix}")
             member = member_of_row(state, row)
-            if member and member.listed_as and len(state.serving) == len(state.voters):
+            if member and member.listed_as and len(state.serving) == len(state.voters):  # a restart is safe
                 message = (
                     f"{host.node} is listed with the name and client URL of its copy on {member.listed_as}"
                 )

@@ -16,7 +16,7 @@ _SYMPTOMS = ("unhealthy", "needs-repair", "never-started", "told-to-stop", "no-c
 
 
 class Layer(IntEnum):
-    """The order of the report."""
+    """The parts of the report, in the order in which they are shown."""
 
     DATA = auto()
     WRITES = auto()

@@ -28,7 +28,7 @@ CAUSE = (
 def started_alone(host: HostState) -> bool:
     """Whether the settings of the host's etcd list several members, but its cluster ID derives from its member ID alone.
 
-    Such a cluster may have grown since. Only its member list shows that.
+    A cluster that began with one member may have grown since, so one whose own list has more members does not count.
     """
     if host.written_by is None or len(host.own_members) > 1:
         return False

@@ -16,7 +16,7 @@ _USUAL = {"level", "ts", "logger", "caller", "msg", "error", "reason", "stacktra
 """The fields that are not appended when a fatal line is shown."""
 _PLACES = {"remote-peer-id", "remote-addr", "ip-addresses", "dir", "path", "environment-variable"}
 """The only fields that are appended when a warning is shown."""
-_PRIORITIES = {"2": "fatal", "3": "error", "4": "warn"}
+_PRIORITIES = {"2": "fatal", "3": "error", "4": "warn"}  # syslog's numbers
 _FAILED = re.compile("Failed with result")
 _DECLINED = re.compile(
     r"condition check|Condition check|asserts failed|Refusing\.|configuration has fatal error"
@@ -69,16 +69,16 @@ def systemd_lines(lines: Iterable[Line]) -> list[Line]:
     first: dict[str, Line] = {}
     for line in lines:
         if line.by_systemd and not _ROUTINE.search(line.text):
-            first.setdefault(line.text.partition("'")[0], line)
+            first.setdefault(line.text.partition("'")[0], line)  # lines are similar up to the first quote
     distinct = list(first.values())
     return [line for line in distinct if not _FAILED.search(line.text)] or distinct
 
 
 def last_starts(journal: Iterable[str]) -> list[list[Line]]:
-    """Group entries by start of the unit. Return the last start, and the one before if systemd has repeated that.
+    """Group entries by start of the unit. Return the last start, and then the one before if systemd restarted etcd itself.
 
-    A unit in a restart loop may have only just started, so the start before has the answer. If a person has started it
-    since, the cause may be another one. Lines of a process that exited before journald looked have no id; they are
+    A unit in a restart loop may have only just started, so the start before shows the cause. After a start by a person,
+    the cause may be a new one. Lines of a process that exited before journald looked have no id; they are
     assigned by their position. A start that systemd declines gets no id of its own.
     """
     starts: list[list[Line]] = [[]]
@@ -118,7 +118,7 @@ def parse(entry: str) -> Line | None:
         fields = json.loads(message) if message.startswith("{") else {}
     except (ValueError, RecursionError):
         fields = {}
-    if "INVOCATION_ID" in record or record.get("_PID") == "1":
+    if "INVOCATION_ID" in record or record.get("_PID") == "1":  # systemd's own line about the unit
         return Line(str(record.get("INVOCATION_ID", "")), message, at=at, by_systemd=True)
     level = str(fields.get("level", "")) if fields else _plain_level(message, record)
     return Line(start, message, level, fields, at)
@@ -127,7 +127,7 @@ def parse(entry: str) -> Line | None:
 def _plain_level(message: str, record: Mapping[str, object]) -> str:
     """Find the level of a warning or error of etcd 3.4. It gives the level to journald, or else writes it as a letter."""
     plain = LogEntry.read(message)
-    if plain.text != message:
+    if plain.text != message:  # a prefix with the level's letter was cut off
         return plain.level if plain.reaches("warn") else ""
     return _PRIORITIES.get(str(record.get("PRIORITY")), "")
 

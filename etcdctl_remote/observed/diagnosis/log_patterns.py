@@ -16,7 +16,7 @@ TRUST_PROGRAMS = (
     f"`echo 'allow perm=any all : dir={Layout.RELEASES}/,{Layout.RESTORE_RELEASES}/' | "
     "sudo tee /etc/fapolicyd/rules.d/15-etcd.rules && sudo systemctl restart fapolicyd`"
 )
-"""The command that lets etcd run under fapolicyd. The first matching rule counts, and the stock denials begin at 30."""
+"""The command that lets etcd run under fapolicyd. The first matching rule counts: file 15 precedes the denials in 30."""
 
 
 class Topic(Enum):
@@ -38,7 +38,7 @@ class Topic(Enum):
 class Cause:
     """A known line of a journal. The groups of `pattern`, and `{node}`, are filled into both texts.
 
-    `{new_data}` is the task that gives the member new data.
+    `{new_data}` is the task that gives the member new data. A group such as `path2` fills `{path}`, as names must be unique.
     """
 
     pattern: re.Pattern[str]

@@ -72,7 +72,7 @@ def find_failure(
 ) -> Failure | None:
     """Explain the last start in a journal of JSON entries; None if it says nothing.
 
-    `running_at` is the host's time, if its etcd is well into a start. Then earlier starts explain nothing.
+    `running_at` is the host's present time if its etcd has run for a while, else 0. Earlier starts are then ignored.
     `new_data` is the task that gives this member new data, if it is not `replace-node`.
     """
     starts = last_starts(journal)
@@ -106,7 +106,7 @@ def find_failure(
 
 
 def complaints(journal: Iterable[str], now: float, *, runs: bool) -> tuple[LogComplaint, ...]:
-    """Count the warnings and errors of the last minutes, the most frequent first. Their numbers may differ.
+    """Count the recent warnings and errors, the most frequent first. Lines that differ only in numbers count as one kind.
 
     For a member that `runs`, the errors of earlier starts do not count.
     """
@@ -142,6 +142,7 @@ def _error_lines(lines: Sequence[Line]) -> list[Line]:
 
 def _decisive(lines: Sequence[Line]) -> list[Line]:
     """Keep the lines that can show the cause. Beside a fatal line, etcd's warnings are about something else."""
+    # The empty level is that of plain text, such as systemd's lines.
     levels = ("", *FATAL) if any(line.level in FATAL for line in lines) else ("", "warn", "error")
     return [line for line in lines if line.level in levels and "on client endpoint" not in line.summary]
 
@@ -173,7 +174,7 @@ def _values(cause: Cause, hits: Sequence[Line], node: str) -> _Blank:
     for match in matches:
         for name, value in match.groupdict().items():
             if value:
-                values[re.sub(r"\d$", "", name)] = quote_log(value, 200)
+                values[re.sub(r"\d$", "", name)] = quote_log(value, 200)  # the group `path2` fills `path`
     if peers := dict.fromkeys(match["peers"] for match in matches if "peers" in match.groupdict()):
         values["peers"] = quote_log(", ".join(peers), 200)
     return values

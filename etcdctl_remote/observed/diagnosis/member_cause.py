@@ -32,7 +32,7 @@ LARGE = 100 << 20
 def find_cause(cluster: ClusterSpec, state: ClusterState, name: str) -> Obstacle | None:
     """Say what is wrong on a member's own host; None if nothing is seen there."""
     host = state.hosts[name]
-    if host.health.ok or "member list" in host.denied:
+    if host.health.ok or "member list" in host.denied:  # it answers, so only its next start can be at risk
         return next(iter(obstacles(host)), missing_files(host) if host.missing else None)
     if copies := [other.node for other in state.hosts.values() if other.copy_of == name]:
         return Obstacle(
@@ -50,13 +50,14 @@ def find_cause(cluster: ClusterSpec, state: ClusterState, name: str) -> Obstacle
         return cause
     bound_address = outdated_binds(cluster, state).get(name)
     outdated = bound_address not in (None, "127.0.0.1", "::1") and allows(cluster, "readdress")
+    # Only the bound address is new. A new peer URL gets its own advice.
     if outdated and name not in data_loss.readdressed_nodes(cluster, state):
         return Obstacle(
             f"it still binds {bound_address}, not its new address {cluster.node(name).bind}",
             "run `readdress`",
             Basis.CERTAIN,
         )
-    if host.failure and host.failure.ended and not host.failure.means:
+    if host.failure and host.failure.ended and not host.failure.means:  # an exit of unknown cause
         start = wording_of(cluster, state).say(Remedy.START, name)
         return Obstacle(host.failure.symptom, f"mend what the log names, then {start}", Basis.SEEN)
     return None
@@ -115,8 +116,8 @@ def describe_unhealthy(cluster: ClusterSpec, state: ClusterState, name: str) -> 
 def nodes_with_own_cause(cluster: ClusterSpec, state: ClusterState) -> set[str]:
     """Name the nodes whose trouble is understood without a test of their connections.
 
-    Two cases are left to that test, because it can say where a setting is written: an error in an attached member's log,
-    and another cluster's data among members that had not formed a cluster when they were attached.
+    Two cases are left to that test, because it can say where a setting is written. One is an error in an attached member's
+    log. The other is a member with another cluster's data, if no cluster had formed yet when the hosts were attached.
     """
     in_first_start = not allows(cluster, "deploy") and cluster.cluster_id is None
 

@@ -15,7 +15,7 @@ from ..state import ClusterState, HostState
 def lost_address(host: HostState) -> str:
     """Name the address that etcd still listens on, although its host has lost it; empty if there is none.
 
-    Only then does `lib/listens.sh` choose the last client URL instead of the first.
+    `lib/listens.sh` reports etcd's last client URL as the endpoint only if the host has lost the address of the first.
     """
     flags = dict(untrusted.name_and_value(flag) for flag in host.unit.flags or ())
     first, *others = flags.get("--listen-client-urls", "").split(",")

@@ -78,13 +78,14 @@ class NextStart:
 
 
 def read_next_start(lines: Sequence[str]) -> NextStart:
-    """Read the section. What is not understood is left at its default."""
+    """Read the script's `KEY=value` lines. What is not understood is left at its default."""
     pairs = [(key, untrusted.clean(value)) for key, _, value in (line.partition("=") for line in lines)]
     facts = dict(pairs)
     owner = _OWNER.fullmatch(facts.get("owner", ""))
     changed = dict(untrusted.name_and_value(value, "|") for key, value in pairs if key == "changed")
 
     def account(kind: str) -> SystemAccount:
+        # `stat` prints UNKNOWN for an id that no account has.
         former = int(owner[f"{kind}_id"]) if owner and owner[kind] == "UNKNOWN" else None
         name = untrusted.matching(untrusted.MEMBER, facts.get(kind))
         return SystemAccount(name, not name or kind not in facts.get("absent", "").split(), former)
@@ -104,7 +105,7 @@ def read_next_start(lines: Sequence[str]) -> NextStart:
 
 
 def _limits(lines: Iterable[str], changed: Mapping[str, str]) -> dict[str, Limit]:
-    """Read the limits in force. The last line for each counts, and a percentage is left out."""
+    """Read the limits in force from lines of `FILE|NAME=VALUE`. The last line for each counts; a percentage is left out."""
     matches = [match for line in lines if (match := _LIMIT.fullmatch(line))]
     # systemd reads the unit first, then the drop-ins in the order of their names.
     matches.sort(key=lambda match: (match["file"].endswith(".conf"), match["file"].rpartition("/")[2]))
@@ -112,7 +113,7 @@ def _limits(lines: Iterable[str], changed: Mapping[str, str]) -> dict[str, Limit
     last = {key.replace("MemoryLimit", "MemoryMax"): (file, key, value) for file, key, value in settings}
     limits = {}
     for name, (file, key, value) in last.items():
-        hard_limit = value.rpartition(":")[2]  # Go raises the soft limit to the hard one
+        hard_limit = value.rpartition(":")[2]  # SOFT:HARD; Go raises the soft limit to the hard one
         if amount := _AMOUNT.fullmatch(hard_limit):
             number, suffix = amount.groups()
             size = int(float(number) * _FACTORS[suffix])

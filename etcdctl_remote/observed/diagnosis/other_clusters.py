@@ -13,8 +13,8 @@ from .remedies import Remedy, wording_on
 def inventory_cluster_id(state: ClusterState, nodes: int) -> int | None:
     """Return the id of the inventory's cluster. None if that cannot be decided, or only one cluster responds.
 
-    A cluster counts if one of its hosts still responds for the cluster in its marker, or if it is healthy on a majority
-    of the inventory's `nodes`. If two count, they are the same cluster before and after a recovery, and only their
+    A cluster is a candidate if one of its hosts still responds for the cluster in its marker, or if it is healthy on a
+    majority of the inventory's `nodes`. Two candidates are the same cluster before and after a recovery, and only their
     keys show which one is in use.
     """
     if len(state.cluster_ids) < 2:

@@ -58,6 +58,7 @@ _MOVED_BY_ADOPTION = tuple(
         "/lib/systemd/system",
     )
 )
+"""The folders whose drop-ins `adopt` moves away. While the old installation runs, those drop-ins are not judged."""
 
 
 @dataclass(frozen=True)
@@ -100,6 +101,7 @@ def _expected_flags(cluster: ClusterSpec, host: HostState, unit: Sequence[StartS
         return by_inventory
     expected = {name: flag.value for name, flag in launch(unit, ()).flags.items() if name not in NEVER}
     for name, value in _as_written(host, unit).items():
+        # A value in the unit that differs from the inventory's may be an edit by hand.
         if expected.get(name) != by_inventory.get(name):
             expected[name] = value
     return expected
@@ -144,7 +146,7 @@ def _changes(host: HostState, start: Launch, expected: Mapping[str, str]) -> Ite
             yield _Change(name, actual, f"sets {spelled}={value}, which {effect}")
         elif start.command and _effective_entries(expected_value) and not actual:
             yield _Change(name, SourcedValue("", start.command), f"leaves out --{name}, which {effect}")
-    for name, actual in start.variables.items():
+    for name, actual in start.variables.items():  # etcd refuses a setting as both variable and flag
         if name in (start.flags or expected):
             yield _Change(
                 name, actual, f"sets {actual.variable}, which makes etcd exit, as it also has --{name}"
@@ -162,8 +164,9 @@ def _replacements(cluster: ClusterSpec, sources: Sequence[StartSource]) -> Itera
         yield _Change("unit", SourcedValue("", other), f"would be used instead of {Layout.UNIT}")
     for key in ("BindPaths", "TemporaryFileSystem"):
         for line in option(in_order(sources, SourceKind.DROP_IN), key):
-            for mount in line.value.split():
+            for mount in line.value.split():  # [-]SOURCE:TARGET[:OPTIONS], or PATH[:OPTIONS] for a tmpfs
                 paths = [path.rstrip("/") for path in mount.lstrip("-").split(":") if path.startswith("/")]
+                # A bind onto itself is harmless.
                 replaces = len(set(paths)) == (2 if key == "BindPaths" else 1)
                 if replaces and paths[-1].removesuffix("/member") in cluster.paths.directories:
                     yield _Change(key, line, f"sets {key} for {paths[-1]}, which {FIXED['data-dir']}")

@@ -21,7 +21,7 @@ RESTORE_BEST = f"{RESTORE} (if `status` lists a better copy, use that)"
 
 @unique
 class Remedy(Enum):
-    """Something that helps, with its words for our installation and for an attached one."""
+    """Something that helps, with its words for our installation and for an attached one. `say` fills in the braces."""
 
     START = "run `start`", "{start}"
     REPAIR_OR_START = "run `deploy` or `start`", "{start}"
@@ -130,7 +130,7 @@ def wording_on(*hosts: HostState) -> Wording:
 
 def command_for_lost_data(host: HostState) -> str:
     """Name the task that gives a member new data, for code that sees only its host."""
-    if host.members is None:
+    if host.members is None:  # it gave no member list, so count the members in its unit
         size = len(host.installed.listed) if host.installed else 0
         return command_for_lost_member(host.node, size, wording_on(host))
     if sum(not member.learner for member in host.members) == 1 and not host.health.learning:
@@ -145,7 +145,7 @@ def command_for_lost_member(node: str, size: int, wording: Wording = OURS) -> st
     """
     if size == 1:
         return RESTORE_BEST
-    if size == 2:
+    if size == 2:  # the one other member has no quorum
         return "`recover`"
     return f"{wording.say(Remedy.REPLACE, node)}, or `recover` if there is no quorum"
 

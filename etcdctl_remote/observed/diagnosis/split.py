@@ -19,7 +19,7 @@ _ALONE = "serves-alone"
 
 
 def several_serve_alone(state: ClusterState) -> bool:
-    """Whether two hosts each serve a cluster of one, and their IDs do not tell which is the inventory's."""
+    """Whether two hosts each serve a cluster of one, and their IDs do not tell which cluster is the inventory's."""
     if any(host.cluster_id == state.inventory_cluster_id for host in state.serving.values()):
         return False
     alone = [host for host in state.serving.values() if len(host.members or ()) == 1]
@@ -30,7 +30,7 @@ def several_serve_alone(state: ClusterState) -> bool:
 def _is_split(state: ClusterState) -> bool:
     """Whether the members of an attached cluster are split. No guard keeps them from starting empty, as a new cluster."""
     node_count = len(state.hosts) + len(state.unreachable)
-    # This sign needs no answer from the other side.
+    # A member that lists fewer than half of the nodes shows a split, even if the other side does not answer.
     minority_serves = any(2 * len(host.members) < node_count for host in state.hosts.values() if host.members)
     one_has_left = any(_has_left(one, other) for one, other in permutations(state.hosts.values(), 2))
     return minority_serves or one_has_left or several_serve_alone(state)
@@ -73,7 +73,7 @@ def _describe_side(host: HostState) -> str:
 
 
 def _has_left(host: HostState, other: HostState) -> bool:
-    """Whether `host` has left the cluster of `other`. During a member change the lists differ too, but not the leaders."""
+    """Whether `host` has left the cluster of `other`. Their leaders must differ: lists also differ in a member change."""
     if (
         not (host.members and host.endpoint and other.endpoint)
         or host.endpoint.leader == other.endpoint.leader
@@ -86,7 +86,7 @@ def _has_left(host: HostState, other: HostState) -> bool:
 
 
 def lists_only_itself(host: HostState) -> bool:
-    """Whether a member's settings would create a cluster of one if it had no data, and only then."""
+    """Whether a member's settings create a cluster of one only if it has no data. --force-new-cluster always does."""
     flags = dict(untrusted.name_and_value(flag) for flag in host.unit.flags or ())
     names = {entry.partition("=")[0] for entry in flags.get("--initial-cluster", "").split(",")}
     return bool(flags) and len(names) == 1 and flags.get("--force-new-cluster") != "true"

@@ -65,7 +65,10 @@ def doubts(host: HostState) -> tuple[Obstacle, ...]:
 
 
 def obstacles_to_stop(host: HostState) -> tuple[Obstacle, ...]:
-    """List the obstacles that forbid a stop. A member without its files cannot be asked, but may still serve clients."""
+    """List the obstacles that forbid a stop: all of a healthy member, and those that `deploy` mends of a silent one.
+
+    A member whose files are missing cannot be asked, but may still serve clients.
+    """
     health = host.health
     return tuple(
         obstacle for obstacle in obstacles(host) if health.ok or (health.uncertain and obstacle.by_deploy)
@@ -87,6 +90,7 @@ def current_obstacle(host: HostState) -> Obstacle | None:
         return missing_files(host)
     failure = host.failure
     limit = host.next_start.limits.get("MemoryMax")
+    # Only an exit with a known fix counts. Trouble with the peers is no obstacle on this host.
     if not (failure and failure.ended and failure.fix) or failure.kind is Topic.PEERS:
         return None
     if failure.kind is Topic.DATA and not just_failed(host):
@@ -114,7 +118,7 @@ def current_obstacle(host: HostState) -> Obstacle | None:
 
 
 def just_failed(host: HostState) -> bool:
-    """Whether the journal's failure is so recent that nobody has mended its cause, and no later start has got further."""
+    """Whether the logged failure still holds: it is too recent to have been mended, and no later start has got further."""
     got_further = host.unit.running and (host.unit.age or 0) > RETRY
     recent = RECENT + BACK_OFF if kubelet_retries(host) else RECENT
     return bool(
@@ -146,7 +150,7 @@ def _unit_name(host: HostState) -> str:
 def _unit(host: HostState) -> Iterator[Obstacle]:
     if host.unit.enabled == "masked":
         yield Obstacle(f"{runner_on(host)} is masked", _advise_unmask(host), Basis.CERTAIN)
-    elif host.installed is None and host.marker and host.unit.digest:
+    elif host.installed is None and host.marker and host.unit.digest:  # our etcd runs without our unit
         yield Obstacle(
             f"{Layout.UNIT} is missing or was replaced",
             "run `deploy` to put it back",
@@ -166,7 +170,7 @@ def _unit(host: HostState) -> Iterator[Obstacle]:
 
 
 def _flags(host: HostState) -> Iterator[Obstacle]:
-    """Find flags in the unit file that no version has. An upgrade writes the next version's before the restart."""
+    """Find flags in the unit that no etcd version has. An upgrade writes the next version's flags before the restart."""
     if not (host.health.ok and host.unit.flags):
         return
     valid_flags = {flag.partition("=")[0].lstrip("-") for flag in host.unit.flags} | settings.flags().keys()
@@ -287,10 +291,10 @@ def _limits(host: HostState) -> Iterator[Obstacle]:
 
 
 def _has_started_with(host: HostState, limit: Limit) -> bool:
-    """Whether the member serves, and has started after the limit was set. Its host may have swap, or no such limits."""
+    """Whether the member serves, and has started after the limit was set. Swap, or a host that ignores it, allows that."""
     if not host.health.ok or host.unit.needs_reload or limit.changed is None or host.unit.age is None:
         return False
-    return limit.changed + 1 <= host.clock - host.unit.age
+    return limit.changed + 1 <= host.clock - host.unit.age  # the file's time is cut to whole seconds
 
 
 def _advise_raising_limit(host: HostState, limit: Limit) -> str:

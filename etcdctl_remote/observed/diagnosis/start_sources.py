@@ -25,11 +25,11 @@ class SourceKind(StrEnum):
     OTHER_UNIT = "other-unit"
     """An etcd.service in a directory that systemd prefers to ours."""
     DROP_IN = "drop-in"
-    LOADED = "loaded"
-    VARIABLES = "variables"
-    MANAGER = "manager"
+    LOADED = "loaded"  # the unit as systemd has it in memory
+    VARIABLES = "variables"  # a file that `EnvironmentFile=` names
+    MANAGER = "manager"  # systemd's present environment for all services
     DEFAULTS = "defaults"
-    """The manager's configuration."""
+    """systemd's own configuration files, for their `DefaultEnvironment=`."""
 
 
 @dataclass(frozen=True)
@@ -72,7 +72,7 @@ class Launch:
 
 
 def read_sources(lines: Sequence[str]) -> tuple[StartSource, ...]:
-    """Read the section. What is not understood is left out."""
+    """Read the sources. Each is a line `KIND=[NAMED|]FILE`, then its own lines behind a `|`. Unknown kinds are left out."""
     sources = []
     for block in re.split(r"\n(?!\|)", "\n".join(lines)):
         head, *text = block.split("\n|")
@@ -132,6 +132,7 @@ def _environment(units: Sequence[StartSource], sources: Sequence[StartSource]) -
         for name, _, value in (word.partition("=") for word in _words(line.value)):
             environment[name] = SourcedValue(value, line.source, name)
     for line in option(units, "EnvironmentFile", "EnvironmentFiles"):
+        # A unit has `[-]PATH`, and `systemctl show` prints `PATH (ignore_errors=…)`.
         named = line.value.removeprefix("-").partition(" (ignore_errors=")[0]
         files = (
             source for source in sources if source.kind is SourceKind.VARIABLES and source.named == named
@@ -160,6 +161,7 @@ def _expand_command(command: SourcedValue, environment: Mapping[str, SourcedValu
     def value(match: re.Match[str]) -> str:
         return environment[match[1]].value if match[1] in environment else ""
 
+    # `systemctl show` prints `{ path=… ; argv[]=COMMAND ; ignore_errors=… }`. A unit file has only the command.
     command_line = command.value.rpartition("argv[]=")[2].partition(" ; ignore_errors=")[0]
     for word in command_line.split():
         used = _VARIABLE.search(word)

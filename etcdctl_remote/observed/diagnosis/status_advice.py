@@ -50,10 +50,11 @@ def advise(
     if split := describe_split(state):
         return tuple(seen_findings(Layer.MEMBER, [Coded("several-clusters", split)]))
     expired = [row for row in rows if row.cert_days is not None and row.cert_days < 0]
-    cut_off = {*explained, *(row.node for row in expired)} & {*state.stalled}
+    cut_off = {*explained, *(row.node for row in expired)} & {*state.stalled}  # silent for a known cause
     members_answer = state.has_quorum or state.denied
+    # If those members have cost the quorum, the other running members are silent only as a consequence.
     skipped = {*state.stalled} if cut_off and not members_answer else cut_off
-    skipped -= {name for name, host in state.hosts.items() if obstacles(host)}
+    skipped -= {name for name, host in state.hosts.items() if obstacles(host)}  # obstacles are always shown
     faults = [diagnosis for diagnosis in diagnose(cluster, state) if diagnosis.row.node not in pending]
     # For an attached cluster, the caller advises on certificates.
     renewable = rows if has_store(cluster) else ()
@@ -100,7 +101,7 @@ def _upkeep(
     elif allows(cluster, "readdress"):
         yield from outdated_peer_urls(cluster, state)
     yield from _advice_for(faults, Fault.MEMBERSHIP)
-    if not allows(cluster, "promote"):
+    if not allows(cluster, "promote"):  # an attached cluster
         yield from _advice_for(faults, Fault.LEARNER)
     if allows(cluster, "upgrade"):
         yield from _releases(cluster, state)
@@ -212,7 +213,7 @@ def downgrade_notes(state: ClusterState) -> Iterator[str]:
     """Report a downgrade in progress. An upgrade to 3.7 also starts one to 3.5, to make members write a snapshot."""
     endpoints = state.endpoints.values()
     for target in sorted({endpoint.downgrade for endpoint in endpoints} - {""}):
-        line = target.rpartition(".")[0]
+        line = target.rpartition(".")[0]  # 3.5 of 3.5.0
         newest = max((endpoint.version for endpoint in endpoints), key=version_key)
         begun = any(endpoint.version.startswith(f"{line}.") for endpoint in endpoints)
         other_origin = (

@@ -22,7 +22,7 @@ SAME_STOP = 2.0
 """Seconds by which systemd's and etcd's lines about one stop may lie apart."""
 STOPS_IN_A_LOOP = 6
 """This many stops count as a loop, even at irregular intervals."""
-_ENDED_BY_SIGNAL = ("status=143", "status=15/TERM", "status=130", "status=2/INT")
+_ENDED_BY_SIGNAL = ("status=143", "status=15/TERM", "status=130", "status=2/INT")  # SIGTERM, SIGINT
 
 
 @dataclass(frozen=True)
@@ -87,7 +87,7 @@ def _by_signal(evidence: StopEvidence) -> ToldToStop | None:
 
 
 def _by_timeout(evidence: StopEvidence, stops: Sequence[float]) -> ToldToStop | None:
-    """Report stops after a timeout, but only for a healthy member. For another, the evidence quotes systemd."""
+    """Report stops after a timeout, but only for a healthy member. For an unhealthy one, `status` quotes systemd anyway."""
     if not evidence.host.health.ok:
         return None
     return ToldToStop(
@@ -130,6 +130,7 @@ def _by_kubelet(evidence: StopEvidence, pod: StaticPod) -> ToldToStop | None:
     starts = evidence.times(EventKind.SERVER_STARTS)
     starts_before_stop = [at for at in starts if at < stops[-1]]
     running = evidence.host.unit.running
+    # There is no loop to show if the stopped run's start is unknown, or if a later run has ended without a signal.
     if not starts_before_stop or (not running and starts[-1] > stops[-1]):
         return None
     if running and not _stops_continue(evidence.host, (starts_before_stop[-1], stops[-1])):

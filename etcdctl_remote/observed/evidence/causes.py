@@ -29,7 +29,7 @@ def cause_in(member: HostEvidence) -> Obstacle | None:
 
 
 def doubts_account(member: HostEvidence) -> bool:
-    """Whether systemd fails on a user or group that a drop-in names, or named before an edit. That may be a typo."""
+    """Whether systemd fails on a user or group that may be a typo: `deploy` did not write it, or the unit was edited."""
     concerned = unit_options.in_messages(member.options, member.log.systemd)
     accounts = unit_options.with_names(concerned, ("User", "*Group*"))
     is_edited = member.unit.get("NeedDaemonReload") == "yes"

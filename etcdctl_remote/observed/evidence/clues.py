@@ -46,7 +46,7 @@ def clues(member: HostEvidence, working: Sequence[HostEvidence]) -> tuple[Clue, 
 
 def _first_clues(label: str, texts: Iterable[str]) -> list[Clue]:
     lines = list(texts)
-    if len(lines) > MOST + 1:
+    if len(lines) > MOST + 1:  # "and 1 more" would save no line
         lines[MOST:] = [f"and {len(lines) - MOST} more"]
     return [Clue(label, line) for line in lines]
 
@@ -120,7 +120,7 @@ def is_ours(member: HostEvidence, option: UnitOption) -> bool:
 
 
 def _is_only_in_our_units(name: str, members: Iterable[HostEvidence]) -> bool:
-    """Whether an option is a part of our guard of the first start, which only the founding members have."""
+    """Whether only `deploy` has set this option, to guard the first start. Members that joined later lack it."""
     lines = ((member, option) for member in members for option in member.options if option.name == name)
     return name in _OF_OUR_GUARD and all(is_ours(*line) for line in lines)
 

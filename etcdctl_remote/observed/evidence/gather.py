@@ -24,8 +24,9 @@ from .unit_options import SHOWN, UnitOption, in_force
 PATHS = 2
 """How many of the paths in a log are looked at."""
 _SHOWN = "|".join(SHOWN).replace("*", "[A-Za-z]*")
-_OPTION = re.compile(r"(/[^:]+):([0-9]{1,9}):([A-Za-z]+)=(.*)")
+_OPTION = re.compile(r"(/[^:]+):([0-9]{1,9}):([A-Za-z]+)=(.*)")  # FILE:LINE:NAME=VALUE
 _PATH = re.compile(r"""(?<![\w/.:])/[\w.@+-]+(?:/[\w.@+-]+)*""", re.ASCII)
+# VERDICT|OWNER:GROUP|MODE|READ-ONLY MOUNT|ENTRY|PATH; see `NamedPath`.
 _PATH_STATE = re.compile(r"(open|closed)\|([\w.:@-]+)\|([0-7]{1,4})\|([^|]*)\|([^|]+)\|([^|]+)")
 _READY = "ready to serve client requests"
 _NO_CAUSE = re.compile(r"/run/systemd/(?:unit-root|mount-rootfs)|(?<!EXEC) spawning \S+")
@@ -72,6 +73,7 @@ class HostEvidence:
 
 
 def read_working(host: Host, observed: HostState, setup: MemberSetup | None) -> HostEvidence:
+    # Without a data directory and paths, the script prints only the unit's options and flags.
     return parse(HostEvidence(observed, setup), _ask(host, observed, "", "").text)
 
 
@@ -110,7 +112,7 @@ def _loaded_files(setup: MemberSetup | None) -> list[str]:
 def parse(member: HostEvidence, output: str, ready: float = 0.0) -> HostEvidence:
     """Add the script's answer. `ready` is when etcd last began to serve, for a log that is not in the journal."""
     sections = scripts.sections(output)
-    holders = (re.fullmatch("([0-9]{1,9}) (.*)", line) for line in sections.get("holders", ()))
+    holders = (re.fullmatch("([0-9]{1,9}) (.*)", line) for line in sections.get("holders", ()))  # PID CGROUP
     return replace(
         member,
         options=in_force(_options(sections.get("options", ()))),
@@ -144,6 +146,6 @@ def _paths(lines: Sequence[str]) -> Iterator[NamedPath]:
 def _changed_files(sections: Mapping[str, Sequence[str]], ready: float) -> Iterator[str]:
     ready = untrusted.seconds("".join(sections.get("ready", ()))) or ready
     for line in sections.get("changed", ()) if ready else ():
-        changed, path = untrusted.name_and_value(line, " ")
+        changed, path = untrusted.name_and_value(line, " ")  # CTIME PATH
         if (untrusted.seconds(changed) or 0) > ready:
             yield _text(path)

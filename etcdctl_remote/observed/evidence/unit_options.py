@@ -44,7 +44,7 @@ _CONCERNED = {
     "[Ww]atchdog": "WatchdogSec",
     "OOM killer|oom-kill": "Memory*",
 }
-"""The options behind each message of systemd. The names after a slash are its steps; see systemd.exec(5)."""
+"""The options that may cause each message of systemd. A slash marks a step, as in `200/CHDIR`; see systemd.exec(5)."""
 
 
 @dataclass(frozen=True)

@@ -33,7 +33,7 @@ class HostActivity:
 
 
 def read_activity(lines: Iterable[str]) -> HostActivity:
-    """Read the section `around` of the script's output. What cannot be read is unknown."""
+    """Read the `KEY=value` lines that `scripts/lib/host_activity.sh` prints. What cannot be read is unknown."""
     facts: dict[str, list[str]] = {}
     for line in lines:
         key, _, value = line.partition("=")
@@ -47,7 +47,7 @@ def read_activity(lines: Iterable[str]) -> HostActivity:
 
 
 def since(lines: Iterable[str], start: str) -> float | None:
-    """Return the seconds since `start`, which is in microseconds of the machine's clock; None if unknown."""
+    """Return the seconds since `start`, which is in microseconds since the machine's boot; None if unknown."""
     up = next((line.partition("=")[2] for line in lines if line.startswith("uptime=")), "")
     uptime = _seconds(up)
     began = _seconds(start, 1_000_000)
@@ -57,11 +57,11 @@ def since(lines: Iterable[str], start: str) -> float | None:
 def _boot_age(facts: Mapping[str, Sequence[str]]) -> float | None:
     """Return the seconds since the latest start of the kernel, PID 1 or userspace.
 
-    PID 1 starts with a container, userspace with a soft reboot. A container may show its own uptime but the machine's
-    clock. PID 1 then seems to start in the future.
+    PID 1 starts with a container, userspace with a soft reboot. A container may show its own uptime, but count start times
+    from the machine's boot. Such a start seems to lie in the future, and is ignored.
     """
     up = _seconds(_first(facts, "uptime"))
-    fields = _first(facts, "stat").split()
+    fields = _first(facts, "stat").split()  # /proc/1/stat after the name; index 19 is the start time
     began = _seconds(fields[19], TICKS) if len(fields) > 19 else None
     userspace = _seconds(_first(facts, "UserspaceTimestampMonotonic"), 1_000_000)
     starts = [start for start in (began, userspace) if start is not None]
@@ -104,10 +104,10 @@ def _scheduled_shutdown(lines: Sequence[str]) -> list[str]:
 def _holders(facts: Mapping[str, Sequence[str]]) -> list[str]:
     """Name each process that has a package manager's lock, once."""
     locks: dict[str, list[str]] = {}
-    for line in facts.get("lock", ()):
+    for line in facts.get("lock", ()):  # PATH|PID|NAME of a lock of dpkg or rpm
         path, process, name = (*line.split("|", 2), "", "")[:3]
         locks.setdefault(_process(process, name), []).append(path)
-    for line in facts.get("pid", ()):
+    for line in facts.get("pid", ()):  # the same for a PID file, whose PID another program may have by now
         path, process, name = (*line.split("|", 2), "", "")[:3]
         if re.match(r"dnf|yum|microdnf", name):
             locks.setdefault(_process(process, name), []).append(path)

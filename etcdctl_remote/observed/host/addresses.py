@@ -51,7 +51,7 @@ class Addresses:
     network: HostNetwork
 
     def urls(self, flag: str) -> list[str]:
-        entries = (entry.rpartition("=")[2] for entry in self.flags.get(flag, "").split(","))
+        entries = (entry.rpartition("=")[2] for entry in self.flags.get(flag, "").split(","))  # [NAME=]URL
         return [url for entry in entries if (url := untrusted.url(entry.strip().rstrip("/")))]
 
     def in_settings(self, *flags: str) -> set[str]:
@@ -100,7 +100,7 @@ class Addresses:
     def missing_from_certificate(self, flag: str, names: Collection[str]) -> tuple[str, ...]:
         """List the host's addresses in the https URLs of `flag`, if a certificate with these `names` is for another address.
 
-        That is so if `names` include an address that the host lacks, and match none of the URLs except the loopback.
+        The certificate is for another address if it names one that the host lacks, and fits no URL but the loopback's.
         """
         urls = [url for url in self.urls(flag) if urlsplit(url).scheme == "https"]
         hosts = {urlsplit(url).hostname for url in urls} - {"localhost", "127.0.0.1", "::1"}

@@ -49,6 +49,7 @@ def _with_installation(state: HostState, answer: Mapping[str, list[str]]) -> Hos
     unit = answer.get("installed", [])
     marker = state.marker
     locations = places(answer)
+    # `by=` names the drop-in that sets the data directory, if one does.
     drop_in = next((line.removeprefix("by=") for line in unit if line.startswith("by=")), "")
     marked = (marker.cluster_id, marker.member_id) if marker and marker.cluster else None
     real_location, wrong_dir = find_real_data(locations, marked, drop_in)
@@ -64,6 +65,7 @@ def _with_installation(state: HostState, answer: Mapping[str, list[str]]) -> Hos
         old_unit=untrusted.matching(untrusted.SERVICE, "".join(answer.get("old unit", []))),
         dropins_hash=_dropins(answer.get("dropins", [])),
         dropins=tuple(
+            # Each line is `HASH  PATH`.
             sorted({untrusted.clean(line.partition("  ")[2]) for line in answer.get("dropins", [])})
         ),
         emptied=tuple(_cleared_key(line) for line in answer.get("emptied", [])),
@@ -83,6 +85,7 @@ def _with_surroundings(state: HostState, answer: Mapping[str, list[str]]) -> Hos
         inodes=inodes(answer.get("inodes", [])),
         unlinked_log="unlinked" in answer.get("unmounted", []),
         unmounted=mounts(answer.get("unmounted", [])),
+        # `takes` has the sizes of the files that a starting member loads.
         received=max(map(_size, answer.get("takes", [])), default=0),
         next_start=read_next_start(answer.get("start", [])),
         foreign=foreign(answer.get("foreign", [])),
@@ -136,7 +139,7 @@ def _arch(machine: str) -> str:
 
 def _unit(answer: Mapping[str, list[str]]) -> UnitState:
     show = _fields(answer.get("unit", []))
-    process = answer.get("process", [])
+    process = answer.get("process", [])  # two lines: its program, and the digest in its environment
     digest = untrusted.matching(untrusted.SHA256, process[1]) if len(process) > 1 else ""
     return UnitState(
         active=show.get("ActiveState", "inactive"),
@@ -151,6 +154,7 @@ def _unit(answer: Mapping[str, list[str]]) -> UnitState:
         age=since(answer.get("around", []), show.get("ExecMainStartTimestampMonotonic", "")),
         program=untrusted.clean(process[0]) if process else None,
         digest=digest or None,
+        # `commanded` lists the drop-ins that set ExecStart=. The process's flags are then not ours.
         flags=None if answer.get("commanded") else _flags(answer.get("flags", [])),
         load=show.get("LoadState", ""),
         frozen=_frozen(show.get("FreezerState", ""), answer.get("state", [])),
@@ -160,7 +164,7 @@ def _unit(answer: Mapping[str, list[str]]) -> UnitState:
 def _frozen(freezer: str, state: list[str]) -> str:
     if freezer == "frozen":
         return "freezer"
-    return "signal" if state == ["T"] else ""
+    return "signal" if state == ["T"] else ""  # T in /proc/PID/stat: stopped by a signal
 
 
 def _fields(lines: Iterable[str]) -> dict[str, str]:
@@ -213,7 +217,7 @@ def _unit_config(lines: list[str], real_location: DataLocation | None) -> UnitCo
 
 
 def _initial_cluster(members: str) -> tuple[str, ...]:
-    """Read `--initial-cluster`, which may be quoted. The count matters, so an invalid entry stays, without its name."""
+    """Read `NAME=URL,…`, which may end in a quote. Callers count the entries, so one with an invalid name is kept."""
     pairs = [pair.partition("=") for pair in members.removesuffix('"').split(",") if pair]
     return tuple(
         f"{untrusted.matching(untrusted.MEMBER, name) or 'unknown'}={untrusted.url(peer)}"
@@ -222,7 +226,7 @@ def _initial_cluster(members: str) -> tuple[str, ...]:
 
 
 def _cleared_key(line: str) -> ClearedKey:
-    path, _, key = untrusted.clean(line).rpartition(":")
+    path, _, key = untrusted.clean(line).rpartition(":")  # PATH:KEY=
     return ClearedKey(path, key.partition("=")[0].strip())
 
 
@@ -246,11 +250,11 @@ def _paths(answer: Mapping[str, list[str]]) -> dict[str, PathState]:
     sums = {path: digest for digest, _, path in (line.partition("  ") for line in answer.get("sums", []))}
     texts = _pairs(answer.get("texts", []))
     links = _pairs(answer.get("links", []))
-    lists = _pairs(answer.get("lists", []))
-    others = _pairs(answer.get("others", []))
+    lists = _pairs(answer.get("lists", []))  # revocation lists
+    others = _pairs(answer.get("others", []))  # for a directory, one entry that is neither ours nor etcd's
     paths: dict[str, PathState] = {}
     for line in answer.get("stat", []):
-        fields = line.rsplit("|", 4)
+        fields = line.rsplit("|", 4)  # PATH|KIND|MODE|OWNER|GROUP
         if len(fields) != 5 or not re.fullmatch(r"[0-7]{1,5}", fields[2]):
             continue
         path, kind, mode, owner, group = map(untrusted.clean, fields)
@@ -327,6 +331,6 @@ def _json(lines: list[str]) -> str:
 
 
 def read_encoded_values(lines: Sequence[str]) -> dict[str, str]:
-    """Read the lines that `lib/say.sh` prints."""
+    """Read the `KEY=BASE64` lines that `lib/say.sh` prints."""
     pairs = (line.partition("=") for line in lines)
     return {key: (untrusted.from_base64(value) or b"").decode("utf-8", "replace") for key, _, value in pairs}

@@ -75,7 +75,7 @@ class SharedCopy:
     content: Word
     """The hash of the store's files."""
     recipients: tuple[Word, ...]
-    """The keys of the recipients in `Record.inventory`."""
+    """Who can decrypt the file, each given by the name of their entry in `Record.inventory`."""
 
 
 @dataclass(frozen=True)
@@ -87,7 +87,7 @@ class Record:
     store: StoreState | None = None
     """None if it is unknown. The host is then judged by its certificates."""
     inventory: Mapping[Text, Entry] = field(default_factory=dict)
-    """See `desired/inventory/summary.py`. A key that was removed stays, with an empty value."""
+    """The inventory's settings, as `desired/inventory/summary.py` lists them. A removed one stays, with an empty value."""
     shared: SharedCopy | None = None
     format: Literal[1] = 1
     exposed: tuple[Word, ...] = ()
@@ -135,15 +135,15 @@ class HostRecord:
 def read(cluster: ClusterSpec, host: Host, seconds: float) -> HostRecord:
     """Read one host's record.
 
-    Its state of the store is dropped if other certificates were installed since. A release before 0.4.0 does that
-    without leaving a record.
+    The record's `store` is dropped if the host has got other certificates since the record was written. A release
+    before 0.4.0 installs certificates without leaving a record.
     """
     paths = cluster.paths.certificates, cluster.paths.restore_note, Layout.LAST_CHANGE
     about = "read the record of the last change"
     command = Command(scripts.load("record/read"), paths, about=about, writes=False, timeout=seconds)
     answer = sections(host.run(command).text)
     directory = "".join(answer.get("certificates", ()))
-    before, *text = answer.get("record") or [""]
+    before, *text = answer.get("record") or [""]  # `before`: the certificates in use when it was written
     record = decode("".join(text), cluster.name)
     if record and record.store and directory not in ("", before, record.store.directories.get(host.name)):
         record = replace(record, store=None)

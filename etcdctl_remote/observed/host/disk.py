@@ -17,11 +17,12 @@ FEWEST_INODES = 4
 """A start creates a test file and the next file of the log; a snapshot needs two more."""
 
 _LINE = re.compile(r"\S+ +([0-9]{1,15}) +[0-9]+ +([0-9]{1,15}) +[0-9]{1,3}% +(/.*)", re.ASCII)
+"""A line of `df`. The groups are the size, the free amount and the mount point."""
 
 
 def disk(lines: Sequence[str]) -> Disk | None:
     """Read the disk of the data or of the log, whichever has less free space. None: unknown."""
-    return _fullest(lines, 1 << 10)
+    return _fullest(lines, 1 << 10)  # `df` counts in KiB
 
 
 def inodes(lines: Sequence[str]) -> Disk | None:
@@ -39,7 +40,7 @@ def _fullest(lines: Sequence[str], unit: int) -> Disk | None:
 
 
 def mounts(lines: Sequence[str]) -> tuple[Mount, ...]:
-    """Read which mounts a member's data waits for."""
+    """Read which mounts a member's data waits for, from lines of `UNIT PATH`."""
     entries = (line.partition(" ") for line in dict.fromkeys(lines))
     return tuple(
         Mount(untrusted.clean(unit), untrusted.clean(path))
@@ -73,7 +74,7 @@ def full(host: HostState) -> bool:
 def few_inodes(host: HostState) -> str:
     """Warn before the inodes run out; empty if there are enough, or it is too late for a warning."""
     usage = host.inodes
-    if usage is None or not FEWEST_INODES <= usage.free < usage.size // 20:
+    if usage is None or not FEWEST_INODES <= usage.free < usage.size // 20:  # warn below 5 %
         return ""
     return (
         f"the disk {usage.mount} on {host.node} has only {usage.free} of {usage.size} inodes left "

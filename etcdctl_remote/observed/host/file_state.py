@@ -26,12 +26,12 @@ class PathState:
     @property
     def orphan(self) -> bool:
         """Whether its owner or group was deleted. A new user or group may then get that id, and so own the path."""
-        return "UNKNOWN" in (self.owner, self.group)
+        return "UNKNOWN" in (self.owner, self.group)  # what `stat` prints for an id without a name
 
     def takes_files_of(self, user: str) -> bool:
         """Whether a user, with a group of the same name, can create files here. A link is assumed to allow it."""
         if self.owner == user:
-            needed = 0o300
+            needed = 0o300  # write and enter
         elif self.group == user:
             needed = 0o030
         else:
@@ -40,7 +40,7 @@ class PathState:
         return self.kind == "link" or (self.kind == "directory" and may_create)
 
     def holds_files_for(self, user: str) -> bool:
-        """Whether root's files there are safe, and a user with a group of the same name can reach them."""
+        """Whether only root can change this directory, and a user with a group of the same name can enter it."""
         may_enter = self.mode & (0o010 if self.group == user else 0o001)
         writable = self.mode & (0o002 if self.group == "root" else 0o022)
         return self.owner == "root" and not writable and bool(may_enter)

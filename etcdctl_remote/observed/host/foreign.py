@@ -78,6 +78,7 @@ def _records(lines: Sequence[str]) -> list[dict[str, list[str]]]:
     records: list[dict[str, list[str]]] = []
     for line in lines:
         key, equals, value = line.partition("=")
+        # A record begins with process=PID, or idle=DIRECTORY for a stopped etcd.
         if key in ("process", "idle"):
             records.append({})
         if equals and records:

@@ -58,7 +58,7 @@ class KubeObject:
     failures: tuple[bytes, ...] = ()
     """Of a namespace: what the controller that deletes its objects reports as failed."""
     versions: tuple[bytes, ...] = ()
-    """Of a definition: the versions of its custom resource."""
+    """Of a CustomResourceDefinition: the versions of its custom resource."""
 
     @property
     def opaque(self) -> bool:
@@ -68,6 +68,7 @@ class KubeObject:
     def is_named_by(self, owner: OwnerReference) -> bool:
         """Whether a reference with this object's name refers to it. Without a UID, the resource must fit the kind."""
         if self.opaque:
+            # The kind `NetworkPolicy` has the resource `networkpolicies`.
             return self.place.plural.startswith(owner.kind.lower().removesuffix(b"y"))
         return self.uid == owner.uid
 
@@ -128,7 +129,7 @@ def _service(service: KubeObject, body: Fields) -> KubeObject:
     ips = [*body.texts(_SPEC, (3, "clusterIP")), *body.texts(_SPEC, (18, "clusterIPs"))]
     ports = body.numbers(_SPEC, (1, "ports"), (5, "nodePort"))
     ports += body.numbers(_SPEC, (12, "healthCheckNodePort"))
-    addresses = [ip for ip in ips if ip not in (b"", b"None")]
+    addresses = [ip for ip in ips if ip not in (b"", b"None")]  # `None`: a headless Service
     addresses += [b"%d" % port for port in ports if 0 < port <= _HIGHEST_PORT]
     return replace(service, addresses=tuple(dict.fromkeys(addresses)))
 

@@ -53,7 +53,7 @@ class KubePlace(NamedTuple):
 
     @property
     def plural(self) -> bytes:
-        """The resource as kubectl calls it, but for a few old ones such as `minions`."""
+        """The resource as kubectl calls it. A few old names differ: nodes are stored as `minions`."""
         return b"services" if self.resource == SERVICES else self.resource.rpartition(b"/")[2]
 
     def key_of(self, resource: bytes, name: bytes, namespace: bytes = b"") -> bytes:

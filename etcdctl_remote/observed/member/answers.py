@@ -109,9 +109,9 @@ class MemberConnections:
         return not isinstance(self._refused, Disabled | None) or self._login() is not None
 
     def needs_etcdctl(self, node: str) -> bool:
-        """Whether to ask by `etcdctl` too.
+        """Whether to ask by `etcdctl` too, because our last request to this node has failed.
 
-        Never with a login: each call would make etcd hash a password, and a learner refuses a login.
+        That is never done with a login: each call would make etcd hash a password, and a learner refuses a login.
         """
         return node in self.given_up and self._login() is None
 
@@ -125,7 +125,7 @@ class MemberConnections:
         never sent one (`Server.Shutdown` of Go's net/http).
         """
         login = self._login()
-        if not (login or self._refused):
+        if not (login or self._refused):  # otherwise only gRPC can work
             try:
                 with close_on_failure(
                     self._gateway(host, address, port, wait, may_relay=may_relay)
@@ -158,7 +158,7 @@ class MemberConnections:
                 )
 
     def reaches(self, host: Host, address: str, port: int) -> bool:
-        """Whether the member takes a connection. That also shows whether it has auth on: see `auth_seen`."""
+        """Whether the member takes a connection. The attempt also finds out whether auth is on: see `auth_seen`."""
         opening = self._opening.pop(host.name, None)
         return opening.result() if opening else self._open(host, address, port)
 
@@ -197,7 +197,7 @@ class MemberConnections:
 def ask_status_and_members(gateway: MemberApi, *, quorum: bool = True) -> Answers:
     """Ask for the status and the member list; raises `ERRORS`.
 
-    With `quorum`, the list proves one. etcd 3.4 returns it from memory, so there we also make a linearizable read.
+    With `quorum`, an answer proves that the member has a quorum. etcd 3.4 lists from memory, so there a read is added.
     """
     try:
         endpoint = etcdctl.status(_with_numbers(gateway.ask(STATUS, {})))

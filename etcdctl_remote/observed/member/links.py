@@ -97,6 +97,7 @@ class LinkProbe:
         return replace(state, hosts=hosts)
 
     def _can_try(self, link: PeerLink, generation: Generation | None) -> bool:
+        # A link that the metrics report as down is tried with TLS, which needs the member's peer certificate.
         return link.node in self.fleet.hosts and (
             link.reported or bool(credential_to_present(generation, (link.node, Kind.PEER)))
         )
@@ -125,7 +126,7 @@ def _peer_accepts(host: Host, url: str, generation: Generation) -> bool:
 def _is_blocked(host: Host, pid: int, url: str) -> bool:
     """Whether it is certain that the member does not reach this address.
 
-    The second attempt also keeps a busy host, or one lost packet, from looking like a firewall.
+    A blocked connection is repeated as etcd's user. So neither a busy host nor a lost packet looks like a firewall.
     """
     return _try(host, url) in BLOCKED and not opens_for_etcd(
         host, Reader("nobody", pid=pid), _destination(url)

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 
 LEVELS = ("debug", "info", "warn", "error")
 _CAPNSLOG = re.compile(r"[-0-9]{10} [:.0-9]{8,15} ([DINWEC]) \| (.*)", re.S)
-"""The text form of etcd 3.4."""
+"""The text form of etcd 3.4: `DATE TIME LETTER | MESSAGE`. The letter is the level."""
 _LETTERS = {"D": "debug", "W": "warn", "E": "error", "C": "fatal"}
 _CRASH = re.compile(
     r"panic: |fatal error: |Failed to start |.{0,80}: (Failed with result|Main process exited)"

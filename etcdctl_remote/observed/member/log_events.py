@@ -21,7 +21,7 @@ SECONDS = 5
 """The time limit for reading a journal. Older lines, which are not reached in that time, are left out."""
 LINES = 5000
 """How many lines are read of a log that is not in the journal, and so is filtered on this computer."""
-_LINE = re.compile(r"([0-9]{1,10}\.[0-9]{6}) \S+ (\S+?)\[[0-9]+\]: (.*)")
+_LINE = re.compile(r"([0-9]{1,10}\.[0-9]{6}) \S+ (\S+?)\[[0-9]+\]: (.*)")  # TIME HOST PROGRAM[PID]: MESSAGE
 _DURATION = re.compile(r"([0-9]{1,12}(?:\.[0-9]{1,9})?)(h|ms|m|s|µs|ns)")
 _UNITS = {"h": 3600.0, "m": 60.0, "s": 1.0, "ms": 1e-3, "µs": 1e-6, "ns": 1e-9}
 
@@ -41,10 +41,10 @@ class EventKind(enum.Enum):
     PEER_LOST = "peer became inactive"
     PEER_BACK = "peer became active"
     REJECTED = "rejected connection"
-    """Not if the connection has only opened and closed, and not on the peer port if etcd names the port."""
+    """Left out if the connection has only opened and closed, or if etcd says that it was to the peer port."""
     LOGIN_FAILED = "invalid authentication was requested"
     WRITE_DENIED = "failed to apply request"
-    """Only if etcd's auth has denied it."""
+    """Counts only if etcd's auth has denied the request."""
     GATEWAY_FAILED = "grpc: addrConn.createTransport failed"
     """etcd's own JSON gateway could not connect to it. gRPC writes no JSON."""
     SERVER_STARTS = "starting an etcd server"
@@ -77,6 +77,7 @@ _TEXTS = (
     *(kind.value for kind in EventKind if kind is not EventKind.WRITE_DENIED),
     *plain_log.TEXTS,
 )
+"""What `diagnose/log.sh` looks for. `A&B` matches a line that has both texts, and a leading `!` drops such a line."""
 
 
 @dataclass(frozen=True)
@@ -101,7 +102,7 @@ class LogEvent:
 
 @dataclass(frozen=True)
 class Log:
-    """Events, oldest first. Of a frequent kind, only some are included."""
+    """Events, oldest first. If one kind is very frequent, the host sends only some of its lines."""
 
     events: tuple[LogEvent, ...] = ()
     complete_since: float = 0.0

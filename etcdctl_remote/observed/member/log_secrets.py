@@ -1,7 +1,7 @@
 """Take the secrets out of what etcd and systemd log. Every reader of a member's log passes its lines through here. Pure.
 
-Both repeat what they were given: variables, command lines, and the lines of a unit that they cannot parse. A value
-stays only if it belongs to a setting of etcd that holds no secret.
+etcd and systemd repeat what they were given: variables, command lines, and the lines of a unit that they cannot parse.
+A value stays only if it belongs to a setting of etcd that holds no secret.
 """
 
 from __future__ import annotations
@@ -51,7 +51,7 @@ def is_shown(flag: str) -> bool:
 
 
 def _is_secret(name: str) -> bool:
-    if name in ("initial-cluster-token", "auth-token-ttl"):
+    if name in ("initial-cluster-token", "auth-token-ttl"):  # no secrets, despite the word `token`
         return False
     return name in ("discovery", "discovery-url", "discovery-user") or bool(_SECRET_WORDS.search(name))
 

@@ -43,7 +43,7 @@ def case_matched(cluster: ClusterSpec, state: ClusterState) -> ClusterState:
         members = host.members and respell_all(host.members)
         host = replace(host, members=members, own_members=respell_all(host.own_members))
         if host.installed:
-            pairs = (pair.partition("=") for pair in host.installed.listed)
+            pairs = (pair.partition("=") for pair in host.installed.listed)  # NAME=URL
             initial = tuple(f"{name}={respell(url)}" for name, _, url in pairs)
             host = replace(host, installed=replace(host.installed, listed=initial))
         return host

@@ -29,7 +29,7 @@ def buckets(text: str, name: str) -> Buckets:
 
 
 def percentile(share: float, later: Buckets, earlier: Buckets) -> float | None:
-    """Estimate a percentile of what was observed between two readings, as Prometheus does; None if nothing was."""
+    """Estimate a percentile of the samples between two readings, as Prometheus does; None if there are no samples."""
     counts = {bound: count - earlier.get(bound, 0) for bound, count in sorted(later.items())}
     rank = share * counts.get(math.inf, 0)
     if rank <= 0:

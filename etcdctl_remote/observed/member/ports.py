@@ -35,10 +35,10 @@ def as_running(cluster: ClusterSpec, host: HostState) -> ClusterSpec:
     current = replace(cluster, ports=ports_of(host, cluster.ports), tls=host.unit.tls or cluster.tls)
     if not bound:
         return current
-    advertise = dialled if dialled not in ("", bound) else None
+    advertise = dialled if dialled not in ("", bound) else None  # only set if it differs
 
     def as_bound(node: NodeSpec) -> NodeSpec:
-        same = advertise == (node.advertise or "").lower()
+        same = advertise == (node.advertise or "").lower()  # then keep the inventory's upper and lower case
         return replace(node, address=bound, advertise=node.advertise if same else advertise)
 
     nodes = tuple(as_bound(node) if node.name == host.node else node for node in cluster.nodes)
@@ -48,7 +48,7 @@ def as_running(cluster: ClusterSpec, host: HostState) -> ClusterSpec:
 def outdated_binds(cluster: ClusterSpec, state: ClusterState) -> dict[str, str]:
     """Find members that bind another address than the inventory's, by their process or else their unit.
 
-    If they advertise a name, the member list does not show that.
+    Returns the bound address by node. The member list cannot show this difference if the members advertise DNS names.
     """
     addresses = {}
     for node in cluster.nodes:

@@ -16,7 +16,7 @@ from ..connectivity.sockets import as_address
 from .log_events import EventKind, Log, LogEvent
 
 RECENT = 30.0
-"""Seconds after its last rejection for which a client counts as still trying, plus twice its longest pause."""
+"""A client counts as still trying for this many seconds after its last rejection, plus twice its longest pause."""
 SHOWN = 5
 """How many clients a report names."""
 _CERTIFICATE_REASON = re.compile(r"certificate: x509: (.*?)(?:: | \(|$)")
@@ -58,7 +58,7 @@ class RejectedClient:
 
     @property
     def count(self) -> int:
-        """The number of rejections. Every member logs the same denied write, so without an address only one counts."""
+        """The number of rejections. Every member logs a denied write, which has no address: count one member's."""
         by_node = Counter(rejection.node for rejection in self.rejections)
         return by_node.total() if self.last.address else max(by_node.values())
 
@@ -105,7 +105,7 @@ def _connections(cluster: ClusterSpec, node: str, log: Log) -> Iterator[Rejectio
     gateway_fails = bool(log.of(EventKind.GATEWAY_FAILED))
     for event in log.of(EventKind.REJECTED):
         address = as_address(event.get("remote-addr").rpartition(":")[0].strip("[]"))
-        names_port = "client endpoint" in event.text
+        names_port = "client endpoint" in event.text  # later versions say which port it was
         if not address or event.get("server-name") == PROBE_NAME or (address in peers and not names_port):
             continue
         who = f"{'the client' if names_port else 'a client or peer'} at {address}"
@@ -134,7 +134,7 @@ def _quote(text: str) -> str:
 
 
 def group_by_client(all_rejections: Iterable[Rejection]) -> list[RejectedClient]:
-    """Group by client and reason, the most frequent first. A single rejection may be somebody's test."""
+    """Group by client and reason, the most frequent first. A single rejection is dropped: it may be somebody's test."""
     groups: dict[tuple[str, str], list[Rejection]] = defaultdict(list)
     for rejection in sorted(all_rejections, key=lambda rejection: rejection.at):
         groups[rejection.address or rejection.who, rejection.reason].append(rejection)
