@@ -61,7 +61,7 @@ class DatabaseState(NamedTuple):
     def meta_pages(self) -> bytes:
         """Return the first two pages of a file that has only this state. bbolt finds the free pages itself."""
         fields = (MAGIC, VERSION, self.page_size, self.root, _NO_FREE_LIST, self.pages, self.transaction)
-        without_checksum = _META.pack(*fields, 0)[:-8]
+        without_checksum = _META.pack(*fields, 0)[:-8]  # the checksum is the last 8 bytes
         meta = _META.pack(*fields, _fnv(without_checksum))
         pages = (PAGE.pack(number, _META_PAGE, 0, 0) + meta for number in (0, 1))
         return b"".join(page.ljust(self.page_size, b"\0") for page in pages)
@@ -70,7 +70,7 @@ class DatabaseState(NamedTuple):
 def read_states(file: BinaryIO) -> list[DatabaseState]:
     """Return the states of a file, the newest first. A crash may have torn one of the two meta pages."""
     states = []
-    for offset in (0, *PAGE_SIZES):
+    for offset in (0, *PAGE_SIZES):  # the second meta page follows the first, whose size is not known yet
         data = os.pread(file.fileno(), _META.size, offset + PAGE.size).ljust(_META.size, b"\0")
         magic, version, page_size, root, _, pages, transaction, checksum = _META.unpack(data)
         is_at_its_place = page_size in PAGE_SIZES and offset in (0, page_size)
@@ -98,7 +98,7 @@ class Database:
         if self.state.pages * self.state.page_size > os.fstat(self._descriptor).st_size:
             raise Malformed("it ends before its last page")
         self._page_is_read = bytearray(self.state.pages)
-        self.used = 2 * self.state.page_size
+        self.used = 2 * self.state.page_size  # the two meta pages
         """Bytes of the pages read so far. Once all buckets are read, the other pages are free."""
 
     def buckets(self) -> Iterator[tuple[bytes, Iterator[Entry]]]:
@@ -130,7 +130,7 @@ class Database:
                     raise Malformed("its branches name more pages than it has")
 
     def _page(self, number: int) -> bytes:
-        if not 2 <= number < len(self._page_is_read):
+        if not 2 <= number < len(self._page_is_read):  # 0 and 1 are the meta pages
             raise Malformed(f"page {number} lies outside the file")
         page_size = self.state.page_size
         page = os.pread(self._descriptor, page_size, number * page_size)

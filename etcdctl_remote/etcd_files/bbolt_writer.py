@@ -20,7 +20,7 @@ _CHILDREN = 100
 def write_database(path: Path, buckets: Mapping[bytes, Iterable[Pair]]) -> DatabaseState:
     """Write a database with these buckets. The entries of each bucket must come in the order of their keys."""
     with path.open("wb") as file:
-        file.seek(2 * _PAGE_SIZE)
+        file.seek(2 * _PAGE_SIZE)  # leave room for the two meta pages
         heads = [(name, BUCKET_HEAD.pack(_write_tree(file, buckets[name], 0))) for name in sorted(buckets)]
         root = _write_tree(file, heads, BUCKET)
         state = DatabaseState(transaction=1, page_size=_PAGE_SIZE, root=root, pages=file.tell() // _PAGE_SIZE)
@@ -60,7 +60,7 @@ def _write_leaf(file: BinaryIO, pairs: Sequence[Pair], flags: int) -> _Child:
     offset = len(pairs) * ELEMENT.size
     for key, value in pairs:
         table.append(ELEMENT.pack(flags, offset, len(key), len(value)))
-        offset += len(key) + len(value) - ELEMENT.size
+        offset += len(key) + len(value) - ELEMENT.size  # each offset counts from its own element
     first_key, _ = pairs[0] if pairs else (b"", b"")
     return first_key, _write_page(file, LEAF, table, chain(*pairs))
 

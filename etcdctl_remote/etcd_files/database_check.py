@@ -30,7 +30,7 @@ from .bbolt import (
 )
 
 REVISION = re.compile(rb".{8}_.{8}t?", re.DOTALL)
-"""The name of an entry in the bucket `key`. The name of a deletion ends with `t`."""
+"""The name of an entry in the bucket `key`: `MAIN_SUB`, two numbers of 8 bytes. A deletion's name ends with `t`."""
 _SECTOR = 512
 _ZERO_SECTOR = bytes(_SECTOR)
 _END_OF_REVISION = b"_" + bytes(8)
@@ -38,12 +38,12 @@ _END_OF_REVISION = b"_" + bytes(8)
 _FEW_ZEROS = bytes(64)
 """Python finds a short run of zeros much faster than a whole sector."""
 _ZEROS = re.compile(rb"\0*")
-_KEY = 1
+_KEY = 1  # this and the next two are fields of etcd's message `KeyValue`
 _MODIFIED = 3
 _VALUE = 5
 _PUT_NAME = 17
 """Bytes of the name of a put. A deletion's name has a `t` after them."""
-_NUMBER = rb"[\x80-\xff]{0,9}[\0-\x7f]"
+_NUMBER = rb"[\x80-\xff]{0,9}[\0-\x7f]"  # a varint of protobuf
 _AFTER_KEY = re.compile(rb"\x10%b\x18(%b)\x20%b\x2a(%b)" % (4 * (_NUMBER,)))
 """The fields of a put behind its key: the revision of creation, this revision, the version, and the value's size."""
 _varint = lru_cache(maxsize=10_000)(protobuf.varint)
@@ -70,7 +70,7 @@ class AppliedPosition:
 
 
 def check_state(path: Path, state: DatabaseState, sent: Callable[[int], None]) -> AppliedPosition:
-    """Raise Malformed unless the state is sound. `sent` gets the size of each page."""
+    """Raise Malformed unless the state is sound. `sent` reports progress: it gets the size of each page."""
     history = _History()
     small_buckets: dict[bytes, dict[bytes, bytes]] = {name: {} for name in _SMALL_BUCKETS}
     with path.open("rb") as file:
@@ -117,7 +117,7 @@ def key_of(name: bytes, message: bytes) -> bytes:
 
 def _is_plain_put(message: bytes, revision: int) -> bool:
     """Recognise a sound put with a short key and no lease, several times faster than `key_of` decodes it."""
-    has_short_key = b"\x0a\x00" < message[:2] < b"\x0a\x80"
+    has_short_key = b"\x0a\x00" < message[:2] < b"\x0a\x80"  # the key's tag, then a length of one byte
     fields = _AFTER_KEY.match(message, 2 + message[1]) if has_short_key else None
     return fields is not None and fields.groups() == (_varint(revision), _varint(len(message) - fields.end()))
 
@@ -207,7 +207,10 @@ def _children(branch: bytes) -> dict[int, bytes]:
 
 
 class _ZeroRuns:
-    """Tells a lost sector from zeros that a client has written: a lost one begins or ends at a sector's border."""
+    """Tells a lost sector from zeros that a client has written: a lost one begins or ends at a sector's border.
+
+    Zeros at a border count as damage only if their run is longer than every run elsewhere.
+    """
 
     def __init__(self) -> None:
         self._longest_written = 0

@@ -78,7 +78,7 @@ def _whole_buckets(database: Database) -> Iterator[tuple[bytes, list[Pair]]]:
 
 
 def _leaves(file: BinaryIO, sent: Callable[[int], None]) -> Iterator[tuple[int, bytes]]:
-    """List the leaves with their offsets. A free page may claim an overflow that others use now, so none is skipped."""
+    """List the leaves with their offsets. Overflow pages are tried too: a free page may claim some that others use now."""
     size = os.fstat(file.fileno()).st_size
     bytes_left = _READ_LIMIT * size
     for offset in range(0, size, _SMALLEST_PAGE):

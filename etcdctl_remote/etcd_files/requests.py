@@ -8,17 +8,17 @@ from collections.abc import Iterator
 from ..etcd_api import protobuf
 from ..etcd_api.protobuf import bytes_at
 
-_V2 = 2
+_V2 = 2  # these numbers are fields of `InternalRaftRequest`
 _FIRST_ABOUT_MEMBERS = 1300
 _WRITES = (4, 5)
 """The fields of a put and a deletion."""
 _TRANSACTION = 6
 _LEASE_REVOCATION = 9
 _NEW_USER = 1100
-_BRANCHES = (2, 3)
-_WRITES_IN_TRANSACTION = (2, 3)
-_NESTED = 4
-_DEEPEST = 8
+_BRANCHES = (2, 3)  # the fields `success` and `failure` of a transaction
+_WRITES_IN_TRANSACTION = (2, 3)  # a put and a deletion in one of its operations
+_NESTED = 4  # a transaction in one of its operations
+_DEEPEST = 8  # the most levels of nested transactions that are read
 _V2_WRITE = re.compile(
     rb"\x08[\x80-\xff]{0,9}[\0-\x7f]\x12(?:\x03PUT|\x04POST)\x1a[\x80-\xff]{0,4}[\0-\x7f]/1"
 )

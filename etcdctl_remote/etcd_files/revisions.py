@@ -17,7 +17,7 @@ from ..etcd_api import protobuf
 from ..values import untrusted
 from .bbolt import Database, Entry, Malformed
 
-_KEY = 1
+_KEY = 1  # this and the next two are fields of `KeyValue`
 _VALUE = 5
 _LEASE = 6
 _LEASE_BYTES = 11
@@ -42,7 +42,7 @@ class Revision(NamedTuple):
     @property
     def leased(self) -> bool:
         """Whether the key has a lease. The lease is the last field, so most messages need no parsing."""
-        if _LEASE << 3 not in self.encoded[-_LEASE_BYTES:]:
+        if _LEASE << 3 not in self.encoded[-_LEASE_BYTES:]:  # the field's tag
             return False
         return bool(dict(protobuf.fields(self.encoded)).get(_LEASE))
 

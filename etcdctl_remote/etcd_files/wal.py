@@ -19,7 +19,7 @@ import google_crc32c
 from ..etcd_api import protobuf
 from ..etcd_api.protobuf import bytes_at, number_at
 
-METADATA = 1
+METADATA = 1  # this and the next four are the types of a record
 ENTRY = 2
 STATE = 3
 CRC = 4
@@ -121,13 +121,13 @@ class Reading:
             if self._ends + frame_size > MAX_FILE_BYTES:
                 self.ended = True
                 break
-            if length and offset + frame_size > len(self._unread):
+            if length and offset + frame_size > len(self._unread):  # wait for the rest of this frame
                 break
             record = bytes(self._unread[offset + _FRAME : offset + _FRAME + size])
-            if size < 2 or self._is_torn(record):
+            if size < 2 or self._is_torn(record):  # the zeros after the last record have size 0
                 self.ended = True
                 break
-            if record[_TYPE_BYTE] == SNAPSHOT and number_at(_data_fields(record), 2) == RESTORED:
+            if record[_TYPE_BYTE] == SNAPSHOT and number_at(_data_fields(record), 2) == RESTORED:  # its term
                 self._restored = True
             if self._last:
                 self._last_by_type[self._last[_TYPE_BYTE]] = self._last
@@ -157,8 +157,8 @@ class Reading:
         state = _data_fields(last_by_type.get(STATE, b""))
         snapshot = _data_fields(last_by_type.get(SNAPSHOT, b""))
         metadata = _data_fields(last_by_type.get(METADATA, b""))
-        end_of_entries = (number_at(entry, 3), number_at(entry, 2))
-        end_of_snapshot = (number_at(snapshot, 1), number_at(snapshot, 2))
+        end_of_entries = (number_at(entry, 3), number_at(entry, 2))  # index and term
+        end_of_snapshot = (number_at(snapshot, 1), number_at(snapshot, 2))  # index and term
         index, term = max(end_of_entries, end_of_snapshot)
         return Tail(
             term=term,
@@ -180,7 +180,7 @@ def read_ids(head: bytes) -> tuple[int, int] | None:
         (length,) = struct.unpack_from("<q", head, offset)
         end = offset + _FRAME + (length & _SIZE_BITS)
         record = dict(protobuf.fields(head[offset + _FRAME : end]))
-        if record.get(1) == METADATA and isinstance(data := record.get(3), bytes):
+        if record.get(1) == METADATA and isinstance(data := record.get(3), bytes):  # 1: type, 3: data
             metadata = dict(protobuf.fields(data))
             member_id = number_at(metadata, 1)
             cluster_id = number_at(metadata, 2)
@@ -218,7 +218,7 @@ def encode_record(kind: int, data: bytes, before: int) -> tuple[bytes, int]:
     """Encode the record that follows the checksum `before`; return it with its own checksum."""
     checksum = crc32c(data, before)
     record = protobuf.message({1: kind, 2: checksum, 3: data})
-    padding = -len(record) % 8
+    padding = -len(record) % 8  # the length's top byte has the padding, and a set top bit if there is any
     length = len(record) | ((0x80 | padding) << 56 if padding else 0)
     return struct.pack("<Q", length) + record + bytes(padding), checksum
 

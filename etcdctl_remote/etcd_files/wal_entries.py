@@ -18,7 +18,7 @@ from .wal_records import DAMAGE, LogRecord, has_unused_end, read_data, read_reco
 
 _FIRST_TERM = 1
 """The term that a new or restored cluster begins with. The first election starts the next term."""
-_HIGHEST = 1 << 62
+_HIGHEST = 1 << 62  # no real index or term is this high
 # The fields of a raft entry. Its type is 0 unless it changes the members.
 _ENTRY_TYPE = 1
 _ENTRY_TERM = 2
@@ -144,13 +144,13 @@ class MemberLog:
         if record.kind == DAMAGE:
             self.first_damaged = self.first_damaged or self.files[file_number]
             self._note_gap()
-        elif record.kind == CRC and record.checksum != self._checksum and self._indexes:
+        elif record.kind == CRC and record.checksum != self._checksum and self._indexes:  # records are lost
             self._note_gap()
         elif record.kind == METADATA:
             self.member_id = number_at(fields, 1)
             self.cluster_id = number_at(fields, 2)
         elif record.kind == STATE:
-            self.committed = number_at(fields, 3)
+            self.committed = number_at(fields, 3)  # the commit index of raft's HardState
         elif record.kind == SNAPSHOT:
             self._take_snapshot(index=number_at(fields, 1), term=number_at(fields, 2))
         elif record.kind == ENTRY:

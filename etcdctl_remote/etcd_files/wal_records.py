@@ -53,7 +53,7 @@ def read_records(path: Path) -> Iterator[LogRecord]:
 def read_data(file: BinaryIO, offset: int) -> bytes:
     """Read the data of a record that `read_records` has listed."""
     file.seek(offset)
-    size = int.from_bytes(file.read(_FRAME)[:7], "little")
+    size = int.from_bytes(file.read(_FRAME)[:7], "little")  # the eighth byte is about the padding
     return bytes_at(dict(protobuf.fields(file.read(min(size, MAX_FILE_BYTES)))), 3)
 
 
@@ -82,7 +82,7 @@ def _record_at(content: bytes, offset: int) -> tuple[LogRecord | None, int]:
     head = _START.match(content, start, end) if end <= len(content) else None
     if head is None:
         return None, offset
-    data_size = sum((byte & 0x7F) << 7 * place for place, byte in enumerate(head[1] or b""))
+    data_size = sum((byte & 0x7F) << 7 * place for place, byte in enumerate(head[1] or b""))  # a varint
     if head.end() + data_size != end:
         return None, offset
     checksum = number_at(dict(protobuf.fields(head[0])), 2) & 0xFFFFFFFF
