@@ -17,7 +17,7 @@ from ..errors import Damaged, Refused, mark_unchanged
 from ..values.quantities import size
 from ..values.untrusted import line
 
-_NUMBERS = "[0-9a-f]{16}-[0-9a-f]{16}"
+_NUMBERS = "[0-9a-f]{16}-[0-9a-f]{16}"  # SEQUENCE-INDEX of a log file, TERM-INDEX of a snapshot
 _NAME = re.compile(rf"db|[0-9a-f]{{16}}\.snap\.db|{_NUMBERS}\.(wal|snap)(\.broken)?")
 _FOLDERS = ("member/snap", "member/wal", "snap", "wal")
 _EXPECTED = "give the folder that has `member` in it, or a tar archive of that folder"

@@ -17,7 +17,7 @@ from ..observed.data.v2_store import snapshot_has_keys
 from .files import MemberFiles
 from .method import EMPTY, Base, Outcome, SalvageMethod, choose_method
 
-Sent = Callable[[int], None]
+Sent = Callable[[int], None]  # reports progress: gets the number of bytes just read
 _STATE_TITLES = ("the newest state of the database", "the state before it")
 LISTED_KEYS = 10_000
 
@@ -93,7 +93,7 @@ class Examination:
         """List the keys of the readable entries that cannot be recovered, up to `LISTED_KEYS`."""
         requests = self.log.requests(after=self.method().last)
         if self.cut_off:
-            before_cut = self.cut_off.extent.stretches[0]
+            before_cut = self.cut_off.extent.stretches[0]  # the entries up to the first damage
             requests = chain(self.cut_off.requests(after=before_cut[-1]), requests)
         keys: set[bytes] = set()
         for key in chain.from_iterable(map(written_keys, requests)):
@@ -119,9 +119,9 @@ def examine(files: MemberFiles, sent: Sent) -> Examination:
 
 
 def _doubt_first_start(findings: Examination) -> None:
-    """Rule out an empty database as the base, if the damaged one has more revisions than the log has entries.
+    """Rule out a replay onto an empty database, if the damaged one has more revisions than the log has entries.
 
-    If the log is deleted, etcd begins a new one, as at its first start. An entry adds at most one revision.
+    After its log was deleted, etcd begins a new one that looks like a first start. An entry adds at most one revision.
     """
     method = findings.method()
     database = findings.files.database
@@ -180,7 +180,7 @@ def _add_bases(findings: Examination, path: Path, title: str, sent: Sent) -> Non
 def _is_foreign(applied: AppliedPosition, log: MemberLog) -> bool:
     """Whether a state is from another cluster than the log, or from before a restore, which begins the indexes anew."""
     lacks_this_member = bool(log.member_id and applied.members) and log.member_id not in applied.members
-    terms = {applied.term, log.term_at(applied.index)} - {0}
+    terms = {applied.term, log.term_at(applied.index)} - {0}  # 0 is unknown; known terms must agree
     return lacks_this_member or len(terms) > 1
 
 
@@ -221,6 +221,6 @@ def _consider_uncut_log(findings: Examination, sent: Sent) -> None:
     if database_is_ahead and original.reached > present_end:
         findings.log = uncut
         findings.extent = _extent(findings.files, uncut)
-    elif original.reached > original.stretches[0][-1]:
+    elif original.reached > original.stretches[0][-1]:  # the original has entries after its first gap
         findings.cut_off = uncut
         findings.extent = replace(findings.extent, ends_cleanly=False)

@@ -18,7 +18,7 @@ class Outcome(StrEnum):
     EVERYTHING = "everything"
     EARLIER_STATE = "earlier-state"
     """A state that the cluster really had. Later writes are lost, or may be."""
-    PARTIAL = "partial"
+    PARTIAL = "partial"  # whatever can be read; the cluster may never have had this state
     NOTHING = "nothing"
 
 
@@ -27,7 +27,7 @@ class Base:
     """A sound state, on which the log can be replayed."""
 
     applied: AppliedPosition
-    place: tuple[Path, DatabaseState] | None = None
+    place: tuple[Path, DatabaseState] | None = None  # its file and meta page; None for `EMPTY`
     is_previous: bool = False
     """Whether the file also has a newer state, which is damaged."""
 

@@ -1,4 +1,4 @@
-"""Have a real etcd apply the log to a base.
+"""Have a real etcd apply a member's log to a base: a sound state of its database, or an empty one.
 
 The base is restored as one of two members, and gets a new log that has the old requests as committed entries. Without the
 other member there is never a leader, so no lease expires and nothing is added. The last entry removes the member: etcd
@@ -42,9 +42,9 @@ _REPLAYING_MEMBER = member_id(["unix://peer:0"], "salvage")
 _ABSENT_MEMBER = member_id(["unix://absent:0"], "salvage")
 _MEMBERS = (_REPLAYING_MEMBER, _ABSENT_MEMBER)
 _TERM = 1
-_REQUEST = 0
+_REQUEST = 0  # this and the next are the types of a raft entry
 _MEMBER_CHANGE = 1
-_REMOVE = 1
+_REMOVE = 1  # the type of a ConfChange that removes a member
 
 
 def write_base(base: Base, folder: Path) -> None:
@@ -68,19 +68,19 @@ def write_log(requests: Iterable[bytes], folder: Path) -> None:
 
 
 def _records(requests: Iterable[bytes]) -> Iterator[tuple[int, bytes]]:
-    """Yield the kind and data of each record of the new log."""
+    """Yield the kind and data of each record of the new log. The numbers are fields of protobuf."""
     # A restore writes one entry for each member, and then a snapshot at that index.
     index = len(_MEMBERS)
     voters = b"".join(protobuf.message({1: member}) for member in sorted(_MEMBERS))
     yield wal.CRC, b""
     yield wal.METADATA, protobuf.message({1: _REPLAYING_MEMBER, 2: cluster_id(_MEMBERS)})
-    yield wal.SNAPSHOT, protobuf.message({1: index, 2: _TERM, 3: voters})
-    removal = (_MEMBER_CHANGE, protobuf.message({1: 0, 2: _REMOVE, 3: _REPLAYING_MEMBER}))
+    yield wal.SNAPSHOT, protobuf.message({1: index, 2: _TERM, 3: voters})  # index, term, members
+    removal = (_MEMBER_CHANGE, protobuf.message({1: 0, 2: _REMOVE, 3: _REPLAYING_MEMBER}))  # id, type, member
     entries = ((_REQUEST, request) for request in requests)
     for kind, data in chain(entries, [removal]):
         index += 1
-        yield wal.ENTRY, protobuf.message({1: kind, 2: _TERM, 3: index, 4: data})
-    yield wal.STATE, protobuf.message({1: _TERM, 2: 0, 3: index})
+        yield wal.ENTRY, protobuf.message({1: kind, 2: _TERM, 3: index, 4: data})  # type, term, index, data
+    yield wal.STATE, protobuf.message({1: _TERM, 2: 0, 3: index})  # term, vote, commit index
 
 
 def replay_here(programs: Path, folder: Path) -> None:
@@ -108,7 +108,7 @@ def replay_on_host(host: Host, programs: str, folder: Path) -> None:
             tar.add(folder / name, name)
             (folder / name).unlink()
     need = 2 * upload.stat().st_size + MARGIN
-    words = (programs, f"{Layout.OWN}/salvage.new", str(need >> 10))
+    words = (programs, f"{Layout.OWN}/salvage.new", str(need >> 10))  # the needed room in KiB
     command = Command(scripts.load("salvage/replay"), words, "replay the log", timeout=restore_timeout(need))
     errors = ErrorTail()
     with upload.open("rb") as stdin, (folder / RESULT).open("wb") as result:
