@@ -19,7 +19,7 @@ _PARSE_TASKS = Program.parse_tasks
 def patch_invoke() -> None:
     """Patch Invoke's classes: its program is running already when it loads `tasks.py`.
 
-    `invoke --help` exits before that, so only `invoke` and `invoke help` show the tasks by subject.
+    `invoke --help` exits before `tasks.py` is loaded, so only `invoke` and `invoke help` show the tasks by subject.
     """
     ParseError.__str__ = _explain_error  # type: ignore[method-assign,assignment]
     Program.print_help = _print_help  # type: ignore[method-assign,assignment]

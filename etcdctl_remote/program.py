@@ -135,7 +135,7 @@ def _exit_on_wrong_usage() -> Iterator[None]:
 
 def main() -> None:
     """Run `etcdctl-remote TASK …`."""
-    if os.environ.get("ETCDCTLREMOTE_COMPLETE") and len(sys.argv) > 1:
+    if os.environ.get("ETCDCTLREMOTE_COMPLETE") and len(sys.argv) > 1:  # set by our completion scripts
         from .tasks.completion import candidates
 
         print(*candidates([*rewrite_words(sys.argv[1:-1]), sys.argv[-1]]), sep="\n")

@@ -44,7 +44,7 @@ NO_USER = "CommonName of client"
 """What the gateway answers when auth is enabled, because it does not take the user from a certificate."""
 
 
-_STALE = re.compile("etcdserver: (invalid auth token|revision of auth store is old)")
+_STALE = re.compile("etcdserver: (invalid auth token|revision of auth store is old)")  # a new login helps
 
 
 class Denied(PermissionError):

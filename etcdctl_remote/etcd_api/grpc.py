@@ -95,7 +95,7 @@ class Grpc:
             self._token.text = ""
         login = self._token.login
         answer = self._call(AUTHENTICATE, {"name": login.user, "password": login.password})
-        # While the key for tokens is replaced, this member rejects the one that another thread has just stored.
+        # Use our own token, not the shared one: while the JWT key is replaced, this member may reject another member's.
         fresh_token = answer.get("token", "")
         self._token.text = fresh_token
         return self._call(path, body, fresh_token, receive)
@@ -134,7 +134,7 @@ class Grpc:
             stream_id = self._http.get_next_available_stream_id()
             self._http.send_headers(stream_id, list(headers.items()))
             self._http.increment_flow_control_window(WINDOW, stream_id)
-            message = struct.pack(">BI", 0, len(request)) + request
+            message = struct.pack(">BI", 0, len(request)) + request  # not compressed, and the length
             response_headers, data = self._exchange(stream_id, message, receive)
         except h2.exceptions.H2Error as error:
             raise ConnectionError(f"not a valid gRPC response: {untrusted.line(error, 200)}") from error

@@ -163,7 +163,7 @@ def _encode_value(kind: Any, value: Any) -> int | bytes:
 
 
 def answer_shape(method: Method, body: Mapping[str, Any]) -> Shape:
-    """Return what to read of an answer. With `keys_only`, the revisions are skipped: they would take most of the time."""
+    """Return what to read of an answer. With `keys_only`, skip the revisions: decoding them takes most of the time."""
     return {**method.answer, "kvs": (2, [_KEY])} if body.get("keys_only") else method.answer
 
 

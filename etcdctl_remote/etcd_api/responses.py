@@ -44,7 +44,7 @@ def body_of(stream: AnyStream, outcome: LoggedWork) -> str:
     outcome.result = f"HTTP {response.status}"
     body = response.read(LIMIT)
     if response.getheader("Content-Encoding") == "gzip":
-        body = zlib.decompressobj(16 + zlib.MAX_WBITS).decompress(body, LIMIT)
+        body = zlib.decompressobj(16 + zlib.MAX_WBITS).decompress(body, LIMIT)  # 16: gzip's header
     return body.decode("utf-8", "replace")
 
 

@@ -17,9 +17,9 @@ T = TypeVar("T")
 DEADLINE_FACTOR = 5
 """A whole handshake or response may take this many read timeouts, so that a slow trickle times out too."""
 PROBE_NAME = "etcdctl-remote"
-"""The server name in our connections to an address. etcd logs it with a rejection, which then is known to be ours."""
+"""The server name in our connections to an address. etcd logs it with a rejection, so we recognise our own rejections."""
 _CHAIN = "get_unverified_chain"
-_DER = 2
+_DER = 2  # the value of `_ssl.ENCODING_DER`
 
 
 class Stream:

@@ -13,7 +13,7 @@ from . import durable, shared_files
 FILE = ".gitignore"
 EVERYTHING = ("*",)
 BACKUPS = ("*-[0-9]*T[0-9]*Z.db*",)
-CLIENT_FILES = ("[0-9a-f]" * 16, "current", "loaded")
+CLIENT_FILES = ("[0-9a-f]" * 16, "current", "loaded")  # a folder named by a hash, and two links
 
 
 def ignore(folder: Path, ours: Sequence[str] = EVERYTHING) -> None:

@@ -142,6 +142,7 @@ def put(folder: int, files: Mapping[str, bytes], before: Mapping[str, ExistingFi
 
 def _write(folder: int, name: str, content: bytes, replaced: ExistingFile | None) -> None:
     without_random_suffix, _, _ = name.rpartition(".")
+    # A replacement stays private until it has the old permissions.
     private = replaced or without_random_suffix.endswith(".key")
     with durable.new_file(name, 0o600 if private else 0o644, folder) as file:
         if replaced:
