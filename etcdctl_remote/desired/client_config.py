@@ -73,11 +73,11 @@ def prometheus(
 
 
 def metrics_url(cluster: ClusterSpec, endpoint: str) -> str:
-    """Return where other hosts get the metrics of the member with this client URL."""
+    """Return where other hosts get a member's metrics: at a metrics listener, or else at its client URL `endpoint`."""
     client_url = urlsplit(endpoint)
     port = cluster.ports.metrics
     default = [f"{OWN_ADDRESS}:{port}"] if port else []
-    for entry in cluster.listen.metrics or default:
+    for entry in cluster.listen.metrics or default:  # each is [SCHEME://]HOST[:PORT]
         parts = urlsplit(entry if "://" in entry else f"//{entry}")
         if not is_local(parts.hostname or ""):
             anywhere = parts.hostname in (OWN_ADDRESS, "0.0.0.0", "::")  # noqa: S104

@@ -1,4 +1,4 @@
-"""The files that one client should have. As on nodes, each set is a directory behind the link `current`. Pure."""
+"""The files that one client should have. Each set of files is a directory, and the link `current` selects one. Pure."""
 
 from __future__ import annotations
 
@@ -63,7 +63,7 @@ def client_files(
         contents |= {"username": secrets.login.user.encode(), PASSWORD: secrets.login.password}
         if "patroni.yml" in texts:  # this file then holds the password
             contents["patroni.yml"] = Secret(f"{texts['patroni.yml']}\n".encode())
-    name = generation(contents)
+    name = generation(contents)  # a hash of the contents
     secret_mode = 0o640 if client.group else 0o600
     files = []
     for file, content in sorted(contents.items()):

@@ -21,30 +21,30 @@ class Layout:
     UNITS = "/etc/systemd/system"
     UNIT = f"{UNITS}/etcd.service"
     RELEASES = "/opt/etcd"
-    CURRENT = "pki/current"
+    CURRENT = "pki/current"  # below `config`
     MARKER = "member"  # below `config`
     TOKEN_KEY = "token.key"  # noqa: S105 - a file name
-    LOGIN = "login.key"  # among the certificates, with etcd's auth
+    LOGIN = "login.key"  # among the certificates: the etcd user and password of tasks, if they need one
     BACKUP_DROPIN = f"{UNITS}/etcd-backup.service.d/etcdctl-remote.conf"
     CLIENTS = "/etc/etcd-clients"
     BACKUPS = "/var/backups"
     OWN = "/var/lib/etcdctl-remote"  # for a task's files; unlike in /var/tmp, only root can write here
-    PENDING_CHANGE = f"{OWN}/member-change"
-    LAST_CHANGE = f"{OWN}/last-change"
+    PENDING_CHANGE = f"{OWN}/member-change"  # records an unfinished change of members
+    LAST_CHANGE = f"{OWN}/last-change"  # records who made the last change, and with which store
     # The value of `config` after `adopt`. Other programs may still read the old installation's /etc/etcd.
     ADOPTED_CONFIG = "/etc/etcdctl-remote"
     ADOPTION = f"{OWN}/adoption"  # what `adopt --undo` needs; `scripts/lib/adoption.sh` describes it
-    STAGED_UNIT = f"{ADOPTION}/staged.service"
-    ADOPTED_UNIT = f"{ADOPTION}/adopted.service"
+    STAGED_UNIT = f"{ADOPTION}/staged.service"  # our unit, while the old one still runs
+    ADOPTED_UNIT = f"{ADOPTION}/adopted.service"  # the same file, once our unit runs
     OLD_UNIT_NAME = f"{ADOPTION}/unit"
-    OBSOLETE = f"{ADOPTION}/obsolete"
+    OBSOLETE = f"{ADOPTION}/obsolete"  # lists the files that only the old unit needs
     # On an attached cluster, `RELEASES` may belong to the tool that runs the members.
     RESTORE_RELEASES = "/opt/etcdctl-remote-restore"
-    POD_LOGS = f"{OWN}/pod-logs"
-    FORMER_DRILLS = "/var/tmp/etcdctl-remote"  # noqa: S108 (0.1.0 worked there; only root's files are removed)
+    POD_LOGS = f"{OWN}/pod-logs"  # copies of the logs that kubelet deletes when a pod stops
+    FORMER_DRILLS = "/var/tmp/etcdctl-remote"  # noqa: S108 (0.1.0 ran drills there; only root's files are removed)
     LOCK = "/run/etcdctl-remote.lock"
-    FIRST_START = "/run/etcdctl-remote.first-start"
-    TRIAL = "/run/etcdctl-remote.trial"  # there is one trial at a time, because we hold the lock
+    FIRST_START = "/run/etcdctl-remote.first-start"  # the unit's environment file for a first start
+    TRIAL = "/run/etcdctl-remote.trial"  # for a trial start of etcd; the lock allows only one at a time
     COMMAND_OUTPUT = "/run/etcdctl-remote.output"  # of `reboot --run`
     TEMPORARY = "/run/etcdctl-remote.XXXXXX"  # for `mktemp`
 

@@ -30,7 +30,7 @@ class Advisory:
 
     name: str
     """A CVE, a GHSA, the thread that describes it, or else a few words."""
-    what: str
+    what: str  # the effect, as it is shown to the operator
     ranges: tuple[tuple[str, str], ...]
     """The first and the last affected patch, one pair for each minor version."""
     fixed: tuple[str, ...]

@@ -15,7 +15,7 @@ from ..inventory.model import ReleaseSpec, Version
 SUMS = "SHA256SUMS"
 ARCHES = {"x86_64": "amd64", "aarch64": "arm64", "ppc64le": "ppc64le", "s390x": "s390x"}
 """The output of `uname -m` → the architecture in the names of etcd's archives."""
-LINE = re.compile(r"([0-9a-fA-F]{64})[ \t]+\*?(\S.*)")
+LINE = re.compile(r"([0-9a-fA-F]{64})[ \t]+\*?(\S.*)")  # a line of SHA256SUMS: `CHECKSUM  [*]PATH`
 
 
 def arch_of(machine: str) -> str | None:

@@ -32,13 +32,13 @@ SKIP_SAN = ("peer-skip-client-san-verification", "experimental-peer-skip-client-
 
 @dataclass(frozen=True)
 class Flag:
-    """One flag: the first patch of each minor version that has it, and what replaced it."""
+    """One of etcd's flags, as `flags.json` describes it."""
 
     name: str
-    kind: str
-    lines: Mapping[str, int]
-    becomes: str | None = None
-    gate: str | None = None
+    kind: str  # the type of its value: a key of `KINDS`, or else such as `text`, `list` or `gates`
+    lines: Mapping[str, int]  # by minor version, the first patch that has the flag: {"3.4": 10}
+    becomes: str | None = None  # the flag that replaces it in later versions
+    gate: str | None = None  # the feature gate that replaces it in later versions
     choices: tuple[str, ...] = ()
 
     def known_to(self, version: Version) -> bool:
@@ -103,7 +103,7 @@ def defaults(version: Version) -> dict[str, str]:
 
 
 def resolve(version: Version, *layers: Mapping[str, Value]) -> dict[str, str]:
-    """Return the flags of one node as text: the layers merged over the defaults. Later layers win.
+    """Return one node's flags as text: the layers of settings (cluster, node) merged over our defaults. Later layers win.
 
     null resets a setting to etcd's own default. Feature gates are merged gate by gate. An
     old spelling in a later layer replaces the new one of an earlier layer, and the reverse:
@@ -147,7 +147,7 @@ def translate(written: Mapping[str, Value], version: Version) -> dict[str, Value
         flag = flags().get(name)
         if flag is None or flag.known_to(version):
             settings[name] = value
-        elif name == GATES:
+        elif name == GATES:  # this version has no feature gates, so each becomes its old flag
             states = split_gates(value or "")
             settings |= {_flag_of_gate(gate, version) or gate: state for gate, state in states.items()}
         elif flag.gate and flag.gate in gates(version):
@@ -282,7 +282,7 @@ def _convert_units(name: str, text: str) -> str:
     elif name.endswith("-megabytes") and (size := read_size(text)) is not None:
         count = math.ceil(size / 2**20)
     elif name in flags() and flags()[name].kind in ("duration", "retention") and not DURATION.fullmatch(text):
-        for unit in ("h", "m", "s", "ms", "us"):
+        for unit in ("h", "m", "s", "ms", "us"):  # take the largest unit that gives a whole number
             number = read_duration(text, unit)
             if number is not None:
                 return f"{number}{unit}"

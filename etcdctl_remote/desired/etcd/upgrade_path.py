@@ -1,6 +1,7 @@
 """The versions that a cluster must run on its way to another version. Pure.
 
-etcd changes one minor version at a time, and some upgrades must start from a recent patch.
+etcd changes one minor version at a time, and some upgrades must start from a recent patch, the *floor*.
+A *line* is a minor version, such as 3.6. `running` always maps each node to the version that it runs.
 """
 
 from __future__ import annotations
@@ -50,8 +51,8 @@ def find_upgrade_path(
 ) -> tuple[Version, ...]:
     """List the versions that all members must run in turn, the target last; empty if they all run the target.
 
-    `running` is by node. A half-done upgrade, with members on two versions, is continued. Refused if there
-    is no path. `back` allows an older patch of the same minor version, and nothing newer.
+    A half-done upgrade, with members on two versions, is continued. Raises Refused if there is no path.
+    `back` is for `downgrade`: the target may then be an older patch of the same minor version, and must not be newer.
     """
     lowest = min(running.values())
     highest = max(running.values())
@@ -74,6 +75,7 @@ def find_upgrade_path(
     stops = [*_required_patch(lowest, highest, target)]
     for line in between:
         newest_patch = versions.newest(line)
+        # A member may already run a patch that is newer than our table.
         stops.append(max(newest_patch, highest) if line == highest.line else newest_patch)
     return (*stops, target)
 
@@ -95,7 +97,7 @@ def _required_patch(lowest: Version, highest: Version, target: Version) -> tuple
     """Return the patch to run first, if a member is too old to go to the next minor version."""
     if lowest.line == target.line or not _is_below_floor(lowest):
         return ()
-    if highest.line != lowest.line:
+    if highest.line != lowest.line:  # `_refuse_too_far_apart` refuses this mix
         return ()
     return (max(versions.newest(lowest.line), highest),)
 
@@ -158,8 +160,9 @@ def check_downgrade(running: Mapping[str, Version], target: Version) -> bool:
             f"{_members_on(running, highest)}, and etcd downgrades one minor version at a time; nothing was changed",
             f"run `downgrade --to {lines[lines.index(highest.line) - 1]}` first",
         )
-    if distance == 1 and lowest.line != target.line:
+    if distance == 1 and lowest.line != target.line:  # the downgrade has not begun on any member
         _refuse_3_4(target)
+    # A target below the floor is allowed only if a member already runs it.
     if distance == 1 and _is_below_floor(target) and target not in running.values():
         raise Refused(
             f"{_members_on(running, highest)}, and {target} is too old to run beside it; nothing was changed",

@@ -1,4 +1,4 @@
-"""The known etcd versions: the minor versions, their newest patches, and the patches to avoid.
+"""The known etcd versions: the minor versions (*lines*, such as 3.6), their newest patches, and the patches to avoid.
 
 The table of flags (`flags.json`) covers exactly these minor versions. An unknown one may have dropped any
 flag, so it is refused. A newer patch of a known one is accepted: etcd adds and removes flags in minor

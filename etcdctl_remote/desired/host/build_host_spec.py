@@ -32,13 +32,13 @@ Pki = Mapping[str, bytes | Secret]
 class Membership:
     """How a node belongs to its cluster."""
 
-    token: str
-    state: Literal["new", "existing"]
+    token: str  # etcd's `initial-cluster-token`
+    state: Literal["new", "existing"]  # etcd's `initial-cluster-state`
     pki: Pki
     """The node's certificates and keys."""
     identity: bytes | None = None
-    """Content of the identity file (`identity.Identity`). A link to it marks that a member has run here.
-    systemd creates the link when etcd is first ready, so the link is only required after that."""
+    """Content of the identity file (`identity.Identity`). The marker, a link to that file, says that a member has run.
+    systemd creates the marker when etcd is first ready, so the spec requires it only in the state `existing`."""
     initial_cluster: str = ""
     """For a joining member: the member list at that time, including itself. Empty: the inventory's nodes."""
 
@@ -60,7 +60,7 @@ def host_spec(cluster: ClusterSpec, node: NodeSpec, membership: Membership, plat
         ),
         *_certificates(f"{paths.pki}/{pki_generation}", cluster, pki),
     ]
-    if key := root_key(cluster, pki):
+    if key := root_key(cluster, pki):  # the scheduled backup needs this secret, which only root may read
         files.append(FileSpec(Layout.BACKUP_DROPIN, render.backup_dropin(cluster, key).encode()))
     links = _links(cluster, pki_generation)
     if membership.identity is not None:
@@ -71,7 +71,7 @@ def host_spec(cluster: ClusterSpec, node: NodeSpec, membership: Membership, plat
         f"--{name}={value}" for name, value in all_flags.items() if name not in BOOTSTRAP_ONLY
     )
     dirs = (*_dirs(cluster, pki_generation), *log_dirs(cluster, all_flags))
-    stock = not platform.dropins and not is_customised(cluster, node)
+    stock = not platform.dropins and not is_customised(cluster, node)  # the unit has only our defaults
     return HostSpec(
         node.name,
         dirs=dirs,
@@ -152,7 +152,7 @@ def digest(
         "ca": {name: _sha256(_bytes(pki[name])) for name in _READ_AT_START if name in pki},
         "dropins": dropins,
     }
-    if build:
+    if build:  # added only if set, because a new key in the digest restarts every cluster
         read_at_start["build"] = build
     return _sha256(json.dumps(read_at_start, sort_keys=True).encode())
 
@@ -177,6 +177,7 @@ def root_key(cluster: ClusterSpec, pki: Pki) -> str:
     """
     if Layout.LOGIN in pki:
         return Layout.LOGIN
+    # The token key shows that we set up auth. Without a password, etcdctl's certificate has the role.
     return "etcdctl.key" if Layout.TOKEN_KEY in pki and cluster.auth is not False else ""
 
 

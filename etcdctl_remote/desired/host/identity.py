@@ -19,7 +19,7 @@ from ..inventory.value_checks import NAME
 
 @dataclass(frozen=True)
 class Identity:
-    """The content of `<config>/member` on a host: which member of which cluster it is. Ids are hex strings."""
+    """The identity file, to which the marker links: which member of which cluster a host is. Ids are hex strings."""
 
     cluster: str
     cluster_id: str

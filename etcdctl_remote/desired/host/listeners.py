@@ -29,7 +29,7 @@ def client_urls(cluster: ClusterSpec, node: NodeSpec) -> tuple[str, ...]:
     urls: list[str] = []
     if cluster.tls.clients != "off":
         urls += _urls(entries, node, cluster.ports.client, plain=False)
-    if cluster.tls.clients != "on":
+    if cluster.tls.clients != "on":  # with `both` and `preferred`, one port serves https and http
         urls += _urls(entries, node, cluster.ports.client, plain=True)
     return tuple(dict.fromkeys(urls))
 
@@ -43,8 +43,8 @@ def peer_urls(cluster: ClusterSpec, node: NodeSpec) -> tuple[str, ...]:
 def metrics_urls(cluster: ClusterSpec, node: NodeSpec) -> tuple[str, ...]:
     """Return the URLs for metrics, by default none.
 
-    A bare `ports.metrics` is https, because http is open to everyone who can reach it.
-    On https, etcd checks that a client's address is among its certificate's, if that names any.
+    A plain number in `ports.metrics` means https, because an http port is open to everyone who can reach it.
+    On https, etcd checks that a client's address is among the addresses in the client's certificate, if that has any.
     """
     port = cluster.ports.metrics
     default = (OWN_ADDRESS,) if port else ()

@@ -24,8 +24,9 @@ if TYPE_CHECKING:
 LAST_SYSTEMD_WITH_ASSERTS = 252
 """The last systemd version seen to check `Assert…` when it restarts a service automatically; 257 does not."""
 FOUNDING = "--initial-cluster-state=existing $ETCDCTL_REMOTE_FIRST_START"
-"""A founding member's arguments. Until the host has its marker, the variable repeats the flag with `new`, which wins.
+"""The arguments of a member that founds the cluster.
 
+Until the host has its marker, the variable repeats the flag with `new`, and etcd takes the last value.
 An empty or unset variable adds no argument, so the member also starts if a drop-in clears its environment.
 """
 
@@ -47,6 +48,7 @@ def unit(cluster: ClusterSpec, flags: Mapping[str, str], digest: str, platform: 
     if founding:
         arguments["initial-cluster-state"] = FOUNDING
     by_command = guards_by_command(platform.systemd, selinux=platform.selinux)
+    # The template has lines of its own for these options, which the operator's lines must not clear.
     guards = ("ExecStartPost", "ExecStartPre") if founding or by_command else ("ExecStartPost",)
     options = {
         key: _after_last_reset(lines) if key in guards else lines for key, lines in service_options.items()
@@ -77,8 +79,9 @@ def unit(cluster: ClusterSpec, flags: Mapping[str, str], digest: str, platform: 
 def guards_by_command(systemd: int, *, selinux: bool) -> bool:
     """Whether `ExecStartPre` has to keep a member from starting without its log.
 
-    Under SELinux, systemd itself may not follow a link below a directory such as /data, so an assertion would miss a
-    log that is there. Other hosts keep the assertion, so that their units stay as they are.
+    Under SELinux, systemd itself may not follow a link below a directory such as /data, so the unit's `Assert…`
+    would miss a log that is there. A newer systemd skips `Assert…` on automatic restarts. Other hosts rely on the
+    assertion alone, so that their units stay as they are.
     """
     return selinux or systemd > LAST_SYSTEMD_WITH_ASSERTS
 

@@ -11,7 +11,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Literal
 
-Kind = Literal["inaccessible", "empty", "read-only", "bound"]
+Kind = Literal["inaccessible", "empty", "read-only", "bound"]  # `empty`: a new directory is mounted there
 LISTS: Mapping[str, Kind] = {
     "InaccessiblePaths": "inaccessible",
     "TemporaryFileSystem": "empty",
@@ -63,7 +63,7 @@ def restriction(path: str, options: Mapping[str, Sequence[str]], *, writes: bool
 
 
 def hiding_option(path: str, options: Mapping[str, Sequence[str]]) -> str:
-    """Name the option that hides a path; empty if none does. The unit need not be ours."""
+    """Name the option that hides a path; empty if none does, or if it is a bind mount. The unit need not be ours."""
     rule = restriction(path, options, writes=False)
     return rule.option if rule and not rule.option.startswith("Bind") else ""
 
@@ -90,7 +90,7 @@ def _restrictions(options: Mapping[str, Sequence[str]]) -> Iterator[Restriction]
         )
     for option, kind in LISTS.items():
         for word in _listed_paths(options.get(option, ())):
-            source, _, rest = word.partition(":")
+            source, _, rest = word.partition(":")  # a bind mount is SOURCE[:DESTINATION[:OPTIONS]]
             destination, _, _ = rest.partition(":")
             if kind == "bound" and destination not in ("", source):
                 # A bind mount from another source hides the directory that we manage.
@@ -105,9 +105,9 @@ def _last_value(options: Mapping[str, Sequence[str]], key: str) -> str:
 
 
 def _listed_paths(lines: Sequence[str]) -> Iterator[str]:
-    """List the absolute paths in an option's lines, with their suffixes. An empty line resets the list."""
+    """List the absolute paths in an option's lines, each with any suffix after a colon. An empty line resets the list."""
     words: list[str] = []
     for line in lines:
         words = [*words, *line.split()] if line.strip() else []
-    unquoted = (word.strip("\"'").lstrip("-+") for word in words)
+    unquoted = (word.strip("\"'").lstrip("-+") for word in words)  # systemd allows the prefixes - and +
     yield from (word for word in unquoted if word.startswith("/"))

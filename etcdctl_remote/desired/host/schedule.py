@@ -45,10 +45,10 @@ class Schedule:
     nodes: tuple[str, ...]
     """The nodes that take turns, sorted by name: the same list on every node."""
     every: timedelta = timedelta(hours=6)
-    keep: int = 14
-    days: int = 30
+    keep: int = 14  # the most backups on each node
+    days: int = 30  # older backups are deleted
     max_size: int = 10 << 30
-    """Bytes."""
+    """The most bytes of all backups on one node."""
 
 
 def folder(cluster: ClusterSpec) -> str:
@@ -133,9 +133,9 @@ def read(text: str) -> Schedule | None:
 
 def calendar(every: timedelta) -> str:
     """Write an interval as a systemd calendar, so that all nodes fire at the same times, whenever they were installed."""
-    if every >= SHORTEST and not HOUR % every:
+    if every >= SHORTEST and not HOUR % every:  # minutes that divide an hour
         times = "*:00" if every == HOUR else f"*:00/{every // timedelta(minutes=1)}"
-    elif every >= SHORTEST and not every % HOUR and not DAY % every:
+    elif every >= SHORTEST and not every % HOUR and not DAY % every:  # whole hours that divide a day
         times = "00:00" if every == DAY else f"00/{every // HOUR}:00"
     else:
         raise UsageError(

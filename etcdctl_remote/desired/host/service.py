@@ -26,7 +26,7 @@ DEFAULTS: dict[str, tuple[str, ...]] = {
     "LimitNOFILE": ("65536",),  # etcd keeps 150 for itself, every client connection takes one
     "OOMScoreAdjust": ("-900",),  # a killed member costs more than whatever else runs here
     "Nice": ("-10",),
-    "IOSchedulingClass": ("best-effort",),  # realtime would starve the host (autobase does that)
+    "IOSchedulingClass": ("best-effort",),  # realtime would starve the host (the tool autobase uses it)
     "IOSchedulingPriority": ("2",),
     "UMask": ("0077",),
     "CapabilityBoundingSet": ("",),  # etcd needs none
@@ -57,7 +57,7 @@ PROXIES = ("HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY", "NO_PROXY")
 """The unit unsets these variables, or peer traffic would go through a proxy (Go's ProxyFromEnvironment)."""
 UNSET = tuple(sorted(name for proxy in PROXIES for name in (proxy, proxy.lower())))
 
-OWNED: dict[str, str] = {
+OWNED: dict[str, str] = {  # the options that an inventory must not set, each with advice
     "ExecStart": "use `paths.bin`, `version` and `settings` instead",
     "Type": "remove it: etcd notifies systemd when it is ready (Type=notify)",
     "NotifyAccess": "remove it",
@@ -74,7 +74,7 @@ _UNIT = (
     "After Before BindsTo Conflicts Description Documentation PartOf Requires RequiresMountsFor Upholds "
     "StartLimitAction StartLimitBurst StartLimitIntervalSec Wants"
 )
-UNIT = frozenset(_UNIT.split())
+UNIT = frozenset(_UNIT.split())  # options that belong in the section [Unit]
 
 
 def resolve(options: Mapping[str, Value]) -> dict[str, tuple[str, ...]]:

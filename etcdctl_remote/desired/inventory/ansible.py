@@ -14,7 +14,7 @@ from ...errors import UsageError
 from . import init, value_checks
 
 _SECTION = re.compile(r"\[([\w.-]+)(?::(vars|children))?\]\s*([#;].*)?")
-_RANGE = re.compile(r"\[([0-9]{1,3}):([0-9]{1,3})\]|\[([a-z]):([a-z])\]")
+_RANGE = re.compile(r"\[([0-9]{1,3}):([0-9]{1,3})\]|\[([a-z]):([a-z])\]")  # [01:03] or [a:c]
 _HOST = re.compile(r"[\w.:\[\]-]+")
 _MAX_HOSTS = 5000
 """The most hosts that one pattern expands to."""
@@ -86,6 +86,7 @@ def _read_ini(text: str) -> dict[str, Group]:
             if not _HOST.fullmatch(pattern) or pattern.endswith(":"):
                 return {}
             _add_hosts(group, pattern, host_variables)
+    # Without a section, any list of words would pass. So demand Ansible's variables, or DNS names.
     dotted = all("." in host and value_checks.HOST_NAME.fullmatch(host) for host in group.hosts)
     return groups if len(groups) > 1 or "ansible_" in text or dotted else {}
 
@@ -126,13 +127,14 @@ def _etcd_hosts(groups: dict[str, Group]) -> dict[str, Variables]:
         groups, key=lambda name: (name != "all", -len(hosts_by_group[name]), -len(groups[name].children))
     )
     variables_by_host: dict[str, Variables] = {}
-    for host in list(dict.fromkeys(etcd_hosts or hosts_by_group["all"]))[:51]:
+    for host in list(dict.fromkeys(etcd_hosts or hosts_by_group["all"]))[:51]:  # an inventory has at most 50
         layers = [groups[name].variables for name in order if host in hosts_by_group[name]]
         layers += [group.hosts.get(host, {}) for group in groups.values()]
         variables_by_host[host] = {
             key.replace("ansible_ssh_", "ansible_"): str(value)
             for layer in layers
             for key, value in layer.items()
+            # Only Ansible can fill in a Jinja template.
             if value is not None and "{{" not in str(value)
         }
     return variables_by_host
@@ -141,7 +143,7 @@ def _etcd_hosts(groups: dict[str, Group]) -> dict[str, Variables]:
 def _hosts_in_group(groups: dict[str, Group], name: str) -> list[str]:
     """List the hosts of a group and of all groups below it."""
     names = [name]
-    for group_name in names:
+    for group_name in names:  # the list grows while it is read
         names += [child for child in groups[group_name].children if child in groups and child not in names]
     return [host for group_name in names for host in groups[group_name].hosts]
 
@@ -167,7 +169,7 @@ def _advice(hosts: dict[str, Variables], task: str, name: str) -> str:
         init.new_inventory(
             cluster, flags["node"], login=init.SshFlags("".join(flags["user"]), ssh=flags["ssh"])
         )
-    except UsageError:
+    except UsageError:  # the hosts would not give a valid inventory, so show an example
         flags = {"node": ["n1=10.0.0.11"]}
 
     def command(task: str) -> str:
@@ -178,7 +180,7 @@ def _advice(hosts: dict[str, Variables], task: str, name: str) -> str:
     commands = (
         command(task) if task else f"{command('attach')} if they have a cluster, or else {command('init')}"
     )
-    if len(flags) == 1:
+    if len(flags) == 1:  # only the example node from above
         return f"write one that names each etcd host, for example with {commands}"
     has_jump_host = any(
         re.search("Proxy|-J", host_variables.get("ansible_common_args", ""))

@@ -24,7 +24,7 @@ OPTIONS = ("endpoint", "region")
 ALL = f"a folder, {', '.join(KINDS.values())}"
 
 _SCHEME = re.compile(r"([A-Za-z][A-Za-z0-9+.-]*)://")
-_AS_SCP = re.compile(r"[A-Za-z0-9._-]+(@[A-Za-z0-9._-]+)?:")
+_AS_SCP = re.compile(r"[A-Za-z0-9._-]+(@[A-Za-z0-9._-]+)?:")  # [user@]host: as scp takes it
 _NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]*")
 _ENDPOINT = re.compile(r"https?://[^\s/?#@]+/?")
 
@@ -69,7 +69,7 @@ def parse(text: str) -> StoreAddress:
     kind = scheme[1].lower() if scheme else ""
     if kind not in KINDS:
         raise ValueError(f"{kind or 'such'}:// URLs are not supported; expected {ALL}")
-    if re.match(r"[^/?#]*:[^/?#]*@", text[len(kind) + 3 :]):
+    if re.match(r"[^/?#]*:[^/?#]*@", text[len(kind) + 3 :]):  # user:password@ after SCHEME://
         raise ValueError(f"the URL must not contain a password; expected {KINDS[kind]}")
     try:
         parts = urlsplit(text)
@@ -90,7 +90,7 @@ def parse(text: str) -> StoreAddress:
 def _check_server(text: str, address: StoreAddress) -> StoreAddress:
     if not address.host or address.host.startswith("-") or "?" in text or "#" in text:
         raise ValueError(f"{text!r} does not name a server; expected {KINDS['sftp']}")
-    if len(address.path) < 2:
+    if len(address.path) < 2:  # empty, or only the slash
         raise ValueError(
             f"{text!r} does not name a folder; expected {KINDS['sftp']}, with /~/path for one in the home directory"
         )

@@ -160,6 +160,7 @@ def _client(model: schema.Inventory, name: str, base_dir: Path) -> ClientSpec:
 
 
 def _client_host(model: schema.Inventory, name: str, host: schema.ClientHost, base_dir: Path) -> NodeSpec:
+    # Only a node's name is given: reach it as that node.
     if name in model.nodes and not host.model_fields_set:
         return _node(model, name, base_dir)
     node = model.nodes.get(name)

@@ -64,7 +64,7 @@ def _errors(data: object) -> Iterator[InventoryFault]:
 def _lifetimes(pki: Mapping[str, object]) -> Iterator[InventoryFault]:
     leaf_days = _whole_number(pki.get("leaf_days", 365), "days")
     ca_days = _whole_number(pki.get("ca_days", 3650), "days")
-    if leaf_days > ca_days > 0:
+    if leaf_days > ca_days > 0:  # 0 stands for a value that is no number, which the schema reports
         yield InventoryFault(
             ("pki", "leaf_days"), "certificates would expire after their CA; expected at most `ca_days`"
         )
@@ -151,7 +151,7 @@ def _paths(data: object) -> Iterator[InventoryFault]:
             is_duplicate = path == outer and key > other  # report each pair only once
             if not (inside or is_duplicate):
                 continue
-            if key in paths:
+            if key in paths:  # report it at a key that the file has
                 where = "the same as" if path == outer else "inside"
                 yield InventoryFault(
                     ("paths", key), f"{path} is {where} `{other}`; expected a separate directory"
@@ -243,8 +243,8 @@ def _warnings(data: object) -> Iterator[InventoryFault]:
 def _sandbox_faults(data: object, *, as_errors: bool) -> Iterator[InventoryFault]:
     """Find directories that etcd cannot use in the unit's sandbox. Yield the errors if `as_errors`, else the warnings.
 
-    Some are only warnings because a drop-in on the hosts may allow them. Such a cluster may be running, and must
-    still be backed up. `check` and `deploy` look at the drop-ins.
+    A directory below /home, /root or /tmp is an error. Others are only warnings, because a drop-in on the hosts may allow
+    them: such a cluster may be running, and must still be backed up. `check` and `deploy` look at the drop-ins.
     """
     for key, path in _directories(data).items():
         text = service.why_hidden(path, mapping(data, "service"), writes=key in ("data", "wal"))
@@ -265,7 +265,7 @@ def _exposed_logins(data: object) -> Iterator[InventoryFault]:
         )
     for section in ("service", "settings"):
         for key, value in mapping(data, section).items():
-            if redact(str(value)) != str(value):
+            if redact(str(value)) != str(value):  # the value has a login
                 text = f"every user on the hosts can read the login in `{key}`; move it to a file that only root can read"
                 yield InventoryFault((section, key), text, key=True)
 

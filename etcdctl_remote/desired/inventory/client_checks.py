@@ -14,7 +14,7 @@ STATIC_POD = "static-pod"
 _NEEDS_READY = (
     f"`{STATIC_POD}` could stop all API servers at once; add `ready: curl -sfk https://localhost:6443/readyz`"
 )
-_WITHOUT_PREFIX = ("patroni", "apiserver", "prometheus")
+_WITHOUT_PREFIX = ("patroni", "apiserver", "prometheus")  # the kinds that need no `prefix` with `auth`
 _WITH_PASSWORDS = (
     "etcd takes no user from a certificate here, and kube-apiserver cannot log in with a password"
 )
@@ -101,7 +101,7 @@ def _duplicates(data: object) -> Iterator[InventoryFault]:
         if not isinstance(directory, str):
             continue
         _, client_name = path
-        for name in mapping(client, "hosts") or [""]:
+        for name in mapping(client, "hosts") or [""]:  # "" is this computer
             first = directory_owners.setdefault((name, directory.rstrip("/")), client_name)
             if first != client_name:
                 yield InventoryFault(

@@ -23,7 +23,7 @@ def standalone_entries(data: Mapping[str, Any], name: str) -> dict[str, object]:
     entries: dict[str, object] = {}
     for client, description in mapping(data, "clients").items():
         hosts = mapping(description, "hosts")
-        if name not in hosts or isinstance(hosts[name], str):
+        if name not in hosts or isinstance(hosts[name], str):  # a string is the host's own address
             continue
         own_keys = mapping(hosts, name)
         if not (own_keys.get("host") or own_keys.get("address")):

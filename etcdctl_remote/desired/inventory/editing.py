@@ -35,8 +35,8 @@ class Edit:
 
     change_data: Callable[[Data], None]
     text_edits: Sequence[TextEdit]
-    at: MapEntry | None
-    by_hand: str
+    at: MapEntry | None  # the entry whose line an error names
+    by_hand: str  # completes the advice "so that the file has …"
 
 
 @dataclass(frozen=True)
@@ -219,6 +219,7 @@ def _address_edits(
     address_entry = find_entry(node_map, "address") or find_entry(node_map, "ip")
     names_entry = find_entry(node_map, "names")
     text_edits = _value_edits(address_entry, address)
+    # A node without `address` takes it from another key. Keep `host` for SSH, and add `address` after it.
     if address_entry is None and find_entry(node_map, "interface") is None:
         address_entry = find_entry(node_map, "host")
         if address_entry:
@@ -325,7 +326,7 @@ def _cannot_edit(document: Document, edit: Edit, why: str) -> errors.Failed:
 
 def _copy_owner(descriptor: int, before: os.stat_result) -> None:
     """Give the new file the old one's owner and group, if permitted: only root can change the owner."""
-    for owner, group in ((-1, before.st_gid), (before.st_uid, -1)):
+    for owner, group in ((-1, before.st_gid), (before.st_uid, -1)):  # -1 leaves that one as it is
         with suppress(PermissionError):
             os.fchown(descriptor, owner, group)
 

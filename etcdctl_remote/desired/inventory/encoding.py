@@ -52,6 +52,6 @@ def decode_text(content: bytes) -> tuple[str, Encoding]:
 
 
 def as_ascii(content: bytes) -> bytes:
-    """Convert a request, certificates or checksums that Windows saved as UTF-16. Other content is unchanged."""
+    """Convert a certificate request, certificates or checksums that Windows saved as UTF-16. Other content is unchanged."""
     is_utf16 = content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
     return content.decode("utf-16", "replace").encode() if is_utf16 else content

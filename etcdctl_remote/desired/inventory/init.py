@@ -171,6 +171,6 @@ def _duplicates(values: Sequence[str]) -> list[str]:
 
 def quote_yaml(text: str) -> str:
     """Quote a word that YAML 1.1 might read as a number, a boolean or a time."""
-    plain = text[:1].isalpha() or text.count(".") > 1
+    plain = text[:1].isalpha() or text.count(".") > 1  # with two dots, as in an IPv4 address, it is no number
     safe = plain and re.fullmatch(r"\w[\w./-]*", text) and isinstance(yaml.safe_load(text), str)
     return text if safe else json.dumps(text, ensure_ascii=False)

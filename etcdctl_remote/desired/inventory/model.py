@@ -134,7 +134,7 @@ class PortsSpec:
 
 
 ClientTls = Literal["off", "both", "preferred", "on"]
-"""The steps from http to https, in their order."""
+"""The steps by which a client port goes from http to https, in their order. `TlsSpec.clients` explains them."""
 
 
 @dataclass(frozen=True)
@@ -256,10 +256,10 @@ class ClientSpec:
     hosts: tuple[NodeSpec, ...] = ()
     """Only `name`, `host` and `ssh` of these hosts are used."""
     group: str | None = None
-    prefixes: tuple[str, ...] = ()
+    prefixes: tuple[str, ...] = ()  # with `auth`: the prefixes of the keys that it may use
     access: Literal["readwrite", "read"] = "readwrite"
-    reload: str = ""
-    ready: str = ""
+    reload: str = ""  # the command that runs when its files have changed
+    ready: str = ""  # the command that must succeed before the next host reloads
 
     @property
     def uses_gateway(self) -> bool:

@@ -40,7 +40,7 @@ def _convert_list(tree: Tree, section: Path, items: list[Any]) -> dict[str, Any]
     nodes: dict[str, Any] = {}
     for index, item in enumerate(items):
         path: Path = (*section, index)
-        name = str(index + 1)
+        name = str(index + 1)  # stands in if the item has no name
         node = item
         place = tree.at(path)
         if isinstance(item, str) and section[-1] == "hosts":
@@ -52,7 +52,7 @@ def _convert_list(tree: Tree, section: Path, items: list[Any]) -> dict[str, Any]
         elif (
             isinstance(item, dict) and len(item) == 1 and not item.keys() & {"name", "ip", "address", "host"}
         ):
-            ((name, node),) = item.items()
+            ((name, node),) = item.items()  # the form `- n1: …`
             path = (*path, name)
         else:
             text = f"item {name} of `{section[-1]}` has no name; expected for example `{{name: n1, ip: 10.0.0.11}}`"

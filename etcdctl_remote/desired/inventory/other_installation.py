@@ -13,12 +13,12 @@ from .ssh_target import SshTarget
 
 
 def advise_both_ways(cluster: ClusterSpec) -> str:
-    """Name the two ways out of an installation that does not work."""
+    """Advise both remedies for an installation that does not work: attach to it and repair it, or replace it."""
     return f"to mend that etcd, {advise_attaching(cluster)}. {advise_replacing(cluster)}"
 
 
 def advise_attaching(cluster: ClusterSpec) -> str:
-    if cluster.source.exists() and not allows(cluster, "deploy"):
+    if cluster.source.exists() and not allows(cluster, "deploy"):  # the cluster is attached already
         return "run `status`, which names the repair"
     inventory = new_inventory_path(cluster, "attached")
     return (
@@ -43,7 +43,7 @@ def adopt_command(cluster: ClusterSpec, others: Iterable[str] = ()) -> str:
 
 
 def new_inventory_path(cluster: ClusterSpec, suffix: str) -> str:
-    """Choose a file that does not exist: the cluster's own inventory if it was not written, or else one with `suffix`."""
+    """Choose a path that does not exist yet: the cluster's own inventory, or else its name with `suffix` added."""
     path = cluster.source
     numbers = count(2)
     stem = f"{path.stem}-{suffix}"
@@ -77,6 +77,7 @@ def _node_flags(cluster: ClusterSpec) -> str:
     addresses = [node.address or node.dns_name or node.host for node in cluster.nodes]
     rows = zip(cluster.nodes, addresses, _targets(cluster), strict=True)
     for number, (node, known_address, target) in enumerate(rows, 1):
+        # A node that is only named after its SSH host gets a short name.
         name = f"n{number}" if node.name == SshTarget.of(node).endpoint else node.name
         is_forwarded = value_checks.is_loopback(known_address) or addresses.count(known_address) > 1
         address = "ADDRESS" if is_forwarded and len(addresses) > 1 else known_address

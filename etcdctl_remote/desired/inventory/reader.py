@@ -49,7 +49,7 @@ def refuse_unknown(nodes: Collection[str], cluster: ClusterSpec) -> None:
 def mistakes_at(path: Path, releases: Iterable[Version], without: str = "") -> list[str]:
     """List the mistakes that an inventory would have at each of these versions, with the setting `without` removed."""
     text = _read_text(path)
-    parse(text, path)
+    parse(text, path)  # raises if the inventory is invalid as it is
     tree = read_tree(text)
     (tree.data.get("settings") or {}).pop(without, None)
     first_by_place: dict[tuple[int, int], Mistake] = {}
@@ -92,7 +92,7 @@ def refuse_ansible(path: Path, task: str, name: str) -> None:
     except errors.UsageError:
         return
     data = read_tree(text).data
-    if not isinstance(data, dict) or "version" not in data:
+    if not isinstance(data, dict) or "version" not in data:  # it is not one of our inventories
         ansible.refuse(text, data, path, task, name)
 
 
@@ -107,7 +107,7 @@ def parse(text: str, path: Path) -> ClusterSpec:
         if not tree.mistakes:
             tree.mistakes.append(Mistake(1, 1, "not an inventory; expected `cluster`, `version` and `nodes`"))
         raise _bad_inventory(path, paste_errors.replace_symptoms(tree.mistakes, text))
-    if number := tree.written.get(("version",)):
+    if number := tree.written.get(("version",)):  # YAML has not read the version as text
         tree.data["version"] = number  # as typed, because advice to put 3.6 in quotes would not help
     model, schema_mistakes = _validate(tree)
     mistakes_across_keys, warnings = checks.mistakes(tree)
@@ -172,7 +172,7 @@ def _mistake(tree: Tree, error: Any, model: type[schema.Inventory]) -> Mistake:
 
 
 def _path_in_file(tree: Tree, loc: tuple[str | int, ...]) -> tuple[str | int, ...]:
-    """Drop what pydantic adds to a path: the names of union branches and the word for keys."""
+    """Drop what pydantic adds to a path: the names of union branches, and `[key]` for an error in a key."""
     path: tuple[str | int, ...] = ()
     for part in loc:
         if part == "[key]":
@@ -188,7 +188,7 @@ _SECTIONS = tuple(
     (name,)
     for name in ("nodes", "ssh", "release", "paths", "ports", "listen", "tls", "pki", "backup", "clients")
 )
-_BRANCHES = frozenset({"str", "int", "float", "bool", "none"})
+_BRANCHES = frozenset({"str", "int", "float", "bool", "none"})  # pydantic's names for union branches
 
 
 def _describe_value(tree: Tree, path: tuple[str | int, ...]) -> str:
@@ -235,6 +235,7 @@ def _keys(model: type[Any], path: tuple[str | int, ...]) -> list[str]:
     if not path:
         return [field.alias or name for name, field in fields.items()]
     inner = _submodel(fields[str(path[0])].annotation) if path[0] in fields else None
+    # Below these keys comes the name of a node, client or host, which is skipped.
     rest = path[2:] if path[0] in ("nodes", "clients", "hosts") else path[1:]
     return _keys(inner, rest) if inner else []
 
@@ -258,7 +259,7 @@ def _advise_move(model: type[Any], key: str, loc: tuple[str | int, ...]) -> str:
             f" (at the top level, `{key}` is the {top_level_field.description})" if top_level_field else ""
         )
         return f"move it under `{sections[0]}`{aside}"
-    section, _, inner = re.sub("[-_.]", " ", key, count=1).partition(" ")
+    section, _, inner = re.sub("[-_.]", " ", key, count=1).partition(" ")  # such as `ssh_user`
     if inner in keys_by_section.get(section, ()):
         return f"write it as `{inner}` under `{section}`"
     if top_level_field:

@@ -11,8 +11,8 @@ from .model import PkiSpec
 def check_combinations(settings: Mapping[str, str]) -> list[Complaint]:
     """List what etcd refuses at start because two settings do not fit each other."""
     complaints = []
-    heartbeat = _number(settings.get("heartbeat-interval", ""), 100)
-    election = _number(settings.get("election-timeout", ""), 1000)
+    heartbeat = _number(settings.get("heartbeat-interval", ""), 100)  # etcd's default, in ms
+    election = _number(settings.get("election-timeout", ""), 1000)  # etcd's default, in ms
     if heartbeat == 0:
         complaints.append(Complaint("heartbeat-interval", "etcd does not accept 0; expected at least 1 (ms)"))
     if election < 5 * heartbeat:
@@ -35,7 +35,7 @@ def check_combinations(settings: Mapping[str, str]) -> list[Complaint]:
             "TLS 1.3 cipher suites are not configurable; remove `cipher-suites` or `tls-min-version: TLS1.3`"
         )
         complaints.append(Complaint("cipher-suites", text))
-    if max_tls and min_tls > max_tls:
+    if max_tls and min_tls > max_tls:  # "TLS1.2" and "TLS1.3" compare correctly as text
         complaints.append(Complaint("tls-max-version", f"{max_tls} is below `tls-min-version` {min_tls}"))
     retention = settings.get("auto-compaction-retention", "")
     if settings.get("auto-compaction-mode") == "revision" and retention and not retention.isdigit():
@@ -52,7 +52,7 @@ def default_key_type(nodes: Iterable[Mapping[str, str]]) -> str:
 def check_key_type(settings: Mapping[str, str], key: str) -> list[Complaint]:
     """Warn if no cipher suite of TLS 1.2 works with this type of key. Our tasks use TLS 1.3, and would not notice."""
     kinds = {kind for kind in ("rsa", "ecdsa") if f"_{kind}_" in settings.get("cipher-suites", "").lower()}
-    if not key or not kinds or key.partition("-")[0] in kinds:
+    if not key or not kinds or key.partition("-")[0] in kinds:  # `key` is such as rsa-2048
         return []
     text = f"none of these suites works with `pki.key: {key}`, so clients with TLS 1.2 cannot connect; remove `pki.key`"
     return [Complaint("cipher-suites", text, warning=True)]

@@ -1,4 +1,4 @@
-"""An inventory as flat keys and values, for the record on the hosts. Pure.
+"""An inventory as flat keys and values, for the hosts' record of the last change. Pure.
 
 What differs from one computer to the next is left out. Any value that could be private is hashed.
 """
@@ -12,9 +12,9 @@ from dataclasses import asdict
 
 from .model import ClientSpec, ClusterSpec
 
-HASHED = "#"
+HASHED = "#"  # the prefix of a hashed value
 RECIPIENT = "pki.shared.recipients."
-_PLAIN = re.compile(r"[0-9.]+[a-z]{0,2}|true|false")
+_PLAIN = re.compile(r"[0-9.]+[a-z]{0,2}|true|false")  # values that cannot be private, such as 30m
 
 
 def summary(cluster: ClusterSpec) -> dict[str, str]:
@@ -42,7 +42,7 @@ def summary(cluster: ClusterSpec) -> dict[str, str]:
 
 def recipient_key(recipient: str) -> str:
     """Name a public key by its last characters, so that a person can find it. The comment of an SSH key is ignored."""
-    without_comment = recipient.split()[:2]
+    without_comment = recipient.split()[:2]  # `age1…`, or `ssh-ed25519 KEY COMMENT`
     key = without_comment[-1]
     return RECIPIENT + re.sub("[^A-Za-z0-9]", "_", key[-12:])
 

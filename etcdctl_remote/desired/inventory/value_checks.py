@@ -114,7 +114,7 @@ def check_address(text: str) -> str:
     except ValueError:
         hint = "" if is_host_name(text) else ", without port or prefix"
         raise ValueError(f"{text!r} is not an IP address; expected IPv4 or IPv6{hint}") from None
-    first_octet = int(ip) >> 24 if ip.version == 4 else 1
+    first_octet = int(ip) >> 24 if ip.version == 4 else 1  # 1 lets IPv6 pass the test below
     special = ip.is_unspecified or ip.is_multicast or getattr(ip, "scope_id", None)
     if special or not 0 < first_octet < 224:  # 0.0.0.0/8 and 240.0.0.0/4 belong to no host
         raise ValueError(f"{text} is not the address of a single host; expected a unicast address")

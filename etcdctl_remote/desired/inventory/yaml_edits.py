@@ -76,7 +76,7 @@ def _end(node: Node) -> int:
     if not isinstance(node.value, list) or not node.value or getattr(node, "flow_style", False):
         return int(node.end_mark.index)
     last = node.value[-1]
-    return max(map(_end, last if isinstance(last, tuple) else (last,)))
+    return max(map(_end, last if isinstance(last, tuple) else (last,)))  # a map holds (key, value) pairs
 
 
 def replace_value(scalar: ScalarNode, word: str) -> TextEdit:

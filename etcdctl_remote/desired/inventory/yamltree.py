@@ -18,7 +18,7 @@ LIMIT_DEPTH = 30
 LIMIT_NODES = 50_000
 """Limits after aliases are expanded: a file of one screen can expand to a billion nodes."""
 
-Path = tuple[str | int, ...]
+Path = tuple[str | int, ...]  # the keys and list indexes that lead to a value
 INT = re.compile(r"[+-]?(0|[1-9][0-9]*)")
 FLOAT = re.compile(r"[+-]?[0-9]+\.[0-9]*")
 

@@ -1,7 +1,7 @@
 """The alert rules. Each names the command that helps.
 
-In an expression, `JOB` stands for the members' label and `CLUSTER` for that of our own textfiles (`certs --metrics`,
-`backup.list --metrics`). In a text, `NODE` stands for the member's name.
+In an expression, `JOB` selects the members' metrics, and `CLUSTER` those that `certs --metrics` and `backup.list --metrics`
+write. `ELECTION` is the election timeout in seconds. In a text, `NODE` stands for the member's name.
 
 No planned task may fire a rule. So a rule's `lasting` (Prometheus' `for`) is longer than the window of its rate. For a
 rule about a restart, it is longer than the time for which Prometheus shows a single sample: a minute, by default.
@@ -39,7 +39,7 @@ _FLAPPING = f"increase({_LEADERS}[15m]) > 4 and ({_LEADERS} > 5 or increase({_LE
 
 A rolling restart raises the counter too: for the transfer of leadership, and for the first leader that a new process sees.
 But a restart also resets the counter, so the condition requires that one process has counted more than five changes.
-Leaders that crash in turn reset their counters as well, so more than 15 changes in an hour are accepted instead.
+Leaders that crash in turn reset their counters as well, so more than 15 changes in an hour also fire the rule.
 """
 _GROWING = " and ".join(
     f"predict_linear(etcd_mvcc_db_total_size_in_bytes{{JOB}}[{window}], 4 * 3600) > etcd_server_quota_backend_bytes{{JOB}}"
