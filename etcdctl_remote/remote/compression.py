@@ -1,7 +1,7 @@
 """Send and receive snapshots, compressed where that is faster.
 
-The connection is timed first. If it is slow, gzip is tried on a sample. Both ends recognise compressed data by gzip's
-header, which no snapshot begins with. Callers see only the plain bytes.
+Data is compressed if the connection (the *line*) is slow and gzip shrinks a sample. Both ends recognise compressed data by
+gzip's header, which no snapshot begins with. Callers see only the plain bytes.
 """
 
 from __future__ import annotations
@@ -28,8 +28,8 @@ SAMPLE = 1 << 20
 """The most bytes with which the line is timed. A sample is at most a 64th of the snapshot."""
 MAX_TIME_RATIO = 0.8
 """Compressing, and sending the result, may each take at most this share of the time to send the plain data."""
-GZIP = 16 + zlib.MAX_WBITS
-FIRST_BYTE = b"\x1f"
+GZIP = 16 + zlib.MAX_WBITS  # zlib's `wbits` for the gzip format
+FIRST_BYTE = b"\x1f"  # of gzip's header
 PROBE_ABOUT = "time the line"
 
 Take = Callable[[bytes], None]
@@ -99,7 +99,7 @@ def _measure_download_speed(host: Host, size: int) -> float:
             )
 
     host.stream(probe, None, note_arrival, lambda stderr: None)
-    if len(arrivals) < 2:
+    if len(arrivals) < 2:  # too few pieces to time, so do not compress
         return FAST_LINE
     first_time, _ = arrivals[0]
     last_time, _ = arrivals[-1]

@@ -167,7 +167,7 @@ class Link:
             try:
                 return self.transport.open_session(timeout=timeout)
             except paramiko.ChannelException as error:
-                longest_wait = PROHIBITED_WAIT if error.code == 1 else SESSION_WAIT
+                longest_wait = PROHIBITED_WAIT if error.code == 1 else SESSION_WAIT  # 1: prohibited
                 if time.monotonic() - began > longest_wait:
                     raise Unreachable(
                         f"{self.host}: {self.server} refuses to open another session: {error.text}",
@@ -176,7 +176,7 @@ class Link:
             except (OSError, EOFError, paramiko.SSHException) as error:
                 if str(error) != NO_REASON or not self.alive or time.monotonic() - began > SESSION_WAIT:
                     raise self.give_up(str(error)) from error
-            self.spares.give_up()
+            self.spares.give_up()  # the waiting shells count against the server's limit
             pause(0.05)
 
     @contextmanager
@@ -197,7 +197,7 @@ class Link:
         try:
             yield Sftp(client, "OpenSSH" in self.transport.remote_version, self.host)
         except (OSError, EOFError, paramiko.SSHException) as error:
-            if isinstance(error, OSError) and self.alive and not channel.closed:
+            if isinstance(error, OSError) and self.alive and not channel.closed:  # the server's own error
                 raise
             raise self.give_up(str(error)) from error
         finally:
@@ -213,7 +213,7 @@ class Link:
             return self._dial_until_answered(address, port, timeout)
         except paramiko.ChannelException as error:
             where = f"to {address} port {port}"
-            if error.code == 1:
+            if error.code == 1:  # administratively prohibited (RFC 4254)
                 raise PermissionError(
                     errno.EPERM, f"{where}: sshd forbids forwarding (AllowTcpForwarding or PermitOpen)"
                 ) from error
@@ -224,7 +224,7 @@ class Link:
             raise ConnectionRefusedError(errno.ECONNREFUSED, f"{where}: {error.text}") from error
 
     def _is_denied(self, port: int, timeout: float) -> bool:
-        """Whether a policy blocks sshd. OpenSSH reports a missing route the same way, so try loopback: it has a route."""
+        """Whether a policy blocks sshd. OpenSSH reports a missing route alike, so this tries loopback, which has a route."""
         try:
             self._dial_until_answered(LOOPBACK, port, timeout).close()
         except paramiko.ChannelException as error:

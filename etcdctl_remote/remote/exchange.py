@@ -98,7 +98,7 @@ def pump(channel: Channel, output: CapturedOutput, until: Callable[[], bool], de
     """
     poll = select.poll()
     poll.register(channel.fileno(), select.POLLIN)
-    ended_at: float | None = None
+    ended_at: float | None = None  # since when the process has been gone, without new output
     while True:
         if drain(channel, output, MAX_READ_BYTES):
             ended_at = None

@@ -44,7 +44,7 @@ class Terms(Protocol):
     """The conditions that a command must meet before it starts."""
 
     def apply_to(self, command: Command, now: datetime, *, ends: bool = True) -> Command:
-        """Add these conditions to a command. `ends` says whether the host kills the command once its time is up."""
+        """Add these conditions to a command. `ends`: the host kills it at its timeout, unlike a held or streamed command."""
         ...
 
 
@@ -54,7 +54,7 @@ class Fence:
 
     lock: str
     busy: str
-    holder: str
+    holder: str  # the run's line in the lock file, as JSON
 
     def apply_to(self, command: Command, now: datetime, *, ends: bool = True) -> Command:
         """Put a command under the lock, unless it only reads or does not run as root."""
@@ -69,11 +69,11 @@ class Fence:
 
 @dataclass(frozen=True)
 class Beside:
-    """The terms for held commands of a task without the lock. They need an idle host, and a new run waits for them."""
+    """The terms for a task without the lock: its held commands start only on an idle host, and a new run waits for them."""
 
     lock: str
     busy: str
-    whose: str
+    whose: str  # such as "a check by USER"; a run that has to wait shows it
 
     def apply_to(self, command: Command, now: datetime, *, ends: bool = True) -> Command:
         """Make a command exclusive, unless it ends by itself, only reads or does not run as root."""
@@ -93,7 +93,7 @@ class StartBy:
     by: float
     halting: bool = False
     """Whether the host was already shutting down when it was observed. If not, a later shutdown also blocks the command."""
-    begun: bool = False
+    begun: bool = False  # whether a command has already been given the deadline
 
     def apply_to(self, command: Command, now: datetime, *, ends: bool = True) -> Command:
         """Add the deadline to the first command that writes as root. All others stay as they are."""
@@ -200,7 +200,7 @@ def lock_error(host: str, text: str) -> Problem:
             f"{host}: this run has lost the cluster's lock, and makes no more changes on this host",
             "run the task again",
         )
-    holder_json, _, rest = text.strip().partition("\n")
+    holder_json, _, rest = text.strip().partition("\n")  # the holder as JSON, then a line with its pid
     process, _, _ = rest.partition("\n")
     how_to_free = f"run `sudo kill {process}` on {host} to free the lock there; the next run names any other locked host"
     if not re.fullmatch(r"[0-9]{1,10}", process):

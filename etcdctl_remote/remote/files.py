@@ -88,7 +88,7 @@ def script_arguments(
     links: Sequence[LinkSpec],
     temporary_dirs: dict[str, str],
 ) -> Iterator[str]:
-    """Yield the arguments that `scripts/lib/write.sh` takes."""
+    """Yield the `NAME=VALUE` arguments that the header of `scripts/lib/write.sh` explains."""
     for entry in dirs:  # five digits: with fewer, chmod keeps a directory's setgid bit
         yield from (f"dir={entry.path}", f"dir={entry.mode:05o}", f"dir={entry.owner}:{entry.group}")
     yield from (f"aside={folder}" for folder in temporary_dirs.values())
@@ -100,7 +100,7 @@ def script_arguments(
             yield f"{owner_of(file)}={temporary_path(file.path, temporary_dirs)}"
     for link in links:
         yield f"link={temporary_path(link.path, temporary_dirs)}"
-        if link.path.endswith("/current"):
+        if link.path.endswith("/current"):  # the link that selects a set of certificates
             yield f"generations={posixpath.dirname(link.path)}"
 
 
@@ -139,7 +139,7 @@ def owner_of(file: FileSpec) -> str:
 
 
 def content_sum(files: Sequence[FileSpec]) -> str:
-    """One digest over all contents in order. tar fixes the sizes, so this verifies each file."""
+    """One digest over all contents in order. tar records each size, so the digest verifies every file."""
     digest = hashlib.sha256()
     for file in files:
         digest.update(file.data)
@@ -199,7 +199,7 @@ def download(host: Host, url: str, login: Login | None, remote: str, sha256: str
     try:
         host.run(command, f"{scheme}://{user}{rest}\n".encode())
     except CommandFailed as error:
-        if error.exit_status != BAD_SUM:
+        if error.exit_status != BAD_SUM:  # any failed download ends in a wrong checksum
             raise with_write_hint(error) from error
         # A line with a URL may show the login, or the token of a redirect.
         messages = [line for line in error.stderr.splitlines() if line.strip() and "://" not in line]

@@ -42,7 +42,7 @@ HOSTS = 100
 LOGINS = 10
 """Logins at a time to one server: sshd starts to drop connections once ten have not logged in yet."""
 QUIET_SECONDS = 3.0
-"""Seconds after the start from which a host that does not respond is reported at once, and not only at the end."""
+"""A host whose connection fails after more seconds than this is reported at once, and not only at the end."""
 THREAD_EXIT_SECONDS = 0.8
 """Seconds an interrupted run waits for its threads."""
 WAKE = 0.1
@@ -99,7 +99,7 @@ class Fleet:
         if connector.unchecked:
             tell(UNCHECKED.format(", ".join(sorted(connector.unchecked))))
         failures = {name: error for name, error in outcomes.items() if isinstance(error, Exception)}
-        unexpected = any(not isinstance(error, Problem) for error in failures.values())
+        unexpected = any(not isinstance(error, Problem) for error in failures.values())  # a bug
         if unexpected or (failures and require_all):
             fleet.close()
             raise gather(failures, "connect")
@@ -272,7 +272,7 @@ class _Connector:
         """Replace the link of a host in place, so that all who use the host get the new one."""
         node, host = self._hosts[name]
         host.close()
-        if self._closed:
+        if self._closed:  # Ctrl-C has closed the fleet meanwhile
             raise KeyboardInterrupt
         host.link = self._open_host(node).link
 
@@ -292,7 +292,7 @@ class _Connector:
         with self._lock:
             self._closers.append(link.close)
             closed = self._closed
-        if closed:
+        if closed:  # the fleet was closed during this login
             link.close()
         return host
 

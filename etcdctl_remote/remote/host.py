@@ -133,7 +133,7 @@ class Host(Protocol):
         ...
 
     def hold(self, command: Command, stdin: bytes = b"") -> HeldCommand:
-        """Start a command, wait for its first line, and keep it until closed."""
+        """Start a command, wait for its first line of output, and keep the command running until it is closed."""
         ...
 
     def refuse_recorded(self) -> None:

@@ -92,7 +92,7 @@ def parse(line: str, file: Path, number: int) -> KnownKey | None:
         return None
     if len(fields) < 3:
         return None
-    names, kind, encoded = fields[:3]
+    names, kind, encoded = fields[:3]  # [@revoked] NAMES KIND BASE64 [COMMENT]
     try:
         blob = base64.b64decode(encoded, validate=True)
     except (ValueError, binascii.Error):
@@ -105,7 +105,7 @@ def parse(line: str, file: Path, number: int) -> KnownKey | None:
 def is_complete_key(kind: str, blob: bytes) -> bool:
     """Whether a key blob names its own kind, and its fields fill it exactly."""
     fields = []
-    while blob:
+    while blob:  # each field is four bytes of length, then its data
         size = int.from_bytes(blob[:4], "big")
         if len(blob) < 4 + size:
             return False
@@ -146,7 +146,7 @@ def verify(server: Server, offered: OfferedKey, host: str) -> None:
             return
         if not server.accept_new:
             raise unknown_key_error(offered, server, host)
-        if server.remembered is None:
+        if server.remembered is None:  # only a read-only run keeps new keys in memory
             append(server, offered, host)
         else:
             new_key = KnownKey(

@@ -4,10 +4,10 @@ The kernel keeps the lock (flock) for a process on the host, and that process ex
 laptop leaves no lock behind, and no stale file can name a wrong holder. If the host does not notice a broken link (sshd
 may take two hours), the process exits because our heartbeats have stopped.
 
-A run that needs only a majority of the hosts takes as many locks as it can get. Two majorities
-share a host, so it is still one run at a time.
+A run that needs only a majority of the hosts takes as many locks as it can get. Any two majorities
+share a host, so still only one run is active at a time.
 
-Each run has a random name, which it writes into the lock. A command writes only while the lock is held and has that
+Each run has a random name, which it writes into the lock. A command writes only while the lock is held under that
 name. So a run that has lost the lock can change nothing more on that host.
 
 A command that a dead laptop started may continue for a while, such as an unpack or a stop. So every writing command
@@ -135,7 +135,7 @@ def hold_most(
         lock.left_out.update(unreachable)
         node_count = len(unreachable) + len(fleet.hosts)
         waiting = sorted(fleet.hosts)
-        while waiting and 2 * len(lock.left_out) < node_count:
+        while waiting and 2 * len(lock.left_out) < node_count:  # a majority is still possible
             hosts = waiting if lock.held else waiting[:1]
             waiting = waiting[len(hosts) :]
             lock.left_out.update(_try_to_take(lock, fleet, hosts, tell))
@@ -218,7 +218,7 @@ def _take(lock: Lock, tell: Callable[[str], None], host: Host) -> None:
             return
         except CommandFailed as error:
             if error.exit_status == EXIT_LOCK_TAKEN:
-                if fence.holder in error.stderr:
+                if fence.holder in error.stderr:  # the script has printed the holder, and that is this run
                     raise UsageError(
                         f"{host.name}: this run has already locked this host: two nodes in the inventory are one host",
                         "give each node its own host: check `address` and `host`",

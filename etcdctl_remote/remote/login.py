@@ -74,7 +74,7 @@ class SshKeys:
         key = self._loaded.get(path)
         if isinstance(key, paramiko.PKey):
             return key
-        return read_key(path, refuse_passphrase_prompt(path).reveal)
+        return read_key(path, refuse_passphrase_prompt(path).reveal)  # always raises
 
     def load(self, path: Path) -> paramiko.PKey:
         """Read a key file, asking for its passphrase if it has one."""
@@ -98,7 +98,7 @@ class SshKeys:
     def _read(self, path: Path) -> paramiko.PKey:
         try:
             return read_key(path, None)
-        except TypeError:
+        except TypeError:  # the key has a passphrase
             return self._unlock(path)
 
     def _unlock(self, path: Path) -> paramiko.PKey:
@@ -173,7 +173,7 @@ def read_key(path: Path, password: bytes | None) -> paramiko.PKey:
     except TypeError:
         if password is None:
             raise
-        return paramiko.PKey.from_path(path, None)
+        return paramiko.PKey.from_path(path, None)  # a passphrase was given, but the key has none
     except OSError as error:
         raise LoginFailed(f"the key {path} cannot be read: {error.strerror}", "fix `ssh.key`") from error
     except (ValueError, UnsupportedAlgorithm, paramiko.SSHException, paramiko.pkey.UnknownKeyType) as error:

@@ -71,14 +71,15 @@ def open_link(
 ) -> Link:
     """Connect and log in; Unreachable, HostKeyRefused or LoginFailed say what was seen.
 
-    Any login that works with the operator's own ssh works here: ssh is tried if we are refused or lack a feature. Only
-    after that do we ask for passphrases, except for the key that the inventory names. `via` is the link to the last hop.
+    Any login that works with the operator's own ssh works here: ssh is tried if paramiko is refused or lacks a feature.
+    Only if ssh fails too do we ask for passphrases, except for the key that the inventory names (`server.required`).
+    `via` is the link to the last of the jump hosts `hops`.
     """
     login = KeyLogin(server, host, keyring)
     try:
         unlock(server, keyring, host)
         return _connect_by_paramiko(login, patience, via)
-    except Unanswered:
+    except Unanswered:  # no server responds, so ssh would fail too
         raise
     except (Unreachable, NoCommonAlgorithm) as error:
         if server.required and not may_exist(server.required) and public_blob(server.required) is None:
@@ -163,6 +164,7 @@ def _connect_by_paramiko(login: KeyLogin, patience: Timeouts, via: Link | None) 
             raise
         except paramiko.SSHException as error:
             last_error = error
+            # A missing banner means a dropped connection, which is retried. Other errors are final.
             if "banner" not in str(error) or is_endless_greeting(error):
                 break
         except OSError as error:
@@ -201,6 +203,7 @@ def _open(login: KeyLogin, patience: Timeouts, via: Link | None) -> Link:
     try:
         connection.open()
     except BaseException as error:
+        # paramiko raises the same errors for a timeout as for other failures, so the elapsed time decides.
         timed_out = time.monotonic() - began > 0.9 * patience.connect and not counting_socket.ended
         connection.client.close()
         counting_socket.close()

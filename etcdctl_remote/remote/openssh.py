@@ -3,7 +3,7 @@
 ssh supports tokens, smart cards, host and user certificates, algorithms and settings that no library does. Through it, we
 can do whatever `ssh HOST` can. ssh shares its connection on a socket (`ControlMaster`), which carries the packets of
 SSH's connection protocol unchanged: see PROTOCOL.mux in OpenSSH's source, "proxy" mode, since OpenSSH 7.4.
-We ask for OpenSSH 7.6, which added `StrictHostKeyChecking=accept-new`.
+We require OpenSSH 7.6, which added `StrictHostKeyChecking=accept-new`.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ QUIET = (
 
 The log level must be INFO, because ssh does not log "no common algorithm" as an ERROR.
 """
-HELLO = 1
+HELLO = 1  # this and the next four are numbers of PROTOCOL.mux
 VERSION = 4
 PROXY = 0x1000000F
 PROXIED = 0x8000000F
@@ -111,6 +111,7 @@ def proxy_command_through(hops: Sequence[Server], folder: str) -> str:
     *before, last = hops
     proxy = ("-o", f"ProxyCommand={proxy_command_through(before, folder)}") if before else ()
     argv = ("ssh", *QUIET, *host_key_options(last, folder), *proxy, "-W", "[HOST]:PORT", *last.by_name)
+    # ssh expands % in a ProxyCommand. So escape each one, and only then write the tokens for host and port.
     return shlex.join(argv).replace("%", "%%").replace("[HOST]:PORT", "[%h]:%p")
 
 
@@ -138,7 +139,7 @@ def host_key_options(server: Server, folder: str) -> tuple[str, ...]:
     if not server.accept_new:
         return ("-o", "StrictHostKeyChecking=yes")
     accept_new = ("-o", "StrictHostKeyChecking=accept-new")
-    if server.remembered is None:
+    if server.remembered is None:  # not a read-only run
         return accept_new
     files = " ".join(literal(file) for file in (Path(folder) / "known_hosts", *server.known_hosts))
     return (*accept_new, "-o", f"UserKnownHostsFile={files}")
@@ -148,7 +149,7 @@ def _open_proxy(path: Path, patience: Timeouts) -> SocketWithCleanup:
     """Ask the ssh behind a control socket to pass packets on."""
     control = _connect_control(path, patience)
     try:
-        control.sendall(struct.pack(">III", 8, PROXY, 0))
+        control.sendall(struct.pack(">III", 8, PROXY, 0))  # the length, the kind, and a request id
         if _read_answer(control) != PROXIED:
             raise ConnectionError("ssh does not share its connection: OpenSSH 7.6 or newer is needed")
     except BaseException:

@@ -63,7 +63,7 @@ def _blob_of_private_file(path: Path) -> bytes | None:
 
 def _first_public_blob(data: bytes) -> bytes | None:
     """Return the first public key of an OpenSSH key file. It follows the cipher, the KDF, the KDF's options and a count."""
-    for _ in range(3):
+    for _ in range(3):  # skip three fields, each with four bytes of length
         data = data[4 + int.from_bytes(data[:4], "big") :]
     size = int.from_bytes(data[4:8], "big")
     blob = data[8 : 8 + size]

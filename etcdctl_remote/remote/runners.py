@@ -175,7 +175,7 @@ class StaticPod(Stoppable):
     def advise_start(self, node: str) -> str:
         if self.stopped:
             return f"run `sudo mv {self.stopped_manifest} {self.manifest}` on {node}"
-        if not self.by_kubeadm:
+        if not self.by_kubeadm:  # the static pod is then taken for RKE2's
             return Unit("rke2-server.service").advise_start(node)
         return (
             "kubelet starts it again by itself, within five minutes. If it does not, `sudo journalctl -u kubelet -n 50` "
@@ -244,7 +244,7 @@ class ContainerUnit(Stoppable):
     engine: str
     container: str = ""
     """The container's name, if it exists now."""
-    engine_has_log: bool = False
+    engine_has_log: bool = False  # whether to read the log from the engine instead of the unit's journal
 
     def __str__(self) -> str:
         return f"{self.unit} ({self.engine})"
@@ -299,7 +299,7 @@ class MissingRunner(Runner):
         return iter(())
 
     def advise_start(self, node: str) -> str:
-        engine, _, container = self.former.partition(":")
+        engine, _, container = self.former.partition(":")  # ENGINE:NAME, NAME.service, or a manifest's path
         if engine in ENGINES:
             return (
                 f"create the container {container} on {node} again with its data in {self.data}, as with "

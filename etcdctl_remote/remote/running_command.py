@@ -16,7 +16,7 @@ class RunningCommand:
     host: str
     command: Command
     channel: Channel
-    nonce: str
+    nonce: str  # the random word in this command's start mark and sudo prompt; see `sudo.mark`
     deadline: float
     output: CapturedOutput = field(default_factory=CapturedOutput)
     started: bool = False

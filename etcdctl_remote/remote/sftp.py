@@ -20,7 +20,7 @@ T = TypeVar("T")
 
 WRITE = 255 << 10
 READ = 64 << 10
-"""Bytes that every OpenSSH accepts and returns in one request. A request costs us the same whatever its size."""
+"""Bytes that every OpenSSH takes (`WRITE`) and returns (`READ`) in one request. Requests of any size cost us the same."""
 PORTABLE = 32 << 10
 """Bytes in one request to a server that is not OpenSSH."""
 WINDOW = 16 << 20
@@ -100,7 +100,7 @@ class Sftp:
             while data := piece(file.MAX_REQUEST_SIZE):
                 file.write(data)
                 last = data[-1:]
-            # Pipelined writes are not checked. The first ordinary write reports the errors of all before it.
+            # Pipelined writes are not checked. So write the last byte again: an ordinary write reports all their errors.
             file.set_pipelined(False)
             file.seek(file.tell() - len(last))
             file.write(last)

@@ -34,7 +34,7 @@ MAX_JUMP_DEPTH = 8
 class KnownKey:
     """One usable line of a known_hosts file."""
 
-    names: str
+    names: str  # host patterns with commas between them, or one hashed name
     kind: str
     blob: bytes
     revoked: bool
@@ -73,9 +73,9 @@ class Server:
     shared: Path | None = None
     """OpenSSH's ControlPath: the socket of a connection that the operator may have opened already."""
     options: tuple[str, ...] = field(default=(), compare=False)
-    """The inventory's connection settings, as ssh options."""
+    """The inventory's connection settings as ssh options, for the command in `by_hand`."""
     by_name: tuple[str, ...] = field(default=(), compare=False)
-    """ssh's arguments for this server: the inventory's settings and the name. OpenSSH's configuration adds the rest."""
+    """The arguments with which we run ssh: the inventory's settings, and last the host's name. ssh_config adds the rest."""
 
     @property
     def key_name(self) -> str:
@@ -154,7 +154,7 @@ def endpoint(spec: SshSpec, name: str, config: Mapping[str, Sequence[str]]) -> S
     user = spec.user or first(config, "user") or getpass.getuser()
     token_values = tokens(name, host, port, user, jump=first(config, "proxyjump") or "")
     alias = expand_tokens(first(config, "hostkeyalias") or "", token_values) or None
-    token_values["k"] = alias or name
+    token_values["k"] = alias or name  # %k is the HostKeyAlias
     proxy_command = expand_tokens(first(config, "proxycommand") or "", token_values, environment=False)
     required = spec.key.expanduser() if spec.key else None
     identities = []

@@ -52,7 +52,7 @@ class SshHost:
     sudo: bool = True
     """Whether root needs sudo here; False for a login as root."""
     _resolver: Resolver = field(default_factory=Resolver)
-    _mode: Mode | None = None
+    _mode: Mode | None = None  # whether sudo needs a password (`password`) or not (`free`); None until known
     _unrecorded: bool = False
     """Whether sudo was seen not to record its input."""
 
@@ -76,7 +76,7 @@ class SshHost:
         running = self._begin(command, script(command), command.timeout)
         sender = send_input(running.channel, stdin, sent)
         try:
-            running.until(lambda: False)
+            running.until(lambda: False)  # read until the command ends
             self._require_input(command, sender)
             return self._finish(running, check, time.monotonic() - began)
         except Late as late:
@@ -241,7 +241,7 @@ class SshHost:
             return running
         hang_up(running.channel)
         status = self._read_exit_code(running)
-        if status == 127:
+        if status == 127:  # the shell did not find a command
             raise sudo_error(
                 self.name, self.link.server.user, running.output_tail, missing=not self._has_sudo()
             )
@@ -276,7 +276,7 @@ class SshHost:
         if self.password.accepted:
             self._try_password(running)
             return
-        with self.password.trial:
+        with self.password.trial:  # one host at a time, until one has accepted the password
             self._try_password(running)
 
     def _try_password(self, running: RunningCommand) -> None:
@@ -326,7 +326,7 @@ class SshHost:
                 f"exit {status}: {running.output_tail}",
                 "check the user's login shell, and ForceCommand in sshd_config",
             )
-        if status in (124, KILLED) and took >= running.command.timeout:
+        if status in (124, KILLED) and took >= running.command.timeout:  # 124: ended by `timeout`
             raise self._timeout_error(running)
         result = Result(status, bytes(running.output.stdout), running.stderr)
         if check and status:
@@ -336,7 +336,7 @@ class SshHost:
     def _read_exit_code(self, running: RunningCommand) -> int:
         """The exit code; ConnectionLost if the connection ended before the command did."""
         status = running.channel.recv_exit_status() if running.channel.status_event.is_set() else -1
-        if status == -1:
+        if status == -1:  # the host has sent no exit code
             self._require_connection(running)
             return KILLED
         return status
@@ -383,7 +383,7 @@ class SshHeld:
         return "its session was closed" if self.channel.closed else ""
 
     def beat(self) -> None:
-        with suppress(Exception):  # `ended` reports why the command is gone
+        with suppress(Exception):  # `why_ended` reports why the command is gone
             self.channel.sendall(b"\n")
 
     def close(self, patience: float = 2.0) -> None:

@@ -31,7 +31,7 @@ SUDOERS = "/etc/sudoers.d/zz-etcdctl-remote"
 NOT_ALLOWED = re.compile(r"not in the sudoers|not allowed to|may not run|I'm afraid I can't do that")
 """What sudo and sudo-rs say if the rules forbid a command. The password may then be tried on other hosts."""
 
-Mode = Literal["plain", "free", "password"]
+Mode = Literal["plain", "free", "password"]  # without sudo; sudo without a password; sudo with one
 
 
 def mark(nonce: str) -> bytes:
@@ -96,7 +96,7 @@ END_OF_INPUT = b"0\n"
 
 
 def piece(data: bytes) -> bytes:
-    """A piece of a streamed command's input."""
+    """Encode a piece of a streamed command's input: a line with its length, then its bytes."""
     return b"%d\n%b" % (len(data), data)
 
 
@@ -120,9 +120,9 @@ class SudoPassword:
     """
 
     ask: Callable[[], Secret] = refuse_password_prompt
-    trial: threading.RLock = field(default_factory=threading.RLock)
+    trial: threading.RLock = field(default_factory=threading.RLock)  # held while the password is tried
     accepted: bool = False
-    rejected: str = ""
+    rejected: str = ""  # the error for all other hosts, once one has rejected the password
     _secret: Secret | None = None
 
     def get(self) -> Secret:

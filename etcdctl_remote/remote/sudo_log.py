@@ -43,7 +43,7 @@ class Recording:
 
 
 def parse_recording(lines: Iterable[str]) -> Recording | None:
-    """Parse the output of `DETECT_RECORDING`; None if sudo records nothing."""
+    """Parse the lines `input|output SUDO_MODE LOGIN` of `DETECT_RECORDING`; None if sudo records nothing."""
     rows = [line.split(" ", 2) for line in lines if line.count(" ") >= 2]
     if not rows:
         return None

@@ -56,7 +56,7 @@ def run_guarded(command: Command, folder: Path) -> Result:
 
 
 def _end_group(to_guard: socket.socket) -> None:
-    """Have the guard kill its group, and wait until all its processes have ended."""
+    """Have the script `local/guard` kill its process group, and wait until all those processes have ended."""
     with suppress(OSError):
         to_guard.shutdown(socket.SHUT_WR)
         to_guard.recv(1)

@@ -153,7 +153,7 @@ class PlainPacketizer(BoundedPacketizer):
             self.write_all(struct.pack(">IB", len(payload) + 1, 0) + payload)
 
     def read_message(self) -> tuple[int, paramiko.Message]:
-        """Read one packet: its type, and what follows."""
+        """Read one packet, and return its type and body. After the length come a byte for the padding, and the type."""
         (size,) = struct.unpack(">I", self.read_all(4))
         packet = self.read_all(size)
         message = paramiko.Message(packet[2:])

@@ -14,7 +14,7 @@ UNIT = "etcd.service"
 BAD_UNIT = 78
 """Exit code of the remote scripts for a unit that systemd complains about (EX_CONFIG)."""
 WITHOUT = "without "
-"""The prefix with which `lint` prints a line that systemd ignores, and is allowed to ignore."""
+"""The prefix with which `lint` prints a line of `may_be_ignored` that this systemd does ignore."""
 FIX = "fix it under `service` in the inventory (or in the drop-in file, if systemd names one)"
 
 

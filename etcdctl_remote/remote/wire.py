@@ -88,7 +88,7 @@ class CountingSocket:
 class SocketWithCleanup(socket.socket):
     """A socket with a cleanup function that runs when it is closed."""
 
-    ending: Callable[[], object] | None = None
+    ending: Callable[[], object] | None = None  # the cleanup function
 
     def close(self) -> None:
         """Close the socket, and run the cleanup once."""
@@ -168,5 +168,6 @@ def connection_error(error: Exception, server: Server, host: str) -> Unreachable
     if is_endless_greeting(error) or "protocol version" in cause:
         hint = "the program on that port is not sshd: check `ssh.port`"
     silent = isinstance(error, OSError | EOFError) or "banner" in str(error) or is_endless_greeting(error)
+    # `Unanswered` skips the fallback to ssh, which is still worth a try behind a ProxyCommand.
     kind = Unanswered if silent and not server.proxy_command else Unreachable
     return kind(f"{host}: cannot connect to {server}: {cause}", hint)
