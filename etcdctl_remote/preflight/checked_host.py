@@ -20,7 +20,7 @@ class CheckedHost:
     cluster: ClusterSpec
     node: NodeSpec
     facts: Facts
-    generation: Generation
+    generation: Generation  # the cluster's certificates and token, from the certificate store
     offset: float = 0.0
     """Seconds by which the clock is ahead of the median of all nodes."""
 
@@ -31,12 +31,13 @@ class CheckedHost:
 
     @property
     def has_member(self) -> bool:
-        """Whether a member of this cluster has its data here. `start` would start it, so `deploy` must too."""
+        """Whether a member of this cluster has its data here. If so, `deploy` must start it, as `start` would."""
         return self.facts.runs_our_etcd or (self.deployed and self.facts.data == "member")
 
     @property
     def has_our_log(self) -> bool:
         """Whether the write-ahead log here is this cluster's. It may be the only trace after the host was reinstalled."""
+        # The store's record of the cluster; None if it was never seen running.
         formed = self.generation.formed
         return formed is not None and self.facts.written_by == formed.cluster_id
 

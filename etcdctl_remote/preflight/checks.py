@@ -103,7 +103,7 @@ def _check_network(
 
 
 def _lacks_cluster_ca(cluster: ClusterSpec, generation: Generation, facts: Iterable[Facts]) -> bool:
-    """Whether members would reject our certificates because their CA is missing here. No probe is possible then."""
+    """Whether hosts are members, but our CAs are new because the store was empty. Members would then reject the probe."""
     return generation.new_authorities and any(host_facts.marker == cluster.name for host_facts in facts)
 
 
@@ -148,7 +148,7 @@ def refuse_failing(
 
 def _is_ignored(failure: Finding, cleared: Collection[str], leaving: Collection[str]) -> bool:
     """Whether a failed check does not forbid the deploy; see `refuse_failing`."""
-    if failure.check == RECORDED:
+    if failure.check == RECORDED:  # sudo's recording blocks only uploads of keys, which the plan checks
         return True
     if failure.check == "data" and failure.node in cleared:
         return True

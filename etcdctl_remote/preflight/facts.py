@@ -51,7 +51,7 @@ class FileSystem:
 class DataDirOverride:
     """A unit or drop-in that sets another data directory than the inventory."""
 
-    by: str
+    by: str  # the file that sets it
     path: str
     holds: bool
     """Whether a member's data is there."""
@@ -85,18 +85,18 @@ class Facts:
     """The approximate Unix time on this computer when the host read its clock."""
     slack: float = 0.0
     """Seconds by which `asked_at` may be off."""
-    uid: int | None = None
+    uid: int | None = None  # of our commands on the host; 0 if they run as root
     recorded: Recording | None = None
     """What sudo would record of our commands' input and output."""
     packages: tuple[Package, ...] = ()
     """Packages whose scripts would act on our etcd."""
-    user_exists: bool = False
+    user_exists: bool = False  # etcd's system user
     last_pid: int = 0
-    """The unit's latest process, read after the sockets."""
+    """The pid of the unit's latest process. It is read after the sockets, so it may be newer than `unit.pid`."""
     os: str = ""
-    machine: str = ""
+    machine: str = ""  # `uname -m`
     kernel: str = ""
-    init: str = ""
+    init: str = ""  # the name of process 1
     systemd: int | None = None
     missing: tuple[str, ...] = ()
     """The required commands that are not installed."""
@@ -109,7 +109,7 @@ class Facts:
     """Files that we did not install, at paths that we would use: the unit and the binaries."""
     occupied: tuple[OccupiedDirectory, ...] = ()
     """The directory `paths.config` and its `pki`, if they hold other programs' files and no link of this program."""
-    token: str | None = None
+    token: str | None = None  # the `initial-cluster-token` in the unit
     data_dir_overrides: tuple[DataDirOverride, ...] = ()
     marker: str | None = None
     """The cluster that the host's marker names; empty if that cannot be read."""
@@ -139,11 +139,11 @@ class Facts:
     names: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     """What host names of the inventory resolve to here."""
     hosts: tuple[tuple[int, str], ...] = ()
-    """Lines of /etc/hosts that have a host name of the inventory: number and text."""
-    firewalls: frozenset[str] = frozenset()
+    """Lines of /etc/hosts with a host name of the inventory: number and text. Number 0 has cloud-init's template."""
+    firewalls: frozenset[str] = frozenset()  # the active firewall services
     rules: Rules = field(default_factory=Rules)
     """The host's firewall rules. Only read if a port is blocked."""
-    proxies: tuple[str, ...] = ()
+    proxies: tuple[str, ...] = ()  # the names of the proxy variables that systemd gives to all services
     needrestart: bool = False
     """Whether needrestart would restart etcd.service without asking."""
     uses_libraries: bool = False
@@ -156,7 +156,7 @@ class Facts:
 
     @property
     def runs_our_etcd(self) -> bool:
-        return self.unit.running and bool(self.unit.digest)
+        return self.unit.running and bool(self.unit.digest)  # only our unit gives the process a digest
 
     @property
     def etcd_needs_ports(self) -> bool:
@@ -187,7 +187,7 @@ class Facts:
         """
         own_pids = {self.unit.pid} if self.runs_our_etcd else set()
         if self.marker and self.unit.active == "activating":
-            own_pids |= {0, self.last_pid}
+            own_pids |= {0, self.last_pid}  # 0: the socket's process was not found
         sockets = ((socket, self._owner(socket)) for socket in self.on(port))
         return tuple((socket, owner) for socket, owner in sockets if owner.pid not in own_pids)
 
@@ -225,7 +225,7 @@ def _basic_facts(cluster: ClusterSpec, node: str, raw: Sections) -> Facts:
     marker = None
     if state.marker:
         marker = state.marker.cluster
-    elif "marker" in raw:
+    elif "marker" in raw:  # a marker exists, but cannot be read
         marker = ""
     return Facts(
         node,
@@ -241,9 +241,9 @@ def _basic_facts(cluster: ClusterSpec, node: str, raw: Sections) -> Facts:
 
 def _with_system(facts: Facts, by_section: Sections) -> Facts:
     """Add the login, the operating system, its commands and its policies."""
-    ids = by_section["id"]
-    system = by_section["os"]
-    init = by_section["init"]
+    ids = by_section["id"]  # our uid, then that of etcd's user if it exists
+    system = by_section["os"]  # the distribution's name, then the kernel's version
+    init = by_section["init"]  # the name of process 1, then systemd's version
     version_words = init[1].split() if len(init) > 1 else []  # systemd 252 (252.38-1)
     enforce = _first_line(by_section, "selinux")
     return replace(
@@ -346,14 +346,14 @@ def _number(text: str) -> int | None:
 def _socket_owners(lines: list[str]) -> dict[int, Process]:
     by_inode: dict[int, Process] = {}
     for line in lines:
-        inode, pid, *name = line.split()
+        inode, pid, *name = line.split()  # such as `[4711] 812 etcd`
         owner = Process(untrusted.digits(pid), " ".join(name) or "?")
         by_inode.setdefault(untrusted.digits(inode.strip("[]")), owner)
     return by_inode
 
 
 def _occupied_directory(line: str) -> OccupiedDirectory:
-    """Read `0755 root:root /etc/ssl//certs/private/`."""
+    """Read `0755 root:root /etc/ssl//certs/private/`: mode, owner, the directory, and after `//` the names in it."""
     mode, owner, rest = line.split(" ", 2)
     path, _, names = rest.partition("//")
     return OccupiedDirectory(path, f"{mode} {owner}", tuple(name for name in names.split("/") if name))
@@ -361,7 +361,7 @@ def _occupied_directory(line: str) -> OccupiedDirectory:
 
 def _file_systems(cluster: ClusterSpec, by_section: Sections) -> dict[str, FileSystem]:
     paths = cluster.paths
-    written_paths = (
+    written_paths = (  # in the order in which the script prints their rows
         paths.data,
         paths.wal or paths.data,
         paths.config,
@@ -369,12 +369,13 @@ def _file_systems(cluster: ClusterSpec, by_section: Sections) -> dict[str, FileS
         Layout.RELEASES,
         Layout.UNITS,
     )
+    # `mounts` has lines `MOUNT TYPE OPTIONS`, `places` those of `df -Pk`, and `inodes` those of `df -Pi`.
     mounts = {line.split(" ", 2)[0]: line.split(" ", 2) for line in by_section.get("mounts", [])}
     rows = zip(*(by_section.get(name, []) for name in ("places", "inodes", "types")), strict=False)
     by_path: dict[str, FileSystem] = {}
     for path, (blocks, inodes, type_) in zip(written_paths, rows, strict=False):
         block_fields = blocks.split()
-        mount = blocks.partition("% ")[2]
+        mount = blocks.partition("% ")[2]  # the mount point follows the percentage, and may have spaces
         _, kind, options = mounts.get(mount, ["", type_, ""])
         by_path[path] = FileSystem(
             path=path,
@@ -398,4 +399,5 @@ def _free_inodes(line: str) -> int | None:
 
 
 def _memory(lines: list[str]) -> dict[str, int]:
+    """Read lines such as `MemTotal: 2014856 kB`, and return bytes."""
     return {line.split(":")[0]: untrusted.digits(line.split()[1]) * 1024 for line in lines}

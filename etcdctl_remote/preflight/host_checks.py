@@ -141,7 +141,7 @@ def clock(host: CheckedHost) -> Iterator[Finding]:
             return
     distance = abs(host.offset)
     skew = f"{distance:.1f} s {'ahead of' if host.offset > 0 else 'behind'} the median of the nodes"
-    if distance > SKEW_WARN + host.facts.slack:
+    if distance > SKEW_WARN + host.facts.slack:  # `slack` is the uncertainty of the measurement
         yield host.finding("clock", Grade.FAIL if distance > SKEW_FAIL else Grade.WARN, f"{skew}: {fix}")
     else:
         yield host.finding("clock", Grade.PASS, "in sync with the other nodes" if distance < 0.1 else skew)
@@ -168,7 +168,7 @@ def address(host: CheckedHost) -> Iterator[Finding]:
     if bind is not None and bind.is_unspecified:
         yield host.finding("address", Grade.PASS, f"{bind}: all of the host's addresses")
     elif interface:
-        on_interface = "" if interface == "-" else f" on {interface}"
+        on_interface = "" if interface == "-" else f" on {interface}"  # "-": the name is unknown
         advertised_as = f", advertised as {host.node.advertise}" if host.node.advertise else ""
         yield host.finding("address", Grade.PASS, f"{bind}{on_interface}{advertised_as}")
     else:
@@ -216,7 +216,7 @@ def _port_in_use_advice(host: CheckedHost, kind: str, owner: Process) -> str:
 def service(host: CheckedHost) -> Iterator[Finding]:
     """Find an etcd.service that we did not install. Our unit file would override a packaged one."""
     unit = host.facts.unit
-    fragment = host.facts.unit.fragment
+    fragment = host.facts.unit.fragment  # the unit file that systemd has loaded
     if unit.running and not host.facts.runs_our_etcd and not host.deployed:
         text = f"an etcd that etcdctl-remote did not install runs from {fragment}: {LEAVE_UNTOUCHED}"
         yield host.finding("service", Grade.FAIL, text)

@@ -41,7 +41,7 @@ def round_trips(lines: Iterable[str]) -> dict[Address, float]:
         ends = [word.rpartition(":")[0].strip("[]") for word in line.split() if ":" in word]
         if rtt and remote:
             fastest[remote] = min(fastest.get(remote, math.inf), float(rtt[1]))
-        elif len(ends) > 1:
+        elif len(ends) > 1:  # the local end, then the remote one
             remote = as_address(ends[1])
     return fastest
 
@@ -74,7 +74,7 @@ def timeouts(cluster: ClusterSpec) -> tuple[int, int]:
 def is_too_far(cluster: ClusterSpec, round_trip: float) -> bool:
     """Whether the heartbeat interval or the election timeout is too short for this round trip.
 
-    The measurement of the round trip may be off by a tenth.
+    The limits are half a round trip and ten round trips, each less a tenth, by which the measurement may be off.
     """
     beat, election = timeouts(cluster)
     return beat < round_trip * 0.45 or election < round_trip * 9

@@ -51,7 +51,7 @@ class Listeners:
 def open_listeners(host: Host, cluster: ClusterSpec, facts: Facts, contexts: Contexts | None) -> Listeners:
     """Open each port of a node that is free and that etcd is not about to use.
 
-    Without `contexts` no connection is answered.
+    `contexts` are the node's TLS contexts. Without them the ports accept TCP, but answer nothing.
     """
     listeners = Listeners(host.name)
     bind = cluster.node(host.name).bind
@@ -111,7 +111,7 @@ def _listen(
 ) -> None:
     if not sockets:
         return
-    targets = dict.fromkeys(sockets, "-")
+    targets = dict.fromkeys(sockets, "-")  # where the host forwards each port's connections; "-" is nowhere
     if contexts:
         with suppress(PermissionError):  # sshd forbids forwarding: TCP only
             for kind in sockets:
@@ -125,7 +125,7 @@ def _listen(
     )
     process = host.hold(command)
     listeners._resources.insert(0, process)
-    # The lines come in any order, so each failure is matched by its socket.
+    # The line is a word, then for each socket `|` if it listens, or `|ADDRESS:PORT: ERROR`, in any order.
     failed = [untrusted.line(text, 200) for text in process.first_line.split("|")[1:] if text]
     for kind in sockets:
         beginnings = tuple(f"{socket}:" for socket in sockets[kind])

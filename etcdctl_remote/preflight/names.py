@@ -135,5 +135,5 @@ def _hosts_file_line(host_facts: Facts, name: str, resolved: AddressSet) -> str:
 
 def _cloud_init_hint(host_facts: Facts) -> str:
     """Name cloud-init's template, if /etc/hosts says that cloud-init rewrites it at each boot."""
-    path = next((text for number, text in host_facts.hosts if not number), "")
+    path = next((text for number, text in host_facts.hosts if not number), "")  # number 0: the template
     return f", also in {path}, from which cloud-init rewrites /etc/hosts at each boot" if path else ""

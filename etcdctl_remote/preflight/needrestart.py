@@ -16,16 +16,16 @@ EXEMPT_ETCD = (
 _SETTING = re.compile(r"""\$nrconf\{['"]?(\w+)['"]?\}\s*=\s*(?:qq?\W|['"])?(\w+)""")
 _UBUNTU_HOOK = re.compile(r"apt-pinvoke\s+-m\s*u\b")
 """Since Ubuntu 24.04, apt calls needrestart in a mode that restarts, unless `restart` is set."""
-_SELECTS = re.compile(r"=>?\s*1\b")
+_SELECTS = re.compile(r"=>?\s*1\b")  # an override of 1 has needrestart restart the service
 
 
 def restarts_etcd(lines: Iterable[str]) -> bool:
     """Judge the section `needrestart`: apt's hook, then the settings in the order in which needrestart reads them."""
     code = [line.partition("#")[0] for line in lines]
     settings = {match[1]: match[2] for line in code for match in _SETTING.finditer(line)}
-    default_mode = "a" if any(map(_UBUNTU_HOOK.search, code)) else "i"
-    if settings.get("restart", default_mode) != "a" or settings.get("ui_mode") == "e":
+    default_mode = "a" if any(map(_UBUNTU_HOOK.search, code)) else "i"  # a: restart automatically; i: ask
+    if settings.get("restart", default_mode) != "a" or settings.get("ui_mode") == "e":  # e: the easy mode
         return False
     if about_etcd := [line for line in code if "etcd" in line]:
         return bool(_SELECTS.search(about_etcd[-1]))
-    return settings.get("defno", "0") == "0"
+    return settings.get("defno", "0") == "0"  # with `defno`, the default answer is not to restart

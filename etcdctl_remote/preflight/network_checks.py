@@ -1,4 +1,7 @@
-"""Turn the network probe's results into findings: what works, what is blocked, and where. Pure."""
+"""Turn the network probe's results into findings: what works, what is blocked, and where. Pure.
+
+The *dialler* of a connection is the node that opens it, and the *acceptor* its target. `Trial.outcome` lists the outcomes.
+"""
 
 from __future__ import annotations
 
@@ -41,7 +44,9 @@ def network_findings(
 
 def _awaits_signature(generation: Generation, trial: Trial) -> bool:
     """Whether a member rejected the placeholder that a new node has until its certificate is signed."""
+    # A slot names one certificate: its node and its kind.
     slot = trial.conn.source, Kind.PEER if trial.conn.kind == "peer" else Kind.CLIENT
+    # `pending` has the placeholders, and `present` the certificates that running members still have.
     return slot in generation.pending and slot not in generation.present and trial.reason.endswith(_REJECTED)
 
 

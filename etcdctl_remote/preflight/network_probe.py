@@ -48,10 +48,10 @@ class Probe:
     unprobed: Mapping[tuple[str, str], str] = field(default_factory=dict)
     """Why a node's port of this kind could not be tried."""
     resolved: Mapping[str, frozenset[Address]] = field(default_factory=dict)
-    """By acceptor: what DNS names in peers' certificates resolve to there."""
+    """By target node: the addresses to which that node resolves the DNS names in its peers' certificates."""
     unread: Mapping[str, str] = field(default_factory=dict)
     """By node: why its table of connections could not be read."""
-    trips: Trips = field(default_factory=dict)
+    trips: Trips = field(default_factory=dict)  # the round-trip times between the nodes
 
     def __or__(self, other: Probe) -> Probe:
         """Join the results of two probes of different connections."""
@@ -222,7 +222,7 @@ def _run_trial(
 
 
 def _judge(reply: Reply, listener: str) -> tuple[str, str]:
-    """Give a trial's outcome and reason."""
+    """Give a trial's outcome (see `Trial.outcome`) and reason. `listener` is what holds the port: see `Listeners.open`."""
     error = reply.error
     if reply.outcome is Reach.OK:
         return {"plain": "tcp", "http": "connected"}.get(listener, "tls"), ""
@@ -233,6 +233,7 @@ def _judge(reply: Reply, listener: str) -> tuple[str, str]:
     if reply.outcome is Reach.SILENT:
         return "waiting" if listener in ("etcd", "former") else "broken", "the TLS handshake got no response"
     if isinstance(error, ssl.SSLCertVerificationError):
+        # A member that is about to move does not have its new address in its certificate yet.
         is_expected = listener == "former" and error.verify_code in _OTHER_NAME
         return ("tls", "") if is_expected else ("certificate", error.verify_message)
     if isinstance(error, ssl.SSLError):

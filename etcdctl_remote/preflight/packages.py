@@ -56,7 +56,7 @@ class Package:
 
 
 def read_packages(cluster: ClusterSpec, lines: Iterable[str]) -> tuple[Package, ...]:
-    """Parse the `packaged` section: what each package would do to this cluster's etcd."""
+    """Parse lines `MANAGER PACKAGE SCRIPT_LINE`, and say what each package would do to this cluster's etcd."""
     script_lines: dict[tuple[str, str], list[str]] = {}
     for line in lines:
         manager, _, rest = line.partition(" ")
@@ -101,7 +101,7 @@ def package_warnings(cluster: ClusterSpec, fleet: Fleet, names: Collection[str] 
     answers = fleet.spread(hosts, lambda host: read_packages(cluster, host.run(command).text.splitlines()))
     hosts_by_package: dict[Package, list[str]] = {}
     for name, packages in answers.items():
-        if not isinstance(packages, tuple):
+        if not isinstance(packages, tuple):  # an exception: the host could not be asked
             continue
         for package in packages:
             hosts_by_package.setdefault(package, []).append(name)

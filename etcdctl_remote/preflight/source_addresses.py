@@ -17,7 +17,7 @@ from .facts import Facts
 from .latency import Trips, round_trips
 
 Sources = Mapping[tuple[str, str], Source]
-"""By dialler and acceptor: the address under which the acceptor sees the dialler on its peer port."""
+"""By dialler (the node that connects) and acceptor (its target): the dialler's address as seen on the peer port."""
 
 
 def read_tables(fleet: Fleet, hosts: Mapping[str, Host], port: int) -> dict[str, list[str] | Exception]:
@@ -99,6 +99,7 @@ def resolve(
     for (dialler, acceptor), source in by_pair.items():
         names = generation.leaf(dialler, Kind.PEER).names
         if not all(sockets.is_admitted(address, names) for address in source.addresses):
+            # A colon marks a URI.
             dns = {name for name in names if as_address(name) is None and ":" not in name}
             names_by_acceptor.setdefault(acceptor, set()).update(dns)
 

@@ -39,9 +39,10 @@ def data(host: CheckedHost) -> Iterator[Finding]:
     for path, content in ((paths.data, facts.data), (paths.wal, facts.wal)):
         if path is None:
             continue
+        # `OTHER`: the directory has files, but none of etcd's.
         if content is Data.OTHER and (path in facts.misowned or not facts.user_exists):
             yield host.finding("data", Grade.FAIL, describe_shared_directory(host.cluster, path))
-        elif content is Data.NO_LOG and not host.deployed:
+        elif content is Data.NO_LOG and not host.deployed:  # etcd's files, but no record in a log
             yield host.finding("data", Grade.FAIL, f"{path} {HOLDS[content]}, {FOREIGN_FILES_ADVICE}")
         elif content == "member" and not (host.deployed or host.has_our_log):
             whose = (
@@ -187,8 +188,8 @@ def _check_room(
 def sandbox_findings(host: CheckedHost) -> Iterator[Finding]:
     """Find directories that the unit's sandbox would hide or make read-only, also through symbolic links.
 
-    This is our model of systemd. Beside a running member it only warns, because a trial start decides. A hidden data
-    directory always fails: the trial would pass, and the member might start with other data.
+    This check is only our model of systemd. So for a running member it only warns: a later trial start decides.
+    A hidden data directory always fails, because the trial would pass, and the member might start with other data.
     """
     from_dropins: dict[str, list[str]] = {}
     for option, value in host.facts.dropins:

@@ -62,7 +62,7 @@ def lint(
 
 
 def _success_finding(node: str, systemd: int | None, output: Collection[str]) -> Finding:
-    """Report the lines that systemd ignores: a drop-in's, or ours that an old systemd does not know."""
+    """Report the lines that systemd ignores: a drop-in's (printed with its path), or ours that an old systemd lacks."""
     if ignored := [untrusted.line(line) for line in output if line.startswith("/")]:
         return Finding(node, "unit", Grade.WARN, f"systemd ignores lines of a drop-in: {'; '.join(ignored)}")
     missing = dict.fromkeys(line.removeprefix(units.WITHOUT).partition("=")[0] for line in output if line)
