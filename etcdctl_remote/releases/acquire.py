@@ -32,7 +32,7 @@ WRONG_SUM = f"the mirror's file is damaged, or the checksum belongs to another f
 
 @dataclass(frozen=True)
 class Archive:
-    """A verified archive on this computer. With an `origin`, hosts download it, and it may not be here yet."""
+    """A verified archive on this computer. With an `origin`, the hosts download it themselves, and it may be absent here."""
 
     path: Path
     sha256: str
@@ -225,7 +225,7 @@ def _fetch_sum(sums: Download, path: Path) -> str:
         with durable.atomic(path.with_name(names.SUMS)) as file:
             file.write(text.encode())
         return sums_by_file[path.name]
-    if sums_by_file and text.endswith("\n") and sums.measured:
+    if sums_by_file and text.endswith("\n") and sums.measured:  # the list is certainly complete
         raise UsageError(
             f"{sums.url}: has no checksum for {path.name}; nothing was changed",
             f"check that this version exists for that architecture, {BY_HAND}",
@@ -247,7 +247,7 @@ def _download(download: Download, path: Path, sha256: str) -> Archive:
         if archive.sha256 != sha256:
             sum_source = "from the inventory or SHA256SUMS"
             hint = WRONG_SUM
-            if not download.measured:
+            if not download.measured:  # the server did not mark the end of the file
                 hint = f"the transfer may have been cut, so run the task again; otherwise {WRONG_SUM}"
             raise Failed(
                 f"{download.url}: wrong checksum\n{_describe_mismatch(sha256, sum_source, archive)}", hint

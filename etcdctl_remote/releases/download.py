@@ -53,7 +53,7 @@ _CUT_ERRORS = (
     ssl.SSLEOFError,
     http.client.IncompleteRead,
 )
-_TUNNEL = re.compile(r"Tunnel connection failed: ([0-9]{3})")
+_TUNNEL = re.compile(r"Tunnel connection failed: ([0-9]{3})")  # Python's error if a proxy refuses CONNECT
 
 Say = Callable[[str], None]
 
@@ -137,7 +137,7 @@ class Download:
     def _is_temporary(self, error: Exception) -> bool:
         """Whether to retry. A host that was never reached is reported at once: this computer may be offline."""
         if code := _status(error):
-            return code in (408, 429) or code >= 500
+            return code in (408, 429) or code >= 500  # 408: request timeout; 429: too many requests
         lost = isinstance(error, OSError) and self._furthest > 0
         return lost or isinstance(_cause(error), _CUT_ERRORS)
 

@@ -27,7 +27,7 @@ def ask(
     headers = {"User-Agent": "etcdctl-remote"}
     if start:
         headers["Range"] = f"bytes={start}-"
-    request = urllib.request.Request(url, headers=headers)  # noqa: S310 (see `words.check_release_url`)
+    request = urllib.request.Request(url, headers=headers)  # noqa: S310 (`value_checks.check_release_url`)
     opener = urllib.request.build_opener(_BasicAuth(url, login, visit))
     with logged(urlsplit(url).hostname, "GET a file of a release") as outcome:
         try:

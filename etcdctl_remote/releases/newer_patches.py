@@ -39,11 +39,12 @@ def ask(release: ReleaseSpec, in_use: Collection[Version], seconds: float = SECO
         return PublishedPatches(
             release.url, error=f"{release.url} is not asked, because the inventory has `release.archive`"
         )
-    newest_known = [_newest_known(line, in_use) for line in versions.SAFE]
+    newest_known = [_newest_known(line, in_use) for line in versions.SAFE]  # the maintained ones
     first_candidates = [replace(newest, patch=newest.patch + 1) for newest in newest_known]
     first_candidates.append(replace(newest_known[-1], minor=newest_known[-1].minor + 1, patch=0))
     deadline = time.monotonic() + seconds
     newest_by_line: dict[str, Version] = {}
+    # Each search counts as timed out until it records its own outcome.
     errors = dict.fromkeys(first_candidates, f"{release.url}: no complete answer in {seconds:g} s")
 
     def search(first: Version) -> None:
