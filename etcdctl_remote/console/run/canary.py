@@ -1,4 +1,4 @@
-"""What a canary saw: the one line at the end of a task, and its JSON."""
+"""What the canary (test writes and reads during a change) saw: the line at the end of a task, and its JSON."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ def summary(report: CanaryReport, stopped: Collection[str]) -> str:
     """Say what applications saw, as one line; `stopped` are the nodes whose etcd a step stopped."""
     if not report.acknowledged:
         return f"canary: no measurement: {report.why}"
-    stops = [
+    stops = [  # `report.stops` has each member's longest silence in seconds; None if it was not seen
         f"{node} {seconds:.2f} s" for node, seconds in report.stops.items() if seconds and node in stopped
     ]
     silent = [

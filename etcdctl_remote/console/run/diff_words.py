@@ -8,6 +8,7 @@ from collections.abc import Iterator, Sequence
 from ...plan.step import Step
 from ...plan.steps.node import InstallUnit
 
+# A changed flag or option of the unit, such as `+  --flag=value \` or `-Key=value`.
 _SETTING = re.compile(r'([+-]) *"?(?:--)?([A-Za-z][\w-]*)=(.*?)"?(?: \\)?')
 _INTERNAL = ("ETCDCTL_REMOTE_", "etcdctl-remote.first-start")
 _DIGEST = "+Environment=ETCDCTL_REMOTE_DIGEST="
@@ -39,8 +40,8 @@ def in_words(diff: str, loads: Sequence[str] = ()) -> Iterator[str]:
     restarts = False
     for line in diff.splitlines():
         if line.startswith("@@ "):
-            file_exists = not line.startswith("@@ -0,0 ")
-        restarts |= file_exists and line.startswith(_DIGEST)
+            file_exists = not line.startswith("@@ -0,0 ")  # that header begins a new file
+        restarts |= file_exists and line.startswith(_DIGEST)  # a new digest in the unit means a restart
         setting = _SETTING.fullmatch(line)
         if not (file_exists and setting) or any(word in line for word in _INTERNAL):
             continue

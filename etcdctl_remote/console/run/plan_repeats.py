@@ -13,7 +13,7 @@ _CERTIFICATE_SET = "[0-9a-f]{16}"
 
 
 def find_repeats(stages: Sequence[Stage]) -> dict[int, int]:
-    """Map the number of each repeating stage to the number of the first stage with the same text."""
+    """Map the number of each repeating stage to that of the first stage with the same text but for its host."""
     hosts = sorted({host for stage in stages for host in stage.hosts}, key=len, reverse=True)
     varying = re.compile(rf"\b({'|'.join([*map(re.escape, hosts), _CERTIFICATE_SET])})\b")
     first_by_text: dict[str, int] = {}

@@ -62,6 +62,7 @@ class PlanView:
         notes = _plain_notes(self.plan)
         if self.explains_confirm and dangers(self.plan):
             notes.append(HOW_TO_CONFIRM)
+        # A `Detail` is a note that no decision depends on.
         visible_notes = [note for note in notes if not (brief and isinstance(note, Detail))]
         yield from (paint(f"note: {one_line(note)}", "yellow") for note in visible_notes)
         if hidden_count := len(notes) - len(visible_notes):
@@ -113,7 +114,7 @@ class PlanView:
 
     def _size_and_details(self, step: Step, width: int | None) -> tuple[str, str]:
         """Return the counts of changed lines that stand beside a step, and the text that stands below it."""
-        if isinstance(step.diff, PlainLines):
+        if isinstance(step.diff, PlainLines):  # not a diff but a list, such as of keys
             return "", step.diff if self.diffs else _first_lines(step.diff.splitlines())
         size = count_changes(step.diff)
         if self.diffs:
@@ -137,6 +138,7 @@ def losses(plan: Plan) -> list[str]:
     if any(code_of(danger) == "destroys" for danger in plan.dangers):  # that danger already names the outage
         severe = [risk for risk in severe if code_of(risk) != "outage"]
     notes = [note for note in plan.notes if isinstance(note, LossNote)]
+    # A note that `restates` a danger in other words is shown in that danger's place.
     standalone = [note for note in notes if note.restates not in dangers(plan)]
     destruction_last = sorted(plan.dangers, key=lambda danger: code_of(danger) == "destroys")
     lines: list[str] = []
@@ -203,6 +205,6 @@ def _is_short_edit(diff: str) -> bool:
     """Whether a diff is a short change of an existing file. The question shows such diffs."""
     hunks = [line for line in diff.splitlines() if line.startswith("@@ ")]
     return (
-        any(not hunk.startswith("@@ -0,0 ") for hunk in hunks)
+        any(not hunk.startswith("@@ -0,0 ") for hunk in hunks)  # that header begins a new file
         and len(changed_lines(diff)) <= MAX_SHORT_DIFF_LINES
     )

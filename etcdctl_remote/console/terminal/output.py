@@ -34,7 +34,7 @@ QUIET_SECONDS = 3.0
 TICK_SECONDS = 0.5
 _DRAW = "\x1b7\x1b[?7l{}\x1b[?7h\x1b8"
 """Writes without wrapping, and puts the cursor back. So the sign never covers a prompt, such as a ProxyCommand's."""
-_ERASE = "\x1b[K"
+_ERASE = "\x1b[K"  # clears the line from the cursor on
 
 
 class SignOfLife:

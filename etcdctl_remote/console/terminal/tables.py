@@ -78,7 +78,7 @@ class Table:
         return [_Column(column.heading, tuple(cells[column])) for column in columns]
 
     def _arrange(self, columns: list[_Column], width: int | None) -> tuple[list[_Column], list[_Column]]:
-        """Return the columns that stand side by side, and those that go below each row."""
+        """Return the columns that stand side by side, and those that go below each row. The first column always stays."""
         for heading in self.optional:
             last = columns[-1]
             if not _fits(columns, max(last.usual_width, min(last.width, NARROWEST)), width):

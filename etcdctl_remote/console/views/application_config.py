@@ -93,7 +93,7 @@ def _prometheus(cluster: ClusterSpec, files: TlsFiles) -> str:
 def _patroni(cluster: ClusterSpec, files: TlsFiles, auth: bool | None) -> str:
     """Return Patroni's section. It has a user and password only if etcd's auth is known to be on."""
     user = "an etcd user that can read and write Patroni's keys (/service/)"
-    login = {
+    login = {  # by whether etcd's auth is on; None if that is unknown
         True: [f"# etcd's auth is on: {user}", "username: patroni", "password: PASSWORD"],
         False: [
             "# etcd's auth is off. Patroni needs a login only after `auth enable`, and may not start with one before."

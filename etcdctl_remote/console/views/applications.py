@@ -62,7 +62,7 @@ def export_result(cluster: ClusterSpec, issuance: Issuance) -> tuple[str, dict[s
     certificate = issuance.certificate
     command = etcdctl(cluster, issuance)
     snippets = sections(cluster, issuance)
-    if certificate.name == OPERATOR:
+    if certificate.name == OPERATOR:  # the certificate that `certs.export` takes by default
         snippets = {**snippets, "kubeadm": kubeadm(cluster, certificate)}
     text = "\n\n".join([_describe_issued(issuance), command, *snippets.values()])
     return text, document(cluster, issuance) | {"etcdctl": command} | snippets

@@ -11,7 +11,7 @@ from ...plan.journal_entries import Entry, Tell, entries, quiet
 from ...values.quantities import seconds, size
 from ..terminal.tables import Cell, Table
 
-_OUTCOMES = {
+_OUTCOMES = {  # by exit code
     0: "done",
     1: "failed",
     2: "usage",
@@ -131,7 +131,7 @@ def run_document(run: Run) -> dict[str, object]:
 
 
 def _public_fields(fields: Entry) -> Entry:
-    """Leave out the run id, and fields added to the journal after this document's shape was fixed."""
+    """Drop the run id, and `kind` and `code`: the journal got these later, and the JSON of `audit` keeps its shape."""
     public = {key: value for key, value in fields.items() if key not in ("run", "kind", "code")}
     return {**public, "stages": [*map(_public_fields, public["stages"])]} if public.get("stages") else public
 

@@ -1,4 +1,4 @@
-"""`backup.list` and `backup.prune`: their texts and their documents."""
+"""`backup.list` and `backup.prune`: their texts and their documents. A *drill* is a test restore."""
 
 from __future__ import annotations
 
@@ -54,7 +54,7 @@ def _cells(decision: Decision, now: datetime) -> tuple[Cell | str, ...]:
     manifest = decision.manifest
     return (
         manifest.name,
-        Cell("?", "yellow") if decision.ahead else age(now - manifest.taken_at),
+        Cell("?", "yellow") if decision.ahead else age(now - manifest.taken_at),  # dated in the future
         size(manifest.stored_size),
         str(manifest.key_count.revision) if manifest.key_count else "-",
         str(manifest.key_count.keys) if manifest.key_count else "-",
@@ -63,7 +63,7 @@ def _cells(decision: Decision, now: datetime) -> tuple[Cell | str, ...]:
 
 
 def _kept_for(decision: Decision) -> Cell:
-    """Name the rules that keep a backup. The `ALWAYS` rules are named only if no other applies."""
+    """Name the rules that keep a backup. Those that hold under any `backup.keep` are named only if no other applies."""
     policy = [rule for rule in decision.reasons if rule not in ALWAYS]
     if not decision.reasons:
         return Cell("nothing: `backup.prune` deletes it", "yellow")
@@ -71,9 +71,9 @@ def _kept_for(decision: Decision) -> Cell:
 
 
 def _drill_cell(manifest: Manifest) -> Cell:
-    if manifest.drilled and manifest.fell_from:
+    if manifest.drilled and manifest.fell_from:  # taken after the cluster had lost its history
         return Cell("yes, but the revision fell", "yellow")
-    if manifest.drilled and manifest.agreement and manifest.objection:
+    if manifest.drilled and manifest.agreement and manifest.objection:  # the members did not confirm it
         return Cell(f"yes, but {manifest.agreement.verdict}", "yellow")
     if manifest.drilled:
         return Cell("yes", "green")
@@ -120,7 +120,7 @@ def _describe_doubts(place: StoreListing) -> str:
     names = sorted(place.listing.doubts, reverse=True)
     rest = f" and {len(names) - MAX_NAMED_DOUBTS} more" if len(names) > MAX_NAMED_DOUBTS else ""
     text = f"cannot verify the origin of {', '.join(names[:MAX_NAMED_DOUBTS])}{rest}"
-    if not place.unproven:
+    if not place.unproven:  # there is no key to check signatures with, so these backups still count
         return text
     doubt_is_newest = place.drilled and max(place.unproven) > place.drilled.name
     refused = "; `latest` is refused while such a backup is the newest" if doubt_is_newest else ""

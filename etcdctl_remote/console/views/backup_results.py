@@ -104,7 +104,7 @@ def verified_document(verification: Verification) -> dict[str, object]:
 
 
 def manifest_document(manifest: Manifest) -> dict[str, object]:
-    """Return a manifest as it is stored, without the hosts' record."""
+    """Return a manifest as it is stored, without its copy of the hosts' record of the last change."""
     document: dict[str, object] = json.loads(manifest.encode())
     document.pop("last_change", None)
     return {**document, "drilled": manifest.drilled}

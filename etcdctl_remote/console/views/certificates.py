@@ -86,7 +86,7 @@ def _authority_rows(rows: tuple[Row, ...], all_nodes: frozenset[str]) -> tuple[t
             where.append("all nodes")
         elif nodes:
             where.append(" ".join(nodes))
-        signs = any(row.signs for row in group)
+        signs = any(row.signs for row in group)  # whether this CA signs new certificates
         roles = dict.fromkeys(_CA_ROLES[row.role] for row in group)
         subject = first.leaf.subject if first.leaf else "-"
         ok_text = "ok, active CA" if signs else "ok"
@@ -99,6 +99,7 @@ def _leaf_rows(rows: tuple[Row, ...]) -> tuple[tuple[Cell | str, ...], ...]:
     for places in _group_rows(rows, _certificate_key):
         groups = _group_rows(places, _state_key)
         for group in groups:
+            # A place such as `wire:2379` shows its port only if the certificate's places differ in their state.
             where = [row.place if len(groups) > 1 else row.place.partition(":")[0] for row in group]
             first = group[0]
             lines.append((first.node, first.role, " ".join(where), *_cells(first, _ok_text(first))))
@@ -170,7 +171,7 @@ def _fixes(rows: Iterable[Row]) -> Iterable[Cell]:
 
 
 def _names(rows: Iterable[Row]) -> str:
-    """Name certificates briefly: `n1 (server, peer), n2 (client CA)`."""
+    """Name certificates briefly: `n1 (server, peer), n2 (client CA)`. The node "-" is a CA in the certificate store."""
     roles: dict[str, dict[str, None]] = {}
     for row in rows:
         roles.setdefault(LAPTOP if row.node == "-" else row.node, {})[row.role] = None
@@ -182,7 +183,7 @@ def _failure_lines(report: CertReport, limit: timedelta) -> Iterable[Cell]:
     faulty: list[Row] = []
     expiring_by_fix: dict[str, list[Row]] = {}
     for row in report.failing(limit):
-        if row.verdict in MILD:
+        if row.verdict in MILD:  # no fault by itself, so the row fails only by its expiry date
             expiring_by_fix.setdefault(_advise_renewal(report, row, limit), []).append(row)
         else:
             faulty.append(row)

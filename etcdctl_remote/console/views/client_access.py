@@ -46,7 +46,7 @@ def _by_member(members: Sequence[MemberDemands], describe: Callable[[MemberDeman
     for member in members:
         nodes.setdefault(describe(member), []).append(member.node)
     if len(nodes) == 1:
-        return min(nodes)
+        return min(nodes)  # the only description
     return ". ".join(f"On {join_words(names)}: {text}" for text, names in nodes.items())
 
 
@@ -128,7 +128,7 @@ def host_document(report: HostReport) -> dict[str, object]:
 
 
 def _blocks(report: HostReport) -> Blocks:
-    return blocks_of(sorted(report.findings, key=lambda finding: finding.layer))
+    return blocks_of(sorted(report.findings, key=lambda finding: finding.layer))  # the order of `status`
 
 
 def _success_lines(report: HostReport) -> Iterator[str]:

@@ -30,7 +30,7 @@ def _conclusion(comparison: Comparison) -> Iterator[Cell]:
     else:
         yield Cell(comparison.summary, "red" if comparison.differs else "yellow")
     for name, keys in comparison.keys.items():
-        pair = f"{comparison.groups[0][0]} and {name}"
+        pair = f"{comparison.groups[0][0]} and {name}"  # the first group is the largest that agrees
         yield Cell(
             f"the first keys that differ between {pair}:" if keys else f"only the hashes of {pair} differ"
         )

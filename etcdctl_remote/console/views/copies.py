@@ -1,4 +1,8 @@
-"""The copies of a cluster's data: their table and their JSON."""
+"""The copies of a cluster's data: their table and their JSON.
+
+A *history* is a set of copies that descend from each other. The `candidates` are those that may be the cluster's last one.
+A copy is never marked as the best if its `side` is `ANEW`: it comes from members that serve although they lost the data.
+"""
 
 from __future__ import annotations
 
@@ -39,7 +43,7 @@ def _row(ranking: CopyRanking, history: CopyHistory, copy: DataCopy, number: int
     letter = ascii_uppercase[number % len(ascii_uppercase)] if len(ranking.histories) > 1 else ""
     mark = ""
     if copy is history.best and history in ranking.candidates and copy.side != ANEW:
-        mark = "best" if ranking.best else f"best of {letter}"
+        mark = "best" if ranking.best else f"best of {letter}"  # without a best copy, the operator chooses
     return (
         copy.name,
         letter,

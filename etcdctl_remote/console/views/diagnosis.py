@@ -43,7 +43,7 @@ class DiagnosisView:
     def _causes(self, paint: Paint) -> Iterator[str]:
         evidence = self.findings.evidence
         for cause in self.findings.causes:
-            sign = cause.sign
+            sign = cause.sign  # the measurement that shows the cause; its `at` is None while the cause lasts
             when = "now" if sign.at is None else f"until {_span(evidence.now - sign.at)} ago"
             head = paint(f"{cause.node}: {cause.rule.title}, {when}", "red" if sign.at is None else "yellow")
             yield f"{head}\n  {one_line(sign.numbers)}\n  → {one_line(sign.help)}"

@@ -63,6 +63,7 @@ def blocks_of(findings: Iterable[StatusFinding]) -> Blocks:
             *templates,
             *(_without_host(fix, block.nodes) for fix in block.fixes),
         )
+        # Two findings of one node stay apart.
         if key in merged and not set(block.nodes).isdisjoint(merged[key].nodes):
             key += (block.problem,)
         first = merged.setdefault(key, block)
@@ -139,5 +140,6 @@ def _wrap_outside_commands(text: str, width: int | None, indent: int) -> list[st
     """Wrap a text, but never inside a command. A quotation may be wrapped, because it can be longer than a line."""
     if width is None:
         return [text]
+    # `wrap_line` keeps quoted text together, so private-use characters stand in for the quotes meanwhile.
     unquoted = text.translate({ord('"'): "\ue000", ord("'"): "\ue001"})
     return [line.translate({0xE000: '"', 0xE001: "'"}) for line in wrap_line(unquoted, width, indent)]

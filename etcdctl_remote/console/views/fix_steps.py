@@ -13,9 +13,9 @@ _COMMAND = re.compile(rf"(`(?!(?:{_KEYS})[.`])[a-z][a-z.-]*(?: [^`]*)?`)")
 _QUOTED = r'`[^`]*`|"[^"]*"|\([^()]*\)'
 _VERB = re.compile(r"(?:^|\s)((?:(?:then|or|and) )?(?:run|see|check)|then|or|and)$", re.I)
 """The words before a command that go into the column of the labels."""
-_END_OF_CLAUSE = re.compile(", (?=then|and|or|if)")
+_END_OF_CLAUSE = re.compile(", (?=then|and|or|if)")  # ends the row of a sentence's last command
 _BEFORE_NEXT_COMMAND = re.compile(r", (?=then)|(?<=,) | (?=(?:or|and|then)\b|\()")
-_NAMES_NODE = re.compile("`(?!logs )")
+_NAMES_NODE = re.compile("`(?!logs )")  # a command other than `logs`
 _PUNCTUATION = " ,.:;"
 
 
@@ -66,7 +66,7 @@ def _abbreviate_repeat(text: str, advised: set[str]) -> str:
 def _fix_rows(fix: str) -> Iterator[tuple[str, str]]:
     """Split a fix into rows. The words after a command stay in its row, up to the end of their clause."""
     for sentence in _split(fix, "[.;] "):
-        lead, *parts = _COMMAND.split(sentence.rstrip(". ;"))
+        lead, *parts = _COMMAND.split(sentence.rstrip(". ;"))  # then commands and texts alternate
         for number, (command, after) in enumerate(zip(parts[::2], parts[1::2], strict=True), 1):
             verb = _VERB.search(lead.rstrip())
             words = (lead[: verb.start()] if verb else lead).strip()

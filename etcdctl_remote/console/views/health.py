@@ -17,7 +17,7 @@ _DESPITE_ANSWER = (
     "client-url-fails",
     "connection-limit",
 )
-"""The codes of the faults that a member may have although it commits our proposal."""
+"""The codes of the faults that a member may have although it commits our test write (etcdctl's "proposal")."""
 
 
 def health_table(health: HealthReport) -> Table:

@@ -56,6 +56,7 @@ class LogLine:
         """Render `2026-11-21T05:12:33.123456Z n1 | message`; more lines are indented below."""
         when = datetime.fromtimestamp(self.at / 1e6, UTC).isoformat(timespec="microseconds")
         head = f"{when.removesuffix('+00:00')}Z {paint(self.node.ljust(name_width), colour)} | "
+        # Puts the bar under that of the first line, in which "Z" replaces the six characters of "+00:00".
         below = " " * (len(when) - 5 + max(name_width, len(self.node)) + 2) + "| "
         return head + f"\n{below}".join(clean(self.message).splitlines())
 
@@ -175,7 +176,7 @@ class ReadableLog:
         style = _LEVEL_STYLES.get(entry.level, "red")
         self._recent[key] = _Message(text, style, when, when)
         if len(self._recent) > REPEAT_AFTER_MESSAGES:
-            del self._recent[next(iter(self._recent))]
+            del self._recent[next(iter(self._recent))]  # the oldest
         headline = self._paint(f"{one_line(entry.level)[:5]:<5} {text}", style)
         self._write(when, line.node, f"{headline}  {self._paint(fields, 'dim')}".rstrip())
 
@@ -189,6 +190,7 @@ class ReadableLog:
             self._output.emit(self._paint(day, "bold"))
         name = self._paint(node.ljust(self._name_width), self._colours.get(node, ""))
         line = f"{self._paint(_time(when), 'dim')} {name} {rest}"
+        # Later lines begin under the message: time, level and gaps take 20 cells.
         self._output.emit("\n".join(wrap_line(line, self._output.width or 80, self._name_width + 20)))
 
 

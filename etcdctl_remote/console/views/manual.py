@@ -32,7 +32,7 @@ def show(text: str, topic: str) -> None:
     if not is_terminal(sys.stdout, os.environ):
         print(text, end="")
         return
-    os.environ.setdefault("LESS", "-FRX")
+    os.environ.setdefault("LESS", "-FRX")  # quit if one screen is enough, show colours, keep the text
     width = min(100, columns(sys.stdout, os.environ) or 80)
     pydoc.pager(render_markdown(text, topic, painter(sys.stdout, os.environ), width))
 
@@ -78,7 +78,7 @@ def _fill_paragraph(text: str, margin: str, width: int) -> str:
 
 def _table(text: str, topic: str, width: int) -> Iterator[str]:
     """Align a table that fits. In a wider one, each row becomes its first cell, with the others listed below it."""
-    head, _, *rows = (
+    head, _, *rows = (  # the second line has only dashes
         [_plain_text(cell.replace(r"\|", "|"), topic) for cell in re.split(r"(?<!\\)\|", line)[1:-1]]
         for line in text.splitlines()
     )

@@ -92,7 +92,7 @@ def _state_line(status: Status) -> str:
         return f"{status.cluster} is split: its members no longer form one cluster"
     if status.state == "unknown":
         return f"{status.cluster} cannot be checked: it may be healthy or down"
-    if status.tolerates == -1:
+    if status.tolerates == -1:  # there is no quorum
         why = "the members cannot connect to each other" if status.links else _describe_not_starting(status)
         return f"{status.cluster} is down{f': {why}' if why else ''}"
     if status.revision_fell:
@@ -113,7 +113,7 @@ def _describe_not_starting(status: Status) -> str:
 
 
 def _headline(status: Status) -> str:
-    no_leader = "no leader" if status.tolerates == -1 else "no leader seen"
+    no_leader = "no leader" if status.tolerates == -1 else "no leader seen"  # -1: there is no quorum
     parts = [
         status.cluster,
         f"cluster id {status.cluster_id:x}" if status.cluster_id is not None else "no cluster id seen",
@@ -124,7 +124,7 @@ def _headline(status: Status) -> str:
 
 
 def _status_row(row: StatusRow) -> tuple[Cell | str, ...]:
-    no_alarms = "none" if row.version else "-"
+    no_alarms = "none" if row.version else "-"  # only a member that answered has a version
     return (
         row.node or "-",
         _hex_id(row.id) or "-",
@@ -161,7 +161,7 @@ def quota_cell(used: float | None) -> Cell:
 def _tolerance(status: Status) -> Cell:
     if status.split:
         return Cell("a write to one side does not reach the others", "red")
-    tolerates = status.tolerates
+    tolerates = status.tolerates  # how many more voters may fail; None if unknown
     if tolerates is None:
         unseen = [row.node for row in status.members if row.role == "unreachable" and row.node]
         why = f"{', '.join(unseen)} cannot be reached" if unseen else "the members run, but cannot be asked"
@@ -236,7 +236,7 @@ def findings_grid(findings: Iterable[Finding]) -> Table:
     as_checked = tuple(findings)
     by_grade = worst_last(as_checked)
     nodes = list(dict.fromkeys(finding.node for finding in as_checked))
-    worst_marks = {
+    worst_marks = {  # the worst finding comes last, and so overwrites the others
         (finding.check, finding.node): Cell(_MARKS[finding.result], _GRADE_STYLES[finding.result])
         for finding in by_grade
     }

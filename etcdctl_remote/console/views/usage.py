@@ -28,7 +28,7 @@ class UsageView:
     title: str
     usage: Usage
     live: bool = True
-    wording: Wording = OURS
+    wording: Wording = OURS  # words the advice for a managed or for an attached cluster
 
     def text(self, paint: Paint, width: int | None = None) -> str:
         usage = self.usage
@@ -72,7 +72,7 @@ def _canary_note(usage: Usage) -> str:
 
 
 def _advice(usage: Usage, wording: Wording) -> Iterator[str]:
-    threshold = max(ADVICE_SHARE * usage.size, 1 << 20)
+    threshold = max(ADVICE_SHARE * usage.size, 1 << 20)  # no advice for less than 1 MiB
     if usage.live >= threshold:
         yield "live keys: delete those that you do not need; they then count as history"
     if usage.history >= threshold:

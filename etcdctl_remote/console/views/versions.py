@@ -19,6 +19,7 @@ def versions_table(report: Versions, site: PublishedPatches) -> Table:
         rows.append(
             (
                 node.name,
+                # `odd` is a version that is not X.Y.Z, such as a release candidate.
                 Cell(str(node.runs or node.odd or "-"), "" if runs_wanted else "yellow"),
                 str(report.wanted),
                 Cell(node.error, "red"),

@@ -38,7 +38,7 @@ def show(out: Output, watch: Watch) -> None:
     """Run until `q` or Ctrl-C."""
     with suppress(KeyboardInterrupt):
         if out.width is None:
-            _print_changes(out, watch)
+            _print_changes(out, watch)  # never returns
         with SIGN_OF_LIFE.hidden(out.stdout), _whole_screen(out):
             while True:
                 watch.advance()
@@ -65,7 +65,7 @@ def frame(watch: Watch, paint: Paint, width: int) -> list[str]:
     advice = "" if current.state == "healthy" else "; `status` says what helps"
     narrowest_table = _table(current.members, MIN_GRAPH_POINTS).text(plain)
     spare = width - 1 - max(map(len, narrowest_table.splitlines()), default=0)
-    points = min(STEPS, MIN_GRAPH_POINTS + max(0, spare // 2))
+    points = min(STEPS, MIN_GRAPH_POINTS + max(0, spare // 2))  # two graphs share the spare width
     table = _table(current.members, points).text(paint, width - 1)
     legend = f"TREND draws the column to its left over the last {points * STEP} s; a dot is no reading."
     events = reversed(watch.timeline.events)
@@ -165,4 +165,4 @@ def _whole_screen(out: Output) -> Iterator[None]:
 def _wait_for_key(seconds: float) -> bytes:
     """Wait for a key; empty if none is pressed."""
     ready, _, _ = select.select([0] if os.isatty(0) else [], [], [], seconds)
-    return (os.read(0, 1) or b"q") if ready else b""
+    return (os.read(0, 1) or b"q") if ready else b""  # the end of input quits
