@@ -20,7 +20,7 @@ def rewrite_words(words: Sequence[str]) -> list[str]:
     rest = list(words)
     early = list[str]()
     while len(rest) > 1 and rest[0].partition("=")[0] in (*_EARLY_FLAGS, *_EARLY_SWITCHES):
-        count = 2 if rest[0] in _EARLY_FLAGS else 1
+        count = 2 if rest[0] in _EARLY_FLAGS else 1  # `-i FILE` is two words, `--inventory=FILE` one
         early = [*early, *rest[:count]]
         rest = rest[count:]
     if not rest:

@@ -37,7 +37,7 @@ def _advice(word: str, task: str) -> str | None:
         return "to see each login, script and request, use `--debug`"
     if not task and word in _flags(None):
         return f"put {word} after the task"
-    certs_task = f"certs.{task.partition('.')[0]}"
+    certs_task = f"certs.{task.partition('.')[0]}"  # `certs backup --out` is parsed as the task `backup`
     if word in _flags(certs_task):
         return f"{word} is a flag of `{certs_task}`, which is written with a dot"
     if suggestion := _nearest_word(word, task):
