@@ -53,7 +53,7 @@ def start_all(name: str, shape: Shape, folder: Path, images: Mapping[str, str]) 
     public_key = (folder / "id_ed25519.pub").read_text(encoding="ascii")
 
     def start(index: int) -> None:
-        address = str(subnet4[11 + index])
+        address = str(subnet4[11 + index])  # n1 gets .11, and ::11 with IPv6
         address6 = str(subnet6[0x11 + index]) if subnet6 else ""
         node_labels = {
             f"{LABEL}.node": names[index],
@@ -67,7 +67,7 @@ def start_all(name: str, shape: Shape, folder: Path, images: Mapping[str, str]) 
             name=f"{name}-{token}-{names[index]}",  # other folders may have a lab of this name
             hostname=names[index],
             labels=labels | node_labels,
-            stop_signal="SIGRTMIN+3",
+            stop_signal="SIGRTMIN+3",  # has systemd shut down
             host_config=_host_config(client, shape, system),
             networking_config=_endpoint(client, network, address, address6),
         )

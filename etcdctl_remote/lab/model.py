@@ -57,7 +57,7 @@ class Lab:
     """Nodes, a network, and a folder with the key, the host keys and an inventory."""
 
     name: str
-    state: Path
+    state: Path  # the folder with the lab's files
     os: str
     nodes: tuple[LabNode, ...]
     jump: LabNode | None = None

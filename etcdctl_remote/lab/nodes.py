@@ -169,7 +169,7 @@ def _finish_setup(lab: Lab, version: str) -> None:
     """Wait for all nodes, keep their real host keys, write the inventory."""
     keys = dict(zip(lab.hosts, each(lab.hosts, await_boot), strict=True))
     access.give_password(lab)
-    each(lab.hosts, lambda node: execute(node, script("keep")))
+    each(lab.hosts, lambda node: execute(node, script("keep")))  # saves the fresh state for a reset
     access.write_known_hosts(lab, keys)
     access.write_inventory(lab, version)
 

@@ -32,7 +32,7 @@ DEBIAN_SUITES = {"3.4.23": "bookworm", "3.5.16": "trixie", "3.5.30": "forky"}
 FOR_TESTS = ("3.6.18", "3.5.37", "3.7.5", "3.4.23")
 """One of each minor version; the one that most tests need comes first."""
 PROGRAMS = ("etcd", "etcdctl", "etcdutl")
-OFFICIAL_SECONDS = 3.0
+OFFICIAL_SECONDS = 3.0  # how long to wait for a connection to the official site
 
 
 def cache() -> Path:
@@ -60,7 +60,7 @@ def ensure(version: str, dest: Path | None = None, say: Say = quiet, machine: st
 
     `machine` is an architecture by its official name, such as `amd64` or `arm64`. The default is this machine's.
 
-    Raises Failed if no source gives it; `hosts` then says why, source by source.
+    Raises Failed if no source gives it. The error's `hosts` then has the reason of each source.
     """
     Version.parse(version)
     folder = (dest or cache()) / f"v{version}"
@@ -170,7 +170,7 @@ def _build_with_go(version: str, name: str, work: Path, say: Say) -> None:
     sh([*nice, "get", *(f"{module}@v{version}" for module in modules)], cwd=source, env=env)
     tree = work / "tree"
     tree.mkdir()
-    # Debug information is not generated, because the linker would drop it. Together with GOGC, that saves a quarter.
+    # Debug information is not generated, because the linker would drop it. With GOGC, that saves a quarter of the time.
     flags = ["-trimpath", "-buildvcs=false", "-gcflags=all=-dwarf=false -c=1", "-ldflags=-s -w"]
     for program, module in zip(PROGRAMS, modules, strict=True):
         sh([*nice, "build", *flags, "-o", str(tree / program), module], cwd=source, env=env, timeout=1800)
