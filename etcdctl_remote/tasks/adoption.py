@@ -149,11 +149,11 @@ def adopt(
     password = passphrase_from(root_password, ask, "--root-password")
     if not has_look_flags:
         refuse_ansible(choose_inventory(flags.inventory), "adopt", "")
-    if has_look_flags:
+    if has_look_flags:  # the first step only looks, and writes an inventory
         _look(flags, LookRequest(cluster, host, SshFlags(user, key, known_hosts=known_hosts), password))
     elif undo or finish:
         _undo_or_finish(flags, undo=undo)
-    elif not (loaded := load(choose_inventory(flags.inventory))).managed:
+    elif not (loaded := load(choose_inventory(flags.inventory))).managed:  # an inventory from `attach`
         _look_attached(flags, loaded, password)
     else:
         _take_over(flags, Imports(import_, import_peer, passphrase_from(passphrase, ask)), password)

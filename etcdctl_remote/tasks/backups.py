@@ -60,7 +60,7 @@ def backup_save(
     refuse_locked_out(cluster)
     stores = open_backup_stores(cluster, user_interface(out).password)
     if with_pki:
-        catch_up(path, user_interface(out))
+        catch_up(path, user_interface(out))  # update the local certificate store from the shared one
     pki = seal_pki(cluster) if with_pki else b""
     journal_flags = {"node": node, "drill": drill, "with_pki": with_pki, "accept": accept}
     with progress(out) as listen, work_folder() as folder:
@@ -148,7 +148,7 @@ def backup_list(
     out.result(BackupsView(report), document(report))
     if metrics_file:
         write_metrics(metrics_file, report)
-    if report.silent or (check and not report.ok):
+    if report.silent or (check and not report.ok):  # `silent`: locations that could not be read
         raise Exit(code=1)
 
 

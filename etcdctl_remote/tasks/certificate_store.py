@@ -60,6 +60,7 @@ def certs_init(
     path = choose_inventory(inventory)
     with changing_store(path, "certs.init", journal_flags, ui) as (cluster, keys):
         store = Store.beside(cluster, keys)
+        # The journal shows a deploy, but the store is gone. So ask the hosts whether they still have members.
         if store.load() is None and was_deployed(cluster):
             with open_session(path, read_policy("certs.init"), ui=ui) as session:
                 refuse_second_ca(session)
@@ -68,7 +69,7 @@ def certs_init(
         out.warn(warning)
     lines = [f"{'dry run: ' if dry_run else ''}{line}" for line in result.changes] or ["nothing to do"]
     out.result("\n".join(lines), result.document())
-    exit_if_undone(ui)
+    exit_if_undone(ui)  # exits 1 if, for example, the shared store could not be updated
 
 
 @changing_without_question
@@ -164,6 +165,7 @@ def certs_restore(
         return
     phrase = passphrase_from(passphrase or "ask", ui.password)
     with open_offline(choose_inventory(inventory), "certs.restore", {}, ui) as (cluster, keys):
+        # A file with the suffix `PKI` comes from `backup --with-pki`.
         default_identity = cluster.backup.identity if from_.endswith(PKI) else cluster.pki.ca_key.identity
         if not default_identity and cluster.pki.shared:
             default_identity = cluster.pki.shared.identity
@@ -208,7 +210,7 @@ def passphrase_from(source: str, ask: Ask | None, flag: str = "--passphrase") ->
     from ..desired.inventory import value_checks
     from ..pki.keyring import Passphrase
 
-    noun = flag.rpartition("-")[2]
+    noun = flag.rpartition("-")[2]  # "passphrase" or "password"
     try:
         return Passphrase(value_checks.check_passphrase_source(source), ask, by=flag, noun=noun)
     except ValueError:

@@ -71,7 +71,7 @@ def certs_list(
         textfile.write(metrics_file, report)
     if report.unreachable:
         raise Exit(code=3)
-    if limit is not None and (report.damaged or report.failing(limit)):
+    if limit is not None and (report.damaged or report.failing(limit)):  # damaged: the store is unreadable
         raise Exit(code=1)
 
 
@@ -145,7 +145,7 @@ def certs_issue(
         issuance = operation(cluster, options, datetime.now(UTC), keys)
     issuance = _with_auth_state(cluster, issuance, path, ui)
     document = applications.document(cluster, issuance)
-    if csr and not out:
+    if csr and not out:  # standard output then has only the certificate, for a pipe
         terminal.note(applications.issued_text(cluster, issuance))
         terminal.result(issuance.certificate.certificate_pem.decode().rstrip(), document)
     else:
@@ -222,7 +222,7 @@ def certs_revoke(
     path = choose_inventory(flags.inventory)
     refuse_attached(load(path), "certs.revoke")
     options = RevokeOptions(name, serial, crl)
-    catch_up(path, user_interface(screen(flags.output)))
+    catch_up(path, user_interface(screen(flags.output)))  # from the shared store, if there is one
     refuse_bad_input(path, options)
     revoke = functools.partial(operation, options=options)
     journal_flags = {"name": name, "serial": serial, "crl": bool(crl)}

@@ -58,7 +58,7 @@ def _check_hosts(inventory: str, output: str) -> bool:
     from ..console.views.client_access import NeedsText, needs_document
     from ..console.views.reports import findings_grid, findings_table
 
-    table = (findings_grid if out.width else findings_table)(findings)
+    table = (findings_grid if out.width else findings_table)(findings)  # the grid is for a terminal
     if needs:
         clients = {"clients": needs_document(needs)}
         out.result(replace(table, followed_by=NeedsText(needs)), document(findings) | clients)

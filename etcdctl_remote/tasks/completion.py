@@ -104,6 +104,7 @@ def _values(task: str, flag: str, inventory: str, last: str) -> Iterable[str]:
     if flag in _CHOICES:
         return _CHOICES[flag].split()
     takes_backup = (task, flag) in (("restore", "from"), ("backup.verify", "name"))
+    # A backup is completed by its name, until a slash shows that a path is being typed.
     if flag in _PATHS and not (takes_backup and "/" not in last):
         return [FILES]
     cluster = load(choose_inventory(inventory))

@@ -30,6 +30,7 @@ if TYPE_CHECKING:
     from .runner.running import Operation
 
 DEPLOY = TaskPolicy("deploy", clients=ClientUpdate(sets_auth=True), sets_recipients=True, ends_rebuild=True)
+# `start` and `stop` must also work without a certificate store, and during an unfinished restore.
 _ALL_MEMBERS = dataclasses.replace(
     upkeep_policy("start"), store=StoreUse.OPTIONAL, needs_users=False, during_restore=True
 )
@@ -313,6 +314,7 @@ def _undo_destroy(flags: ChangeFlags, date: str, *, outdated: bool) -> None:
 
 
 def _destroy_policy(*, outdated: bool) -> TaskPolicy:
+    """Describe `destroy` and its undo. `outdated` is the flag that accepts a folder which is behind the hosts."""
     rebuild = rebuild_policy("destroy", outdated=outdated)
     return dataclasses.replace(
         rebuild, keeps_schedule=False, unshared=True, during_adoption=False, ends_rebuild=False

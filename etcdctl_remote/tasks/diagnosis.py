@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from ..observed.data.wal_size import WalSize
     from ..operations.backups.fetch import FetchedBackup
 
-MAX_DEPTH = 20
+MAX_DEPTH = 20  # the most levels of prefixes that `usage` shows
 
 
 @command

@@ -105,7 +105,7 @@ def _format_flag(task: str, flag: Argument) -> str:
 
 def _value_name(task: str, flag: Argument, long: str) -> str:
     text = flag.help or ""
-    if pair := re.search(r"\bas NAME=(?:\[USER@\])?(?P<value>[A-Z]+)", text):
+    if pair := re.search(r"\bas NAME=(?:\[USER@\])?(?P<value>[A-Z]+)", text):  # the help text names the form
         return f"NAME={pair['value']}"
     if flag.kind is int:
         return "N"
@@ -170,14 +170,14 @@ def look_up(words: list[str]) -> tuple[str, str] | None:
         _Section(name, anchor, text)
         for name, page in pages.items()
         for anchor, text in sections(page)
-        if query and f"-{query}-" in f"-{anchor}-"
+        if query and f"-{query}-" in f"-{anchor}-"  # only whole words match
     ]
     matches = [section for section in matches if section.page == words[0]] or matches
     if not matches and words[0] in pages:
         return words[0], pages[words[0]]
     if not matches:
         glossary = pages.get("glossary", "")
-        is_defined = f"\n| {' '.join(words)} |" in glossary
+        is_defined = f"\n| {' '.join(words)} |" in glossary  # a row of the glossary's table
         return ("glossary", glossary) if is_defined else None
     # The architecture is for contributors, so it comes last.
     best, *others = sorted(matches, key=lambda section: (section.page == "architecture", len(section.anchor)))

@@ -121,7 +121,7 @@ def remove_node(context: Context, flags: ChangeFlags, name: str = "") -> None:
     from ..operations.members import arguments
     from ..operations.members.remove import remove_node as operation
 
-    arguments.remove_node(choose_inventory(flags.inventory), name)
+    arguments.remove_node(choose_inventory(flags.inventory), name)  # checks the flags
     remove_member = functools.partial(operation, name=name)
     journal_flags = {"name": name}
     on_success = "the member is removed from the cluster, confirmed by a majority"
@@ -147,11 +147,11 @@ def replace_node(context: Context, flags: ChangeFlags, name: str = "", with_: st
     from ..operations.members import arguments
     from ..operations.members.replace import replace_node as operation
 
-    arguments.replace_node(choose_inventory(flags.inventory), name, with_)
+    arguments.replace_node(choose_inventory(flags.inventory), name, with_)  # checks the flags
     replace_member = functools.partial(operation, old=name, new=with_ or name)
     journal_flags = {"name": name, "with": with_}
     on_success = "the new member is a healthy voter, confirmed by a majority"
-    leaving = name if with_ not in ("", name) else ""
+    leaving = name if with_ not in ("", name) else ""  # a node that replaces itself stays in the inventory
     policy = replace(
         _member_change("replace-node", leaving=leaving), during_adoption=not leaving, repairs_data=True
     )
@@ -176,7 +176,7 @@ def readdress(context: Context, flags: ChangeFlags, name: str = "", address: str
     from ..operations.members import arguments
     from ..operations.recovery.hints import hint_on_lost_host
 
-    arguments.readdress(choose_inventory(flags.inventory), name, address)
+    arguments.readdress(choose_inventory(flags.inventory), name, address)  # checks the flags
 
     def move_members(session: Session, consent: Consent) -> Plan:
         from ..operations.members.readdress import readdress

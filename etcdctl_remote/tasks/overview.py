@@ -49,7 +49,8 @@ def overview(context: Context, file: list[str] = [], output: str = "text") -> No
             screen(output).show(OverviewRow(paths, result))
         return result
 
-    screen(output).show(OverviewRow(paths))
+    screen(output).show(OverviewRow(paths))  # the headings
+    # A fleet without hosts serves as a pool of threads.
     answers = Fleet({}).spread({str(path): path for path in paths}, show_cluster, HOSTS).values()
     for answer in answers:
         if isinstance(answer, Exception):  # a bug: `show_cluster` catches every expected problem

@@ -205,7 +205,7 @@ def _choose_and_accept(flags: ChangeFlags, source: str, folder: Path, *, foreign
     if not has_store(cluster):
         return choose_backup(flags.inventory, out, source, folder, foreign=foreign)
     catch_up(cluster.source, user_interface(out))
-    with_pki = Store.beside(cluster).load() is None
+    with_pki = Store.beside(cluster).load() is None  # without a local store, take the backup's certificates
     backup = choose_backup(flags.inventory, out, source, folder, foreign=foreign, with_pki=with_pki)
 
     def show(plan: Plan) -> None:
@@ -215,7 +215,7 @@ def _choose_and_accept(flags: ChangeFlags, source: str, folder: Path, *, foreign
     consent = replace(
         consent, show=show, cluster=cluster.name, inventory=cluster.source, confirm=flags.confirm
     )
-    out.note(accept(cluster, backup, consent))
+    out.note(accept(cluster, backup, consent))  # refuses an unfit backup, and may import its certificates
     return backup
 
 

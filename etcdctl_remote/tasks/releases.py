@@ -37,7 +37,7 @@ def versions(context: Context, inventory: str = "", output: str = "text") -> Non
         "versions", lambda session: (look_up_versions(session), session.cluster.release), inventory, output
     )
     published = (
-        newer_patches.PublishedPatches("")
+        newer_patches.PublishedPatches("")  # the release site does not matter for a distribution's packages
         if release.distribution
         else newer_patches.ask(release, report.unlisted)
     )

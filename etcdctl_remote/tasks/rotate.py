@@ -75,6 +75,7 @@ def rotate_certs(
     Example: `etcdctl-remote rotate-certs --within 30d`
     """
     replaces_ca = ca or bool(ca_only)
+    # A leaf is a certificate that is not a CA. These flags are for renewing leaves.
     leaf_flags = {"--only": only, "--node": node, "--within": within is not None, "--force": force}
     leaf_flags |= {"--if-needed": if_needed, "--back": back}
     pauses = {"--pause-before-leaves": pause_before_leaves, "--pause-before-drop": pause_before_drop}
@@ -95,6 +96,7 @@ def rotate_certs(
     else:
         due = _due(only, node, within, force=force)
         includes_clients = not node and (not only or "client" in _split_kinds(only))
+        # With `due=None`, clients get new certificates only for those that have expired.
         clients = ClientUpdate(due=due if includes_clients and not back else None)
         policy = replace(RENEWAL, unshared=unshared, writes_units=back, clients=clients)
         operation = Deferred(lambda: _renewal(due, back=back))

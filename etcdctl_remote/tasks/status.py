@@ -71,7 +71,7 @@ def status(context: Context, inventory: str = "", output: str = "text", watch: b
     if watch:
         return _watch(inventory, output)
     report = look("status", operation, inventory, output)
-    leave_out({line.code for line in report.advice})
+    leave_out({line.code for line in report.advice})  # do not repeat this advice as unfinished changes
     from ..console.views.reports import status_document, status_table
 
     out = screen(output)
@@ -126,7 +126,7 @@ def may(
     refuse_bad_arguments(choose_inventory(inventory), act, node)
     answer = look("may", lambda session: operation(session, act, node), inventory, output)
     screen(output).result(verdict_table(answer), verdict_document(answer))
-    if not answer.free:
+    if not answer.free:  # refused, or allowed only at a risk to the quorum
         raise Exit(code=4)
 
 

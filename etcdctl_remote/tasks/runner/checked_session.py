@@ -79,7 +79,7 @@ def _prepare_managed(session: Session, policy: TaskPolicy) -> Iterator[Session]:
         if is_change:
             connections.open_ahead(cluster, session.fleet.hosts)
             session = stack.enter_context(_hold_lock(session, policy))
-            session.guards.unedited()
+            session.guards.unedited()  # refuses if the inventory was edited while we waited for the lock
         if any(node.interface or node.dns_name for node in cluster.nodes):
             from ...operations.connect.addresses import with_addresses
 
@@ -94,6 +94,7 @@ def _prepare_managed(session: Session, policy: TaskPolicy) -> Iterator[Session]:
             from ...operations.connect.takeover import with_ending
             from ...operations.team.recorder import Recorder
 
+            # If the hosts' note shows an unfinished restore, the task may take on its remaining steps.
             full_policy = with_ending(session, policy, note_at_login(session))
             recorder = Recorder(session, full_policy, session.journal)
             yield recorder.recording_session()
@@ -110,7 +111,7 @@ def _guard_secrets(session: Session, policy: TaskPolicy) -> None:
 
 
 def _start_reading_records(session: Session, policy: TaskPolicy) -> Callable[[], Records]:
-    """Start reading the hosts' records, and return a function that gives them.
+    """Start reading the hosts' records of the last change, and return a function that gives them.
 
     If the store is shared and the task does not replace it, the records are read at once, and the local store is
     brought up to date. Otherwise two kinds of task get empty records: a change, which reads them later under the lock,
@@ -118,7 +119,7 @@ def _start_reading_records(session: Session, policy: TaskPolicy) -> Callable[[],
     """
     catches_up = session.cluster.pki.shared and policy.store is not StoreUse.REPLACES
     if not catches_up and (policy.mode == "change" or policy.store is StoreUse.UNCHECKED):
-        return Records
+        return Records  # calling the class gives empty records
     from ...operations.team.store_check import read_records
 
     if not catches_up:

@@ -129,7 +129,7 @@ def refuse_flags(arguments: dict[str, object]) -> None:
             continue
         values = value if isinstance(value, list) else [value]
         flags = [word for word in values if isinstance(word, str) and word.startswith("-") and len(word) > 1]
-        if flags and name != "command":
+        if flags and name != "command":  # the arguments for etcdctl may begin with a flag
             raise UsageError(
                 f"--{name.rstrip('_').replace('_', '-')} was given the value {flags[0]!r}, which looks like a flag",
                 "give it a value",
@@ -176,7 +176,7 @@ def command(body: Body) -> ShortFlagTask:
         ):
             refuse_flags(arguments)
             choose_output(output)
-            if context.config.run.dry:
+            if context.config.run.dry:  # Invoke's own --dry, before the task
                 if "dry_run" not in arguments:
                     raise UsageError(
                         "--dry: this task has no dry run; nothing was done", "leave out --dry to run the task"

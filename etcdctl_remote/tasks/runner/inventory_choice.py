@@ -37,7 +37,7 @@ def choose_inventory(flag_value: str) -> Path:
         ) from None
     except OSError as error:
         raise UsageError(f"{path}: cannot be read: {error.strerror}") from error
-    except RuntimeError as error:
+    except RuntimeError as error:  # `~user` names an unknown user
         raise UsageError(f"{chosen}: {error}") from error
     if stat.S_ISDIR(mode):
         raise UsageError(f"{path} is a folder", f"give a file, for example -i {path / DEFAULT}")

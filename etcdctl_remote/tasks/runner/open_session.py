@@ -98,7 +98,7 @@ def _record_run(
         else:
             journal.end(1, f"{type(error).__name__}: {error}", "bug")
         raise
-    journal.end(1 if ui.undone else journal.exit)
+    journal.end(1 if ui.undone else journal.exit)  # `undone`: work that the session had to leave out
 
 
 @contextmanager
@@ -145,7 +145,7 @@ def catch_up(path: Path, ui: UserInterface) -> None:
     """Update the local store from the shared one, if there is one, for a task that reads the store before it connects."""
     if reader.load(path).pki.shared:
         with open_session(path, read_policy("catch up", store=StoreUse.UNCHECKED), ui=ui):
-            pass
+            pass  # opening a session updates the store
 
 
 @contextmanager

@@ -176,7 +176,7 @@ def run_and_report(
             plan = _run_with_parts(session, consent, policy, operation)
             if _has_failed(plan, canary.report) and session.journal:
                 session.journal.exit = 1
-    for part in ui.undone:
+    for part in ui.undone:  # work that the session had to leave out, such as updating the shared store
         plan = plan.then(part)
     if quiet and not plan and not plan.incomplete and flags.output != "json":
         return
@@ -255,7 +255,7 @@ def _has_failed(plan: Plan, report: CanaryReport | None) -> bool:
 
 
 def exit_if_undone(ui: UserInterface) -> None:
-    """End a task that has no plan with exit code 1, if its session has left something out."""
+    """For a task without a plan: if its session had to leave work out, warn of it and exit with 1."""
     for part in ui.undone:
         for note in part.notes:
             ui.warn(note)
@@ -297,7 +297,7 @@ def consent_on(
     followers: Collection[Callable[[Plan], None]] = (),
     diffs: bool = False,
 ) -> Consent:
-    """Show the plan and give it to the `followers` before asking, so that the journal also has declined plans."""
+    """Return the `Consent` that shows a plan and asks. `followers`, such as the journal, also get declined plans."""
     from ...console.run.plans import PlanView
     from ...console.terminal.ask import TerminalAsker
     from ...engine.session.consent import Consent
@@ -313,7 +313,7 @@ def consent_on(
 
 
 def show_dry_run(out: Output, plan: Plan, flags: ChangeFlags) -> None:
-    """Show the plan of a dry run. A pipe gets the diffs too, unless the plan has outlined stages."""
+    """Show the plan of a dry run. A pipe gets the diffs too, unless a stage is outlined (shown by its title only)."""
     is_outlined = any(stage.outlined for stage in plan.stages)
     diffs = flags.diff or not (out.width or is_outlined)
     show_plan(out, plan, diffs=diffs, confirmed=bool(flags.confirm))

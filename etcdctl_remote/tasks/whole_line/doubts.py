@@ -64,7 +64,7 @@ def judge(typed: Line, surroundings: Surroundings) -> Doubt | None:
 
 
 def _help_with_change(line: Line, surroundings: Surroundings) -> Doubt | None:
-    """Find `restart -y help`."""
+    """Find `restart -y help`, which would restart before it shows the help."""
     for index, call in enumerate(line):
         if call.task.name == "help" and len(line) > 1:
             neighbour = line[index + 1] if index + 1 < len(line) else line[index - 1]
@@ -74,7 +74,7 @@ def _help_with_change(line: Line, surroundings: Surroundings) -> Doubt | None:
 
 
 def _split_name(line: Line, surroundings: Surroundings) -> Doubt | None:
-    """Find `certs backup`."""
+    """Find `certs backup`, which runs two tasks where `certs.backup` was meant."""
     for index, (first, second) in enumerate(pairwise(line)):
         joined = surroundings.find_task(f"{first.task.name}.{second.task.name}")
         if joined and second.changes:
@@ -86,7 +86,7 @@ def _split_name(line: Line, surroundings: Surroundings) -> Doubt | None:
 
 
 def _act_after_may(line: Line, surroundings: Surroundings) -> Doubt | None:
-    """Find `may --node n1 restart`."""
+    """Find `may --node n1 restart`, which would ask the question and then really restart."""
     for index, (question, act) in enumerate(pairwise(line)):
         if question.task.name == "may" and act.task.name in _ACTS and act.changes:
             act_flags = {flag: values for flag, values in act.flags.items() if flag in question.task.flags}
@@ -97,7 +97,7 @@ def _act_after_may(line: Line, surroundings: Surroundings) -> Doubt | None:
 
 
 def _partial_dry_run(line: Line, surroundings: Surroundings) -> Doubt | None:
-    """Find `restart -y deploy -n`. The corrected line leaves out the changes that have no dry run."""
+    """Find `restart -y deploy -n`, where only `deploy` is a dry run. The corrected line drops changes that have no `-n`."""
     dry_calls = [call for call in line if "-n" in call.flags and call.task.writes]
     real_calls = [call for call in line if call.changes]
     if dry_calls and real_calls:
@@ -108,7 +108,7 @@ def _partial_dry_run(line: Line, surroundings: Surroundings) -> Doubt | None:
 
 
 def _partial_inventory(line: Line, surroundings: Surroundings) -> Doubt | None:
-    """Find `restart -y health -i staging.yaml`. A task gets the next `-i` of the line, or else the last one."""
+    """Find `restart -y health -i staging.yaml`. The correction gives a task the next `-i` of the line, or else the last."""
     named = [call for call in line if call.inventory and call.inventory not in surroundings.default_spellings]
     unnamed = [call for call in line if _uses_default_inventory(call)]
     if named and unnamed:
