@@ -319,13 +319,20 @@ def _read_pair(path: Path) -> tuple[Credential, Leaf] | None:
             f"copy it again, or remove {other.name} so that the next deploy issues a new certificate and key",
         )
     try:
-        return Credential(pem, key, _read(path.with_suffix(".csr")) or b""), read_leaf(pem, key)
+        return Credential(pem, key, _read_csr(path)), read_leaf(pem, key)
     except ValueError as error:
         raise UsageError(
             f"{path} or its key cannot be read: {error}",
             "restore it from a backup, or remove the certificate and its key so that the next deploy issues "
             "new ones",
         ) from error
+
+
+def _read_csr(certificate: Path) -> bytes:
+    """Read the request beside a certificate. No task needs it, so one that cannot be read counts as absent."""
+    with suppress(OSError):
+        return certificate.with_suffix(".csr").read_bytes()
+    return b""
 
 
 def read_required(path: Path) -> bytes:

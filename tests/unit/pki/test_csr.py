@@ -83,6 +83,13 @@ def test_requests_are_neither_shipped_nor_part_of_the_stamp(store):
     assert history.parts(store.root, with_requests) == history.parts(store.root, without_requests)
 
 
+def test_unreadable_request_does_not_block_the_store(store, cluster):
+    path = store.root / "current/n1/peer.csr"
+    path.unlink()
+    path.mkdir()
+    assert not store.prepare(cluster, NOW).issued
+
+
 def test_store_without_requests_gets_them_only_with_new_certificates(store, cluster):
     delete_requests(store)
     before = contents(store.root)
