@@ -11,6 +11,7 @@ import json
 import time
 from collections.abc import Callable
 from dataclasses import dataclass, replace
+from datetime import datetime
 from pathlib import Path
 
 from .. import scripts
@@ -67,6 +68,8 @@ class DrillResult:
     where: str
     """`laptop`, or the node that ran the test restore."""
     seconds: float
+    earlier: datetime | None = None
+    """When the drill ran, if this result comes from a manifest."""
 
 
 def drill_locally(programs: Path, snapshot: Path, place: Path, compact: int = 0) -> DrillResult:

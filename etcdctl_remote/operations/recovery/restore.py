@@ -7,8 +7,8 @@ A host's copy is only fetched once the hosts are locked (`backups/fetch_from_hos
 Dangers, and what is done about them:
 
 - Writes after the backup are lost. The plan says since when, and the operator must confirm with the cluster's name.
-- The snapshot may not restore. It needs a test restore with this version of etcd, now or as its manifest proves. It is
-  restored on every host beside the data, before any member stops.
+- The snapshot may not restore. It needs a test restore, now or as its manifest proves. It is also restored
+  on every host beside the data, before any member stops.
 - A member of the old cluster may keep running beside the new one. The restore is refused while a member outside the
   inventory runs.
 - Watchers miss changes if revisions go back. Revisions are raised above all that were seen, and older ones are marked as

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import replace
+from datetime import UTC
 
 from ...backups.drill import DrillResult, NoRoom
 from ...desired.inventory.model import Version
@@ -48,10 +49,10 @@ def trial_restore(site: DrillSite, source: FetchedBackup, *, dry_run: bool) -> D
 
 
 def _earlier_drill(source: FetchedBackup, version: Version) -> DrillResult | None:
-    """Return the manifest's last drill, if another one could only repeat it.
+    """Return the manifest's last drill, if it passed and this version of etcd saved the backup.
 
-    The manifest must be provably ours. Its checksum then shows that the same bytes were restored, by the same version
-    of etcd. A manifest does not list alarms, so a backup with an alarm is tested again.
+    The manifest must be provably ours; its checksum then shows that the drill restored the same bytes. A manifest does
+    not list alarms, so a backup with an alarm is tested again, and so is one whose alarms cannot be read.
     """
     manifest = source.manifest
     if manifest is None or manifest.content is None or source.doubt:
@@ -59,10 +60,10 @@ def _earlier_drill(source: FetchedBackup, version: Version) -> DrillResult | Non
     if not manifest.drilled or manifest.version != str(version):
         return None
     stored = stored_cluster(source.path)
-    if stored.has_alarm:
+    if stored.has_alarm or not stored.minor:
         return None
     drill = manifest.drills[-1]
-    return DrillResult(manifest.content, (), auth=stored.auth, where=drill.where, seconds=drill.seconds)
+    return DrillResult(manifest.content, (), stored.auth, drill.where, drill.seconds, earlier=drill.at)
 
 
 def trial_notes(source: FetchedBackup, trial: DrillResult | None) -> Iterator[str]:
@@ -73,7 +74,8 @@ def trial_notes(source: FetchedBackup, trial: DrillResult | None) -> Iterator[st
             "one), or not enough free space. etcd's tool checks it on each host, before any member stops"
         )
         return
-    yield f"{source.name} passed a test restore: {describe(trial.content)}"
+    when = f" on {trial.earlier.astimezone(UTC):%Y-%m-%d %H:%M} UTC" if trial.earlier else ""
+    yield f"{source.name} passed a test restore{when}: {describe(trial.content)}"
     yield from (
         f"the backup contains an alarm: {alarm}; run `alarms.resolve` afterwards" for alarm in trial.alarms
     )

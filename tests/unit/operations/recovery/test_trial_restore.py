@@ -16,13 +16,14 @@ from etcdctl_remote.etcd_files.bbolt_writer import write_database
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.backups.drill import DrillSite
 from etcdctl_remote.operations.backups.fetch import FetchedBackup
-from etcdctl_remote.operations.recovery.trial_restore import trial_restore
+from etcdctl_remote.operations.recovery.trial_restore import trial_notes, trial_restore
 from etcdctl_remote.plan.events import Event, StepFailed
 from tests.simulation.builders import blank_world, deployed_world, desired_cluster
 from tests.simulation.fake_hosts import fake_session
 from tests.unit.backups.manifests import manifest
 
 Trial = Callable[..., DrillResult | None]
+VERSION_BUCKET = {b"cluster": [(b"clusterVersion", b"3.6.0")]}
 
 
 @pytest.fixture
@@ -34,7 +35,7 @@ def events() -> list[Event]:
 def trial(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, events: list[Event]) -> Trial:
     """Return a function that tries a backup whose test restore has a given outcome."""
     desired = desired_cluster(tmp_path)
-    (tmp_path / "x.db").touch()
+    write_database(tmp_path / "x.db", VERSION_BUCKET)
     blank = blank_world(desired).observe()
     live = deployed_world(desired).observe()
 
@@ -91,6 +92,8 @@ def test_drill_is_not_repeated_for_our_own_backup_of_this_version(trial: Trial, 
     assert result
     assert result.content == recorded.content
     assert not events
+    (note,) = trial_notes(FetchedBackup(Path("x.db"), "x.db"), result)
+    assert note.startswith("x.db passed a test restore on 2026-12-20 10:15 UTC: 56 keys")
 
 
 @pytest.mark.parametrize(
@@ -104,7 +107,13 @@ def test_our_own_backup_is_tested_if_its_manifest_proves_too_little(trial: Trial
 
 
 def test_backup_with_an_alarm_is_tested_again_so_that_the_plan_names_it(trial: Trial, tmp_path: Path) -> None:
-    write_database(tmp_path / "x.db", {b"alarm": [(b"\x08\x01\x10\x01", b"")]})
+    write_database(tmp_path / "x.db", {**VERSION_BUCKET, b"alarm": [(b"\x08\x01\x10\x01", b"")]})
+    with pytest.raises(Refused, match="the drill ran"):
+        trial(Refused("the drill ran"), manifest(), doubt="")
+
+
+def test_backup_that_we_cannot_parse_is_tested_again(trial: Trial, tmp_path: Path) -> None:
+    (tmp_path / "x.db").write_bytes(b"no database")
     with pytest.raises(Refused, match="the drill ran"):
         trial(Refused("the drill ran"), manifest(), doubt="")
 
