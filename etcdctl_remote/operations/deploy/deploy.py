@@ -14,6 +14,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 from dataclasses import replace
+from functools import partial
 
 from ...engine.confirmation import confirm_and_execute
 from ...engine.rollout import apply, planner
@@ -44,13 +45,14 @@ def deploy(session: Session, consent: Consent) -> Plan:
         return _deploy_with_move_to_tls(session, consent, desired, state, packages.result())
     desired = _fetch_binaries(session, consent, desired, state)
     plan = with_notes(planner.plan(desired, state), session, desired, state, packages.result())
-    return _check_and_confirm(
-        session, consent, desired, state, plan, lambda confirmed: roll_out(confirmed, desired, state, plan)
-    )
+    procedure = partial(ship_start_and_check_health, desired=desired, state=state, plan=plan)
+    return _check_and_confirm(session, consent, desired, state, plan, procedure)
 
 
-def roll_out(session: ConfirmedSession, desired: DesiredState, state: ClusterState, plan: Plan) -> None:
-    """Sign, ship, start, and check the health. An encrypted or external CA signs only now, after the operator's yes."""
+def ship_start_and_check_health(
+    session: ConfirmedSession, desired: DesiredState, state: ClusterState, plan: Plan
+) -> None:
+    """Run the confirmed plan. An encrypted or external CA signs only now, after the operator's yes."""
     signed = apply.sign_certificates(session, desired)
     if desired.generation.pending:  # the plan that was shown had placeholders for certificates
         plan = planner.plan(signed, state)
@@ -107,7 +109,7 @@ def _deploy_with_move_to_tls(
     both_plans = first_plan.then(enable_tls.plan_second_restart(first, final.cluster, state))
 
     def roll_out_twice(confirmed: ConfirmedSession) -> None:
-        roll_out(confirmed, first, state, first_plan)
+        ship_start_and_check_health(confirmed, first, state, first_plan)
         second = replace(first, cluster=final.cluster, generation=confirmed.certs.prepare())
         enable_tls.run_second_restart(confirmed, second)
 

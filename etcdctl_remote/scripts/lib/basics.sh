@@ -73,7 +73,7 @@ property() {
   esac
 }
 
-# The sections that `host_answer.basics` reads; after `ask_systemd`.
+# The sections that `observed/host/answer.py` reads; after `ask_systemd`.
 basics() {
   section host
   uname -m

@@ -115,6 +115,7 @@ def test_only_known_places_run_a_step_without_a_plan():
         "engine/rollout/pending_change.py",
         "engine/rollout/trials/new_settings.py",
         "operations/backups/without_quorum.py",
+        "operations/recovery/ending.py",
     }
 
 
