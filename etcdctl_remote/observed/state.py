@@ -23,7 +23,7 @@ from .host.foreign import Foreign
 from .host.unit_state import ClearedKey, UnitConfig, UnitState, WrongDataDir
 from .member.member_state import NO_LEADER, Endpoint, Member, Wire
 
-FRESH = 2.0
+MAX_ANSWER_AGE = 2.0
 """Seconds after which the members' answers are too old for a gate, unless the operator has confirmed an outage."""
 EMPTY_DATABASE = 32 << 10
 """Bytes that the database of an etcd without keys does not exceed. One with a few keys is no larger."""

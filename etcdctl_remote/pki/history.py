@@ -19,14 +19,14 @@ from .clients import issued, passwords
 from .generation import Generation
 
 FILE = "history.json"
-CAS = "cas"
+AUTHORITIES = "cas"
 NODES = "nodes"
 REVOCATIONS = "revocations"
 SECRETS = "secrets"
 CLIENTS = "clients"
 PASSWORDS = "passwords"
 TITLES = {
-    CAS: "CAs",
+    AUTHORITIES: "CAs",
     NODES: "node certificates",
     REVOCATIONS: "revocations",
     SECRETS: "secrets for etcd's auth",
@@ -76,7 +76,7 @@ def parts(root: Path, generation: Generation) -> dict[str, str]:
     )
     bundles = (generation.ca_bundle, generation.peer_ca_bundle)
     return {
-        CAS: digest((generation.token.encode(), *bundles, progress.encode())),
+        AUTHORITIES: digest((generation.token.encode(), *bundles, progress.encode())),
         NODES: digest(sorted(pair.certificate_pem for pair in generation.credentials.values())),
         REVOCATIONS: digest(sorted(generation.revocations.files.values())),
         SECRETS: digest(sorted(secret.reveal for secret in generation.shared.values())),

@@ -24,7 +24,7 @@ from functools import partial
 
 from ..errors import Overdue, Problem, Refused, TimedOut, TooSoon, Unreachable, error_text
 from ..observed.host.disk import full
-from ..observed.state import FRESH, AllLinks, ClusterState, HostState, clock
+from ..observed.state import MAX_ANSWER_AGE, AllLinks, ClusterState, HostState, clock
 from ..remote.fence import FencedHost, StartBy
 from ..remote.fleet import Fleet
 from ..remote.host import Host
@@ -40,7 +40,7 @@ from .unsafe_starts import hosts_to_start, lost_logs, unsafe_start, with_logs
 HOSTS_FRESH = 5.0
 """Seconds for which a permit reuses what was read from the hosts, and asks only the members again."""
 
-JUST_NOW = FRESH / 2
+JUST_NOW = MAX_ANSWER_AGE / 2
 """Seconds for which the observation that ended one stage may open the gate of the next."""
 
 SETTLE = 15.0
@@ -192,7 +192,7 @@ class Executor:
         return (self.refresh(state) or state) if self._is_old(state) else state
 
     def _is_old(self, state: ClusterState) -> bool:
-        return self.clock() - state.taken_at > FRESH
+        return self.clock() - state.taken_at > MAX_ANSWER_AGE
 
     def _ask_gate(self, gate: Gate, last: ClusterState | None) -> tuple[ClusterState, str | None]:
         """Observe, and return the observation with the reason why the gate is closed, or with None if it is open.
@@ -202,7 +202,10 @@ class Executor:
         state = self._observe_for(gate, last)
         reason = gate(state)
         if reason is None and self._is_old(state) and not _confirmed_outage(gate, state):
-            message = f"the hosts took more than {FRESH:g} s to respond, which is too slow for a reliable safety check"
+            message = (
+                f"the hosts took more than {MAX_ANSWER_AGE:g} s to respond, "
+                "which is too slow for a reliable safety check"
+            )
             reason = Transient(Coded("too-slow", message), TRANSIENT)
         return state, reason
 

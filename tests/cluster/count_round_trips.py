@@ -42,7 +42,7 @@ def count(node: str) -> None:
         if host.name == node and sent.about != "observe":
             commands.append(sent.about)
 
-    execute.FRESH = execute.JUST_NOW = math.inf
+    execute.MAX_ANSWER_AGE = execute.JUST_NOW = math.inf
     spy_on(SshHost, "run", command)
     spy_on(SshHost, "hold", command)
     spy_on(Session, "observe", lambda *_: calls.update(observed=1))

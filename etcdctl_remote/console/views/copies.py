@@ -1,7 +1,7 @@
 """The copies of a cluster's data: their table and their JSON.
 
 A *history* is a set of copies that descend from each other. The `candidates` are those that may be the cluster's last one.
-A copy is never marked as the best if its `side` is `ANEW`: it comes from members that serve although they lost the data.
+A copy of the side `AFTER_LOSS` is never marked as the best: it comes from members that serve although they lost the data.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from datetime import UTC, datetime
 from string import ascii_uppercase
 
-from ...observed.data.copies import ANEW, CopyHistory, CopyRanking, DataCopy
+from ...observed.data.copies import AFTER_LOSS, CopyHistory, CopyRanking, DataCopy
 from ...values.quantities import age, counted
 from ..terminal.tables import Cell, Table
 
@@ -42,7 +42,7 @@ def _listed_copies(history: CopyHistory) -> Iterator[DataCopy]:
 def _row(ranking: CopyRanking, history: CopyHistory, copy: DataCopy, number: int) -> tuple[Cell | str, ...]:
     letter = ascii_uppercase[number % len(ascii_uppercase)] if len(ranking.histories) > 1 else ""
     mark = ""
-    if copy is history.best and history in ranking.candidates and copy.side != ANEW:
+    if copy is history.best and history in ranking.candidates and copy.side != AFTER_LOSS:
         mark = "best" if ranking.best else f"best of {letter}"  # without a best copy, the operator chooses
     return (
         copy.name,
@@ -65,7 +65,7 @@ def copies_document(ranking: CopyRanking) -> list[dict[str, object]]:
             "written_at": copy.written.isoformat(timespec="seconds") if copy.written else None,
             "condition": copy.condition,
             "usable": copy.usable,
-            "best": copy is ranking.best and copy.side != ANEW,
+            "best": copy is ranking.best and copy.side != AFTER_LOSS,
         }
         for number, history in enumerate(ranking.histories, 1)
         for copy in history.copies

@@ -34,4 +34,6 @@ def removed_recipient_has_access(session: Session) -> bool:
     generation = session.certs.readable()
     record = session.records.last
     # `behind` lists the parts of our store that another operator's folder has changed since.
-    return bool(generation and record and not session.access.behind and trusts_exposed_ca(generation, record))
+    return bool(
+        generation and record and not session.access.outdated_parts and trusts_exposed_ca(generation, record)
+    )

@@ -31,7 +31,7 @@ class StoreAccess:
     """Decrypts the CA keys and remembers what was typed. None: use the inventory's settings."""
     proven: bool = False
     """Whether a host proved that it belongs to the cluster of these certificates. Then no address has to match."""
-    behind: Mapping[str, Author | None] = field(default_factory=dict)
+    outdated_parts: Mapping[str, Author | None] = field(default_factory=dict)
     """The outdated parts of this store, each with the run from another folder that changed it: see `team/store_check.py`."""
     ignored: bool = False
     """Whether to act as a computer that has no store, because this one is outdated or the cluster is attached."""

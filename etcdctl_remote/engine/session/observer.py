@@ -33,7 +33,7 @@ from ...observed.member.matching import case_matched
 from ...observed.member.member_state import NO_LEADER
 from ...observed.member.ports import as_running
 from ...observed.observe import Question, observe, same_activity
-from ...observed.state import FRESH, AllLinks, ClusterState, HostState, clock
+from ...observed.state import MAX_ANSWER_AGE, AllLinks, ClusterState, HostState, clock
 from ...pki.generation import Generation
 from ...pki.profiles import Kind
 from ...plan.explain import explain
@@ -300,7 +300,7 @@ class Observer:
         due = {
             name: host
             for name, host in earlier.hosts.items()
-            if not host.health.ok or clock() - min(earlier.taken_at, host.read_at) > FRESH
+            if not host.health.ok or clock() - min(earlier.taken_at, host.read_at) > MAX_ANSWER_AGE
         }
         results = self.fleet.spread(due, lambda host: same_activity(host, self.fleet.hosts[host.node]))
         same, silent = split_answers(results, "observe")

@@ -15,7 +15,7 @@ from datetime import datetime, timedelta
 from enum import StrEnum
 from math import inf
 
-ANEW = "anew"
+AFTER_LOSS = "anew"
 """The `side` of members that serve although they have lost the cluster's history, and of backups taken from them."""
 ENDED = "ended"
 """The `side` of copies from before a fall of the revision that the operator has accepted."""
@@ -41,7 +41,7 @@ class DataCopy:
     """0 if unknown."""
     side: str = ""
     """Tells apart histories that have one cluster ID, which etcd keeps through a split and through an empty start.
-    Usually empty; otherwise `ANEW`, `ENDED`, or the node's name in a split."""
+    Usually empty; otherwise `AFTER_LOSS`, `ENDED`, or the node's name in a split."""
     revision: int | None = None
     """The highest revision that it can give; None if unknown. An upper bound: a write in a log may have changed nothing."""
     proven_revision: int = 0
@@ -154,7 +154,7 @@ def is_provably_newer(copy: DataCopy, other: DataCopy) -> bool:
 def _with_ended_sides(copies: Sequence[DataCopy]) -> Iterator[DataCopy]:
     """Mark a copy as `ENDED` if a later backup with a quorum has a lower revision: the operator accepted that loss."""
     stored = (copy for copy in copies if copy.kind is CopyKind.BACKUP and copy.usable and copy.revision)
-    counting = [copy for copy in stored if not copy.unconfirmed and copy.side != ANEW]
+    counting = [copy for copy in stored if not copy.unconfirmed and copy.side != AFTER_LOSS]
     for copy in copies:
         tolerance = 0 if copy.kind is CopyKind.BACKUP else _CLOCK_TOLERANCE.total_seconds()
         later = (backup for backup in counting if written_at(backup) > written_at(copy) + tolerance)

@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from ...desired.inventory.abilities import has_start_guard
 from ...desired.inventory.model import ClusterSpec
 from ...values.codes import Coded
-from ..data.copies import ANEW, CopyRanking, DataCopy, is_provably_newer
+from ..data.copies import AFTER_LOSS, CopyRanking, DataCopy, is_provably_newer
 from ..state import ClusterState, quorum
 from . import data_loss
 from .remedies import RESTORE
@@ -80,7 +80,7 @@ def cluster_size(cluster: ClusterSpec, state: ClusterState, ranking: CopyRanking
 def advise_rebuild(ranking: CopyRanking) -> str:
     """Name the task that rebuilds the cluster from its best copy, or the choices; empty if no copy is usable."""
     bests = [history.best for history in ranking.candidates if history.best]
-    lost = [copy for copy in bests if copy.side != ANEW]  # ANEW: begun after the cluster lost its history
+    lost = [copy for copy in bests if copy.side != AFTER_LOSS]
     if len(lost) > 1:
         choices = ", or ".join(f"{command_for(copy)} for {describe(copy)}" for copy in lost)
         return f"choose among copies of different histories: run {choices}"

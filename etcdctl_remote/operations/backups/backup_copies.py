@@ -20,7 +20,7 @@ from ...desired.host import schedule
 from ...engine.session.progress import single_stage
 from ...engine.session.session import Session
 from ...errors import Problem, split_answers
-from ...observed.data.copies import ANEW, CopyKind, DataCopy
+from ...observed.data.copies import AFTER_LOSS, CopyKind, DataCopy
 from ...observed.state import ClusterState
 from ...salvage.findings import Examination, add_backup
 from .fetch import Fetcher
@@ -42,9 +42,8 @@ def bridge_gap(session: Session, findings: Examination, backups: Sequence[DataCo
     """If a member's log has entries that no sound database leads up to, add the newest backup to replay them on."""
     if not findings.has_unused_entries:
         return
-    # An unconfirmed backup may come from a temporary etcd, whose log has other entries. A backup of the side `ANEW` was
-    # taken after the cluster had lost its history.
-    bases = (copy for copy in backups if copy.usable and not copy.unconfirmed and copy.side != ANEW)
+    # An unconfirmed backup may come from a temporary etcd, whose log has other entries.
+    bases = (copy for copy in backups if copy.usable and not copy.unconfirmed and copy.side != AFTER_LOSS)
     of_this_log = [copy for copy in bases if copy.cluster_id == findings.log.cluster_id]
     for copy in sorted(of_this_log, key=lambda copy: copy.revision or 0, reverse=True)[:MAX_BASES_TRIED]:
         try:
@@ -110,7 +109,7 @@ def copy_of_backup(manifest: Manifest) -> DataCopy:
         CopyKind.BACKUP,
         condition,
         manifest.cluster_id,
-        side=ANEW if manifest.fell_from else "",
+        side=AFTER_LOSS if manifest.fell_from else "",
         revision=count.revision if count else None,
         proven_revision=count.revision if count else 0,
         keys=count.keys if count else None,

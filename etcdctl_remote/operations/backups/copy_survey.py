@@ -3,8 +3,8 @@
 A stopped member's files are downloaded and examined, because its database alone may be damaged, or far behind its log.
 A copy that cannot be read is reported, and the survey goes on.
 
-A copy's `side` keeps histories with the same cluster ID apart. It is `ANEW` for the history that began when members lost
-their data, `ENDED` for a history that the operator has given up, and the node's name in a split cluster.
+A copy's `side` keeps histories with the same cluster ID apart. It is `AFTER_LOSS` for the history that began when members
+lost their data, `ENDED` for a history that the operator has given up, and the node's name in a split cluster.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from ...desired.inventory.model import ClusterSpec
 from ...engine.session.cache import work_folder
 from ...engine.session.session import Session
 from ...errors import Problem
-from ...observed.data.copies import ANEW, ENDED, CopyKind, CopyRanking, DataCopy, rank, written_at
+from ...observed.data.copies import AFTER_LOSS, ENDED, CopyKind, CopyRanking, DataCopy, rank, written_at
 from ...observed.diagnosis.best_copy import advise_rebuild, is_down, shows_loss, start_is_enough
 from ...observed.diagnosis.data_loss import describe_damage, with_remains
 from ...observed.diagnosis.split import describe_split
@@ -62,7 +62,7 @@ class CopySurvey:
             return ranking
         # The logs do not decide, so the records say which members have lost the history.
         behind = self.state.hosts.keys() - self.newer.keys()
-        with_sides = [replace(copy, side=ANEW) if copy.name in behind else copy for copy in copies]
+        with_sides = [replace(copy, side=AFTER_LOSS) if copy.name in behind else copy for copy in copies]
         return rank(with_sides, self._last_id())
 
     @cached_property
@@ -90,7 +90,7 @@ class CopySurvey:
             return backups
         seen_at = int(min(self.newer[name].at for name in ahead).timestamp())
         return [
-            replace(copy, side=ANEW)
+            replace(copy, side=AFTER_LOSS)
             if written_at(copy) >= seen_at and ahead.isdisjoint(copy.held_by)
             else copy
             for copy in backups
@@ -98,7 +98,7 @@ class CopySurvey:
 
     def _moved_aside(self, others: list[DataCopy]) -> Iterator[DataCopy]:
         """List the moved-aside folders. Examine a host's last one, if it was written after all `others`."""
-        dates = [copy.written for copy in others if copy.usable and copy.side != ANEW and copy.written]
+        dates = [copy.written for copy in others if copy.usable and copy.side != AFTER_LOSS and copy.written]
         for folders in read_moved_folders(self.session, self.state).values():
             for moved in folders:
                 copy = DataCopy(
@@ -124,7 +124,7 @@ class CopySurvey:
             config = self.state.installed[name]
             copy = self._with_files(copy, name, (config.data, config.wal))
         if name in self.anew:
-            return replace(copy, side=ANEW)
+            return replace(copy, side=AFTER_LOSS)
         if name in self.newer and self.newer[name].decision is DataDecision.GIVEN_UP:
             return replace(copy, side=ENDED)
         return replace(copy, side=name) if describe_split(self.state) else copy

@@ -17,7 +17,7 @@ from ...engine.session.cache import work_folder
 from ...engine.session.session import Session
 from ...errors import Problem, Refused, mark_unchanged
 from ...etcd_files.bbolt import Malformed
-from ...observed.data.copies import ANEW, CopyRanking
+from ...observed.data.copies import AFTER_LOSS, CopyRanking
 from ...observed.diagnosis.best_copy import advise_rebuild
 from ...observed.diagnosis.data_loss import voter_count, voters_with_data, with_data, with_remains
 from ...observed.diagnosis.remedies import Remedy, wording_of
@@ -147,8 +147,8 @@ class DataChoice:
 
     def _is_backup_newer(self) -> bool:
         """Whether a backup has more of the lost history than the members that are ahead."""
-        # Copies of the side `ANEW` belong to the history that began after the loss.
-        usable = [copy for copy in self.ranking.copies if copy.usable and copy.side != ANEW]
+        # Copies of the side `AFTER_LOSS` belong to the history that began after the loss.
+        usable = [copy for copy in self.ranking.copies if copy.usable and copy.side != AFTER_LOSS]
         of_members = max((copy.revision or 0 for copy in usable if copy.name in self.ahead), default=0)
         return any((copy.revision or 0) > of_members for copy in usable if not copy.is_member)
 

@@ -23,7 +23,7 @@ from ...engine.session.progress import StageReporter
 from ...engine.session.session import Session
 from ...errors import Problem
 from ...local.background import start_in_background
-from ...pki.history import CAS
+from ...pki.history import AUTHORITIES
 from ...values.codes import Coded, coded
 from .signing import sign_and_record
 
@@ -103,12 +103,12 @@ def publish(
     if removed := _removed_recipients(session):
         problems.append(_describe_removed(removed, _remaining_recipients(session), with_pki=bool(pki)))
         pki = b""
-    elif cluster.backup.encrypt and CAS in session.access.behind:  # this folder's store has outdated CAs
+    elif cluster.backup.encrypt and AUTHORITIES in session.access.outdated_parts:
         session.ui.warn(
             "another folder has replaced the CAs. If a colleague has left, `backup.encrypt` here may still have their "
             "key, so that they can read this backup: get the newer inventory"
         )
-    if pki and session.access.behind:
+    if pki and session.access.outdated_parts:
         session.ui.warn("the certificate store in this backup is an old copy: `status` says how to catch up")
     if pki:
         manifest = replace(manifest, pki=pki_of(path.name), pki_sha256=hashlib.sha256(pki).hexdigest())

@@ -62,7 +62,7 @@ def restore_from_hosts(session: Session, now: datetime) -> RecoveredStore:
     }
     token = _require_one_token(session, hosts)
     stored = _signing_store(session, token)
-    if stored and not session.access.behind:  # the store can sign, and is up to date
+    if stored and not session.access.outdated_parts:  # the store can sign, and is up to date
         return _restore_shared_secrets(session, replace(state, hosts=hosts))
     files, unread = _read_hosts(session, hosts)
     generation = from_nodes.rebuild_generation(cluster, token, files)
@@ -72,7 +72,9 @@ def restore_from_hosts(session: Session, now: datetime) -> RecoveredStore:
             _update_copy(session, restored, generation, now)
         else:
             # The CAs may have been replaced because the store had leaked. Its key for backups is then dropped too.
-            backup_key = {} if history.CAS in session.access.behind else signing_key_file(store.root)
+            backup_key = (
+                {} if history.AUTHORITIES in session.access.outdated_parts else signing_key_file(store.root)
+            )
             write(StoreArchive(cluster.name, backup_key), restored.root)
             restored.save(generation)
         record = session.records.last
@@ -94,7 +96,7 @@ def _update_copy(session: Session, copy: Store, generation: Generation, now: dat
     issued, and the passwords are dropped so that the next deploy creates new ones.
     """
     cluster = session.cluster
-    behind = session.access.behind
+    behind = session.access.outdated_parts
     if history.CLIENTS in behind or None in behind.values():  # None: no record says what else has changed
         # Issue in the real store, not in the copy: requests to an external CA must outlast this run.
         client_certificates.issue(session.certs.store(), cluster, generation, cluster.clients, now)

@@ -44,7 +44,7 @@ class DesiredClients:
     """The nodes that keep their users."""
     endpoints: Mapping[str, str] = field(default_factory=dict)
     """The client URL of each member."""
-    was_on: bool = False
+    data_replaced: bool = False
     """Whether this task replaces etcd's data. The clients then have their passwords already, so auth is enabled at once."""
     retired: Mapping[str, Login] = field(default_factory=dict)
     """The last login of each client that now logs in by certificate. A restore may make that login valid again."""
@@ -116,7 +116,7 @@ def read_desired_clients(session: Session, update: ClientUpdate) -> DesiredClien
         logins=logins,
         certificates=newest,
         due=due,
-        was_on=update.rebuilds,
+        data_replaced=update.rebuilds,
         retired=retired,
     )
 

@@ -97,7 +97,7 @@ def dangers(desired: DesiredClients, observed: ClientState) -> Iterator[Coded]:
             continue
         replaced = any(client_of(user) == client.name and user != account.user for user in accounts.ours)
         # A client that now logs in by certificate loses its password too, unless a restore has only brought that back.
-        replaced |= desired.retired.get(client.name) in accounts.logins and not desired.was_on
+        replaced |= desired.retired.get(client.name) in accounts.logins and not desired.data_replaced
         if replaced and accounts.enabled and not client.reload:
             yield Coded(
                 "locks-out", f"{client.name} has no `reload`: it is locked out until it reads its new login"

@@ -82,8 +82,8 @@ def restrictions(desired: DesiredClients, observed: ClientState, behind: Collect
     roles = {account.role for account in desired.accounts}
     unwanted = removable - users - set(_logins_in_use(desired, observed))
     changes = [*password_ends, *plan_deletions(unwanted, accounts, kept_roles={*roles, MARK})]
-    # After a restore (`was_on`) the clients have their passwords already, so auth does not wait for their files.
-    awaits_passwords = bool(waiting & desired.logins.keys()) and not desired.was_on
+    # After a restore (`data_replaced`) the clients have their passwords already, so auth does not wait for their files.
+    awaits_passwords = bool(waiting & desired.logins.keys()) and not desired.data_replaced
     return changes if accounts.enabled or awaits_passwords else [*changes, ENABLE]
 
 

@@ -63,8 +63,7 @@ def run_with_parts(session: Session, consent: Consent, policy: TaskPolicy, opera
             yield RevisionsPart(policy.repairs_data)
 
     change = ChangeRun(session, consent, list(parts()))
-    # `access.behind` has the parts of the certificate store that another folder has changed since.
-    if managed and policy.needs_users and not session.access.behind:
+    if managed and policy.needs_users and not session.access.outdated_parts:
         node_users.create_before_task(_without_record(session), consent)
     with inventory_check.correct_advice(session, reverts):
         return change.run_in_order(operation)

@@ -18,7 +18,7 @@ def with_ending(session: Session, policy: TaskPolicy, note: RestoreNote | None) 
     # A task with `sets_auth` does that work anyway.
     if note is None or note.done or not policy.ends_rebuild or policy.sets_auth:
         return policy
-    if session.access.behind or session.certs.readable() is None:
+    if session.access.outdated_parts or session.certs.readable() is None:
         return policy
     keeps_users = note.task == "readdress" and not note.is_undo
     taken_over = replace(

@@ -40,7 +40,7 @@ def check(session: Session) -> tuple[Finding, ...]:
 def _local_warnings(session: Session) -> Iterator[Finding]:
     for line in session.cluster.warnings:
         yield Finding(LAPTOP, "inventory", Grade.WARN, line)
-    if session.access.behind:
+    if session.access.outdated_parts:
         yield Finding(LAPTOP, "store", Grade.WARN, "the certificate store is an old copy: see `status`")
 
 
@@ -61,7 +61,7 @@ def _check_nodes(session: Session) -> tuple[Finding, ...]:
     ]
     examined = narrowed.observer.examine(observe_stable(narrowed, within=SHORT_SETTLE))
     state = narrowed.observer.with_unusable(examined, on_disk)
-    if certificate_faults or session.access.behind:  # either one explains the failed TLS handshakes
+    if certificate_faults or session.access.outdated_parts:  # either one explains the failed TLS handshakes
         findings = tuple(finding for finding in findings if not finding.tls)
     return (*certificate_faults, *findings, *_member_findings(narrowed.cluster, state))
 

@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from ...engine.session.cache import work_folder
 from ...engine.session.session import Session
-from ...observed.data.copies import ANEW, CopyRanking, DataCopy, is_provably_newer, rank, written_at
+from ...observed.data.copies import AFTER_LOSS, CopyRanking, DataCopy, is_provably_newer, rank, written_at
 from ...observed.diagnosis.best_copy import command_for, describe
 from ...observed.state import ClusterState
 from ...plan.step import LossNote
@@ -51,8 +51,8 @@ def compare_with(chosen: DataCopy, ranking: CopyRanking) -> Iterator[LossNote]:
             f"{describe(largest)} has {counted(largest.keys, 'key')}, and this backup only {chosen.keys}: to use that "
             f"copy, run {command_for(largest)}"
         )
-    # Copies of the side `ANEW` are left out: they are from after the cluster had lost its data.
-    usable = (copy for copy in ranking.copies if copy.usable and copy.side != ANEW)
+    # Copies of the side `AFTER_LOSS` are left out: they are from after the cluster had lost its data.
+    usable = (copy for copy in ranking.copies if copy.usable and copy.side != AFTER_LOSS)
     last = max((chosen, *usable), key=written_at)
     if last.cluster_id != chosen.cluster_id:
         yield LossNote(

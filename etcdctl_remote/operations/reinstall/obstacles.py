@@ -40,9 +40,9 @@ def in_installation(cluster: ClusterSpec, state: ClusterState, others: Sequence[
             yield other.node, f"etcd runs in {etcd.runner}, and only a plain systemd unit can be replaced"
         elif not other.in_the_way(cluster):
             yield other.node, f"{etcd.runner} is a second etcd here, which may need the same files"
-        elif etcd.undeclared:
-            undeclared = join_words(etcd.undeclared)
-            yield other.node, f"{etcd.runner} does not show the {undeclared} that its etcd runs with"
+        elif etcd.differs_from_unit:
+            settings = join_words(etcd.differs_from_unit)
+            yield other.node, f"{etcd.runner} does not show the {settings} that its etcd runs with"
         elif not all(
             REMOTE_PATH.fullmatch(path) for path in (etcd.data, etcd.flags.get("wal-dir", etcd.data))
         ):

@@ -48,7 +48,7 @@ def with_own_advice(
 def _folder_advice(session: Session) -> Iterator[Coded]:
     """Say where this folder, or the shared store, is behind the hosts."""
     last = session.records.last
-    if session.access.behind:
+    if session.access.outdated_parts:
         yield Coded(
             "store-outdated", f"{store_check.describe(session)}. To catch up, {store_check.advise(session)}"
         )

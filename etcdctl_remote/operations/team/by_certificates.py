@@ -14,7 +14,7 @@ from ...errors import Refused, UsageError
 from ...pki import crl, reading
 from ...pki.from_nodes import BUNDLES
 from ...pki.generation import Generation
-from ...pki.history import CAS, NODES, REVOCATIONS, SECRETS
+from ...pki.history import AUTHORITIES, NODES, REVOCATIONS, SECRETS
 from ...pki.inspect import Leaf, read_leaf
 from ...pki.profiles import Kind
 from ...pki.store import Store
@@ -22,7 +22,11 @@ from ...remote.host import Command, Host
 from ...values import untrusted
 
 Files = Mapping[str, bytes]
-_NAMES = {CAS: BUNDLES, NODES: tuple(f"{kind.stem}.crt" for kind in Kind), REVOCATIONS: crl.FILES.values()}
+_NAMES = {
+    AUTHORITIES: BUNDLES,
+    NODES: tuple(f"{kind.stem}.crt" for kind in Kind),
+    REVOCATIONS: crl.FILES.values(),
+}
 
 
 def directory(stored: Generation, node: str) -> str:

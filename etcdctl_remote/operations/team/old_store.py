@@ -16,7 +16,7 @@ from ...values.codes import coded
 from . import by_certificates, store_check
 
 COMES_BACK = {
-    history.CAS: "the old CAs come back: clients with a certificate from a newer CA are locked out",
+    history.AUTHORITIES: "the old CAs come back: clients with a certificate from a newer CA are locked out",
     history.NODES: "the nodes' old keys come back: if they have leaked, run `rotate-certs --ca` afterwards",
     history.REVOCATIONS: "certificates that were revoked since work again: revoke them again afterwards",
     history.SECRETS: "the old secrets for etcd's auth come back: `rotate-certs --ca` replaces them",
@@ -27,7 +27,9 @@ COMES_BACK = {
 
 def dangers(session: Session) -> Plan:
     """Warn of each outdated part of the store. If hosts still have their files, also name the CAs and serials."""
-    consequences = (consequence for part, consequence in COMES_BACK.items() if part in session.access.behind)
+    consequences = (
+        consequence for part, consequence in COMES_BACK.items() if part in session.access.outdated_parts
+    )
     warnings = coded("store-outdated", (store_check.describe(session), *consequences))
     return Plan("").with_dangers(warnings).with_notes(_details(session))
 

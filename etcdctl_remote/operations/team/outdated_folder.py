@@ -14,7 +14,7 @@ def advise_catching_up(session: Session) -> str:
     cluster = session.cluster
     if not (has_store(cluster) and (cluster.clients or cluster.auth is not None)):
         return ""
-    if session.access.behind:
+    if session.access.outdated_parts:
         return f"certs/{cluster.name} is an old copy: {store_check.advise(session)}"
     if session.certs.readable() is None:
         return f"this folder has no certificates: {lost_certificates.advise_restore(cluster)}"

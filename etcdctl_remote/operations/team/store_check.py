@@ -22,7 +22,7 @@ from ...observed.host.change_record import Author, HostRecord, Record, StoreStat
 from ...observed.state import quorum
 from ...pki import history
 from ...pki.generation import Generation
-from ...pki.history import CAS, REVOCATIONS, SECRETS, TITLES
+from ...pki.history import AUTHORITIES, REVOCATIONS, SECRETS, TITLES
 from ...values.codes import Coded
 from . import by_certificates
 
@@ -62,16 +62,18 @@ def check_store(session: Session, policy: TaskPolicy, records: Records) -> Sessi
     try:
         session = replace(session, records=_records_of_cluster(session, policy, generation))
         behind = _find_outdated_parts(session, generation, session.records)
-        session = replace(session, access=replace(session.access, behind=behind))
+        session = replace(session, access=replace(session.access, outdated_parts=behind))
     except UsageError as damage:
         if policy.installs:
             raise
         session.ui.warn(damage.message)  # a damaged store then counts as one with outdated node certificates
-        return replace(session, access=replace(session.access, behind=dict.fromkeys((history.NODES,))))
-    if _forbids(policy, session.access.behind) and not policy.outdated:  # no `--outdated` was given
+        return replace(
+            session, access=replace(session.access, outdated_parts=dict.fromkeys((history.NODES,)))
+        )
+    if _forbids(policy, session.access.outdated_parts) and not policy.outdated:  # no `--outdated` was given
         raise mark_unchanged(Refused(describe(session), advise(session, policy)))
-    if session.access.behind and policy.store is StoreUse.OPTIONAL:
-        still_connects = _can_connect(session.access.behind)
+    if session.access.outdated_parts and policy.store is StoreUse.OPTIONAL:
+        still_connects = _can_connect(session.access.outdated_parts)
         access = replace(session.access, ignored=True, still_connects=still_connects)
         contact = session.contact if still_connects else replace(session.contact, connections=None)
         return replace(session, access=access, contact=contact)
@@ -97,7 +99,7 @@ def _forbids(policy: TaskPolicy, behind: Behind) -> bool:
 
 def _can_connect(behind: Behind) -> bool:
     """Whether the members accept a store that is behind in these parts. Only old CAs or old auth secrets prevent that."""
-    return behind.keys().isdisjoint({CAS, SECRETS})
+    return behind.keys().isdisjoint({AUTHORITIES, SECRETS})
 
 
 def token_of(generation: Generation) -> str:
@@ -178,7 +180,7 @@ def _changes(parts: Mapping[str, str], state: StoreState) -> Behind:
 
 def describe(session: Session) -> Coded:
     """Say who changed what, and when."""
-    changes = "; ".join(_by_author(session.access.behind))
+    changes = "; ".join(_by_author(session.access.outdated_parts))
     return Coded("store-outdated", f"certs/{session.cluster.name} is an old copy: {changes}")
 
 

@@ -20,7 +20,7 @@ class WarningsPart(Part):
         self._session = session
         self._policy = policy
         self._warnings = inventory_check.warn_or_refuse(session, policy, reverts)
-        if session.access.behind and policy.outdated:  # the store is old, and `--outdated` was given
+        if session.access.outdated_parts and policy.outdated:  # the store is old, and `--outdated` was given
             self._warnings = self._warnings.then(old_store.dangers(session))
 
     def forecast(self, plan: Plan) -> Plan:

@@ -47,7 +47,7 @@ def password_changes(session: Session) -> list[Coded]:
 def _stored_users(session: Session) -> Mapping[str, str]:
     """Return each client's user in this folder's store, if that is current and needs no passphrase."""
     store = session.certs.store()
-    if not session.access.behind and (store.root / passwords.FILE).exists():
+    if not session.access.outdated_parts and (store.root / passwords.FILE).exists():
         with suppress(UsageError):
             return {name: login.user for name, login in passwords.read(store).items()}
     return {}

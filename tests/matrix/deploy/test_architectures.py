@@ -22,7 +22,7 @@ ARCHITECTURES = {"amd64": ("x86_64", "3e00"), "arm64": ("aarch64", "b700")}
 PATIENT_PROGRAM = (
     sys.executable,
     "-c",
-    "from etcdctl_remote.plan import execute; execute.FRESH = 8.0; from etcdctl_remote.program import main; main()",
+    "from etcdctl_remote.plan import execute; execute.MAX_ANSWER_AGE = 8.0; from etcdctl_remote.program import main; main()",
 )
 """The program with a longer limit on an observation's age. Under emulation, observing takes over 2 s even when idle."""
 

@@ -24,7 +24,7 @@ from etcdctl_remote.observed.host.file_state import Marker, PathState
 from etcdctl_remote.observed.host.unit_state import ClearedKey, UnitConfig, UnitState
 from etcdctl_remote.observed.member.member_state import Endpoint, Member
 from etcdctl_remote.observed.observe import ETCDCTL_TIMEOUT, Question, command, observe
-from etcdctl_remote.observed.state import FRESH, Data, HostState
+from etcdctl_remote.observed.state import MAX_ANSWER_AGE, Data, HostState
 from etcdctl_remote.remote.host import Command, Result
 from tests.unit.observed.recorded_answers import ANSWERS, recorded_host
 
@@ -364,5 +364,5 @@ def test_a_cut_off_answer_is_refused() -> None:
 
 
 def test_a_hanging_member_does_not_spoil_the_observation() -> None:
-    assert FRESH >= 2 * ETCDCTL_TIMEOUT
+    assert MAX_ANSWER_AGE >= 2 * ETCDCTL_TIMEOUT
     assert f"{ETCDCTL_TIMEOUT:g}s" in command(cluster(), Question(NODE, ())).args

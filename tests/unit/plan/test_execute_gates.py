@@ -12,7 +12,7 @@ import pytest
 from etcdctl_remote.errors import Overdue, Refused, TimedOut, TooSoon, Unreachable
 from etcdctl_remote.observed.host.file_state import Disk
 from etcdctl_remote.observed.host.unit_state import UnitState
-from etcdctl_remote.observed.state import FRESH, ClusterState, HostState
+from etcdctl_remote.observed.state import MAX_ANSWER_AGE, ClusterState, HostState
 from etcdctl_remote.plan.events import (
     Event,
     StepStarted,
@@ -51,7 +51,7 @@ def test_an_open_gate_is_asked_once() -> None:
     assert harness.step_events("n1")[-1] == "done b"
 
 
-@pytest.mark.parametrize("takes", [FRESH + 0.01, 60.0])
+@pytest.mark.parametrize("takes", [MAX_ANSWER_AGE + 0.01, 60.0])
 def test_gate_refuses_if_every_observation_is_too_slow(takes: float) -> None:
     harness = ExecutorHarness(takes=takes)
     with pytest.raises(Refused, match=r"too slow for a reliable safety check"):
@@ -66,10 +66,10 @@ def test_gate_refuses_if_every_observation_is_too_slow(takes: float) -> None:
 
 
 def test_a_host_that_is_busy_for_a_while_is_waited_for() -> None:
-    harness = ExecutorHarness(takes=FRESH + 0.5)
+    harness = ExecutorHarness(takes=MAX_ANSWER_AGE + 0.5)
 
     def gate(state: ClusterState) -> None:
-        harness.takes = FRESH / 2 if harness.observations == 10 else harness.takes
+        harness.takes = MAX_ANSWER_AGE / 2 if harness.observations == 10 else harness.takes
 
     harness.run(Stage("restart", (FunctionStep("n1", "restart"),), gate=gate))
     assert harness.observations == 11
@@ -77,7 +77,7 @@ def test_a_host_that_is_busy_for_a_while_is_waited_for() -> None:
 
 
 def test_an_observation_of_two_seconds_is_fresh() -> None:
-    harness = ExecutorHarness(takes=FRESH)
+    harness = ExecutorHarness(takes=MAX_ANSWER_AGE)
     harness.run(Stage("restart", (FunctionStep("n1", "restart"),), gate=OPEN))
     assert harness.observations == 1
 

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from etcdctl_remote.errors import Refused
-from etcdctl_remote.observed.state import FRESH
+from etcdctl_remote.observed.state import MAX_ANSWER_AGE
 from etcdctl_remote.plan.execute import HOSTS_FRESH, START_WITHIN, with_start_deadline
 from etcdctl_remote.plan.permit import ROUTINE, permit, permit_to_stop_all
 from etcdctl_remote.plan.quorum_gate import Act, Intent, Risk
@@ -45,7 +45,7 @@ def test_a_member_that_failed_while_the_hosts_were_read_closes_the_gate():
     assert harness.step_events("n1") == []
 
 
-@pytest.mark.parametrize(("seconds", "reads"), [(FRESH + 1, 2), (HOSTS_FRESH + 1, 3)])
+@pytest.mark.parametrize(("seconds", "reads"), [(MAX_ANSWER_AGE + 1, 2), (HOSTS_FRESH + 1, 3)])
 def test_hosts_are_read_again_only_after_a_long_step(seconds, reads):
     harness = slow_harness()
     transfer = FunctionStep("n1", "transfer", lambda host, progress: harness.time.sleep(seconds))
@@ -55,7 +55,7 @@ def test_hosts_are_read_again_only_after_a_long_step(seconds, reads):
 
 def test_hosts_are_read_again_after_files_were_written():
     harness = slow_harness()
-    write = FunctionStep("n1", "write", lambda host, progress: harness.time.sleep(FRESH))
+    write = FunctionStep("n1", "write", lambda host, progress: harness.time.sleep(MAX_ANSWER_AGE))
     harness.run(replace(turn("n1"), steps=(write,), until=None), turn("n1"))
     assert harness.observations == 3
 

@@ -30,7 +30,7 @@ def overrides(etcd: FoundEtcd) -> Iterator[Obstacle]:
             "correct that, then run `start`",
             Basis.CERTAIN,
         )
-    changed = set(etcd.undeclared if etcd.program else ())  # `undeclared`: the unit differs from the process
+    changed = set(etcd.differs_from_unit if etcd.program else ())
     forced = etcd.flags.get(_FORCE) == "true"
     if _FORCE in changed and not etcd.config_file:
         forced = not forced  # the next start gets the opposite of what the running process has

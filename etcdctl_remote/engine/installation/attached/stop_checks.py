@@ -113,10 +113,10 @@ def obstacles_to_restart(member: Located, host: HostState, facts: Mapping[str, s
     yield from map(str, host.overrides)
     if host.unit.enabled == "masked":
         yield describe_masked(host)
-    elif etcd.undeclared and not etcd.program:  # the unit starts etcd through a script
+    elif etcd.differs_from_unit and not etcd.program:  # the unit starts etcd through a script
         yield (
-            f"the running etcd and {etcd.runner} differ in {', '.join(etcd.undeclared)}, so its next start is unknown: have "
-            "the unit start etcd itself, with the settings that it runs with"
+            f"the running etcd and {etcd.runner} differ in {', '.join(etcd.differs_from_unit)}, so its next start is "
+            "unknown: have the unit start etcd itself, with the settings that it runs with"
         )
     for path in facts.get("missing", "").splitlines():
         yield f"{untrusted.clean(path)} is missing or empty, and etcd does not start without it: put it back"

@@ -62,7 +62,7 @@ class HostScan:
             return None
         if unit := self._container_service(service):
             return unit.without_settings()
-        return FoundEtcd(Unit(name), {}, undeclared=("data-dir",), platform=service.platform)
+        return FoundEtcd(Unit(name), {}, differs_from_unit=("data-dir",), platform=service.platform)
 
     def unsupported(self) -> str:
         """Name the place of an etcd that we recognise but cannot attach to; empty if there is none."""

@@ -82,7 +82,7 @@ class ContainerService:
         differences = tuple(_differences(etcd, container.declared_flags, next_start))
         if differences and not etcd.pid:
             return replace(next_start, runner=runner)
-        return replace(etcd, undeclared=differences)
+        return replace(etcd, differs_from_unit=differences)
 
     def next_start(self) -> FoundEtcd | None:
         """Return the member that the unit would create; None if its command does not show etcd's settings."""

@@ -32,7 +32,7 @@ class FoundEtcd:
     program: str = ""
     """The path in its unit, or the name of its image."""
     ours: bool = False  # whether etcdctl-remote manages it
-    undeclared: tuple[str, ...] = ()
+    differs_from_unit: tuple[str, ...] = ()
     """The flags that decide which data it uses, if its unit sets them to other values or hides them in a script."""
     config_file: str = ""
     """The host's path of its `--config-file`, once `flags` are those of that file."""

@@ -113,7 +113,7 @@ def read_service(service: FoundService, processes: Sequence[EtcdProcess]) -> Fou
         return declared if next_flags else None
     return replace(
         process.running(declared),
-        undeclared=config.deciding_differences(process.flags, next_flags),
+        differs_from_unit=config.deciding_differences(process.flags, next_flags),
         mounts={} if "own_mounts" in process.facts else None,
     )
 

@@ -47,7 +47,7 @@ def member(runner=UNIT, flags=None, **options):
     ("located", "facts", "message"),
     [
         (member(flags={"wal-dir": "/w"}), {}, "Keep that setting"),
-        (member(undeclared=("data-dir",)), {}, "differ in data-dir"),
+        (member(differs_from_unit=("data-dir",)), {}, "differ in data-dir"),
         (member(user="etcd"), {"owner": "0", "user": "101"}, "`sudo chown etcd /d`"),
         (member(KUBEADM_ETCD), {}, "kubelet does not run"),
         (member(), {"other_database": "/e/member/snap/db"}, "and not the data in /d"),

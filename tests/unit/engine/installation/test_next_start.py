@@ -37,7 +37,7 @@ def starts(operator):
     ],
 )
 def test_the_next_start_counts_and_not_the_last(flags, changed, program, forbidden):
-    etcd = FoundEtcd(Unit("a.service"), flags, program=program, undeclared=changed)
+    etcd = FoundEtcd(Unit("a.service"), flags, program=program, differs_from_unit=changed)
     assert any(overrides(etcd)) == forbidden
 
 

@@ -157,7 +157,7 @@ def test_task_that_ends_a_rebuild_takes_over_its_client_update(deployment, polic
 def test_start_delivers_nothing_from_a_store_that_may_be_outdated(deployment):
     """A store with a damaged history counts as behind, but is still read."""
     session = deployment.session()
-    session = replace(session, access=replace(session.access, behind={"nodes": None}))
+    session = replace(session, access=replace(session.access, outdated_parts={"nodes": None}))
     assert with_ending(session, START, replace(PAST, serving=True)) == START
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from etcdctl_remote.observed.data.copies import ANEW, CopyKind, rank
+from etcdctl_remote.observed.data.copies import AFTER_LOSS, CopyKind, rank
 from etcdctl_remote.observed.diagnosis.best_copy import advise_rebuild
 from tests.unit.observed.data_copies import NEW_ID, OLD_ID, backup, member, timer_backup
 
@@ -63,7 +63,7 @@ def test_an_accepted_drop_of_the_revision_begins_a_new_history():
 
 
 def test_an_unaccepted_drop_of_the_revision_leaves_the_older_backup_best():
-    fallen = backup("fallen", 9, hour=3, side=ANEW, usable=False)
+    fallen = backup("fallen", 9, hour=3, side=AFTER_LOSS, usable=False)
     assert rank([backup("before", 900, hour=1), fallen]).best.name == "before"
 
 

@@ -57,7 +57,7 @@ def test_auth_waits_for_a_client_that_lacks_its_password():
 
 
 def test_after_a_restore_auth_waits_for_no_client():
-    assert restriction_titles(replace(DESIRED, was_on=True), accounts(enabled=False), PG) == [
+    assert restriction_titles(replace(DESIRED, data_replaced=True), accounts(enabled=False), PG) == [
         "enable etcd's auth"
     ]
 

@@ -67,7 +67,7 @@ def test_wrong_addresses_and_names_neither_hide_nor_invent_a_member_elsewhere(
             (),
             "only a plain systemd",
         ),
-        ([other_etcd(etcd=replace(ETCD, undeclared=("data-dir",)))], (), "does not show the data-dir"),
+        ([other_etcd(etcd=replace(ETCD, differs_from_unit=("data-dir",)))], (), "does not show the data-dir"),
         ([other_etcd(**{"data-dir": "/"})], (), "no plain paths"),
         (
             [],

@@ -88,7 +88,7 @@ def test_a_forged_file_is_not_taken_even_if_one_host_names_it(first, second, rec
     assert not list(second.path.rglob("forged"))
     newest_shared_file(first).unlink()  # as the warning advises
     first.deploy()
-    assert not second.session().access.behind
+    assert not second.session().access.outdated_parts
 
 
 def test_a_location_that_is_down_blocks_no_task_and_gets_the_store_later(first, second, tmp_path):
@@ -228,7 +228,7 @@ def test_requests_to_an_external_ca_stay_with_their_folder(first, second):
     key.parent.mkdir()
     key.write_text("key")
     first.renew()
-    assert (second.session().access.behind, key.read_text()) == ({}, "key")
+    assert (second.session().access.outdated_parts, key.read_text()) == ({}, "key")
 
 
 def test_an_ssh_key_with_a_passphrase_is_an_identity(tmp_path):

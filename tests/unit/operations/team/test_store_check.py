@@ -47,7 +47,7 @@ def test_after_a_rollback_the_copy_with_the_later_certificates_is_outdated(first
     with first.changing(RENEW) as session:
         first.install(session, session.certs.store().require_former())
     assert_outdated(later)
-    assert not old.session().access.behind
+    assert not old.session().access.outdated_parts
 
 
 def test_a_run_that_was_killed_before_its_first_step_is_continued_only_by_its_folder(first, old):
@@ -56,13 +56,13 @@ def test_a_run_that_was_killed_before_its_first_step_is_continued_only_by_its_fo
         session.certs.save(session.certs.prepare(Due(force=True)))
         session.guards.record_change()
     assert_outdated(old)
-    assert not first.session().access.behind
+    assert not first.session().access.outdated_parts
 
 
 def test_a_host_that_missed_the_change_does_not_let_the_old_copy_in(first, old):
     first.renew(hosts=["n1", "n2"])
     assert_outdated(old, ["n2", "n3"])
-    assert not first.session(hosts=["n2", "n3"]).access.behind
+    assert not first.session(hosts=["n2", "n3"]).access.outdated_parts
 
 
 def test_one_forged_record_is_outvoted_and_its_number_is_ignored(first):
@@ -79,7 +79,7 @@ def test_without_a_readable_record_the_certificates_decide(first, old, text):
     for node in NODES:
         first.on(node).write_text(text)
     assert_outdated(old, message="left no record")
-    assert not first.session().access.behind
+    assert not first.session().access.outdated_parts
 
 
 def test_one_host_is_enough_if_our_ca_signed_its_later_certificate(first, old):
@@ -96,7 +96,7 @@ def test_a_record_carries_no_command_or_control_character_to_the_terminal(first)
 def test_a_host_that_cannot_write_the_record_causes_only_a_warning(first):
     first.on("n1").with_suffix(".new").mkdir()
     first.renew()
-    assert ([line[:3] for line in first.warnings], first.session().access.behind) == (["n1:"], {})
+    assert ([line[:3] for line in first.warnings], first.session().access.outdated_parts) == (["n1:"], {})
 
 
 @pytest.mark.parametrize("past", ["n3 missed the change and survives", "destroyed and deployed again"])
@@ -112,7 +112,7 @@ def test_a_backups_record_exposes_the_old_copy_when_the_hosts_are_lost(first, ol
     for node in lost:
         shutil.rmtree(first.on(node, "/"))
     restore = rebuild_policy("restore", outdated=False, backup=backup)
-    assert not first.session(restore).access.behind
+    assert not first.session(restore).access.outdated_parts
     with pytest.raises(Refused, match="--outdated"):
         old.session(restore)
 
@@ -123,7 +123,7 @@ def test_upkeep_from_an_old_copy_does_not_outdate_the_newer_store_if_hosts_have_
     (first.path / "certs/demo/passwords.key").write_text("{}")
     with old.changing(upkeep_policy("defrag")) as session:
         session.guards.record_change()
-    assert not first.session().access.behind
+    assert not first.session().access.outdated_parts
 
 
 def test_only_commands_for_this_folder_are_printed_as_commands(first, old):

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.errors import CommandFailed
-from etcdctl_remote.observed.state import FRESH
+from etcdctl_remote.observed.state import MAX_ANSWER_AGE
 from etcdctl_remote.plan.steps.leadership import MoveLeader
 from tests.shells import runs
 from tests.unit.plan.steps.stub_hosts import calls, ignore_progress, stub_host
@@ -58,7 +58,7 @@ def test_move_leader_before_a_stop_is_skipped_on_a_leaderless_member(tmp_path: P
     step = MoveLeader("n1", "n2", 0xA2, ("etcdctl",))
     message = step.run(stub_host(tmp_path, etcdctl=STATUS % LEADERLESS, sleep=""), ignore_progress)
     slept = [float(call.removeprefix("sleep ")) for call in calls(tmp_path) if call.startswith("sleep ")]
-    assert sum(slept) > FRESH
+    assert sum(slept) > MAX_ANSWER_AGE
     assert "the member has no leader" in (message or "")
     assert not [call for call in calls(tmp_path) if "move-leader" in call]
 

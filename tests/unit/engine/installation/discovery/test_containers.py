@@ -59,7 +59,7 @@ def test_the_data_of_a_stopped_unit_is_where_its_command_mounts_it(options, data
 def test_only_the_unit_that_would_start_a_container_again_runs_it(command, script, run_by):
     (etcd,) = candidates(container(pid=7, labels=PROJECT) + unit(command, 5, script=script))
     assert etcd.runner.key == run_by
-    assert etcd.undeclared == ()
+    assert etcd.differs_from_unit == ()
 
 
 def test_a_container_that_runs_beside_its_stopped_unit_was_started_by_hand():
@@ -68,7 +68,7 @@ def test_a_container_that_runs_beside_its_stopped_unit_was_started_by_hand():
 
 def test_an_edited_unit_would_start_with_other_data():
     edited = RUN.replace("/srv/store", "/new")
-    assert find(container(pid=7) + unit(edited, 5)).undeclared == ("volume",)
+    assert find(container(pid=7) + unit(edited, 5)).differs_from_unit == ("volume",)
     assert find(container() + unit(edited)).data == "/new"
 
 
