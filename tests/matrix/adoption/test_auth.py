@@ -19,6 +19,7 @@ pytestmark = pytest.mark.cluster
 
 PASSWORD_FLAG = ("--root-password", "env:ROOT_PASSWORD")
 WIPE = "systemctl kill -s KILL etcd; systemctl stop etcd; rm -rf /var/lib/etcd/*"
+# As Pigsty installs etcd: with TLS, but clients need no certificate.
 PIGSTY = replace(
     INSTALLERS["kubespray"], version="3.6.18", user="etcd", settings={"client-cert-auth": "false"}
 )
@@ -52,6 +53,7 @@ def test_auth_stays_as_it_is_and_every_task_works(lab_factory, tmp_path, monkeyp
         declared_clients.assert_canary_ran(done)
         assert as_root("user", "list") == ["etcdctl-remote", "root"]
         drive.must(lab, "adopt", "--undo", "-y")
+        # The undo has removed our user and our role, and no file differs from before the adoption.
         assert (as_root("user", "list"), as_root("role", "list"), adopting.files(lab) ^ before) == (
             ["root"],
             [],
@@ -62,7 +64,7 @@ def test_auth_stays_as_it_is_and_every_task_works(lab_factory, tmp_path, monkeyp
         assert "se:c ret" not in done.err + "".join(path.read_text() for path in lab.state.glob("*.jsonl"))
         assert ("--client-cert-auth=false" in execute(node, "systemctl cat etcd")) is (installer is PIGSTY)
         drive.assert_converged(lab)
-        assert drive.get(node, "precious") == "kept"
+        assert drive.get(node, "precious") == "kept"  # `installed` wrote this key
         adopting.edit(lab, release={"archive": releases.pattern()})
         for words in (
             ("health",),
@@ -101,7 +103,7 @@ def test_recover_sees_the_lost_quorum_although_nobody_can_log_in(lab_factory, tm
             return next(member["error"] for member in members if member["node"] == survivor.name)
 
         until(lambda: "has no leader" in error_of_the_survivor(), "the survivor's state", pause=1.0)
-        if task == "attach":  # only the survivor's data then says how many members there were
+        if task == "attach":  # list only the survivor, so that only its data shows the other members
             nodes = yaml.safe_load(lab.inventory.read_text())["nodes"]
             adopting.edit(
                 lab, nodes={survivor.name: nodes[survivor.name]}, attach={"root_password": PASSWORD_FLAG[1]}

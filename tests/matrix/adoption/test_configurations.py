@@ -14,6 +14,7 @@ from tests.cluster.installers import installed
 
 pytestmark = pytest.mark.cluster
 
+# For each configuration, a part of the notes that `adopt` must print about it.
 NOTES = {
     "kubespray": "left out: experimental-initial-corrupt-check",
     "hard-way": "only etcdutl was needed",
@@ -33,7 +34,7 @@ def test_a_configuration_is_adopted_and_given_back(lab_factory, tmp_path, name):
     (node,) = lab.nodes
     confirm = ("--confirm", lab.name)
     with installed(lab, installer, tmp_path):
-        if name == "linode":
+        if name == "linode":  # `adopt` refuses this one until the printed `member update` has run
             execute(node, re.search("`(sudo [^`]+ member update [^`]+)`", adopting.inspect_hosts(lab).err)[1])
         before = adopting.files(lab), adopting.member_list(lab, installer)
         adopting.write_inventory(lab)
@@ -42,7 +43,7 @@ def test_a_configuration_is_adopted_and_given_back(lab_factory, tmp_path, name):
         assert "GOMAXPROCS" not in lab.inventory.read_text()
         drive.assert_converged(lab)
         (member,) = drive.document(lab, "status")["members"]
-        assert (member["cert_days"] is None) is (not installer.ca)
+        assert (member["cert_days"] is None) is (not installer.ca)  # only a member with TLS has an expiry
         drive.must(lab, "adopt", "--undo", *confirm)
         assert (adopting.files(lab) ^ before[0], adopting.member_list(lab, installer)) == (set(), before[1])
         assert installers.etcdctl(node, installer, "get", "precious").split() == ["precious", "kept"]
@@ -63,6 +64,7 @@ def test_the_log_and_the_files_of_others_outlast_every_task(lab_factory, tmp_pat
     )
     lab = lab_factory(version=installer.version)
     confirm = ("--confirm", lab.name)
+    # Files of others beside etcd's data and log. Each has 7 bytes, and no task may change its owner or size.
     foreign_files = ("/var/lib/etcd/default/member/snap/db", "/var/lib/etcd/.notes", f"{wal}/README")
 
     def run(*words):
@@ -87,7 +89,7 @@ def test_the_log_and_the_files_of_others_outlast_every_task(lab_factory, tmp_pat
         planned = drive.must(lab, "restore", "--from", "latest", "-n").out
         assert ("the v2 API is on" in planned) is ("enable-v2" in installer.settings)
         run("restore", "--from", "latest")
-        assert values() == {"kept"}
+        assert values() == {"kept"}  # the value in the backup that `adopt` took
         assert "would not find the log" in drive.run(lab, "adopt", "--undo", "-y").err
         run("restore", "--undo")
         adopting.edit(lab, user="etcd")
@@ -109,7 +111,7 @@ def test_the_log_and_the_files_of_others_outlast_every_task(lab_factory, tmp_pat
         drive.assert_converged(lab)
         run("destroy", "--delete-data")
         run("deploy")
-        assert values() == {""}
+        assert values() == {""}  # a new, empty cluster
         run("remove-node", "--name", "n3")
 
 
@@ -143,7 +145,7 @@ def test_an_old_copy_of_the_log_is_never_used_and_a_lost_link_comes_back(lab_fac
         execute(node, f"systemctl stop etcd; rm {link}")
         for words in ("restore --from latest", "destroy", "destroy --delete-data", "adopt --undo"):
             done = drive.run(lab, *words.split(), "--confirm", lab.name)
-            assert (done.code, "`sudo ln -sT" in done.err) == (4, True), done
+            assert (done.code, "`sudo ln -sT" in done.err) == (4, True), done  # exit 4: refused
         done = drive.run(lab, "status")
         execute(node, re.search("`(sudo ln [^`]+)`", done.out + done.err)[1])
         drive.must(lab, "start", "-y")

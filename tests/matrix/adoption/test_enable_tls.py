@@ -30,6 +30,7 @@ def schemes(lab, key):
     return {url.partition(":")[0] for member in members for url in member[key]}
 
 
+# `clients` and `peers` are the values of `tls.clients` and `tls.peers`.
 def deploy(lab, clients, peers="on", *flags):
     adopting.edit(lab, tls={"clients": clients, "peers": peers})
     return drive.run(lab, "deploy", "-y", *flags)
@@ -43,12 +44,13 @@ def test_peers_and_then_clients_get_tls_without_a_failed_write(
     installer = replace(INSTALLER, version=version)
     with installed(lab, installer, tmp_path):
         adopt(lab)
+        # One for clients, one for peers.
         assert drive.document(lab, "status")["advice_codes"] == ["no-tls", "no-tls"]
         with adopting.traffic(lab, installer, tmp_path) as writes:
             assert deploy(lab, "off").code == 0
             assert (schemes(lab, "peerURLs"), schemes(lab, "clientURLs")) == ({"https"}, {"http"})
             adopting.edit(lab, clients={"app": {}})
-            assert deploy(lab, "both").code == 0
+            assert deploy(lab, "both").code == 0  # "both" serves http and https, and advertises http
             assert schemes(lab, "clientURLs") == {"http"}
             assert "http:" not in (lab.state / f"clients/{lab.name}/app/current/endpoints").read_text()
             refused = deploy(lab, "on")
@@ -105,7 +107,7 @@ def test_a_person_sees_the_plain_clients_and_can_lock_them_out(lab3, tmp_path):
 
 
 def test_a_deploy_killed_between_member_update_and_restart_is_finished(lab3, tmp_path):
-    """Between the update and the restart, the other members cannot reach that member."""
+    """Between its `member update` and its restart, the other members cannot reach the member that is moving to TLS."""
     with installed(lab3, INSTALLER, tmp_path):
         adopt(lab3)
         adopting.edit(lab3, tls={"clients": "off", "peers": "on"})
@@ -117,6 +119,7 @@ def test_a_deploy_killed_between_member_update_and_restart_is_finished(lab3, tmp
         # Find the step by its number, because after an election another member moves first.
         first = next(str(number) for number, step in enumerate(titles) if "https://" in step)
         with adopting.traffic(lab3, INSTALLER, tmp_path, wait=1.0):
+            # CUT kills the run right after the step with that number.
             assert drive.run(lab3, "any", first, "after", "deploy", "-y", program=CUT).code == KILLED
             assert schemes(lab3, "peerURLs") == {"http", "https"}
             drive.deploy(lab3)
@@ -158,16 +161,16 @@ def test_patroni_keeps_its_primary_all_the_way_to_tls(lab3, tmp_path, record_pro
         patroni.restart_patroni(yaml.safe_load(issued["patroni"])["etcd3"])
         refused = deploy(lab3, "on")
         assert (refused.code, "`tls.clients: preferred`" in refused.err) == (4, True), refused
-        refused = deploy(lab3, "preferred")
+        refused = deploy(lab3, "preferred")  # like "both", but the members advertise https
         assert (refused.code, "its settings for https" in refused.err) == (2, True), refused
         assert deploy(lab3, "preferred", "on", "--confirm", lab3.name).code == 0
         # Patroni reads the advertised URLs again within ten times its ttl.
         postgres.until(
             lambda: deploy(lab3, "on").code == 0, 12 * postgres.TTL, lambda: deploy(lab3, "on").err
         )
-        time.sleep(postgres.TTL + 10)
+        time.sleep(postgres.TTL + 10)  # long enough for Patroni's leader key to expire
         assert patroni.ask("select pg_is_in_recovery()") == "False"
         assert patroni.ask("select pg_postmaster_start_time()") == start_time
         assert "demot" not in patroni.log, patroni.log
-        assert patroni.longest_gap < 2, postgres.summary(patroni)
+        assert patroni.longest_gap < 2, postgres.summary(patroni)  # seconds
         record_property(SUMMARY_LINE, f"PostgreSQL on the way to TLS: {postgres.summary(patroni)}")

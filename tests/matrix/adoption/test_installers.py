@@ -13,6 +13,7 @@ from tests.reporting import SUMMARY_LINE
 pytestmark = pytest.mark.cluster
 
 NEXT_VERSION = {"3.4.23": "3.5.37", "3.5.37": "3.6.18", "3.6.18": "3.7.5"}
+# For each installer, parts of the notes that `adopt` must print about it.
 NOTES = {
     "ansible-role": ("`enable-v2` stays on", "/etc/etcd/ca-etcd-key.pem"),
     "etcdadm": ("/etc/etcd/pki/ca.key", "set `user: etcd`"),
@@ -61,6 +62,7 @@ def test_an_installation_is_adopted_and_every_task_works(
 def assert_old_settings(lab, installer):
     """Assert that user, listeners and settings are the old ones, and that none of our defaults was added."""
     node = lab.nodes[0]
+    # `[::2]` takes the name and the value from `name=value`.
     flags = dict(flag.removeprefix("--").partition("=")[::2] for flag in command_line(node))
     assert execute(node, "ps -o user= -C etcd").strip() == installer.user
     clients = installer.clients.format(scheme=installer.scheme, address=node.address)
@@ -73,6 +75,7 @@ def assert_old_settings(lab, installer):
         "feature-gates",
     ):
         assert flags.get(setting) == installer.settings.get(setting)
+    # We have no CA key of a cluster with TLS. Only a cluster without TLS may have got new CAs.
     assert list((lab.state / "certs").glob("*/ca/*/*.key")) == [] or not installer.ca
 
 
@@ -87,7 +90,7 @@ def finish_adoption(lab, installer):
     )
     assert remaining.split() == ([installer.config] if installer.style == "package" else [])
     assert installers.etcdctl(lab.nodes[0], installer, "get", "precious").split() == ["precious", "kept"]
-    assert drive.run(lab, "adopt", "--undo", "-y").code == 4
+    assert drive.run(lab, "adopt", "--undo", "-y").code == 4  # exit 4: refused
 
 
 def assert_every_task_works(lab, installer):
@@ -131,5 +134,5 @@ def test_next_steps_lead_to_our_own_user_and_two_cas(lab3, tmp_path):
         issuers = {
             drive.served_certificate(lab3.nodes[0], port).issuer.rfc4514_string() for port in (2379, 2380)
         }
-        assert (len(issuers), "CN=old CA" in issuers) == (2, False)
+        assert (len(issuers), "CN=old CA" in issuers) == (2, False)  # two CAs, and both are new
         drive.assert_converged(lab3)

@@ -30,17 +30,19 @@ def test_an_adoption_is_undone_half_way_and_at_the_end(lab_factory, tmp_path, na
         adopting.write_inventory(lab)
         before = adopting.files(lab)
         with adopting.traffic(lab, installer, tmp_path, wait=1.0):
+            # CUT kills the run after this step, when the first member has been taken over.
             killed = drive.run(
                 lab, "all", TAKE_OVER.format(installer.unit), "after", "adopt", "-y", program=CUT
             )
             assert killed.code == KILLED, killed
             status = drive.document(lab, "status")
             assert status["advice_codes"][0] == "adoption-unfinished"
-            assert status["advice"][0].count(f"({installer.unit})") == 2
+            assert status["advice"][0].count(f"({installer.unit})") == 2  # two hosts still have the old unit
             for words in (("restart", "-y"), ("plan",), ("adopt", "--finish", "-y")):
                 assert drive.run(lab, *words, "-o", "json").json()["error_code"] == "adoption-unfinished"
             delete_store(lab)
             drive.must(lab, "adopt", "--undo", "-y")
+            # Every member runs from its old unit again, and no file differs from before the adoption.
             assert (adopting.managers(lab, installer), adopting.files(lab) ^ before) == (
                 ["theirs"] * 3,
                 set(),
@@ -63,12 +65,15 @@ def test_a_run_killed_after_any_step_is_finished_from_another_computer(lab3, tmp
         before = adopting.files(lab3)
         for step in itertools.count():
             with adopting.traffic(lab3, installer, tmp_path, wait=1.0):
+                # CUT kills the run after n2's step with this number. Once the number is past n2's last step, the run
+                # succeeds.
                 killed = drive.run(lab3, "n2", str(step), "after", "adopt", "-y", program=CUT)
                 assert killed.code in (KILLED, 0), killed
                 delete_store(lab3)
                 drive.must(lab3, "adopt", "-y")
                 assert adopting.managers(lab3, installer) == ["ours"] * 3
                 drive.assert_converged(lab3)
+                # The undo is killed too, after n2's first, second or third step in turn.
                 assert (
                     drive.run(lab3, "n2", str(step % 3), "after", "adopt", "--undo", "-y", program=CUT).code
                     == KILLED
@@ -80,11 +85,11 @@ def test_a_run_killed_after_any_step_is_finished_from_another_computer(lab3, tmp
             )
             if killed.code == 0:
                 break
-        assert step >= 7
+        assert step >= 7  # the loop did not end early: n2 has at least seven steps
 
 
 def test_a_member_that_does_not_come_back_is_given_back(lab3, tmp_path):
-    """The trial start passes, because it leaves out the operator's commands."""
+    """The trial start passes, because it leaves out the operator's `ExecStartPre`. Only the real start fails."""
     installer = INSTALLERS["kubespray"]
     with installed(lab3, installer, tmp_path):
         adopting.write_inventory(lab3)

@@ -27,7 +27,7 @@ def lab(lab3, tmp_path):
 def assert_refused(lab, *words, nodes=None):
     with drive.untouched(lab, "/var/lib/etcd/"):
         done = adopting.inspect_hosts(lab, nodes=nodes)
-    assert (done.code, [word for word in words if word not in done.err]) == (4, []), done
+    assert (done.code, [word for word in words if word not in done.err]) == (4, []), done  # exit 4: refused
     assert not lab.inventory.exists()
     return done
 
@@ -82,7 +82,7 @@ def test_two_clusters_are_refused(lab):
 
 
 def test_an_etcd_in_its_own_root_is_refused_as_a_container(lab):
-    """As in a container, the process has another root directory."""
+    """`RootDirectory` gives etcd a root directory of its own, as a container would."""
     root = (
         "printf '[Service]\\nRootDirectory=/srv\\nBindPaths=/usr /etc /var /lib /lib64\\nMountAPIVFS=yes\\n'"
     )
@@ -94,7 +94,10 @@ def test_an_etcd_in_its_own_root_is_refused_as_a_container(lab):
 
 
 def test_other_tasks_name_adopt_and_an_inventory_is_never_overwritten_or_applied(lab):
-    """An inventory from `init` would start our hourly compaction, among other things."""
+    """A generated inventory is not replaced, and `adopt` refuses one whose settings differ from the running ones.
+
+    An inventory from `init` would start our hourly compaction, among other things.
+    """
     inventory, _ = adopting.write_inventory(lab)
     text = lab.inventory.read_text("utf-8")
     assert (adopting.inspect_hosts(lab).code, lab.inventory.read_text("utf-8")) == (2, text)
@@ -120,6 +123,7 @@ def test_every_obstacle_is_listed_at_once_and_each_remedy_works(lab):
     ETCD_ADVERTISE_CLIENT_URLS=https://{first.address}:2379,https://127.0.0.1:2379"""
     revocations = f"""cd {ssl}; : >index; printf '[ca]\\ndefault_ca=ca\\ndatabase=index\\n' >conf
     openssl ca -config conf -gencrl -md sha256 -crldays 9 -cert ca.pem -keyfile ca-key.pem | openssl crl -outform DER >crl"""
+    # Give each of the three hosts several obstacles.
     execute(first, revocations)
     execute(first, 'cp /etc/etcd.env /root; echo "$1" >>/etc/etcd.env; systemctl restart etcd', extra)
     member = re.search(r"(\w+), started, n2", etcdctl(lab, "member", "list"))[1]
@@ -147,12 +151,14 @@ def test_every_obstacle_is_listed_at_once_and_each_remedy_works(lab):
         ),
         *("closed to other users", "sets force-new-cluster", "no etcdctl 3.5", "others can have written"),
     )
+    # Remove the obstacles, with the printed commands where there are any.
     execute(first, "mv /root/etcd.env /etc; systemctl restart etcd")
     execute(second, "mv /root/etcdctl /usr/local/bin")
     for command in re.findall("`(sudo [^`]+)`", done.err):
         execute(second, command)
     execute(second, "mv /opt/etcd/v3.5.37 /opt/etcd/old; sed -i /FORCE/d /etc/etcd.env")
     execute(third, "mv /opt/etcd/v3.6.18 /opt/etcd/old")
+    # One last obstacle, which needs `--confirm`.
     execute(
         third,
         "sed -i '1i # This file is managed by Puppet' /etc/systemd/system/etcd.service; systemctl daemon-reload",
