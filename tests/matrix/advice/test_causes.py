@@ -31,7 +31,7 @@ def lab(lab3):
 
 
 def assert_reports(lab, state, *words, task="status"):
-    """Assert the first line of `status`, and that one line has all the words. Return the whole text."""
+    """Assert the state that `status` shows first, and that one line has all the words. Return the whole output."""
     done = drive.run(lab, task)
     assert task != "status" or done.out.startswith(f"{lab.name} is {state}"), str(done)
     assert list(drive.lines_with(done.out + done.err, *words)), str(done)
@@ -54,10 +54,11 @@ def test_two_overwritten_databases_lead_to_recover(lab):
         execute(node, f"dd if=/dev/urandom of={DB} bs=4k count=16 conv=notrunc status=none; {RESTART}")
     each(lab.nodes[1:], await_crash)
     assert "replace-node" not in assert_reports(lab, "down", "n2", "damaged")
-    assert_reports(lab, "", "`recover", task="start")
+    assert_reports(lab, "", "`recover", task="start")  # `state` counts only for `status`
     assert follow_advice_to_health(lab) == ["recover"]
 
 
+# The first two pages of the database are its header, so `seek=2` leaves that intact.
 def test_damage_behind_a_valid_header_is_read_from_the_log(lab):
     damage = f"dd if=/dev/urandom of={DB} bs=4k seek=2 count=16 conv=notrunc status=none"
     for node in lab.nodes[1:]:
@@ -105,7 +106,7 @@ def test_few_inodes_are_a_warning_and_none_are_the_cause(lab):
     move = f"mv /var/lib/etcd/member /srv/member && {small} && mv /srv/member /var/lib/etcd/"
     execute(node, f"systemctl stop etcd && {move} && systemctl start etcd")
     fill = "cd /var/lib/etcd; mkdir -p lost+found; cd lost+found; seq $1 | xargs touch 2>/dev/null; :"
-    execute(node, fill, "960")
+    execute(node, fill, "960")  # of the 1000 inodes
     assert_reports(lab, "healthy", "n2", "inodes", "df -i")
     execute(node, "systemctl stop etcd; rm -f /var/lib/etcd/member/wal/*.tmp")
     execute(node, f"{fill}; {RESTART}", "1000")
@@ -123,6 +124,7 @@ def test_a_memory_limit_is_named_with_its_file(lab):
     follow_advice_to_health(lab)
 
 
+# For each fault: the command that causes it, and what `status` must name.
 WOULD_NOT_START = {
     "user deleted": ("userdel -f etcd 2>/dev/null", "user etcd"),
     "data given to root": (f"chown root: {DB}", DB),
@@ -146,14 +148,14 @@ def test_a_member_that_would_not_start_again_is_named_and_never_stopped(lab, fau
     execute(lab.node("n2"), command)
     assert_reports(lab, "degraded", "n2", "would not start again", culprit)
     for words in (("restart", "-y"), ("stop", "--confirm", lab.name), ("may", "--node", "n2")):
-        assert drive.run(lab, *words).code == 4, words
+        assert drive.run(lab, *words).code == 4, words  # exit 4: refused
     assert drive.pids(lab) == before
     follow_advice_to_health(lab)
     drive.must(lab, "restart", "-y", "--node", "n2")
 
 
 def test_a_running_member_that_lost_its_certificate_is_not_stopped(lab):
-    """We cannot connect to it any more, but it still serves its open connections."""
+    """No new connection to the member works any more, but it still serves those that are open."""
     before = drive.pids(lab)
     execute(lab.node("n2"), "rm /etc/etcd/pki/current/server.crt")
     refused = drive.run(lab, "stop", "--confirm", lab.name, "-o", "json")
@@ -172,7 +174,7 @@ def test_members_without_binaries_are_reported_as_running(lab):
 
 
 def test_advice_fixes_a_lost_wal_and_a_lost_certificate_together(lab):
-    """`deploy` would repair the certificate, but it refuses because of the lost log."""
+    """`deploy` would repair n3's certificate, but it refuses because n2 has lost its log."""
     execute(lab.node("n2"), "systemctl stop etcd; truncate -s 0 /var/lib/etcd/member/wal/*.wal")
     execute(lab.node("n3"), f"systemctl stop etcd; : >/etc/etcd/pki/current/server.crt; {RESTART}")
     await_crash(lab.node("n3"))
@@ -242,7 +244,7 @@ def test_a_host_that_runs_a_copy_of_other_data_is_named_and_replaced(lab):
         assert "runs a copy of n3's data" in done.out + done.err, str(done)
         assert "not in the inventory" not in done.out + done.err, str(done)
         assert "replace-node --name n3" not in done.out + done.err, str(done)
-    drive.must(lab, "backup")
+    drive.must(lab, "backup")  # as advised
     execute(copy, "systemctl stop etcd")
     until(
         lambda: "is healthy" in execute(original, "etcdctl.sh endpoint health 2>&1; :"),

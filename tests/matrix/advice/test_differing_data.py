@@ -19,6 +19,7 @@ def test_a_sound_follower_that_crashes_beside_a_damaged_leader_is_not_blamed(lab
     leader = lab.node(drive.document(lab, "status")["leader"])
     follower = next(node for node in lab.nodes if node is not leader)
     damaged_value.put(lab)
+    # More writes than `snapshot-count`, so that every member has a snapshot.
     execute(leader, "for n in $(seq 6); do sleep 0.1; etcdctl.sh put other $n; done")
     damaged_value.damage(leader)
     execute(follower, "systemctl restart --no-block etcd")

@@ -32,6 +32,7 @@ def test_a_member_fails_during_a_killed_restore_and_is_started_while_a_host_is_o
     n1, _, n3 = lab3.nodes
     drive.must(lab3, "backup")
     kill_after(lab3, "start etcd", f"restore --from latest --confirm {lab3.name}")
+    # n1 starts once with the restored data, and then fails to start because it cannot read its key.
     execute(
         n1,
         'systemctl start etcd; systemctl stop etcd; chmod 0 "$1"; systemctl start etcd; systemctl stop etcd',
@@ -43,4 +44,5 @@ def test_a_member_fails_during_a_killed_restore_and_is_started_while_a_host_is_o
     faults.power_off(n3)
     drive.shorten_connect_timeout(lab3)
     started = drive.must(lab3, "start", "-y")
+    # `start` has repaired n1, so "n1 is down" may appear only as a note of the plan, and not in the result.
     assert [line.partition(":")[0] for line in drive.lines_with(started.err, "n1 is down")] == ["note"]

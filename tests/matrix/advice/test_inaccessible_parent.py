@@ -22,6 +22,7 @@ def test_closed_parent_of_any_path_is_reported_before_the_first_deploy(lab3: Lab
     )
     each(lab3.nodes, lambda node: execute(node, MAKE_CLOSED_DIRECTORY, "/srv/data"))
     execute(n1, "umask 077; mkdir -p /srv/fast/a /srv/conf /srv/bin /srv/logs")
+    # On n2 the closed directory is /mnt/ssd, a parent of the link's target.
     execute(n2, f"{MAKE_CLOSED_DIRECTORY}; ln -s $1 /srv/fast; chmod 755 $1", "/mnt/ssd/fast")
     fixes = {
         n1: "sudo chmod a+x /srv/bin /srv/conf /srv/data /srv/fast /srv/fast/a /srv/logs",
@@ -44,6 +45,7 @@ def test_a_new_node_is_refused_until_its_directory_is_open(lab3: Lab) -> None:
     n1, _, n3 = lab3.nodes
     drive.edit(lab3, paths="{data: /srv/data/etcd}")
     drive.name_only(lab3, "n1", "n2")
+    # n1's directory is closed to others but open to etcd's group, which is enough.
     execute(n1, "useradd -rU etcd; install -d -m 710 -g etcd /srv/data")
     drive.deploy(lab3)
     execute(n3, MAKE_CLOSED_DIRECTORY, "/srv/data")

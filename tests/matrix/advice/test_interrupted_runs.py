@@ -16,15 +16,16 @@ from tests.cluster.rotation_killed import run_and_kill
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 OFF_THE_LIST = 2
-"""After this step of a removal, the member is no longer in the member list."""
+"""The index of the step of a removal after which the member is no longer in the member list."""
 MOVED_ASIDE = 4
-"""After this step of a removal, the member's data is moved aside, and that is recorded."""
+"""The index of the step of a removal after which the member's data is moved aside, and that is recorded."""
 
 
 def test_advice_finishes_a_killed_ca_replacement(lab3: Lab) -> None:
     saved_cluster.restore(lab3)
     _, second, _ = lab3.nodes
     before = drive.served_certificate(second, 2379).issuer
+    # Kill the run after its third step.
     assert run_and_kill(lab3, 2, "after", "rotate-certs", "--ca", "-y").code == KILLED
     drive.deploy(lab3)
     assert follow_advice.follow(lab3) == ["rotate-certs --ca"]
@@ -58,6 +59,7 @@ def test_killed_replacement_is_finished_without_the_journal(lab3: Lab) -> None:
     drive.put(lab3.nodes[0], "precious", "kept")
     replacement = ("replace-node", "--name", "n3", "-y", "--confirm", lab3.name)
     old_id = member_id(lab3, "n3")
+    # CUT kills the run once this step is done.
     assert drive.run(lab3, "all", "start etcd", "after", *replacement, program=CUT).code == KILLED
     beside(lab3.inventory).unlink()
     assert drive.document(lab3, "status")["advice"][0].startswith("`replace-node --name n3` has not finished")
@@ -87,12 +89,13 @@ def nodes_with_note(lab: Lab) -> list[str]:
 def test_advice_resolves_an_unfinished_restore_with_missing_certificates(lab3: Lab) -> None:
     saved_cluster.restore(lab3)
     drive.put(lab3.nodes[0], "before", "kept")
+    # Each host loses its certificates, and gets the record of a restore that has begun and not finished.
     break_host = (
         "systemctl stop etcd; rm -r /etc/etcd/pki; echo 20261121T050000 restore >/etc/etcd/before-restore"
     )
     for node in lab3.nodes:
         execute(node, break_host)
-    drive.assert_fails(lab3, 4, "`deploy`", task="start")
+    drive.assert_fails(lab3, 4, "`deploy`", task="start")  # exit 4: refused
     refused = drive.assert_fails(lab3, 4, "has not finished", "If `start` refuses and asks for `deploy`")
     (command,) = re.findall(r"`sudo (mv [^`]+)`", refused.err)
     for node in lab3.nodes:

@@ -28,7 +28,7 @@ AWAIT_HEALTHY = (
 
 
 def change_data_directories(lab: Lab) -> None:
-    """Two units were edited to use other data directories. One member starts empty there, and the other cannot start."""
+    """Two units were edited to use other data directories. n2 cannot start, and n3 starts empty in the new directory."""
     execute(lab.node("n2"), SET_DATA_DIR, "/srv/etcd")
     execute(lab.node("n3"), SET_DATA_DIR, f"{DATA}/default")
     execute(lab.node("n3"), AWAIT_HEALTHY)
@@ -73,7 +73,7 @@ def copy_data(lab: Lab) -> None:
     n3 = lab.node("n3")
     execute(n3, f"systemctl stop etcd; rm -r {DATA}/member")
     data = execute(n2, f"systemctl stop etcd; tar -C {DATA} -czf - member | base64 -w0; systemctl start etcd")
-    for offset in range(0, len(data), 1 << 16):
+    for offset in range(0, len(data), 1 << 16):  # in pieces, because an argument's size is limited
         execute(n3, 'printf %s "$1" >>/run/copy', data[offset : offset + (1 << 16)])
     execute(n3, f"base64 -d /run/copy | tar -C {DATA} -xzf -; rm /run/copy")
 
@@ -96,7 +96,7 @@ MEMBERS: AdviceBySituation = {
     copy_data: ("replace-node --name n3",),
     remove_and_add_member: ("replace-node --name n3",),
     reinstall_host: ("ssh-keygen", "ssh", "replace-node --name n3"),
-    # afterwards it starts by itself, or through a deploy
+    # After this command the member starts by itself, or a `deploy` starts it.
     run_as_root: (f"sudo chown -Rh etcd: {DATA}/member && sudo -u etcd chmod -R u+rwX {DATA}/member",),
     change_data_directories: ("deploy", "replace-node --name n3"),
 }

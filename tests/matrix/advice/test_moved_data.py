@@ -41,6 +41,7 @@ def assert_healthy(lab: Lab, *moved: LabNode, value: str = "kept") -> None:
     assert follow_advice.follow(lab) == []
     assert {drive.get(node, "precious") for node in lab.nodes} == {value}
     for node in moved:
+        # A running etcd holds a lock on its database file.
         assert execute(node, f"flock -n {SSD}/member/snap/db echo free || echo used").strip() == "used"
 
 
@@ -93,14 +94,14 @@ def test_a_linked_log_directory_is_accepted(lab3: Lab) -> None:
 
 
 def test_a_link_to_a_missing_disk_never_gets_an_empty_member(lab: Lab) -> None:
-    """While the disk is away, nothing starts or is created. Once it is lost, the advice replaces the member."""
+    """While the disk is away, nothing starts or is created. The advice for a lost disk then replaces the member."""
     n2 = lab.node("n2")
     move_data(lab, n2)
     drive.must(lab, "backup")
     execute(n2, "systemctl stop etcd; mv /mnt/ssd /mnt/away; mkdir /mnt/ssd")
     for task in (("deploy",), ("restore", "--from", "latest"), ("replace-node", "--name", "n2")):
         done = drive.run(lab, *task, "-y", "--confirm", lab.name)
-        assert done.code == 4, done
+        assert done.code == 4, done  # exit 4: refused
         drive.assert_line(done, "n2", f"{DATA} is a symbolic link to {SSD}", "mount")
     drive.run(lab, "start", "-y")
     execute(n2, "systemctl start etcd || true")
@@ -130,7 +131,7 @@ def test_the_inventory_may_name_the_real_directory_once_all_have_moved(lab: Lab)
 
 
 def test_a_directory_without_the_data_or_with_a_copy_is_refused(lab: Lab) -> None:
-    """Only n2 has moved; n1 has an old copy there. The advice leaves every member with all data."""
+    """Only n2 has moved its data. n1 has an old copy at the new path, and n3 nothing. The advice loses no write."""
     n1, n2, _ = lab.nodes
     move_data(lab, n2)
     execute(n1, f"mkdir /mnt/ssd; cp -a {DATA} {SSD}")
@@ -174,7 +175,7 @@ def test_data_that_all_hosts_moved_without_a_link_is_found_by_the_inventory(lab:
 
 
 def test_an_unmounted_disk_behind_a_link_is_mounted_and_not_replaced(lab: Lab) -> None:
-    """systemd knows the mount of the link's target."""
+    """systemd has a mount unit for the link's target, so the advice is to start that unit."""
     n2 = lab.node("n2")
     unit = "/etc/systemd/system/mnt-ssd.mount"
     mount = "[Mount]\nWhat=/srv/disk\nWhere=/mnt/ssd\nType=none\nOptions=bind"

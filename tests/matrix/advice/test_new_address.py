@@ -50,6 +50,7 @@ def publish(lab: Lab, new_addresses: dict[str, str]) -> None:
 
 def renumber(lab: Lab, *names: str, then: str = "true") -> dict[str, str]:
     """Replace the addresses of these hosts, and return the new addresses."""
+    # n1 gets the last octet 121, n2 gets 122, and so on.
     new_addresses = {name: f"{lab.node(name).address.rpartition('.')[0]}.12{name[1]}" for name in names}
     for name, address in new_addresses.items():
         execute(lab.node(name), f"{SET_IP}; {then}", f"{address}/24")
@@ -80,7 +81,7 @@ def test_a_member_that_cannot_bind_its_old_address_comes_back(lab: Lab, first_ta
 
 
 def test_a_member_that_still_runs_at_its_old_address_is_restarted(lab: Lab) -> None:
-    """The address changed under the process. While the inventory has the old one, `readdress` says so."""
+    """The host's address changed while etcd ran. `readdress` refuses as long as the inventory has the old address."""
     n2 = lab.node("n2")
     new_addresses = renumber(lab, "n2")
     drive.edit_node(

@@ -24,12 +24,15 @@ def script_to_write(path, line, section="Service"):
 
 
 FORCE_IN_DROP_IN = script_to_write(DROP_IN, f"Environment={FORCE}")
+# A drop-in that replaces `ExecStart` with a copy of the unit's own command, which is harmless.
 OWN_COMMAND = (
     script_to_write(DROP_IN, "ExecStart=") + f"sed -n '/^ExecStart=/,/[^\\\\]$/p' {UNIT} >>{DROP_IN}\n"
 )
+# For each place of a dangerous setting: the script that puts it there, and what the advice must name.
 SOURCES = (
     (script_to_write(FOR_ALL, f"Environment={FORCE}"), FOR_ALL),
     (script_to_write(f"{ALIAS}.d/a.conf", f"Environment={FORCE}") + f"ln -s etcd.service {ALIAS}", f"{ALIAS}.d/a.conf"),
+    # The file is deleted without a reload, so systemd still has its setting.
     (FORCE_IN_DROP_IN + RELOAD + f"rm {DROP_IN}", DROP_IN),
     (script_to_write(DROP_IN, "EnvironmentFile=-/etc/default/%p") + f"echo {FORCE} >/etc/default/etcd", "/etc/default/etcd"),
     (OWN_COMMAND + f"sed -i 's/--name=n2/--name other/' {DROP_IN}\n" + RELOAD, "--name=other"),
@@ -112,6 +115,7 @@ def test_a_member_stays_stopped_if_the_command_of_a_reboot_leaves_the_setting(la
 
 @pytest.mark.preinstalled
 def test_a_cluster_whose_members_were_ejected_is_degraded(lab):
+    # n2 starts once with force-new-cluster, which removes the other members, and they exit.
     execute(lab.node("n2"), FORCE_IN_DROP_IN + RELOAD + f"systemctl restart etcd; rm {DROP_IN}\n" + RELOAD)
     until(lambda: sum(map(bool, drive.pids(lab).values())) == 1, pause=0.5)
     assert drive.must(lab, "status").out.startswith(f"{lab.name} is degraded: see n1, n3")

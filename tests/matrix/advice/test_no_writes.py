@@ -12,19 +12,21 @@ pytestmark = pytest.mark.cluster
 
 KEYS = 200
 FILL = f'for n in $(seq {KEYS}); do "$@" put /app/$n "value-$n-$(seq -s, 400)" >/dev/null || exit; done'
+# Zero one sector of the log soon after the tenth key. etcd takes that for a torn write, and cuts the log there.
 CUT_LOG = """systemctl stop etcd
 log=$(ls /var/lib/etcd/member/wal/*.wal)
 at=$(grep -abo value-10- "$log" | cut -d: -f1)
 dd if=/dev/zero of="$log" bs=512 seek=$((at / 512 + 1)) count=1 conv=notrunc status=none
 systemctl start "$@" etcd"""
 NO_FORWARDING = "echo 'AllowTcpForwarding no' >/etc/ssh/sshd_config.d/zz.conf; systemctl restart ssh"
-# The index follows its key, in eight bytes.
+# Raise the index of the last applied entry far past the log. It follows the key `consistent_index`, in eight bytes.
 RAISE_INDEX = r"""systemctl stop etcd
 db=/var/lib/etcd/member/snap/db
 for at in $(grep -abo consistent_index $db | cut -d: -f1); do
   printf '\001' | dd of=$db bs=1 seek=$((at + 21)) conv=notrunc status=none
 done
 systemctl start etcd"""
+# The copy of the log that etcd keeps when it cuts the log.
 BROKEN = "/var/lib/etcd/member/wal/0000000000000000-0000000000000000.wal.broken"
 ENV = {"ROOT": "secret"}
 
@@ -41,7 +43,7 @@ def obey(lab, command):
 
 
 def advised_commands(lab, state, cause, node="n1"):
-    """Check that all three tasks name the cause, and return the commands that `status` prints for it."""
+    """Assert that `health`, `diagnose` and `status` name the cause. Return the commands that `status` prints for it."""
     endpoints = run(lab, "health -o json", 1).json()["endpoints"]
     (unhealthy,) = (endpoint for endpoint in endpoints if not endpoint["healthy"])
     assert (unhealthy["node"], unhealthy["error_code"]) == (node, "no-writes")
@@ -53,6 +55,7 @@ def advised_commands(lab, state, cause, node="n1"):
     return re.findall("`(.+?)`", status["advice"][0])
 
 
+# `backup` and `restore` are advised commands. The first prints the backup's name, and the second has NAME in its place.
 def restore_by_name(lab, backup, restore):
     name = run(lab, backup, 1).out.partition(":")[0]
     obey(lab, restore.replace("NAME", name))

@@ -19,6 +19,7 @@ def test_every_task_advises_a_restore_and_that_helps(lab_factory):
     drive.deploy(lab)
     drive.put(node, "precious", "kept")
     drive.must(lab, "backup")
+    # For each way to lose the data: more tasks that must then advise the restore.
     mishaps = {
         f"systemctl stop etcd; {REMOVE}; systemctl start etcd || :": ("check", "start -y"),
         REMOVE: ("stop -n",),
@@ -29,7 +30,7 @@ def test_every_task_advises_a_restore_and_that_helps(lab_factory):
             done = drive.run(lab, *task.split())
             assert "`replace-node" not in done.out + done.err, done
             assert f"`{RESTORE}`" in done.out + done.err, done
-        if mishap == REMOVE:
+        if mishap == REMOVE:  # etcd still runs, and still serves the deleted data
             drive.must(lab, "backup")
         drive.must(lab, *RESTORE.split(), "--confirm", lab.name)
         assert drive.get(node, "precious") == "kept"
