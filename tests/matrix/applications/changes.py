@@ -31,7 +31,7 @@ class Change:
     title: str
     application: Application
     names: tuple
-    """The changed settings and files. A finding that mentions one of them names this change."""
+    """The changed settings and files. A finding counts as naming this change if it mentions one of them."""
 
     def __str__(self):
         return f"{self.application.title}: {self.title}"
@@ -80,6 +80,7 @@ def _other_endpoints(cluster, endpoints):
     yield "has one wrong port", [first.replace(":2379", ":2397"), *endpoints[1:]]
     yield "has no ports", [endpoint.removesuffix(":2379") for endpoint in endpoints]
     yield "has http://", [f"http://{endpoint}" for endpoint in bare]
+    # With the scheme if the working endpoints have none, and the reverse.
     yield "has the other form", bare if bare != endpoints else [f"https://{endpoint}" for endpoint in bare]
     for title, address in {
         "localhost": "localhost",

@@ -55,7 +55,7 @@ class Application:
         """Install and start the application, and return whether it works. If not, it is left in its failed state."""
         node = cluster.client
         remove_programs(node)
-        name = secrets.token_hex(4)
+        name = secrets.token_hex(4)  # Patroni's member name: new for each start, so that no old key counts
         environment = "".join(f'Environment="{key}={value}"\n' for key, value in self.variables.items())
         environment += "".join(f"{option}\n" for option in self.options)
         unit = (
@@ -86,7 +86,7 @@ class Patroni(Application):
 
     title = "Patroni"
     command = f"/usr/local/bin/patroni {CONFIG}"
-    patience = 15
+    patience = 15  # seconds to wait until it works
 
     @classmethod
     def working(cls, cluster):

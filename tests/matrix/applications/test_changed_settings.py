@@ -23,8 +23,8 @@ pytestmark = [pytest.mark.cluster, pytest.mark.timeout(2 * 3600)]
 
 SEEDS = [int(seed) for seed in os.environ.get("SEED", "").split()] or [1]
 CASES = os.environ.get("CASES", "")
-MISTAKES = 20
-NAMED_SHARE = 0.9
+MISTAKES = 20  # the run ends when this many changes have broken an application
+NAMED_SHARE = 0.9  # the share of those changes that `check` must name
 
 
 @dataclass(frozen=True)
@@ -32,7 +32,7 @@ class Outcome:
     change: Change
     works: bool
     codes: tuple
-    """The exit codes: while the application runs or fails, and once it is stopped."""
+    """The exit codes of `check --from`: first while the application runs or fails, and then once it is stopped."""
     is_named: bool
 
     @property
@@ -66,7 +66,7 @@ def try_change(cluster, change):
 
 
 def is_change_named(findings, change):
-    """Whether a finding names the change. Those from etcd's log do not count, because it names no setting."""
+    """Whether a finding names the change. Findings from etcd's log do not count, because the log names no setting."""
     relevant = [finding for finding in findings if finding["code"] != "client-rejected"]
     texts = [f"{finding['problem']} {finding['evidence']}" for finding in relevant]
     return any(re.search(rf"{re.escape(name)}(?![\w-])", text) for name in change.names for text in texts)

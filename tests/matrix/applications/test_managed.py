@@ -28,6 +28,7 @@ def test_a_fault_of_a_client_is_a_warning_in_check_and_fails_check_from(lab_fact
     host = lab.node("n2")
     drive.name_only(lab, "n1")
     with applications.installed(lab, host, newest=True):
+        # `True` turns auth on.
         clients.declare(lab, True, **applications.inventory_clients(host))
         drive.must(lab, "deploy", "--confirm", lab.name)
         applications.start(lab, host)

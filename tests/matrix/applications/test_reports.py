@@ -104,7 +104,7 @@ def test_an_api_server_without_certificates(cluster):
 def test_a_client_that_shares_no_tls_version_with_etcd(cluster):
     attach_working(cluster, tls_min_version="TLS1.3")
     url = f"{oracle.advertised_url(cluster, 'n1')}/version"
-    for _ in range(3):
+    for _ in range(3):  # etcd rejects some of our own probes, which must cause no warning
         assert "version 1.3," in attached.run(cluster.lab, "check").out
         assert check_from(cluster).code == 0
     assert attached.status(cluster.lab)["advice"] == [], "our own probes were counted"
@@ -124,6 +124,7 @@ def test_a_client_without_a_login_after_auth_was_turned_on(cluster):
         | {"root_password": "env:ETCD_ROOT"},
     )
     patroni = replace(Patroni.working(cluster), root=("--user", ROOT))
+    # A certificate without a common name.
     nameless = patroni.with_certificate(client_certificate(cluster, ""))
     user, password = ROOT.split(":")
 
@@ -153,6 +154,7 @@ def test_a_gateway_that_is_off_because_etcd_3_4_reads_a_file(cluster):
 
     done = attached.run(cluster.lab, "check")
     fix = "set enable-grpc-gateway in /etc/etcd/etcd.yaml to true"
+    # One for each member.
     assert len(list(drive.lines_with(done.out, "warn", "gateway is off", "APISIX", fix))) == 3
     assert not Patroni.working(cluster).start(cluster)
     assert_check_fails(cluster, "JSON gateway API, which is off", "enable-grpc-gateway")
