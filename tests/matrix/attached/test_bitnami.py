@@ -34,6 +34,7 @@ def test_a_start_that_erases_all_members_fails_and_their_data_comes_back(lab):
     containers.etcdctl(lab, "put precious later")
 
     before = attached.processes(lab)
+    # With only 1 MB for our own files on one host, the restore is refused, and stops no member.
     execute(first, "mkdir -p /var/lib/etcdctl-remote; mount -t tmpfs -o size=1m none /var/lib/etcdctl-remote")
     assert (
         "`sudo docker start etcd`" in attached.run(lab, f"restore --from latest --confirm {lab.name}", 4).err
@@ -44,8 +45,10 @@ def test_a_start_that_erases_all_members_fails_and_their_data_comes_back(lab):
     attached.run(lab, f"restore --from latest --confirm {lab.name}")
     attached.run(lab, f"restart --node {first.name} --confirm {lab.name}")
     assert containers.precious_value(lab) == "kept"
+    # The data directory still has its owner and mode, and all that is in it belongs to Bitnami's user 1001.
     assert on_all(lab, f"stat -c %u:%a {DATA}; find {DATA} -mindepth 1 ! -user 1001") == ["0:775"] * 3
 
+    # With its peer port taken, etcd fails at the next start, and the start script erases its data.
     on_all(lab, f"docker stop -t 1 etcd; {bitnami.HOLD_PORT_UNTIL_ERASED}")
     assert re.findall("`(.+?)`", attached.status(lab)["advice"][0])[:2] == ["backup", "start"]
     error = " ".join(attached.run(lab, "start -y", 1).err.split())

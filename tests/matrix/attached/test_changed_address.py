@@ -26,7 +26,7 @@ IN_UNIT = replace(INSTALLERS["ansible-role"], settings={}, clients="https://{add
 
 @contextmanager
 def old_address_leased(lab):
-    """Yield the lab with its node at the old address."""
+    """Give the node the old address as an extra one, and yield the lab with its node at that address."""
     (node,) = lab.nodes
     old = f"{node.address.rpartition('.')[0]}.121"
     execute(node, 'ip addr add "$1/24" dev eth0', old)
@@ -56,6 +56,7 @@ def correct_settings(lab, old, flags, file):
 
     def serves_at_new_address():
         (member,) = attached.status(lab)["members"]
+        # An unknown endpoint counts as the old one.
         return member["role"] == "leader" and old not in (member["endpoint"] or old)
 
     until(serves_at_new_address, "the restart", pause=2.0)
@@ -131,7 +132,7 @@ def test_the_advice_moves_a_managed_member(lab_factory, by_hand):
         execute(node, EDIT_UNIT, old, node.address)
         cause = "server.crt lacks that address"
     else:
-        drive.assert_fails(lab, 4, cause, task="readdress")
+        drive.assert_fails(lab, 4, cause, task="readdress")  # exit 4: refused
     status = drive.document(lab, "status")
     assert status["state"] != "healthy"
     (advice,) = status["advice"]

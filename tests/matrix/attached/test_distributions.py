@@ -10,6 +10,7 @@ from tests.cluster.distributions import DISTRIBUTIONS
 
 pytestmark = pytest.mark.cluster
 
+# For each distribution, a part of the refusal of `restore`, which explains the distribution's own way.
 RESTORE_HINTS = {
     "k3s": "--etcd-s3=false",
     "RKE2": "rke2-killall.sh",
@@ -38,12 +39,13 @@ def test_a_member_is_found_and_saved_while_stopped_and_its_alarm_is_resolved_onc
     assert distribution.data in adopting.attach(host).out
     assert "ready to serve" in attached.run(host, "logs --lines 200").out
     backup = attached.save_stopped(host)
-    assert RESTORE_HINTS[name] in attached.run(host, f"restore --from {backup} -y", 4).err
+    assert RESTORE_HINTS[name] in attached.run(host, f"restore --from {backup} -y", 4).err  # exit 4: refused
     assert distribution.unit in attached.follow_status(host)
     attached.await_healthy(host)
 
     containers.fill_database(host, distribution.etcdctl)
     resolved = attached.run(host, f"alarms.resolve --confirm {host.name}")
+    # The snap is only etcd. The other three are distributions of Kubernetes.
     assert ("the API server on" in resolved.out + resolved.err) == (name != "snap")
     if name == "k3s":
         assert "etcd's metrics" not in drive.run(host, "diagnose").out

@@ -53,11 +53,11 @@ def test_compose(host):
 
     execute(node, COMPOSE.stop)
     attached.run(host, f"recover --node {node.address} --confirm {host.name}")
-    assert containers.precious_value(host) == "later"
+    assert containers.precious_value(host) == "later"  # the last value that `go_through_trouble` wrote
 
     execute(node, f"{COMPOSE.stop}; rm -r {COMPOSE.data}/member")
     assert attached.follow_status(host) == "restore --from latest"
-    assert containers.precious_value(host) == "kept"
+    assert containers.precious_value(host) == "kept"  # the value in the backup
 
 
 def test_the_data_of_a_container_that_is_gone_is_saved(host):
@@ -92,6 +92,7 @@ def test_one_of_three_members_without_volumes_is_chosen_and_only_read(host):
     containers.await_etcd(host)
     refusal = adopting.inspect_hosts(host, task="attach")
     assert refusal.code == 4, refusal
+    # Attach again with the flags that the refusal prints.
     assert "no volume" in adopting.attach(host, *re.search("`(--run-by .*)`", refusal.err)[1].split()).err
     assert "remove-node" not in attached.run(host, "status").out
     assert "test restore passed" in attached.run(host, "backup").out

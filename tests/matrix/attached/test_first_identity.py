@@ -1,4 +1,4 @@
-"""Debian's package has started etcd once before it was configured as one of three members."""
+"""Debian's package starts etcd when it is installed. That etcd stays a cluster of one, whatever is configured later."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ systemctl restart etcd"""
 
 @contextmanager
 def cluster(lab, folder, emptied):
-    """Run the cluster. Each host has one key of its own, except those in `emptied`."""
+    """Run three such hosts, each with one key of its own. Those in `emptied` then start without data, as configured."""
     with installed(lab, PACKAGE, folder):
         each(lab.nodes, lambda node: execute(node, 'etcdctl put "/$1" own', node.name))
         for node in emptied:
@@ -43,6 +43,7 @@ def test_one_host_joins_by_the_advice_and_its_keys_come_along(lab_factory, tmp_p
         assert "identity of its first start" in adopting.attach(lab).out
         status = attached.status(lab)
         assert (status["state"], status["advice_codes"]) == ("degraded", ["first-identity"])
+        # The two keys are `precious`, which `installed` wrote, and /n1.
         assert "keeps the identity of its first start, and holds 2 keys" in status["advice"][0]
         assert drive.run(lab, "diagnose", "-o", "json").json()["findings"][0]["code"] == "first-identity"
 
@@ -79,7 +80,10 @@ def test_three_such_hosts_become_one_cluster(lab_factory, tmp_path):
 
 
 def test_only_the_hosts_without_v2_keys_get_the_command_that_moves_their_data(lab_factory, tmp_path):
-    """etcd counts 0 keys on all three. The inventory first has no cluster ID, and later that of n2 and n3."""
+    """etcd's API counts 0 keys on all three, as it omits v2 keys.
+
+    The first inventory has no cluster ID. The second has that of the cluster which n2 and n3 have formed.
+    """
     lab = lab_factory(3)
     first, *unused = lab.nodes
     with installed(lab, replace(PACKAGE, settings={"enable-v2": "true"}), tmp_path):
@@ -106,4 +110,4 @@ def advice_on_outsiders(lab):
 def assert_v2_keys_stay(advice):
     assert "0 keys" not in advice
     assert "first copy the v2 keys" in advice
-    assert "`" not in advice
+    assert "`" not in advice  # no command is advised

@@ -14,6 +14,7 @@ from tests.waiting import until
 pytestmark = pytest.mark.cluster
 
 CONFIG_MAPS = f"{applications.KUBECTL}/api/v1/namespaces/default/configmaps"
+# Prints a ConfigMap of 900 kB.
 LARGE = """printf '{"metadata": {"name": "large"}, "data": {"a": "%900000s"}}' x"""
 
 
@@ -50,6 +51,7 @@ def test_compact_defrag_and_move_leader_restart_nothing(k8s):
     run(k8s, f"compact --revision {revision} --confirm {k8s.name}")
     kubelet.await_write(node)
     full = attached.status(k8s)
+    # `--size 1 --free 1` lowers the thresholds, so that every member is defragmented.
     assert "stalls" in run(k8s, "defrag --size 1 --free 1 -y").err
     defragmented = attached.status(k8s)
     assert all(
@@ -82,6 +84,7 @@ def test_a_crashing_member_is_found_and_explained(k8s):
 def test_a_full_database_takes_writes_again(k8s):
     node = k8s.nodes[0]
     old = attached.processes(k8s)[0]
+    # A quota of 12 MiB, which twenty large ConfigMaps exceed.
     kubelet.edit_etcd(node, rf"s/- --name=n1/&\n    - --quota-backend-bytes={12 << 20}/")
     until(lambda: attached.processes(k8s)[0] not in (old, []), "the restart", pause=1.0)
     kubelet.await_write(node)

@@ -17,6 +17,7 @@ pytestmark = pytest.mark.cluster
 MAPS = f"{applications.KUBECTL}/api/v1/namespaces/default/configmaps"
 KUBECTL = "/opt/kubectl --server https://localhost:6443 --token lab --insecure-skip-tls-verify"
 MOVE_DATA = "pkill -STOP -x etcd; mv /var/lib/etcd/member /var/lib/etcd/old; pkill -9 -x etcd"
+# A sed script for the manifest: the startup probe asks a closed port every second, and one failure is enough.
 FAILING_PROBE = (
     "/startupProbe:/,/timeoutSeconds/"
     "{s/port: .*/port: 2399/; s/failureThreshold: .*/failureThreshold: 1/; s/periodSeconds: .*/periodSeconds: 1/}"

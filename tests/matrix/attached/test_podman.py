@@ -19,7 +19,7 @@ def test_three_quadlets_with_bind_mounts(tmp_path):
         for node in lab.nodes[1:]:
             execute(node, f"{QUADLET.stop}; rm -r {QUADLET.data}/member")
         attached.run(lab, f"recover --confirm {lab.name}")
-        assert containers.precious_value(lab) == "later"
+        assert containers.precious_value(lab) == "later"  # the last value that `go_through_trouble` wrote
         attached.await_healthy(lab)
 
 

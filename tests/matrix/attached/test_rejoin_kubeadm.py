@@ -19,13 +19,13 @@ def test_the_emptied_first_member_joins_again(k8s):
     execute(node, f'{MAPS} --json "$1"', '{"metadata": {"name": "precious"}}')
     files = attached.owners_files(k8s)
     api_server = kubelet.api_server(node)
-    # A leader that is elected after the loss would send it the whole log of this young cluster.
+    # Move the leadership away first: a leader that is elected after n1's loss would send n1 this young cluster's whole log.
     attached.run(k8s, "move-leader --to n2 -y")
     execute(node, "etcd=$(pgrep -x etcd); kill -STOP $etcd; rm -r /var/lib/etcd/member; kill -9 $etcd")
     until(lambda: execute(node, "ls /var/lib/etcd/member/wal 2>/dev/null; :"), "the empty member", pause=1.0)
     until(lambda: f"`{REJOIN}" in " ".join(attached.status(k8s)["advice"]), "the advice", pause=1.0)
 
-    # Until it is removed, the leader's messages may crash it. Afterwards it is sure to serve.
+    # Until the old n1 is removed, the leader's messages may crash the empty member. Afterwards that member surely serves.
     command = f"{REJOIN} --confirm {k8s.name}"
     attached.kill_after(k8s, "remove n1 *", command)
     until(
@@ -37,7 +37,8 @@ def test_the_emptied_first_member_joins_again(k8s):
     assert "stays in /var/lib/etcd/moved-aside." in attached.run(k8s, command).err
     attached.await_healthy(k8s)
     kubelet.await_write(node)
-    assert kubelet.api_server(node) != api_server
+    assert kubelet.api_server(node) != api_server  # the API server was restarted
+    # `resourceVersion=0` reads from the API server's cache.
     assert "precious" in execute(node, f"{MAPS}?resourceVersion=0")
     assert execute(node, "ls /var/lib/etcd/moved-aside.*/member/snap/db")
     assert attached.owners_files(k8s) == files

@@ -80,9 +80,9 @@ def test_killed_runs_are_finished_although_the_unit_starts_in_between(lab3, tmp_
 
 
 def test_an_emptied_member_of_a_restored_cluster(lab3, tmp_path):
-    """The member starts with the cluster's former ID.
+    """The emptied member starts with the ID that the cluster had before the restore.
 
-    The leader's log begins with a snapshot, which the learner then receives.
+    After a restore the leader's log begins with a snapshot, so the learner receives that snapshot.
     """
     with attached_cluster(lab3, "how-to", tmp_path) as installer:
         attached.run(lab3, "backup")

@@ -36,7 +36,7 @@ def test_a_stopped_pod_is_started_only_with_its_data(k8s):
     files = manifests(k8s)
     execute(node, 'mv "$1" "$2"', KUBEADM_ETCD.manifest, KUBEADM_ETCD.stopped_manifest)
     until(lambda: not attached.processes(k8s)[2], "the pod's end", pause=1.0)
-    assert "`start`" in run(k8s, "restart -y", 4).err
+    assert "`start`" in run(k8s, "restart -y", 4).err  # exit 4: refused
     execute(node, "mv /var/lib/etcd/member /root/")
     assert "n3 is not started" in str(run(k8s, "start -y", 1))
     assert not execute(node, "ls /etc/kubernetes/manifests; mv /root/member /var/lib/etcd/")

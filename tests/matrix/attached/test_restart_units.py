@@ -57,13 +57,14 @@ def extra_environment_file(node):
 
 def restart_refusal(lab):
     before = attached.processes(lab)
-    done = run(lab, f"restart --confirm {lab.name}", 4)
+    done = run(lab, f"restart --confirm {lab.name}", 4)  # exit 4: refused
     assert attached.processes(lab) == before
     return " ".join(done.err.split())
 
 
 def test_three_members_restart_and_start(lab3, tmp_path):
     with attached_cluster(lab3, "kubespray", tmp_path) as node:
+        # A unit that requires etcd must keep its process through the restart.
         execute(node, "systemd-run --unit client -p Requires=etcd.service sleep 300")
         client = execute(node, "systemctl show -p MainPID client")
         before = attached.processes(lab3)
@@ -84,11 +85,13 @@ def test_three_members_restart_and_start(lab3, tmp_path):
 @pytest.mark.parametrize("name", sorted(INSTALLERS.keys() - {"kubespray"}))
 def test_the_trial_passes(lab1, tmp_path, name):
     with attached_cluster(lab1, name, tmp_path):
+        # The trial of the next start was not skipped.
         assert "not tried" not in str(run(lab1, f"restart --confirm {lab1.name}"))
 
 
 def test_what_would_not_start_is_not_stopped(lab1, tmp_path):
     with attached_cluster(lab1, "kubespray", tmp_path) as node, extra_environment_file(node):
+        # Each case: the file, the script that breaks it, and words of the refusal.
         for path, script, words in (
             (UNIT, "sed -i '/^ExecStart/s/$/ --colour/' $1", "not defined: -colour"),
             (UNIT, "sed -i '/^ExecStart/s/$/ --name=n1/' $1", "ETCD_NAME: conflicting"),

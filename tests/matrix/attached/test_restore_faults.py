@@ -13,12 +13,15 @@ pytestmark = pytest.mark.cluster
 
 DROP_IN = "/etc/systemd/system/etcd.service.d/fail.conf"
 FAIL_NEXT_START = f"printf '[Service]\\nExecStartPre=/bin/false\\n' >{DROP_IN}; systemctl daemon-reload"
+# Take the host back to when the old data was moved aside and the new data was not yet in place. Then start etcd, as a
+# boot would. The file `whole` marks old data that is complete.
 BOOT_BETWEEN_RENAMES = """set -e; cd /var/lib/etcd; mkdir etcdctl-remote.restored; mv member etcdctl-remote.restored/
 rm moved-aside.*/whole; systemctl start --no-block etcd
 timeout 60 sh -c 'until [ -d member/wal ]; do sleep 0.1; done'"""
 
 
 @pytest.fixture
+# The key `precious` is "kept" in the backup, and "later" in the cluster.
 def etcdctl(lab3, tmp_path):
     with changed_after_backup(lab3, "kubespray", tmp_path) as owners_etcdctl:
         yield owners_etcdctl

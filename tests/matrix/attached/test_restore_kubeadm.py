@@ -16,6 +16,7 @@ from tests.waiting import until
 pytestmark = pytest.mark.cluster
 
 MAPS = f"{applications.KUBECTL}/api/v1/namespaces/default/configmaps"
+# Titles of the steps after which a restore is killed. `*` matches any text.
 STEPS = (
     "write *.unfinished",
     "stop the API server*",
@@ -99,16 +100,16 @@ def test_with_two_disks_lost_every_write_is_kept(k8s):
         execute(node, "cd /etc/kubernetes; mv manifests/etcd.yaml etcd.yaml.stopped")
     lose_disks(*k8s.nodes[1:])
     run(k8s, f"recover --confirm {k8s.name}")
-    assert config_maps(k8s)[0] > before
+    assert config_maps(k8s)[0] > before  # a superset: no ConfigMap is lost
 
 
 def test_the_first_member_starts_empty_and_alone(k8s):
     before, _ = config_maps(k8s)
     lose_disks(*k8s.nodes[:2])
     until(lambda: "is split" in drive.run(k8s, "status").out, "the empty member", pause=1.0)
-    assert "is split" in run(k8s, f"recover --confirm {k8s.name}", 4).err
+    assert "is split" in run(k8s, f"recover --confirm {k8s.name}", 4).err  # exit 4: refused
     run(k8s, f"recover --node n3 --confirm {k8s.name}")
-    assert config_maps(k8s)[0] > before
+    assert config_maps(k8s)[0] > before  # a superset: no ConfigMap is lost
 
 
 def test_a_killed_restore_is_undone(k8s, restore, revision_after_delete):

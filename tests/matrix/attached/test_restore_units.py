@@ -11,6 +11,7 @@ from tests.cluster.installers import INSTALLERS, installed
 
 pytestmark = pytest.mark.cluster
 
+# Take a host back to before the swap: the old data is in place, and the restored data waits beside it.
 UNSWAP = """cd "$1"; mkdir etcdctl-remote.restored; mv member etcdctl-remote.restored/
 mv moved-aside.*/member .; rm -r moved-aside.*
 chown --reference=. etcdctl-remote.restored"""
@@ -20,8 +21,10 @@ chown --reference=. etcdctl-remote.restored"""
 def test_restore_undo_and_recover(lab3, tmp_path, name):
     confirm = f"--confirm {lab3.name}"
     installer = INSTALLERS[name]
+    # The key `precious` is "kept" in the backup, and "later" in the cluster.
     with changed_after_backup(lab3, name, tmp_path) as etcdctl:
         a_colleagues_copy = lab3.inventory.read_text()
+        # A unit that requires etcd must be active after the restore.
         execute(
             lab3.nodes[0],
             'systemd-run --unit client -p "Requires=$1" -p "After=$1" sleep 300',
@@ -32,11 +35,11 @@ def test_restore_undo_and_recover(lab3, tmp_path, name):
             execute(lab3.nodes[0], "systemctl is-active client; systemctl stop client; :").strip() == "active"
         )
         assert etcdctl("get", "precious") == "kept"
-        assert lab3.inventory.read_text() != a_colleagues_copy
+        assert lab3.inventory.read_text() != a_colleagues_copy  # the restore wrote the new cluster ID
         lab3.inventory.write_text(a_colleagues_copy)
         run(lab3, f"restore --undo {confirm}")
         assert etcdctl("get", "precious") == "later"
-        assert "undone already" in run(lab3, f"restore --undo {confirm}", 4).err
+        assert "undone already" in run(lab3, f"restore --undo {confirm}", 4).err  # exit 4: refused
         assert "has a quorum" in run(lab3, f"recover {confirm}", 4).err
         etcdctl("put", "precious", "last")
         for node in lab3.nodes[1:]:
@@ -100,9 +103,9 @@ def test_an_undo_skips_data_that_was_never_in_use_and_a_run_that_changed_nothing
         assert etcdctl("get", "precious") == "newest"
         run(lab3, restore)
         attached.kill_after(lab3, "write *.unfinished", restore)
-        run(lab3, undo)
+        run(lab3, undo)  # ends the killed run, which has replaced no data
         assert etcdctl("get", "precious") == "later"
-        run(lab3, undo)
+        run(lab3, undo)  # undoes the finished restore before it
         assert "undone already" in run(lab3, undo, 4).err
         assert etcdctl("get", "precious") == "newest"
 

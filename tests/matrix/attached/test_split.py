@@ -24,6 +24,7 @@ def split_by_hand(lab, etcdctl):
     for node in lab.nodes:
         write(node, "/var/tmp/plain.db", snapshot.read_bytes(), 0o600)
         execute(node, RESTORE_PLAINLY)
+    # Write one key on n1, two on n2 and three on n3. Each host is now a cluster of its own.
     for count, node in enumerate(lab.nodes, 1):
         for number in range(count):
             etcdctl(node, "put", f"/app/{node.name}/{number}", "kept")
@@ -36,7 +37,7 @@ def recover_every_key(lab, etcdctl):
     assert drive.run(lab, "health").code == 1
     assert "is split" in drive.run(lab, "recover", "--confirm", lab.name).err
     restart = drive.run(lab, "restart", "--confirm", lab.name)
-    assert (restart.code, "is split" in restart.err) == (4, True), restart
+    assert (restart.code, "is split" in restart.err) == (4, True), restart  # exit 4: refused
 
     output = drive.must(lab, "recover", "--node", "n1", "--confirm", lab.name).err
     print(output)
@@ -45,6 +46,7 @@ def recover_every_key(lab, etcdctl):
     assert "to keep them" not in output
     for command in set(re.findall(r"`(restore --from \S+ --prefix [^`]+)`", output)):
         drive.must(lab, *shlex.split(command), "-y")
+    # The keys of all three hosts: 1 + 2 + 3.
     assert len(etcdctl(lab.nodes[2], "get", "/app/", "--prefix", "--keys-only").split()) == 6
 
 

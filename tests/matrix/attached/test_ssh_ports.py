@@ -45,5 +45,5 @@ def test_the_inventories_keep_each_hosts_user_and_port(lab3, tmp_path):
         assert nodes() == expected
 
         lab3.inventory.unlink()
-        relay.die()
+        relay.die()  # the relay of the last host
         assert "run the task again without that host" in drive.run(lab3, "attach", *flags).err

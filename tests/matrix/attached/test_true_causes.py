@@ -13,7 +13,9 @@ from tests.cluster.installers import INSTALLERS, installed
 pytestmark = pytest.mark.cluster
 
 FILL = "for n in $(seq 40); do head -c 200000 /dev/zero | etcdctl put $n >/dev/null 2>&1 || break; sleep 0.1; done"
+# etcd ignores this variable when it reads a configuration file, so the file's quota is in force.
 RAISE_IN_ENVIRONMENT = "Type=notify\nEnvironment=ETCD_QUOTA_BACKEND_BYTES=8000000000"
+# Two certificates beside the member's own: an expired one from its CA, and one that has nothing to do with etcd.
 ISSUE_CERTIFICATES = """cd "$1"; new='openssl req -newkey ed25519 -nodes -keyout /dev/null'
 $new -subj /CN=calico | openssl x509 -req -CA ca.pem -CAkey ca-key.pem -days 0 -out calico.pem
 $new -subj /CN=web -x509 -addext basicConstraints=CA:FALSE -out other-ca.pem"""
@@ -37,6 +39,7 @@ def test_a_full_database_is_reported_with_the_quota_in_force_and_its_file(
         execute(node, 'sed -i s/2097152/4000000000/ "$1"', installer.config)  # and no restart
         adopting.attach(lab)
         error = attached.run(lab, f"alarms.resolve --confirm {lab.name} -o json", 1).json()
+        # The quota of the running process, not the edited one.
         assert error["hosts"]["n1"].endswith("of 2 MiB")
         assert f"raise `quota-backend-bytes` in {installer.config}" in error["hint"]
 

@@ -69,7 +69,8 @@ def test_expired_certificates(lab3, tmp_path):
         for node in lab3.nodes:
             execute(node, f"set -e; {expire}")
         adopting.attach(lab3)
-        assert "would not connect again" in run(lab3, "recover --node n1 -y", 4).err
+        assert "would not connect again" in run(lab3, "recover --node n1 -y", 4).err  # exit 4: refused
+        # One command for each host, whose fourth word begins a quoted openssl script.
         assert [command.split()[3] for command in follow_advice(lab3)] == ["'openssl"] * 3
         adopt(lab3, DEBIAN)
 
