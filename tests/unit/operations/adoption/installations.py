@@ -33,12 +33,13 @@ def script_output(**changed):
         "tools": "/usr/bin/etcdctl etcdctl version: 3.5.37\n",
         "show": SHOW,
     } | changed
-    facts["status"] = f"PPid: {facts['parent']}"
+    facts["status"] = f"PPid: {facts['parent']}"  # as in /proc/PID/status
     facts["cgroup"] = facts["unit"]
     facts["show"] = f"Id={facts['unit']}\n{facts['show']}"
     encoded = [
         f"{key}={base64.b64encode(value.encode(errors='replace')).decode()}" for key, value in facts.items()
     ]
+    # The process and its unit get the same facts, each as a line `key=BASE64`.
     return "\n".join(("@@process 7", *encoded, f"@@unit {facts['unit']}", *encoded, ""))
 
 
@@ -59,9 +60,11 @@ def installation(number=1, version="3.5.37", advertised="", **flags):
     } | {key.replace("_", "-"): value for key, value in flags.items()}
     tools = "".join(f"/usr/bin/{tool} {tool} version: {version}\n" for tool in ("etcdctl", "etcdutl"))
     etcd = read_installation(script_output(version=version, tools=tools))
+    # `listed_by` is the cluster ID and the ID of the member that answered.
     return replace(etcd, flags=all_flags, member=HostState(name, members=(member,), listed_by=(9, number)))
 
 
 def cluster_of(*members):
+    """Return the inventory that `adopt` would write for these members, parsed."""
     data = merge_members({SshTarget(f"10.0.0.{number}"): member for number, member in enumerate(members, 1)})
     return parse_described(inventory_text("prod", data, SshFlags()), Path("inventory.yaml"))

@@ -15,7 +15,7 @@ from tests.unit import untrusted_input
 
 from .installations import cluster_of, installation
 
-ADDED = ("initial-", "advertise-client-urls")
+ADDED = ("initial-", "advertise-client-urls")  # prefixes of flags that our unit has in any case
 
 
 def command_line(cluster, name="n1"):
@@ -110,11 +110,12 @@ def test_the_key_fits_the_cipher_suites_unless_the_inventory_names_one(suites, k
         == key
     )
     named = parse_described(text + "pki: {key: ecdsa-p384}", Path("i"))
+    # An ECDSA key fits no RSA suite.
     assert any("TLS 1.2 cannot connect" in line for line in named.warnings) is (suites == "RSA")
 
 
 def test_a_system_directory_as_data_directory_is_refused():
-    """Its owner would be changed to etcd's user."""
+    """The adoption would give that directory to etcd's user."""
     with pytest.raises(Refused, match="/var/lib is a system directory"):
         cluster_of(installation(data_dir="/var/lib"))
 

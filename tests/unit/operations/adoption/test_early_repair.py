@@ -20,6 +20,7 @@ def deployment(make_deployment):
 
 
 def stopped_under_old_units(deployment, **changes_on_n3):
+    """Stop all members, and return a state in which each host still has the previous tool's unit."""
     for name in deployment.world.machines:
         deployment.world.stop(name)
     state = deployment.world.observe()
@@ -32,7 +33,7 @@ def test_an_early_repair_is_refused_with_advice_to_attach_and_an_undo_starts_no_
     state = stopped_under_old_units(deployment, installed=None, old_unit="")
     with pytest.raises(Refused, match="run `attach --cluster demo "):
         refuse_early_repair(deployment.cluster, state.hosts)
-    assert _turns(state) == ()
+    assert _turns(state) == ()  # the undo's stages, one for each member that it gives back
 
 
 def test_an_undo_starts_no_old_unit_that_has_lost_its_data(deployment):

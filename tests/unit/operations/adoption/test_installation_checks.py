@@ -24,7 +24,7 @@ def test_all_obstacles_of_a_member_are_listed_without_a_line_number():
         "`force-new-cluster`",
         "`peer-crl-file`",
         "patroni.service requires",
-        "describe it: /var/lib is a system",
+        "describe it: /var/lib is a system",  # no `FILE:LINE` comes before the reason
     )
     assert [words in line for words, line in zip(expected, lines, strict=True)] == [True] * 4
 

@@ -16,11 +16,11 @@ def test_etcd_behind_a_shell_with_a_replaced_program_is_found():
     etcd = read_installation(
         script_output(
             program="/usr/bin/etcd (deleted)",
-            parent="6\n",
+            parent="6\n",  # a shell, which is the unit's main process; etcd is process 7
             show=SHOW.replace("=7", "=6") + "EnvironmentFiles=/etc/etcd.env (ignore_errors=no)\n",
             cwd="/srv",
             environment="ETCD_CONFIG_FILE=etcd.yaml",
-            runtime="GOMAXPROCS=2\0GOGC=$(id)\0",
+            runtime="GOMAXPROCS=2\0GOGC=$(id)\0",  # the second value is unsafe, and is dropped
         )
     )
     assert (etcd.program, etcd.config_file, etcd.runtime) == (
