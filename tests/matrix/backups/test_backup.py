@@ -32,7 +32,7 @@ FILL = """for n in $(seq 75); do
 """Writes 100 MB."""
 WATCH = "etcdctl.sh watch --prefix '' --rev=\"$1\" 2>&1 | head -n 1"
 WRITES_IN_LOG = "grep -aoh 'fresh/[0-9]*' /var/lib/etcd/member/wal/*.wal | sort -u | cut -d/ -f2"
-"""Lists the numbers of the writes in a member's log, by searching its raw bytes."""
+"""Lists the numbers of the client `fresh`'s writes in a member's log, by searching its raw bytes."""
 
 
 def highest_revision(lab: Lab) -> int:
@@ -66,6 +66,7 @@ def test_backup_under_load_is_restored_and_the_restore_undone(lab3: Lab, tmp_pat
     done = drive.must(lab3, "restore", "--from", "latest", "--confirm", lab3.name)
     drive.assert_line(done, f"{backup['content']['keys']} keys")
     assert (drive.get(third, "before"), drive.get(third, "after")) == ("kept", "")
+    # A restore raises the revision, so that watchers list again.
     assert highest_revision(lab3) > before + 1_000_000
     assert "compacted" in execute(first, WATCH, str(before))
     invariants.assert_consistent(lab3.nodes)
@@ -103,6 +104,7 @@ def _assert_damaged_copies_are_refused(lab: Lab, name: str, folder: Path) -> Non
     stride = -(-len(intact) // 200)  # rounded up, so at most 200 places are tried
     for offset in range(0, len(intact), stride):
         refusal_of(intact[:offset] + bytes([intact[offset] ^ 1]) + intact[offset + 1 :])
+    # Truncate the file. A snapshot is a multiple of 512 bytes, plus a SHA-256 checksum of 32 bytes.
     for size in (
         0,
         1,
@@ -139,6 +141,7 @@ def _assert_damaged_copies_are_refused(lab: Lab, name: str, folder: Path) -> Non
 
 def _with_newer_cluster_version(snapshot: bytes) -> bytes:
     """Raise the cluster version in the data. The manifest's version is not enough, as the data lags during an upgrade."""
+    # The last 32 bytes of a snapshot are its checksum.
     database = snapshot[:-32].replace(b"clusterVersion3.6.0", b"clusterVersion3.7.0")
     assert database != snapshot[:-32]
     return database + hashlib.sha256(database).digest()
@@ -165,11 +168,12 @@ def test_recover_survives_losing_two_hosts_and_restore_losing_all(
     saved_cluster.restore(lab3)
     survivor, *others = lab3.nodes
     execute(survivor, FILL)
-    drive.assert_fails(lab3, 4, "has a quorum", "replace-node", task="recover")
+    drive.assert_fails(lab3, 4, "has a quorum", "replace-node", task="recover")  # exit 4: refused
     clients.equip(lab3, tmp_path)
     with clients.writing(lab3, tmp_path, pause=0.0) as writes:
         each(others, lambda node: faults.kill(node))
         each(others, lambda node: execute(node, drive.BLANK))
+    # `recover` must keep every write in the survivor's log.
     in_log = set(map(int, execute(survivor, WRITES_IN_LOG).split()))
     acknowledged = {number for number, _ in writes["fresh"].acked}
     assert acknowledged & in_log
@@ -208,7 +212,7 @@ def assert_undo_ends_with(lab: Lab, code: int, *phrases: str) -> None:
 
 
 def _undo_a_recovery(lab: Lab, survivor: LabNode) -> None:
-    """The data from before a recovery has no quorum, so the undo is refused until the cluster is stopped."""
+    """Before the recovery only the survivor had data, which is no quorum. So the undo is refused while etcd runs."""
     with drive.untouched(lab, "/var/lib/etcd/member"):
         assert_undo_ends_with(
             lab, 4, f"only {survivor.name} had data of", "run `stop`, then `restore --undo`"
@@ -227,7 +231,7 @@ def _undo_a_recovery(lab: Lab, survivor: LabNode) -> None:
 def _back_up_with_drill_on_a_node(lab: Lab, folder: Path) -> dict[str, Any]:
     """Take a backup from a computer without etcd. A node runs the test restore, and leaves nothing behind."""
     text = lab.inventory.read_text("utf-8")
-    drive.edit(lab, release="{}")
+    drive.edit(lab, release="{}")  # without the lab's archives, this computer has no etcd
     done = drive.run(lab, "backup", "-o", "json", env={"XDG_CACHE_HOME": str(folder / "cache")})
     lab.inventory.write_text(text, "utf-8")
     assert done.code == 0, done
@@ -273,7 +277,7 @@ def test_restore_works_with_other_releases_and_cluster_sizes(
     assert drive.get(last, "after") == ""
     invariants.assert_consistent(lab.nodes)
     if members > 1:
-        survivors = 2 * members // 5 or 1  # fewer than a quorum
+        survivors = 2 * members // 5 or 1  # two of five or one of three: fewer than a quorum
         each(lab.nodes[survivors:], lambda node: execute(node, drive.BLANK))
         drive.must(lab, "recover", "--confirm", lab.name)
         assert not clients.lost_writes(lab, early_writes)

@@ -25,6 +25,7 @@ def forge_backup(lab: Lab, folder: Path) -> str:
     genuine: dict[str, Any] = drive.document(lab, "backup")
     taken_at = datetime.fromisoformat(genuine["taken_at"]) + timedelta(seconds=60)
     manifest = json.loads((scratch / f"{genuine['name']}.json").read_bytes())
+    # Format 1 is the manifest from before signatures.
     manifest |= {"format": 1, "name": name_of(lab.name, taken_at), "taken_at": taken_at.isoformat()}
     del manifest["signature"], manifest["pki_sha256"]
     shutil.copy(scratch / genuine["name"], folder / manifest["name"])
@@ -44,6 +45,7 @@ def test_forged_backup_is_restored_only_by_name_and_with_confirmation(lab3: Lab,
     backup_settings = f"{{to: {store}, encrypt: [{age_key.to_public()}], identity: {tmp_path}/identity.txt}}"
     drive.edit(lab3, backup=backup_settings)
     genuine = drive.document(lab3, "backup")
+    # Format 3 is a signed manifest.
     assert (genuine["format"], genuine["drilled"], genuine["problems"]) == (3, True, [])
     drive.put(first, "whose", "theirs")
     forged = forge_backup(lab3, store)
@@ -54,7 +56,7 @@ def test_forged_backup_is_restored_only_by_name_and_with_confirmation(lab3: Lab,
     assert listing.code == 0, listing
     with drive.untouched(lab3, "/var/lib/etcd/member"):
         done = drive.run(lab3, "restore", "--from", "latest", "--confirm", lab3.name)
-        assert done.code == 4, done
+        assert done.code == 4, done  # exit 4: refused
         drive.assert_line(
             done, f"the origin of {forged} is not verified, and it is newer than {genuine['name']}"
         )
@@ -65,7 +67,7 @@ def test_forged_backup_is_restored_only_by_name_and_with_confirmation(lab3: Lab,
     warning = f"the origin of {forged} is not verified (it is not signed)"
     with drive.untouched(lab3, "/var/lib/etcd/member"):
         done = drive.run(lab3, "restore", "--from", forged, "-y")
-        assert done.code == 2, done
+        assert done.code == 2, done  # exit 2: not confirmed
         drive.assert_line(done, warning, "there is no terminal")
         drive.assert_line(done, f"to confirm, give --confirm {lab3.name}")
         done = terminal.run(lab3, "restore", "--from", forged, answers=[("Type the name", "no")])

@@ -70,6 +70,7 @@ def test_plain_recover_salvages_damaged_members_instead_of_taking_a_stale_one(la
     status, command = status_and_command(lab3)
     revisions = {copy["name"]: copy["revision"] for copy in status["copies"]}
     assert (best_copy(status) in ("n2", "n3"), command) == (True, "recover")
+    # Each key is one revision. n1 has 3 keys, the backup has 20, and n2 has 25.
     assert revisions["n2"] - 22 == revisions[backup] - 17 == revisions["n1"]
     done = run_and_confirm(lab3, "recover")
     print(done)
@@ -111,6 +112,7 @@ def test_the_advice_names_the_timers_backup_if_it_is_the_newest(lab_factory):
     execute(node, "systemctl stop etcd; rm -r /var/lib/etcd/member")
 
     assert f"`restore --from {newest}`" in drive.run(lab, "start", "-y").err
+    # A new cluster is at revision 1, and ten keys were written.
     assert f"{newest} (revision 11) is newer" in drive.must(lab, "restore", "--from", "latest", "-n").out
     status, command = status_and_command(lab)
     assert (best_copy(status), command) == (newest, f"restore --from {newest}")
@@ -131,7 +133,7 @@ def test_the_log_of_a_restored_member_is_replayed_on_the_timers_backup(lab_facto
     execute(node, RUN_TIMER)
     write_keys(node, 7, 10)
     execute(node, f"systemctl stop etcd; {power_damage.EMPTY_DATABASE}; systemctl start --no-block etcd")
-    power_damage.advised_command(lab, "member/snap/db")
+    power_damage.advised_command(lab, "member/snap/db")  # only to wait until `status` sees the damage
 
     status, command = status_and_command(lab)
     assert (best_copy(status), command) == ("n1", "recover")

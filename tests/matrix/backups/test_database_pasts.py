@@ -132,7 +132,8 @@ def test_a_database_is_read_after_two_restores_an_undo_and_a_recovery(member, ve
     member.restore(version, member.checked_snapshot())
     member.checked_snapshot_after_upkeep()
 
-    # An undo and a recovery both restore the snapshot of a temporary etcd: on old data, and on a killed member's.
+    # An undo and a recovery both restore the snapshot of a temporary etcd. For an undo it runs on the oldest data that
+    # was moved aside, and for a recovery (None) on the data of the killed member.
     for data in (min(tmp_path.glob("moved-aside.*")), None):
         member.write()
         member.process.kill()
@@ -147,7 +148,7 @@ def test_a_database_is_read_after_two_restores_an_undo_and_a_recovery(member, ve
 def test_a_database_is_read_with_an_alarm_with_auth_and_as_a_members_file(member, version, tmp_path):
     member.start(version, "--quota-backend-bytes=1000000", "--bcrypt-cost=4")
     member.write()
-    until(lambda: not member.etcdctl("put", "/large", "x" * 100_000, check=False))
+    until(lambda: not member.etcdctl("put", "/large", "x" * 100_000, check=False))  # until a write fails
     assert "NOSPACE" in member.etcdctl("alarm", "list")
     assert stored_cluster(member.checked_snapshot()).has_alarm
     member.compact()
@@ -179,6 +180,7 @@ def test_a_snapshot_whose_passwords_are_lost_gets_our_login(member, version, use
         member.etcdctl(*words.split())
     member.login = ("--user=root:x",)
     edited = tmp_path / "edited.db"
+    # The data directory, the user, and the tool: `max` prefers etcdutl, which 3.4 lacks, to etcdctl.
     where = str(member.data), "root", str(max(member.release.glob("etcd?tl")))
     step = EditSnapshot(
         "n1", "edit", member.checked_snapshot(), edited, lambda _: (), *where, Login(user, Secret(b"y"))
@@ -194,6 +196,7 @@ def test_a_restored_database_is_read_after_each_upgrade_and_downgrade(member):
         return json.loads(member.etcdctl("endpoint", "status", "-w", "json"))[0]["Status"]
 
     def wait_for_storage(version):
+        # Releases before 3.6 report no storage version. `[:3]` is the minor version.
         until(lambda: status().get("storageVersion", "3.5")[:3] == version[:3], status)
 
     oldest, *newer = sorted(FOR_TESTS)
@@ -205,7 +208,7 @@ def test_a_restored_database_is_read_after_each_upgrade_and_downgrade(member):
         wait_for_storage(version)
         member.restore(version, member.checked_snapshot_after_upkeep())
         member.write()
-    for version in reversed(newer[:-1]):
+    for version in reversed(newer[:-1]):  # 3.6 and then 3.5: there is no downgrade to 3.4
         member.etcdctl("downgrade", "enable", version[:3])
         wait_for_storage(version)
         member.checked_snapshot()

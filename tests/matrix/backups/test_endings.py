@@ -13,6 +13,7 @@ from tests.cluster.killing import CUT, KILLED
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
+# Titles of the steps of a restore at which it is killed. After SWAPPED the new data is in place, and no member runs.
 SWAPPED = "write /etc/etcd/identity"
 STARTED = "start etcd*"
 COMPARING = "record * that the data is in place"
@@ -28,6 +29,7 @@ def restore_command(lab, backup):
 
 
 def kill_after(lab, step, *words):
+    # CUT kills the run once all hosts have done the step.
     done = drive.run(lab, "all", step, "after", *words, program=CUT)
     assert done.code == KILLED, done
 
@@ -52,11 +54,11 @@ def test_start_gives_restored_data_the_auth_and_the_passwords_of_today(lab3):
     clients.declare(lab3, **DECLARED)
     drive.deploy(lab3)
     before_auth = drive.document(lab3, "backup")["name"]
-    clients.declare(lab3, True, **DECLARED)
+    clients.declare(lab3, True, **DECLARED)  # `True` turns auth on
     drive.must(lab3, "deploy", "--confirm", lab3.name)
     kill_after(lab3, SWAPPED, *restore_command(lab3, before_auth))
     drive.must(lab3, "start", "-y")
-    assert clients.auth_state(n1)[0]
+    assert clients.auth_state(n1)[0]  # auth is on
     assert "permission denied" in clients.ask(lab3, n1, "app", "put", "/service/a", "1")
     assert_finished(lab3)
 

@@ -39,6 +39,7 @@ def test_a_paused_upgrade_and_a_paused_ca_replacement_block_neither_recover_nor_
     drive.put(lab.nodes[0], "during", "the upgrade")
     health = drive.must(lab, "health")
     versions = invariants.running_releases(lab)
+    # `--pause` stops the upgrade after its first member.
     *older, upgraded = sorted(versions, key=versions.get)
     for name in older[:2]:
         lose_data(lab.node(name))
@@ -54,6 +55,7 @@ def test_a_paused_upgrade_and_a_paused_ca_replacement_block_neither_recover_nor_
 
     drive.must(lab, "rotate-certs", "--ca", "--pause-before-drop", *confirm)
     drive.must(lab, "upgrade", "--to", NEW, "--pause", *confirm)
+    # The oldest snapshot is the one that the first upgrade saved, before the key `during` was written.
     snapshot = min((lab.inventory.parent / "snapshots" / lab.name).glob("*.db"))
     restored = drive.must(lab, "restore", "--from", str(snapshot), *confirm)
     assert last_line(restored).startswith("unfinished: a CA is being replaced"), restored
@@ -68,6 +70,7 @@ def test_a_killed_adoption_blocks_neither_start_nor_replace_node_nor_recover(lab
     with installed(lab3, installer, tmp_path):
         adopting.write_inventory(lab3)
         take_over = f"move the old {installer.unit} aside, and restart etcd from our unit"
+        # CUT kills the run after this step, when the first member has been taken over.
         assert drive.run(lab3, "all", take_over, "after", "adopt", "-y", program=CUT).code == KILLED
         drive.must(lab3, "etcdctl", "-c", "put during adoption")
         managers = adopting.managers(lab3, installer)
@@ -103,6 +106,7 @@ def test_an_adoption_killed_before_all_hosts_have_our_files_leads_to_a_repair(la
         adopting.write_inventory(lab3)
         steps = drive.must(lab3, "adopt", "-n", "-o", "json").json()["stages"][0]["steps"]
         titles = [step["step"] for step in steps if step["host"] == "n1"]
+        # CUT kills the run after n1's last step of the first stage.
         assert drive.run(lab3, "n1", str(len(titles) - 1), "after", "adopt", "-y", program=CUT).code == KILLED
         # The hosts are prepared at the same time, so after the kill each may have our files. Remove those of n3.
         paths = load(lab3.inventory).paths
@@ -115,6 +119,7 @@ def test_an_adoption_killed_before_all_hosts_have_our_files_leads_to_a_repair(la
         refused = drive.run(lab3, "recover", *confirm)
         attach_command = re.search(r"`[^`]*?(attach --cluster [^`]+)`", refused.err)
         assert attach_command, refused
+        # The printed command ends with `-i FILE`.
         *attach, _, file_name = shlex.split(attach_command[1])
         attached_inventory = Path(file_name)
         drive.must(lab3, *attach, inventory=attached_inventory)

@@ -40,6 +40,7 @@ def test_killed_backup_and_restore_are_finished_by_a_rerun(lab3: Lab) -> None:
     for cut in cuts(last_run(lab3), "after"):
         names = backup_files(lab3)
         kill_at(lab3, cut, "backup")
+        # Every file that the killed run has left belongs to a backup with a complete manifest.
         for name in backup_files(lab3) - names:
             assert json.loads(
                 (lab3.inventory.parent / "backups" / f"{name.removesuffix('.json')}.json").read_text()
@@ -56,11 +57,12 @@ def test_killed_backup_and_restore_are_finished_by_a_rerun(lab3: Lab) -> None:
             if cut.host != "laptop" and "test restore" not in cut.step
         ]
         drive.must(lab3, "restore", "--undo", "--confirm", lab3.name)
+    # Keep one kill point for each step. The three hosts take turns.
     cut_by_step = {cut.step: cut for cut in host_cuts if cut.host == lab3.nodes[cut.number % 3].name}
 
     def check(cut: Cut) -> None:
         kill_at(lab3, cut, *restore)
-        # After a finished restore, the next one would move its data aside.
+        # If the restore had finished before the kill, a rerun would be a second restore, and the undo would end only that.
         if "that the task has finished" not in cut.step:
             drive.must(lab3, *restore)
         assert (drive.get(third, "before"), drive.get(third, "after")) == ("kept", "")
@@ -86,13 +88,14 @@ def _kill_and_rerun_undo(lab: Lab, restore: tuple[str, ...]) -> None:
         cut for cut in cuts(last_run(lab), "after") if re.match("move|start|record.*has ended", cut.step)
     ]
     cut_by_step = {cut.step: cut for cut in undo_cuts}
-    assert len(cut_by_step) == 3
+    assert len(cut_by_step) == 3  # the move, the start and the record
 
     def check(cut: Cut) -> None:
         drive.must(lab, *restore)
         done = drive.run(lab, "all", cut.step, "after", *undo, program=CUT)
         assert done.code == KILLED, done
         rerun = drive.run(lab, *undo)
+        # If the kill came after the undo had ended, the rerun rightly finds nothing to undo.
         ended = cut.step.endswith("has ended") and "is in use again: see `status`" in rerun.err
         assert ended or rerun.code == 0, rerun
         assert {drive.get(node, "after") for node in lab.nodes} == {"the backup"}
@@ -132,6 +135,7 @@ def _kill_and_rerun_recover(lab: Lab) -> None:
     for _ in range(2):  # a recovery has one more step if it finds the record of an earlier one
         each(others, lambda node: execute(node, drive.BLANK))
         drive.must(lab, *recover)
+    # Keep one kill point for each step. The three hosts take turns.
     cut_by_step = {
         cut.step: cut for cut in cuts(last_run(lab), "after") if cut.host == lab.nodes[cut.number % 3].name
     }
@@ -139,6 +143,7 @@ def _kill_and_rerun_recover(lab: Lab) -> None:
         each(others, lambda node: execute(node, drive.BLANK))
         kill_at(lab, cut, *recover)
         rerun = drive.run(lab, *recover)
+        # If the kill came after the recovery had finished, the rerun rightly refuses.
         ended = (
             "that the task has finished" in step
             and "has a quorum, so there is nothing to recover" in rerun.err
@@ -153,6 +158,7 @@ def test_half_finished_restore_and_a_reboot_lose_no_write(lab3: Lab) -> None:
     first, _, third = lab3.nodes
     backup_name = drive.document(lab3, "backup")["name"]
     drive.put(first, "after", "the backup")
+    # A lock on n3's database makes the restore fail there, after it has swapped the data of n1 and n2.
     execute(third, f"setsid flock {DATABASE} sleep 300 >/dev/null 2>&1 & echo $! >/run/held")
     done = drive.run(lab3, "restore", "--from", backup_name, "--confirm", lab3.name)
     assert done.code == 1, done
@@ -162,7 +168,7 @@ def test_half_finished_restore_and_a_reboot_lose_no_write(lab3: Lab) -> None:
     status = drive.document(lab3, "status")
     assert "has not finished: run `start` to end it" in status["advice"][0]
     for task in ("deploy", "restart", "defrag"):
-        drive.assert_fails(lab3, 4, "has not finished", "nothing was changed", task=task)
+        drive.assert_fails(lab3, 4, "has not finished", "nothing was changed", task=task)  # exit 4: refused
     drive.put(first, "since", "the reboot")
     drive.assert_line(
         drive.run(lab3, "start", "-y"), "`sudo systemctl stop etcd` on n3, then `replace-node --name n3`"
@@ -189,7 +195,7 @@ def test_restore_is_finished_by_a_rerun_after_a_node_lost_power(lab3: Lab) -> No
     drive.await_event(lab3, process, "stage", "Switch to the new data", runs=earlier_runs)
     faults.power_off(third)
     done = drive.finish(process)
-    assert done.code in STOPPED, done
+    assert done.code in STOPPED, done  # failed, unreachable or refused
     drive.assert_line(done, "it continues from here", "`restore --undo`")
     third.handle().start()
     execute_once_up(third, "systemctl is-active ssh")  # the boot does not finish before there is a quorum

@@ -32,7 +32,7 @@ def test_deleted_keys_come_back_and_newer_writes_stay(lab3, auth):
     drive.must(lab3, "backup")
     execute(node, "etcdctl.sh del --prefix /")
     (deleted,) = drive.document(lab3, "usage", "--prefix", "/other")["rewritten"]
-    revision = str(deleted["last_revision"] - 1)
+    revision = str(deleted["last_revision"] - 1)  # the last one before the keys were deleted
     newer = {"/app/changed": "new", "/app/new": "new"}
     for key, value in newer.items():
         drive.put(node, key, value)
@@ -44,9 +44,10 @@ def test_deleted_keys_come_back_and_newer_writes_stay(lab3, auth):
     assert "+/app/a\n" in output
     assert list(drive.lines_with(output, "lease", "/app/lock"))
     assert all_keys(lab3) == newer
-    assert drive.run(lab3, *words, "--overwrite", "-y").code == 2
+    assert drive.run(lab3, *words, "--overwrite", "-y").code == 2  # exit 2: not confirmed
 
     forced = (*words, "--overwrite", "--confirm", lab3.name)
+    # CUT kills the run after its first step: the missing keys are back, and none is overwritten yet.
     assert drive.run(lab3, "any", "0", "after", *forced, program=CUT).code == KILLED
     assert all_keys(lab3) == {"/app/a": "old", "/app/b": "old", "/app/c": "old", **newer}
     assert "nothing to do" in drive.must(lab3, *words).out
@@ -69,6 +70,7 @@ def test_usage_works_during_nospace_and_no_key_is_written(lab3, tmp_path):
     drive.put(lab3.nodes[0], "gone", "a secret value")
     drive.must(lab3, "backup")
     execute(lab3.nodes[0], "etcdctl.sh del gone")
+    # Rewrite the same megabyte, which is 100 keys, until the database is full.
     full_database.overfill(gateway, "again", 1)
     gateway.close()
     assert "`usage`" in drive.must(lab3, "status").out
@@ -79,7 +81,7 @@ def test_usage_works_during_nospace_and_no_key_is_written(lab3, tmp_path):
     output = drive.must(lab3, "usage", "--from", "latest").out
     assert "gone" in output
     assert "secret" not in output
-    assert drive.run(lab3, "restore", "--from", "latest", "--key", "gone", "-y").code == 4
+    assert drive.run(lab3, "restore", "--from", "latest", "--key", "gone", "-y").code == 4  # exit 4: refused
 
 
 def test_packed_snapshots_are_restored_and_a_large_value_passes_a_slow_line(lab3, tmp_path):

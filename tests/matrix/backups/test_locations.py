@@ -31,10 +31,10 @@ def test_full_disks_are_refused_while_the_members_keep_running(
     drive.deploy(lab)
     drive.put(second, "before", "kept")
     backup = drive.document(lab, "backup")
-    faults.fill(second, "/var/lib/etcd", leave_kb=100 << 10)
+    faults.fill(second, "/var/lib/etcd", leave_kb=100 << 10)  # leaves 100 MiB
     pids = drive.pids(lab)
     done = drive.run(lab, "restore", "--from", "latest", "--confirm", lab.name)
-    assert (done.code, drive.pids(lab)) == (4, pids), done
+    assert (done.code, drive.pids(lab)) == (4, pids), done  # exit 4: refused
     drive.assert_line(done, "n2", "KiB free", "the existing data is unchanged")
     faults.free(second, "/var/lib/etcd")
     drive.must(lab, "restore", "--from", "latest", "--confirm", lab.name)
@@ -106,7 +106,7 @@ def test_backup_goes_to_folder_sftp_and_s3_and_restores_from_there(lab3: Lab, tm
     done = drive.run(lab3, "backup", env=env)
     assert done.code == 1, "the object store has died"
     drive.assert_line(done, "could not be stored in s3://backups/etcd")
-    assert done.out.count("stored in") == 2
+    assert done.out.count("stored in") == 2  # the folder and SFTP
 
 
 def test_backup_is_restored_onto_other_hosts(lab_factory: drive.Factory) -> None:

@@ -34,6 +34,7 @@ def test_an_attached_member_that_starts_empty_is_reported_until_it_is_restored_o
     with installed(lab, installer, tmp_path):
         adopting.attach(lab)
         adopting.edit(lab, backup=KEEP_ONLY_LAST)
+        # Two more operators' folders. Before the revision rises again, one runs only `status`, and the other only `health`.
         only_attached = folders.copy(lab, tmp_path / "only-attached")
         only_health = folders.copy(lab, tmp_path / "only-health")
         good_backup = drive.document(lab, "backup")["name"]
@@ -46,7 +47,7 @@ def test_an_attached_member_that_starts_empty_is_reported_until_it_is_restored_o
         health_commands = re.findall("`(.+?)`", attached.run(lab, "health", 1).out)
         assert health_commands == [restore, "backup.list", accept]
         attached.run(only_health, "health", 1)
-        for number in range(3):  # the last one is past the old revision
+        for number in range(3):  # by the last backup, new writes have raised the revision past the old one
             assert attached.run(lab, "backup -o json", 1).json()["problem_codes"] == ["revision-fell"]
             installers.etcdctl(node, installer, "put", "new", str(number))
         for folder in (only_attached, only_health):
@@ -70,6 +71,7 @@ def test_deleted_keys_stay_in_a_backup_here_and_on_the_host(lab_factory, version
     (node,) = lab.nodes
     adopting.edit(lab, backup=KEEP_ONLY_LAST)
     drive.deploy(lab)
+    # This leaves 30 keys, one of which was written twice, and one deleted key.
     execute(node, 'for n in 1 $(seq 31); do etcdctl.sh put "/app/$n" value; done; etcdctl.sh del /app/31')
     full = drive.document(lab, "backup", "--no-drill")["name"]
     drive.must(lab, "backup.schedule", "--every", "1d", "--keep", "1", "-y")
@@ -78,10 +80,12 @@ def test_deleted_keys_stay_in_a_backup_here_and_on_the_host(lab_factory, version
 
     first, second, third = (drive.document(lab, "backup") for _ in range(3))
     drive.must(lab, "backup.prune", "--yes")
+    # `last: 1` keeps only `third`. The backups from just before and after the loss of the keys stay too.
     assert backup_names(lab) == {full, first["name"], third["name"]}
     assert (first["warning_codes"], second["warning_codes"]) == (["fewer-keys"], [])
     assert f"less than half of the 30 in {full}" in drive.must(lab, "backup.list", "--check").out
     assert f"--from {full}" in drive.must(lab, "restore", "--from", "latest", "-n").out
     for _ in range(2):
+        # The timer keeps one backup, its newest, and also the one that has the keys.
         assert execute(node, RUN_TIMER).split()[:-1] == [full_on_host]
     assert drive.document(lab, "status")["advice"] == []

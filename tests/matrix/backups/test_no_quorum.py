@@ -31,7 +31,7 @@ def value_after_restore(lab, backup):
 
 
 def test_stopped_member_with_the_last_write_is_preferred_to_a_running_one(lab3):
-    """The write is only in the log: etcd commits it to the database an hour later."""
+    """The last write is only in the log, because with this setting etcd commits to its database once an hour."""
     drive.edit(lab3, auth="true", settings="{backend-batch-interval: 1h}")
     drive.deploy(lab3)
     n1, n2, n3 = lab3.nodes

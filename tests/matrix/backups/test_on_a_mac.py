@@ -65,5 +65,6 @@ def test_backup_verify_salvage_and_restore(lab_factory, release, programs, tmp_p
         text=True,
         check=False,
     )
+    # The key `precious` and the key `after`.
     assert (done.returncode, "2 keys" in done.stdout + done.stderr) == (0, True), done
     assert macos.refused_calls(tools) == []

@@ -34,6 +34,7 @@ def run_under_watchers(lab: Lab, *words: str) -> None:
     began = each(lab.nodes, lambda node: execute(node, WATCH, str(WATCHERS)).strip())
     done = drive.must(lab, *words)
     for node, since in zip(lab.nodes, began, strict=True):
+        # Under watchers etcd is slow to stop, so the task must have killed it, exactly once.
         assert execute(node, COUNT_KILLS, since).strip() == "1", f"{node.name} was given its seven seconds"
         execute(node, AWAIT_COMPACTED, str(WATCHERS))
     invariants.assert_consistent(lab.nodes)
@@ -59,7 +60,7 @@ def test_watchers_see_only_rising_revisions_across_restore_and_undo(
     drive.assert_converged(lab3)
 
     second_undo = drive.run(lab3, "restore", "--undo", "--confirm", lab3.name)
-    assert second_undo.code == 4, second_undo
+    assert second_undo.code == 4, second_undo  # exit 4: refused
     (copy,) = re.findall(r"`restore --from (\S+-undone)`", second_undo.err)
     drive.must(lab3, "restore", "--from", copy, "--confirm", lab3.name)
     assert drive.get(third, "since") == "the restore"

@@ -38,6 +38,7 @@ def test_an_only_member_gets_all_keys_back_after_each_kind_of_damage(lab_factory
         (power_damage.OLD_DATABASE, "member/snap/db"),
         (power_damage.CHANGED_LOG, "member/wal"),
     ):
+        # Keep the copy that OLD_DATABASE puts back.
         execute(
             node, "systemctl stop etcd; cp /var/lib/etcd/member/snap/db /srv/old.db; systemctl start etcd"
         )
@@ -50,13 +51,14 @@ def test_an_only_member_gets_all_keys_back_after_each_kind_of_damage(lab_factory
         ), done
         assert count_keys(node) == keys
 
-    # The cluster now stems from a restore, so its log alone has only a part of the keys.
+    # The cluster now stems from a restore, so its log has only the keys that are written from here on: 46 to 60.
     write_keys(node, 46, 50)
     drive.must(lab, "backup")
     write_keys(node, 51, 60)
     damage(node, power_damage.EMPTY_DATABASE)
     command = power_damage.advised_command(lab, "member/snap/db")
     backups = lab.inventory.parent / "backups"
+    # Without the backup, only those 15 keys can be saved.
     hidden = backups.rename(backups.with_name("hidden"))
     refused = drive.run(lab, *command, "-o", "json")
     assert (refused.code, refused.json()["error_code"]) == (4, "nothing-to-salvage")
@@ -79,7 +81,7 @@ def test_three_damaged_members_are_saved_and_recovered(lab3):
         lab3.nodes, (power_damage.ZEROED_ROOT, power_damage.CHANGED_LOG, power_damage.NO_LOG), strict=True
     ):
         damage(node, damage_script)
-    power_damage.advised_command(lab3, "member/wal")
+    power_damage.advised_command(lab3, "member/wal")  # only to wait until `status` sees the damage
     command = power_damage.advised_command(lab3, "member/snap/db")
     backup = drive.run(lab3, "backup")
     assert (backup.code, "were salvaged" in backup.err, "test restore passed" in backup.out) == (

@@ -84,12 +84,14 @@ def test_one_node_takes_a_backup_that_restores(lab: Lab) -> None:
     drive.put(lab.nodes[0], "precious", "kept")
     pids = drive.pids(lab)
     done = drive.must(lab, "backup.schedule", "-y", "--every", "1d")
+    # The task prints a cron line that takes and prunes backups from this computer.
     assert re.search(
         rf"^\d+ \S+ \* \* \* {{ .* backup -i {lab.inventory} && .* backup.prune -y .*; }} >>\S+ 2>&1$",
         done.err,
         re.M,
     ), done
     files_by_node = {name: files for name, files in backup_files(lab).items() if files}
+    # One node has a backup and its manifest.
     assert [len(files) for files in files_by_node.values()] == [2], files_by_node
     ((taker, (name, manifest_name)),) = files_by_node.items()
     node = lab.node(taker)
@@ -128,6 +130,7 @@ def test_only_one_node_takes_the_backup_when_all_timers_fire(lab: Lab) -> None:
     assert second[taker][0] == "exit-code"
     assert second[taker][1].startswith("this member does not respond: ")
     schedule = drive.document(lab, "backup.schedule", "--show")
+    # One from the previous test, and two from this one.
     assert sum(len(row["backups"]) for row in schedule["nodes"]) == 3
     assert {row["node"]: row["last"]["result"] for row in schedule["nodes"]}[taker] == "exit-code"
     assert all(row["scheduled"] and row["next"] for row in schedule["nodes"])
@@ -192,7 +195,7 @@ def test_a_full_disk_gets_no_backup(lab: Lab) -> None:
 def test_a_timer_that_is_off_shows_in_status_and_plan_and_deploy_starts_it(lab):
     execute(lab.node("n2"), "systemctl disable -q --now etcd-backup.timer")
     assert drive.document(lab, "status")["advice_codes"] == ["schedule-incomplete"]
-    assert drive.run(lab, "plan").code == 5
+    assert drive.run(lab, "plan").code == 5  # exit 5: there are changes to make
     pids = drive.pids(lab)
     drive.deploy(lab)
     assert (follow(lab), drive.pids(lab)) == ([], pids)

@@ -108,7 +108,7 @@ def test_pruning_a_locked_bucket_frees_nothing(fill_bucket, tmp_path):
 
 
 def test_versioning_enabled_after_the_backups_is_noticed(s3, fill_bucket, tmp_path):
-    """Those objects have no version ID, but a delete keeps them too."""
+    """Objects from before the versioning have no version ID, but a delete only hides them too."""
     s3.create_bucket(Bucket="later")
     fill_bucket("later")
     s3.put_bucket_versioning(Bucket="later", VersioningConfiguration={"Status": "Enabled"})
@@ -118,7 +118,7 @@ def test_versioning_enabled_after_the_backups_is_noticed(s3, fill_bucket, tmp_pa
 def test_advice_recovers_a_backup_behind_two_delete_markers(s3, fill_bucket):
     store = fill_bucket(LOCKED)
     delete(store, OLDEST, MIDDLE)
-    store.remove(OLDEST)
+    store.remove(OLDEST)  # adds the second delete marker
     with pytest.raises(UsageError, match="still stored behind a delete marker") as caught:
         find_named([store], OLDEST, Provenance())
     run_advised_delete(s3, caught.value.hint)

@@ -39,11 +39,12 @@ def test_newest_backup_is_found_despite_wrong_dates_and_damaged_files(lab3: Lab,
     first = write_and_back_up(lab, 0 * HOUR, "first", "store the backup … done")
     second = write_and_back_up(lab, 2 * HOUR, "second", "is 2 h ahead of the clocks of the hosts")
     last = write_and_back_up(lab, -3 * YEAR, "last", "is 1095 d behind the clocks of the hosts")
-    assert last < first < second, "by their dates"
+    assert last < first < second, "by their dates"  # a backup's name has its date
     damage_manifest_and_journal(lab, store, last)
 
     pruned = drive.must(lab, "backup.prune", "-y")
     drive.assert_line(pruned, f"keeping {last}: {last}.json is not a backup manifest: it is empty")
+    # Pruning has kept the truly newest backup.
     assert {path.name for path in other_store.glob("*.db")} == {last}
     for ahead in (-2 * HOUR, 3 * YEAR):
         refused = clocks.run(lab, ahead, "rotate-certs", "-y")
