@@ -21,7 +21,7 @@ NAMES = {"n1.example": "10.0.0.1", "proxy.example": "10.0.0.50", "localhost": "1
 
 
 class RefusingHost:
-    """It resolves `NAMES`, records each connection, and refuses it."""
+    """An application's host that resolves `NAMES`, records each connection, and refuses it."""
 
     name = "db1"
 
@@ -29,8 +29,10 @@ class RefusingHost:
         self.dialled = []
 
     def run(self, command, check=True):
+        # Only this separate look-up finds `slow.example`.
         if command.about == "look up a name":
             return command_result("10.0.0.1 STREAM" if command.args == ("slow.example",) else "")
+        # Each line has a name, its address, and this host's source address for it.
         routes = "".join(f"{name} {address} 10.0.0.21\n" for name, address in NAMES.items())
         return replace(command_result(f"@@routes\n{routes}"), exit=0 if check else 1)
 
@@ -48,6 +50,7 @@ def facts(address, *ports):
 
 
 def follow(url, **options):
+    """Test one endpoint from db1 (10.0.0.21). Return the fault, and the addresses that were dialled."""
     host = RefusingHost()
     flags = {"listen-client-urls": "https://10.0.0.1:2379", "listen-peer-urls": "https://10.0.0.1:2380"}
     setup = MemberSetup("n1", flags, "--{}".format)
@@ -62,13 +65,14 @@ def follow(url, **options):
     "url",
     [
         "https://proxy.example:2379",
-        "https://10.0.0.1:8443",
-        "http://localhost:4001",
-        "https://172.17.0.1:2379",
+        "https://10.0.0.1:8443",  # another program listens there, on the member's host
+        "http://localhost:4001",  # a program listens there, on db1
+        "https://172.17.0.1:2379",  # docker0 has this address on both hosts
     ],
 )
 def test_an_endpoint_that_may_be_a_proxy_is_reported_and_not_tried(url):
     fault, dialled = follow(url)
+    # A fault that is not decisive is only a warning.
     assert (fault.problem.code, fault.basis.is_decisive, dialled) == ("foreign-endpoint", False, [])
 
 
@@ -106,7 +110,7 @@ def test_a_member_is_tried_at_the_address_of_its_name():
 @runs("applications/host")
 def test_the_host_tells_its_clock_and_listeners(tmp_path):
     programs = Programs(tmp_path)
-    programs.add("date", "echo 1000000000")
+    programs.add("date", "echo 1000000000")  # a time in 2001
     programs.add("ss", "echo 'LISTEN 0 1 127.0.0.1:2379 *:*'")
     host = ApplicationHost.read(LocalHost("db1", programs.path), "prod", [], Fleet({}))
     assert (host.now.year, [each.port for each in host.facts.listeners]) == (2001, [2379])

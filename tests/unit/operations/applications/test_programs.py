@@ -20,6 +20,7 @@ MANIFEST = "/etc/kubernetes/manifests/kube-apiserver.yaml"
 
 
 def section(heading, facts):
+    """Return a section of the output of `applications/find`: `@@HEADING`, then lines of `key=BASE64`."""
     lines = (f"{key}={base64.b64encode(value.encode()).decode()}" for key, value in facts.items())
     return "\n".join((f"@@{heading}", *lines, ""))
 
@@ -65,7 +66,7 @@ def pod(**container):
 def test_a_process_has_its_arguments_user_and_groups(command):
     (program,) = parse(process(7, command))
     assert (program.name, program.origin, program.arguments) == ("patroni", "process 7", ("/etc/patroni",))
-    assert program.reader == Reader("105", ("106", "106", "999"), 7)
+    assert program.reader == Reader("105", ("106", "106", "999"), 7)  # UID, groups, PID
 
 
 @pytest.mark.parametrize(
@@ -137,6 +138,7 @@ def test_a_static_pod_sees_only_its_volumes_and_stands_for_its_process():
 
 def test_a_process_in_a_container_is_read_through_its_root_and_once():
     facts = {"contained": "yes", "own_network": "yes"}
+    # Process 8 is a child of process 7.
     (program,) = parse(process(7, "patroni /a.yml", **facts) + process(8, "patroni /a.yml", 7, **facts))
     assert (program.view.on_host("/a.yml"), program.own_network) == ("/proc/7/root/a.yml", True)
 

@@ -176,10 +176,12 @@ def test_a_missing_file_is_a_mistake_unless_patroni_was_never_set_up(tmp_path):
 @pytest.mark.parametrize(
     ("flags", "expected"),
     [
+        # The first scheme counts for all.
         ("--etcd-servers https://a:1 --etcd_servers=http://b:2", ["https://a:1,https://b:2"]),
         ("--etcd-servers=a:1", ["http://a:1"]),
         ("--etcd-servers=a:1 --etcd-cafile=ca", ["https://a:1"]),
         (
+            # An override is RESOURCE#SERVER;SERVER, and is read as a second set of settings.
             "--etcd-servers=a:1 --etcd-servers-overrides=/events#b:1;c:1",
             ["http://a:1", "http://b:1,http://c:1"],
         ),
@@ -196,6 +198,8 @@ def test_flags_that_make_the_api_server_exit_are_bad_settings(tmp_path, flags):
 
 
 class RecordingHost(LocalHost):
+    """A host that collects all that its scripts print, with base64 decoded."""
+
     output = ""
 
     def run(self, command, *args, **options):

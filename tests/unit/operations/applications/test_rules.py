@@ -51,6 +51,7 @@ def first_fault(*members, chain=None, trusted=CA, users=None, **changes):
     settings = replace(EtcdSettings("app", Api.GRPC, urls=(URL,), **named), **changes)
     members = members or (member(),)
     host = ApplicationHost(None, HostFacts(), datetime.now(UTC), "prod", members, Fleet({}))
+    # No fault, the CAs, no unread CAs, the chain, the key was compared, loaded only for https.
     tls = ClientTlsFiles(None, bundle(trusted), False, chain or bundle(CLIENT), True, False)
     return ApplicationAccess(
         settings, tls, ReachedMember(host, URL, members[0], members[0].port), users
@@ -91,8 +92,8 @@ def test_a_server_certificate_that_the_application_rejects():
 def test_an_intermediate_ca_is_enough_for_go_and_a_warning_for_python():
     intermediate = Certificate("issuing", CA, usages=(), extensions=(x509.BasicConstraints(True, None),))
     reached = member(replace(SERVED, issuer=intermediate))
-    assert first_fault(reached, trusted=intermediate) is None
-    fault = first_fault(reached, trusted=intermediate, needs_root_ca=True)
+    assert first_fault(reached, trusted=intermediate) is None  # as a Go program
+    fault = first_fault(reached, trusted=intermediate, needs_root_ca=True)  # as a Python program
     assert ("lacks the root CA" in fault.problem, fault.basis.is_decisive) == (True, False)
 
 
