@@ -17,6 +17,7 @@ CLIENTS = {"pause": 0.5, "wait": 5.0}
 
 def finish_on_busy_hosts(lab, *words):
     with faults.busy(lab.nodes):
+        # 900 is the timeout in seconds.
         done = drive.finish(drive.start(lab, *words, "--confirm", lab.name), 900)
     assert done.code == 0, done
     return done
@@ -71,4 +72,4 @@ def test_busy_members_with_auth_are_restarted(lab3):
     drive.must(lab3, "deploy", "--confirm", lab3.name)
     before = drive.pids(lab3)
     finish_on_busy_hosts(lab3, "restart")
-    assert not before.items() & drive.pids(lab3).items()
+    assert not before.items() & drive.pids(lab3).items()  # every member has a new process
