@@ -60,6 +60,7 @@ def test_other_tasks_neither_connect_nor_write_a_file(tmp_path, monkeypatch):
 
 
 def test_a_defragmentation_must_end_before_kubelet_gives_up():
+    # kubelet kills a member that fails its probe for 70 s; `stall` is the defragmentation's time in seconds.
     config = UnitConfig("", "", "", "", "", runner=StaticPod(KUBEADM_MANIFEST, patience=70))
     state = ClusterState({"n1": HostState("n1", installed=config)})
     refuse_beyond_probe([Defragment("n1", (), "", 1, 1, stall=70)], state)
@@ -73,7 +74,7 @@ def test_the_key_of_a_member_whose_certificate_is_a_ca_is_not_read():
 
     class Host:
         def run(self, command):
-            parts.append(command.args[2])
+            parts.append(command.args[2])  # what the script is asked to read from the files
             return command_result(f"{base64.b64encode(ca.certificate).decode()}\n" * len(command.args[3:]))
 
     flags = {"data-dir": "/d", "cert-file": "/ca.crt", "key-file": "/ca.key", "trusted-ca-file": "/ca.crt"}

@@ -33,6 +33,7 @@ ADDRESSES = {"n1": "10.0.0.1", "n2": "10.0.0.2", "n3": "10.0.0.3"}
 
 
 def settings(names=NAMES, urls=URLS, listed=NAMES, listed_urls=URLS):
+    """Return each member's flags: its own name and peer URL, and an `initial-cluster` of the two `listed` tuples."""
     initial = ",".join(map("=".join, zip(listed, listed_urls, strict=True)))
     return [
         {"name": name, "data-dir": "/d", "initial-advertise-peer-urls": url, "initial-cluster": initial}
@@ -42,7 +43,10 @@ def settings(names=NAMES, urls=URLS, listed=NAMES, listed_urls=URLS):
 
 @pytest.fixture
 def attach_members(tmp_path, monkeypatch):
-    """Return a function that attaches to stopped members with these flags and cluster IDs. No host is contacted."""
+    """Return a function that attaches to stopped members with these flags and cluster IDs (0: none).
+
+    No host is contacted.
+    """
 
     def run(flags, ids=(0, 0, 0), hosts=HOSTS, **etcd_fields):
         endpoint = urlsplit("http://127.0.0.1:2379")
@@ -120,11 +124,11 @@ def test_hosts_of_different_clusters_are_still_refused(attach_members):
 
 def test_an_empty_directory_that_no_etcd_uses_is_still_refused(attach_members):
     with pytest.raises(Refused, match="hold no member"):
-        attach_members(settings(), remembered=True)
+        attach_members(settings(), remembered=True)  # only an inventory says where the data is
 
 
 class RememberingSession(AttachedSession):
-    """It keeps its last observation, as a real session does."""
+    """A session that keeps its last observation, as a real session does."""
 
     def observe(self, *arguments):
         state = super().observe(*arguments)
@@ -167,7 +171,7 @@ def test_start_forms_the_cluster_and_writes_its_id(operator):
     stop_and_delete_logs(operator.world, *NAMES)
     assert "starts as a new member" in " ".join(operator.start().notes)
     assert operator.world.observe().cluster_ids == {operator.cluster_id: NAMES}
-    stop_and_delete_logs(operator.world, *NAMES)
+    stop_and_delete_logs(operator.world, *NAMES)  # with a known ID, the same state means lost data
     with pytest.raises(Refused):
         operator.start()
 
@@ -191,9 +195,9 @@ def test_a_crashing_member_starts_empty_only_if_the_cluster_has_never_seen_it(op
     world = operator.world
     world.stop("n3")
     world.machines["n3"].log = None
-    world.machines["n3"].looping = True
+    world.machines["n3"].looping = True  # systemd restarts its etcd again and again
     if not has_run:
-        world.history.remove("n3")
+        world.history.remove("n3")  # n3 has never had data
     operator.start()
     assert world.machines["n3"].running != has_run
 
