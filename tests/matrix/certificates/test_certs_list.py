@@ -39,7 +39,7 @@ def test_every_certificate_is_accounted_for(lab3: Lab) -> None:
     check_without_store(lab3)
     execute(lab3.node("n3"), "systemctl stop ssh")
     done = drive.run(lab3, "certs", "-o", "json", "--metrics", str(lab3.state / "certs.prom"))
-    assert done.code == 3, done
+    assert done.code == 3, done  # exit 3: no access
     assert_faults_reported(done.json())
     unreachable_rows = [
         row for row in done.json()["certificates"] if row["node"] == "n3" and row["place"] != "laptop"
@@ -53,6 +53,7 @@ def assert_all_places_agree(lab: Lab) -> None:
     report = drive.document(lab, "certs")
     assert report["verdict"] == "ok"
     assert report["unreachable"] == {}
+    # Three nodes, each with three certificates in the store, three on its disk, and two on its ports.
     assert len(report["certificates"]) == 3 * (3 + 3 + 2)
     assert {row["mode"] for row in report["certificates"] if row["place"] == "disk"} == {"0640"}
     by_place = {(row["node"], row["role"], row["place"]): row for row in report["certificates"]}
@@ -90,14 +91,14 @@ def check_monitoring(lab: Lab) -> None:
     expiry_times = re.findall(
         r"^etcdctl_remote_certificate_not_after_timestamp_seconds\{.*\} (\d+)$", text, re.M
     )
-    assert len(expiry_times) == 24
+    assert len(expiry_times) == 24  # eight certificates for each of three nodes
     assert set(re.findall(r"^etcdctl_remote_certificate_ok\{.*\} (\d)$", text, re.M)) == {"1"}
     expiring = drive.run(lab, "certs", "--fail-within", "400d")
     assert (expiring.code, "fails: n1 (server" in expiring.out) == (1, True), expiring
     wrong_usage = drive.run(
         lab, "certs", "--fail-within", "soon", "--metrics", str(lab.state / "none" / "x.prom")
     )
-    assert wrong_usage.code == 2, wrong_usage
+    assert wrong_usage.code == 2, wrong_usage  # exit 2: wrong usage
     assert "'soon' is not a duration" in wrong_usage.err
     assert "there is no directory" in wrong_usage.err
 

@@ -47,7 +47,7 @@ def test_debug_log_from_deploy_to_destroy_has_no_secret(lab_factory, tmp_path, r
     drive.name_only(lab, "n1")
     drive.edit(lab, settings="{client-cert-auth: false}")  # so that our own tasks use a password too
     web = {"kind": "gateway", "hosts": ["n1"], "prefix": "/app/", "reload": f"true {RELOAD_PASSWORD}"}
-    clients.declare(lab, True, web=web)
+    clients.declare(lab, True, web=web)  # `True` turns auth on
 
     recorder.run("deploy", *consent)
     passwords = [clients.read(lab, n1, "web", "password")]
@@ -79,6 +79,7 @@ def test_debug_log_from_deploy_to_destroy_has_no_secret(lab_factory, tmp_path, r
     )
     assert not keys.shown_in(log.encode())
     assert len(set(passwords)) == 2
+    # The same search must find each password once it is added to the log.
     assert all(keys.shown_in(f"{log} {password}".encode()) for password in passwords), "the search is blind"
 
     assert_names_all_work(log)

@@ -59,6 +59,7 @@ def test_expired_leaves_are_renewed_without_restarting_running_members(lab3: Lab
     generation = store.load()
     assert generation is not None
     short_lived = replace(cluster, pki=replace(cluster.pki, leaf_days=1))
+    # Leaves that were issued five days ago, for one day.
     store.save(renew_leaves(generation, short_lived, datetime.now(UTC) - timedelta(days=5), Due(force=True)))
     install_by_hand(lab3, store)
     stopped = lab3.nodes[1]
@@ -94,7 +95,7 @@ def test_expired_ca_is_replaced_on_busy_hosts_after_confirming_the_cluster_name(
     assert advice.startswith("the CA has expired")
     assert "`rotate-certs`" in advice
     done = drive.run(lab3, "rotate-certs", "-y")
-    assert done.code == 2, done
+    assert done.code == 2, done  # exit 2: not confirmed
     assert drive.pids(lab3) == pids
     with faults.busy(lab3.nodes):
         done = drive.must(lab3, "rotate-certs", "--confirm", lab3.name)
@@ -123,6 +124,7 @@ def test_missing_or_swapped_certificate_files_are_repaired(lab3: Lab) -> None:
     drive.assert_line(done, "n3", "server.crt is not the one that was issued")
     drive.must(lab3, "health")
     after = drive.certificates(lab3)
+    # Only n3's wrong certificate was replaced. n1 and n2 lacked only keys.
     assert drive.changed_paths(
         {name: str(serial) for name, serial in before.items()},
         {name: str(serial) for name, serial in after.items()},

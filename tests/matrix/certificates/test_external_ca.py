@@ -53,9 +53,9 @@ def test_cluster_runs_on_certificates_signed_by_an_external_command(
     extra_keys = f", command: [{commands[0]}], peer_command: [{commands[1]}]"
     drive.edit(lab, pki=external_pki(authority, peer_authority, extra_keys))
     plan = drive.run(lab, "plan")
-    assert plan.code == 5, plan
+    assert plan.code == 5, plan  # exit 5: there are changes to make
     assert f"to be signed externally, by {commands[0]}: n1-server, n1-peer, n1-client" in plan.out
-    assert not (tmp_path / "log").exists()
+    assert not (tmp_path / "log").exists()  # the signing command logs each call there
     unconfirmed = drive.run(lab, "deploy")
     assert (unconfirmed.code, "--yes" in unconfirmed.err) == (2, True), unconfirmed
     assert not (tmp_path / "log").exists(), "nobody agreed"
@@ -219,7 +219,7 @@ def test_encrypted_ca_keys_are_opened_only_to_sign_and_survive_a_backup(lab1: La
         assert (unconfirmed.code, consent_flag in unconfirmed.err) == (2, True), unconfirmed
         assert "the CA key is encrypted" in unconfirmed.out + unconfirmed.err
     done = drive.run(lab, "rotate-certs", "--force", "-y", "--confirm", lab.name)
-    assert done.code == 2, done
+    assert done.code == 2, done  # exit 2: wrong usage
     assert f"the identity {identity} cannot be read" in done.err
     assert served_certificates(lab) == before
     backup = tmp_path / "store.age"

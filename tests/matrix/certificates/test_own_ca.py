@@ -108,6 +108,7 @@ def issue_each_kind(lab: Lab, programs: Path, folder: Path) -> None:
         assert list(usages) == [ExtendedKeyUsageOID.CLIENT_AUTH]
         openssl.openssl("verify", "-purpose", "sslclient", "-CAfile", folder / "their-ca.crt", path)
         if kind == "prometheus":
+            # Two ports of three nodes.
             assert [scrape(node, path, port) for node in lab.nodes for port in (2379, 2381)] == [200] * 6
         else:
             assert authorities.etcdctl(programs, lab, out, path.stem, "put", kind, "1").strip() == "OK"
@@ -144,6 +145,7 @@ def revoke_former_peer_certificate(lab: Lab, folder: Path) -> None:
     assert "verified on n1, n2, n3" in done.err
     current = {node: authorities.copy_peer_credentials(lab, node, folder / node.name) for node in (n1, n2)}
     for member in lab.nodes:
+        # 0 means that the connection failed.
         assert authorities.peer_status_from(lab, n2, member, former) == 0
         assert {
             authorities.peer_status_from(lab, node, member, files) for node, files in current.items()
@@ -160,7 +162,7 @@ def check_older_store_is_refused(lab: Lab, backup: Path) -> None:
     with drive.untouched(lab, "/var/lib/etcd"):
         for words in (("plan",), ("deploy", "-y"), ("rotate-certs", "--force", "-y")):
             done = drive.run(lab, *words)
-            assert done.code == 4, done
+            assert done.code == 4, done  # exit 4: refused
             drive.assert_line(done, "old copy", "revocations were changed by", "nothing was changed")
             assert "`certs.restore --from FILE`" in done.err
     shutil.rmtree(certs / lab.name)

@@ -46,9 +46,9 @@ def test_ca_replacement_does_not_restart_or_demote_the_primary(
     with postgres.serving(base, yaml.safe_load(issued["patroni"])["etcd3"]) as database:
         start_time = database.ask("select pg_postmaster_start_time()")
         advised_tasks = []
-        for _ in range(2):
+        for _ in range(2):  # the replacement pauses twice, each time for one command
             stopped = drive.run(lab3, *REPLACE)
-            assert stopped.code == 4, stopped
+            assert stopped.code == 4, stopped  # exit 4: refused
             before = drive.certificates(lab3), drive.start_counts(lab3)
             again = drive.run(lab3, *REPLACE)
             assert (again.code, again.err.splitlines()[-1]) == (4, stopped.err.splitlines()[-1]), again
@@ -56,10 +56,10 @@ def test_ca_replacement_does_not_restart_or_demote_the_primary(
             advised_tasks += run_advised_commands(lab3, again)
         assert advised_tasks == ["certs.export", "certs.issue"]
         drive.must(lab3, *REPLACE)
-        time.sleep(postgres.TTL + 10)
+        time.sleep(postgres.TTL + 10)  # long enough for Patroni's leader key to expire
         assert database.ask("select pg_is_in_recovery()") == "False"
         assert database.ask("select pg_postmaster_start_time()") == start_time
         assert "demot" not in database.log, database.log
-        assert database.longest_gap < 2, postgres.summary(database)
+        assert database.longest_gap < 2, postgres.summary(database)  # seconds
         record_property(SUMMARY_LINE, f"PostgreSQL: {postgres.summary(database)}")
     drive.assert_converged(lab3)

@@ -24,6 +24,7 @@ def test_patroni_section_has_a_login_only_while_auth_is_enabled(
     issue = ("certs.issue", "--kind", "patroni")
     export = ("certs.export", "--name", "patroni", "--out", str(tmp_path / "out"))
 
+    # Returns the login's keys in Patroni's section, and whether a note says that the state of auth is unknown.
     def login(*words: str) -> tuple[set[str], bool]:
         document = drive.document(lab, *words)
         keys = set(yaml.safe_load(document["patroni"])["etcd3"]) & {"username", "password"}

@@ -24,7 +24,7 @@ def test_peer_ca_is_replaced_alone_and_can_be_rolled_back(
     former_files = authorities.copy_peer_credentials(lab3, lab3.nodes[1], tmp_path / "old")
     drive.must(lab3, "certs.backup", "--out", str(older), "--passphrase", "env:BACKUP_PHRASE")
     authorities.replace_ca(lab3, "peer")
-    assert peer_statuses(lab3, former_files) == {0}
+    assert peer_statuses(lab3, former_files) == {0}  # 0 means that the connection failed
     check_older_store_is_refused(lab3, older)
     roll_back(lab3, former_files)
     for node in lab3.nodes:
@@ -44,7 +44,7 @@ def check_older_store_is_refused(lab: Lab, backup: Path) -> None:
     with drive.untouched(lab, "/var/lib/etcd"):
         for words in (("deploy", "-y"), ("rotate-certs", "--force", "-y"), ("rotate-certs", "--ca", "-y")):
             done = drive.run(lab, *words)
-            assert done.code == 4, done
+            assert done.code == 4, done  # exit 4: refused
             drive.assert_line(done, "old copy", "the CAs")
             drive.assert_line(done, "replace it with the newer one")
     (certs / lab.name).rename(certs / "older")
@@ -53,7 +53,7 @@ def check_older_store_is_refused(lab: Lab, backup: Path) -> None:
 
 
 def roll_back(lab: Lab, former_files: Files) -> None:
-    """Roll back one phase, with one restart each. The task warns that the removed CA is trusted again."""
+    """Roll back one phase, which restarts each member once. The task warns that the removed CA is trusted again."""
     starts = drive.start_counts(lab)
     done = drive.must(lab, "rotate-certs", "--back", "-y")
     drive.assert_line(

@@ -74,10 +74,11 @@ def test_revoked_application_is_refused_and_other_clients_are_not(
     snippet = yaml.safe_load(exported["kubeadm"])["etcd"]["external"]
     assert snippet["endpoints"] == [f"https://{node.address}:2379" for node in lab3.nodes]
     completed = run_printed_etcdctl(release, operator)
+    # One line for each member.
     assert (completed.returncode, len(completed.stdout.splitlines())) == (0, 3), completed
 
     drive.must(lab3, "certs.issue", "--name", "app", "--out", str(out))
-    app = operator.replace("operator.", "app.")
+    app = operator.replace("operator.", "app.")  # the same command with the files of `app`
     assert members_accept(lab3, release, app) == {True}
     older = shutil.copytree(store_path(lab3), tmp_path / "older", symlinks=True)
     before = drive.pids(lab3)
@@ -119,7 +120,7 @@ def revoke_by_serial(lab3: Lab, release: Path, out: Path, operator: str) -> None
     assert members_accept(lab3, release, operator) == {True}
     revoke_unknown = ("certs.revoke", "--serial", f"serial={UNKNOWN_SERIAL}", "-y")
     refused = drive.run(lab3, *revoke_unknown)
-    assert refused.code == 2, refused
+    assert refused.code == 2, refused  # exit 2: not confirmed
     drive.assert_line(refused, "error: ", "no certificate with this serial is known")
     drive.assert_line(refused, f"to confirm, give --confirm {lab3.name}")
     before = drive.pids(lab3)
@@ -128,6 +129,7 @@ def revoke_by_serial(lab3: Lab, release: Path, out: Path, operator: str) -> None
     assert "verified on n1, n2, n3" in done.err
     assert "also includes the changes of `deploy`" not in done.out + done.err
     after = drive.pids(lab3)
+    # A certificate of unknown origin is revoked for peers too, and the first list of a CA needs a restart.
     assert all(after[name] not in (0, before[name]) for name in before), "the first list for peers"
     for node in lab3.nodes:
         mode = execute(node, 'stat -Lc "%a %U" "$1"', f"{drive.PKI}/ca.crl").split()
@@ -169,7 +171,7 @@ def check_repeated_and_refused_revocations(lab3: Lab) -> None:
 def test_etcd_3_4_refuses_a_revoked_certificate(
     lab_factory: drive.Factory, programs: Release, tmp_path: Path
 ) -> None:
-    """etcd 3.4 ignores revocation lists only on a listener that we never open."""
+    """etcd 3.4 ignores revocation lists on one kind of listener, but our unit never opens such a listener."""
     lab = lab_factory(1, version="3.4.23")
     drive.deploy(lab)
     drive.must(lab, "certs.issue", "--name", "app", "--out", str(tmp_path))

@@ -59,7 +59,7 @@ def test_no_private_key_appears_in_arguments_output_or_leftover_files(
         ("certs.backup", "--out", copy, *passphrase),
         ("certs.restore", "--from", copy, *passphrase),
     )
-    keys = secrets.Keys.below()
+    keys = secrets.Keys.below()  # an empty set, to which each run adds
     outputs = []
     with recording_arguments(node) as arguments:
         for words in runs:
