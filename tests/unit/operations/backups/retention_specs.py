@@ -6,7 +6,7 @@ from pathlib import Path
 
 from etcdctl_remote.desired.inventory.model import BackupSpec, ClusterSpec, KeepSpec, Version
 
-KEEP_ONE = KeepSpec(1, 0, 0, 0, 0)
+KEEP_ONE = KeepSpec(1, 0, 0, 0, 0)  # the last one, and no hourly, daily, weekly or monthly ones
 
 
 def retention_spec(keep: KeepSpec = KEEP_ONE) -> ClusterSpec:

@@ -26,9 +26,11 @@ from tests.simulation.fake_hosts import ReplaySession, cluster_spec
 from tests.unit.backups.manifests import NOW, backup_with_keys, store, with_signing_key
 from tests.unit.plan.clusters import Voter, cluster_state
 
+# A Baseline is a cluster ID, a revision that a task has seen, and the name of its backup, if it has one.
 GOOD = Baseline(1, 288, "good", accepted=True)
-EMPTY = Baseline(1, 7, "empty", fell_from=288)
-OBSERVED_FALL = Baseline(1, 7, fell_from=288)
+EMPTY = Baseline(1, 7, "empty", fell_from=288)  # a backup taken after the fall
+OBSERVED_FALL = Baseline(1, 7, fell_from=288)  # the fall was seen, but no backup was taken
+# Each case: the baselines, the revision now, and Fall(revision reached, revision now, last good backup) or None.
 CASES = {
     "nothing is known": ([], 1, None),
     "an idle cluster": ([GOOD], 288, None),
@@ -64,7 +66,7 @@ def test_a_revision_is_judged_by_the_baselines_since_the_last_accepted_one(basel
 
 
 def test_a_folder_without_a_journal_learns_of_a_fall_from_the_manifests(cluster, tmp_path):
-    good = backup_with_keys(195, 288, hours_ago=2)
+    good = backup_with_keys(195, 288, hours_ago=2)  # 195 keys at revision 288
     for backup in (good, backup_with_keys(4, 7, hours_ago=1, fell_from=288)):
         store(Folder(tmp_path / "backups"), backup)
     assert find_fall(local_baselines(cluster), good.cluster_id, 500) == Fall(288, 500, good.name)
@@ -75,7 +77,7 @@ def test_a_colleagues_later_backup_ends_the_fall_unless_it_may_be_forged(cluster
     Journal(beside(cluster.source), lambda: NOW - timedelta(hours=2))(EMPTY)
     store(Folder(tmp_path / "backups"), backup_with_keys(4, 8, hours_ago=1, cluster_id=1))
     if forged:
-        with_signing_key(tmp_path / "certs/demo")
+        with_signing_key(tmp_path / "certs/demo")  # with a key, an unsigned backup may be forged
     assert bool(find_fall(local_baselines(cluster), 1, 8)) is forged
 
 
@@ -88,6 +90,7 @@ def test_the_journals_order_counts_when_the_clock_was_set_back(cluster):
 def test_a_backup_without_a_quorum_proves_its_revision_only_if_it_is_a_database_file(cluster):
     backup = backup_with_keys(195, 288, hours_ago=1, agreement=Agreement(Confirmation.UNCONFIRMED, ("n1",)))
     assert baseline_of(cluster, backup) is None
+    # Without a quorum, the backup of an attached cluster is a member's database file.
     assert baseline_of(replace(cluster, managed=False), backup) == Baseline(
         backup.cluster_id, 288, backup.name
     )
@@ -106,7 +109,7 @@ def state_at_revision(revision):
 
 
 def observe_revisions(cluster, baselines, first, *later):
-    """Observe these revisions as `status` does, and return its warnings."""
+    """Observe revision `first` as `status` does, and return its warnings. A second look then sees `later`."""
     warnings = []
     ui = UserInterface(warn=warnings.append)
     session = ReplaySession(cluster, Fleet({}), None, ui, states=map(state_at_revision, later))

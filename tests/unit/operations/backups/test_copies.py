@@ -177,7 +177,7 @@ def test_long_list_of_skipped_backups_is_shortened(
     put_signed_backup(stores[0], manifest(), signer)
     forged = [
         put_backup(stores[0], manifest(NOW + hours * HOUR, drilled=False))
-        for hours in range(1, MAX_SHOWN + 4)
+        for hours in range(1, MAX_SHOWN + 4)  # three more than are shown
     ]
     summary, *messages = fetch_backup(cluster, *stores).notes
     assert summary == "3 more: `backup.list` shows them all"
@@ -202,7 +202,7 @@ def test_copy_larger_than_its_manifest_says_is_skipped(
     signed = put_signed_backup(stores[0], manifest(), signer)
     put_signed_backup(stores[1], manifest(), signer)
     with (stores[0].path / signed.name).open("r+b") as file:
-        file.truncate(1 << 40)
+        file.truncate(1 << 40)  # a sparse file of 1 TiB
     fetched = fetch_backup(cluster, *stores)
     assert fetched.path.read_bytes() == snapshot_bytes(signed)
     assert f"is larger than expected: more than {signed.size} B were received" in fetched.notes[0]
@@ -249,6 +249,7 @@ def test_future_dated_backup_is_latest_only_if_the_journal_records_it(
 
 
 @pytest.mark.parametrize("order", [1, -1], ids=["signed first", "signed last"])
+# A backup with `fell_from` was taken after the cluster had lost data, so `latest` skips it.
 @pytest.mark.parametrize("flaw", [{"drills": ()}, {"fell_from": 900}], ids=["undrilled", "fallen"])
 def test_an_unsigned_manifest_does_not_make_a_signed_backup_count(cluster, signer, stores, order, flaw):
     good = put_signed_backup(stores[0], manifest(NOW - HOUR), signer)

@@ -24,7 +24,8 @@ def rescuer(tmp_path, monkeypatch):
 
 
 def test_status_reads_nothing_of_a_healthy_cluster_and_only_the_logs_of_a_stopped_one(rescuer):
-    rescuer.back_up(3)
+    rescuer.back_up(3)  # a backup of 3 writes; a CURRENT member has 8, a STALE one 4
+    # `copies` is the ranking, if one was made; `sent` is what the hosts have sent, a `log` or all `files`.
     assert (rescuer.status().copies, rescuer.world.sent) == (None, [])
     rescuer.apply_fates(STALE, CURRENT, CURRENT)
     assert (rescuer.status().copies, rescuer.world.sent) == (None, ["log"] * 3)
@@ -59,7 +60,7 @@ def test_recover_does_not_choose_between_a_member_and_a_later_backup_of_another_
 @pytest.mark.parametrize(("stored", "best", "sent"), [(5, "n2:moved-aside.1", ["files"]), (7, "latest", [])])
 def test_a_moved_aside_folder_is_examined_only_if_it_is_the_last_written_copy(rescuer, stored, best, sent):
     rescuer.back_up(stored)
-    rescuer.world.kept["n2", "1"] = "", list(WRITES[:6])
+    rescuer.world.kept["n2", "1"] = "", list(WRITES[:6])  # moved-aside.1 on n2, with 6 writes
     rescuer.apply_fates(EMPTIED, EMPTIED, EMPTIED)
     assert rescuer.advised_command().startswith(f"restore --from {best}")
     assert rescuer.world.sent == sent

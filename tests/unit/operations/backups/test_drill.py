@@ -38,7 +38,7 @@ class Member:
         answer = next(self.answers)
         if isinstance(answer, Problem):
             raise answer
-        header = {"revision": answer.revision + 50}
+        header = {"revision": answer.revision + 50}  # the member has taken writes since the snapshot
         hash_kv = {"header": header, "hash": answer.hash, "compact_revision": answer.compacted}
         self.keys = answer.keys
         return command_result(json.dumps([{"HashKV": hash_kv}]))
@@ -101,7 +101,7 @@ def test_drill_compacts_the_copy_when_the_cluster_compacts_meanwhile(
 ) -> None:
     restored, drill = compare(compacted_at(50), compacted_at(50))
     assert (drill.ok, drill.said) == (True, "")
-    assert fake_restore.compacted == [0, 50]
+    assert fake_restore.compacted == [0, 50]  # restored as it is, then again with the compaction
     assert restored.content == CONTENT
 
 

@@ -48,7 +48,7 @@ def test_latest_is_the_newest_that_could_be_restored(stores: tuple[Folder, Folde
     expected = put_backup(two, manifest(NOW - 2 * HOUR))
     put_backup(one, manifest(NOW - 4 * HOUR, drilled=False))
     put_backup(one, manifest(NOW, cluster="demo-eu"))
-    (one.path / put_backup(one, manifest(NOW - HOUR / 2)).name).unlink()
+    (one.path / put_backup(one, manifest(NOW - HOUR / 2)).name).unlink()  # leaves only its manifest
     fetched = fetch_latest(spool, one, two)
     assert (fetched.manifest, fetched.path.read_bytes()) == (expected, snapshot_bytes(expected))
     assert fetched.notes == ()
@@ -62,7 +62,7 @@ def test_latest_reports_skipped_backups_and_stores_that_may_be_newer(
     (one.path / manifest(NOW).name).touch()
     untried = put_backup(one, manifest(NOW + HOUR, drilled=None))
     (one.path / manifest(NOW - 2 * HOUR).name).touch()
-    two.path.touch()
+    two.path.touch()  # a file in place of the folder makes this store fail
     fetched = fetch_latest(spool, two, one)
     assert fetched.name == manifest(NOW - HOUR).name
     store_note, manifest_note, drill_note = fetched.notes
@@ -210,7 +210,7 @@ def test_damaged_certificate_archive_is_skipped_for_another_stores_copy(
     spec = replace(cluster_spec(), backup=BackupSpec(identity=tmp_path / "identity"))
     fetched = Fetcher(spec, (*stores, third), spool).take(backup.name, with_pki=True)
     assert fetched.pki
-    assert fetched.pki.read_bytes() == (third.path / backup.pki).read_bytes()
+    assert fetched.pki.read_bytes() == (third.path / backup.pki).read_bytes()  # the only intact pair
     assert fetched.path.read_bytes() == plain.read_bytes()
     pki_note, snapshot_note = fetched.notes
     assert f"cannot decrypt {backup.pki}" in pki_note

@@ -95,7 +95,7 @@ def test_future_dated_backup_does_not_count_for_the_age_check(tmp_path: Path) ->
     assert "newest drilled backup is 25 h old (maximum age: 24 h)" in text
     write_metrics(tmp_path / "x.prom", report)
     taken = int((NOW - 25 * HOUR).timestamp())
-    assert (tmp_path / "x.prom").read_text("utf-8").count(f"}} {taken}\n") == 2
+    assert (tmp_path / "x.prom").read_text("utf-8").count(f"}} {taken}\n") == 2  # newest, and newest drilled
     assert run_prune(folder).deleted == ()
 
 
@@ -126,7 +126,7 @@ def test_metrics_give_the_newest_backup_time_per_store_or_zero(five_backups: Fol
 def test_prune_deletes_old_backups_with_their_manifests_oldest_first(five_backups: Folder) -> None:
     events: list[Event] = []
     result = run_prune(five_backups, events=events)
-    gone = [manifest(NOW - hours * HOUR).name for hours in (4, 3, 1)]
+    gone = [manifest(NOW - hours * HOUR).name for hours in (4, 3, 1)]  # 0 is the newest, 2 the newest drilled
     assert [each.name for _, each in result.deleted] == gone
     assert [each.step for each in events if isinstance(each, StepDone)] == [f"delete {name}" for name in gone]
     remaining = {manifest(NOW - hours * HOUR).name for hours in (0, 2)}
@@ -149,6 +149,7 @@ def test_prune_deletes_nothing_without_confirmation(five_backups: Folder) -> Non
 
 @given(
     backups=st.lists(
+        # Whether its drill passed (None: it had none), whether it is damaged, and its number of keys.
         st.tuples(st.sampled_from([True, False, None]), st.booleans(), st.sampled_from([10, 1000])),
         max_size=7,
     ),
@@ -179,6 +180,7 @@ def test_prune_names_and_keeps_a_damaged_backup_and_still_deletes_old_ones(five_
         read_listings(retention_spec(), [five_backups], LATER, check_files=True)
     )
     assert warning.startswith(f"{five_backups.url}: keeping {damaged}: its file has changed")
+    # The backup of 3 hours ago stays too: it is now the newest drilled one that is intact.
     assert [each.name for _, each in run_prune(five_backups).deleted] == [
         manifest(NOW - hours * HOUR).name for hours in (4, 1)
     ]
@@ -216,7 +218,7 @@ def test_prune_continues_in_other_stores_when_a_delete_fails(five_backups: Folde
         store(locked, manifest(NOW - hours * HOUR))
     events: list[Event] = []
     result = run_prune(locked, five_backups, events=events)
-    assert len(result.deleted) == 3
+    assert len(result.deleted) == 3  # all in `five_backups`
     assert [str(problem) for problem in result.problems] == [
         f"{locked.url}: {manifest(NOW - 2 * HOUR).name} cannot be deleted"
     ]
@@ -237,7 +239,7 @@ def test_prune_leaves_a_manifest_whose_backup_is_missing(five_backups: Folder) -
 class InterruptingStore(Folder):
     """A store that interrupts the run after a number of deletions."""
 
-    left: int = 0
+    left: int = 0  # how many deletions still succeed
 
     def remove(self, name: str) -> None:
         if not self.left:
@@ -331,4 +333,4 @@ def test_unsigned_backups_stop_counting_once_a_signing_key_exists(tmp_path: Path
     assert ours.name not in BackupsView(report).text(plain).partition("cannot verify the origin")[2]
     result = prune(read_listings(spec, [folder], LATER), [folder], lambda: True, lambda event: None)
     assert ours.name not in {each.name for _, each in result.deleted}
-    assert len(result.deleted) == 4
+    assert len(result.deleted) == 4  # all but the newest of the five unsigned ones

@@ -22,7 +22,7 @@ from tests.simulation.damaged_cluster import STALE_WRITES, WRITES, Fate, WithFil
 from tests.simulation.disasters import WITHOUT_QUORUM, new_rescuer
 
 LATER = [f"later{number}" for number in range(6)]
-SERVING = [*WRITES[:STALE_WRITES], *LATER]
+SERVING = [*WRITES[:STALE_WRITES], *LATER]  # the keys of n1 and n2 after the later writes
 both_installations = pytest.mark.parametrize("rescuer", ["ours", "attached"], indirect=True)
 
 
@@ -56,6 +56,7 @@ def status_while_stopped(rescuer):
         rescuer.world.start(name)
 
 
+# The ways in which a task can see the newer data of n3, and record it in the journal.
 SIGHTINGS = {
     "status": lambda rescuer: rescuer.status(),
     "start": lambda rescuer: expect_refusal(rescuer, "start"),
@@ -105,7 +106,7 @@ def test_a_member_that_was_only_stopped_is_started(rescuer, later):
     write(rescuer, later)
     assert rescuer.advised_command() == "start"
     rescuer.start()
-    assert rescuer.world.holds() == [[*WRITES, *later]] * 3
+    assert rescuer.world.holds() == [[*WRITES, *later]] * 3  # the keys in each host's data
 
 
 def test_a_large_database_is_not_downloaded_without_a_sign_of_a_loss(rescuer, monkeypatch):
@@ -133,7 +134,7 @@ def test_status_says_whether_both_sides_have_writes_after_the_members_have_stopp
 def test_a_plain_backup_keeps_the_advice_and_recover_warns_of_lost_writes(rescuer):
     rescuer.status()
     write(rescuer)
-    assert not rescuer.save_backup().manifest.counts
+    assert not rescuer.save_backup().manifest.counts  # so `latest` would skip it
     assert rescuer.advised_command() == "recover --node n3"
     assert "loses the writes that only n1 or n2 took" in rescuer.recover("n3").dangers[0]
     assert (rescuer.world.holds(), rescuer.advised_command()) == ([list(WRITES)] * 3, "")
@@ -210,7 +211,7 @@ def test_recover_does_not_choose_a_side_once_the_quorum_is_lost(rescuer):
 
 def test_a_member_that_systemd_has_started_is_unhealthy_even_at_the_same_revision(rescuer):
     rescuer.status()
-    write(rescuer, LATER[: len(WRITES) - STALE_WRITES])
+    write(rescuer, LATER[: len(WRITES) - STALE_WRITES])  # as many as n1 and n2 have lost
     rescuer.world.start("n3")
     assert [code_of(each.error) for each in rescuer.health().endpoints] == [None, None, "newer-data"]
     assert (rescuer.status().state, rescuer.advised_command()) == ("degraded", "recover --node n3")
@@ -218,7 +219,7 @@ def test_a_member_that_systemd_has_started_is_unhealthy_even_at_the_same_revisio
 
 def test_an_accepted_backup_ends_the_record_of_a_member_that_agrees_again(rescuer):
     rescuer.status()
-    write(rescuer, WRITES[STALE_WRITES:])
+    write(rescuer, WRITES[STALE_WRITES:])  # the very keys that n1 and n2 have lost
     rescuer.world.start("n3")
     rescuer.save_backup(accept=True)
     assert (rescuer.health().healthy, rescuer.status().state) == (True, "healthy")
@@ -295,6 +296,7 @@ def test_a_record_applies_only_to_the_data_that_was_seen(rescuer, other):
     state = session.observe()
     state = replace(state, hosts={**state.hosts, "n3": replace(state.hosts["n3"], log_id="1-1")})
     session.journal(
+        # The node, its cluster and member IDs, the ID of its log, its revision, and the time.
         replace(NewerMember("n3", *rescuer.world.ids("n3"), "1-1", 9, datetime.now(UTC)), **other)
     )
     assert list(newer_records(session.cluster, state)) == ([] if other else ["n3"])

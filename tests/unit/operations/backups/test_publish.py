@@ -34,7 +34,7 @@ def test_encryption_waits_for_the_drill_only_on_a_small_disk(
     monkeypatch.setattr(publish, "ROOM", room_for_drill)
     with snapshot.encrypting():
         pass
-    assert len(list(snapshot.path.parent.iterdir())) == files_after_drill
+    assert len(list(snapshot.path.parent.iterdir())) == files_after_drill  # 2 if it is encrypted already
     stored = snapshot.prepare_for_stores(manifest())
     sealed = snapshot.path.with_name(stored.name).read_bytes()
     assert stored.stored_sha256 == hashlib.sha256(sealed).hexdigest()
@@ -42,7 +42,7 @@ def test_encryption_waits_for_the_drill_only_on_a_small_disk(
 
 
 def test_an_interrupted_drill_ends_the_encryption(snapshot):
-    os.truncate(snapshot.path, 1 << 30)
+    os.truncate(snapshot.path, 1 << 30)  # so large that the encryption is still running
     with pytest.raises(KeyboardInterrupt), snapshot.encrypting():
         raise KeyboardInterrupt
     assert list(snapshot.path.parent.iterdir()) == [snapshot.path]

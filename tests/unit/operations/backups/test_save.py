@@ -334,6 +334,7 @@ def test_passphrase_protected_identity_is_refused(tmp_path: Path) -> None:
 def test_two_folders_on_one_disk_share_no_file(save, tmp_path):
     folders = [Folder(tmp_path / name) for name in ("first", "last")]
     name = save(*folders).manifest.name
+    # A store on the same disk can get a hard link to the download, but only one store may.
     assert [(folder.path / name).samefile(tmp_path / "run" / name) for folder in folders] == [False, True]
 
 

@@ -57,7 +57,7 @@ def observe_schedule(desired: DesiredState, world: ClusterWorld, at: datetime = 
     for name, machine in world.machines.items():
         script = machine.paths.get(cluster.paths.backup_script)
         installed = schedule.read((script.text or "") if script else "")
-        waits = schedule.UNITS[-1] in machine.paths
+        waits = schedule.UNITS[-1] in machine.paths  # whether its timer is active
         reports[name] = OnNode(
             name, installed, waits, backups=(manifest(AT),) if taken and name == max(world.machines) else ()
         )
@@ -96,7 +96,7 @@ def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path)
     for cut in range(plan_schedule(desired, deployed_world(desired)).changes):
         world = deployed_world(desired)
-        world.budget = cut
+        world.budget = cut  # kills the run after this many steps
         with pytest.raises(Crash):
             run(plan_schedule(desired, world), world)
         world.budget = None
@@ -106,7 +106,7 @@ def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path) -> None:
 
 def test_options_that_are_not_given_keep_their_values(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path)
-    world = scheduled_world(desired, ScheduleRequest(HOUR, 5))
+    world = scheduled_world(desired, ScheduleRequest(HOUR, 5))  # every hour, and keep 5
     assert not plan_schedule(desired, world)
     run(plan_schedule(desired, world, ScheduleRequest(max_size=1 << 30)), world)
     assert installed_schedules(desired, world) == {Schedule(("n1", "n2", "n3"), HOUR, 5, max_size=1 << 30)}
@@ -128,7 +128,7 @@ def test_a_script_of_a_former_release_is_replaced(tmp_path: Path) -> None:
     world = scheduled_world(desired, ScheduleRequest(HOUR, 5))
     for name in world.machines:
         script = schedule.files(desired.cluster, Schedule(("n1", "n2", "n3"), HOUR, 5), name)[0]
-        former = script.data.decode().replace(f"name={name}\n", "")
+        former = script.data.decode().replace(f"name={name}\n", "")  # as a former release wrote it
         world.write_files(name, [replace(script, content=former.encode())])
     changes = plan_schedule(desired, world)
     assert [str(step) for stage in changes.stages for step in stage.steps] == [
@@ -281,7 +281,7 @@ def test_cron_line_uses_absolute_quoted_paths(tmp_path: Path) -> None:
     )
     encrypted = replace(cluster, backup=replace(cluster.backup, encrypt=("age1…",)))
     assert "--with-pki" not in cron(encrypted, Path("x")), "no certificates lie there"
-    policies = {48: "3", 24: "*/12", 7: "*/3", 1: "*"}
+    policies = {48: "3", 24: "*/12", 7: "*/3", 1: "*"}  # `max_age` in hours, and cron's hour field
     for hours, hour_field in policies.items():
         line = cron(replace(cluster, backup=replace(cluster.backup, max_age=hours * HOUR)), Path("x"))
         assert line.startswith(f"48 {hour_field} * * * {{ x backup ")

@@ -1,4 +1,4 @@
-"""Backups, journals and stores of releases before signing still work. Their backups are reported as unverified.
+"""Files of releases that did not sign backups yet still work. Their backups are reported as unverified.
 
 `data/unsigned.*` was written by such a release, with a snapshot of 544 bytes; only names and dates were changed.
 """

@@ -184,4 +184,4 @@ def test_result_is_not_recorded_if_the_manifest_changes_during_verify(
     drill(backup.content)
     (verified,) = verify(fake_session(), [ChangingStore(folder.path)], tmp_path).backups
     assert verified.problem == "its manifest changed during the check; run the task again"
-    assert len(read_listing(folder, "demo").manifests[0].drills) == 2
+    assert len(read_listing(folder, "demo").manifests[0].drills) == 2  # the original and `drill()`'s

@@ -24,6 +24,7 @@ from tests.unit.backups.manifests import NOW, manifest, store
 from tests.unit.operations.backups.backup_files import put_backup
 from tests.unit.operations.backups.retention_specs import KEEP_ONE, retention_spec
 
+# For each field of a manifest, a value that is invalid.
 DAMAGED = {
     "taken_at": "2026-12-20T10:15:00",
     "size": "24",
@@ -80,7 +81,7 @@ def test_damaged_manifest_is_reported_and_skipped_by_all_backup_tasks(
 
 
 def test_latest_follows_the_journal_when_dates_and_revisions_disagree(tmp_path: Path) -> None:
-    """The laptop's clock was two hours ahead when the older one was taken. Without the journal, the operator must choose."""
+    """The clock was two hours ahead when the older backup was taken. Without the journal, the operator must choose."""
     folder = Folder(tmp_path / "backups")
     older = manifest(NOW)
     newer = manifest(NOW - timedelta(hours=1))
