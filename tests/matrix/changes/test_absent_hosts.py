@@ -25,6 +25,7 @@ STATUS_SECONDS = 15
 
 
 def kill_after(lab, hosts, step, *words):
+    # CUT kills the run once `hosts` have done the step. With "all-but-n1", n1 never begins the step's stage.
     done = drive.run(lab, hosts, step, "after", *words, "--confirm", lab.name, program=CUT)
     assert done.code == KILLED, done
 
@@ -45,6 +46,7 @@ def test_a_host_that_missed_the_end_of_an_undo_is_one_member_to_replace(lab3):
     """The absent host is n1, because tasks ask it first."""
     n1, n2, _ = lab3.nodes
     drive.shorten_connect_timeout(lab3)
+    # `True` turns auth on.
     clients.declare(lab3, True, web={"kind": "gateway", "hosts": ["n2"], "prefix": "/app/"})
     drive.deploy(lab3)
     endpoints = clients.read(lab3, n2, "web", "endpoints")
@@ -64,6 +66,7 @@ def test_a_host_that_missed_the_end_of_an_undo_is_one_member_to_replace(lab3):
     drive.assert_line(started, "n1 is not started", "`replace-node --name n1")
     assert follow(lab3) == ["replace-node --name n1"]
     assert common_values(lab3.nodes, "original", "since") == ("yes", "yes")
+    # The undo has ended, so a second one is refused.
     assert drive.run(lab3, *UNDO, "--confirm", lab3.name).code == 4
     print(f"status took {status_seconds:.1f} s, and start {start_seconds:.1f} s")
     assert max(status_seconds, start_seconds) < STATUS_SECONDS
@@ -89,6 +92,7 @@ def test_a_restore_that_start_gave_up_does_not_return_with_a_host(lab3):
     drive.assert_converged(lab3)
 
 
+# `former` is a released version of our program.
 @pytest.mark.parametrize("former", released.since("0.6.0"), indirect=True)
 def test_a_restore_that_a_release_gave_up_does_not_return_with_a_host(lab3, former):
     n1, _, n3 = lab3.nodes

@@ -1,6 +1,6 @@
 """Kill a rolling change in the middle of a step. The next run completes, and no write is lost.
 
-The fault matrix kills it right after each step.
+This file kills it while a step runs. The fault matrix (`faults/`) kills it right after each step.
 """
 
 from __future__ import annotations
@@ -29,10 +29,10 @@ def test_rolling_change_killed_in_any_step_is_finished_by_a_rerun(lab3: Lab) -> 
     drive.edit(lab3, settings="{heartbeat-interval: 101}")
     drive.deploy(lab3)
     first_host_cuts = [cut for cut in cuts(last_run(lab3), "during") if cut.host == lab3.nodes[0].name]
-    assert len(first_host_cuts) == 3
+    assert len(first_host_cuts) == 3  # the first host has three steps
 
     def check(cut: Cut) -> None:
-        interval = 102 + first_host_cuts.index(cut)
+        interval = 102 + first_host_cuts.index(cut)  # a new value for each kill point
         drive.edit(lab3, settings=f"{{heartbeat-interval: {interval}}}")
         before = drive.start_counts(lab3)
         kill_deploy_at(lab3, cut)

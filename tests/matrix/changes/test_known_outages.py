@@ -146,6 +146,7 @@ def lab(deployed: Lab, release: Release, tmp_path: Path) -> Iterator[Lab]:
 
 def with_bug(gate: str, mistake: str = "nothing") -> tuple[str, ...]:
     """Return the program with an injected bug, `gated` or `ungated`, and with a high priority."""
+    # `[:-2]` drops `-c` and its code, and leaves Python with its priority.
     return *drive.HIGH_PRIORITY[:-2], "-m", "tests.cluster.injected_bugs", gate, mistake
 
 
@@ -157,7 +158,7 @@ def test_gate_refuses_a_restart_that_would_stop_writes(
     with incident.fault(lab):
         with clients.writing(lab, tmp_path, retry=True) as gated:
             done = drive.run(lab, *RESTART, *incident.nodes, program=with_bug("gated", incident.mistake))
-        assert done.code == 4, done
+        assert done.code == 4, done  # exit 4: refused
         assert incident.refusal in done.err, done
         assert max(client.longest_gap for client in gated.values()) < OUTAGE_SECONDS, clients.summary(gated)
         assert drive.start_counts(lab)["n1"] == before["n1"]
@@ -203,7 +204,10 @@ def test_host_is_not_wiped_while_its_member_is_still_listed(lab: Lab) -> None:
 def test_stopped_learner_is_not_promoted(
     lab_for_module: Callable[[Shape, str], Lab], release: Release
 ) -> None:
-    """Row 7: etcd checks only the learner's log. With the gate it stays a learner; without it, one of two voters is dead."""
+    """Row 7: etcd promotes a learner whose log is current, even if it has stopped.
+
+    With the gate, n2 stays a learner. Without the gate, one of two voters is dead.
+    """
     release(NEWEST)
     pair = lab_for_module(Shape(2), NEWEST)
     alone = replace(pair, nodes=pair.nodes[:1])

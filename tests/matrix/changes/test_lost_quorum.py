@@ -26,7 +26,7 @@ def lose_quorum(lab: Lab) -> None:
     """`deploy` refuses and names `start`."""
     each(lab.nodes[1:], lambda node: execute(node, "systemctl stop etcd"))
     with drive.untouched(lab, "/var/lib/etcd/"):
-        drive.assert_fails(lab, 4, "lost its quorum", "→ run `start`")
+        drive.assert_fails(lab, 4, "lost its quorum", "→ run `start`")  # exit 4: refused
         assert "there is no quorum" in drive.must(lab, "status").out
     drive.must(lab, "start", "-y")
     assert_serves(lab)
@@ -53,7 +53,7 @@ def cut_power(lab: Lab) -> None:
 def stop_and_destroy(lab: Lab) -> None:
     """`stop` and `destroy` need `--confirm`. A destroy keeps the data under another name."""
     for words in (("stop", "-y"), ("destroy", "-y")):
-        assert drive.run(lab, *words).code == 2
+        assert drive.run(lab, *words).code == 2  # exit 2: not confirmed
     drive.must(lab, "stop", "--confirm", lab.name)
     drive.must(lab, "start", "-y")
     assert_serves(lab)

@@ -53,7 +53,7 @@ def test_deploy_is_refused_without_the_original_certificates(lab: Lab, tmp_path:
     copy = tmp_path / "inventory.yaml"
     shutil.copy(lab.inventory, copy)
     with drive.untouched(lab, DATA):
-        done = drive.assert_fails(lab, 4, "nothing was changed", inventory=copy)
+        done = drive.assert_fails(lab, 4, "nothing was changed", inventory=copy)  # exit 4: refused
         drive.assert_line(done, "n1, n2, n3 are members", "no CA on this computer")
         drive.assert_line(
             done, "`certs.restore --from-hosts`", f"certs/{lab.name}", "put it back. Only if there is no copy"
@@ -107,7 +107,7 @@ def test_changed_host_key_is_refused_with_both_fingerprints(lab: Lab) -> None:
     )
     execute(node, "ssh-keygen -q -A && systemctl restart ssh")
     try:
-        done = drive.assert_fails(lab, 3, "has changed", "ssh-keygen -R")
+        done = drive.assert_fails(lab, 3, "has changed", "ssh-keygen -R")  # exit 3: no access
         drive.assert_line(done, "n2", before, _fingerprint(node, "ecdsa"), f"{lab.known_hosts}:")
         (command,) = re.findall(r"`(ssh-keygen -lf \S+)` on the host's console", done.err)
         assert _fingerprint(node, "ecdsa") in execute(node, command)
@@ -158,6 +158,7 @@ def test_lost_quorum_is_reported_and_fixed_by_start(lab: Lab) -> None:
             drive.assert_line(done, f"{node.name}:", "inactive")
         assert "there is no quorum" in drive.must(lab, "status").out
     assert _health_by_node(lab) == {"n1": False, "n2": False, "n3": False}
+    # Also make sudo fail on n1. `start` must leave n1 out, and start the other two.
     unhealthy = lab.nodes[0]
     sudo = "/usr/local/sbin/sudo"
     execute(unhealthy, f"printf '#!/bin/sh\\nexit 1\\n' >{sudo} && chmod 755 {sudo}")

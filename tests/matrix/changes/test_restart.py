@@ -31,6 +31,7 @@ def test_rolling_restart_loses_no_write_and_can_be_rerun_after_a_kill(lab3: Lab)
 
     before = drive.pids(lab3)
     first = str(steps.index("restart etcd"))
+    # CUT kills the run right after the first restart.
     assert drive.run(lab3, "any", first, "after", "restart", "-y", program=CUT).code == KILLED
     after_kill = drive.pids(lab3)
     assert len(restarted_nodes(before, after_kill)) == 1
@@ -44,7 +45,7 @@ def test_may_and_restart_refuse_while_another_member_is_down(lab3: Lab) -> None:
     allowed = drive.document(lab3, "may", "--act", "restart", "--node", "n1")
     assert (allowed["answer"], [member["counts"] for member in allowed["members"]]) == ("yes", [True] * 3)
     needs_confirmation = drive.run(lab3, "may", "--act", "stop", "--node", "n1", "-o", "json")
-    assert (needs_confirmation.code, needs_confirmation.json()["answer"]) == (4, "confirm")
+    assert (needs_confirmation.code, needs_confirmation.json()["answer"]) == (4, "confirm")  # exit 4: refused
     execute(n2, "systemctl stop etcd")
     while_down = drive.run(lab3, "may", "--act", "restart", "--node", "n1", "-o", "json")
     assert while_down.code == 4
@@ -96,5 +97,5 @@ def _assert_closed_peer_port_is_refused(lab: Lab, node: LabNode) -> None:
 )
 def test_bad_input_exits_2_with_a_hint(lab3: Lab, words: tuple[str, ...], message: str) -> None:
     done = drive.run(lab3, *words)
-    assert done.code == 2, done
+    assert done.code == 2, done  # exit 2: wrong usage
     assert message in done.err

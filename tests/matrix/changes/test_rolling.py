@@ -50,7 +50,7 @@ def outages(lab: Lab, since: float) -> list[Outage]:
 def planned_restarts(lab: Lab, diff_line: str) -> list[str]:
     """Return the order in which the plan restarts members, and assert that each one's diff has this line."""
     plan = drive.run(lab, "plan", "-o", "json")
-    assert plan.code == 5
+    assert plan.code == 5  # exit 5: there are changes to make
     stages = [stage["steps"] for stage in plan.json()["stages"]]
     restarts = restarts_in(plan.json()["stages"])
     for host in restarts:
@@ -68,7 +68,7 @@ def planned_restarts(lab: Lab, diff_line: str) -> list[str]:
 def core_limit(node: LabNode) -> str:
     """Return the core file limit of the running etcd."""
     limits = execute(node, 'grep "core file" "/proc/$(systemctl show -P MainPID etcd)/limits"')
-    return limits.split()[4]
+    return limits.split()[4]  # the soft limit
 
 
 def assert_restarted_one_by_one(lab: Lab, since: float) -> None:
@@ -83,7 +83,7 @@ def assert_bad_unit_options_are_refused(lab: Lab) -> None:
     """Every option that systemd would ignore is reported for every node, and nothing changes."""
     drive.edit(lab, service="{MemoryMax: lots, Foo: 1}")
     with drive.untouched(lab, "/var/lib/etcd"):
-        done = drive.assert_fails(lab, 4, "fix it under `service`", "nothing was changed")
+        done = drive.assert_fails(lab, 4, "fix it under `service`", "nothing was changed")  # exit 4: refused
     for node in lab.nodes:
         drive.assert_line(
             done,
@@ -118,7 +118,7 @@ def test_a_setting_is_changed_one_member_at_a_time(lab3: Lab) -> None:
     assert drive.start_counts(lab3) == {name: count + 1 for name, count in starts.items()}
     assert_restarted_one_by_one(lab3, since)
     assert client.acknowledged > 10
-    assert client.longest_gap < 10
+    assert client.longest_gap < 10  # seconds
     assert canaries.last_report(lab3)["lost"] == 0
     canaries.assert_cleaned_up(lab3)
     for node in lab3.nodes:
@@ -147,7 +147,7 @@ def assert_bad_settings_are_refused(lab: Lab) -> None:
 
 
 def test_flags_that_were_edited_by_hand_are_undone_one_member_at_a_time(lab3: Lab) -> None:
-    """The old process has our digest too, and must not be mistaken for the restarted one."""
+    """The edited unit still has our digest, so the old process has it too. It must not be mistaken for the new one."""
     saved_cluster.restore(lab3)
     for node in lab3.nodes:
         execute(node, "sed -i s/--pre-vote=true/--pre-vote=false/ /etc/systemd/system/etcd.service")
@@ -223,11 +223,13 @@ def test_canary_reports_a_lossless_restart_and_detects_a_fault(lab3: Lab) -> Non
     history = elections(lab3, since)
     assert history.followers == ("n1", "n2", "n3"), "nobody restarts while it leads"
     assert report["leader_changes"] == len(history.terms), history
+    # There was exactly one leadership transfer, unless a busy machine has caused an election.
     assert len(history.handed) == 1 or history.without_transfer, history
     for name, seconds in downtimes.items():
         assert seconds - canaries.DETECTION_DELAY < report["stops"][name] < seconds + 2, (report, downtimes)
     assert done.json()["canary"]["longest_gap"] == report["longest_gap"]
     canaries.assert_cleaned_up(lab3)
+    # Restart up to twice more, until the longest gap is within two election timeouts.
     gaps = [report["longest_gap"]]
     while gaps[-1] > 2 * report["election_timeout"]:
         assert len(gaps) < 3, gaps
@@ -239,6 +241,7 @@ def test_canary_reports_a_lossless_restart_and_detects_a_fault(lab3: Lab) -> Non
     earlier_runs = len(runs(read(beside(lab3.inventory))))
     process = drive.start(lab3, "restart", "-y", "--node", follower.name, "--again")
     drive.await_event(lab3, process, "step", "restart etcd", runs=earlier_runs)
+    # The real fault: freeze the leader for 2.5 s while the follower restarts.
     execute(
         next(node for node in lab3.nodes if node.name == leader),
         "systemctl kill -s STOP etcd; sleep 2.5; systemctl kill -s CONT etcd",

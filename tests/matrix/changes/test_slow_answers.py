@@ -52,6 +52,7 @@ def test_deploy_does_not_restart_a_member_that_its_plan_left_alone(lab3):
     process = drive.start(lab3, "deploy", "-y")
     drive.await_event(lab3, process, "stage", runs=runs)
     dropin = "/etc/systemd/system/etcd.service.d"
+    # n2 gets a drop-in after the plan was confirmed. That needs a restart, which the plan does not have.
     execute(n2, r'mkdir -p "$1"; printf "[Service]\nNice=1\n" >"$1/nice.conf"', dropin)
     done = drive.finish(process)
     assert (done.code, drive.pids(lab3)["n2"]) == (1, pid), done
@@ -65,6 +66,7 @@ def test_adopt_waits_for_an_adopted_member_that_falls_silent_during_the_run(lab3
     with installed(lab3, installer, tmp_path):
         adopting.write_inventory(lab3)
         step = f"move the old {installer.unit} aside, and restart etcd from our unit"
+        # CUT kills the run after this step, when the first member has been taken over.
         assert drive.run(lab3, "all", step, "after", "adopt", "-y", program=CUT).code == KILLED
         until(lambda: "ours" in adopting.managers(lab3, installer))
         adopted = lab3.nodes[adopting.managers(lab3, installer).index("ours")]
