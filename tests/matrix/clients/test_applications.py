@@ -46,6 +46,7 @@ def test_applications_last_through_every_task(lab_factory, release, record_prope
         def task(*words, before=lambda: None):
             since = time.time()
             before()
+            # #3118 is in the plan's warning that Patroni may demote its primary when a member of etcd 3.4 stops.
             needs_pause = words[0] in RESTARTING and "#3118" in drive.must(lab, *words, "-n").out
             with applications.patroni_paused(host) if needs_pause else nullcontext():
                 done = drive.must(lab, *words)
@@ -56,8 +57,9 @@ def test_applications_last_through_every_task(lab_factory, release, record_prope
             )
             return done
 
-        clients.declare(lab, True, **applications.inventory_clients(host))
+        clients.declare(lab, True, **applications.inventory_clients(host))  # `True` asks for auth
         task("deploy", "-y")
+        # With the newest programs auth is on now. With Debian's, only Patroni's user is checked.
         assert clients.auth_state(lab.nodes[0])[0] if newest else "pg" in clients.users(lab.nodes[0])
         task("rotate-certs", "--force", "-y")
         task("rotate-certs", "--ca", "-y")

@@ -28,12 +28,12 @@ def test_auth_waits_for_undeclared_clients_and_can_be_turned_off_again(lab3):
     drive.must(lab3, "backup.schedule", "-y")
     execute(n1, "etcdctl.sh user add theirs:secret")
     execute(n2, "systemd-run -q -u etcd-watcher /usr/local/bin/etcdctl.sh watch x")
-    clients.declare(lab3, True, **DECLARED)
+    clients.declare(lab3, True, **DECLARED)  # `True` turns auth on
     until(lambda: f"{n2.address} is connected" in drive.run(lab3, "plan").out)
-    assert drive.run(lab3, "deploy", "-y").code == 2
+    assert drive.run(lab3, "deploy", "-y").code == 2  # exit 2: not confirmed
     done = drive.must(lab3, "deploy", "--confirm", lab3.name)
     assert "did not create stay as they are: theirs" in done.err
-    state = clients.auth_state(n1)
+    state = clients.auth_state(n1)  # whether auth is on, and its revision
     assert (state[0], "jwt" in execute(n1, "systemctl cat etcd")) == (True, True)
     assert "nothing to do" in drive.deploy(lab3).out
     clients.assert_canary_ran(drive.must(lab3, "restart", "-y"))
@@ -46,7 +46,7 @@ def test_auth_waits_for_undeclared_clients_and_can_be_turned_off_again(lab3):
         ("rotate-certs", "--force", "-y"),
     ):
         drive.must(lab3, *words)
-    assert clients.auth_state(n1) == state
+    assert clients.auth_state(n1) == state  # no task has changed a user or a role
     assert_scheduled_backup_works(lab3)
 
     rotate_passwords(lab3)
@@ -60,7 +60,7 @@ def rotate_passwords(lab):
     old = clients.read(lab, n1, "pg", "password")
     drive.must(lab, "rotate-certs", "--passwords", "-y")
     username, password = (clients.read(lab, n1, "pg", name) for name in ("username", "password"))
-    assert (username, password != old) == ("pg@2", True)
+    assert (username, password != old) == ("pg@2", True)  # a new password comes with a new user
     assert clients.ask(lab, n1, "pg", "put", "/service/a", "1") == "OK"
     assert "pg" not in clients.users(n1)
 
@@ -81,7 +81,7 @@ def narrow_access_and_turn_auth_off(lab):
     drive.deploy(lab)
     assert "permission denied" in clients.ask(lab, n1, "app", "get", "/other/a")
     assert clients.users(n1) == ["app", "etcdctl-n1", "etcdctl-n2", "etcdctl-n3", "root", "theirs"]
-    clients.declare(lab, None, app=DECLARED["app"])
+    clients.declare(lab, None, app=DECLARED["app"])  # with `auth` unset, auth and its users stay as they are
     drive.assert_converged(lab)
     clients.declare(lab, False, app=DECLARED["app"])
     drive.deploy(lab)
@@ -94,7 +94,7 @@ def narrow_access_and_turn_auth_off(lab):
 
 
 def assert_scheduled_backup_works(lab):
-    """The backup runs as etcd's user, which cannot read the key."""
+    """The scheduled backup runs as etcd's user, which cannot read our key. No copy of that key may stay in /run."""
     script = "rm -f /var/backups/etcd-*/*; systemctl start etcd-backup; ls /var/backups/etcd-*/ /run"
     listing = "".join(each(lab.nodes, lambda node: execute(node, script)))
     assert (".db" in listing, "backup-key" in listing) == (True, False), listing
@@ -148,7 +148,7 @@ def test_an_old_store_never_takes_a_password_away(lab_factory, tmp_path):
     assert [path.name for path in store.glob("passwords*")] == ["passwords.key.age"]
     shutil.copy(store / "passwords.key.age", tmp_path)
     assert drive.run(lab, "rotate-certs", "--passwords", "-y", env=env).code == 0
-    shutil.copy(tmp_path / "passwords.key.age", store)
+    shutil.copy(tmp_path / "passwords.key.age", store)  # the store has the old passwords again
     done = drive.run(lab, "rotate-certs", "-y", env=env)
     assert (done.code, "does not accept its password" in done.err) == (1, True), done
     assert clients.ask(lab, node, "pg", "put", "/service/a", "1") == "OK"
@@ -172,7 +172,7 @@ def test_after_a_failed_reload_the_printed_task_finishes_auth_and_new_passwords(
     assert clients.auth_state(node)[0]
     execute(node, "touch /run/etcd-broken")
     assert drive.run(lab, "rotate-certs", "--passwords", "-y").code == 1
-    assert {"pg", "pg@2"} <= set(clients.users(node))
+    assert {"pg", "pg@2"} <= set(clients.users(node))  # the old user stays until the client has reloaded
     execute(node, "rm /run/etcd-broken")
     drive.must(lab, "rotate-certs", "-y")
     assert {"pg", "pg@2"} & set(clients.users(node)) == {"pg@2"}

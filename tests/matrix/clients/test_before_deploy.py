@@ -35,7 +35,7 @@ def test_check_finds_what_would_leave_a_client_out(lab_factory):
 
     execute(node, "groupadd postgres")
     write(node, "/usr/local/bin/patroni", b"#!/bin/sh\necho patroni 3.0.2\n", 0o755)
-    clients.declare(lab, True, pg=pg | {"group": "postgres"})
+    clients.declare(lab, True, pg=pg | {"group": "postgres"})  # `True` turns auth on
     code, output = check_clients(lab)
     assert (code, "pass db pg: " in output, "warn db Patroni 3.0.2 " in output) == (0, True, True), output
 

@@ -20,6 +20,7 @@ def reload_counts(*nodes):
 
 def verdicts_on_disk(lab):
     rows = drive.run(lab, "certs", "-o", "json").json()["certificates"]
+    # A client's files have the place `disk@HOST`.
     return {f"{row['node']} {row['place']}": row["verdict"] for row in rows if "@" in row["place"]}
 
 
@@ -37,10 +38,11 @@ def test_a_failed_reload_stops_only_that_client_and_is_repeated_by_the_next_run(
         "typo@n1 is left out: there is no group no-such-group"
         in drive.run(lab3, "deploy", "--confirm", lab3.name).err
     )
-    assert reload_counts(n2, n3) == [0, 0]
+    assert reload_counts(n2, n3) == [0, 0]  # a client's first files need no reload
     execute(n1, "groupadd no-such-group")
     execute(n2, "touch /run/etcd-broken")
     done = drive.run(lab3, "rotate-certs", "--force", "-y")
+    # The reload failed on host a, so host b was not reloaded.
     assert (done.code, reload_counts(n2, n3)) == (1, [1, 0]), done
     drive.assert_line(done, "web@a", "`clients.web.reload` failed")
     assert (lab3.state / "copied.crt").read_text().startswith("-----BEGIN CERTIFICATE")
@@ -79,7 +81,7 @@ def test_a_new_ca_waits_for_a_host_that_is_away(lab_factory):
     execute(away, "systemctl start ssh")
     drive.must(lab, "rotate-certs", "--ca", "-y")
     assert drive.served_certificate(n1, 2379).issuer != old_issuer
-    assert clients.read(lab, away, "app", "ca.crt").count("BEGIN") == 1
+    assert clients.read(lab, away, "app", "ca.crt").count("BEGIN") == 1  # the old CA is gone
     assert clients.ask(lab, n1, "app", "put", "a", "2") == "OK"
     drive.assert_converged(lab)
 
@@ -101,7 +103,8 @@ def test_a_run_killed_after_any_step_of_the_clients_is_finished_by_the_next(lab3
     drive.must(lab3, *words)
     app = {"hosts": {"a": n2.address, "b": n1.address}, "prefix": "/app/", "reload": RECORD_RELOAD}
     clients.declare(lab3, auth=True, app=app)
-    assert kill_until_done(lab3, *words) >= 4
+    assert kill_until_done(lab3, *words) >= 4  # at least one kill for each step
+    # CUT kills the run after the first step on the client's host a.
     assert drive.run(lab3, "a", "0", "after", "rotate-certs", "--force", "-y", program=CUT).code == KILLED
     assert kill_until_done(lab3, "rotate-certs", "-y") >= 2
     assert (reload_counts(n1, n2), set(verdicts_on_disk(lab3).values())) == ([1, 1], {"ok"})

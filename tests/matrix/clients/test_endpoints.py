@@ -17,7 +17,7 @@ def test_the_last_old_endpoint_stays_until_the_client_is_reloaded(lab3):
     drive.deploy(lab3)
     drive.edit(lab3, ports="{client: 2479}")
     upgrade = drive.run(lab3, "upgrade", "--to", "3.7.5", "-n")
-    assert (upgrade.code, "has new client endpoints" in upgrade.err) == (4, True), upgrade
+    assert (upgrade.code, "has new client endpoints" in upgrade.err) == (4, True), upgrade  # exit 4: refused
     refused = drive.run(lab3, "deploy", "-y")
     assert (refused.code, "app knows no endpoint that stays" in refused.err) == (2, True), refused
 
@@ -25,6 +25,7 @@ def test_the_last_old_endpoint_stays_until_the_client_is_reloaded(lab3):
     for _ in range(2):
         stopped = drive.run(lab3, "deploy", "-y")
         assert (stopped.code, "keeps its endpoint" in stopped.err) == (1, True), stopped
+        # One member still has the old port, because the client's reload has failed.
         assert sum(bool(execute(node, "ss -Hltn sport = :2379")) for node in lab3.nodes) == 1
     execute(host, "touch /run/may-reload")
     drive.must(lab3, "deploy", "-y")

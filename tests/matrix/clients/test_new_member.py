@@ -30,10 +30,10 @@ def test_clients_get_their_files_and_keep_their_access(lab_factory):
             "access": "read",
         },
     }
-    clients.declare(lab, True, **declared)
+    clients.declare(lab, True, **declared)  # `True` turns auth on
     drive.deploy(lab)
     drive.assert_converged(lab)
-    assert clients.auth_state(n1)[0]
+    assert clients.auth_state(n1)[0]  # auth is on
     assert clients.ask(lab, n1, "app", "put", "/app/a", "1") == "OK"
     assert "permission denied" in clients.ask(lab, n1, "app", "put", "/service/a", "1")
     assert execute(n1, f"stat -L -c '%a %U:%G' {drive.PKI}/etcdctl.key") == "600 root:root\n"
@@ -45,9 +45,9 @@ def test_clients_get_their_files_and_keep_their_access(lab_factory):
     drive.name_only(lab, "n1", "n2")
     assert "app gets the new endpoints" in drive.must(lab, "add-node", "-y").err
     assert clients.read(lab, n2, "pg", "endpoints") == f"https://{n1.address}:2379,https://{n2.address}:2379"
-    assert execute(n1, "cat /run/reloads") == "x\n"
+    assert execute(n1, "cat /run/reloads") == "x\n"  # `app` was reloaded exactly once
 
-    drive.must(lab, "restore", "--from", "latest", "--confirm", lab.name)  # older than n2
+    drive.must(lab, "restore", "--from", "latest", "--confirm", lab.name)  # from before n2 was a member
     assert clients.users(n2) == ["app", "etcdctl-n1", "etcdctl-n2", "pg", "root"]
     assert clients.ask(lab, n1, "app", "get", "/app/a") == "1"
     assert clients.ask(lab, n2, "pg", "get", "/service/a") == ""

@@ -1,4 +1,4 @@
-"""Data that is moved back unchanged must not name a former primary. These tests write Patroni's keys themselves."""
+"""Old data that is moved back by a rename must not make Patroni promote a former primary. No real Patroni runs here."""
 
 from __future__ import annotations
 
@@ -28,13 +28,14 @@ def test_undo_of_a_destroy_is_refused_and_the_advised_restore_has_no_leader_key(
     write_leader(lab3, "pg1")
     drive.put(first, "/app", "old")
     drive.must(lab3, "destroy", *confirm)
+    # The name of the moved data ends with its date, in 15 characters.
     date = execute(first, "ls -d /var/lib/etcd.* /var/lib/etcd/moved* 2>/dev/null || true").strip()[-15:]
     drive.deploy(lab3)
     write_leader(lab3, "pg2")
     drive.must(lab3, "destroy", *confirm)
 
     done = drive.run(lab3, "destroy", "--undo", "--date", date, *confirm)
-    assert (done.code, HARM in done.err) == (4, True), done
+    assert (done.code, HARM in done.err) == (4, True), done  # exit 4: refused
 
     (copy,) = re.findall(r"`restore --from (n\d:\S+)`", done.err)
     drive.must(lab3, "restore", "--from", copy, *confirm)
@@ -47,9 +48,10 @@ def test_undo_by_renames_is_refused_while_etcd_is_down(lab3):
     write_leader(lab3, "pg1")
     damaged_value.put(lab3)
     drive.must(lab3, "backup")
+    # If the old data differs between the members and has no majority, the undo can only rename it back.
     damaged_value.damage(lab3.node("n1"))
     drive.must(lab3, "restore", "--from", "latest", *confirm)
-    execute(lab3.node("n3"), "rm /var/lib/etcd/moved-aside.*/member/snap/db")  # leaves one against one
+    execute(lab3.node("n3"), "rm /var/lib/etcd/moved-aside.*/member/snap/db")  # leaves n1 against n2
     write_leader(lab3, "pg2")
     drive.must(lab3, "stop", *confirm)
 

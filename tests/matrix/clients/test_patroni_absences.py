@@ -35,6 +35,8 @@ def test_patroni_is_resumed_although_the_host_of_another_client_is_down(lab_fact
         drive.deploy(lab)
         drive.must(lab, "backup")
         faults.power_off(host)
+        # `keeping` asserts that pg1 is the primary afterwards, with all rows. `running=False` lets PostgreSQL stop
+        # meanwhile.
         with pair.keeping("pg1", running=False):
             done = drive.run(lab, *RESTORE, "--confirm", lab.name)
         assert done.code == 1, done
@@ -55,6 +57,7 @@ def test_an_outdated_folder_shows_the_pause_of_a_killed_restore(lab_factory, pro
         drive.must(lab, "rotate-certs", "--passwords", "-y")
         with pair.keeping("pg1", running=False):
             words = (*RESTORE, "--confirm", lab.name)
+            # CUT kills the run once all hosts have done this step.
             killed = drive.run(lab, "all", "record * that the data is in place", "after", *words, program=CUT)
             assert killed.code == KILLED, killed
             assert {"restore-unfinished", "patroni-paused", "store-outdated"} <= set(advice_codes(outdated))

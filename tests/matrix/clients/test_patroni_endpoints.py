@@ -15,7 +15,7 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled, pytest.mark.alone, 
 def move_leader_to_patronis_member(lab, pair):
     """Move etcd's leadership to the member that the primary's Patroni uses.
 
-    The leader restarts last, so no earlier failure makes Patroni read the member list again.
+    The leader restarts last. So Patroni sees no earlier failure, which would make it read the member list again.
     """
     address = re.findall(r"Selected new etcd server https://(.*):", pair.members["pg1"].log)[-1]
     drive.must(
@@ -25,6 +25,7 @@ def move_leader_to_patronis_member(lab, pair):
 
 @pytest.fixture
 def second_addresses(lab3):
+    # n1 gets the last octet 121, n2 gets 122, and so on.
     new = {node: f"{node.address.rpartition('.')[0]}.12{node.name[1]}" for node in lab3.nodes}
     for node, address in new.items():
         execute(node, 'ip addr add "$1/24" dev eth0', address)
@@ -37,7 +38,7 @@ def test_a_new_client_port(lab3, programs):
     with patroni_pair.deployed(lab3, programs, declared=True, auth=True) as pair:
         move_leader_to_patronis_member(lab3, pair)
         drive.edit(lab3, ports="{client: 2479}")
-        with pair.keeping("pg1"):
+        with pair.keeping("pg1"):  # asserts that pg1 stays the primary, and never stops
             drive.must(lab3, "deploy", "-y")
         drive.assert_converged(lab3)
 
@@ -64,7 +65,7 @@ def test_a_single_member_gets_a_new_port_with_the_printed_commands(lab3, program
     with patroni_pair.deployed(lab3, programs, declared=True) as pair, pair.keeping("pg1"):
         drive.edit(lab3, ports="{client: 2479}")
         refused = drive.run(lab3, "deploy", "-y")
-        assert refused.code == 2, refused
+        assert refused.code == 2, refused  # exit 2: not confirmed
         pause, listing, resume = dict.fromkeys(re.findall(r"`patronictl ([^`]+)`", refused.err))
         pair.patronictl(pause)
         drive.must(lab3, "deploy", "--confirm", lab3.name)

@@ -23,8 +23,8 @@ def test_start_after_a_restore_that_was_killed_after_the_swap(lab3, programs):
     with patroni_pair.deployed(lab3, programs, declared=True) as pair:
         drive.must(lab3, "backup")
         pair.switch_over("pg2")
-        pair.lag("pg2")
-        with pair.keeping("pg2"):
+        pair.lag("pg2")  # pg2 commits rows that the replica pg1 does not get
+        with pair.keeping("pg2"):  # asserts that pg2 stays the primary, with all rows
             kill_after(lab3, SWAP, restore)
             pair.until(lambda: "DCS is not accessible" in pair.members["pg2"].log)
             pair.commit("pg2", "create table without_etcd ()")
@@ -33,7 +33,7 @@ def test_start_after_a_restore_that_was_killed_after_the_swap(lab3, programs):
         with pair.keeping("pg2"):  # the data from before the restore has our pause
             drive.must(lab3, "restore", "--undo", "--confirm", lab3.name)
 
-        with pair.keeping("pg2", running=False):
+        with pair.keeping("pg2", running=False):  # PostgreSQL may stop meanwhile
             drive.must(lab3, "stop", "--confirm", lab3.name)
             pair.until(lambda: pair.primaries == [])
             kill_after(lab3, SWAP, restore)

@@ -30,8 +30,8 @@ def test_a_running_primary_lasts_through_a_restore_and_its_undo(lab_factory, pro
         drive.must(lab, "backup")
         pair.switch_over("pg2")
         pair.patronictl("edit-config --force -s primary_start_timeout=77")
-        pair.lag("pg2")
-        with pair.keeping("pg2"):
+        pair.lag("pg2")  # pg2 commits rows that the replica pg1 does not get
+        with pair.keeping("pg2"):  # asserts that pg2 stays the primary, with all rows
             restored = run_confirmed(lab, *RESTORE)
         assert pair.config == {**PATIENT, "primary_start_timeout": 77}
         pair.switch_over("pg1")
@@ -48,8 +48,9 @@ def test_start_lets_patroni_in_after_a_killed_restore_of_older_passwords(lab3, p
     with patroni_pair.deployed(lab3, programs, declared=True, auth=True, pace=PATIENT) as pair:
         drive.must(lab3, "backup")
         drive.must(lab3, "rotate-certs", "--passwords", "-y")
-        with pair.keeping("pg1", running=False):
+        with pair.keeping("pg1", running=False):  # PostgreSQL may stop meanwhile
             words = (*RESTORE, "--confirm", lab3.name)
+            # CUT kills the run after this step, when the new data is in place and no member runs.
             killed = drive.run(lab3, "all", "write /etc/etcd/identity", "after", *words, program=CUT)
             assert killed.code == KILLED, killed
             drive.must(lab3, "start", "-y")
@@ -69,7 +70,7 @@ def test_a_primary_that_demoted_itself_comes_back_on_blank_hosts(lab3, programs)
             run_confirmed(lab3, "destroy")
             pair.until(lambda: pair.primaries == [])
             done = drive.must(lab3, "destroy", "--undo", "-y")
-        assert "3 keys with a lease" in done.out + done.err
+        assert "3 keys with a lease" in done.out + done.err  # the leader key and two members' keys
         assert "pg2 becomes the primary" in done.out + done.err
 
 
@@ -113,6 +114,7 @@ def test_without_its_primary_patroni_stays_paused_and_the_printed_commands_help(
 def test_an_old_request_for_a_failover_does_not_come_back(lab3, programs):
     with patroni_pair.deployed(lab3, programs, declared=False, pace=PATIENT) as pair:
         pair.switch_over("pg2")
+        # Find the revision at which the first switchover wrote its request.
         history = "timeout 2 etcdctl.sh watch --rev 1 /service/sql/failover -w fields | grep -m 1 ModRevision"
         revision = execute(lab3.nodes[0], history).split()[-1]
         pair.switch_over("pg1")

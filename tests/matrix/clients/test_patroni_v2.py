@@ -29,10 +29,11 @@ def test_the_primary_is_kept(lab_factory, programs, tmp_path):
     ):
         config = pair.config
         adopting.write_inventory(lab)
+        # #3118 is in the warning that Patroni may demote its primary when a member of etcd 3.4 stops.
         assert "#3118" in drive.must(lab, "adopt", "-y").err
         adopting.edit(lab, release={"archive": releases.pattern()})
         done = drive.run(lab, *upgrade, "--confirm", lab.name)
-        assert done.code == 4, done
+        assert done.code == 4, done  # exit 4: refused
         assert [
             words for words in ("still write", "/members/pg1", "`etcd3:`") if words not in done.err
         ] == [], done

@@ -73,11 +73,12 @@ def test_the_secrets_of_a_compromised_host_fail_after_the_manuals_steps(lab_fact
     key, login = (execute(lab.node("n3"), f"cat {drive.PKI}/{name}.key") for name in ("token", "login"))
     user, password = login.strip().split(":")
     claims = json.loads(base64.urlsafe_b64decode(log_in(lab, user, password).split(".")[1] + "=="))
-    assert 7000 < claims["exp"] - time.time() <= 7200
+    assert 7000 < claims["exp"] - time.time() <= 7200  # seconds: the `auth-token-ttl` from above
     assert forged_token_gives_root(lab, key)
 
     drive.name_only(lab, "n1", "n2", "n3", "n4")
     drive.must(lab, "replace-node", "--name", "n3", "--with", "n4", "-y")
+    # CUT kills the run after its fifth step.
     killed = drive.run(lab, "any", "4", "after", "rotate-certs", "--ca", "-y", program=CUT)
     assert killed.code == KILLED, killed
     clients.assert_canary_ran(drive.must(lab, "rotate-certs", "--ca", "-y"))

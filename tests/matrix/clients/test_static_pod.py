@@ -1,4 +1,4 @@
-"""kubeadm's API server under a real kubelet, set up from the files of 0.3.0."""
+"""kubeadm's API server under a real kubelet, set up from the client files that our release 0.3.0 delivered."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ def test_a_static_pod_follows_new_certificates_cas_and_endpoints(lab, former):
     kubelet.start(node, files)
     first_process = kubelet.api_server(node)
     drive.must(lab, "rotate-certs", "--force", *confirm, program=compatibility.program(former))
-    assert not pod_has_the_files()
+    assert not pod_has_the_files()  # after a renewal by 0.3.0, the pod still sees the old files
 
     for words in (["deploy"], ["rotate-certs", "--force"], ["rotate-certs", "--force"]):
         drive.must(lab, *words, *confirm)

@@ -34,13 +34,14 @@ def test_a_client_keeps_the_hosts_of_a_replaced_and_of_a_removed_node(lab_factor
 def test_status_says_that_an_old_password_still_works(lab_factory):
     lab = lab_factory(1)
     (node,) = lab.nodes
-    clients.declare(lab, True, web=WEB)
+    clients.declare(lab, True, web=WEB)  # `True` turns auth on
     drive.deploy(lab)
     old_login = f"web:{clients.read(lab, node, 'web', 'password')}"
 
     def put_with_old_password():
         return execute(node, 'etcdctl.sh --user "$1" put /app/a 1 2>&1 | tail -n 1', old_login).strip()
 
+    # CUT kills the run once the client has its new password, and before the old user is removed.
     killed = drive.run(
         lab, "all", "write /etc/etcd-clients/*", "after", "rotate-certs", "--passwords", "-y", program=CUT
     )
