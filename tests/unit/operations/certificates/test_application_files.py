@@ -20,7 +20,7 @@ from etcdctl_remote.pki.store import Store
 from tests.simulation.fake_hosts import cluster_spec
 
 NOW = datetime(2030, 5, 17, 12, tzinfo=UTC)
-POSTGRES = 54321
+POSTGRES = 54321  # the UID and GID of another user
 as_root = pytest.mark.skipif(os.geteuid() != 0, reason="only root can give files to others")
 
 
@@ -69,7 +69,7 @@ def test_reissued_key_keeps_the_owner_and_mode_of_the_old_key(
     assert (out / "patroni.key").read_bytes() != first
     keys = [access for listing in listings for name, access in listing.items() if "patroni.key" in name]
     assert len(keys) > 4
-    assert set(keys) == {before["patroni.key"]}
+    assert set(keys) == {before["patroni.key"]}  # at every sync, even for temporary files
 
 
 def test_first_issue_says_which_user_must_be_able_to_read_the_key(spec: ClusterSpec, tmp_path: Path) -> None:
@@ -124,7 +124,7 @@ def test_root_refuses_to_follow_another_users_symlink(spec: ClusterSpec, tmp_pat
             issue(spec, IssueOptions("app", out=str(folder)), NOW)
     assert not list(elsewhere.iterdir())
     issue(spec, IssueOptions("app", out=str(tmp_path / "mine")), NOW)
-    assert len(list(elsewhere.iterdir())) == 4
+    assert len(list(elsewhere.iterdir())) == 4  # root's own link is followed
     os.mkfifo(theirs / "app.key")
     with pytest.raises(Refused, match="already exists and was not issued here"):
         issue(spec, IssueOptions("app", out=str(theirs)), NOW)

@@ -63,7 +63,7 @@ def test_ca_replacement_waits_twice_for_applications_to_be_updated(
         (State.TRUST_BOTH, f"certs.export --name patroni --out {out}"),
         (State.NEW_LEAVES, f"certs.issue --name patroni --kind patroni --days 30 --out {out}"),
     ):
-        for _ in range(3):
+        for _ in range(3):  # a rerun gets no further until the application is updated
             assert advised_commands(deployment) == [command]
             assert ca_state(deployment) is reached
             assert mutual_trust(deployment, out, "patroni") == (True, True)
@@ -153,7 +153,7 @@ def test_confirmed_lockout_does_not_cover_an_application_that_appears_later(
     issue_certificate(deployment, tmp_path / "sql", kind="patroni")
     for folder in ("billing", "updated"):
         issue_certificate(deployment, tmp_path / folder, name="billing")
-    late = (tmp_path / "billing").rename(tmp_path / "away")
+    late = (tmp_path / "billing").rename(tmp_path / "away")  # hidden until the question is answered
     advised_commands(deployment)
     run_commands(deployment, f"certs.export --name billing --out {tmp_path / 'updated'}")
     with pytest.raises(Refused, match=r"would lock out .*billing"):
@@ -172,6 +172,7 @@ def test_confirm_continues_without_waiting_for_applications(
     with pytest.raises(UsageError, match="--confirm prod is not the cluster's name"):
         deployment.replace_ca(confirm="prod")
     plan = deployment.replace_ca(confirm="demo")
+    # One note for the lockout by state 2, and one for that by state 3.
     assert len([note for note in plan.notes if note.startswith("will be locked out: patroni (")]) == 2
     assert not any("this run stops" in note for note in plan.notes)
     assert ca_state(deployment) is None
@@ -265,7 +266,7 @@ def test_server_only_certificate_gets_the_new_cas_through_issue(
     command = f"certs.issue --name proxy --usage server --names proxy.example.org --out {tmp_path / 'proxy'}"
     assert advised_commands(deployment) == [command]
     run_commands(deployment, command)
-    assert advised_commands(deployment) == [command]
+    assert advised_commands(deployment) == [command]  # now for a certificate of the new CA
     assert ca_state(deployment) is State.NEW_LEAVES
 
 

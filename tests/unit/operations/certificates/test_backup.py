@@ -186,7 +186,7 @@ def test_a_restore_killed_anywhere_is_finished_by_the_next(
 ) -> None:
     out = save_backup(cluster, store, identity)
     backed_up = tree(store.root)
-    for change in itertools.count():
+    for change in itertools.count():  # the number of the rename before which the restore is killed
         store.save(store.prepare(cluster, NOW, Due(force=True)))
         present = tree(store.root)
 
@@ -202,7 +202,7 @@ def test_a_restore_killed_anywhere_is_finished_by_the_next(
         aside.rename(store.root.parent.parent / f"aside-{change}")
         if not os.WIFSIGNALED(status):
             break
-    assert change == 2
+    assert change == 2  # a restore renames twice, so the third run was not killed
 
 
 def test_non_age_file_is_refused_before_asking_for_a_passphrase(
@@ -238,7 +238,7 @@ def test_restoring_an_old_copy_keeps_the_backup_signing_key(
     old = save_backup(cluster, store, identity)
     signer = store.ensure_backup_signer()
     new = save_backup(cluster, store, identity, "new.age")
-    for change in (0, 1, 2):
+    for change in (0, 1, 2):  # killed before the first rename, before the second, and not at all
         store.save(store.prepare(cluster, NOW, Due(force=True)))
 
         def run_restore(at: datetime = NOW + timedelta(seconds=2 * change)) -> None:

@@ -16,7 +16,7 @@ SHORT = "leaf_days: 90, ca_days: 100"
 def expired_deployment(make_deployment: DeploymentFactory, pki: str = "") -> Deployment:
     """Return a cluster whose CAs expired 20 days ago. Its members still run, on their old connections."""
     deployment = make_deployment(born=days_ago(120), pki=", ".join(filter(None, (SHORT, pki))))
-    assert not deployment.world.observe().has_quorum
+    assert not deployment.world.observe().has_quorum  # as we see it: no new connection succeeds
     return deployment
 
 
@@ -49,7 +49,7 @@ def test_expired_ca_is_replaced_and_all_members_restart_together(
 
 def test_replacing_an_expired_ca_requires_the_cluster_name(make_deployment: DeploymentFactory) -> None:
     deployment = expired_deployment(make_deployment)
-    before = deployment.held.state_when_read
+    before = deployment.held.state_when_read  # changes whenever the store is written
     for confirm in ("", "prod"):
         with pytest.raises(UsageError):
             deployment.rotate(confirm=confirm)
@@ -77,14 +77,14 @@ def test_replacement_killed_at_any_step_can_be_finished(make_deployment: Deploym
     total = expired_deployment(make_deployment).rotate(dry_run=True).changes
     for cut in range(total):
         deployment = expired_deployment(make_deployment)
-        deployment.world.budget = cut
+        deployment.world.budget = cut  # kills the run after this many steps
         with pytest.raises(Crash):
             deployment.rotate(confirm="demo")
         new_cas = deployment.held.authorities
         deployment.world.budget = None
         if cut < total - 1:
             assert deployment.rotate(confirm="demo")
-        else:
+        else:  # only the last restart is missing
             with pytest.raises(Refused) as caught:
                 deployment.rotate(confirm="demo")
             assert caught.value.hint.startswith("run `rotate-certs --ca` to finish")

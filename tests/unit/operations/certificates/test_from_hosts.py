@@ -82,7 +82,7 @@ def test_one_ca_is_replaced_while_the_key_of_the_other_is_lost(make_deployment: 
 def test_store_lost_during_a_ca_replacement_is_rebuilt_and_replaceable(
     make_deployment: DeploymentFactory,
 ) -> None:
-    """Members trust two CAs, and the leaves are from the second. Both stay trusted, and both are replaced."""
+    """Members trust the old and the new CA, and use leaves of the new one. The rebuilt store trusts and replaces both."""
     deployment = make_deployment()
     deployment.replace_ca(pause="before-drop")
     lose_and_rebuild_store(deployment)
@@ -105,7 +105,7 @@ def test_ca_replacement_refuses_to_lock_out_unknown_applications(
         (State.TRUST_BOTH, "--confirm demo --pause-before-drop"),
         (State.NEW_LEAVES, "--confirm demo"),
     ):
-        for _ in range(2):
+        for _ in range(2):  # a rerun gets no further
             with pytest.raises(
                 Refused, match=r"would lock out every application (that does not trust|with a certificate)"
             ) as caught:

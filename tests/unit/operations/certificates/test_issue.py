@@ -175,7 +175,7 @@ def test_issue_warns_while_the_signing_ca_is_being_replaced(spec: ClusterSpec) -
         return [note.rpartition(", so ")[2] for note in issue(spec, IssueOptions("app"), NOW).notes]
 
     generation = store.prepare(spec, NOW)
-    store.save(rotation.trust_both(generation, spec, NOW, {"peer"}))
+    store.save(rotation.trust_both(generation, spec, NOW, {"peer"}))  # this CA signs no application
     assert notes_now() == []
     store.save(
         rotation.trust_both(
@@ -192,6 +192,7 @@ def test_root_name_gets_a_warning_and_validity_is_capped_by_the_ca(spec: Cluster
     generation = Store.beside(spec).load()
     assert generation is not None
     assert issuance.certificate.leaf.not_after == generation.authorities.client.not_after
+    # The first words of the two notes: "after `auth enable`, …" about root, and "valid only until …".
     assert [note.split()[0] for note in issuance.notes] == ["after", "valid"]
 
 
@@ -382,6 +383,7 @@ def test_export_never_writes_a_revoked_or_expired_certificate(spec: ClusterSpec,
         store.save(replace(generation, revocations=lists, issued=("revoked",)))
     with pytest.raises(Refused, match="expired, revoked"):
         export(spec, IssueOptions(out=str(tmp_path / "out"), name="app"), NOW)
+    # 0001 and 0002 are revoked, so the operator gets a new certificate. 400 days later, that one has expired.
     assert export(spec, IssueOptions(out=str(tmp_path / "out")), NOW).certificate.number == "0003"
     later = NOW + timedelta(days=400)
     assert export(spec, IssueOptions(out=str(tmp_path / "out")), later).certificate.number == "0004"

@@ -78,7 +78,7 @@ def test_unreachable_hosts_are_listed_with_their_reasons(folder: Path) -> None:
         assert report.unreachable["n3"] == "no route to host"
         assert {fault.fix for row in report.rows if row.node == "n3" for fault in row.faults} == {"is it up?"}
         assert ("disk", Validity.NOT_SEEN) in verdicts(report, "n2")
-        assert sum(row.place == "laptop" for row in report.rows) == 2 + 9
+        assert sum(row.place == "laptop" for row in report.rows) == 2 + 9  # 2 CAs, and 3 leaves a node
         assert report.deployed
 
 
@@ -110,6 +110,7 @@ def test_ca_replacement_in_progress_is_reported_with_its_state(folder: Path) -> 
     assert report.notes == (
         "a CA is being replaced (state 1 of 3, trust both CAs): run `rotate-certs --ca` to continue",
     )
+    # For clients and for peers: the old CA still signs, and the new one does not yet.
     assert [row.signs for row in report.rows if row.authority and row.place == "laptop"] == [True, False] * 2
     generation = store.load()
     assert generation

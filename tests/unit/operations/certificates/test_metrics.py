@@ -16,6 +16,7 @@ from etcdctl_remote.observed.certificates.report_rows import judge
 from etcdctl_remote.operations.certificates import metrics
 from tests.unit.observed.certificates.certificate_states import BORN, healthy_certificates, with_files
 
+# A sample has the form name{label="value",…} NUMBER.
 LINE = re.compile(r'([a-z_]+)\{((?:[a-z_]+="(?:[^"\\\n]|\\[\\"n])*",?)*)\} (-?\d+)')
 
 
@@ -55,7 +56,7 @@ def test_expiry_dates_are_exported_as_unix_timestamps() -> None:
         for (name, labels), value in values.items()
         if name.endswith("certificate_not_after_timestamp_seconds")
     }
-    assert len(expiry_dates) == 24
+    assert len(expiry_dates) == 24  # 3 nodes: 3 leaves each here and on disk, and 2 served
     assert set(expiry_dates.values()) == {int((BORN + timedelta(days=365)).timestamp())}
     assert sum('place="wire:2380"' in labels for labels in expiry_dates) == 3
     assert all(
@@ -73,6 +74,7 @@ def test_missing_certificate_sets_the_ok_metric_to_zero() -> None:
         labels for (name, labels), value in values.items() if name.endswith("certificate_ok") and value == 0
     ]
     assert bad == ['cluster="demo",node="n1",role="server",place="disk"']
+    # Of the usual 24 expiry dates, only that of the missing file is absent.
     assert len([name for name, _ in values if name.endswith("certificate_not_after_timestamp_seconds")]) == 23
 
 

@@ -48,7 +48,7 @@ def test_replacement_takes_two_rolling_restarts_and_none_for_leaves(
         deployment.shown.clear()
     plan = deployment.replace_ca(confirm="demo" if size == 1 else "")
     assert len(deployment.shown) == 1, "asked once"
-    for number, restarted in ((1, size), (2, 0), (3, size)):
+    for number, restarted in ((1, size), (2, 0), (3, size)):  # each state, and its restarts
         assert steps_of(number, plan).count("RestartEtcd") == restarted
     assert restarts_since(deployment, before) == dict.fromkeys(before, 2)
     new = deployment.held
@@ -56,7 +56,7 @@ def test_replacement_takes_two_rolling_restarts_and_none_for_leaves(
     assert new.ca_bundle == new.authorities.client.certificate != old.ca_bundle
     assert new.peer_ca_bundle == new.authorities.peer.certificate != old.peer_ca_bundle
     assert not old.authorities.client.has_signed(new.leaf("n1", Kind.SERVER).certificate)
-    assert deployment.world.strangers == []
+    assert deployment.world.strangers == []  # after every step, all members could have reconnected
     if size > 1:
         deployment.assert_never_disrupted()
     deployment.assert_converged()
@@ -64,7 +64,7 @@ def test_replacement_takes_two_rolling_restarts_and_none_for_leaves(
 
 def test_dry_run_shows_the_same_stages_as_the_real_run(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
-    before = deployment.held.state_when_read
+    before = deployment.held.state_when_read  # changes whenever the store is written
     plan = deployment.replace_ca(dry_run=True)
     assert (deployment.held.state_when_read, deployment.world.done) == (before, [])
     titles = {stage.title.partition(":")[0] for stage in plan.stages}
@@ -80,7 +80,7 @@ def test_dry_run_shows_the_same_stages_as_the_real_run(make_deployment: Deployme
 
 def test_the_plan_on_a_terminal_is_short_and_says_why_members_restart(make_deployment):
     text = PlanView(make_deployment().replace_ca(dry_run=True), diffs=False).text(width=80)
-    assert text.count("the restart loads the new list of trusted CAs") == 2
+    assert text.count("the restart loads the new list of trusted CAs") == 2  # in states 1 and 3
     assert (text.count("(like "), text.count("note: ")) == (10, 5)
     assert len(text.splitlines()) < 50
 
@@ -142,6 +142,7 @@ def test_leaf_renewal_is_refused_while_members_run_with_old_cas(make_deployment:
     deployment = make_deployment()
     plan = deployment.replace_ca(dry_run=True)
     first = next(n for n, stage in enumerate(plan.stages) if stage.title.startswith("State 3 of 3"))
+    # Kill the run two stages into the last state, so that not every member has restarted.
     deployment.world.budget = sum(len(stage.steps) for stage in plan.stages[: first + 2])
     with pytest.raises(Crash):
         deployment.replace_ca()
@@ -163,7 +164,7 @@ def test_status_reports_an_unfinished_ca_replacement(
     monkeypatch.setattr(Session, "observe", lambda self, *args: deployment.world.observe())
     session = fake_session(*map(CannedHost, deployment.world.machines), spec=deployment.cluster)
     assert not [line for line in status(session).advice if "CA" in line]
-    deployment.world.budget = 5
+    deployment.world.budget = 5  # kills the run after this many steps
     with pytest.raises(Crash):
         deployment.replace_ca()
     deployment.world.budget = None
@@ -224,7 +225,7 @@ def test_replacement_succeeds_while_the_leader_keeps_changing(make_deployment: D
 
 
 def test_replacement_starts_a_member_that_is_down(make_deployment: DeploymentFactory) -> None:
-    """It must load the bundle with both CAs like the others, or it would be locked out."""
+    """That member must load the bundle with both CAs like the others, or it would be locked out."""
     deployment = make_deployment()
     deployment.world.stop("n3")
     deployment.world.forget()
@@ -248,7 +249,7 @@ def test_second_run_after_a_finished_replacement_creates_another_ca(
 
 
 def test_outdated_store_is_refused_and_no_member_restarts(make_deployment: DeploymentFactory) -> None:
-    """The store is from before a replacement. Its leaves would lock each member out at its restart."""
+    """The store is from before a CA replacement. Its leaves would lock each member out at its restart."""
     deployment = make_deployment()
     older = deployment.held
     deployment.replace_ca()

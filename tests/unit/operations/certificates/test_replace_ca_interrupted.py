@@ -26,20 +26,20 @@ def test_killed_at_every_step_the_next_run_finishes(
         deployment = make_deployment(pki=pki)
         before = deployment.starts()
         old = deployment.held
-        deployment.world.budget = cut
+        deployment.world.budget = cut  # kills the run after this many steps
         with pytest.raises(Crash):
             deployment.replace_ca(which=ca_request.which)
         begun = deployment.held
         deployment.world.budget = None
         new = begun.authorities
         if begun.rotation and begun.rotation.state is State.TRUST_BOTH:
-            new = begun.rotation.other
+            new = begun.rotation.other  # in the first state, the new CAs do not sign yet
         deployment.world.write("between")
         deployment.replace_ca(which=ca_request.which)
         assert deployment.held.rotation is None, cut
         assert deployment.held.authorities == new, f"another replacement was begun after a kill at {cut}"
         assert new != old.authorities
-        assert max(restarts_since(deployment, before).values()) <= 3, cut
+        assert max(restarts_since(deployment, before).values()) <= 3, cut  # two, and one repeated
         deployment.assert_never_disrupted()
         deployment.assert_converged()
 
@@ -55,7 +55,7 @@ def test_replacement_finishes_although_killed_repeatedly(make_deployment: Deploy
     else:
         pytest.fail("it never came to an end")
     deployment.world.budget = None
-    assert len(list((deployment.store.root / "ca").iterdir())) == 2
+    assert len(list((deployment.store.root / "ca").iterdir())) == 2  # the old CA and only one new one
     deployment.assert_never_disrupted()
     deployment.assert_converged()
 

@@ -42,7 +42,7 @@ def test_a_pause_is_kept_and_a_later_run_finishes(
 def test_pause_at_a_point_already_passed_is_a_usage_error(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
     deployment.replace_ca(pause="before-drop")
-    before = deployment.held.state_when_read
+    before = deployment.held.state_when_read  # changes whenever the store is written
     with pytest.raises(
         UsageError, match="the replacement is already past that point, in state 2 of 3, use new certificates"
     ):
@@ -82,7 +82,7 @@ def test_names_added_during_a_pause_are_issued_and_kept(
 def test_leaves_are_renewed_during_a_pause(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
     deployment.replace_ca(pause="before-drop")
-    before = deployment.shows()
+    before = deployment.shows()  # the certificates that each running member presents
     deployment.rotate(FORCED)
     assert not set(deployment.shows().values()) & set(before.values())
     edited = "heartbeat-interval: 200, election-timeout: 2000"

@@ -39,7 +39,7 @@ def fake_probes(
         queued = list(answers.get((host.name, revoked, protocol), ()))
         if not queued:
             return Acceptance(not revoked, "as it should")
-        answers[host.name, revoked, protocol] = queued[1:] or queued
+        answers[host.name, revoked, protocol] = queued[1:] or queued  # the last answer repeats
         return queued[0]
 
     monkeypatch.setattr(revocation_check, "probe", probe)
@@ -96,7 +96,7 @@ def test_check_presents_the_revoked_certificate_if_its_key_is_stored(
     busy = (Acceptance(None, "it did not respond in time"), Acceptance(False, "closed"))
     presented = fake_probes(desired, monkeypatch, {("n1", True, "h2"): busy})
     verify(desired, RevokeOptions("app"))
-    assert presented == [issued.credential] * 7
+    assert presented == [issued.credential] * 7  # 3 members by 2 protocols, and one retry on n1
 
 
 def test_check_presents_a_certificate_of_the_same_serial_without_the_key(

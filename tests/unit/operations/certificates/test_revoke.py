@@ -76,11 +76,11 @@ def test_the_first_revocation_restarts_one_by_one_and_the_next_none(tmp_path: Pa
     first, make_plan = revoke_and_save(desired, RevokeOptions("app"))
     plan = make_plan(first, world.observe())
     assert sorted(restarted_hosts(plan)) == ["n1", "n2", "n3"]
-    assert plan.notes[-2:] == (RESTARTS, OPEN)
+    assert plan.notes[-2:] == (RESTARTS, OPEN)  # about restarts, and about open connections
     assert "app (serial" in plan.title
     world.forget()
     run(plan, world)
-    assert world.lowest_alive == 2
+    assert world.lowest_alive == 2  # the fewest members that served at any time
     assert not make_plan(first, world.observe())
     assert not converge.plan(first, world.observe())
 
@@ -120,6 +120,7 @@ def test_first_peer_revocation_list_restarts_every_member(tmp_path: Path) -> Non
     issue_client(desired)
     later, make_plan = revoke_and_save(desired, RevokeOptions("app"))
     run(make_plan(later, world.observe()), world)
+    # An unknown serial is revoked on the peer port too.
     later, make_plan = revoke_and_save(desired, RevokeOptions(serial="abc"))
     plan = make_plan(later, world.observe())
     assert sorted(restarted_hosts(plan)) == ["n1", "n2", "n3"]
@@ -218,6 +219,7 @@ def test_shared_ca_revokes_on_both_client_and_peer_port(tmp_path: Path) -> None:
         (RevokeOptions(serial="xyz"), "--serial xyz"),
         (RevokeOptions(serial="-1"), "--serial -1"),
         (RevokeOptions(serial="0"), "--serial 0"),
+        # A serial has at most 40 hex digits.
         (RevokeOptions(serial="f" * 41), "is not a certificate serial number"),
     ],
 )

@@ -38,8 +38,8 @@ def test_unknown_serial_is_revoked_if_no_other_changes_are_pending(tmp_path: Pat
     deployment = new_deployment(tmp_path)
     plan = plan_revocation(deployment)
     assert set(plan.hosts) == {"n1", "n2", "n3"}
-    assert plan.notes[0] == UNKNOWN
-    assert plan.notes[-2:] == (RESTARTS, OPEN)
+    assert plan.notes[0] == UNKNOWN  # the note that no certificate with this serial is known
+    assert plan.notes[-2:] == (RESTARTS, OPEN)  # about restarts, and about open connections
     assert not [note for note in plan.notes if "also includes the changes of `deploy`" in note]
 
 
@@ -103,7 +103,7 @@ def test_installing_an_older_revocation_list_is_refused(
     assert caught.value.hosts == dict.fromkeys(("n1", "n2", "n3"), "ca.crl revokes def")
     assert "copy ca.crl from a node (/etc/etcd/pki/current)" in caught.value.hint
     assert "certs.revoke --serial def --crl ca.crl`" in caught.value.hint
-    assert deployment.world.done == []
+    assert deployment.world.done == []  # no step has run
 
 
 def test_revocation_list_copied_from_a_node_can_be_imported(tmp_path: Path) -> None:
@@ -194,7 +194,7 @@ def test_store_missing_both_revocation_lists_must_import_both(
         ("def", ("client",)),
         ("77", ("peer",)),
     }
-    assert ports == {2380}
+    assert ports == {2380}  # 77 is revoked only for peers
     assert not plan_deploy(deployment)
 
 
@@ -247,6 +247,7 @@ def test_expired_certificates_may_be_dropped_from_the_revocation_list() -> None:
         older, [Revoked("def", "", now, None, ("client",))], {"client": ca}, now + timedelta(days=2)
     )
     assert crl.parse_serials(later.files["ca.crl"]) == {"def"}
+    # `forgotten` gives the serials in a node's list that the store has never revoked for that port.
     assert later.forgotten("client", crl.parse_serials(older.files["ca.crl"])) == frozenset()
     assert later.forgotten("peer", crl.parse_serials(older.files["ca.crl"])) == {"abc"}
     assert older.forgotten("client", crl.parse_serials(later.files["ca.crl"])) == {"def"}

@@ -29,11 +29,11 @@ def test_every_leaf_is_renewed_without_a_restart(make_deployment: DeploymentFact
     deployment = make_deployment()
     deployment.world.leader = "n2"
     before = deployment.starts()
-    served = deployment.shows()
+    served = deployment.shows()  # the certificates that each running member presents
     plan = deployment.rotate(FORCED)
     assert [stage.hosts for stage in plan.stages] == [("n1",), ("n3",), ("n2",)]
     assert all(isinstance(step, WriteFiles) for stage in plan.stages for step in stage.steps)
-    assert len(plan.notes) == 9
+    assert len(plan.notes) == 9  # one for each of the 3 leaves of the 3 nodes
     assert plan.notes[0] == "server certificate for n1 (requested)"
     assert deployment.starts() == before
     assert all(deployment.shows()[name] != served[name] for name in served)
@@ -44,7 +44,7 @@ def test_every_leaf_is_renewed_without_a_restart(make_deployment: DeploymentFact
 
 def test_nothing_is_planned_if_no_leaf_is_due(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
-    before = deployment.held.state_when_read
+    before = deployment.held.state_when_read  # changes whenever the store is written
     assert not deployment.rotate()
     assert deployment.shown == []
     assert deployment.held.state_when_read == before
@@ -54,7 +54,7 @@ def test_leaves_are_due_in_the_last_third_of_their_validity(make_deployment: Dep
     deployment = make_deployment(born=days_ago(250))
     assert not deployment.rotate(Due(timedelta(days=30)), dry_run=True)
     plan = deployment.rotate()
-    assert plan.notes[0].startswith("server certificate for n1 (expires in 11")
+    assert plan.notes[0].startswith("server certificate for n1 (expires in 11")  # about 115 days
     deployment.assert_never_disrupted()
     deployment.assert_converged()
 
@@ -104,7 +104,7 @@ def test_killed_after_any_step_the_next_run_finishes(make_deployment: Deployment
     for cut in range(size):
         deployment = make_deployment(size)
         before = deployment.starts()
-        deployment.world.budget = cut
+        deployment.world.budget = cut  # kills the run after this many steps
         with pytest.raises(Crash):
             deployment.rotate(FORCED)
         issued = deployment.held.leaves
@@ -283,7 +283,7 @@ def test_rotation_stops_when_a_member_goes_down_after_planning(make_deployment: 
         session.execute(first)
     with pytest.raises(Refused):
         session.execute(rest)
-    assert deployment.world.done == []
+    assert deployment.world.done == []  # no step has run
 
 
 def test_members_that_trust_other_cas_than_the_store_are_left_alone(
@@ -316,6 +316,7 @@ def test_plan_advises_replacing_a_ca_in_the_last_third_of_its_validity(
 ) -> None:
     deployment = make_deployment(born=days_ago(300), pki="leaf_days: 400, ca_days: 400")
     plan = deployment.rotate(FORCED)
+    # One note for the CA of the clients, and one for that of the peers.
     assert sum("replace it with `rotate-certs --ca`" in note for note in plan.notes) == 2
     deployment.replace_ca(pause="before-drop")
     plan = deployment.rotate(FORCED)

@@ -16,7 +16,7 @@ from tests.simulation.deployment import FORCED, DeploymentFactory, days_ago
 
 def test_rollback_restores_the_previous_leaves_without_a_restart(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
-    first = deployment.shows()
+    first = deployment.shows()  # the certificates that each running member presents
     starts = deployment.starts()
     deployment.rotate(FORCED)
     second = deployment.shows()
@@ -42,7 +42,7 @@ def test_rollback_to_expired_leaves_is_refused(make_deployment: DeploymentFactor
     deployment = make_deployment(born=days_ago(300), pki="leaf_days: 299, ca_days: 3000")
     deployment.world.clock = days_ago(0)
     deployment.rotate()
-    before = deployment.held.state_when_read
+    before = deployment.held.state_when_read  # changes whenever the store is written
     with pytest.raises(Refused, match="new certificates would not work; nothing was installed") as caught:
         deployment.rotate(back=True)
     assert set(caught.value.hosts) == {"n1", "n2", "n3"}
@@ -78,12 +78,12 @@ def test_interrupted_renewal_of_expired_leaves_is_finished_by_a_rerun(
     make_deployment: DeploymentFactory,
 ) -> None:
     """Some hosts have new certificates, and the others expired ones."""
-    for cut in range(6):
+    for cut in range(6):  # three steps write the certificates, and three start the members
         deployment = make_deployment(born=days_ago(300), pki="leaf_days: 299, ca_days: 3000")
         for name in ("n1", "n2", "n3"):
             deployment.world.stop(name)
             deployment.world.machines[name].failed = True
-        deployment.world.budget = cut
+        deployment.world.budget = cut  # kills the run after this many steps
         with pytest.raises(Crash):
             deployment.rotate(Due())
         deployment.world.budget = None
@@ -99,7 +99,7 @@ def test_interrupted_renewal_of_expired_leaves_is_finished_by_a_rerun(
 
 
 def test_store_older_than_a_revocation_is_refused(make_deployment: DeploymentFactory) -> None:
-    """Members refuse every connection if the list that they were started with is missing."""
+    """Members refuse every connection if the revocation list that they were started with is missing."""
     deployment = make_deployment()
     older = deployment.held
     entry = Revoked("abc", "app", days_ago(1), None, ("client",))

@@ -132,7 +132,7 @@ def write_csr(folder: Path) -> str:
 
 
 def handshake_with_member(spec: ClusterSpec, out: Path, name: str, folder: Path) -> tuple[str, str]:
-    """Do a TLS handshake with n1, using only the files that the application was given."""
+    """Do a TLS handshake with n1, using only the files that the application was given. Return both common names."""
     credential = Credential((out / f"{name}.crt").read_bytes(), Secret((out / f"{name}.key").read_bytes()))
     generation = load_generation(spec)
     server = generation.credential("n1", Kind.SERVER)
@@ -255,10 +255,11 @@ def test_external_command_signs_an_application_certificate(
     spec = create_store(with_external_ca(plain, ca, command=openssl.command(ca, tmp_path)))
     issuance = issue(spec, IssueOptions("app", days=20, out=str(tmp_path / "app")), datetime.now(UTC))
     output = (tmp_path / "log").read_text().splitlines()[-1]
+    # The signing command has logged what it was asked for.
     assert output == "app application clientAuth urn:etcdctl-remote:demo:application:app"
     assert handshake_with_member(spec, tmp_path / "app", "app", tmp_path) == ("etcd-server-n1", "app")
     assert issuance.certificate.authority == "0001"
-    assert issuance.certificate.leaf.days_left(datetime.now(UTC)) == 19
+    assert issuance.certificate.leaf.days_left(datetime.now(UTC)) == 19  # 20 days, rounded down
     export(spec, IssueOptions(out=str(tmp_path / "again"), name="app"), datetime.now(UTC))
     assert contents(tmp_path / "again") == contents(tmp_path / "app")
     for _ in range(2):

@@ -58,7 +58,7 @@ def sealed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Deployment:
 
 
 def test_a_declined_plan_opens_no_key(sealed: Deployment) -> None:
-    before = sealed.shows()
+    before = sealed.shows()  # the certificates that each running member presents
     shown = list[Plan]()
     with pytest.raises(Declined):
         rotate(sealed.session(), Consent(shown.append, FixedAnswer(answer=False)), FORCED)

@@ -89,7 +89,7 @@ def test_destroy_on_blank_hosts_removes_the_clusters_record(spec: ClusterSpec) -
     shown.clear()
     assert not run_destroy(blank, unattended_consent(shown))
     assert "its record is removed from certs/demo" in shown[0].notes[0]
-    assert load_generation(spec).token != before
+    assert load_generation(spec).token != before  # a new token marks a new cluster
     shown.clear()
     after = load_generation(spec).token
     assert not run_destroy(blank, unattended_consent(shown))
@@ -109,7 +109,7 @@ def test_store_records_a_cluster_only_once_it_serves(tmp_path: Path) -> None:
     for name in world.machines:
         world.stop(name)
     session.certs.remember(generation, world.observe())
-    assert load_generation(spec).formed is None
+    assert load_generation(spec).formed is None  # `formed` records that the cluster has run
     session.certs.remember(generation, state)
     formed = load_generation(spec).formed
     assert formed is not None
