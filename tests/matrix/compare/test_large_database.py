@@ -35,6 +35,7 @@ def downloads(done):
     return re.findall(r"downloading the database of (\w+)", done.out + done.err)
 
 
+# Returns the members whose data differs, and those whose database was downloaded for the comparison.
 def backup_from(lab, node, *flags):
     done = drive.run(lab, "backup", "--node", node, *flags, "-o", "json")
     agreement = done.json()["agreement"]
@@ -47,7 +48,7 @@ def test_wrong_value_in_a_large_database(lab3, tmp_path):
     lab = lab3
     saved_cluster.restore(lab)
     with closing(GatewayClient(lab.nodes[0], tls_context(lab.nodes[0], tmp_path))) as client:
-        fill(client, 135)
+        fill(client, 135)  # megabytes
     assert min(in_use for _, in_use in sizes(lab).values()) > 128 << 20
     damaged_value.put(lab)
     damage(lab.node("n3"))

@@ -114,7 +114,7 @@ def roll_back_two_disks(lab):
     drive.must(lab, "stop", "--confirm", lab.name)
     for node in (n1, n2):
         execute(node, "cp -a /var/lib/etcd/member /var/tmp/member")
-    start_by_systemd(n1, n2)  # as they will start again, so that both histories get the same term
+    start_by_systemd(n1, n2)  # the same two as after the rollback, so that both histories get the same term
     start_by_systemd(n3)
     put_keys(n3, "/newer/", 100)
     for node in (n3, n1, n2):

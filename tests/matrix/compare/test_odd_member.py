@@ -28,6 +28,7 @@ def lab(lab3):
 def failure_report(lab, code, *words):
     done = drive.run(lab, *words, "-o", "json")
     assert done.code == code, done
+    # `GOOD[4:]` is the part that the sound and the damaged value have in common.
     assert GOOD[4:] not in done.out + done.err, "a value was shown"
     return done.json()
 
@@ -66,7 +67,7 @@ def test_backup_is_taken_from_the_majority_and_names_the_odd_member(lab):
 
 @pytest.mark.parametrize("version", FOR_TESTS)
 def test_compare_finds_damage_after_a_compaction_and_its_advice_repairs_it(lab_factory, version):
-    """Without a later write, etcd would answer with the hash that it saved at the compaction."""
+    """The compaction is the last write, so etcd would answer with the hash that it saved then, before the damage."""
     lab = lab_factory(version=version)
     drive.edit(lab, auth="true")
     drive.deploy(lab)
@@ -104,6 +105,7 @@ def test_one_against_one_shows_how_to_decide(lab):
     execute(lab.node("n2"), "systemctl stop etcd && rm -r /var/lib/etcd/member")
     report = failure_report(lab, 1, "compare")
     assert (report["groups"], report["odd"]) == ([["n1"], ["n3"]], [])
+    # The hint has a command to read the value on each side, and then the commands to keep either side.
     read_n1, read_n3, _, stop, _, from_n3 = commands(report["hint"])
     assert [drive.must(lab, *read).out.split()[-1] for read in (read_n1, read_n3)] == [EVIL, GOOD]
     obey(lab, stop, from_n3)
@@ -120,7 +122,7 @@ def test_odd_member_that_cannot_start_is_named_by_its_database_file(lab):
 
 
 def test_backup_without_a_quorum_passes_over_the_odd_member(lab):
-    """n1 stops last, so no log is newer than its own."""
+    """The odd member n1 stops last, so no log is newer than its own. The logs alone would choose it."""
     damage(lab.node("n1"))
     for node in reversed(lab.nodes):
         execute(node, "systemctl stop etcd")

@@ -34,4 +34,4 @@ def test_health_passes_every_time_under_writes_and_with_a_slow_member(lab3):
     assert [run for run in runs if run.code] == []
     fields = execute(n1, "etcdctl.sh get busy -w fields").splitlines()
     (writes,) = (int(line.split()[-1]) for line in fields if line.startswith('"Version"'))
-    assert writes > RUNS
+    assert writes > RUNS  # a key's version counts its writes, so the writer was busy

@@ -107,6 +107,7 @@ def join_after_a_restore_that_keeps_the_log(lab):
         )
         execute(node, 'rm -r "$1/member" "$2"', ON_3_4.data, WAL)
     systemctl(old, "start", ON_3_4)
+    # Only the manual's commands before `mkdir`. The rest would put the restored log into the `wal-dir`.
     without_log, _, _ = restore_from_the_manual(ON_3_4).partition("mkdir")
     restore_by_hand(old, ON_3_4, f"{without_log} rm -r member && mv new/member . && rmdir new")
     etcdctl = (f"{ON_3_4.bin}/etcdctl", *installers.etcdctl_flags(old[0], ON_3_4))
