@@ -1,4 +1,4 @@
-"""How long an old endpoint is kept for Patroni."""
+"""How long a member keeps its old endpoint, so that Patroni can first learn the new endpoint of another member."""
 
 from __future__ import annotations
 
@@ -17,4 +17,5 @@ from etcdctl_remote.operations.clients.endpoint_change import seconds_until_othe
     ],
 )
 def test_an_endpoint_stays_until_patroni_must_know_another(own, others, seconds):
+    """`own` and `others` are the seconds for which members have run. Patroni reads the member list every 320 s."""
     assert seconds_until_others_known(own, others, 320) == seconds

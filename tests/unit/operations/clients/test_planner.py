@@ -20,12 +20,13 @@ CLUSTER = parse_inventory(
 )
 LOGIN = Login("pg", Secret(b"old"))
 DESIRED = DesiredClients(CLUSTER, None, True, {"pg": LOGIN}, nodes=("n1",))
-PG = Place("pg", "db1")
+PG = Place("pg", "db1")  # a client, and the host that has its files
 APP = Place("app", "laptop")
 
 
 def accounts(desired=DESIRED, *, enabled=True, **extra_users):
     """Return etcd's users and roles once `desired` is applied."""
+    # The role MARK shows that we made a user.
     users = {each.user: frozenset({MARK, each.role}) for each in desired.accounts}
     roles = {each.role: each.permissions for each in desired.accounts} | {MARK: frozenset()}
     return Accounts(enabled, users | extra_users, roles, frozenset(desired.logins.values()))
@@ -36,6 +37,7 @@ def state_with(existing):
 
 
 def restriction_titles(desired, existing, *behind):
+    """Return the planned changes that take access away. `behind` has the places whose files are still old."""
     return [change.title for change in planner.restrictions(desired, state_with(existing), behind)]
 
 
@@ -64,6 +66,7 @@ def test_after_a_restore_auth_waits_for_no_client():
 
 def test_the_old_user_stays_until_every_host_has_the_new_password():
     desired = with_logins(DESIRED, accounts(), renew=True)
+    # A new password comes with a new user.
     assert (desired.logins["pg"].user, desired.logins["pg"].password == LOGIN.password) == ("pg@2", False)
     both = accounts(desired, pg=frozenset({MARK}))
     assert (restriction_titles(desired, both, PG), restriction_titles(desired, both)) == (
@@ -84,7 +87,7 @@ def test_users_and_roles_of_others_are_never_deleted(auth):
     existing = replace(existing, roles={**existing.roles, "their-role": frozenset()})
     titles = restriction_titles(replace(DESIRED, auth=auth), existing)
     assert [title for title in titles if "their" in title or "n9" in title] == []
-    assert bool(titles) == (auth is False)
+    assert bool(titles) == (auth is False)  # `auth: false` deletes our own users
 
 
 def test_without_an_auth_setting_only_the_users_of_former_nodes_are_deleted():
