@@ -143,7 +143,7 @@ def test_status_json_has_ids_one_leader_and_the_tolerance(cluster: Cluster) -> N
     status = drive.document(cluster.lab, "status")
     assert status.keys() >= STATUS_KEYS
     assert status["version"] == cluster.kind.version
-    assert status["tolerates"] == (cluster.kind.nodes - 1) // 2
+    assert status["tolerates"] == (cluster.kind.nodes - 1) // 2  # all but a majority
     assert re.fullmatch("[0-9a-f]{1,16}", status["cluster_id"])
     members = {member["node"]: member for member in status["members"]}
     assert list(members) == [node.name for node in cluster.lab.nodes]
@@ -169,7 +169,7 @@ def test_status_text_lists_all_nodes_and_the_tolerance(largest: Cluster) -> None
 
 
 def test_computed_cluster_and_member_ids_match_those_of_etcd(largest: Cluster) -> None:
-    """The marker is written with the computed IDs before etcd runs, so they must match etcd's own."""
+    """We compute the IDs for the marker file before etcd runs, so they must match etcd's own."""
     token = _unit_flag(largest.lab.nodes[0], "initial-cluster-token")
     computed_ids = {
         node.name: member_id([f"https://{node.address}:2380"], token) for node in largest.lab.nodes
@@ -266,6 +266,7 @@ def test_uptime_package_updates_and_pending_shutdown_are_observed(cluster: Clust
     started = datetime.fromisoformat(node.handle().attrs["State"]["StartedAt"][:19]).replace(tzinfo=UTC)
     assert before.booted is not None
     assert abs(before.booted - (datetime.now(UTC) - started).total_seconds()) < 10
+    # `halting` describes a scheduled shutdown, and `packaging` the holder of a package manager's lock.
     assert (before.halting, before.packaging) == ("", "")
     execute(node, "shutdown -r +30 2>/dev/null")
     execute(node, "mkfifo /run/slow && systemd-run -q --unit=thief sh -c 'dpkg --set-selections <>/run/slow'")
@@ -274,6 +275,7 @@ def test_uptime_package_updates_and_pending_shutdown_are_observed(cluster: Clust
         during = _observe_host(cluster, node)
         due = re.fullmatch(r"reboot is scheduled for (\S+)", during.halting)
         assert due, during.halting
+        # The shutdown was scheduled for 30 minutes from now.
         assert 1740 < (datetime.fromisoformat(due[1]) - datetime.now(UTC)).total_seconds() <= 1800
         locks = r"dpkg \(process \d+\) holds /var/lib/dpkg/lock and /var/lib/dpkg/lock-frontend"
         assert re.fullmatch(locks, during.packaging), during.packaging

@@ -33,13 +33,13 @@ def test_the_package_is_unpacked_and_its_rebuild_is_rolled_out(lab_factory, tmp_
     offer_on_mirrors(lab, fixed, VERSIONS[os])
     each(lab.nodes, lambda node: execute(node, "apt-get update -qq"))
     assert "a newer build" in drive.must(lab, "versions").out
-    assert drive.run(lab, "plan").code == 5
+    assert drive.run(lab, "plan").code == 5  # exit 5: there are changes to make
     before = drive.pids(lab)
     clients.equip(lab, tmp_path)
     with clients.writing_patiently(lab, tmp_path) as writes:
         drive.deploy(lab)
     invariants.assert_nothing_lost(lab, writes)
-    assert not before.items() & drive.pids(lab).items()
+    assert not before.items() & drive.pids(lab).items()  # every member has a new process
     for node in lab.nodes:
         assert execute(node, "cat /opt/etcd/v*/.build").strip() == debian_packages.build_of(fixed[0])
 

@@ -20,7 +20,7 @@ def clear_by_drop_in(node: LabNode, key: str) -> None:
 
 @pytest.mark.parametrize("key", ["Environment", "EnvironmentFile"])
 def test_a_founding_member_starts_again_without_our_variables(lab3: Lab, key: str) -> None:
-    """`existing` is in the command line itself, so it also applies after a reboot."""
+    """`--initial-cluster-state=existing` is in the command line itself, so it applies without our variables too."""
     saved_cluster.restore(lab3)
     third = lab3.nodes[2]
     drive.put(third, "precious", "kept")

@@ -25,7 +25,7 @@ def test_every_failure_with_json_is_one_document(lab3: Lab) -> None:
     tasks = ("plan", "deploy", "health", "status", "check", "start", "stop", "destroy")
     for task, path in [*((task, bad) for task in tasks), ("deploy", absent), ("audit", absent)]:
         done = drive.run(lab3, task, "-o", "json", inventory=path)
-        assert done.code == 2, done
+        assert done.code == 2, done  # exit 2: wrong usage
         assert done.json().keys() == drive.ERROR
         assert str(path) in json.dumps(done.json())
         assert done.err.strip(), "a person reads standard error"
@@ -76,7 +76,7 @@ def test_one_host_of_three_down_starts_nothing_anywhere(lab3: Lab) -> None:
     local_files = set(drive.folder(lab3.state))
     for words in (["deploy", "-y", "-o", "json"], ["plan", "-o", "json"]):
         done = drive.run(lab3, *words)
-        assert done.code == 3, done
+        assert done.code == 3, done  # exit 3: no access
         assert done.json().keys() == drive.ERROR
         assert done.json()["hosts"].keys() == {"n3"}
         assert len(re.findall("^error: n3: cannot connect|^  n3: ", done.err, re.M)) == 1, done
@@ -133,6 +133,7 @@ def interrupt_at_question(lab: Lab) -> None:
     done = terminal.run(lab, "deploy", answers=[(r"\[y/N\]", ctrl_c)], program=drive.HIGH_PRIORITY)
     took = time.monotonic() - pressed
     execute(lab.nodes[1], "pkill -CONT sshd")
+    # 130 is the exit code after Ctrl-C.
     assert (done.code, took < 1) == (130, True), (took, done)
     assert "Traceback" not in done.out
 
@@ -164,7 +165,7 @@ def test_a_yes_to_an_outdated_plan_is_refused(lab3: Lab) -> None:
         assert (done.code, "was edited while this run waited" in done.out) == (4, True), done
     before = drive.pids(lab3)
     done = terminal.run(lab3, "deploy", answers=[(r"\[y/N\]", stop_member_and_agree)], program=program)
-    assert (done.code, "minutes old" in done.out) == (4, True), done
+    assert (done.code, "minutes old" in done.out) == (4, True), done  # exit 4: refused
     assert drive.pids(lab3) == {**before, "n2": 0}
     done = terminal.run(lab3, "deploy", answers=[(r"\[y/N\]", lambda: "y\r")])
     assert done.code == 0, done

@@ -37,7 +37,7 @@ def test_foreign_files_and_a_foreign_etcd_are_refused_and_left_alone(lab3: Lab, 
     _install_foreign_etcd(foreign_host, release(NEWEST))
     execute(foreign_host, "systemctl enable --now etcd && /srv/etcd/etcdctl put theirs kept")
     with drive.untouched(lab3, but=f"n3:{DATA}/"):
-        done = drive.assert_fails(lab3, 4, "nothing was changed")
+        done = drive.assert_fails(lab3, 4, "nothing was changed")  # exit 4: refused
     drive.assert_line(done, "n2:", DATA, "not etcd's")
     drive.assert_line(
         done, "n3:", f"etcd {NEWEST} from another installation is running here and has data", "/srv/etcd/etcd"
@@ -189,7 +189,7 @@ def small_disks(lab_factory: LabFactory) -> Lab:
 
 
 def test_a_full_disk_is_refused_before_the_first_change(small_disks: Lab) -> None:
-    faults.fill(small_disks.node("n2"), "/opt", leave_kb=40 << 10)
+    faults.fill(small_disks.node("n2"), "/opt", leave_kb=40 << 10)  # leaves 40 MiB
     faults.fill(small_disks.node("n3"), "/mnt/disk", leave_kb=40 << 10)
     with drive.untouched(small_disks):
         done = drive.assert_fails(small_disks, 4, "nothing was changed")
@@ -203,7 +203,7 @@ def test_a_full_disk_is_refused_before_the_first_change(small_disks: Lab) -> Non
 def test_disk_filling_up_during_deploy_is_reported_and_a_rerun_finishes(small_disks: Lab) -> None:
     second = small_disks.node("n2")
     third = small_disks.node("n3")
-    with _disk_filled(second, "/opt", when="id etcd"):
+    with _disk_filled(second, "/opt", when="id etcd"):  # deploy creates that user after its preflight
         done = drive.assert_fails(small_disks, 1, "/opt has", "KiB free", "KiB are needed", "free some space")
     assert "n2" in done.err
     assert execute(second, "find /opt/etcd -mindepth 1 -type d") == "", done

@@ -64,7 +64,10 @@ def test_members_sent_to_an_empty_directory_start_no_empty_cluster(lab3: Lab) ->
 
 
 def test_no_empty_cluster_starts_if_a_drop_in_clears_exec_start_pre(lab3: Lab) -> None:
-    """With `ExecStartPre=` cleared, the marker is not checked. So nothing from the first start may still say `new`."""
+    """With `ExecStartPre=` cleared, nothing checks the marker, which shows that the host has had a member.
+
+    So no setting that is left from the first start may still say `initial-cluster-state=new`.
+    """
     drive.deploy(lab3)
     drive.put(lab3.nodes[0], "precious", "kept")
     each(lab3.nodes, lambda node: execute(node, f"systemctl stop etcd; {CLEAR_START_PRE}"))
@@ -97,6 +100,7 @@ def test_member_that_rejoined_from_a_wrong_data_path_is_replaced(lab3: Lab) -> N
     first, _, third = lab3.nodes
     drive.put(first, "precious", "kept")
     execute(third, SET_DATA_DIR, f"{DATA}/default")
+    # n3 has started empty. After an election, the new leader sends it the whole log.
     execute(lab3.node(drive.document(lab3, "status")["leader"]), "systemctl restart etcd")
     wait_until(lambda: bool(execute(third, "etcdctl.sh endpoint health >/dev/null 2>&1 && echo yes; true")))
     assert follow(lab3) == ["replace-node --name n3"]
@@ -114,7 +118,7 @@ def test_deploy_restores_a_replaced_members_deleted_config_directory(lab3: Lab) 
     done = drive.run(lab, "check")
     assert "its certificate files on n3 are missing" in done.out
     assert "nother machine" not in done.out
-    for nodes in ([], lab.nodes):  # then all of them
+    for nodes in ([], lab.nodes):  # first only n3 lacks the directory, and then all nodes do
         each(nodes, lambda node: execute(node, "rm -r /etc/etcd"))
         assert follow(lab) == ["deploy"]
         assert json.loads(execute(third, "cat /etc/etcd/identity"))["member_id"] == before["n3"]

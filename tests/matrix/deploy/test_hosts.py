@@ -100,7 +100,7 @@ def test_a_hosts_own_name_at_127_0_1_1_is_named_with_its_line(
 
 def test_high_latency_gets_suggested_heartbeat_and_election_settings(lab3: labs.Lab) -> None:
     """n1 is 150 ms from the others. The suggested settings fit that latency, and the warning ends once they are set."""
-    with delayed(lab3.nodes[0], 150):
+    with delayed(lab3.nodes[0], 150):  # milliseconds
         (finding,) = problems(lab3, network=True)
         assert (finding.check, finding.result) == ("latency", Grade.WARN)
         assert "n1" in (finding.node, finding.message.partition("round trip to ")[2].split()[0])

@@ -21,6 +21,7 @@ def test_planning_a_first_deploy_touches_nothing(lab3: Lab) -> None:
     as_json = drive.run(lab3, "plan", "-o", "json")
     dry = drive.run(lab3, "deploy", "--dry-run", "-o", "json")
     in_checkout = drive.run(lab3, "deploy", "-n", program=drive.INVOKE)
+    # `plan` exits 5 if there are changes to make, and a dry run exits 0.
     assert (text.code, as_json.code, dry.code, in_checkout.code) == (5, 5, 0, 0), text
     assert not drive.differences(node_files, drive.all_files(lab3))
     assert not drive.differences(local_files, drive.folder(lab3.state))
@@ -148,6 +149,7 @@ def test_manual_damage_to_files_is_fixed_without_a_restart(lab3: Lab) -> None:
 def _without_times(listing: dict[str, str]) -> dict[str, str]:
     """Remove the modification times, because a repair rewrites the file."""
     return {
+        # The fourth word of a line is the time.
         path: " ".join(word for number, word in enumerate(line.split(" ")) if number != 3)
         for path, line in without_data(listing).items()
     }

@@ -59,7 +59,7 @@ def test_first_deploy_killed_at_any_step_is_finished_by_a_rerun(lab3: Lab) -> No
     quick = points(lab3)
     # Unpacking the release takes half of a deploy's time, so it is repeated only for the kill points in that step.
     slow = [cut for cut in all_points if cut.step.startswith("install etcd")]
-    assert len(slow) == 2
+    assert len(slow) == 2  # one during that step, and one after it
     assert {cut.host for cut in quick if cut.when == "after"} == {node.name for node in lab3.nodes}
     assert len(slow) + len(quick) == len(all_points)
     check_each([*slow, *quick], lambda cut: kill_and_finish_deploy(lab3, cut, installed=cut not in slow))

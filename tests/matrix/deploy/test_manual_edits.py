@@ -29,6 +29,7 @@ mv /var/lib/etcd /var/lib/etcd.before
 chown -R etcd:etcd /var/lib/etcd
 """
 
+# A drop-in that clears `ExecStartPost`. It has a space in its name, and a line that continues with nothing.
 CLEAR_START_POST = r"""mkdir -p /etc/systemd/system/etcd.service.d
 printf '[Service]\nExecStartPost=\\\n\n' >'/etc/systemd/system/etcd.service.d/my own.conf'"""
 EDIT_FLAG = """sed -i s/--pre-vote=true/--pre-vote=false/ /etc/systemd/system/etcd.service
@@ -61,7 +62,7 @@ def test_manual_flag_edits_are_undone_and_other_changes_refused(
     execute(node, "systemctl restart etcd")
     pids = drive.pids(lab)
     for task in ("deploy", "plan"):
-        done = drive.assert_fails(lab, 4, "nothing was changed", task=task)
+        done = drive.assert_fails(lab, 4, "nothing was changed", task=task)  # exit 4: refused
         drive.assert_line(
             done, "n1:", f"runs etcd {NEWER}", "asks for 3.6.18", f"set version {NEWER} in the inventory"
         )

@@ -192,7 +192,7 @@ def test_a_deploy_behind_a_firewall_is_refused_untouched(lab3: labs.Lab) -> None
     before = [execute(node, LIST_FILES) for node in lab3.nodes]
     execute(lab3.nodes[1], "iptables -I INPUT -p tcp --dport 2380 -j DROP")
     done = run(lab3, "deploy", "--yes")
-    assert done.code == 4
+    assert done.code == 4  # exit 4: refused
     assert "port 2380 of n2" in done.err
     assert [execute(node, LIST_FILES) for node in lab3.nodes] == before
 
@@ -209,9 +209,11 @@ def test_a_running_cluster_passes_its_own_check(lab3: labs.Lab) -> None:
     for node in lab3.nodes[:2]:
         execute(node, "systemctl stop etcd")
     execute(lab3.nodes[2], f"systemctl restart --no-block etcd\n{AWAIT_STARTING_ETCD}")
+    # Members without a quorum cause warnings, and no failure.
     assert {finding.result for finding in problems(lab3)} == {Grade.WARN}
 
 
+# For each fault: the script that causes it, and the cause and the fix that the error must name.
 START_FAULTS = {
     "flag": (
         "d=/etc/systemd/system/etcd.service.d; mkdir -p $d; "

@@ -20,6 +20,7 @@ from tests.waiting import until
 pytestmark = pytest.mark.cluster
 
 START_EMPTY = 'systemctl stop "$1"; rm -r "$2/member"; systemctl start "$1"'
+# `former` is a released version of our program. Each mark runs a test with every release from that one on.
 SINCE_0_3 = pytest.mark.parametrize("former", released.since("0.3.0"), indirect=True)
 SINCE_0_4 = pytest.mark.parametrize("former", released.since("0.4.0"), indirect=True)
 SINCE_0_5 = pytest.mark.parametrize("former", released.since("0.5.0"), indirect=True)
@@ -55,7 +56,7 @@ def test_clients_and_auth_of_a_released_version_stay_as_they_are(lab_factory, fo
     program = compatibility.program(former)
     execute(n1, "touch /srv/reloads")
     app = {"hosts": ["n1"], "prefix": "/app/", "reload": "echo reloaded >>/srv/reloads"}
-    clients.declare(lab, True, app=app, web={**app, "kind": "gateway"})
+    clients.declare(lab, True, app=app, web={**app, "kind": "gateway"})  # `True` turns auth on
     drive.must(lab, "deploy", "-y", program=program)
     drive.put(n1, "/app/before", "kept")
     drive.must(lab, "backup", program=program)
@@ -192,6 +193,7 @@ def test_backup_that_a_released_version_took_after_a_loss_is_not_the_latest(lab_
         good = drive.must(lab, "backup", "-o", "json", program=program).json()
         execute(node, START_EMPTY, installer.unit, installer.data)
         empty = drive.run(lab, "backup", "-o", "json", program=program).json()
+        # A manifest has format 4 if it records a fall of the revision, or a count of the keys.
         assert (empty["format"], empty["drilled"]) == (4, True)
 
         listed = compatibility.listed_backups(lab)[empty["name"]]
@@ -214,7 +216,7 @@ def test_revision_drop_seen_by_a_released_version_is_reported_until_accepted(lab
         reached = drive.must(lab, "backup", "-o", "json", program=program).json()["content"]["revision"]
         execute(node, START_EMPTY, installer.unit, installer.data)
         assert drive.run(lab, "health", program=program).code == 1
-        for _ in range(reached):
+        for _ in range(reached):  # until the revision is past the backup's
             installers.etcdctl(node, installer, "put", "precious", "later")
 
         assert compatibility.advice_codes(lab) == ["revision-fell"]
@@ -235,7 +237,7 @@ def test_start_ends_a_released_versions_killed_restore_and_turns_auth_on_again(l
     folders.run_with_confirm(lab, "deploy", program=program)
     kill_before_ending(lab, former, "record * that the data is in place")
     drive.put(node, "/app/since", "kept")
-    assert clients.users(node) == []
+    assert clients.users(node) == []  # the restored data is from before auth
 
     folders.run_with_confirm(lab, "start")
     assert clients.ask(lab, node, "app", "get", "/app/since") == "kept"

@@ -23,8 +23,10 @@ pytestmark = [pytest.mark.cluster, pytest.mark.parametrize("former", released.si
 RESTORE = "restore --from latest"
 UNDO = "restore --undo"
 REPLACE = "replace-node --name n3"
+# Titles of steps, like STOPPED, MOVED_ASIDE, SWITCHED and STARTED. `*` matches any text.
 MEMBER_REMOVED = "remove n3 *"
 PUT_BACK = "put * back in its place"
+# The tool that has installed the attached cluster.
 OWNER = INSTALLERS["how-to"]
 
 
@@ -65,7 +67,7 @@ def test_killed_restore_blocks_a_deploy_until_it_is_ended(deployed, former, step
     kill(deployed, former, step, RESTORE)
     assert "restore-unfinished" in advice_codes(deployed)
     with drive.untouched(deployed):
-        drive.assert_fails(deployed, 4)
+        drive.assert_fails(deployed, 4)  # exit 4: refused
     finish(deployed, command)
     assert_finished(deployed, precious)
 
@@ -85,7 +87,7 @@ def test_repeated_restore_keeps_the_writes_since_the_kill_and_can_be_undone(depl
 @pytest.mark.preinstalled
 @pytest.mark.parametrize(("version", "step"), [(NEWEST, MOVED_ASIDE), ("3.4.23", PUT_BACK)])
 def test_killed_undo_is_finished(deployed, former, step):
-    """etcd 3.4.23 cannot raise revisions, so its undo renames the old data back. That has another record."""
+    """etcd 3.4.23 cannot raise revisions, so there the undo renames the old data back, and records that differently."""
     folders.run_with_confirm(deployed, *RESTORE.split(), program=compatibility.program(former))
     kill(deployed, former, step, UNDO)
     assert "restore-unfinished" in advice_codes(deployed)
@@ -115,7 +117,10 @@ def test_replacement_killed_without_the_old_member_is_finished(deployed, former)
 
 @pytest.mark.preinstalled
 def test_replacement_killed_after_the_promotion_keeps_the_new_member_once(deployed, former):
-    """Only the record tells the new voter from the old one. If it stayed, n3 could never be replaced again."""
+    """Only the host's record tells the new voter from the old one, so the first rerun must keep that voter.
+
+    It must also delete the record, or n3 could never be replaced again. The second rerun shows that.
+    """
     kill(deployed, former, "promote n3 to a voter", REPLACE)
     promoted = compatibility.member_ids(deployed)
     finish(deployed, REPLACE)

@@ -16,7 +16,10 @@ pytestmark = pytest.mark.cluster
 
 COUNTING_PROGRAM = (sys.executable, "-m", "tests.cluster.count_round_trips")
 COMMANDS = 15
-"""By purpose: lock 1, record 2, preflight 4, whether keys may be sent 1, user 1, release 2, files 1, unit 1, start 2."""
+"""The commands of a first deploy on one host, by purpose.
+
+Lock 1, record 2, preflight 4, whether keys may be sent 1, user 1, release 2, files 1, unit 1, start 2.
+"""
 OBSERVATIONS = 4
 """One each for the plan, for the gate before the start, for the wait until all serve, and for the verification."""
 DAILY = {

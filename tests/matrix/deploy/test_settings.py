@@ -51,13 +51,14 @@ def test_fatal_settings_are_refused_before_any_member_starts_or_stops(lab3: Lab)
     drive.edit(lab3, service="{}")
     drive.deploy(lab3)
     for node in lab3.nodes:
+        # The user etcd existed before with another group, which it keeps. The data still gets the group etcd.
         assert execute(node, "id -gn etcd; stat -c %G /var/lib/etcd").split() == ["nogroup", "etcd"]
     check_trials_beside_members(lab3)
 
 
 def assert_refused(lab: Lab, *fragments: str) -> None:
     """Assert that the deploy is refused for every node, no etcd runs, and nothing of the trial is left."""
-    done = drive.assert_fails(lab, 4, *fragments)
+    done = drive.assert_fails(lab, 4, *fragments)  # exit 4: refused
     for node in lab.nodes:
         assert f"{node.name}: etcd" in done.err, done
         assert execute(node, LIST_LEFTOVERS) == ""
@@ -80,10 +81,11 @@ def check_trials_beside_members(lab: Lab) -> None:
     )
     with drive.untouched(lab, "/var/lib/etcd"):
         drive.assert_fails(lab, 4, "n1: etcd 3.6.18 would not start", "nothing was stopped")
+        # The failed trial did not trigger `OnFailure`.
         assert execute(first, "ls /alarmed 2>/dev/null || :") == ""
     execute(first, DROPIN, "ExecStartPre=+/bin/sh -c 'echo started >>/hook'")
     drive.deploy(lab)
-    assert execute(first, "cat /hook") == "started\n"
+    assert execute(first, "cat /hook") == "started\n"  # once: by the real start, and not by the trial
     drive.assert_converged(lab)
     with drive.untouched(lab, "/var/lib/etcd"):
         drive.edit(lab, settings="{tls-min-version: TLS1.3}")

@@ -37,7 +37,7 @@ def test_stop_needs_the_cluster_name_and_start_brings_the_data_back(lab3: Lab) -
     saved_cluster.restore(lab3)
     drive.put(lab3.nodes[0], "kept", "yes")
     refused = drive.run(lab3, "stop")
-    assert refused.code == 2
+    assert refused.code == 2  # exit 2: not confirmed
     assert "every client" in refused.err
     assert f"--confirm {lab3.name}" in refused.err
     assert drive.run(lab3, "stop", "--yes").code == 2, "--yes is not enough"
@@ -52,7 +52,7 @@ def test_stop_needs_the_cluster_name_and_start_brings_the_data_back(lab3: Lab) -
     assert [e["healthy"] for e in unhealthy.json()["endpoints"]] == [False] * 3
     assert all(e["error"] for e in unhealthy.json()["endpoints"])
     down = drive.document(lab3, "status")
-    assert (down["tolerates"], down["leader"]) == (-1, None)
+    assert (down["tolerates"], down["leader"]) == (-1, None)  # -1 means that there is no quorum
     done = drive.assert_fails(lab3, 4, "has lost its quorum; nothing was changed", "→ run `start`")
     for node in lab3.nodes:
         drive.assert_line(done, f"{node.name}:", "inactive")
@@ -81,7 +81,7 @@ def test_stopped_member_is_reported_and_started_by_deploy(lab3: Lab) -> None:
     )
     assert drive.document(lab3, "status")["tolerates"] == 0
     plan = drive.run(lab3, "plan", "-o", "json")
-    assert plan.code == 5
+    assert plan.code == 5  # exit 5: there are changes to make
     steps = [(step["host"], step["step"]) for stage in plan.json()["stages"] for step in stage["steps"]]
     assert steps == [("n2", "start etcd")]
     drive.deploy(lab3)

@@ -40,11 +40,12 @@ def test_status_names_the_undo_and_a_killed_undo_is_finished(lab3):
     assert "restore" not in " ".join(status["advice"])
     with drive.untouched(lab3):
         drive.must(lab3, "destroy", "--undo", "-n")
+    # CUT kills the run after the host's step with this index. With "any", the steps of all hosts are counted together.
     for host, step in (("n1", "0"), ("n2", "1"), ("any", "0")):
         assert drive.run(lab3, host, step, "after", *UNDO, program=CUT).code == KILLED
     assert "the hosts changed" not in (done := drive.must(lab3, *UNDO)).err, str(done)
     assert_cluster_is_back(lab3, cluster_id)
-    assert drive.run(lab3, *UNDO).code == 4
+    assert drive.run(lab3, *UNDO).code == 4  # exit 4: refused
 
 
 def test_an_undo_killed_just_before_the_start_is_finished_by_start(lab3):
@@ -62,6 +63,7 @@ def test_an_undo_killed_just_before_the_start_is_finished_by_start(lab3):
 def test_a_member_without_data_is_left_out_and_replaced(lab3):
     saved_cluster.restore(lab3)
     cluster_id = destroy_cluster(lab3)
+    # With another date, n3's data no longer belongs to this destroy.
     execute(lab3.node("n3"), "mv /var/lib/etcd.2* /var/lib/etcd.20200101T000000")
     assert drive.run(lab3, "any", "3", "after", *UNDO, program=CUT).code == KILLED
     done = drive.run(lab3, *UNDO)
@@ -82,7 +84,7 @@ def test_members_that_had_lost_their_identity_files_come_back_too(lab3):
 
 
 def test_the_cluster_from_before_a_new_deploy_is_chosen_by_its_date(lab3):
-    """Auth is on, because its key for tokens must come from the store's old state."""
+    """Auth is on, because then the undo must also take the old cluster's key for tokens from the certificate store."""
     drive.edit(lab3, auth="true")
     drive.deploy(lab3)
     cluster_id = destroy_cluster(lab3)
@@ -115,6 +117,7 @@ def test_a_destroy_that_was_killed_between_data_and_log_is_undone(lab3):
     drive.put(lab3.nodes[0], "kept", "yes")
     cluster_id = drive.document(lab3, "status")["cluster_id"]
     words = ("destroy", "--confirm", lab3.name)
+    # CUT kills the run once all hosts have moved the data. With "held", none goes on to move the log.
     assert drive.run(lab3, "all", "move /var/lib/etcd aside *", "held", *words, program=CUT).code == KILLED
     for node in lab3.nodes:
         execute(node, "test -d /var/lib/etcd-wal/wal && test ! -e /var/lib/etcd")

@@ -58,7 +58,7 @@ def test_members_that_lost_their_data_are_never_started(lab3: Lab) -> None:
     faults.reboot(second)
     assert _unit_state(second) in ("inactive", "failed")
     with drive.untouched(lab3, f"n[13]:{DATA}/"):
-        done = drive.assert_fails(lab3, 4, "nothing was changed")
+        done = drive.assert_fails(lab3, 4, "nothing was changed")  # exit 4: refused
         drive.assert_line(done, "n2:", DATA, "empty", "replace-node")
         done = drive.assert_fails(lab3, 1, task="start")
         assert "nothing was started; left out: n2" in done.out
@@ -79,7 +79,7 @@ def test_members_that_lost_their_data_are_never_started(lab3: Lab) -> None:
     each([second, third], lambda node: execute(node, REINSTALL))
     with drive.untouched(lab3, f"n1:{DATA}/"):
         drive.assert_fails(lab3, 4, "lost its quorum", "nothing was changed")
-    assert drive.document(lab3, "status")["tolerates"] == -1
+    assert drive.document(lab3, "status")["tolerates"] == -1  # -1 means that there is no quorum
     assert "member" in execute(first, 'ls "$1"', DATA)
 
 
@@ -115,10 +115,10 @@ def test_cluster_that_once_ran_is_not_bootstrapped_again_until_destroyed(lab3: L
     process = drive.start(lab3, "deploy", "-y")
     drive.await_event(lab3, process, "step", "install etcd")
     process.kill()
-    assert drive.finish(process).code == -9
+    assert drive.finish(process).code == -9  # killed by SIGKILL
     faults.reset(lab3)
     drive.deploy(lab3)
-    formed_record = lab3.state / "certs" / lab3.name / "formed"
+    formed_record = lab3.state / "certs" / lab3.name / "formed"  # the store's record that the cluster has run
     shutil.rmtree(formed_record)  # as if killed after the cluster served, and before that was recorded
     drive.assert_converged(lab3)
     assert not formed_record.exists(), "a plan changes nothing, on the laptop neither"
