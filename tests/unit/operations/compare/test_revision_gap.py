@@ -29,7 +29,7 @@ def revision_answer(revision):
 
 
 def compare(revisions, second_read, **n3_changes):
-    """Return the gap, and the nodes that were read again."""
+    """Return the gap, and the nodes that were read again. n1 to n3 first report `revisions`, and then `second_read`."""
     statuses = {f"n{number}": replace(STATUS, revision=each) for number, each in enumerate(revisions, 1)}
     statuses["n3"] = replace(statuses["n3"], **n3_changes)
     hosts = {name: CannedHost(name, {"read the revision": second_read}) for name in statuses}
@@ -70,7 +70,7 @@ def test_a_failed_read_proves_nothing(answer):
 def with_empty_n3(tmp_path, monkeypatch):
     rescuer = new_rescuer("ours", tmp_path, monkeypatch)
     rescuer.apply_fates(*[Fate.RESTORED_BY_HAND] * 3)
-    rescuer.world.bases["n3"] = Base()
+    rescuer.world.bases["n3"] = Base()  # n3 has none of the restored keys
     rescuer.world.machines["n3"].log = []
     return rescuer
 
