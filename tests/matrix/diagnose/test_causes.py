@@ -15,6 +15,7 @@ from tests.reporting import SUMMARY_LINE
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled, pytest.mark.alone]
 
 ROLES = pytest.mark.parametrize("role", ["leader", "follower"])
+# Each pair: the function that causes the slowness, and the code of the finding that names it.
 LASTING_CAUSES = (
     (slowness.slow_disk, "slow-disk"),
     (slowness.busy_neighbour, "busy-neighbour"),
@@ -64,7 +65,7 @@ def node_with_role(lab, role):
 def run_diagnose(lab):
     done = drive.run(lab, "diagnose", "-o", "json")
     findings = done.json()["findings"]
-    assert done.code == int(bool(findings)), done
+    assert done.code == int(bool(findings)), done  # exit 1 if there are findings, otherwise 0
     return findings, done
 
 
@@ -119,4 +120,4 @@ def test_a_cause_that_has_ended_is_found_in_the_logs(lab, role):
     time.sleep(120)
     findings, done = run_diagnose(lab)
     assert {(finding["code"], finding["node"]) for finding in findings} == planted, str(done)
-    assert all(finding["until"] for finding in findings)
+    assert all(finding["until"] for finding in findings)  # each has an end

@@ -85,16 +85,17 @@ def test_large_log_is_found_and_shrinks_as_advised(lab, tmp_path):
     def wal_bytes():
         return sum(map(int, execute(n1, "stat -c %s /var/lib/etcd/member/wal/*").split()))
 
-    write(270, 1_000_000)
+    write(270, 1_000_000)  # 270 MB in the log, but a compaction leaves only one value
     execute(
         n1, 'etcdctl.sh --command-timeout=60s compact --physical "$1" && etcdctl.sh defrag', str(write(1, 1))
     )
     finding = current_findings(lab)["large-log", "n1"]
     assert drive.document(lab, "usage", "--node", "n1")["wal"] == wal_bytes()
-    assert "log takes another 366" in drive.must(lab, "usage", "--node", "n1").out
+    assert "log takes another 366" in drive.must(lab, "usage", "--node", "n1").out  # MiB
 
+    # Apply the settings that the finding's help has in backticks.
     drive.edit(lab, settings=finding["help"].partition("`settings: ")[2].partition("`")[0])
     drive.deploy(lab)
     write(1000, 1)
-    until(lambda: wal_bytes() < 200 << 20, pause=1)
+    until(lambda: wal_bytes() < 200 << 20, pause=1)  # 200 MiB
     assert ("large-log", "n1") not in current_findings(lab)
