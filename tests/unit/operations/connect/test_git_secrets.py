@@ -24,6 +24,7 @@ def folder(tmp_path):
 
 
 def stage_files(folder, script="git init -q . && git add -A"):
+    """Run a git script in the folder, and return the staged files other than the inventory and its journal."""
     listed = subprocess.check_output(
         ["sh", "-c", f"{script} >&2 && git ls-files"], cwd=folder.path, text=True
     )
@@ -53,7 +54,7 @@ def test_older_folders_hide_their_secrets_but_not_the_operators_files(folder, tr
     assert len(folder.warnings) == (4 if tracked else 0)
     assert ("`rotate-certs --ca`" in "".join(folder.warnings)) == tracked
     for warning in folder.warnings:
-        stage_files(folder, warning.split("`")[1])
+        stage_files(folder, warning.split("`")[1])  # runs the command that the warning advises
     tracked_files = stage_files(folder)
     secrets = [name for name in tracked_files if name.endswith((".key", ".db", "password"))]
     assert ("backups/notes.txt" in tracked_files, secrets) == (True, [])

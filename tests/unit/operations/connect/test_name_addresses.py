@@ -17,11 +17,11 @@ from tests.simulation.fake_hosts import CannedHost, command_result
 from tests.unit.scripts.programs import Programs
 
 INVENTORY = 'cluster: demo\nversion: "3.6.14"\nnodes: {n1: etcd1, n2: 10.0.0.2}\n'
-OWN = "own 10.0.0.1\nown 10.9.0.1\nown fd00::1\n"
+OWN = "own 10.0.0.1\nown 10.9.0.1\nown fd00::1\n"  # the addresses of n1, as the script prints them
 
 
 def choose_address(on_n1: str, on_n2: str = "", before: str = "") -> str | Problem:
-    """Return the address that n1 binds if n1 and n2 resolve its name to these addresses."""
+    """Return the address that n1 binds if n1 and n2 resolve its name to these addresses. It has bound `before`."""
     answers = {"n1": OWN, "n2": ""}
     for host, addresses in (("n1", on_n1), ("n2", on_n2)):
         answers[host] += "".join(f"{address}   STREAM etcd1\n" for address in addresses.split())

@@ -36,7 +36,7 @@ def titles(plan):
 
 
 def own_task(session, consent):
-    confirm_and_execute(session, consent, plan_of("task"), STATE, canary=False)
+    confirm_and_execute(session, consent, plan_of("task"), STATE, canary=False)  # no client writes test keys
     return plan_of("task")
 
 
@@ -54,7 +54,7 @@ class Run:
     """Each forecast that was computed, with the stages that it saw."""
     hooks: dict[str, list[str]] = field(default_factory=dict)
     """For each stage, the parts whose `before_stage` hook was called."""
-    failing: str = ""
+    failing: str = ""  # the title of the stage that raises `error`
     error: BaseException = field(default_factory=lambda: Failed("it failed"))
 
     def perform(self, operation=own_task, *, dry_run=False):
