@@ -18,7 +18,10 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 
 class SharedCluster:
-    """One cluster for all cells. Each cell leaves it healthy and converged, and after a failed cell it is deployed again."""
+    """One cluster for all cells, where a cell is one task under one fault.
+
+    Each cell leaves the cluster healthy and converged. After a failed cell it is deployed again.
+    """
 
     def __init__(self, make: Callable[[Shape, str], Lab]) -> None:
         self.make = make
@@ -45,6 +48,7 @@ def shared_cluster(lab_for_module: Callable[[Shape, str], Lab]) -> SharedCluster
     return SharedCluster(lab_for_module)
 
 
+# The table's text for a task that has neither completed nor stopped safely.
 FAILED = "**neither**: see the run"
 
 
