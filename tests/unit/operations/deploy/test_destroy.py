@@ -25,7 +25,7 @@ from tests.simulation.builders import blank_world, deployed_world, desired_clust
 from tests.simulation.cluster import IDENTITY, MARKER, ClusterWorld, Crash, Machine, run
 from tests.simulation.kills import killed_runs
 
-DATES = defaultdict(lambda: "20261121T050000")
+DATES = defaultdict(lambda: "20261121T050000")  # each host's stamp for its moved-aside data
 
 
 def plan_destroy(desired: DesiredState, world: ClusterWorld, *, delete_data: bool = False) -> Plan:
@@ -53,6 +53,7 @@ def test_destroy_removes_the_installation_and_keeps_the_data(tmp_path: Path, siz
     assert "moved aside" in destruction.notes[0]
     run(destruction, world)
     assert all(is_uninstalled(machine) for machine in world.machines.values())
+    # Each host has moved one folder aside, which holds the key `first`.
     assert all(machine.aside == [["first"]] for machine in world.machines.values())
     assert not any(machine.deleted for machine in world.machines.values())
     assert not plan_destroy(desired, world)
@@ -134,8 +135,8 @@ def test_destroy_killed_after_any_step_is_finished_by_a_rerun(
     total = plan_destroy(desired, deployed_world(desired), delete_data=delete_data).changes
     for cut in range(total):
         world = deployed_world(desired)
-        world.budget = cut
-        world.torn = torn
+        world.budget = cut  # kills the run after this many steps
+        world.torn = torn  # a killed `Remove` step still deletes this many paths
         with pytest.raises(Crash):
             run(plan_destroy(desired, world, delete_data=delete_data), world)
         world.budget = None

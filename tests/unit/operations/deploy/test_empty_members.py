@@ -21,6 +21,7 @@ def two_restored(installation, folder, monkeypatch):
 
 
 def leave_failed_first_start(world):
+    """Give n3 an empty log that has never had a leader."""
     world.machines["n3"].log = []
     world.unled.add("n3")
 
@@ -28,7 +29,7 @@ def leave_failed_first_start(world):
 @pytest.mark.parametrize(("task", "has_log"), [("start", False), ("start", True), ("restart", True)])
 def test_a_crashing_attached_member_is_refused(task, has_log, tmp_path, monkeypatch):
     rescuer = two_restored("attached", tmp_path, monkeypatch)
-    rescuer.world.machines["n3"].looping = True
+    rescuer.world.machines["n3"].looping = True  # systemd restarts its etcd again and again
     if has_log:
         leave_failed_first_start(rescuer.world)
     with pytest.raises(Refused, match=REFUSAL):
@@ -51,4 +52,4 @@ def test_the_restored_members_start_without_it(tmp_path, monkeypatch):
     leave_failed_first_start(rescuer.world)
     assert rescuer.start().left_out == ("n3",)
     rescuer.obey(rescuer.advised_command())
-    assert rescuer.world.holds() == [list(WRITES[:STALE_WRITES])] * 3
+    assert rescuer.world.holds() == [list(WRITES[:STALE_WRITES])] * 3  # the keys in each host's data

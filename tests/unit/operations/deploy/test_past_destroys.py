@@ -26,6 +26,7 @@ from tests.simulation.fake_hosts import cluster_spec
     ],
 )
 def test_only_the_date_of_a_majority_counts(dates, chosen):
+    """Each item of `dates` is one host, and each digit is the date of a folder there: "15" means the dates 1 and 5."""
     moved = {
         f"n{number}": dict.fromkeys(own, Identity("demo", "c", "1", f"n{number}"))
         for number, own in enumerate(dates, 1)

@@ -31,7 +31,7 @@ def test_every_member_restarts_once_and_the_leader_last(tmp_path: Path, size: in
     run(plan, world)
     assert restart_order(plan)[-1] == leader
     assert {n: m.starts - before[n] for n, m in world.machines.items()} == dict.fromkeys(before, 1)
-    assert world.lowest_alive == (size - 1 if size > 2 else 0)
+    assert world.lowest_alive == (size - 1 if size > 2 else 0)  # the fewest members that served at any time
     assert world.machines["n1"].log == world.acknowledged
 
 
@@ -39,7 +39,7 @@ def test_a_leader_that_cannot_hand_over_is_not_restarted(tmp_path: Path) -> None
     desired = desired_cluster(tmp_path)
     world = deployed_world(desired)
     before = {name: machine.starts for name, machine in world.machines.items()}
-    world.clings = True
+    world.clings = True  # etcd ignores requests to transfer the leadership
     with pytest.raises(CommandFailed, match="context deadline exceeded"):
         run(plan_restart(desired, world.observe(), ()), world)
     assert {n: m.starts - before[n] for n, m in world.machines.items()} == {"n1": 0, "n2": 1, "n3": 1}
@@ -141,7 +141,7 @@ def test_a_rerun_after_a_kill_at_any_step_restarts_every_member_again(tmp_path: 
 
 
 def test_a_member_that_does_not_serve_restarts_first(tmp_path: Path) -> None:
-    """A killed run may just have restarted it. No serving member may stop while it is down."""
+    """A killed run may just have restarted n3. No serving member may stop while n3 is down."""
     desired = desired_cluster(tmp_path)
     state = with_host_fields(deployed_world(desired).observe(), "n3", endpoint=None, members=None)
     assert restart_order(plan_restart(desired, state, ())) == ["n3", "n2", "n1"]
@@ -227,7 +227,7 @@ def test_members_between_two_crashes_are_restarted(tmp_path, crashing):
     world = deployed_world(desired)
     for name in crashing:
         world.stop(name)
-        world.machines[name].looping = True
+        world.machines[name].looping = True  # systemd restarts its etcd again and again
     run(plan_restart(desired, world.observe(), crashing), world)
     assert world.observe().serving.keys() == world.machines.keys()
 
@@ -237,5 +237,5 @@ def test_attached_members_are_tried_before_they_restart_together(tmp_path, monke
     for name in ("n2", "n3"):
         operator.world.stop(name)
         operator.world.machines[name].looping = True
-    assert [len(stage.steps) for stage in operator.restart().stages] == [3, 3]
+    assert [len(stage.steps) for stage in operator.restart().stages] == [3, 3]  # three trials, three restarts
     operator.assert_serves("first", "second")

@@ -62,7 +62,7 @@ def test_stop_and_start_killed_after_any_step_are_finished_by_a_rerun(tmp_path: 
     for cut in range(3):
         world = deployed_world(desired)
         for planner in (stop_plan, start_plan):
-            world.budget = cut
+            world.budget = cut  # kills the run after this many steps
             with pytest.raises(Crash):
                 run(planner(desired, world), world)
             world.budget = None
@@ -80,7 +80,7 @@ def state_with_data_removed(desired: DesiredState, *names: str) -> ClusterState:
 
 @pytest.mark.parametrize("answers", [True, False])
 def test_stop_refuses_a_member_whose_data_was_removed(tmp_path: Path, answers: bool) -> None:
-    """Whether it answers or not, it runs only on its open files, and could never start again. The error says what to do."""
+    """Whether it answers or not, the member runs only on its open files, and could never start again."""
     desired = desired_cluster(tmp_path)
     state = state_with_data_removed(desired, "n2")
     if not answers:
@@ -106,6 +106,7 @@ def test_stop_is_refused_when_a_majority_has_lost_its_data(tmp_path: Path) -> No
 def test_stop_is_refused_if_data_disappears_during_the_confirmation(tmp_path: Path) -> None:
     """An hour may pass before the answer, so the state is checked again afterwards."""
     desired = desired_cluster(tmp_path)
+    # The first observation finds all data, and the second finds that n3 has lost its data.
     session = replay_session(
         desired, state_with_data_removed(desired), state_with_data_removed(desired, "n3")
     )
@@ -177,7 +178,7 @@ def test_start_skips_a_foreign_host_and_is_marked_incomplete(tmp_path: Path) -> 
 
 
 def test_a_member_without_its_data_is_not_started(tmp_path: Path) -> None:
-    """It would have forgotten what it acknowledged. The others are started, and a note explains that."""
+    """The member would have forgotten what it acknowledged. The others are started, and a note explains that."""
     desired = desired_cluster(tmp_path)
     world = deployed_world(desired)
     run(stop_plan(desired, world), world)
@@ -377,7 +378,7 @@ def test_start_is_refused_with_too_few_members_for_a_quorum(tmp_path: Path) -> N
 
 
 def test_stop_and_may_refuse_a_running_member_that_lost_its_certificate(tmp_path):
-    """We cannot connect to it any more, but it serves its open connections, and would not start again."""
+    """We cannot connect to the member any more, but it serves its open connections, and would not start again."""
     desired = desired_cluster(tmp_path)
     state = deployed_world(desired).observe()
     lost = ("/etc/etcd/pki/current/server.crt",)

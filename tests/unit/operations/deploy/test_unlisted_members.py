@@ -21,7 +21,7 @@ def test_only_a_member_on_none_of_the_hosts_is_found(tmp_path, stopped):
         run(plan_stop(cluster, world.observe(), desired.generation), world)
     state = world.observe()
     moved = replace(cluster, nodes=(*cluster.nodes[:2], replace(cluster.nodes[2], address="192.0.2.99")))
-    assert unlisted_members(moved, state) == {}
+    assert unlisted_members(moved, state) == {}  # n3 has another address, but its host is still seen
 
     state = replace(state, hosts={name: state.hosts[name] for name in ("n1", "n2")})
     assert unlisted_members(replace(cluster, ports=replace(cluster.ports, peer=1)), state) == {}
