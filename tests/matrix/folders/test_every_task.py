@@ -1,4 +1,4 @@
-"""From an outdated folder, every task refuses, or leaves the hosts' certificates and access as they were."""
+"""Every task runs from a folder whose certificate store is outdated. It refuses, or changes no certificate or access."""
 
 from __future__ import annotations
 
@@ -20,6 +20,7 @@ alarms.resolve; backup.schedule; compact --revision 2; defrag; move-leader; rebo
 restore --from latest --key /app/a
 """
 """These tasks install nothing, and work as long as the members accept the old store's certificates."""
+# These tasks work even after the CAs were replaced.
 WORKING = """
 stop; start; health; status; members; may --node n1; check; compare; usage; alarms.list; logs; certs.list;
 etcdctl -c version; backup.save; backup.verify; backup.list; backup.prune; audit; certs.init; certs.issue --name late
@@ -54,7 +55,7 @@ def test_each_task_refuses_or_installs_nothing(lab3, tmp_path):
     assert listed | NOT_RUN == {name for name in namespace.task_names if not name.startswith("lab.")}
 
     app = {"kind": "gateway", "hosts": ["n1"], "prefix": "/app/", "reload": "true"}
-    declared_clients.declare(lab3, True, app=app)
+    declared_clients.declare(lab3, True, app=app)  # `True` turns auth on
     drive.deploy(lab3)
     drive.put(lab3.nodes[0], "/app/a", "1")
     drive.must(lab3, "certs.issue", "--name", "billing")
@@ -77,6 +78,7 @@ def run_all(lab, old, *, refused, working):
         drive.must(old, *with_consent(old, words))
     for words in parse_commands(refused):
         assert (
+            # The error says by which task, and on which date, the hosts were changed.
             "with rotate-certs on 20"
             in folders.assert_refused(old, "store-outdated", *with_consent(old, words))["error"]
         )

@@ -16,6 +16,7 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 def test_a_colleague_needs_only_the_inventory_and_a_key_and_both_catch_up(lab3, tmp_path):
     saved_cluster.restore(lab3)
     first = folders.copy(lab3, tmp_path / "a")
+    # A copy without the certificate store and the journal.
     second = folders.copy(lab3, tmp_path / "b", "certs", "*.jsonl")
     recipients = [folders.new_identity(folder.state) for folder in (first, second)]
     shared = {"at": "../shared", "recipients": recipients, "identity": "identity"}

@@ -76,7 +76,7 @@ def test_a_colleague_leaves_during_a_ca_replacement(lab, tmp_path, can_write):
     leaving = pyrage.x25519.Identity.generate()
     own_recipient = folders.new_identity(tmp_path)
     share_store(lab, tmp_path, [own_recipient, str(leaving.to_public())])
-    declared_clients.declare(lab, True)
+    declared_clients.declare(lab, True)  # `True` turns auth on
     drive.deploy(lab)
     colleague = folders.copy(lab, tmp_path / "colleague")
     cron = folders.copy(lab, tmp_path / "cron")
@@ -95,6 +95,7 @@ def test_a_colleague_leaves_during_a_ca_replacement(lab, tmp_path, can_write):
     results = {"finish": finished.code, "root writes": can_write(tmp_path / "root", "root")}
     results["backup"] = drive.run(cron, "backup", "--no-drill", "-o", "json").json()["problem_codes"]
     (snapshot,) = cron.state.glob("backups/**/*.age")
+    # age's header has one such line for each recipient.
     results["readers"] = snapshot.read_bytes().count(b"-> X25519 ")
 
     secrets.register_opener(pyrage.x25519.Identity.from_str((tmp_path / "identity").read_text()))
@@ -147,5 +148,6 @@ def test_stop_and_destroy_name_a_member_that_the_inventory_lacks(lab3, tmp_path)
         run_confirmed(old, "destroy"),
         run_confirmed(old, "destroy --outdated"),
     ]
+    # Exit 4 is a refusal. Exit 1 means that the task has run, and left n3 out.
     assert [(done.code, "n3" in done.err) for done in runs] == [(code, True) for code in (4, 4, 1, 4, 1)]
     assert "left out: n3" in runs[-1].out

@@ -17,7 +17,7 @@ pytestmark = pytest.mark.cluster
 @pytest.mark.preinstalled
 def test_a_new_checkout_rolls_a_setting_back_and_says_whose_it_was(lab3, tmp_path):
     saved_cluster.restore(lab3)
-    checkout = folders.copy(lab3, tmp_path / "checkout", "*.jsonl")
+    checkout = folders.copy(lab3, tmp_path / "checkout", "*.jsonl")  # without the journal
     drive.edit(lab3, settings="{quota-backend-bytes: 4294967296}")
     assert "REVERTS" not in drive.deploy(lab3).err
     assert drive.must(checkout, "rotate-certs", "--if-needed", "-y").err == ""
@@ -31,7 +31,7 @@ def test_a_new_checkout_rolls_a_setting_back_and_says_whose_it_was(lab3, tmp_pat
 @pytest.mark.preinstalled
 def test_client_unknown_to_this_folder_loses_its_access_only_with_confirm(lab_factory, tmp_path):
     lab = lab_factory(1)
-    declared_clients.declare(lab, True)
+    declared_clients.declare(lab, True)  # `True` turns auth on
     drive.deploy(lab)
     drive.must(lab, "backup")
     old = folders.copy(lab, tmp_path / "old", "certs")
@@ -39,7 +39,7 @@ def test_client_unknown_to_this_folder_loses_its_access_only_with_confirm(lab_fa
     drive.must(lab, "deploy", "-y")
     shutil.copytree(lab.state / "certs", old.state / "certs", symlinks=True)
 
-    drive.assert_fails(old, 2, "REVERTS", "`clients.app`")
+    drive.assert_fails(old, 2, "REVERTS", "`clients.app`")  # exit 2: not confirmed
     assert_refused(old, "inventory-outdated", "restore", "--from", "latest", "--confirm", lab.name)
     assert declared_clients.ask(lab, lab.nodes[0], "app", "put", "/app/a", "1") == "OK"
     run_with_confirm(old, "deploy")

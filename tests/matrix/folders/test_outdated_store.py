@@ -1,4 +1,4 @@
-"""How to continue from an outdated certificate store. One member is enough: unit tests cover the hosts' votes."""
+"""How to continue from an outdated certificate store. One member is enough: unit tests cover hosts that disagree."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ def test_a_revoked_certificate_comes_back_only_with_outdated_and_confirm(lab, tm
     error = assert_restore_refused(old)
     assert ("revocations were changed by" in error["error"], "--outdated" in error["hint"]) == (True, True)
     assert client_accepted() == {False}
-    assert drive.run(old, *RESTORE, "--outdated", "-y").code == 2
+    assert drive.run(old, *RESTORE, "--outdated", "-y").code == 2  # exit 2: not confirmed
     drive.assert_line(
         run_with_confirm(old, *RESTORE, "--outdated"), "the revoked certificate of client works again"
     )
@@ -121,7 +121,9 @@ def test_a_signed_manifest_vouches_for_the_shared_store_but_not_to_a_new_laptop(
     drive.must(lab, "backup")
     faults.reset(lab)
 
+    # A copy without the certificate store and the journal.
     new = folders.copy(lab, tmp_path / "new", "certs", "*.jsonl")
+    # The first command in backticks.
     advised = assert_refused(new, "refused", *RESTORE, "--confirm", lab.name)["hint"].split("`")[1]
     drive.must(new, *advised.split())
     drive.must(new, *RESTORE, "--dry-run")
@@ -135,6 +137,7 @@ def test_after_a_lost_laptop_the_clients_get_new_cas_and_are_never_shut_out(lab,
     drive.deploy(lab)
     new = folders.copy(lab, tmp_path / "new", "certs", "*.jsonl")
     drive.must(new, "certs.restore", "--from-hosts")
+    # The first replacement fails, and asks for `deploy`. After that the second one works.
     for words, code in (("rotate-certs --ca", 1), ("deploy", 0), ("rotate-certs --ca", 0)):
         done = drive.run(new, *words.split(), "--confirm", lab.name)
         assert (done.code, not code or "run `deploy`" in done.err) == (code, True), done

@@ -31,6 +31,7 @@ def test_a_new_laptop_gets_the_store_from_each_location_and_a_dead_one_holds_up_
         for location in (f"sftp://ops@{lab.nodes[0].address}/~/shared", bucket):
             drive.edit(lab, pki=json.dumps({"shared": {**shared, "at": location}}))
             drive.deploy(lab)
+            # A new laptop: a copy without the certificate store and the journal.
             drive.assert_converged(folders.copy(lab, tmp_path / location[:2], "certs", "*.jsonl"))
 
     before = drive.certificates(lab)
@@ -54,4 +55,4 @@ def test_an_old_inventory_does_not_put_the_store_into_a_backup_for_a_former_coll
 
     done = drive.run(cron, "backup", "--with-pki", "-o", "json")
     assert (done.code, done.json()["pki"], done.json()["problem_codes"]) == (1, "", ["inventory-outdated"])
-    drive.assert_fails(cron, 2, "ALL FUTURE SECRETS")
+    drive.assert_fails(cron, 2, "ALL FUTURE SECRETS")  # exit 2: not confirmed
