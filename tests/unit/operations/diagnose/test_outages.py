@@ -25,7 +25,7 @@ def findings(*slow, **changed):
 
 def test_outage_comes_first_and_a_symptom_after_what_may_explain_it():
     ongoing = FoundCause(CauseKind("slow-disk", ""), "n3", Sign("", ""))
-    ended = FoundCause(CauseKind("paused", ""), "n1", Sign("", "", 5.0))
+    ended = FoundCause(CauseKind("paused", ""), "n1", Sign("", "", 5.0))  # it has a time, so it has ended
     assert findings(ongoing, ended, n2=stopped_host("n2"), n3=HANGING_HOST) == [
         ("stopped", "n2"),
         ("slow-disk", "n3"),

@@ -20,6 +20,7 @@ def samples(**counters):
 
 
 def log_of(*events):
+    """Return a log of events, each given as its time in seconds, its kind, and optionally its fields."""
     return Log(tuple(LogEvent(at, kind, "", dict(*fields)) for at, kind, *fields in events))
 
 
@@ -32,8 +33,9 @@ def cause_codes(**nodes):
     return [(cause.rule.code, cause.node) for cause in causes(evidence(**nodes))]
 
 
-SLOW_SYNCS = samples(syncs=5, sync_seconds=1)
-QUOTA = {"cpu.cfs_quota_us": 1000, "cpu.cfs_period_us": 100_000}
+SLOW_SYNCS = samples(syncs=5, sync_seconds=1)  # 200 ms each
+QUOTA = {"cpu.cfs_quota_us": 1000, "cpu.cfs_period_us": 100_000}  # 1 % of one core
+# The log of a peer that has lost n1, whose ID is a1, for 15 s.
 MISSES_N1 = log_of(
     (105, EventKind.PEER_LOST, {"peer-id": "a1", "error": "i/o timeout"}),
     (120, EventKind.PEER_BACK, {"peer-id": "a1"}),
@@ -109,6 +111,7 @@ def test_a_stalled_sync_is_no_pause_and_an_earlier_one_is_not_hidden():
 
 
 def lossy_links(*to):
+    """Return evidence that a node sends a fifth of its segments again, on its links to the nodes with these numbers."""
     ends = [f"10.0.0.9:1,10.0.0.{n}:2380" for n in to]
     counters = {"rtt": 1, "minrtt": 1, "data_segs_out": 100, "retrans": 20}
     return {
@@ -146,6 +149,7 @@ def test_the_timeline_has_each_election_once_and_groups_slow_requests_into_perio
     ids=["just filled", "never deleted", "old cluster", "new cluster", "large database", "database not seen"],
 )
 def test_only_an_unusual_log_is_a_finding(files, age, database, large):
+    # `FILE` is the size of one WAL file; etcd keeps five of them, and prepares a sixth.
     member = {"wal": WalSize(files * FILE, age), "metrics": samples(database=database)}
     assert cause_codes(n1=member) == ([("large-log", "n1")] if large else [])
 
