@@ -91,6 +91,7 @@ def own_lab(state, archive, **shape):
 def test_the_kubernetes_guide_ends_with_a_restored_namespace(release, tmp_path):
     with (
         own_lab(tmp_path, release(NEWEST), nodes=4, os=kubelet.OS, own_cgroups=True) as lab,
+        # A keyword maps a client's host to the address that the guide uses for it.
         guide_reader(lab, cp1="10.0.0.31") as reader,
     ):
         install_kubernetes(reader.nodes["cp1"])
