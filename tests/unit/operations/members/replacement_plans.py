@@ -21,6 +21,7 @@ def with_ending(operation, session, consent, *arguments) -> Plan:
 
 
 def plan_replacement(desired: DesiredState, state: ClusterState, name: str, by: str) -> Plan:
+    """Plan to replace the member `name` by the node `by`. If `by` is empty, the new member gets the same host."""
     hosts = OurHosts(desired)
     change = identify(
         hosts.is_joining, state, leaving_member(desired, state, name), desired.cluster.node(by or name)

@@ -59,7 +59,7 @@ def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path, start: int
     total = plan(desired, world.observe(), missing_nodes(desired, world.observe())).changes
     for cut in range(total):
         world = membership_world(desired_cluster(tmp_path, start), [desired])
-        world.budget = cut
+        world.budget = cut  # kills the run after this many steps
         with pytest.raises(Crash):
             add_missing_nodes(desired, world)
         world.budget = None
@@ -75,8 +75,8 @@ def test_add_finishes_on_a_host_rebooted_before_it_became_a_member(tmp_path: Pat
     addition = plan(desired, world.observe(), ["n4"])
     run(replace(addition, stages=addition.stages[:1]), world)
     machine = world.machines["n4"]
-    machine.stuck = True
-    machine.looping = True
+    machine.stuck = True  # its etcd exits at once, on a database that a first start has left
+    machine.looping = True  # systemd restarts it again and again
     machine.running = running
     add_missing_nodes(desired, world)
     assert_converged(desired, world)
@@ -103,7 +103,7 @@ def test_an_added_member_that_lost_its_data_is_replaced(tmp_path: Path) -> None:
         ),
         world,
     )
-    former = world.who["n4"]
+    former = world.who["n4"]  # its member ID
     world.stop("n4")
     world.machines["n4"].log = None
     with pytest.raises(Refused) as caught:
@@ -178,7 +178,7 @@ def test_a_learner_without_identity_gets_it_only_from_its_own_log(tmp_path: Path
     state = world.observe()
     fourth = state.hosts["n4"]
     path = desired.cluster.paths.identity
-    ids = fourth.cluster_id, fourth.member_id if own_log else 7
+    ids = fourth.cluster_id, fourth.member_id if own_log else 7  # 7: another member's log
     others = {name: state for name, state in fourth.paths.items() if name != path}
     state = replace(
         state, hosts={**state.hosts, "n4": replace(fourth, marker=marker, written_by=ids, paths=others)}

@@ -30,6 +30,7 @@ from tests.simulation.execution import FileDeletingHost
 from tests.simulation.membership import MemberEntry, MembershipWorld, membership_world
 from tests.unit.operations.members.inventories import HEAD, THREE_NODES
 
+# Inventories in which n2 cannot be edited: it defines an anchor that n3 uses, or its address is folded.
 SHARED = (
     HEAD + "  n1: 10.0.0.1\n  n2: {address: 10.0.0.2, settings: &own {heartbeat-interval: 100}}\n"
     "  n3: {address: 10.0.0.3, settings: *own}\n"

@@ -47,7 +47,7 @@ def cluster_with_rebuilt_host(tmp_path: Path) -> tuple[DesiredState, MembershipW
 
 def test_replacing_a_host_rebuilt_at_a_new_address_drops_the_old_member(tmp_path: Path) -> None:
     desired, world = cluster_with_rebuilt_host(tmp_path)
-    run(plan_replacement(desired, world.observe(), "n5", ""), world)
+    run(plan_replacement(desired, world.observe(), "n5", ""), world)  # without `--with`
     assert sorted(e.name for e in world.roster.values()) == ["n1", "n2", "n3", "n4", "n5"]
     assert world.entry("n5") is not None
     assert {e.peer for e in world.voters()} >= {"https://10.0.0.77:2380"}

@@ -29,7 +29,7 @@ def test_readdress_of_all_members_keeps_every_acknowledged_write(
     deployment = moved_deployment(tmp_path, monkeypatch)
     assert not deployment.world.has_quorum()
     readdress(deployment, tmp_path)
-    assert deployment.world.holds() == [["first"]] * 3
+    assert deployment.world.holds() == [["first"]] * 3  # the keys in each host's data
     assert deployment.world.has_quorum()
 
 
@@ -55,7 +55,7 @@ def test_readdress_killed_after_any_step_is_finished_by_a_rerun(
         vars(deployment.world).update(deepcopy(before))
         shutil.rmtree(deployment.store.root)
         shutil.copytree(certs, deployment.store.root, symlinks=True)
-        deployment.world.budget = cut
+        deployment.world.budget = cut  # kills the run after this many steps
         with pytest.raises(Crash):
             readdress(deployment, tmp_path)
         deployment.world.budget = None
@@ -70,10 +70,10 @@ def test_readdress_killed_after_any_step_is_finished_by_a_rerun(
 def test_readdress_is_refused_if_a_host_has_data_of_an_older_cluster(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The cluster was rebuilt without that host, at a low term. So the old log looks newer, although it has less data."""
+    """The cluster was rebuilt without n3, at a low term. So the old log of n3 looks newer, although it has less data."""
     deployment = moved_deployment(tmp_path, monkeypatch)
     world = deployment.world
-    world.machines["n3"].token = "before"
+    world.machines["n3"].token = "before"  # the token of the older cluster
     world.machines["n3"].log = ["old"]
     world.terms = {"before": 7}
     world.machines["n1"].log = world.machines["n2"].log = ["first", "second"]
@@ -90,7 +90,7 @@ def test_readdress_is_refused_if_a_host_has_data_of_an_older_cluster(
 def test_outdated_unit_does_not_make_a_minority_count_as_a_quorum(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The host was unreachable while others joined, and two of five are no majority."""
+    """n1 was unreachable while n4 and n5 joined, so its unit lists three members. But two of five are no majority."""
     deployment = moved_deployment(tmp_path, monkeypatch, 5)
     world = deployment.world
     for name in ("n3", "n4", "n5"):
@@ -129,6 +129,7 @@ def test_stopped_members_are_advised_start_before_readdress(
     deployment = moved_deployment(tmp_path, monkeypatch)
     deployment.world.stop_all()
     desired = DesiredState(deployment.cluster, proven_session(deployment).certs.prepare(), {})
+    # The first hint is for stopped members, and the second for members that run.
     for hint in ("run `start`, then `readdress` to move", "run `readdress`"):
         with pytest.raises(Refused) as caught:
             planner.plan(desired, deployment.world.observe())

@@ -72,7 +72,7 @@ def test_each_moving_member_is_updated_in_the_list_and_then_restarted(
     assert not plan(desired, world.observe())
     urls = {entry.name: entry.peer for entry in world.roster.values()}
     assert urls == {node.name: desired.cluster.peer_url(node) for node in desired.cluster.nodes}
-    assert (world.lowest_alive or 0) >= 2
+    assert (world.lowest_alive or 0) >= 2  # the fewest members that served at any time
 
 
 @pytest.mark.parametrize("moving", [{"n3": "10.1.0.3"}, ALL])
@@ -224,7 +224,7 @@ def test_certificates_name_the_old_address_until_all_is_done(
     names = generation.leaf("n2", Kind.PEER).names
     assert "10.1.0.2" in names
     assert "10.0.0.2" not in names
-    assert world.strangers == []
+    assert world.strangers == []  # after every step, all members could have reconnected
     again = follow_inventory(session, unattended_consent(shown), tmp_path, "")
     assert not again
     assert "every member already has the address given in inventory.yaml" in again.notes
@@ -234,7 +234,7 @@ def test_certificates_name_the_old_address_until_all_is_done(
 def test_a_new_address_is_in_the_inventory_before_the_first_step(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """A dry run does not write it. After a kill at any step, `readdress` without arguments finishes the move."""
+    """A dry run does not write the address. After a kill at any step, `readdress` without arguments finishes the move."""
     for module, name in (
         (apply, "_refuse_unready"),
         (apply, "refuse_rejected_leaves"),
@@ -254,7 +254,7 @@ def test_a_new_address_is_in_the_inventory_before_the_first_step(
         assert source.read_text() == THREE_NODES
         if cut == move.changes:
             break
-        world.budget = cut
+        world.budget = cut  # kills the run after this many steps
         with pytest.raises(Crash):
             readdress_to_address.readdress_to_address(session, unattended_consent([]), "n2", "10.1.0.2")
         assert source.read_text() == THREE_NODES.replace("10.0.0.2", "10.1.0.2")

@@ -91,7 +91,7 @@ def test_a_run_that_is_killed_at_any_step_is_finished_by_the_next(desired, world
     fault(world)
     for steps in range(rejoin(desired, deepcopy(world)).changes):
         killed = deepcopy(world)
-        killed.budget = steps
+        killed.budget = steps  # kills the run after this many steps
         with pytest.raises(Crash):
             rejoin(desired, killed)
         killed.budget = None
@@ -114,8 +114,8 @@ def assert_rejoined(before, after):
     assert new.paths.keys() - {Layout.OWN} == old.paths.keys()
     assert new.unit == old.unit
     assert old.log is None or new.aside[0][: len(old.log)] == old.log
-    assert not after.outages
-    assert not after.tools
+    assert not after.outages  # no step has cost the quorum
+    assert not after.tools  # the uploaded programs are gone
     assert not after.stopped_api_servers | after.stale_api_servers
 
 
@@ -166,6 +166,7 @@ def test_no_member_is_removed_without_room_for_the_new_data(desired, world, monk
 
 
 def give_wal_dir(monkeypatch):
+    """Give each member a `wal-dir`. The task then refuses to replace it, and prints commands to do that by hand."""
     found_member = attached.found_member
 
     def with_wal_dir(machine):

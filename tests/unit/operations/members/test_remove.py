@@ -39,7 +39,7 @@ def assert_removed(desired: DesiredState, world: MembershipWorld, name: str) -> 
     state = world.observe()
     hosts = {node: host for node, host in state.hosts.items() if node != name}
     assert not planner.plan(left, replace(state, hosts=hosts))
-    assert world.removed_leading == []
+    assert world.removed_leading == []  # no member was removed while it was the leader
     world.write("after")
 
 
@@ -67,7 +67,7 @@ def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path, leader: st
     for cut in range(total):
         world = membership_world(desired)
         world.leader = leader
-        world.budget = cut
+        world.budget = cut  # kills the run after this many steps
         with pytest.raises(Crash):
             run(plan_removal(desired, world.observe(), "n1"), world)
         world.budget = None
@@ -134,7 +134,7 @@ def test_removal_that_leaves_no_spare_member_is_flagged_as_a_risk(
 ) -> None:
     desired = desired_cluster(tmp_path, size)
     plan_risks = risks(plan_removal(desired, membership_world(desired).observe(), "n2"))
-    assert (Risk.THIN in plan_risks) == is_risky
+    assert (Risk.THIN in plan_risks) == is_risky  # no spare member is left
 
 
 def test_a_removal_that_costs_the_quorum_is_refused(tmp_path: Path) -> None:
@@ -165,7 +165,7 @@ def test_ambiguous_or_unknown_member_names_are_refused(tmp_path: Path) -> None:
         world.roster[id] = MemberEntry(id, "old", f"https://10.9.9.{id}:2380")
     with pytest.raises(UsageError, match="2 members are named old"):
         plan_removal(desired, world.observe(), "old")
-    own = world.who["n2"]
+    own = world.who["n2"]  # its member ID
     with pytest.raises(UsageError, match="is the node n2"):
         plan_removal(desired, world.observe(), f"{own:x}")
     with pytest.raises(UsageError, match="no node or member is named n9; nothing was changed"):

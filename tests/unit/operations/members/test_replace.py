@@ -43,6 +43,7 @@ def assert_converged(desired: DesiredState, world: MembershipWorld, gone: str = 
     assert world.removed_leading == []
 
 
+# The member to replace, the node that replaces it (empty: the same host), and the node that has lost its data.
 CASES = [
     pytest.param("n1", "", "", id="same host, healthy"),
     pytest.param("n2", "", "n2", id="same host, data lost"),
@@ -57,7 +58,7 @@ def before_replacement(tmp_path: Path, by: str, lost: str) -> tuple[DesiredState
     world = membership_world(desired_cluster(tmp_path), [desired])
     world.leader = "n3" if lost else "n1"
     if lost:
-        lose_data(world, lost[:2], all_of_it=lost.endswith("all"))
+        lose_data(world, lost[:2], all_of_it=lost.endswith("all"))  # "n2 and all": its whole host
     return desired, world
 
 
@@ -66,7 +67,7 @@ def test_member_is_replaced_by_a_new_member_with_a_new_id(
     tmp_path: Path, name: str, by: str, lost: str
 ) -> None:
     desired, world = before_replacement(tmp_path, by, lost)
-    former = world.who[name]
+    former = world.who[name]  # its member ID
     starts = {n: m.starts for n, m in world.machines.items()}
     run(plan_replacement(desired, world.observe(), name, by), world)
     assert_converged(desired, world, name if by else "")
@@ -118,7 +119,7 @@ def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path, name: str,
     total = plan_replacement(desired, world.observe(), name, by).changes
     for cut in range(total):
         desired, world = before_replacement(tmp_path, by, lost)
-        world.budget = cut
+        world.budget = cut  # kills the run after this many steps
         with pytest.raises(Crash):
             run(plan_replacement(desired, world.observe(), name, by), world)
         world.budget = None
@@ -167,7 +168,7 @@ def test_learner_without_data_is_replaced_despite_a_kill_at_any_step(tmp_path: P
         run(plan_replacement(desired, world.observe(), "n2", ""), world)
         assert_converged(desired, world)
         assert learner not in world.roster
-    assert cut > 5
+    assert cut > 5  # the loop has not ended before it tested some kills
 
 
 @pytest.mark.parametrize("size", [2, 4])
@@ -199,6 +200,7 @@ def test_existing_voter_cannot_be_the_replacement(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("host", "text", "resumed"),
     [
+        # The host with the note, and the note: the task, the old node, and the old member's ID.
         ("n4", "replace-node n5 {n5:x}", True),
         ("n4", "replace-node n5 77", False),
         ("n4", "replace-node n3 {n5:x}", False),
