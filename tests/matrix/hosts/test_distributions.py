@@ -42,6 +42,7 @@ def test_etcd_package_and_sudo_input_logging_are_reported_with_a_fix(lab3: Lab, 
     first, second, third = lab3.nodes
     each(lab3.nodes, lambda node: write(node, "/etc/sudoers.d/habits", SUDOERS.encode(), 0o440))
     each(lab3.nodes, lambda node: write(node, PACKAGE, package))
+    # n1 has the package, disabled and without data. n3 has its running etcd.
     execute(first, f"{INSTALL} && systemctl disable -q --now etcd && mv /var/lib/etcd /srv/others")
 
     execute(third, INSTALL)
@@ -59,7 +60,7 @@ def test_etcd_package_and_sudo_input_logging_are_reported_with_a_fix(lab3: Lab, 
     assert findings["package"].keys() == {"n1"}
     assert findings["sudo log"].keys() == {"n1", "n2", "n3"}
     with drive.untouched(lab3):
-        drive.assert_fails(lab3, 4, "private keys", "NOLOG_INPUT")
+        drive.assert_fails(lab3, 4, "private keys", "NOLOG_INPUT")  # exit 4: refused
     for node in lab3.nodes:
         _obey(node, findings["sudo log"][node.name])
     drive.deploy(lab3)
@@ -82,6 +83,7 @@ def test_etcd_package_and_sudo_input_logging_are_reported_with_a_fix(lab3: Lab, 
     assert drive.pids(lab3) == pids
     assert "package" not in _findings(lab3)
 
+    # Purging the package without the advice deletes n3's user and data.
     execute(
         third, f"{INSTALL}; apt-get purge -y etcd-server && ! id etcd 2>/dev/null && [ ! -e /var/lib/etcd ]"
     )

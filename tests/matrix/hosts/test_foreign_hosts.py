@@ -82,10 +82,11 @@ def precious_values(lab: Lab) -> list[str]:
 def assert_refused(lab: Lab, *task: str, message: str) -> None:
     """Assert that a task is refused with each host's owner, and gives no harmful advice."""
     done = drive.run(lab, *task)
-    assert done.code == 4, done
+    assert done.code == 4, done  # exit 4: refused
     for node in lab.nodes:
         drive.assert_line(done, f"{node.name}:", message)
     assert not [word for word in HARMFUL if word in f"{done.out}{done.err}"], done
+    # Only `deploy` offers to replace the other etcd.
     assert ("--replace" in done.err) == (task[0] == "deploy"), done
 
 
@@ -138,6 +139,7 @@ def test_copied_inventory_is_refused_under_another_cluster_name(lab3: Lab, tmp_p
         assert done.code == 4, done
         drive.assert_line(done, "n1:", f"is a member of the cluster {lab3.name}, not of other")
     assert not (tmp_path / "snapshots").exists()
+    # Under the right cluster name, these tasks need no certificate store.
     shutil.copy(lab3.inventory, copy)
     for task in ("status", "health", "members", "logs", "backup"):
         drive.must(lab3, task, inventory=copy)
@@ -159,6 +161,7 @@ def test_reinstalled_host_with_unknown_data_is_replaced_by_the_advice(lab3: Lab)
     saved_cluster.restore(lab3)
     drive.put(lab3.nodes[0], "precious", "kept")
     execute(lab3.nodes[2], REINSTALL)
+    # Destroy the head of n3's log, so that nothing says whose data this is.
     execute(
         lab3.nodes[2], "dd if=/dev/zero of=$(echo /var/lib/etcd/member/wal/*.wal) bs=256 count=1 conv=notrunc"
     )

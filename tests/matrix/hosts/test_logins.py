@@ -101,18 +101,21 @@ def test_the_wrapper_reaches_its_member_past_a_proxy(lab3: Lab) -> None:
 
 @pytest.mark.parametrize("login", ["a.b", "DBA", "a.b@example.org"])
 def test_login_missing_from_sudoers_is_reported_and_the_advice_works(lab3: Lab, login: str) -> None:
-    """The password is right. sudo skips files whose name has a dot, and reads a name in capitals as an alias."""
+    """The password is right, but the login may not use sudo.
+
+    The logins are hard to advise for: sudo skips files whose name has a dot, and reads a name in capitals as an alias.
+    """
     password = give_password(lab3)
     rename = 'gpasswd -d admin sudo && sed -i "s/^admin:/$1:/" /etc/passwd /etc/shadow'
     each(lab3.nodes, lambda node: execute(node, rename, login))
     terminal.login(lab3, f'"{login}"', lab3.key)
     done = terminal.run(lab3, "plan", answers=[("sudo password", password)], env={"COLUMNS": "500"})
-    assert done.code == 3, done
+    assert done.code == 3, done  # exit 3: no access
     assert done.out.count(f"{login} is not in the sudoers file") == 3, done
     assert "rejected" not in done.out
     (command,) = set(re.findall(r"`(echo [^`]+)`", done.out))
     each(lab3.nodes, lambda node: execute(node, f"{command} && visudo -c"))
-    assert drive.run(lab3, "plan").code == 5
+    assert drive.run(lab3, "plan").code == 5  # the login works: 5 means that there are changes to make
 
 
 def test_root_login_works_with_an_encrypted_key_in_an_agent(lab3: Lab, tmp_path: Path) -> None:

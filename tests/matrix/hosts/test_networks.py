@@ -60,7 +60,7 @@ def test_deploy_works_with_an_interface_instead_of_an_address(lab3: Lab) -> None
     with _overlay(lab3):
         _deploy_and_verify(lab3)
         health = drive.must(lab3, "health").out
-        for number, node in enumerate(lab3.nodes, 11):
+        for number, node in enumerate(lab3.nodes, 11):  # the last octets of `_overlay`
             assert f"https://192.0.2.{number}:2379 is healthy" in health
             assert node.address not in execute(node, "ss -Hltn 'sport = :2379 or sport = :2380'")
             alt_names = execute(node, 'openssl x509 -noout -ext subjectAltName -in "$1/peer.crt"', drive.PKI)
@@ -150,8 +150,9 @@ def test_deploy_works_through_a_jump_host_and_checks_its_host_key(lab_factory: L
     each(lab.nodes, lambda node: execute(node, ALLOW_ONLY_JUMP, jump.address))
     execute(jump, NEW_KEYS)
     try:
-        done = drive.assert_fails(lab, 3, "has changed", jump.address, "ssh-keygen -R")
+        done = drive.assert_fails(lab, 3, "has changed", jump.address, "ssh-keygen -R")  # exit 3: no access
         assert done.err.count("SHA256:") >= 2, str(done)
+        # No node was logged in to: `-g Accepted` finds no line of sshd.
         assert all(
             "ssh" not in execute(node, "journalctl --sync; journalctl -q -u ssh -g Accepted || true")
             for node in lab.nodes
@@ -206,7 +207,7 @@ def _unmount_and_remount_wal(lab: Lab, node: LabNode) -> None:
     execute(node, "systemctl stop etcd && mv /mnt/kv/wal /mnt/kv/unmounted && systemctl start etcd; true")
     assert execute(node, "systemctl show -P MainPID etcd").strip() == "0"
     with drive.untouched(lab, "/srv/kv/"):
-        done = drive.assert_fails(lab, 4, "nothing was changed")
+        done = drive.assert_fails(lab, 4, "nothing was changed")  # exit 4: refused
         drive.assert_line(done, "n2:", "/mnt/kv/wal does not exist", "mount it")
     execute(node, "mv /mnt/kv/unmounted /mnt/kv/wal")
     drive.deploy(lab)

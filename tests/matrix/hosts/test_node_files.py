@@ -61,6 +61,7 @@ def test_destroy_does_not_follow_links_planted_by_the_etcd_user(lab3: Lab, words
         as_etcd_user(second, "mkfifo etcdctl-remote.identity; mkdir a; ln -s /srv/theirs a/b")
         as_etcd_user(third, "mkdir etcdctl-remote.identity; ln -s /srv/secret etcdctl-remote.identity/a")
         drive.must(lab3, "destroy", "--confirm", lab3.name, "-y", *words)
+    # What must remain below /var/lib on each node: the planted entries that are no member's data.
     stays = {"n1": ["etcd", "etcd/moved"], "n2": ["etcd", "etcd/a", "etcd/a/b"], "n3": []}
     record = [] if words else ["etcdctl-remote", "etcdctl-remote/last-change"]
     for node in lab3.nodes:
@@ -131,7 +132,7 @@ def test_recover_kills_no_process_named_in_a_file_of_the_etcd_user(lab3: Lab) ->
             drive.must(lab3, "recover", "--confirm", lab3.name)
         finally:
             execute(first, 'kill "$1"', forger)
-        execute(first, 'kill "$1"', bystander)
+        execute(first, 'kill "$1"', bystander)  # fails if `recover` has killed the bystander
     assert drive.get(first, "kept") == "yes"
     invariants.assert_consistent(lab3.nodes)
 
@@ -230,6 +231,7 @@ def test_moving_a_first_start_aside_does_not_follow_planted_links(lab3: Lab) -> 
     first = lab3.nodes[0]
     execute(first, "useradd --system etcd; install -d -m 700 -o etcd -g etcd /var/lib/etcd")
     as_etcd_user(first, "mkdir -p member/snap member/wal; mkfifo member/snap/db")
+    # The log of a first start: a checksum, the metadata and a snapshot record, but no entry.
     write(first, FIRST_WAL, log(4, 1, 5, size=64 << 10))
     write(first, f"{DATA}/empty", database())
     execute(first, "chown -R etcd: /var/lib/etcd")

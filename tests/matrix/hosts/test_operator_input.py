@@ -17,6 +17,7 @@ from tests.unit.mirror import Mirror, serve
 
 pytestmark = pytest.mark.cluster
 
+# The second word is `me:s3cret` in base64, as in an HTTP header.
 FIND_LOGIN = (
     "grep -rlE 's3cret|bWU6czNjcmV0' /etc /opt /run /usr/local /var/lib /var/log /tmp 2>/dev/null | head -n 3"
 )
@@ -35,6 +36,7 @@ def test_mirror_login_is_used_and_never_shown_or_stored(
     text += (
         f'release:\n  url: "{url}"\n  sha256: {{{archive.name}: "{hashlib.sha256(content).hexdigest()}"}}\n'
     )
+    # As Windows saves it: UTF-16 with a byte order mark, and CRLF.
     lab.inventory.write_bytes(b"\xff\xfe" + text.replace("\n", "\r\n").encode("utf-16-le"))
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     try:
@@ -61,6 +63,7 @@ def test_mirror_login_is_used_and_never_shown_or_stored(
         lines = [line for line in done.stderr.splitlines() if not line.startswith("connecting to")]
         assert lines == ["error: cannot write to standard output: No space left on device"], task
         assert done.returncode == 1
+    # etcdctl warns of every unknown `ETCDCTL_*` variable. Our own variable has no underscore there, and causes no warning.
     plain = (
         "ETCDCTLREMOTE_INVENTORY=x etcdctl.sh get a 2>&1; ETCDCTL_REMOTE_INVENTORY=x etcdctl.sh get a 2>&1"
     )

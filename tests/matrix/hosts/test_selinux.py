@@ -26,12 +26,14 @@ CHANGE_DATA_DIR = (
     f"systemctl stop etcd; sed -i 's#--data-dir={DATA}#&/default#' {UNIT}; systemctl daemon-reload"
 )
 NO_FORWARDING = "echo 'AllowTcpForwarding no' >/etc/ssh/sshd_config.d/zz.conf; systemctl restart ssh"
+# Make every call of etcdctl with a timeout of one second run into that timeout.
 SLOW_DOWN_ETCDCTL = """program=$(readlink -f /usr/local/bin/etcdctl); mv "$program" "$program.real"
 printf '#!/bin/sh\\ncase "$*" in *-timeout=1s*) sleep 1; echo Error: context deadline exceeded >&2; exit 1;; esac
 exec %s.real "$@"\\n' "$program" >"$program"; chmod 755 "$program"; touch -r "$program.real" "$program"
 """
 
 
+# `former` is a released version of our program. The guard keeps a member from starting without its data.
 @pytest.mark.parametrize("former", [LATEST], indirect=True)
 def test_guard_moves_to_a_command_without_a_restart_and_still_protects(lab_factory, former):
     lab = lab_factory(version=compatibility.ETCD)
@@ -40,11 +42,12 @@ def test_guard_moves_to_a_command_without_a_restart_and_still_protects(lab_facto
     each(lab.nodes, lambda node: execute(node, SET_UP))
     drive.must(lab, "deploy", "-y", program=old_program)
     drive.put(first, "precious", "kept")
-    assert "*.wal" in execute(first, ASSERTIONS)
+    assert "*.wal" in execute(first, ASSERTIONS)  # the release guards by the unit's assertions
     processes = drive.pids(lab)
     drive.deploy(lab)
     drive.assert_converged(lab)
     assert drive.pids(lab) == processes
+    # The unit now has no assertions.
     assert [execute(node, ASSERTIONS).split()[1] for node in lab.nodes] == ["0"] * 3
 
     execute(first, LINK_LOG)

@@ -54,6 +54,7 @@ def test_an_observation_takes_at_most_30_kb_from_a_host(
             line.clear()
             state = session.observe(paths, links)
             print(line.down.counted)
+            # Each host to both peers.
             assert [len(host.wire.links) for host in state.hosts.values()] == [2, 2, 2]
             assert line.down.counted.keys() == hosts.keys()
             assert max(line.down.counted.values()) <= MAX_BYTES, line.down.counted
@@ -89,6 +90,7 @@ def test_hosts_download_the_release_or_get_an_upload(lab3: Lab) -> None:
         drive.edit(lab3, release=f'{{archive: "{releases.pattern()}", url: "{url}", fetch: hosts}}')
         done = drive.deploy(lab3)
     assert len(mirror.asked) == 2
+    # Only n3 was sent more than 500 kB.
     assert [line.up.counted[node.name] < 500_000 for node in lab3.nodes] == [True, True, False], (
         line.up.counted
     )
@@ -108,11 +110,11 @@ def test_snapshots_travel_compressed_and_are_stored_plain(lab3: Lab, tmp_path: P
     before = drive.get(first, "text/00003/007")
     with slow_line(lab3, round_trip=0.02, down=20e6, up=40e6) as line:
         drive.must(lab3, "backup")
-        assert line.down.counted.total() < size / 2
+        assert line.down.counted.total() < size / 2  # less than half of the database
         drive.put(first, "text/00003/007", "later")
         line.clear()
         drive.must(lab3, "restore", "--from", "latest", "--confirm", lab3.name)
-        assert line.up.counted.total() < 3 * size / 2
+        assert line.up.counted.total() < 3 * size / 2  # less than half for each of three hosts
     assert drive.get(first, "text/00003/007") == before
     assert min(snapshot.read(path).size for path in lab3.state.rglob("*.db")) >= size
 
