@@ -15,13 +15,14 @@ def member(role="replica", timeline=2, wal=100, **fields):
 
 
 def keys(members, prefix=PREFIX, **named):
+    """Return the keys of one Patroni cluster. `named` adds keys, such as `leader`, or replaces the defaults."""
     values = {"config": {"ttl": 30}, "initialize": "7", **named}
     values |= {f"members/{name}": member_data for name, member_data in members.items()}
     return [
         KeyValue(
             prefix + name.encode(),
             (value if isinstance(value, str) else json.dumps(value)).encode(),
-            name.startswith(("leader", "members/")),
+            name.startswith(("leader", "members/")),  # whether the key has a lease
         )
         for name, value in values.items()
     ]

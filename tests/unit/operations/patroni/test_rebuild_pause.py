@@ -1,4 +1,4 @@
-"""The pause that a rebuild writes into its snapshot. Here that file is unreadable, so the plan's keys are used."""
+"""The pause that a rebuild writes into its snapshot. Here the snapshot is unreadable, so the plan's keys are used."""
 
 from __future__ import annotations
 
@@ -14,6 +14,7 @@ BOTH = {"a": member("primary"), "b": member()}
 
 
 def requests(folder, old, today, later=dict):
+    """Return the writes to the snapshot, from Patroni's keys in the backup, at the plan, and after the question."""
     (folder / "db").touch()
     return list(Pause(OldKeys(1, scopes=old), today, folder, later).requests(folder / "db"))
 
@@ -27,6 +28,7 @@ def requests(folder, old, today, later=dict):
     ],
 )
 def test_patroni_is_paused_for_all_known_members(tmp_path, old, today, awaited):
+    # That key lists the members that must report before the pause ends, one a line.
     assert request("put", RECORD + PREFIX, awaited) in requests(tmp_path, scopes(old), today)
 
 

@@ -13,11 +13,12 @@ from tests.unit.operations.patroni.patroni_keys import PREFIX, member, scopes
 
 STREAMING = member(replication_state="streaming")
 STANDBY = {"standby_cluster": {"host": "far"}}
-NO_PRIMARY = PauseRecord([b"a", b"b"])
+NO_PRIMARY = PauseRecord([b"a", b"b"])  # at the pause, a and b were members, and neither led
 B_LED = PauseRecord([b"a", b"b"], b"b", timeline=2)
 
 
 def failover_key(members, waited=21, record=NO_PRIMARY, **named):
+    """Return the key and value that ask for a failover, or None. Members get 20 s to report, so `waited` is just over."""
     key = failover_request(scopes(members, **named)[PREFIX], record, waited)
     return key and (key.key.removeprefix(PREFIX).decode(), json.loads(key.value))
 
@@ -51,6 +52,7 @@ def test_in_doubt_no_member_is_promoted(members):
     assert failover_key(members) is None
 
 
+# Signs of an absent primary: a WAL position beyond b's 100, or a leader that is not among the members.
 @pytest.mark.parametrize("recorded", [{"status": {"optime": 101}}, {"sync": {"leader": "absent"}}])
 def test_replica_of_an_absent_primary_is_not_promoted(recorded):
     members = {"a": member(wal=99), "b": member()}
