@@ -30,6 +30,7 @@ def test_encrypted_secrets_come_back_and_a_retired_key_is_a_danger(lab, tmp_path
     files = {"cafile": "ca.crt", "certfile": "client.pem", "keyfile": "client.pem"}
     flags = [f"--etcd-{flag}={tmp_path / name}" for flag, name in files.items()]
     plane = ControlPlane(tmp_path / "plane", [f"--etcd-servers=https://{lab.nodes[0].address}:2379", *flags])
+    # The API server encrypts Secrets with a key named "old". The second one below has only the key "new".
     with plane.running(plane.encrypting("old")):
         define(plane, "Widget")
         Shop(plane, "default").add("secrets", "other")
@@ -51,6 +52,6 @@ def test_encrypted_secrets_come_back_and_a_retired_key_is_a_danger(lab, tmp_path
             plane.ask("DELETE", path)
     with plane.running(plane.encrypting("new")):
         Shop(plane, "default").add("secrets", "other")
-        refused = run(lab, f"{RESTORE} cafe -y", 2)
+        refused = run(lab, f"{RESTORE} cafe -y", 2)  # exit 2: not confirmed
         assert "warning: the key aesgcm:v1:old encrypts 1 Secret" in refused.err
         assert not plane.exists(Shop(plane, "cafe").path())

@@ -61,7 +61,7 @@ def test_a_terminating_namespace_is_refused_and_the_history_has_it(lab, plane):
     run(lab, "backup")
     plane.ask("DELETE", shop.path())
     until(lambda: "example.com/hold" in str(shop.get()["status"]), "the deletion waits")
-    output = run(lab, "restore --from latest --namespace stuck -y", 4)
+    output = run(lab, "restore --from latest --namespace stuck -y", 4)  # exit 4: refused
     assert "waits for the finalizer example.com/hold of Widget/held" in output
     assert "warning: the namespace stuck is terminating" in run(
         lab, "restore --from latest --prefix /registry/ -n"
@@ -147,8 +147,9 @@ def test_600_objects_with_owners_survive_five_restores_and_a_killed_one(lab, pla
         command = f"restore --from latest --namespace {shop.name} -y"
         shop.delete()
         if number == 6:
+            # CUT kills the run when half of its first step's bytes are sent.
             assert drive.run(lab, "any", "0", "halfway", *command.split(), program=CUT).code == KILLED
-            assert 100 < len(shop.identities()) < len(original[shop.name]) - 100
+            assert 100 < len(shop.identities()) < len(original[shop.name]) - 100  # only a part is back
         output = run(lab, command)
         assert "warning: the Job migrate was unfinished" in output
         assert ("Job seed" in output, "Lost" in output) == (False, False)
