@@ -74,6 +74,7 @@ def test_admin_becomes_root_with_a_password_only(lab3: nodes.Lab) -> None:
 
 def test_root_logs_in_by_key(lab3: nodes.Lab) -> None:
     assert ssh(lab3, lab3.nodes[0], "id -u", "root").stdout.strip() == "0"
+    # ssh exits 255 if the login fails.
     assert ssh(lab3, lab3.nodes[0], "id -u", "root", "", "-oPubkeyAuthentication=no").returncode == 255
 
 
@@ -121,7 +122,7 @@ def test_no_other_machine_reaches_a_node(lab_factory: LabOf) -> None:
             gateway = (
                 address.rpartition(".")[0] + ".1" if "." in address else address.rpartition("::")[0] + "::1"
             )
-            assert not reaches(address)
+            assert not reaches(address)  # the node has no route for its answer
             execute(node, 'ip route add default via "$1"', gateway)
             assert reaches(address), "its way is no way, and this test would prove nothing"
         faults.reboot(node)
@@ -307,6 +308,7 @@ def test_sweep_removes_only_labs_of_dead_runs(tmp_path: Path, lab_pool: object) 
     mine, dead = (f"{kind}-{owners.me().partition(':')[0]}" for kind in ("mine", "dead"))
     try:
         nodes.up(mine, nodes.Shape(nodes=1, owner=owners.me()), tmp_path)
+        # 4194303 is the highest process ID of Linux, so the lab's owner counts as dead.
         nodes.up(dead, nodes.Shape(nodes=1, owner="4194303:1"), tmp_path)
         in_parallel(lambda _: owners.sweep(), range(2), 2)  # two runs may start together
         assert nodes.find(dead, tmp_path) is None
