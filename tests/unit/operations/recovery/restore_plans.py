@@ -39,13 +39,14 @@ LATER, LAST = (AT + timedelta(hours=hours) for hours in (2, 3))
 
 
 def survivor(node: str, index: int, term: int = 2) -> Survivor:
+    """Return the log of a member that ends at this index and term."""
     return Survivor(node, Tail(term, index, HardState(term, 0, 1), 100, 0, int(node[1:])), "0.wal", AT, 1000)
 
 
 def log_end(world: SnapshotWorld, name: str, place: str) -> tuple[int, int]:
     """Return the last index and term of a log. A restored log starts anew, with one entry for each member."""
     token, log = world.data_at(name, place)
-    return (len(world.machines), 1) if token else (8 + len(log or ()), 2)
+    return (len(world.machines), 1) if token else (8 + len(log or ()), 2)  # only restored data has a token
 
 
 def survivor_logs(world: SnapshotWorld, state: ClusterState) -> dict[str, Survivor]:

@@ -6,7 +6,7 @@ from etcdctl_remote.observed.data.copies import rank
 from etcdctl_remote.operations.recovery.better_copies import compare_with
 from tests.unit.observed.data_copies import NEW_ID, backup, member, timer_backup
 
-CHOSEN = backup("chosen", 50, hour=2, keys=10)
+CHOSEN = backup("chosen", 50, hour=2, keys=10)  # at revision 50
 
 
 def notes(*others):
@@ -31,6 +31,7 @@ def test_a_copy_of_another_history_is_named_only_if_it_was_taken_later():
 
 
 def test_a_backup_from_before_an_accepted_fall_is_not_called_newer():
+    # A later backup with a lower revision counts, so the operator has accepted that fall.
     assert notes(backup("before", 900, hour=1)) == []
 
 

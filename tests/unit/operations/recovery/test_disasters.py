@@ -30,10 +30,11 @@ from tests.simulation.rebuilds import WORLDS
     RESTORED_BY_HAND,
 ) = Fate
 LOSSLESS = "No acknowledged write is lost"
+# Numbers of writes in a backup. A stale member has `STALE_WRITES`, and a current one has more than `NEWEST`.
 OLDER = STALE_WRITES - 1
 NEWER = STALE_WRITES + 1
 NEWEST = STALE_WRITES + 2
-FEWER_THAN_LOST = len(WRITES) - STALE_WRITES - 1
+FEWER_THAN_LOST = len(WRITES) - STALE_WRITES - 1  # fewer new writes than a stale member lacks
 BACKUPS = ((0, 0), (OLDER, 0), (NEWER, 0), (0, NEWER), (NEWER, NEWEST), (NEWEST, OLDER))
 """Pairs of how many writes the stored backup and the timer's backup have."""
 
@@ -68,11 +69,12 @@ class Disaster:
 
     @property
     def newest(self):
+        """How many writes the best copy of the data has."""
         return max(self.stored, self.timed, *(fate.gives for fate in self.fates))
 
     @property
     def acknowledged(self):
-        """A write that a majority never had was not acknowledged, unless a copy proves it."""
+        """How many writes were acknowledged. One that a majority never had was not, unless a copy proves it."""
         has_stale_majority = sum(fate.writes == STALE_WRITES for fate in self.fates) > 1
         return self.newest if has_stale_majority else len(WRITES)
 
@@ -114,6 +116,7 @@ def all_disasters():
             yield replace(possible[0], writes=FEWER_THAN_LOST, outage=True)
 
 
+# The disasters that every run tests, each with the tasks that `status` must advise, in their order.
 QUICK = {
     Disaster("ours", (STALE, DAMAGED, DAMAGED), stored=NEWER): ["recover"],
     Disaster("ours", (STALE, EMPTIED, EMPTIED), stored=NEWER, timed=NEWEST): ["restore"],
@@ -131,7 +134,7 @@ QUICK = {
     ): ["recover"],
 }
 ALL = list(all_disasters())
-SAMPLE_STRIDE = 37
+SAMPLE_STRIDE = 37  # every 37th disaster is marked as slow, and the others as long
 NUMBERS = itertools.count()
 
 

@@ -40,6 +40,7 @@ def lose_data(world, *names):
 
 
 def boot_between_the_renames(operator):
+    """Leave n1 with its old data moved aside and its new data not yet in place, and let its etcd start."""
     operator.kill_before("Start", Operator.restore)
     operator.world.restored["n1"] = operator.world.data_at("n1", "")
     lose_data(operator.world, "n1")
@@ -103,7 +104,7 @@ def test_recover_without_any_data_names_the_restore(operator):
 
 
 def test_an_undo_reaches_back_before_a_restore_that_failed_on_one_host(operator):
-    operator.world.machines["n3"].stuck = True
+    operator.world.machines["n3"].stuck = True  # its etcd exits at every start
     with pytest.raises(Problem, match="n3"):
         operator.restore()
     operator.world.write("meanwhile")
@@ -241,6 +242,7 @@ def test_a_record_that_was_written_before_any_change_hides_no_earlier_restore(op
 
 def test_start_says_that_the_old_data_serves_if_only_a_minority_was_swapped(operator):
     steps = operator.copy().restore().steps
+    # Kill the restore right after the first host has swapped its data.
     operator.kill(Operator.restore, 1 + [type(step) for step in steps].index(SwapData))
     for name in ("n2", "n3"):
         operator.world.start(name)

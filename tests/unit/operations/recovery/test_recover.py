@@ -69,12 +69,12 @@ def test_recover_rebuilds_the_cluster_from_one_surviving_member(tmp_path: Path) 
     )
     assert "n2: no data (absent)" in recovery.notes
     run(recovery, world)
-    assert world.holds() == [["first"]] * 3
+    assert world.holds() == [["first"]] * 3  # the keys in each host's data
     assert world.has_quorum()
 
 
 def test_second_recovery_raises_revisions_by_time_not_cumulatively(tmp_path: Path) -> None:
-    """The second bump starts from the first one's result. It does not repeat it, and stays within JSON's exact integers."""
+    """A new cluster starts at `PACE` times the Unix time. Bumps do not add up, so revisions stay exact integers in JSON."""
     desired = desired_cluster(tmp_path)
     world = world_after_loss(desired)
     first_revisions = []
@@ -84,7 +84,7 @@ def test_second_recovery_raises_revisions_by_time_not_cumulatively(tmp_path: Pat
             machine.log = None
         world.stop_all()
         run(plan_recovery(desired, world, at), world)
-        first_revisions.append(world.raised[world.machines["n1"].token] + 1)
+        first_revisions.append(world.raised[world.machines["n1"].token] + 1)  # the log has 1 write
     assert first_revisions == [int(at.timestamp()) * PACE for at in (AT, AT + timedelta(days=1))]
     assert max(first_revisions) < 1 << 53
 
@@ -265,7 +265,7 @@ def test_running_member_outside_the_inventory_is_refused(
     state = deployment.world.observe()
     state = replace(state, hosts={"n1": state.hosts["n1"]})
     theirs = '[{"id":1,"peerURLs":["https://10.0.0.1:2380"],"name":"n1"}]'
-    for answer in ("", theirs.replace("0.1:", "0.11:")):
+    for answer in ("", theirs.replace("0.1:", "0.11:")):  # no answer, and a list without any of our members
         monkeypatch.setattr(
             other_members, "request_peer_url", lambda *args, answer=answer: (Served(), answer)
         )
@@ -296,10 +296,10 @@ def test_data_of_an_interrupted_run_is_kept_once_a_leader_was_elected(
     session = fake_session(LocalHost("n1"), LocalHost("n2"))
     log = tmp_path / "member/wal/0.wal"
     log.parent.mkdir(parents=True)
-    log.write_bytes(Log().entry(1, 1).entry(1, 2).file)
+    log.write_bytes(Log().entry(1, 1).entry(1, 2).file)  # entry(term, index): no election yet
     earlier, before = resume.find_data_to_recover(OurInstallation(session), state)
     assert (earlier, before.hosts["n1"].installed.data) == (note, f"{tmp_path}/moved-aside.{note.stamp}")
-    log.write_bytes(Log().entry(1, 1).entry(2, 2).file)
+    log.write_bytes(Log().entry(1, 1).entry(2, 2).file)  # term 2: a leader was elected
     assert resume.find_data_to_recover(OurInstallation(session), state) == (None, state)
 
 

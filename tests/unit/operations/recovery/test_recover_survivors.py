@@ -67,7 +67,7 @@ def test_damaged_survivor_data_is_reported_as_damaged(tmp_path: Path, why: str, 
     with pytest.raises(Failed) as caught:
         step.run(CannedHost("n1", {"copy": command_result(stderr=why, exit=1)}), lambda executed, total: None)  # type: ignore[arg-type]
     assert type(caught.value) is kind
-    assert "C |" not in caught.value.message
+    assert "C |" not in caught.value.message  # the prefix of etcd's log line is cut off
     assert ("n1: its data is damaged" in caught.value.message) == (kind is Unreadable)
 
 
@@ -130,7 +130,7 @@ def test_a_growing_log_of_another_history_never_outranks_the_chosen_one(tmp_path
     choice = Choice(planned_logs, planned_logs["n3"], named=True)
     with pytest.raises(Failed, match="the log of n1 has grown"):
         from_survivor._recheck_choice(deployment.session(), state, choice)
-    choice = replace(choice, apart=["n1"])
+    choice = replace(choice, apart=["n1"])  # n1 belongs to another history
     assert from_survivor._recheck_choice(deployment.session(), state, choice).node == "n3"
     assert loss_note(state, 3, choice).endswith("loses the writes that only n1 took")
 
@@ -154,9 +154,9 @@ def test_wal_is_read_from_its_directory_and_a_missing_wal_is_reported(tmp_path: 
     place.mkdir(parents=True)
     for name in ("data", "none"):
         (tmp_path / name).mkdir(exist_ok=True)
-    before = Log().entry(2, 1).entry(2, 2)
+    before = Log().entry(2, 1).entry(2, 2)  # entry(term, index)
     (place / "0.wal").write_bytes(before.file)
-    (place / "1.wal").write_bytes(Log(before.crc).state(2, 0, 1).file)
+    (place / "1.wal").write_bytes(Log(before.crc).state(2, 0, 1).file)  # the last file has no entry
     config = UnitConfig(str(tmp_path / "data"), str(tmp_path / "log") if apart else "", "", "", "")
     with_data = HostState("n1", installed=config, data=Data.MEMBER)
     state = ClusterState(

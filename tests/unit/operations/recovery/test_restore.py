@@ -53,7 +53,7 @@ def test_restore_serves_the_backup_and_undo_brings_the_old_data_back(tmp_path: P
     world = world_with_backup(desired, live=live)
     before = set(world.observe().cluster_ids)
     run(observe_and_plan(desired, world), world)
-    assert world.holds() == [["first"]] * 3
+    assert world.holds() == [["first"]] * 3  # the keys in each host's data
     assert world.has_quorum()
     assert not before & set(world.observe().cluster_ids)
     world.write("third")
@@ -122,7 +122,7 @@ def test_undo_of_a_killed_second_restore_returns_the_data_last_in_use(tmp_path: 
 
 
 def test_writes_after_an_interrupted_restore_survive_restore_and_undo(tmp_path: Path) -> None:
-    """Applications use the cluster, although the restore was never recorded as done. The next one must keep their writes."""
+    """Applications use the cluster, although the restore was never recorded as done. The next run must keep their writes."""
     desired = desired_cluster(tmp_path)
     world = world_with_backup(desired)
     world.budget = observe_and_plan(desired, world_with_backup(desired)).changes - 1
@@ -201,7 +201,7 @@ def without_old_data(world: SnapshotWorld, *names: str) -> SnapshotWorld:
 
 @pytest.mark.parametrize("noted", [True, False], ids=["done", "cut off before that was noted"])
 def test_undo_by_renames_is_refused_if_a_host_has_no_earlier_data(tmp_path: Path, noted: bool) -> None:
-    """After the renames, that host would be left alone in the restored cluster. The refusal names an alternative."""
+    """After the renames, such a host would be left alone in the restored cluster. The refusal names an alternative."""
     desired = desired_cluster(tmp_path)
 
     def world_in_use() -> SnapshotWorld:
@@ -266,6 +266,7 @@ def test_prepared_data_is_removed_everywhere_if_one_host_has_no_room(
 def test_writes_survive_restore_and_undo_if_a_new_node_lacks_the_note(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path)
     world = world_with_backup(desired)
+    # Kill the restore before any of the three hosts has recorded that the data is in place.
     world.budget = observe_and_plan(desired, world_with_backup(desired)).changes - 3
     with pytest.raises(Crash):
         run(observe_and_plan(desired, world), world)
@@ -278,7 +279,7 @@ def test_writes_survive_restore_and_undo_if_a_new_node_lacks_the_note(tmp_path: 
 
 
 def test_a_new_cluster_inherits_no_unfinished_member_change(tmp_path: Path) -> None:
-    """Its members have new IDs. `replace-node` would mistake that host's member for its own result, and do nothing."""
+    """All members have new IDs. With the old note, `replace-node` would take n2 for its own result, and do nothing."""
     desired = desired_cluster(tmp_path)
     world = world_with_backup(desired)
     world.machines["n2"].paths[Layout.PENDING_CHANGE] = PathState("file", text="replace-node n2 77\n")

@@ -72,6 +72,7 @@ def test_backup_from_a_newer_minor_version_is_refused(tmp_path: Path) -> None:
     for version in ("3.5.33", "3.6.0", "3.6.15"):
         refuse_newer(cluster, replace(BACKUP, manifest=replace(manifest(), version=version)))
     refuse_newer(cluster, BACKUP)
+    # A member of 3.7 has saved this backup, but the data still has the format of 3.6.
     during_upgrade = replace(BACKUP, manifest=replace(manifest(), version="3.7.0"), minor=6)
     refuse_newer(cluster, during_upgrade)
     with pytest.raises(UsageError, match=r"saved by etcd 3\.7\.0, but the inventory asks for 3\.6\.14"):
@@ -95,6 +96,7 @@ def test_snapshot_that_lists_only_unknown_members_is_refused(
             replace(BACKUP, members=strangers, foreign=True),
             tmp_path,
         )
+    # One known name or one known address is enough, and a snapshot without members is not refused.
     for members in (
         {**strangers, "n2": "https://10.9.0.3:2380"},
         {**strangers, "c": "http://10.9.0.3:2380,http://10.0.0.2:12380"},

@@ -24,6 +24,7 @@ FORMER = [
     KeyValue(b"had-lease", b"1", leased=True),
     KeyValue(b"has-lease", b"1"),
 ]
+# The cluster's keys: each with the hash of its value, whether it has a lease, and its revision, 9.
 PRESENT = [
     KeyValue(key, sha256(value).digest(), key == b"has-lease", 9)
     for key, value in {b"same": b"1", b"changed": b"2", b"has-lease": b"2", b"new": b"2"}.items()
@@ -35,6 +36,7 @@ def plan(request, former, present, patroni_keys=()):
 
 
 def plan_all_keys(former=FORMER, source=5, overwrite=False):
+    """Plan to restore every key of `former` over `PRESENT`. `source` is a revision or a backup."""
     both = ({each.key: each for each in entries} for entries in (former, PRESENT))
     return plan(KeyRequest(Selection(), source, overwrite), *both)
 
@@ -63,7 +65,7 @@ def test_a_backup_of_unknown_origin_needs_the_name():
 
 
 def test_a_mistyped_key_beside_a_good_one_is_named():
-    request = KeyRequest(Selection((b"go", b"/x/"), (b"gone", b"typo")), 5)
+    request = KeyRequest(Selection((b"go", b"/x/"), (b"gone", b"typo")), 5)  # prefixes, then keys
     key_plan = plan(request, {b"gone": FORMER[0]}, {})
     assert key_plan.notes[1] == "revision 5 has nothing for /x/ typo: check the spelling"
 

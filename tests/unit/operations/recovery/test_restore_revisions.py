@@ -35,7 +35,7 @@ from tests.unit.operations.recovery.restore_plans import (
 
 
 def test_an_undo_raises_revisions(tmp_path: Path) -> None:
-    """They must exceed the restored cluster's, or API servers keep serving from their caches. The plan says what is lost."""
+    """Revisions must exceed the restored cluster's by `JUMP`, or API servers keep serving from their caches."""
     desired = desired_cluster(tmp_path)
     world = restored_world(desired)
     before = world.raised[world.machines["n1"].token]
@@ -58,7 +58,7 @@ def test_undo_warns_watchers_if_the_release_cannot_raise_revisions(tmp_path: Pat
 
 
 def first_revision(desired: DesiredState, state: ClusterState, revision: int | None, at: datetime) -> int:
-    """Return the revision at which a restored cluster begins."""
+    """Return the revision at which a restored cluster begins. `revision` is the snapshot's; None if it is unknown."""
     command = restore_command_with_bump(desired.cluster, state, revision, at)
     assert command[-1] == "--mark-compacted"
     return restored_revision(command, revision or 0)
@@ -69,7 +69,7 @@ def test_revisions_only_go_up(tmp_path: Path) -> None:
     state = world_with_backup(desired).observe()
     down = replace(state, hosts={name: replace(host, endpoint=None) for name, host in state.hosts.items()})
     first = first_revision(desired, state, 1000, AT)
-    written = first + 2 * 3600 * 1500
+    written = first + 2 * 3600 * 1500  # 1500 writes a second, for the two hours until LATER
     assert first_revision(desired, down, 1000, LATER) > written
     assert first_revision(desired, down, written, LATER) >= written + JUMP
 

@@ -52,7 +52,7 @@ class TimedWorld(SnapshotWorld):
         logs = {}
         for name, machine in self.machines.items():
             written = self.led_at.get((name, machine.token))
-            term = RESTORED + bool(written)
+            term = RESTORED + bool(written)  # a restored log's term, which the first election raises
             if machine.log is not None:
                 tail = Tail(term, 9, HardState(term, 0, 1), 100, 0, 7)
                 logs[name] = Survivor(name, tail, "0.wal", written or self.at, 1)
@@ -71,7 +71,7 @@ class Story:
 
     def completes(self, action_plan: Plan, cut: int | None) -> bool:
         """Run a plan, and return whether it completed without being killed."""
-        self.world.budget = cut
+        self.world.budget = cut  # kills the run after this many steps
         try:
             run(action_plan, self.world)
         except Crash:
@@ -148,6 +148,7 @@ def desired(tmp_path_factory: pytest.TempPathFactory) -> DesiredState:
 
 @pytest.mark.long
 @settings(max_examples=600)
+# Each action has a name, the minutes that pass before it, and the steps after which it is killed (None: no kill).
 @example(
     actions=[("restore", 1, 21), ("restore", 1, 7), ("boot", 1, None), ("restore", 1, 7), ("start", 1, None)]
 )

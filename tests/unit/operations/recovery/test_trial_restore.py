@@ -33,7 +33,10 @@ def events() -> list[Event]:
 
 @pytest.fixture
 def trial(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, events: list[Event]) -> Trial:
-    """Return a function that tries a backup whose test restore has a given outcome."""
+    """Return a function that tries a backup whose test restore has a given outcome.
+
+    `outcome` has what the test restore finds, or its error. `recorded` is the manifest that came with the backup.
+    """
     desired = desired_cluster(tmp_path)
     write_database(tmp_path / "x.db", VERSION_BUCKET)
     blank = blank_world(desired).observe()

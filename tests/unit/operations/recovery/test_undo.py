@@ -87,9 +87,9 @@ def restored_deployment(
 def test_undo_uses_another_members_data_if_one_copy_is_damaged(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    deployment, world = restored_deployment(tmp_path, monkeypatch, "n3")
+    deployment, world = restored_deployment(tmp_path, monkeypatch, "n3")  # n3's old data is damaged
     undo.undo(deployment.session(), unattended_consent([], confirm="demo"), tmp_path)
-    assert world.holds() == [["first"]] * 3
+    assert world.holds() == [["first"]] * 3  # the keys in each host's data
     assert any(
         "n3: its data is damaged; using the data of n2 instead" in line for line in deployment.messages
     )
@@ -120,7 +120,7 @@ def test_second_undo_is_refused_and_changes_nothing(tmp_path: Path, monkeypatch:
 def test_undo_is_refused_unless_a_majority_of_logs_is_readable(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Two of five may both lack an acknowledged write that only the third remaining log has."""
+    """Three of five hosts have old data. The two readable logs may lack an acknowledged write that only the third has."""
     deployment, world = restored_deployment(tmp_path, monkeypatch, size=5, empty=("n4", "n5"))
     read = undo.read_logs
     monkeypatch.setattr(

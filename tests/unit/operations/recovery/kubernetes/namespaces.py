@@ -6,11 +6,13 @@ from hypothesis import strategies as st
 
 from tests.simulation.kube_values import Stored, definition
 
+# The namespace `shop`, and the two objects that Kubernetes creates in every namespace.
 BASE = [
     Stored("Namespace", "shop"),
     Stored("ServiceAccount", "default"),
     Stored("ConfigMap", "kube-root-ca.crt"),
 ]
+# Objects of the cluster that are not in `shop`. The definition is that of the custom resource Widget.
 OUTSIDE = [Stored("Namespace", "kube-system"), Stored("Namespace", "bank"), definition()]
 KINDS = [
     "ConfigMap",

@@ -13,7 +13,7 @@ WEB_1 = Stored("ReplicaSet", "web-1", owners=(WEB,))
 WIDGET = Stored("Widget", "w")
 PART = Stored("ConfigMap", "part", owners=(WIDGET,))
 SECRET = Stored("Secret", "db", encrypted="key1")
-OTHER_SECRET = SECRET.but(namespace="bank")
+OTHER_SECRET = SECRET.but(namespace="bank")  # stays alive, and so shows that key1 is still in use
 
 
 def back_up_and_delete(kube, *objects):

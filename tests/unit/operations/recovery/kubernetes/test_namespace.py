@@ -37,7 +37,7 @@ def test_every_object_is_restored_with_one_write_even_after_a_kill_at_any_transa
     backup = kube.start(*OUTSIDE, *objects)
     before = kube.etcd.objects
     kube.delete_namespace()
-    kube.etcd.budget = budget
+    kube.etcd.budget = budget  # kills the task after this many transactions
     with suppress(Crash):
         kube.restore(backup)
     kube.etcd.budget = None
@@ -62,7 +62,7 @@ def test_with_encrypted_values_the_task_succeeds_exactly_if_all_is_back(kube, ob
     lost = [each for key, each in before.items() if kube.etcd.objects.get(key) != each]
     assert bool(message) == bool(lost)
     assert all(f"{each.kind}/{each.name}" in message for each in lost)
-    assert max(map(written_keys(kube).count, written_keys(kube))) <= 2
+    assert max(map(written_keys(kube).count, written_keys(kube))) <= 2  # no key is written thrice
 
 
 def test_the_plan_counts_by_kind_and_warns_of_role_bindings_and_unfinished_jobs(kube):

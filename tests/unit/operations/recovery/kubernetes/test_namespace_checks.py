@@ -35,7 +35,7 @@ def test_a_terminating_namespace_is_refused_with_what_it_waits_for(kube):
     kube.etcd.put(
         SHOP.but(deleting=True, body={"status": {"conditions": [failure]}}), WIDGET.but(finalizers=("a/b",))
     )
-    kube.etcd.control()
+    kube.etcd.control()  # lets the controllers act
     kube.etcd.put(Stored("Pod", "slow"))
     with pytest.raises(Refused) as refusal:
         kube.restore(backup, overwrite=True, confirm="demo")
@@ -49,7 +49,7 @@ def test_a_terminating_namespace_is_refused_with_what_it_waits_for(kube):
 
 def test_a_backup_from_before_kubernetes_was_installed_anew_needs_foreign(kube):
     backup = back_up_and_delete(kube)
-    kube.etcd.put(OUTSIDE[0].but(life="new"))
+    kube.etcd.put(OUTSIDE[0].but(life="new"))  # kube-system, created again with a new UID
     with pytest.raises(Refused, match="another Kubernetes cluster") as refusal:
         kube.restore(backup)
     assert "`--foreign`" in refusal.value.hint
@@ -121,7 +121,7 @@ def test_an_overwrite_that_orphans_objects_is_a_danger(kube, selection, home):
     assert danger.startswith("1 ConfigMap, 1 PersistentVolumeClaim will lose their owners")
     assert f": ConfigMap/{home}a, PersistentVolumeClaim/{home}data. They may keep running" in danger
     assert losses(plan)[0].startswith("the PersistentVolume disk-data may lose its claim")
-    assert kube.etcd.collected == []
+    assert kube.etcd.collected == []  # the garbage collector notices only after a restart
     kube.etcd.restart_controllers()
     assert {each.key for each in kube.etcd.collected} == {claim.key, volume.key, of_claim.key}
 

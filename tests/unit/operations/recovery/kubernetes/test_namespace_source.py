@@ -75,13 +75,13 @@ def test_the_hint_says_when_the_other_backups_are_unreadable(kube):
 def test_a_revision_during_the_deletion_leads_to_the_last_one_before_it(kube):
     kube.start(*OUTSIDE, *BASE, WEB, WEB_1)
     before = kube.etcd.objects
-    last = len(kube.etcd.history) - 1
+    last = len(kube.etcd.history) - 1  # the current revision
     kube.etcd.put(SHOP.but(deleting=True))
     kube.etcd.control()
     kube.etcd.put(SHOP.but(deleting=True, finalizers=("a",)))
     kube.delete_namespace()
     with pytest.raises(UsageError) as error:
-        kube.restore(len(kube.etcd.history) - 2)
+        kube.restore(len(kube.etcd.history) - 2)  # the namespace was terminating then
     assert error.value.hint == f"run `restore --revision {last} --namespace shop`"
     kube.restore(last)
     assert kube.etcd.objects == before

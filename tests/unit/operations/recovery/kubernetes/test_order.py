@@ -14,6 +14,7 @@ from tests.unit.operations.recovery.kubernetes.namespaces import BASE, generated
 
 
 def in_waves(objects, others=()):
+    """Return the keys in their order: a list of waves, each a list of transactions. A pause separates the waves."""
     entries = {each.key: each for each in (*(each.entry for each in objects), *others)}
     entry_waves = waves(entries, read_objects(entries.values()))
     return [[[entry.key for entry in batch] for batch in wave] for wave in entry_waves]
@@ -83,6 +84,7 @@ def test_a_workload_shares_a_transaction_with_its_replica_sets_within_the_limits
 
 
 def test_default_objects_are_written_right_after_their_namespace_despite_many_accounts():
+    # `KEYS` is the usual limit of keys in one transaction.
     (batch,) = in_batches([*(Stored("ServiceAccount", f"a{number}") for number in range(3 * KEYS)), *BASE])
     assert set(batch[:3]) == {each.key for each in BASE}
 

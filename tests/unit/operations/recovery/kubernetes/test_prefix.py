@@ -21,6 +21,7 @@ def test_a_whole_registry_comes_back_with_claims_before_their_volumes(kube):
     before = kube.etcd.objects
     kube.etcd.delete(*gone)
     plan = kube.restore(backup, b"/registry/")
+    # All is back, nothing was garbage-collected, the task waited once for 30 s, and it warned of nothing.
     assert (kube.etcd.objects, kube.etcd.collected, kube.waits, losses(plan)) == (before, [], [30], [])
     assert [str(step) for step in plan.steps] == [f"create {len(gone)} keys"]
 
@@ -72,7 +73,7 @@ def test_a_pod_and_an_object_that_was_being_deleted_are_not_written_twice(kube):
     gone = (Stored("Pod", "web-0", owners=(WEB,)), Stored("ConfigMap", "going", owners=(WEB,), deleting=True))
     backup = kube.start(*OUTSIDE, *BASE, WEB, *gone)
     kube.etcd.delete(*gone)
-    kube.meanwhile = [lambda: kube.etcd.delete(*gone)]
+    kube.meanwhile = [lambda: kube.etcd.delete(*gone)]  # during the task's wait after its writes
     with pytest.raises(Failed, match="These were deleted again: ConfigMap/shop/going\n"):
         kube.restore(backup, b"/registry/")
     assert kube.waits == [30]

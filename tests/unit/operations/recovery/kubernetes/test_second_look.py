@@ -28,6 +28,7 @@ from tests.unit.operations.recovery.kubernetes.shop import (
 def test_an_encrypted_value_that_came_before_its_owner_is_written_once_more(kube):
     secret = SECRET.but(owners=(WEB,))
     kube.restore(back_up_and_delete(kube, WEB, secret, OTHER_SECRET))
+    # The garbage collector deleted the secret once. The task wrote it twice, and waited 30 s after each write.
     assert (kube.etcd.collected, written_keys(kube).count(secret.key), kube.waits) == ([secret], 2, [30, 30])
     assert secret.key in kube.contents()
 
@@ -36,7 +37,7 @@ def test_an_operators_workload_with_an_encrypted_dependent_stays_at_the_second_w
     database = Stored("StatefulSet", "db", owners=(WIDGET,))
     secret = SECRET.but(owners=(database,))
     backup = back_up_and_delete(kube, WIDGET, database, secret, OTHER_SECRET)
-    kube.meanwhile = [lambda: kube.etcd.delete(database)]
+    kube.meanwhile = [lambda: kube.etcd.delete(database)]  # during the first wait
     kube.restore(backup)
     assert kube.etcd.transactions[-2:] == [[database.key], [secret.key]]
 
@@ -71,7 +72,7 @@ def test_a_replica_set_whose_controller_was_quicker_than_the_write_is_no_failure
 
 def test_a_replica_set_that_is_only_gone_is_a_failure(kube):
     backup = back_up_and_delete(kube, WEB, WEB_1)
-    kube.meanwhile = [lambda: kube.etcd.delete(WEB_1)] * 2
+    kube.meanwhile = [lambda: kube.etcd.delete(WEB_1)] * 2  # during both waits
     with pytest.raises(Failed, match="These were deleted again: ReplicaSet/web-1\n"):
         kube.restore(backup)
     assert kube.warnings == []
