@@ -9,6 +9,8 @@ from tests.lives.script import Script
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
+# A life begins with its cluster: origin, etcd's version and options, joined by commas. The steps follow, each as
+# `STEP:FOLDER:NUMBER`. The folder says which of two operators runs it, and the number varies it, such as by the member.
 LIVES = {
     "restored-database": "deployed,3.6.18 restore backup restore-keys",
     "lost-laptop": "deployed,3.6.18,clients lost-laptop",
@@ -27,6 +29,7 @@ LIVES = {
     "after-a-failed-installation": "deployed,3.5.37,replaced restore undo",
     "salvage-after-a-restore": "attached-percona,3.5.37,alone restore damaged-databases",
 }
+# For each life: our release that had the fault, the name of the check that fails there, and a part of its message.
 FOUND_IN_RELEASES = {
     "restored-database": ("0.3.0", "a step", "is not a sound database of etcd: a revision has no key"),
     "lost-laptop": ("0.3.0", "a step", "rotate-certs --ca"),

@@ -9,6 +9,7 @@ from tests.lives.script import Script
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
+# First the cluster: origin, etcd's version and options. Then each step, as `STEP:OPERATOR'S FOLDER:VARIANT`.
 LIFE = "deployed,3.6.18,auth,clients,schedule,encrypted,shared replace-ca:a:6 restore:b:8"
 
 
