@@ -28,9 +28,11 @@ from tests.simulation.member_files import (
 
 
 def v2(method, path):
+    """Return a log entry with a request of the v2 API. Its protobuf fields are the ID, the method and the path."""
     return REQUEST, message({1: 7, 2: method, 3: path})
 
 
+# Log entries that a cluster writes even if nobody uses it.
 HARMLESS = (
     publish(9),
     revoke_lease(),
@@ -43,7 +45,7 @@ USES = (
     put("key"),
     v2(b"PUT", b"/1/key"),
     (REQUEST, message({6: message({3: message({2: message({1: b"in a transaction"})})})})),
-    (REQUEST, message({1100: message({1: b"root"})})),
+    (REQUEST, message({1100: message({1: b"root"})})),  # adds the user root
 )
 
 
@@ -74,6 +76,7 @@ def test_no_damage_to_the_log_hides_its_only_key(choices):
     ("buckets", "use"),
     [
         ({b"key": [], b"authUsers": [], b"meta": [(b"consistent_index", (9).to_bytes(8))]}, ""),
+        # A new cluster is at revision 1, so only a compaction at a later revision proves a write.
         ({b"key": [], b"meta": [(b"finishedCompactRev", (1).to_bytes(8) + b"_")]}, ""),
         ({b"key": [], b"meta": [(b"finishedCompactRev", (3).to_bytes(8) + b"_")]}, "keys were written to it"),
         ({b"key": [], b"authUsers": [(b"root", b"x")]}, "it has the user root"),
@@ -98,7 +101,7 @@ def test_a_lost_file_proves_nothing(data, use):
 def test_a_log_that_ends_before_the_last_snapshot_proves_nothing(tmp_path):
     """The snapshot may have keys of the v2 API."""
     files = MemberData().write(tmp_path / "member")
-    name = f"{2:016x}-{900:016x}.snap"
+    name = f"{2:016x}-{900:016x}.snap"  # TERM-INDEX, beyond the end of the log
     snapshot = {name: tmp_path / name}
     assert "does not reach back" in read_contents(MemberFiles({**files.by_name, **snapshot})).use
 
@@ -110,6 +113,7 @@ def test_an_empty_directory_was_never_used():
 def test_members_come_from_the_changes_in_the_log():
     described = b'{"name": "far", "peerURLs": ["https://10.0.0.9:2380"]}'
     later = (
+        # The protobuf fields are the kind of change, the member's ID, and its description.
         (MEMBER_CHANGE, message({2: ADD, 3: 9, 4: described})),
         (MEMBER_CHANGE, message({2: ADD, 3: 10, 4: b"[not a member]"})),
         change_member(REMOVE, 2),
@@ -119,5 +123,5 @@ def test_members_come_from_the_changes_in_the_log():
         "n1 at https://10.0.0.1:2380",
         "n3 at https://10.0.0.3:2380",
         "far at https://10.0.0.9:2380",
-        "a",
+        "a",  # member 10 has no valid description, so it is shown by its ID in hex
     ]

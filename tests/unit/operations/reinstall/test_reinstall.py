@@ -29,6 +29,7 @@ def assert_replaced(terminal):
 
 
 def give_key(world, name):
+    """Give a host's old etcd a key, so that it counts as used."""
     world.old[name].data = replace(world.old[name].data, birth=1, keys=("late",))
 
 
@@ -44,7 +45,7 @@ def test_a_dry_run_shows_the_whole_plan_and_changes_nothing(terminal):
     stages = terminal.must(f"{REPLACE} -n -o json").json()["stages"]
     titles = [stage["title"] for stage in stages]
     assert (titles[0], titles[-1]) == ("Stop the other installation", "Start all members together")
-    assert terminal.world.done == []
+    assert terminal.world.done == []  # no step has run
 
 
 @pytest.mark.slow
@@ -77,6 +78,7 @@ def test_data_that_cannot_be_seen_is_not_taken_for_unused(terminal, change, reas
     ("unseen", "birth", "code"), [(["n3"], 1, 0), (["n2", "n3"], 0, 0), (["n2", "n3"], 1, 4)]
 )
 def test_members_that_are_not_found_must_not_have_been_able_to_write(terminal, unseen, birth, code):
+    """With `birth` 0, the log of n1 has never had a leader. Exit code 4 is a refusal."""
     old = terminal.world.old
     old["n1"].data = replace(old["n1"].data, birth=birth)
     old.update({name: OldInstallation(None, running=False, has_unit=False) for name in unseen})
