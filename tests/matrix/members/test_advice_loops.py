@@ -27,6 +27,7 @@ def lab(lab_for_module: Callable[[Shape, str], Lab]) -> Lab:
     """Return a cluster of three members, and a spare host."""
     lab = lab_for_module(Shape(4), NEWEST)
     drive.name_only(lab, "n1", "n2", "n3")
+    # QUOTA is in megabytes.
     drive.edit(lab, settings=f'{{quota-backend-bytes: "{full_database.QUOTA}000000"}}')
     drive.shorten_connect_timeout(lab)
     drive.deploy(lab)
@@ -48,7 +49,7 @@ def test_advice_fixes_a_blocked_link_between_two_followers(lab: Lab, release: Re
     execute(second, BLOCK_PEER, first.address)
     assert drive.document(lab, "status")["tolerates"] == 0
     may_restart = drive.run(lab, "may", "--act", "restart", "--node", leader, "-o", "json")
-    assert may_restart.code == 4
+    assert may_restart.code == 4  # exit 4: refused
     assert "has no link to" in may_restart.json()["refusals"][0]
     commands = follow_advice.follow(lab)
     assert [command.partition(" -s")[0] for command in commands] == ["sudo iptables -I INPUT"] * 2
@@ -93,6 +94,7 @@ def test_advice_resolves_a_full_database_with_a_lost_host(lab: Lab, release: Rel
     )
     client = database_load.GatewayClient(first, database_load.tls_context(first, tmp_path))
     faults.power_off(gone)
+    # Rewrite the same megabyte until the database is full.
     full_database.overfill(client, "again", 1)
     refused = drive.run(lab, "alarms.resolve", "-y")
     assert refused.code == 4

@@ -68,8 +68,9 @@ def test_hostile_member_name_reaches_no_unit_and_can_be_removed(lab_factory: Lab
     inventory = lab.inventory.read_bytes()
     before = [unit_lines(node) for node in staying]
     stranger_id = start_stranger(lab, lab.node("n1"))
+    # A ghost is a member that the inventory does not have.
     (ghost,) = (row for row in drive.document(lab, "members")["members"] if row["role"] == "ghost")
-    assert (ghost["id"], ghost["name"]) == (stranger_id, stranger_id)
+    assert (ghost["id"], ghost["name"]) == (stranger_id, stranger_id)  # its ID stands in for the hostile name
     assert f"`remove-node --name {stranger_id}`" in ghost["fix"]
     for words in (("remove-node", "--name", "n4"), ("add-node",), ("replace-node", "--name", "n4")):
         drive.must(lab, *words, "-y", "--confirm", lab.name)
@@ -88,7 +89,7 @@ def test_hostile_member_name_reaches_no_unit_and_can_be_removed(lab_factory: Lab
     execute(staying[0], ADD_HOSTILE_URL)
     (ghost,) = (row for row in drive.document(lab, "members")["members"] if row["role"] == "ghost")
     done = drive.run(lab, "replace-node", "--name", "n4", "-y", "--confirm", lab.name)
-    assert done.code == 4, done
+    assert done.code == 4, done  # exit 4: refused
     drive.assert_line(
         done, "has an unusable peer URL", f"`remove-node --name {ghost['id']}` before you add n4"
     )

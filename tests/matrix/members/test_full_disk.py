@@ -29,7 +29,7 @@ def test_a_learner_with_a_full_disk_ends_the_wait_and_joins_once_there_is_room(l
     adding = drive.start(lab, "add-node", "-y")
     until(lambda: '"title": "Install on n4"' in beside(lab.inventory).read_text("utf-8"))
     with without_snapshot(fourth):
-        until(lambda: execute(fourth, LOG_MADE))
+        until(lambda: execute(fourth, LOG_MADE))  # the learner has allocated its log
         faults.fill(fourth, DATA)
     done = drive.finish(adding)
     assert done.code == 1, done
@@ -50,13 +50,13 @@ def test_a_host_without_room_for_the_database_is_not_added(lab_factory, tmp_path
     drive.edit(lab, paths=f"{{data: {disk}/etcd}}")
     drive.deploy(lab)
     with closing(GatewayClient(first, tls_context(first, tmp_path))) as client:
-        fill(client, 60)
+        fill(client, 60)  # megabytes
     add_to_inventory(lab, "n4")
-    faults.fill(fourth, disk, leave_kb=280 << 10)
+    faults.fill(fourth, disk, leave_kb=280 << 10)  # leaves 280 MiB
 
     for words in ("add-node", "replace-node --name n3 --with n4"):
         done = drive.run(lab, *words.split(), "-y")
-        assert done.code == 4, done
+        assert done.code == 4, done  # exit 4: refused
         drive.assert_line(done, "n4:", f"free on {disk}, but a new member needs")
     assert execute(first, "etcdctl.sh member list").count("started") == 3
 

@@ -25,6 +25,7 @@ def _add_without_identity(lab, *words) -> str:
     fourth = lab.node("n4")
     add_to_inventory(lab, "n4")
     step = f"add n4 (https://{fourth.address}:2380) to the member list as a learner"
+    # CUT kills the run after this step.
     assert drive.run(lab, "all", step, "after", *words, program=CUT).code == KILLED
     return execute(fourth, f"cat {IDENTITY}; rm {IDENTITY}")
 
@@ -52,7 +53,7 @@ def test_a_learner_without_identity_that_waits_for_its_database_joins_too(lab_fa
     recorded = _add_without_identity(lab, "add-node", "-y")
     with without_snapshot(fourth):
         execute(fourth, "systemctl start --no-block etcd")
-        until(lambda: execute(fourth, LOG_MADE))
+        until(lambda: execute(fourth, LOG_MADE))  # the learner has allocated its log
         adding = drive.start(lab, "add-node", "-y")
         drive.await_event(lab, adding, "stage", "Start n4", runs=2)
         time.sleep(5)  # time for the task to say what it waits for

@@ -97,6 +97,7 @@ def assert_members(lab: Lab, *names: str) -> None:
         assert invariants.member_list(node) == {peer.name: f"https://{peer.address}:2380" for peer in nodes}
     invariants.assert_consistent(nodes)
     drive.assert_converged(lab)
+    # The node's comment in the inventory has survived the tasks' edits.
     assert f"{names[0]}'s" in lab.inventory.read_text("utf-8")
     listed = drive.document(lab, "members")["members"]
     assert [(row["node"], row["fix"]) for row in listed] == [(name, None) for name in names]
@@ -109,13 +110,13 @@ def test_cluster_grows_to_five_and_shrinks_to_three_without_lost_writes(
     write_inventory(lab, "n1")
     drive.deploy(lab)
     done = drive.run(lab, "remove-node", "-y", "--name", "n1", "--confirm", lab.name)
-    assert done.code == 2, done
+    assert done.code == 2, done  # exit 2: wrong usage
     drive.assert_line(done, "n1 is the only node")
     clients.equip(lab, tmp_path)
     first = drive.pids(lab)["n1"]
     with clients.writing(lab, tmp_path, retry=True, pause=PACE) as writes:
         write_inventory(lab, "n1", "n2", "n3")
-        drive.assert_line(drive.assert_fails(lab, 4), "n2:", "`add-node --name n2`")
+        drive.assert_line(drive.assert_fails(lab, 4), "n2:", "`add-node --name n2`")  # exit 4: refused
         drive.must(lab, "add-node", "-y")
         write_inventory(lab, "n1", "n2", "n3", "n4", "n5")
         drive.must(lab, "add-node", "-y")
@@ -127,10 +128,10 @@ def test_cluster_grows_to_five_and_shrinks_to_three_without_lost_writes(
         drive.assert_line(done, "certs.revoke --serial")
         drive.must(lab, "remove-node", "-y", "--name", "n4")
     after = drive.pids(lab)
-    assert after == {**before, "n1": 0, "n4": 0}
+    assert after == {**before, "n1": 0, "n4": 0}  # no other member has restarted
     assert_members(lab, "n2", "n3", "n5")
     record_property(SUMMARY_LINE, f"1 → 3 → 5 → 3 members: {clients.summary(writes)}")
-    assert invariants.assert_writes_kept(lab.node("n3"), writes) > 100
+    assert invariants.assert_writes_kept(lab.node("n3"), writes) > 100  # the number of acknowledged writes
     assert all(client.failed == [] for client in writes.values())
     remains = execute(
         lab.node("n1"), "ls -d /var/lib/etcd.*; systemctl is-enabled etcd 2>&1; ls /etc/etcd 2>&1; true"
@@ -186,6 +187,7 @@ def test_a_run_that_was_killed_leaves_nothing_half_added(lab: Lab) -> None:
     write_inventory(lab, "n2", "n3", "n4", "n5")
     url = f"https://{lab.node('n4').address}:2380"
     step = f"add n4 ({url}) to the member list as a learner"
+    # CUT kills the run after this step.
     done = drive.run(lab, "all", step, "after", "add-node", "-y", program=CUT)
     assert done.code == KILLED, done
     row = next(row for row in drive.document(lab, "members")["members"] if row["node"] == "n4")
@@ -226,6 +228,7 @@ do n=$((n+1)); [ $n -lt 60 ] || exit 1; sleep 0.5; done"""
 def test_stray_member_and_dead_member_can_be_removed(lab: Lab) -> None:
     ensure_members(lab, "n1", "n2", "n3", "n5")
     execute(lab.node("n2"), ADD_GHOST)
+    # A ghost is a member that the inventory does not have.
     (ghost,) = (row for row in drive.document(lab, "members")["members"] if row["role"] == "ghost")
     name = f"{int(ghost['id'], 16):x}"
     assert f"`remove-node --name {name}`" in ghost["fix"]
@@ -324,7 +327,7 @@ def test_add_node_reports_the_database_transfer_progress(lab: Lab) -> None:
     ensure_members(lab, "n1", "n3", "n5")
     execute(lab.node("n1"), WRITE_BIG_KEYS)
     write_inventory(lab, "n1", "n3", "n4", "n5")
-    with faults.slowed([lab.node(name) for name in ("n1", "n3", "n5")], megabytes=5):
+    with faults.slowed([lab.node(name) for name in ("n1", "n3", "n5")], megabytes=5):  # per second
         done = drive.must(lab, "add-node", "-y")
     progress = (
         r"n4 has received [\d.]+ MiB of the database's [\d.]+ MiB, [\d.]+ [KM]iB per second, about \d+ s left"

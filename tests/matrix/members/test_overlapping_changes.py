@@ -29,6 +29,7 @@ def interrupt_replacement(lab, old, new):
     """Kill the replacement once its learner runs; then n1 loses its data. Return the replacement's command."""
     command = f"replace-node --name {old} --with {new}"
     drive.name_only(lab, "n1", "n2", "n3", "n4")
+    # CUT kills the run right after this step.
     killed = drive.run(lab, "all", "start etcd*", "held", *command.split(), "-y", program=CUT)
     assert killed.code == KILLED, killed
     execute(lab.node("n1"), WIPE)
@@ -51,6 +52,7 @@ def test_advice_ends_a_killed_replacement_and_replaces_a_member_that_lost_its_da
 
 def test_a_replacement_is_still_advised_after_promote(lab, release):
     release(NEWEST)
+    # The previous test has swapped n3 for n4, unless this test runs alone.
     old, new = ("n4", "n3") if "n4" in invariants.member_list(lab.node("n2")) else ("n3", "n4")
     command = interrupt_replacement(lab, old, new)
     promoted = drive.must(lab, "promote", "-y", "--confirm", lab.name)

@@ -32,7 +32,7 @@ def lab(lab3: Lab) -> Iterator[Lab]:
 
 
 def consecutive_addresses(lab: Lab, first_octet: int) -> dict[str, str]:
-    """Return consecutive addresses for the nodes. `last` is the last octet of the first one."""
+    """Return consecutive addresses for the nodes. `first_octet` is the last octet of the first node's address."""
     return {
         node.name: f"{node.address.rpartition('.')[0]}.{first_octet + number}"
         for number, node in enumerate(lab.nodes)
@@ -49,7 +49,7 @@ def write_inventory(lab: Lab, nodes: Mapping[str, str]) -> None:
 
 def advised_command(lab: Lab, task: str) -> tuple[str, ...]:
     """Run a task that is refused, and return the first command that it names."""
-    done = drive.assert_fails(lab, 4, task=task)
+    done = drive.assert_fails(lab, 4, task=task)  # exit 4: refused
     match = re.search(r"`([^`]+)`", done.err)
     assert match, done
     return (*match[1].split(), "-y")
@@ -57,7 +57,7 @@ def advised_command(lab: Lab, task: str) -> tuple[str, ...]:
 
 def run_advised(lab: Lab, *command: str) -> None:
     """Run the advised task with a long timeout, because three restarts are slow on a busy machine."""
-    done = drive.finish(drive.start(lab, *command), 500)
+    done = drive.finish(drive.start(lab, *command), 500)  # seconds
     assert done.code == 0, done
 
 
@@ -70,7 +70,7 @@ def assert_members(lab: Lab, nodes: Mapping[str, str]) -> int:
     invariants.assert_consistent(lab.nodes)
     drive.assert_converged(lab)
     reply = invariants.ask_member(lab.nodes[-1], "get", "--prefix", "kept/")
-    assert reply["count"] == 9
+    assert reply["count"] == 9  # the keys of WRITE_KEYS
     return int(reply["header"]["revision"])
 
 
