@@ -31,7 +31,7 @@ from tests.unit.operations.releases.upgrades import (
 )
 
 EARLY = Version(3, 7, 3)
-"""A release that needs a checkpoint before the upgrade."""
+"""A release that crashes on log entries of 3.5. So an upgrade first makes a checkpoint: a downgrade, cancelled at once."""
 
 
 def crash_after_restart_of(deployment: Deployment, node: str, other: str) -> None:
@@ -53,14 +53,14 @@ def test_member_left_down_by_a_killed_run_blocks_reruns_until_fixed(
 ) -> None:
     deployment = deploy_release("3.5.37")
     world = release_world(deployment)
-    world.broken = {(node, "3.6.18")}
+    world.broken = {(node, "3.6.18")}  # this release exits at once on that node
     kill_after_step(deployment, node, lambda: upgrade(deployment, NEW))
     world.done.clear()
     for run in (lambda: upgrade(deployment, NEW), lambda: downgrade(deployment, "3.5")):
         with pytest.raises(Refused, match="not every member of demo is healthy") as error:
             run()
         assert f"`replace-node --name {node}`" in error.value.hint
-    assert world.done == []
+    assert world.done == []  # no step has run
     world.broken = set()
     world.start(node)
     upgrade(deployment, NEW)
@@ -68,7 +68,7 @@ def test_member_left_down_by_a_killed_run_blocks_reruns_until_fixed(
 
 
 def test_last_member_is_rolled_back_instead_of_replaced(deploy_release: DeploymentFactory) -> None:
-    """Its removal would raise the cluster version for good, and its host would get the failing release again."""
+    """Removing n1 would raise the cluster version for good, and its host would get the failing release again."""
     deployment = deploy_release("3.5.37")
     world = release_world(deployment)
     world.broken = {("n1", "3.6.18")}
@@ -83,12 +83,12 @@ def test_last_member_is_rolled_back_instead_of_replaced(deploy_release: Deployme
 def test_the_last_member_is_replaced_if_the_old_release_cannot_help(
     deploy_release: DeploymentFactory, risen: bool
 ) -> None:
-    """It also fails with the old release, or the cluster version has risen already."""
+    """n1 also fails with the old release, or the cluster version has risen already."""
     deployment = deploy_release("3.5.37")
     world = release_world(deployment)
     world.broken = {("n1", "3.6.18"), ("n1", "3.5.37")}
     kill_after_step(deployment, "n1", lambda: upgrade(deployment, NEW))
-    world.agreed = NEW.line if risen else OLD.line
+    world.agreed = NEW.line if risen else OLD.line  # the cluster version
     with pytest.raises(Refused if risen else Failed) as error:
         upgrade(deployment, NEW)
     assert "`replace-node --name n1`" in error.value.hint
@@ -223,7 +223,7 @@ def test_run_fails_if_its_changes_keep_being_reverted(deploy_release: Deployment
             machine.paths["/etc/etcd"] = replace(machine.paths["/etc/etcd"], mode=0o2750)
 
     world.settle = settle  # type: ignore[method-assign]
-    world.forget(150)
+    world.forget(150)  # an endless loop would be killed after 150 steps
     with pytest.raises(Failed, match="were reverted right after they were made") as error:
         upgrade(deployment, NEW) if task == "upgrade" else downgrade(deployment, "3.6")
     assert set(error.value.hosts) == {"n1", "n2", "n3"}

@@ -65,7 +65,7 @@ def test_rollback_restores_the_old_files_not_undeployed_settings(
 def test_corrected_inventory_revives_the_failed_member_of_two(
     deploy_release: DeploymentFactory, task: str
 ) -> None:
-    """A killed run has overwritten its files, so it stays down until the inventory is corrected."""
+    """A killed run has overwritten the files of n2, so n2 stays down until the inventory is corrected."""
     deployment = deploy_release("3.5.37", size=2)
     add_fatal_setting(deployment, "n2")
     kill_after_step(deployment, "n2", lambda: upgrade(deployment, NEW))
@@ -89,12 +89,12 @@ def test_rollback_does_not_install_a_newer_version_from_the_inventory(
     world = release_world(deployment)
     world.machines["n1"].releases.add(str(NEW))
     edit(deployment, "3.5.16", str(NEW))
-    world.broken = {("n1", "3.5.16")}
+    world.broken = {("n1", "3.5.16")}  # this release exits at once on that node
     world.stop("n1")
     world.start("n1")
     with pytest.raises(Refused, match="not every member"):
         upgrade(deployment, target)
-    assert world.done == []
+    assert world.done == []  # no step has run
 
 
 def test_upgrade_is_refused_and_writes_nothing_if_a_member_is_stopped(
@@ -164,7 +164,7 @@ def test_killed_patch_downgrade_is_rolled_back_to_the_inventory_version(
     world = release_world(deployment)
     world.broken = {("n1", "3.6.13")}
     kill_after_step(deployment, "n1", lambda: downgrade_patch(deployment, older))
-    if ahead:
+    if ahead:  # the inventory names the target version already
         edit(deployment, "3.6.18", "3.6.13")
         with pytest.raises(Refused) as error:
             downgrade_patch(deployment, older)

@@ -33,10 +33,11 @@ from tests.unit.operations.releases.upgrades import (
 )
 
 EARLY = Version(3, 7, 3)
-"""The last release that crashes on log entries of 3.5."""
+"""The last release that crashes on log entries of 3.5. It needs a checkpoint: a downgrade that is cancelled at once."""
 
 
 @pytest.mark.parametrize(
+    # `stops` is the number of releases that each member is restarted with, including the target.
     ("start", "stops"),
     [("3.4.23", 3), ("3.5.16", 3), ("3.5.37", 2), ("3.6.10", 2), ("3.6.18", 1), ("3.7.0", 1)],
 )
@@ -51,7 +52,7 @@ def test_one_run_upgrades_through_all_intermediate_versions(
         step for _, step in deployment.world.done
     ] or len(deployment.world.done) == plan.changes
     assert len(release_world(deployment).snapshots) == 1
-    assert release_world(deployment).ends == []
+    assert release_world(deployment).ends == []  # no process exited right after its start
     assert_runs_release(deployment, NEWEST)
 
 
@@ -63,7 +64,7 @@ def test_installs_checks_and_snapshot_come_before_the_first_restart(
     steps = [step for _, step in deployment.world.done]
     first = steps.index("restart etcd")
     for word, count in (
-        ("install etcd", 9),
+        ("install etcd", 9),  # three releases on three hosts
         ("accepts its settings", 9),
         ("v2 API", 3),
         ("save a snapshot", 1),
@@ -87,7 +88,7 @@ def test_upgrade_killed_after_any_step_is_finished_by_a_rerun(
     step_count = upgrade(deploy_release(start), target, dry_run=True).changes
     for budget in range(0, step_count, 4 if start == "3.6.18" else 11):
         deployment = deploy_release(start)
-        deployment.world.forget(budget)
+        deployment.world.forget(budget)  # kills the run after this many steps
         with pytest.raises(Crash):
             upgrade(deployment, target)
         deployment.world.forget()
@@ -110,7 +111,7 @@ def test_rerun_waits_for_members_to_agree_on_the_cluster_version(
     deployment = deploy_release(start)
     world = release_world(deployment)
     world.agreed = cluster_version
-    world.looks_to_agree = 4
+    world.looks_to_agree = 4  # the cluster version rises only after a few observations
     upgrade(deployment)
     assert world.ends == []
     assert_runs_release(deployment, NEWEST)
@@ -118,7 +119,7 @@ def test_rerun_waits_for_members_to_agree_on_the_cluster_version(
 
 def test_pause_restarts_one_member_per_run(deploy_release: DeploymentFactory) -> None:
     deployment = deploy_release("3.5.37")
-    for number in range(1, 7):
+    for number in range(1, 7):  # three members, to 3.6 and then to 3.7
         upgrade(deployment, pause=True)
         assert len(hosts_with_step(deployment, "restart etcd")) == number
     assert_runs_release(deployment, NEWEST)
@@ -154,7 +155,7 @@ def test_single_member_is_rolled_back_too(deploy_release: DeploymentFactory) -> 
 
 def test_a_checkpoint_that_fails_leaves_no_downgrade(deploy_release: DeploymentFactory) -> None:
     deployment = deploy_release("3.6.18")
-    release_world(deployment).mute = True
+    release_world(deployment).mute = True  # members write no snapshot of their log
     with pytest.raises(CommandFailed, match="no snapshot within 15 s"):
         upgrade(deployment, EARLY)
     assert (release_world(deployment).downgrade, hosts_with_step(deployment, "restart etcd")) == ("", [])
@@ -183,7 +184,7 @@ def test_failure_to_cancel_the_checkpoint_downgrade_is_reported(
 
     with pytest.raises(kind) as caught:
         checkpoint.write_snapshots(Broken(), Plan("checkpoint", (Stage("Begin", ()), Stage("End", ()))))  # type: ignore[arg-type]
-    assert len(ran) == tries
+    assert len(ran) == tries  # the second try is the cancellation
     assert ("could not be cancelled" in caught.value.message) == (tries == 2)
 
 
@@ -244,7 +245,7 @@ def test_a_half_done_upgrade_is_finished_before_going_back_to_an_early_3_7(
     deployment.world.done.clear()
     with pytest.raises(Refused, match=r"`upgrade --to 3\.7\.5`, then run `downgrade --to 3\.7\.3`"):
         back_to_early(deployment)
-    assert deployment.world.done == []
+    assert deployment.world.done == []  # no step has run
     upgrade(deployment)
     back_to_early(deployment)
     assert_runs_release(deployment, EARLY)
@@ -336,14 +337,14 @@ def test_downgrade_killed_after_any_step_is_finished_by_a_rerun(deploy_release: 
             deployment.world.forget()
             downgrade(deployment, "3.6")
         else:
-            assert budget > 10
+            assert budget > 10  # the loop has not ended before it tested some kills
             return
         assert_runs_release(deployment, Version(3, 6, 18))
 
 
 def test_upgrade_reverts_a_half_finished_downgrade(deploy_release: DeploymentFactory) -> None:
     deployment = deploy_release("3.7.5")
-    deployment.world.forget(14)
+    deployment.world.forget(14)  # kills the run after 14 steps
     with pytest.raises(Crash):
         downgrade(deployment, "3.6")
     assert release_world(deployment).downgrade == "3.6"

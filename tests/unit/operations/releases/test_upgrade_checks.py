@@ -36,7 +36,7 @@ def test_upgrade_to_a_release_to_avoid_requires_the_cluster_name(
     request = up.UpgradeRequest(Version.parse(target))
     with pytest.raises(UsageError, match="nobody to ask"):
         up.upgrade(deployment.session(), unattended_consent(deployment.shown), request)
-    assert deployment.world.done == []
+    assert deployment.world.done == []  # no step has run
     (note,) = [line for line in deployment.shown[0].notes if "should be avoided" in line]
     assert "a snapshot applied during a defragmentation corrupts data (#20650)" in note
     assert up.upgrade(deployment.session(), unattended_consent([], dry_run=True), request)
@@ -149,6 +149,7 @@ def test_without_a_known_leader_the_snapshot_comes_from_another_member(
 ) -> None:
     deployment = deploy_release("3.5.37")
     state = deployment.world.observe()
+    # No member has the ID 1.
     leaderless = {
         name: with_endpoint_fields(host, leader=1, raft_index=999) for name, host in state.hosts.items()
     }
@@ -192,7 +193,7 @@ def test_active_alarm_blocks_a_new_upgrade_but_not_a_resumed_one(deploy_release:
     assert set(release_world(deployment).runs.values()) == {Version(3, 6, 18)}
     with pytest.raises(Refused, match="the alarm NOSPACE is active; nothing was changed") as error:
         upgrade(deployment, NEWEST)
-    assert error.value.hosts == {"4d": "NOSPACE"}
+    assert error.value.hosts == {"4d": "NOSPACE"}  # member 77, in hex
 
 
 def test_upgrade_is_refused_if_members_hold_different_data(deploy_release: DeploymentFactory) -> None:
@@ -211,7 +212,7 @@ def test_upgrade_is_refused_if_members_hold_different_data(deploy_release: Deplo
 
 def test_release_that_denies_status_to_non_root_users_is_refused(deploy_release: DeploymentFactory) -> None:
     deployment = deploy_release("3.5.37")
-    deployment.rootless = {"n2", "n3"}
+    deployment.rootless = {"n2", "n3"}  # auth is on, and these nodes' users are not root
     for dry_run in (True, False):
         with pytest.raises(Refused, match=r"etcd 3\.6\.5 denies `endpoint status`") as error:
             upgrade(deployment, Version(3, 6, 5), dry_run=dry_run)
