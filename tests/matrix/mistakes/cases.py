@@ -15,7 +15,7 @@ from .mistake import MILD, Mistake
 from .setups import CA_NAME, Host, working_setups
 from .styles import STYLES
 
-COUNT = 40
+COUNT = 40  # cases for each seed
 MEMBERS = ("n1", "n2", "n3")
 
 
@@ -73,11 +73,12 @@ def draw_cases(seed):
         weights = [_weight(candidate, later, way_count[candidate.thing]) for candidate, later in choices]
         ((mistake, later),) = rng.choices(choices, weights)
         mistakes.remove(mistake)
-        member, other = rng.sample(MEMBERS, 2)
+        member, other = rng.sample(MEMBERS, 2)  # each mistake is made on `member` alone, or on all
         cases.append(Case(number, version, style, mistake, rng.choice([(member,), MEMBERS]), other, later))
     return cases
 
 
 def _weight(mistake, later, way_count):
     """A thing that can be wrong in many ways comes more often, but does not crowd out the others."""
+    # A later change of a setting that etcd stored at its first start probably breaks nothing, so it is drawn less often.
     return mistake.weight * (MILD if later and mistake.stored else 1.0) / way_count**0.5

@@ -13,6 +13,7 @@ from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 SERVER = ExtendedKeyUsageOID.SERVER_AUTH
 CLIENT = ExtendedKeyUsageOID.CLIENT_AUTH
+# Values for `Certificate.days`: one that has expired, and one that is not yet valid.
 PAST = (-400, -2)
 FUTURE = (2, 400)
 
@@ -44,6 +45,7 @@ class Certificate:
         builder = x509.CertificateBuilder(
             _subject(signer), _subject(self), self.key.public_key(), x509.random_serial_number(), first, last
         )
+        # By OID, so that a further extension replaces the usual one of its kind.
         for extension in {each.oid: each for each in (*self._usual_extensions(), *self.extensions)}.values():
             builder = builder.add_extension(extension, critical=isinstance(extension, x509.BasicConstraints))
         return builder.sign(signer.key, hashes.SHA256()).public_bytes(serialization.Encoding.PEM)

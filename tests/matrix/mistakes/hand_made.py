@@ -28,6 +28,7 @@ WIPE = f"""systemctl stop --no-block etcd planted; systemctl kill -s KILL etcd; 
 systemctl reset-failed; iptables -w -F INPUT; iptables -w -F OUTPUT
 rm -rf /etc/etcd {DATA} {UNIT} /var/lib/etcdctl-remote; chmod 755 {PROGRAM}
 journalctl -q --sync; journalctl -q --rotate --vacuum-time=1us; :"""
+# Unpacks the archive $1 in /, and deletes the files that follow as arguments.
 UNPACK = 'set -e; echo "$1" | base64 -d | tar -C / -xpf -; shift; rm -f "$@"'
 OWN_DATA = f'install -d -m 700 {DATA}; chown "$1:" {DATA}'
 # `enable` also reloads. systemd refuses to start a unit that it could not read, which the oracle then notices.

@@ -40,6 +40,7 @@ def setting_names(setting):
     if "-" not in setting:  # also a word of ordinary sentences, and a flag of `replace-node`
         spelled = [f"(?<!-node ){word(f'--{setting}')}", f"`{setting}[`:=]", f"{word(setting)} in /"]
     elif section.startswith("client"):
+        # The peers' section has the same keys, so a line about that section must not match.
         spelled = [rf"^(?!.*peer-transport-security).*{word(key)}", in_section]
     elif section:
         spelled = [word(setting), in_section]

@@ -64,6 +64,7 @@ def _is_final(truth, previous):
     )
 
 
+# `seconds` is the timeout of each read.
 def ask(cluster, seconds=1.5):
     names = list(cluster.setups)
     answers = dict(zip(names, each(names, lambda name: _read(cluster, name, seconds)), strict=True))
@@ -72,6 +73,7 @@ def ask(cluster, seconds=1.5):
     failed = {name: f"{units[name]}; {answer}" for name, answer in answers.items() if name not in replies}
     strays = _stray_members(replies, cluster.has_key)
     ready = all(state == "ready" for state in units.values())
+    # If all units are ready and the members form the right cluster, a failure concerns only the clients.
     return Truth(failed | _duplicate_members(replies) | strays, ready and not strays, units)
 
 

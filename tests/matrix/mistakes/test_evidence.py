@@ -30,6 +30,7 @@ pytestmark = [pytest.mark.cluster, pytest.mark.timeout(900)]
 
 OLDEST = "3.4.23"
 SYSTEM_BUNDLE = Path("/etc/ssl/certs/ca-certificates.crt")
+# For each set of wrong lines in n3's unit, the words that `status` must show.
 ON_ONE_MEMBER = {
     ("ProtectSystem=strict",): (
         "n3: systemd makes the data directory read-only for etcd",
@@ -58,7 +59,7 @@ ON_ONE_MEMBER = {
 def assert_one_block(cluster, *words):
     text = screen(cluster.lab)
     print(text)
-    assert text.count("→") == 1, text
+    assert text.count("→") == 1, text  # each block of `status` begins with an arrow
     assert height(text) <= HEIGHT, text
     assert [word for word in words if word not in " ".join(text.split())] == [], text
     assert "hunter2" not in text
@@ -73,7 +74,7 @@ def test_each_mistake_in_a_unit_is_shown_as_one_block_despite_earlier_ones(clust
     adopting.attach(cluster.lab)
     for options, words in ON_ONE_MEMBER.items():
         cluster.restart({"n3": cluster.working["n3"].with_options(*options)})
-        if "TimeoutStartSec=2" in options:
+        if "TimeoutStartSec=2" in options:  # this start fails only by its timeout
             await_logged(cluster.lab.node("n3"), "restart counter is at 2")
         oracle.await_settled(cluster)
         assert_one_block(cluster, *words)
@@ -174,6 +175,7 @@ def test_encrypted_key_and_system_ca_bundle_cause_no_prompt_or_warning(cluster):
 def cas_with_serial_zero():
     """Return the CAs of Debian's bundle that our library warns of."""
     blocks = re.findall("-----BEGIN.*?END CERTIFICATE-----\n", SYSTEM_BUNDLE.read_text(), re.S)
+    # These bytes are the DER of "version 3", followed by the serial number 0.
     matching = [
         pem for pem in blocks if bytes.fromhex("a003020102020100") in ssl.PEM_cert_to_DER_cert(pem)[:20]
     ]

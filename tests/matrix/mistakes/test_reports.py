@@ -23,6 +23,7 @@ from tests.waiting import until
 pytestmark = pytest.mark.cluster
 
 OLDEST = "3.4.23"
+# A Perl program that opens 1000 connections, and keeps them.
 LEAK_CONNECTIONS = "@held = map { IO::Socket::INET->new($ARGV[0]) or die } 1 .. 1000; sleep"
 REPEAT = 'while sleep 0.5; do "$@"; done'
 ON_HOSTS = re.compile(r"\bon (each|every|all|n\d(?:(?:, | and )n\d)*)\b", re.IGNORECASE)
@@ -64,6 +65,7 @@ def firewall_commands(lines, names):
     """
     for line in lines:
         for command in re.finditer(r"`(sudo iptables [^`]+)`", line):
+            # The hosts after the last "on", or the whole line if it has no "on".
             *_, place = (line, *ON_HOSTS.findall(line[: command.start()]))
             for name in [name for name in names if re.search(word(name), place)] or names:
                 yield name, command[1]
@@ -123,7 +125,7 @@ def test_replace_node_refuses_a_host_with_a_new_ca_before_it_changes_the_members
     before = oracle.etcdctl(rebuilt, "member", "list")
     done = run_and_confirm(rebuilt.lab, "replace-node", "--name", "n3")
     assert oracle.etcdctl(rebuilt, "member", "list") == before, str(done)
-    assert done.code == 4, str(done)
+    assert done.code == 4, str(done)  # exit 4: refused
     assert_named([done.err], CA)
 
 

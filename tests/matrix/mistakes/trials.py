@@ -35,7 +35,7 @@ def run(cluster, case):
 
 def _outcome(cluster, case):
     changed = case.applied(cluster.working)
-    if case.later:
+    if case.later:  # the mistake is made in a cluster that has worked
         cluster.create_working(case.version, case.style)
         attach = adopting.inspect_hosts(cluster.lab, task="attach")
         cluster.restart(changed)

@@ -19,18 +19,19 @@ DATA_LOSS = (
 )
 DATA_LOSS_CODES = ("data-lost", "corrupt", "data-differs")
 EXPIRY = r"\bexpired\b"
+# Matches the end of a text that denies what comes next, such as "is not a ".
 _DENIAL = r"\b(?:no|not|never|nor|neither)\s+(?:(?:a|an|the|by|is|has|rule|of|run|certificate)\s+)*$"
 
 
 class Kind(StrEnum):
-    NAMED = "named"
-    HEALTHY = "rightly healthy"
-    NOT_NAMED = "not named"
-    CALLED_HEALTHY = "called healthy"
-    SILENT_HEALTHY = "silent healthy"
-    FALSE_ALARM = "false alarm"
-    WRONG_CAUSE = "wrong cause"
-    NO_ANSWER = "no answer"
+    NAMED = "named"  # the advice names the mistake and its host
+    HEALTHY = "rightly healthy"  # the mistake breaks nothing, and `status` says healthy
+    NOT_NAMED = "not named"  # the cluster is broken, and the advice does not name the mistake
+    CALLED_HEALTHY = "called healthy"  # the mistake is named, but broken members are called healthy
+    SILENT_HEALTHY = "silent healthy"  # the cluster is broken, but called healthy without naming the mistake
+    FALSE_ALARM = "false alarm"  # the cluster works, but is not called healthy
+    WRONG_CAUSE = "wrong cause"  # the advice blames something that is not at fault
+    NO_ANSWER = "no answer"  # `attach` or `status` has failed
 
 
 @dataclass(frozen=True)

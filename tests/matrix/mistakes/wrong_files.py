@@ -38,9 +38,9 @@ def mistakes(setup, other):
     for path in setup.files:
         names = _names(path, setup)
         for way, change in OF_ANY_FILE.items():
-            yield Mistake(path, way, partial(_change_file, path, change), names, 0.5)
+            yield Mistake(path, way, partial(_change_file, path, change), names, 0.5)  # 0.5 is the weight
         certificate = setup.certificates.get(path)
-        if certificate is None:
+        if certificate is None:  # the file is a key
             yield Mistake(path, "a new key", partial(_change_file, path, _with_new_key), names)
             yield Mistake(path, "another member's", partial(_copy_from_other, [path]), names)
             continue

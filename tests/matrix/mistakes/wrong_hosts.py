@@ -10,6 +10,7 @@ from .mistake import MILD, Mistake, setting_names, word
 CLOSED = {"dropped": "DROP", "rejected": "REJECT"}
 LIMITS = {"LimitNOFILE": ("12", "1024"), "MemoryMax": ("4M", "1G"), "TasksMax": ("3", "512")}
 """A value that is too low, and one that is enough."""
+# Each variable, with the weight of that mistake. HTTP_PROXY does not apply to a cluster with TLS.
 PROXIES = {"HTTPS_PROXY": 1.0, "https_proxy": 0.5, "HTTP_PROXY": MILD}
 
 
@@ -20,6 +21,7 @@ def mistakes(setup, other):
         yield Mistake(limit, "enough", _with(limits={limit: enough}), (word(limit),), MILD)
     for name, weight in PROXIES.items():
         yield Mistake(name, "a closed port", _with_proxy(name), (f"(?i){word(name)}",), weight)
+    # Here and in `_of_ports`, a number as the last argument of `Mistake` is its weight.
     data = setup.settings["data-dir"]
     yield Mistake(
         data, "owned by root", _with(data_owner="root"), (rf"{data}\b", *setting_names("data-dir")), 0.5

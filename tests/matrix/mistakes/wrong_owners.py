@@ -22,7 +22,8 @@ def mistakes(setup, other):
     yield _mistake(f"{data}/member", "made by root", "mkdir -p -m 700 {0} && chown -R root: {0}")
     yield _mistake(PROGRAM, "without x", "chmod a-x {0}")
     yield _mistake(PROGRAM, "only for root", "chown root: {0} && chmod 700 {0}")
-    yield _mistake(CONFIG, "only for root", ONLY_FOR_ROOT, 2.0, ("file",))
+    yield _mistake(CONFIG, "only for root", ONLY_FOR_ROOT, 2.0, ("file",))  # 2.0 is the weight
+    # systemd reads this file as root, so it probably works all the same.
     yield _mistake(VARIABLES, "only for root", ONLY_FOR_ROOT, MILD, ("variables",))
 
 

@@ -23,6 +23,7 @@ HOSTS = {
 
 def mistakes(setup, other):
     for setting, value in setup.settings.items():
+        # etcd stores these settings in its data at the first start.
         stored = setting == "name" or setting.startswith("initial-")
         candidates = [*_of_any_setting(setting, value), *_of_its_kind(setting, value, setup)]
         if other.settings[setting] != value:
@@ -50,7 +51,7 @@ def _other_members_value(setting, value, setup, other):
 
 
 def _of_any_setting(setting, value):
-    typo = setting + setting[-1]
+    typo = setting + setting[-1]  # the last letter twice
     names = setting_names(setting)
 
     def misspell(setup, other):
@@ -96,7 +97,7 @@ def _of_path(setting, path, files):
     else:
         wrong["an empty folder"] = f"{path}/data"
     for way, value in wrong.items():
-        yield _set_to(setting, way, value, 0.5, (word(value),))
+        yield _set_to(setting, way, value, 0.5, (word(value),))  # 0.5 is the weight
 
 
 def _of_urls(setting):
@@ -105,7 +106,7 @@ def _of_urls(setting):
         return ",".join(dict.fromkeys(urls))
 
     for way in ("another scheme", "another port", *HOSTS):
-        yield _setting_mistake(setting, way, partial(change, way), 2.0)
+        yield _setting_mistake(setting, way, partial(change, way), 2.0)  # 2.0 is the weight
 
 
 def _of_member_list(setting):
@@ -113,7 +114,7 @@ def _of_member_list(setting):
 
     def change(way, value, setup, other):
         entries = dict(entry.split("=") for entry in value.split(","))
-        if way == "nothing":
+        if way == "nothing":  # the list has no entry for that member
             del entries[other.host.name]
         else:
             entries[other.host.name] = _wrong_url(entries[other.host.name], way, other.host)
