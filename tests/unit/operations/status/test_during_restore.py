@@ -21,6 +21,7 @@ from tests.simulation.fake_hosts import CannedHost, fake_session
 def mid_restore(tmp_path):
     deployment = new_deployment(tmp_path)
     for machine in deployment.world.machines.values():
+        # A note with only its stamp is that of an unfinished restore.
         machine.paths[deployment.cluster.paths.restore_note] = PathState("file", text="20261121T050000\n")
     return deployment
 

@@ -29,7 +29,7 @@ def leaderless(host: HostState) -> HostState:
 
 
 def test_an_election_is_waited_for(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Without a leader, it looks as if there were no service to interrupt. A moment later, that member is needed."""
+    """Without a leader, there seems to be no service to interrupt. A moment later there is, and it needs n1."""
     settle_without_sleeping(monkeypatch)
     desired = desired_cluster(tmp_path)
     state = deployed_world(desired).observe()

@@ -14,7 +14,7 @@ from etcdctl_remote.operations.status.rejected_clients import rejected_clients
 from etcdctl_remote.values.quantities import seconds
 from tests.simulation.fake_hosts import cluster_spec, command_result, fake_session
 
-NOW = 1000.0
+NOW = 1000.0  # all times in this file are seconds on this clock
 EXPIRED = "certificate has expired or is not yet valid"
 
 
@@ -35,7 +35,7 @@ OWN_HOST = rejection_log(990, 999, address="127.0.0.1", reason=WRONG_USAGE)
 
 
 def warnings(last_task="", **logs):
-    """Return the warnings, and how many commands they cost."""
+    """Return the warnings, and how many commands they cost. `last_task` is the time at which our last task ended."""
     commands = []
 
     def run(command):

@@ -186,7 +186,7 @@ def test_status_has_a_row_for_silent_and_unreachable_hosts() -> None:
     assert report.leader is None
     blank = {"observe": command_result("\n@@end\n")}
     report = status(fake_session(CannedHost("n1", blank), CannedHost("n2", blank), unreachable={"n3": GONE}))
-    assert report.tolerates == -1
+    assert report.tolerates == -1  # there is no quorum
 
 
 def test_a_broken_certificate_does_not_spoil_the_status() -> None:
@@ -206,7 +206,7 @@ def test_status_shows_days_until_the_first_certificate_expires() -> None:
         "read certificates": certificates_answer(*(certificate(days) for days in (300, 20, 90))),
     }
     report = status(fake_session(CannedHost("n1", answers), spec=cluster_spec(1)))
-    assert report.members[0].cert_days == 19
+    assert report.members[0].cert_days == 19  # 20 days, rounded down
 
 
 def certificates_answer(*pems: str) -> Result:

@@ -9,6 +9,7 @@ from etcdctl_remote.values import untrusted
 
 
 def tree_of(names, prefix=b"", depth=2):
+    """Return the tree of these keys. Each has the given live size, 1 byte of history, and 2 writes."""
     return tree(prefix, [Share(name, 1, size, 1, 2) for name, size in sorted(names.items())], depth)
 
 
