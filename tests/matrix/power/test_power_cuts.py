@@ -17,6 +17,7 @@ pytestmark = [
     pytest.mark.skipif(arch() != "amd64", reason="the guest's image is built for amd64"),
 ]
 
+# The program, killed once a restore has moved the old data aside.
 KILLED_AFTER_SWAP = (sys.executable, "-m", "tests.cluster.kill_at_step", "all", "move * aside*", "held")
 # The times show a marker that was lost, and that systemd has created again. etcd changes its own files at each start.
 LISTING = r"""find /etc/etcd /etc/passwd /etc/group /etc/systemd/system /usr/local/bin /opt/etcd /var/lib/etcd* \
@@ -37,6 +38,7 @@ def machine(tmp_path, release):
 
 
 def list_files(machine):
+    # Turn sha256sum's `SHA256 (path) = hash` into `name|value`, like the other lines.
     lines = machine.execute(LISTING).replace(" = ", "|").splitlines()
     return dict(line.split("|") for line in lines)
 
