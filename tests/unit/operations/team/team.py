@@ -105,7 +105,7 @@ class OperatorFolder:
             place.with_name("current").symlink_to(place.name)
 
     def edit_record(self, node, edit):
-        first, text = self.on(node).read_text().splitlines()
+        first, text = self.on(node).read_text().splitlines()  # the certificates in use, then JSON
         record = json.loads(text)
         edit(record)
         self.on(node).write_text(f"{first}\n{json.dumps(record)}\n")

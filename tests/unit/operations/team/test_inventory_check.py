@@ -22,6 +22,7 @@ def reverted_keys(folder, policy=DEPLOY):
 @pytest.mark.parametrize(
     ("before", "after", "by_deploy", "by_cron"),
     [
+        # `by_deploy` and `by_cron` are what a deploy and a renewal would revert: each key, and whether it changes access.
         ({}, {"settings": {"snapshot-count": 7}}, {"settings.snapshot-count": False}, {}),
         ({}, {"auth": False}, {"auth": False}, {}),
         ({"tls": {"clients": "both"}}, {}, {"tls.clients": True}, {}),

@@ -63,6 +63,7 @@ def test_folders_take_turns_and_no_file_is_overwritten_or_written_in_vain(first,
         folder.renew()
     first.deploy()
     assert first.certificates == second.certificates
+    # One file for the first deploy and for each renewal; the last deploy changed nothing.
     assert (len(list(oldest.parent.iterdir())), oldest.read_bytes()) == (4, content)
     assert first.warnings + second.warnings == []
 

@@ -69,8 +69,8 @@ def test_one_forged_record_is_outvoted_and_its_number_is_ignored(first):
     first.edit_record("n2", lambda record: record["store"].update(number=999))
     first.edit_record("n2", lambda record: record["store"]["parts"]["cas"].update(value="other"))
     first.renew()
-    assert [line[:3] for line in first.warnings] == ["n2:"]
-    assert first.session().records.last.store.number == 2
+    assert [line[:3] for line in first.warnings] == ["n2:"]  # one warning, about n2
+    assert first.session().records.last.store.number == 2  # the deploy was 1, the renewal is 2
 
 
 @pytest.mark.parametrize("text", ["", "x\n{", "x\n" + "[" * 9999, 'x\n{"cluster": "demo", "by": 1}'], ids=len)
@@ -94,7 +94,7 @@ def test_a_record_carries_no_command_or_control_character_to_the_terminal(first)
 
 
 def test_a_host_that_cannot_write_the_record_causes_only_a_warning(first):
-    first.on("n1").with_suffix(".new").mkdir()
+    first.on("n1").with_suffix(".new").mkdir()  # blocks the record's temporary file
     first.renew()
     assert ([line[:3] for line in first.warnings], first.session().access.outdated_parts) == (["n1:"], {})
 
@@ -111,7 +111,7 @@ def test_a_backups_record_exposes_the_old_copy_when_the_hosts_are_lost(first, ol
     backup = BackupRecord("demo.db", first.session().records.last.encode(), proven=True)
     for node in lost:
         shutil.rmtree(first.on(node, "/"))
-    restore = rebuild_policy("restore", outdated=False, backup=backup)
+    restore = rebuild_policy("restore", outdated=False, backup=backup)  # without `--outdated`
     assert not first.session(restore).access.outdated_parts
     with pytest.raises(Refused, match="--outdated"):
         old.session(restore)
