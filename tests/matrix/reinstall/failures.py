@@ -19,6 +19,7 @@ from tests.matrix.mistakes.setups import LOOPBACK
 
 ROUNDS = 5
 """How often the operator asks `status` and does as told."""
+# Matches a command and its hosts, as in "`sudo …` on n1, n2 and n3".
 _FOR_HOSTS = re.compile(r"`(sudo [^`]+)` on (n\d(?:(?:, | and )n\d)*)")
 
 
@@ -30,6 +31,7 @@ class Failure:
     """Returns the wrong settings of one member, given its name and all working setups."""
     named: str
     """A pattern for the setting that `status` must name."""
+    # Whether the members have stored the mistake in their data, so that correcting the setting is not enough.
     keeps_identity: bool = False
 
 

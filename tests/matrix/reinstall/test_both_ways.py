@@ -53,10 +53,11 @@ def test_the_installation_is_replaced(cluster, name, first_task):
     lab = cluster.lab
     install_wrongly(cluster, FAILURES[name])
     done = adopting.inspect_hosts(lab, task=first_task)
-    printed_command(done, "status")
+    printed_command(done, "status")  # asserts that it was printed
     start_again(lab, done)
     assert_deployed(lab)
     for node in lab.nodes:
+        # The old files were renamed, with a date as their suffix. `ls` fails if one is missing.
         execute(node, "ls -d /etc/etcd.2*/ssl/ca.pem /var/lib/etcd.2* /etc/systemd/system/etcd.service.2*")
         execute(node, "ls /usr/local/bin/etcd.2*")
 

@@ -57,7 +57,7 @@ def test_any_sign_of_use_on_one_host_is_refused(cluster):
     etcdctl(node, "put", "/only", "key")
     assert_refused(lab, "n2", "the key /only was written")
     etcdctl(node, "del", "/only")
-    etcdctl(node, "compact", "--physical", "3")
+    etcdctl(node, "compact", "--physical", "3")  # revision 3 is the deletion, so no trace of the key is left
     assert_refused(lab, "n2", "written to it")
     wipe_and_restart()
     etcdctl(node, "--no-sync", "set", "/v2", "key", api=2)
@@ -79,7 +79,7 @@ def test_a_key_that_arrives_during_the_question_brings_the_old_units_back(cluste
         return lab.name
 
     done = terminal.run(lab, "deploy", "--replace", answers=[("Type the name", write_then_confirm)])
-    assert done.code == 4, done
+    assert done.code == 4, done  # exit 4: refused
     assert "/late" in done.out
     for node in lab.nodes:
         execute(node, 'systemctl is-enabled -q etcd && [ "$(systemctl is-active etcd)" != inactive ]')
