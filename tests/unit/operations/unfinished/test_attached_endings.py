@@ -80,6 +80,7 @@ class AttachedRebuild(AttachedChange, Rebuild):
         return command
 
 
+# Each of these four prepares the cluster, and returns the command that the test kills.
 def restore(terminal):
     return RESTORE
 
@@ -90,6 +91,7 @@ def undo(terminal):
 
 
 def undo_by_renames(terminal):
+    """Kill a restore once one host has moved its data aside. The undo then only renames that data back."""
     terminal.return_to(next(moment for moment in terminal.kill_points(RESTORE) if moment.world.kept))
     return UNDO
 

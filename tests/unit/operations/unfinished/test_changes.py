@@ -41,6 +41,7 @@ def after_disaster(operator, monkeypatch):
         for name in world.machines.keys() - {survivor}:
             world.stop(name)
             world.machines[name].log = None
+        # `agreed` is the cluster version, such as 3.5.
         stored = old_keys.OldKeys(revision=2, cluster=StoredCluster(minor=int(world.agreed[2:])))
         monkeypatch.setattr(old_keys, "on_host", lambda *args: stored)
         return replace(operator, deployment=replace(reload_inventory(deployment), world=world))

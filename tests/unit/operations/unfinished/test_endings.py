@@ -83,6 +83,7 @@ def test_every_advised_command_ends_a_killed_change(name, tmp_path, monkeypatch)
 @pytest.mark.parametrize("name", CASES)
 def test_advice_ends_a_killed_change_after_a_member_has_lost_its_data(name, tmp_path, monkeypatch):
     change = prepare_change(name, tmp_path, monkeypatch)
+    # etcd accepts no new member during a downgrade. A test below covers that case.
     change.assert_ends_well([moment for moment in change.kill_points if not moment.world.downgrade], lose_n1)
 
 
@@ -147,7 +148,7 @@ def test_removing_the_new_node_gives_up_its_addition_at_any_step(tmp_path, monke
 
 @pytest.mark.slow
 def test_status_has_advice_for_a_learner_that_no_note_explains(tmp_path, monkeypatch):
-    """It was added by hand, or by a release that wrote no note."""
+    """The learner was added by hand, or by a release that wrote no note."""
     change = prepare_change("add", tmp_path, monkeypatch)
     terminal = change.terminal
     terminal.return_to(first_moment(change.kill_points, "after n5: start etcd"))
@@ -161,6 +162,7 @@ def test_after_an_upgrade_a_colleagues_status_reports_only_the_changed_version(t
     """The default settings differ between the versions, but the inventory does not set them."""
     change = prepare_change("upgrade", tmp_path, monkeypatch)
     terminal = change.terminal
+    # The folder from before the upgrade.
     terminal.return_to(replace(terminal.save(), folder=change.start.folder))
     (line,) = advice_of_status(terminal)
     assert line.startswith("`version` was set to 3.6.18 by ")

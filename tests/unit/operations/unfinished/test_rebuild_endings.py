@@ -82,6 +82,7 @@ def terminal(tmp_path, monkeypatch):
     return terminal
 
 
+# Each function of `REBUILDS` prepares the cluster, and returns the command that the test kills.
 def restore_before_auth(terminal):
     return "restore --from before-auth"
 
@@ -97,6 +98,7 @@ def undo(terminal):
 
 
 def undo_by_renames(terminal):
+    """Kill a restore once one host has moved its data aside. The undo then only renames that data back."""
     moments = terminal.kill_points("restore --from before-auth")
     terminal.return_to(next(moment for moment in moments if moment.world.kept))
     return UNDO
@@ -156,6 +158,7 @@ def test_status_leaves_auth_to_the_command_that_ends_a_restore(terminal):
 def test_start_says_that_it_may_skip_its_steps_for_auth_only_while_it_cannot_read_the_users(terminal):
     moments = terminal.kill_points(restore_before_auth(terminal))
     starts = [place for place, moment in enumerate(moments) if moment.title.endswith("start etcd")]
+    # Before the first start, and after the last.
     for place, is_down in ((starts[0] - 1, True), (starts[-1], False)):
         terminal.return_to(moments[place])
         plan = terminal.must("start -n -o json").json()
