@@ -126,7 +126,7 @@ def trio(tmp_path: Path, programs: Release) -> Iterator[Trio]:
 
 
 def test_3_6_starts_only_after_the_member_list_is_rewritten(trio: Trio) -> None:
-    """Otherwise 3.6 exits on the database of the member that restarted last. The member list of 3.5 does not show that."""
+    """Without the rewrite, 3.6 exits on the database of n1, which left 3.5.16 last. `member list` shows no sign of it."""
     trio.stop("n1")
     trio.start("n1", "3.6.18")
     assert not trio.serves("n1")

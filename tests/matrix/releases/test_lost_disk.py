@@ -18,7 +18,7 @@ def test_advice_brings_a_lost_member_back_during_an_upgrade_and_a_downgrade(lab_
     lab = lab_factory(3, version="3.5.37")
     drive.deploy(lab)
     drive.put(lab.node("n1"), "precious", "kept")
-    for _ in range(2):
+    for _ in range(2):  # each run upgrades one member, so one is left on 3.5
         drive.must(lab, "upgrade", "--to", "3.6.18", "--pause", "-y")
     (last,) = (name for name, version in invariants.running_releases(lab).items() if version == "3.5.37")
     execute(lab.node(last), WIPE)
@@ -26,6 +26,7 @@ def test_advice_brings_a_lost_member_back_during_an_upgrade_and_a_downgrade(lab_
     assert set(invariants.running_releases(lab).values()) == {"3.6.18"}
 
     down = ("downgrade", "--to", "3.5", "-y")
+    # CUT kills the run after this step.
     killed = drive.run(lab, "all", "enable the downgrade to 3.5", "after", *down, program=CUT)
     assert killed.code == KILLED, killed
     execute(lab.node("n2"), WIPE)

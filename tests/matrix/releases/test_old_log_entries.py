@@ -13,6 +13,8 @@ from tests.lab.fixture_types import Release
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 OLD, _, NEW = BUILT_WITH_GO
+# A patch that crashes on those entries. So a task first makes a checkpoint: it starts and cancels a downgrade, at which
+# etcd writes a snapshot.
 EARLY = "3.7.1"
 
 

@@ -42,7 +42,7 @@ def test_upgrade_from_3_4_to_3_7_and_downgrade_to_3_5_lose_no_write(
     invariants.assert_same_everywhere(lab)
     assert set(invariants.running_releases(lab).values()) == {"3.7.5"}
     stops = invariants.stops(lab, since)
-    assert len(stops) == 9, "each member restarts once a release"
+    assert len(stops) == 9, "each member restarts once a release"  # three members, and three releases
     downtimes = ", ".join(f"{stop.seconds:.2f}" for stop in stops)
     record_property(SUMMARY_LINE, f"upgrade: stop to ready {downtimes} s; {clients.summary(writes)}")
     text = lab.inventory.read_text(encoding="utf-8")
@@ -73,8 +73,8 @@ def downgrade_to_3_5(lab: Lab, folder: Path, record_property: RecordProperty) ->
     drive.assert_converged(lab)
 
 
-# A release that accepts its settings, but exits on real data. If it were newer than `.complete`, it would be unpacked
-# again.
+# A release that accepts its settings, but exits on real data. The script touches `.complete`, because a release that is
+# newer than that file would be unpacked again.
 FAIL_ON_REAL_DATA = r"""
 cd /opt/etcd/v3.6.18 && mv etcd etcd.real && cat >etcd <<'EOF' && chmod 755 etcd
 #!/bin/sh
@@ -96,8 +96,8 @@ def test_failed_upgrade_is_rolled_back_and_can_be_finished(
 ) -> None:
     """An upgrade from a release that is too old for 3.6 is paused, killed, refused, rolled back and finished.
 
-    It first goes to a newer 3.5. 3.5.16 stores removed and promoted members wrongly (etcd-io/etcd#19557, #20793), and no
-    removed member may come back.
+    The upgrade first goes to a newer 3.5, because 3.5.16 stores removed and promoted members wrongly (etcd-io/etcd#19557,
+    #20793). No removed member may come back.
     """
     for version in ("3.5.37", "3.6.18"):
         release(version)
@@ -118,7 +118,7 @@ def test_failed_upgrade_is_rolled_back_and_can_be_finished(
         assert sorted(invariants.running_releases(lab).values()) == ["3.5.16", "3.5.16", "3.5.37"]
         kill_after_step(lab, "restart etcd", *words)
         assert sorted(invariants.running_releases(lab).values()) == ["3.5.16", "3.5.37", "3.5.37"]
-        drive.assert_fails(lab, 4, "upgrade --to", task="deploy")
+        drive.assert_fails(lab, 4, "upgrade --to", task="deploy")  # exit 4: refused
         execute(lab.nodes[1], FAIL_AT_ONCE)
         assert_refused(lab, 4, "n2: etcd 3.6.18 would not start", *words)
         execute(lab.nodes[1], f"{REPAIR}; {FAIL_ON_REAL_DATA}")
@@ -193,6 +193,7 @@ def kill_after_step(lab: Lab, step: str, *words: str) -> None:
     """Run a task, and kill it as soon as the first step with this title is done."""
     plan = drive.document(lab, *words, "--dry-run")
     titles = [planned["step"] for stage in plan["stages"] for planned in stage["steps"]]
+    # CUT kills the run after the step with this index.
     done = drive.run(lab, "any", str(titles.index(step)), "after", *words, "-y", program=CUT)
     assert done.code == KILLED, done
 
