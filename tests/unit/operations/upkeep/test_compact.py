@@ -27,10 +27,12 @@ DAY = timedelta(days=1)
 
 
 def add_history(deployment: Deployment) -> DatabaseWorld:
+    """Give each member a file of 50 MiB: 10 of keys, and 40 of history."""
     return add_databases(deployment, **{name: Database(50, 10, 40) for name in deployment.world.machines})
 
 
 def run(deployment: Deployment, request: CompactRequest, *, owner: str = "", confirm: str = "") -> Plan:
+    """Run `compact`. `owner` is the value of `compact_rev_key`, which a kube-apiserver writes; empty if there is none."""
     return compact(
         database_session(deployment, owner), unattended_consent(deployment.shown, confirm=confirm), request
     )
@@ -105,7 +107,7 @@ def test_compact_by_age_is_refused_under_a_wrong_clock(
     world = add_history(deployment)
     run(deployment, CompactRequest(1))
     record_count = beside(deployment.cluster.source).read_text().count('"event": "revision"')
-    set_node_clocks(deployment, monkeypatch, *(-9e7,) * 3)
+    set_node_clocks(deployment, monkeypatch, *(-9e7,) * 3)  # all three are almost 3 years behind
     with pytest.raises(
         Refused, match="this clock decides which history is old enough; nothing was discarded"
     ):
@@ -140,6 +142,7 @@ def test_drilled_backups_map_ages_to_revisions(make_deployment: DeploymentFactor
     (folder / "other.json").write_text("{}")
     marks = revision_times.read_marks(cluster, 0xC1)
     assert [mark.revision for mark in marks] == [100, 200, 300]
+    # The backup of a day ago took 30 s, so its revision counts as a day old only 30 s later.
     assert revision_times.choose_mark(marks, DAY, NOW).revision == 200
     assert revision_times.choose_mark(marks, DAY, NOW + timedelta(seconds=30)).revision == 300
     assert "the backup demo-" in revision_times.choose_mark(marks, DAY, NOW).by

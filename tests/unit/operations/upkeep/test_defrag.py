@@ -48,8 +48,8 @@ def test_every_member_is_defragmented_and_the_leader_last(
     plan = run(deployment, confirm="demo")
     assert defrag_order(plan)[-1] == leader
     assert set(file_sizes(world).values()) == {100}
-    assert world.lowest_alive == size - 1
-    assert world.leading == (["n1"] if size == 1 else [])
+    assert world.lowest_alive == size - 1  # the fewest members that served at any time
+    assert world.leading == (["n1"] if size == 1 else [])  # defragmented while it was the leader
     assert "n1: 400 MiB → 100 MiB; unavailable for 1.0 s" in deployment.messages
     assert not run(deployment)
 
@@ -72,11 +72,11 @@ def test_only_members_with_enough_free_pages_are_defragmented(make_deployment: D
     deployment = make_deployment(5)
     world = add_databases(
         deployment,
-        n1=Database(90, 10),
-        n2=Database(1000, 600),
+        n1=Database(90, 10),  # MiB of the file, and of its keys: the file is too small
+        n2=Database(1000, 600),  # only 40 % is free
         n3=sparse_database(),
-        n4=Database(1700, 1500),
-        n5=Database(2000, 1800),
+        n4=Database(1700, 1500),  # only its free pages make it nearly full
+        n5=Database(2000, 1800),  # nearly full even without its free pages
     )
     world.quota = 2048
     plan = run(deployment, budget=60)
@@ -124,7 +124,7 @@ def test_estimate_above_the_budget_is_refused_before_any_change(make_deployment:
 def test_slow_first_member_stops_the_run_before_the_next(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
     world = add_databases(deployment, n1=sparse_database(), n2=sparse_database(), n3=sparse_database())
-    world.speed = 5.0
+    world.speed = 5.0  # MiB a second
     with pytest.raises(Refused, match="longer than the allowed 10 s") as caught:
         run(deployment)
     assert "the last run on n2 (20 s for 100 MiB), times 1.5" in caught.value.hint
@@ -136,11 +136,11 @@ def test_slow_first_member_stops_the_run_before_the_next(make_deployment: Deploy
 
 
 def test_defrag_killed_after_any_step_is_finished_by_a_rerun(make_deployment: DeploymentFactory) -> None:
-    steps = 4
+    steps = 4  # three members, and one transfer of the leadership
     for cut in range(steps):
         deployment = make_deployment()
         world = add_databases(deployment, n1=sparse_database(), n2=sparse_database(), n3=sparse_database())
-        world.budget = cut
+        world.budget = cut  # kills the run after this many steps
         with pytest.raises(Crash):
             run(deployment)
         world.budget = None
@@ -162,6 +162,7 @@ def test_defrag_is_refused_if_it_would_cost_the_quorum(make_deployment: Deployme
 
 def test_defrag_is_refused_without_disk_space_for_the_copy(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
+    # `room` is the free disk space, and `left` is what an interrupted defragmentation has left, both in MiB.
     world = add_databases(deployment, n1=sparse_database(room=100), n2=sparse_database(room=120, left=300))
     with pytest.raises(
         Refused, match="has 100 MiB free, but the database copy and the log need up to 164 MiB"
@@ -178,7 +179,7 @@ def test_leftover_copies_are_removed_even_without_a_defrag(
 ) -> None:
     """etcd 3.7 never removes them."""
     deployment = make_deployment()
-    world = add_databases(deployment, n2=Database(5, 5, left=800))
+    world = add_databases(deployment, n2=Database(5, 5, left=800))  # 800 MiB of leftover copies
     plan = run(deployment)
     assert [str(step) for step in plan.stages[0].steps] == [
         "remove the files left by an interrupted defragmentation (800 MiB)"

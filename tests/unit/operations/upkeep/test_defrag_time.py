@@ -42,8 +42,9 @@ def test_estimate_prefers_the_same_nodes_last_measurement() -> None:
         Measurement("n1", MIN_SAMPLE_BYTES * 10, 100.0),
         Measurement("n1", MIN_SAMPLE_BYTES * 10, 2.0),
         Measurement("n2", MIN_SAMPLE_BYTES * 10, 4.0),
-        Measurement("n1", 1000, 5.0),
+        Measurement("n1", 1000, 5.0),  # too few bytes to count
     )
+    # Twice the measured size takes twice the time: 2 * 2 s on n1, and 2 * 4 s on n2.
     assert estimate("n1", MIN_SAMPLE_BYTES * 20, measurements).seconds == pytest.approx(START + MARGIN * 4)
     assert estimate("n2", MIN_SAMPLE_BYTES * 20, measurements).seconds == pytest.approx(START + MARGIN * 8)
     prediction = estimate("n3", MIN_SAMPLE_BYTES * 20, measurements)

@@ -26,7 +26,7 @@ ORDER = ["Compact", "Defragment", "MoveLeader", "DisarmAlarms", "ProveWrites"]
 
 
 def fill_databases(deployment: Deployment, keys: int = 500) -> DatabaseWorld:
-    """Fill the databases with history, and raise NOSPACE."""
+    """Fill the databases with history to 2050 MiB, just over the quota of 2048, and raise NOSPACE. `keys` is in MiB."""
     world = add_databases(
         deployment, **{name: Database(2050, keys, 2050 - keys) for name in deployment.world.machines}
     )
@@ -35,6 +35,7 @@ def fill_databases(deployment: Deployment, keys: int = 500) -> DatabaseWorld:
 
 
 def run(deployment: Deployment, confirm: str = "", *, dry_run: bool = False, owner: str = "") -> Plan:
+    """Run `alarms.resolve`. `owner` is the value of `compact_rev_key`, which a kube-apiserver writes."""
     return resolve(
         database_session(deployment, owner),
         unattended_consent(deployment.shown, confirm=confirm, dry_run=dry_run),
@@ -53,7 +54,7 @@ def test_a_full_database_takes_writes_again(make_deployment: DeploymentFactory, 
     assert step_kinds(resolution) == [kind for kind in ORDER if size > 1 or kind != "MoveLeader"]
     assert any("must list their keys again" in note for note in resolution.notes)
     assert (world.alarms, {each.file for each in world.databases.values()}) == ([], {500})
-    assert world.lowest_alive == size - 1
+    assert world.lowest_alive == size - 1  # the fewest members that served at any time
     assert run(deployment).notes == (
         "no alarm is active; to check that the members hold the same data, run `compare`",
     )
@@ -61,11 +62,12 @@ def test_a_full_database_takes_writes_again(make_deployment: DeploymentFactory, 
 
 @pytest.mark.slow
 def test_resolve_killed_after_any_step_is_finished_by_a_rerun(make_deployment: DeploymentFactory) -> None:
+    # Three compactions, three defragmentations with one transfer of the leadership, the disarm, three test writes.
     steps = 3 + 4 + 1 + 3
     for cut in range(steps):
         deployment = make_deployment()
         world = fill_databases(deployment)
-        world.budget = cut
+        world.budget = cut  # kills the run after this many steps
         with pytest.raises(Crash):
             run(deployment)
         world.budget = None
@@ -120,7 +122,7 @@ def test_corrupt_alarm_is_disarmed_if_all_members_hold_the_same_data(
     """A false alarm, or one of a member that was replaced."""
     deployment = make_deployment()
     world = add_databases(deployment)
-    for accused in (0, 77, world.id("n2")):
+    for accused in (0, 77, world.id("n2")):  # the cluster as a whole, a former member, and n2
         world.alarms = [(accused, "CORRUPT")]
         resolution = run(deployment)
         assert (step_kinds(resolution), world.alarms) == (["DisarmAlarms", "ProveWrites"], [])
