@@ -13,7 +13,7 @@ from tests.cluster.prometheus import promtool
 from tests.unit.desired.inventories import parse_inventory
 
 CLUSTER = parse_inventory()
-MINUTES = 420
+MINUTES = 420  # the length of every series
 DAY = 86400
 SIZE = "etcd_mvcc_db_total_size_in_bytes"
 QUOTA = {"etcd_server_quota_backend_bytes": 1000}
@@ -80,7 +80,7 @@ CASES = {
 }
 
 LEADER_CHANGES = "etcd_server_leader_changes_seen_total"
-# A list has a value for each minute, and the last one stays.
+# For each event: the alert, the series, and whether it fires. A list has a value for each minute, and the last one stays.
 EVENTS = {
     "two rolling restarts and a transfer": (
         "LeaderChanges",
@@ -106,6 +106,7 @@ EVENTS = {
 }
 
 
+# `name` is a metric, and after a space its own labels. The values are in promtool's form, `START+STEPxCOUNT`.
 def series(name, value):
     metric, _, own_labels = name.partition(" ")
     labels = {

@@ -24,7 +24,7 @@ def assert_dashboard_filled_and_no_alert(server, folder):
     ]
 
     def incomplete_queries():
-        return [query for query in queries if len(server.values(query)) != 3]
+        return [query for query in queries if len(server.values(query)) != 3]  # one series for each member
 
     until(lambda: not incomplete_queries(), incomplete_queries)
     assert server.alerts() == {}
@@ -77,6 +77,7 @@ def test_four_rolling_restarts_raise_no_alert_but_a_leader_that_keeps_changing_d
         drive.must(lab, "upgrade", "--to", "3.7.5", "-y", "--confirm", lab.name)
         drive.must(lab, "rotate-certs", "--ca", "-y", "--confirm", lab.name)
         until(lambda: server.values("up") == ["1"] * 3)
+        # A plain count of the leader changes would have fired here.
         assert server.values("increase(etcd_server_leader_changes_seen_total[15m]) > 4")
         assert server.get("query", query='ALERTS{alertname="EtcdLeaderChanges"}[1h]')["result"] == []
         assert server.get("query", query='ALERTS{alertstate="firing"}[1h]')["result"] == []

@@ -49,18 +49,19 @@ def test_etcdctl_passes_everything_on(lab3: Lab) -> None:
         assert "rror" in done.err
     for words in ([], ["-c", ""], ["-c", "get 'a"], ["-c", "get a", "--node", "n9"]):
         done = drive.run(lab3, "etcdctl", *words)
-        assert (done.code, done.out) == (2, ""), done
+        assert (done.code, done.out) == (2, ""), done  # exit 2: wrong usage
 
     execute(lab3.nodes[0], "printf 'a\\033]0;title\\007b' | etcdctl.sh put odd")
     get_odd = ("etcdctl", "-c", "get odd --print-value-only")
     assert drive.must(lab3, *get_odd).out == "a\x1b]0;title\x07b\n"
+    # On a terminal, the escape sequence that would set the window's title is removed.
     assert terminal.run(lab3, *get_odd).out.splitlines()[-1] == "ab"
 
     watch = drive.start(lab3, "etcdctl", "-c", "watch k --rev=1", "--node", "n1")
     assert watch.stdout
     assert [watch.stdout.readline() for _ in range(2)] == ["PUT\n", "k\n"]
     assert is_watching(lab3)
-    assert drive.interrupt(watch).code == 130
+    assert drive.interrupt(watch).code == 130  # the exit code after Ctrl-C
     deadline = time.monotonic() + 5
     while is_watching(lab3):
         assert time.monotonic() < deadline
@@ -79,7 +80,7 @@ def test_logs_of_all_nodes_are_merged_in_time_order(lab3: Lab) -> None:
     entries = [re.match(r"(\S+Z) (n[123]) +\| ", line) for line in lines if not line.startswith(" ")]
     assert all(entries), lines
     times_and_nodes = [(entry[1], entry[2]) for entry in entries if entry]
-    assert len(times_and_nodes) == 180
+    assert len(times_and_nodes) == 180  # 60 lines of each of three nodes
     assert [at for at, _ in times_and_nodes] == sorted(at for at, _ in times_and_nodes)
     nodes = [node for _, node in times_and_nodes]
     assert set(nodes) == {"n1", "n2", "n3"}
@@ -118,7 +119,7 @@ def test_second_run_is_refused_with_the_holder_of_the_lock(lab3: Lab) -> None:
     paused_at = datetime.now(UTC)
     try:
         second = drive.run(lab3, "deploy", "-y", "-o", "json")
-        assert second.code == 4, second
+        assert second.code == 4, second  # exit 4: refused
         assert second.json().keys() == drive.ERROR
         match = re.search(
             r"locked: (\S+) has been running (\w+) since ([0-9T:+-]+)", json.dumps(second.json())
@@ -127,6 +128,7 @@ def test_second_run_is_refused_with_the_holder_of_the_lock(lab3: Lab) -> None:
         assert (match[1], match[2]) == (operator(), "deploy")
         assert began <= datetime.fromisoformat(match[3]) <= paused_at
         assert drive.run(lab3, "stop", "--confirm", lab3.name).code == 4
+        # Exit 5 means that there are changes to make.
         assert drive.run(lab3, "plan").code == 5, "who only looks needs no lock"
     finally:
         first.send_signal(signal.SIGKILL)
@@ -189,7 +191,7 @@ def test_audit_lists_each_changing_run_with_operator_and_outcome(lab3: Lab) -> N
 
 @pytest.mark.preinstalled
 def test_check_passes_as_table_and_json_before_and_after_deploy(lab3: Lab) -> None:
-    for _ in range(2):
+    for _ in range(2):  # before and after the deploy
         done = drive.run(lab3, "check", "-o", "json")
         assert done.code == 0, done
         report = json.dumps(done.json())

@@ -28,12 +28,13 @@ def test_the_view_follows_a_host_that_goes_and_comes_and_gives_the_terminal_back
     drive.deploy(lab3)
     drive.must(lab3, "backup")
     with screen(lab3.state) as terminal:
-        before = terminal.run("stty -g")
+        before = terminal.run("stty -g")  # the terminal's settings
         terminal.type("etcdctl-remote status --watch", "Enter")
         terminal.wait_for("last backup: 0 min ago")
         terminal.wait_for("certificates: 364 days left")
         assert "is healthy" in terminal.text()
         execute(n1, "systemd-run -q -u etcd-writer sh -c 'while etcdctl.sh put a 1; do sleep 0.1; done'")
+        # The fourth column is WRITES/S.
         until(lambda: row(terminal, "n2")[3] not in ("0", "-"), terminal.text)
         faults.power_off(n3)
         powered_off_at = time.monotonic()
@@ -56,7 +57,7 @@ def test_the_view_follows_a_host_that_goes_and_comes_and_gives_the_terminal_back
 
 
 def test_a_pipe_gets_each_change_beside_a_restart_with_auth_on(lab3):
-    declared_clients.declare(lab3, True)
+    declared_clients.declare(lab3, True)  # `True` turns auth on
     drive.deploy(lab3)
     process = drive.start(lab3, "status", "--watch")
     lines = [process.stdout.readline() for _ in range(2)]
@@ -68,6 +69,7 @@ def test_a_pipe_gets_each_change_beside_a_restart_with_auth_on(lab3):
         lines.append(process.stdout.readline())
         assert lines[-1], lines
     assert drive.interrupt(process).code == 0
+    # The third word of such a line is the leader's name. The restart has changed the leader.
     assert len({line.split()[2] for line in lines if "is the leader" in line}) > 1
     assert [line for line in lines if not re.match(rf"[-0-9T:]{{19}}Z {lab3.name}: ", line)] == []
 
@@ -91,5 +93,5 @@ def test_overview_shows_a_live_cluster_before_a_dead_one_has_timed_out(lab_facto
             )
             terminal.wait_for("healthy   1 of 1")
             assert "unknown" not in terminal.text()
-            terminal.wait_for("exit 3")
+            terminal.wait_for("exit 3")  # a host is unreachable
         assert f"{dead.inventory}  unknown" in terminal.text()
