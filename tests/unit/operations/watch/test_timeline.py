@@ -21,6 +21,7 @@ SILENT = MemberReading(0, error="no answer")
 
 
 def up(number, at=0, leader=1, writes=0, started=1, **endpoint_fields):
+    """Return the reading of member `number` at time `at`. `leader` is a member's number, or 0 if it knows no leader."""
     status = replace(Endpoint(7, number, "3.6.18", leader, 2, 10, 10, 500, 100, False, 1), **endpoint_fields)
     return MemberReading(at, status, MEMBERS, Counters(at, started, writes, {}, {}, 1000))
 
@@ -71,7 +72,7 @@ def test_a_restart_is_a_gap_in_the_rate_and_no_negative_one():
     timeline = Timeline()
     for at, writes, started in ((0, 0, 1), (10, 50, 1), (20, 5, 2), (30, 25, 2)):
         advance(timeline, at, up(1, at, writes=writes, started=started))
-    assert timeline.view.members[0].writes == [5, None, 2, 2]
+    assert timeline.view.members[0].writes == [5, None, 2, 2]  # writes a second; None at the restart
 
 
 def test_events_and_history_stay_bounded_over_an_hour():
