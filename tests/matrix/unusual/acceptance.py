@@ -57,6 +57,6 @@ def assert_restart_refused(cluster, *words):
     """A dry run and a real one refuse with all these words, and stop no member."""
     before = main_processes(cluster.lab)
     for flag in ("--dry-run", "-y"):
-        done = attached.run(cluster.lab, f"restart {flag}", 4)
+        done = attached.run(cluster.lab, f"restart {flag}", 4)  # exit 4: refused
         assert [word for word in words if word not in " ".join(done.err.split())] == []
     assert main_processes(cluster.lab) == before

@@ -14,7 +14,7 @@ SERVER_FILE = f"{PKI}/server.pem"
 PEER_FILE = f"{PKI}/peer.pem"
 LEAF_FILES = (SERVER_FILE, PEER_FILE)
 EXPLICIT_CA_FALSE = x509.UnrecognizedExtension(x509.BasicConstraints.oid, bytes.fromhex("3003010100"))
-"""DER leaves out a default value. Go reads it all the same, and the library cryptography does not."""
+"""Writes `CA:FALSE` explicitly, although DER must omit a default. Go accepts that; the library cryptography does not."""
 
 
 def pkcs8(key):

@@ -85,6 +85,7 @@ def test_ed25519_keys(cluster):
 
 
 def test_key_usage_without_signatures_and_no_extended_usage(cluster):
+    # The third flag is `key_encipherment`.
     only_encipherment = x509.KeyUsage(False, False, True, *[False] * 6)
     assert_accepted(cluster, lambda setup: reissue(setup, usages=(), extensions=(only_encipherment,)))
 

@@ -25,6 +25,7 @@ def settings(changes):
 
 
 def test_peer_auto_tls_and_a_leftover_path_to_a_missing_ca(cluster):
+    # None removes a setting.
     without_files = dict.fromkeys(("peer-cert-file", "peer-key-file", "peer-client-cert-auth"))
     leftover = {"peer-auto-tls": True, "peer-trusted-ca-file": "/etc/etcd/old/ca.pem"}
     assert_accepted(cluster, settings(without_files | leftover))

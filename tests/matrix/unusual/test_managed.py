@@ -19,6 +19,7 @@ def test_check_accepts_a_firewall_that_admits_only_etcds_user(lab3, target):
     drive.must(lab3, "restart", "--node", "n2", "-y")
     drive.assert_converged(lab3)
 
+    # Now block new connections for every user, also for etcd's.
     execute(n2, f"iptables -w -A OUTPUT -p tcp --dport 2380 --syn -j {target}")
     blocked = drive.run(lab3, "check")
     assert blocked.code == 1, blocked

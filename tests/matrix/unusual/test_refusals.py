@@ -21,6 +21,7 @@ pytestmark = pytest.mark.cluster
 def test_files_that_have_changed_since_the_start_are_judged(cluster):
     attach_working(cluster, lambda setup: setup)
     assert (
+        # Each of the three members connects to the two others.
         "tested for a restart: 6 of 6 new peer connections work"
         in attached.run(cluster.lab, "restart -n").err
     )

@@ -39,7 +39,11 @@ def in_vault(setup):
 
 
 def with_credentials(setup, folder):
-    """systemd mounts credentials in a namespace of their own. On a host, unlike in a container, /run shares that."""
+    """Let systemd hand the certificates to etcd as credentials, which the settings name below `folder`.
+
+    systemd mounts credentials in a namespace of their own, which reaches etcd only if /run is a shared mount. It is on a
+    real host, but not in a container.
+    """
     setup = setup.with_commands("mount --make-shared /run")
     return replace_in_settings(in_vault(setup), f"{PKI}/", f"{folder}/tls_").with_options(
         f"LoadCredential=tls:{VAULT}"
@@ -83,6 +87,7 @@ def test_credentials_named_by_their_path(cluster):
 
 def test_dynamic_user_with_a_state_directory(cluster):
     def dynamic(setup):
+        # systemd expands %d to the folder of the credentials, and %S to /var/lib.
         setup = with_credentials(setup, "%d").with_settings({"data-dir": "%S/etcd-state"})
         return setup.with_options("User=etcd-dynamic", "DynamicUser=yes", "StateDirectory=etcd-state")
 
@@ -91,6 +96,7 @@ def test_dynamic_user_with_a_state_directory(cluster):
 
 def test_data_directory_named_by_a_variable_of_systemd(cluster):
     def by_variable(setup):
+        # systemd expands %H to the host's name.
         setup = setup.with_settings({"data-dir": "${STATE_DIRECTORY}", "name": "%H"})
         return setup.with_options("StateDirectory=etcd", "StateDirectoryMode=0700")
 
