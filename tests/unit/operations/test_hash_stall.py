@@ -1,4 +1,4 @@
-"""Which members may compute a hash."""
+"""Which members may be asked for a hash of their data. Computing it delays their writes, and needs memory."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def test_size_keys_and_cpu_quota_each_lengthen_the_stall(facts):
 
 def test_after_a_hash_that_took_too_long_no_other_member_is_asked(make_deployment, monkeypatch):
     deployment = make_deployment()
-    monkeypatch.setattr(hashes, "clock", count(step=6).__next__)
+    monkeypatch.setattr(hashes, "clock", count(step=6).__next__)  # each hash takes 6 s
     comparison = compare_hashes(deployment.session(), deployment.world.observe())
-    assert comparison.spared == {"n2", "n3"}
+    assert comparison.spared == {"n2", "n3"}  # not asked for a hash
     assert "the hash of n1 took 6 s" in comparison.skipped["n2"]
