@@ -14,6 +14,7 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 
 def boot_times(lab):
+    # Field 22 is the start time of the process.
     started = each(lab.nodes, lambda node: execute(node, "cut -d' ' -f22 /proc/1/stat"))
     return dict(zip((node.name for node in lab.nodes), started, strict=True))
 
@@ -39,6 +40,7 @@ def test_every_host_is_patched_while_stopped_and_locked_again_after_its_reboot(l
     assert sorted(drive.lines_with(done.err, "| etcd is")) == [f"n{n} | etcd is inactive" for n in (1, 2, 3)]
     canary = done.json()["canary"]
     assert canary["lost"] == 0
+    # The canary, the task's own test client, saw each member down for more than a second.
     assert all(stop > 1 for stop in canary["stops"].values()), canary
     assert clients.lost_writes(lab3, writes) == []
     assert "hunter2" not in beside(lab3.inventory).read_text()
@@ -72,11 +74,12 @@ def test_a_failed_command_or_a_lost_host_stops_the_run(lab3):
     drive.assert_line(done, "| broken")
     until(lambda: drive.run(lab3, "health").code == 0)
     assert rebooted_hosts(lab3, before) == []
+    # Only the first member was stopped.
     assert sum(pid != pids[name] for name, pid in drive.pids(lab3).items()) == 1
 
     pids = drive.pids(lab3)
     done = drive.run(lab3, "reboot", "--run", "touch /etc/ssh/sshd_not_to_be_run", "--within", "1m", "-y")
-    assert done.code == 3, str(done)
+    assert done.code == 3, str(done)  # exit 3: no access
     (lost,) = rebooted_hosts(lab3, before)
     execute(lab3.node(lost), "rm /etc/ssh/sshd_not_to_be_run; systemctl start ssh")
     drive.assert_line(done, f"{lost} is not back 60 s after its reboot")
@@ -112,7 +115,7 @@ def test_no_host_reboots_while_another_member_is_down(lab3):
     saved_cluster.restore(lab3)
     execute(lab3.node("n3"), "systemctl stop etcd")
     before = boot_times(lab3)
-    assert drive.run(lab3, "reboot", "--node", "n1", "--confirm", lab3.name).code == 4
+    assert drive.run(lab3, "reboot", "--node", "n1", "--confirm", lab3.name).code == 4  # exit 4: refused
     assert rebooted_hosts(lab3, before) == []
 
 
@@ -127,4 +130,4 @@ def test_the_stopped_member_returns_without_a_reboot_if_another_fails_meanwhile(
     done = drive.finish(process)
     assert (done.code, rebooted_hosts(lab3, before)) == (4, []), done
     drive.assert_line(done, "starts by itself")
-    until(lambda: drive.document(lab3, "status")["tolerates"] == 0)
+    until(lambda: drive.document(lab3, "status")["tolerates"] == 0)  # n1 serves again, while n3 is still down

@@ -96,8 +96,9 @@ def test_defrag_shrinks_files_within_the_estimated_downtime(
     upkeep: UpkeepCluster, record_property: Callable[[str, object], None]
 ) -> None:
     lab = upkeep.lab
-    fragment_databases(lab, upkeep.ask(), 30, 10)
+    fragment_databases(lab, upkeep.ask(), 30, 10)  # megabytes: 30 in the file, 10 in use
     limits = ("--size", "20", "--free", "30")
+    # CUT kills the run 0.05 s after its first step began.
     done = drive.run(lab, "any", "0", "0.05", "defrag", "-y", *limits, program=CUT)
     assert done.code == KILLED, done
     with database_load.measuring_waits(lab, upkeep.context) as silences:
@@ -107,7 +108,7 @@ def test_defrag_shrinks_files_within_the_estimated_downtime(
         f"defragmented, 10 MB kept of 30: silent for {check_downtimes(lab, silences)}",
     )
     assert done.json()["canary"]["lost"] == 0
-    assert all(size < 12 * MB for size, _ in database_load.sizes(lab).values())
+    assert all(size < 12 * MB for size, _ in database_load.sizes(lab).values())  # 10 MB are in use
     assert each(lab.nodes, lambda node: execute(node, COUNT_COPIES).strip()) == ["0"] * 3
     assert "nothing to do" in drive.must(lab, "defrag", "-y", *limits).out
 
@@ -115,7 +116,7 @@ def test_defrag_shrinks_files_within_the_estimated_downtime(
 def test_defrag_through_the_etcdctl_task_is_refused(upkeep: UpkeepCluster) -> None:
     for words in ("defrag", "defrag --cluster"):
         done = drive.run(upkeep.lab, "etcdctl", "-c", words)
-        assert done.code == 2
+        assert done.code == 2  # exit 2: wrong usage
         drive.assert_line(done, "`defrag` would bypass the safety check and the lock; nothing was sent")
 
 
@@ -144,9 +145,10 @@ def test_member_with_corrupt_data_is_found_and_replaced(upkeep: UpkeepCluster) -
     assert [alarm["alarm"] for alarm in alarms] == ["CORRUPT"]
     if alarms[0]["node"]:  # before 3.6, the alarm names no member
         assert alarms[0]["node"] == "n3"
+        # Make the alarm look like one of an older release, so that the task must find the member itself.
         _anonymise_alarm(upkeep.ask(), str(int(alarms[0]["id"], 16)))
     done = drive.run(lab, "alarms.resolve", "-y")
-    assert done.code == 4, done
+    assert done.code == 4, done  # exit 4: refused
     drive.assert_line(done, "`replace-node --name n3`")
     assert alarms[0] in drive.document(lab, "alarms")["alarms"]
     drive.must(lab, "replace-node", "-y", "--name", "n3", "--confirm", lab.name)
@@ -183,6 +185,7 @@ def test_defrag_downtime_of_a_big_database_stays_within_the_estimate(
     lab = lab_factory(version=version)
     drive.deploy(lab)
     context = database_load.tls_context(lab.nodes[0], tmp_path)
+    # Megabytes: 400 in the file, 200 in use.
     fragment_databases(lab, GatewayClient(lab.nodes[0], context), 400, 200)
     copies = execute(lab.nodes[1], KILL_DURING_DEFRAG).strip()
     assert copies == ("1" if version.startswith("3.7") else "0"), "3.7 leaves its copy for ever"
