@@ -17,6 +17,7 @@ from tests.lives.script import Script
 pytestmark = pytest.mark.cluster
 
 ROOT = Path(__file__).parents[3]
+# First the cluster: origin, etcd's version and options. Then each step, as `STEP:OPERATOR'S FOLDER:VARIANT`.
 LIFE = """deployed,3.5.37,debian14-uutils,auth,clients,schedule replace-ca:a:1 killed-replacement:b:5 finish:b:1 reboot:a:3
 stop-start:b:6 passwords:b:9 diagnose:b:0 replace-host:b:7 upgrade-3.6:a:9 destroy-undo:a:9 backup:b:8 restore:a:1
 undo:a:1 lost-majority:b:6 quota:a:7 killed-deploy:a:0 lost-disk:b:0 renew:a:7 full-database:a:3
@@ -38,8 +39,8 @@ def test_the_tests_of_the_scripts_pass(os):
             "-q",
             "--tb=short",
             "-pno:cacheprovider",
-            "-mruns",
-            "-kdash",
+            "-mruns",  # only the tests that run scripts for hosts
+            "-kdash",  # and only under dash
             *(
                 str(path)
                 for path in sorted(ROOT.glob("tests/unit/**/test_*.py"))
