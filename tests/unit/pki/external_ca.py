@@ -55,7 +55,7 @@ def assert_mutual_trust(generation: Generation, cluster: ClusterSpec, tmp_path: 
     """Assert that both ends accept each other on both ports, only roots are trusted, and nothing is left to do."""
     server = generation.credential("n1", Kind.SERVER)
     client = generation.client("n2")
-    assert server.certificate_pem.count(b"BEGIN CERT") == 2
+    assert server.certificate_pem.count(b"BEGIN CERT") == 2  # the leaf and the intermediate CA
     names = handshakes.handshake(
         tmp_path, server, generation.ca_bundle, "10.0.0.1", client, generation.ca_bundle
     )
@@ -68,7 +68,7 @@ def assert_mutual_trust(generation: Generation, cluster: ClusterSpec, tmp_path: 
     assert names == ("etcd-peer-n1", "etcd-peer-n2")
     assert generation.ca_bundle.count(b"BEGIN CERT") == generation.peer_ca_bundle.count(b"BEGIN CERT") == 1
     assert planned_generation(cluster).issued == ()
-    assert not list(Store.beside(cluster).root.glob("ca/*/*.key*"))
+    assert not list(Store.beside(cluster).root.glob("ca/*/*.key*"))  # the store has no key of a CA
 
 
 def sign_requests(

@@ -76,11 +76,11 @@ def sparse_tar(size: int) -> Secret:
     """Return a tiny archive with a GNU sparse file that claims this size."""
     head = bytearray(tarfile.TarInfo("demo/ca/0001/ca.crt").tobuf(tarfile.GNU_FORMAT))
     head[156:157] = tarfile.GNUTYPE_SPARSE
-    head[257:265] = b"ustar  \0"
-    head[386:398] = b"00000000000\0"
-    head[398:410] = b"00000000000\0"
-    head[483:495] = b"\x80" + size.to_bytes(11)
-    head[148:156] = b" " * 8
+    head[257:265] = b"ustar  \0"  # GNU's magic
+    head[386:398] = b"00000000000\0"  # the offset of the only piece of data
+    head[398:410] = b"00000000000\0"  # its length
+    head[483:495] = b"\x80" + size.to_bytes(11)  # the claimed size, in base 256
+    head[148:156] = b" " * 8  # the checksum is computed with spaces in its own place
     head[148:156] = b"%06o\0 " % sum(head)
     return Secret(bytes(head) + bytes(1024))
 
@@ -112,6 +112,7 @@ INTACT = pack(STORE).reveal
 @settings(deadline=None)
 @given(st.integers(0, len(INTACT)), st.binary(max_size=12), st.integers(0, 9))
 @example(0, long_name_headers(5000), 0)
+# Byte 124 of a header begins the file's size: these two are huge and negative.
 @example(124, b"\x80" + struct.pack(">QHB", 1 << 60, 0, 0), 0)
 @example(124, b"\xff" * 12, 0)
 def test_damaged_archive_unpacks_or_is_refused_without_a_crash(at: int, piece: bytes, removed: int) -> None:

@@ -84,6 +84,7 @@ def test_two_cas_of_a_cluster_have_different_names(ca: Authority) -> None:
 
 def test_a_ca_signs_leaves_but_no_cas(ca: Authority) -> None:
     basic = ca.parsed.extensions.get_extension_for_class(x509.BasicConstraints)
+    # A path length of 0 allows no CA below this one.
     assert (basic.critical, basic.value.ca, basic.value.path_length) == (True, True, 0)
     usage = ca.parsed.extensions.get_extension_for_class(x509.KeyUsage)
     assert usage.critical

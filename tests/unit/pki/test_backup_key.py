@@ -52,7 +52,7 @@ def test_killed_key_creation_leaves_a_whole_key_or_none(store: Store) -> None:
         (store.root / backup_key.FILE).unlink()
         if not os.WIFSIGNALED(status):
             break
-    assert change > 3
+    assert change > 3  # the loop has really killed it at several places
 
 
 def test_key_file_with_several_keys_signs_with_the_first(store: Store) -> None:
@@ -63,7 +63,7 @@ def test_key_file_with_several_keys_signs_with_the_first(store: Store) -> None:
     other = store.ensure_backup_signer()
     assert not ours.has_signed(TEXT, other.sign(TEXT))
     key_file.write_bytes(key_file.read_bytes() + b"\n" + backup_key.new() + theirs)
-    assert len(store.ensure_backup_signer().keys) == 3
+    assert len(store.ensure_backup_signer().keys) == 3  # `theirs` twice, and a new key
     assert store.ensure_backup_signer().sign(TEXT) == other.sign(TEXT)
 
 
@@ -71,7 +71,7 @@ def test_key_file_with_several_keys_signs_with_the_first(store: Store) -> None:
     "content", [b"", b"no key", b"-----BEGIN PRIVATE KEY-----\nAAAA\n-----END PRIVATE KEY-----\n"]
 )
 def test_damaged_key_file_is_reported_and_not_replaced(store: Store, content: bytes) -> None:
-    """It may be the only key that can verify the existing backups."""
+    """The damaged file may hold the only key that can verify the existing backups."""
     (store.root / backup_key.FILE).touch(0o600)
     (store.root / backup_key.FILE).write_bytes(content)
     with pytest.raises(UsageError, match=r"backups\.key (cannot be read|does not contain a valid key)"):

@@ -19,7 +19,7 @@ from etcdctl_remote.pki.store import Store
 
 from .stores import NOW, killed_at
 
-SERVED = Formed(0xABC123, NOW)
+SERVED = Formed(0xABC123, NOW)  # the cluster's ID, and when it was seen running
 
 
 def nodes(addresses: Mapping[str, str]) -> tuple[NodeSpec, ...]:
@@ -103,7 +103,7 @@ def test_unresolved_interface_address_is_not_a_mismatch(store: Store, cluster: C
 
 
 def test_store_accepts_other_hosts_after_destroy(store: Store, cluster: ClusterSpec) -> None:
-    store.save(load_generation(store).with_new_token())
+    store.save(load_generation(store).with_new_token())  # as `destroy` does
     other = replace(cluster, nodes=nodes({"n1": "10.1.0.1"}))
     store.save(store.prepare(other, NOW))
     assert store.prepare(other, NOW).issued == ()
@@ -111,7 +111,7 @@ def test_store_accepts_other_hosts_after_destroy(store: Store, cluster: ClusterS
         store.prepare(cluster, NOW)
 
 
-# -- the record that it has served -----------------------------------------------------------
+# -- the record that the cluster has served --------------------------------------------------
 
 
 def test_a_cluster_that_served_is_remembered_once(store: Store, cluster: ClusterSpec) -> None:
@@ -165,7 +165,7 @@ def test_killed_write_of_the_cluster_record_is_all_or_nothing(store: Store, clus
 
 @pytest.mark.parametrize("content", ["", "{}", "[]", '{"cluster_id": "xyz", "seen": "2030-05-17"}'])
 def test_damaged_cluster_record_is_a_usage_error(store: Store, content: str) -> None:
-    """Treating it as missing would make the cluster count as a new one."""
+    """Treating the record as missing would make the cluster count as a new one."""
     store.record_formed(load_generation(store).token, SERVED)
     path = store.root / "formed" / load_generation(store).token / "cluster.json"
     path.write_text(content)

@@ -29,6 +29,7 @@ from etcdctl_remote.values.secret import Secret
 from .stores import NOW
 
 YEAR = NOW + timedelta(days=365)
+# The serial, the holder, when it was revoked, when it expires, and the ports that would accept it.
 APP = Revoked("abc123", "app", NOW, YEAR, ("client",))
 
 
@@ -51,10 +52,12 @@ def revoke_and_save(store: Store, *entries: Revoked, now: datetime = NOW) -> Gen
 
 
 def as_version_1(der: bytes) -> bytes:
-    """The same list without a version and without extensions, as `openssl ca` makes it."""
+    """Return the same list without a version and without extensions, as `openssl ca` makes it."""
     parsed = x509.load_der_x509_crl(der)
     inner = parsed.tbs_certlist_bytes
+    # Drop the sequence's tag and length, and then the version: the INTEGER 1.
     rest = inner[2 + (inner[1] & 0x7F if inner[1] & 0x80 else 0) :].removeprefix(b"\x02\x01\x01")
+    # The extensions are the last element, with the tag 0xA0.
     end = next(i for i, tag in enumerate(rest) if tag == 0xA0 and i + 2 + rest[i + 1] == len(rest))
     signature = der[der.index(inner) + len(inner) :]
     return der_sequence(der_sequence(rest[:end]) + signature)

@@ -50,7 +50,7 @@ def test_each_certificate_has_its_request_beside_it(signer, request):
     cluster = request.getfixturevalue(signer)
     deploy(cluster)
     paths = sorted((Store.beside(cluster).root / "current").glob("*/*.crt"))
-    assert len(paths) == 9
+    assert len(paths) == 9  # server, peer and client for each of three nodes
     for path in paths:
         certificate = x509.load_pem_x509_certificate(path.read_bytes())
         csr = x509.load_pem_x509_csr(path.with_suffix(".csr").read_bytes())
@@ -103,6 +103,7 @@ def test_store_without_requests_gets_them_only_with_new_certificates(store, clus
 @pytest.mark.slow
 @pytest.mark.parametrize("former", ["0.6.0"], indirect=True)
 def test_0_6_renews_a_certificate_in_a_store_with_requests(former, store, cluster):
+    """`former` is the installed release 0.6.0 of this program."""
     nodes = ", ".join(f"{node.name}: {node.address}" for node in cluster.nodes)
     cluster.source.write_text(f'cluster: demo\nversion: "{cluster.version}"\nnodes: {{{nodes}}}\n')
     before = store.load()

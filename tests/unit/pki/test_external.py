@@ -22,7 +22,7 @@ from tests.unit.observed.certificates.tls_servers import connect_tls
 from . import openssl
 from .external_ca import assert_mutual_trust, deploy, deploy_error, planned_generation, with_sign_commands
 
-ALL = Due(force=True)
+ALL = Due(force=True)  # renew every leaf
 
 
 # -- the command ---------------------------------------------------------------------------------
@@ -37,7 +37,7 @@ def test_external_command_signs_leaves_and_is_not_run_by_the_plan(
     assert not Store.beside(command_cluster).root.exists()
     assert_mutual_trust(deploy(command_cluster), command_cluster, tmp_path)
     log = (tmp_path / "log").read_text().splitlines()
-    assert len(log) == 9
+    assert len(log) == 9  # a line for each leaf: NODE KIND USAGES NAMES
     assert "n2 peer serverAuth,clientAuth 10.0.0.2,n2" in log
     assert "n3 client clientAuth urn:etcdctl-remote:demo:n3" in log
     before = deploy(command_cluster)
@@ -210,6 +210,7 @@ def test_an_external_ca_is_replaced_in_three_states(
     assert generation.ca_bundle.count(b"BEGIN CERT") == 2
     assert generation.peer_ca_bundle == before.peer_ca_bundle
     assert generation.leaf("n1", Kind.SERVER) == before.leaf("n1", Kind.SERVER)
+    # The states: the new CA signs; only the new CA is trusted; the replacement has ended.
     for issuer, roots in (("other", 2), ("other", 1), ("other", 1)):
         store.save(
             store.sign_pending(renew_leaves(rotation.next_ca_state(generation), desired, now), desired, now)
@@ -229,7 +230,7 @@ def test_local_ca_is_replaced_by_an_external_ca(
     now = datetime.now(UTC)
     store.save(rotation.trust_both(store.prepare(command_cluster, now, replacing=True), command_cluster, now))
     generation = deploy(command_cluster)
-    for _ in range(3):
+    for _ in range(3):  # new leaves, trust in the new CA only, and the end
         store.save(
             store.sign_pending(
                 renew_leaves(rotation.next_ca_state(generation), command_cluster, now), command_cluster, now

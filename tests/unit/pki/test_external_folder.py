@@ -93,7 +93,7 @@ def test_changed_names_need_new_requests(
     sign_requests(folder_cluster, ca, peer_ca)
     with_new_name = replace(folder_cluster, pki=replace(folder_cluster.pki, names=("etcd.example",)))
     problem = deploy_error(with_new_name, Refused)
-    assert len(problem.hosts) == 6
+    assert len(problem.hosts) == 6  # the server and peer certificates; a client's has no host names
     assert all("earlier request" in line for line in problem.hosts.values())
     sign_requests(with_new_name, ca, peer_ca)
     assert "etcd.example" in deploy(with_new_name).leaf("n1", Kind.SERVER).names
@@ -103,7 +103,7 @@ def test_all_wrong_certificates_are_reported_together(
     folder_cluster: ClusterSpec, ca: openssl.CaFiles, peer_ca: openssl.CaFiles
 ) -> None:
     deploy_error(folder_cluster, Refused)
-    sign_requests(folder_cluster, peer_ca, ca)
+    sign_requests(folder_cluster, peer_ca, ca)  # the two CAs are swapped
     requests = Store.beside(folder_cluster).root / "requests"
     (requests / "n3-client.crt").write_text("junk")
     problem = deploy_error(folder_cluster, UsageError)
@@ -124,7 +124,7 @@ def test_a_missing_intermediate_is_appended(
         leaf = openssl.sign(signer, csr.read_bytes(), tmp_path)
         csr.with_suffix(".crt").write_bytes(openssl.openssl("x509", "-outform", "DER", stdin=leaf))
     problem = deploy_error(folder_cluster, UsageError)
-    assert len(problem.hosts) == 6
+    assert len(problem.hosts) == 6  # server and client certificates; the peers' CA has no intermediate
     assert "append the certificate of 'signer'" in problem.hosts["n1-server.crt"]
     for name in problem.hosts:
         (requests / name).write_bytes((requests / name).read_bytes() + ca.certificate.read_bytes())

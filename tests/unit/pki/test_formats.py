@@ -121,6 +121,7 @@ def test_pkcs12_file_is_refused_with_a_working_conversion_command(tmp_path: Path
             ValueError, match="contains no certificate in PEM, DER or PKCS#7 format"
         ) as caught:
             formats.parse_certificates(content)
+    # Take the command from the backticks of the last message, without the word `openssl`.
     line = str(caught.value).split("`")[1].replace("FILE", str(packed)).split()[1:]
     output = openssl.openssl(*line, "-passin", "pass:x")
     assert formats.parse_certificates(output) == chain.load(ca.certificate.read_bytes())

@@ -75,6 +75,7 @@ def convert_key(path: Path, *words: str) -> Path:
 
 AES = ("-aes256", "-passout", "pass:secret")
 AS_IS: Callable[[Path], Path] = lambda path: path  # noqa: E731
+# For each format: the kind of key, and a function that converts the key's file.
 FORMS: dict[str, tuple[str, Callable[[Path], Path]]] = {
     "SEC1 behind EC PARAMETERS, as ecparam and cfssl write it": ("ec", AS_IS),
     "SEC1 of P-384": ("ec384", AS_IS),
@@ -115,6 +116,7 @@ def test_an_intermediate_signs_and_the_root_is_trusted(cluster: ClusterSpec, tmp
         root.chain.read_bytes() + signer.certificate.read_bytes() + middle.certificate.read_bytes()
     )
     result = init(cluster, f"{mixed},{signer.key}")
+    # A line has `(imported, ...` or `(created, ...`. No CA was given for the peers, so one is created.
     assert [line.split("(")[1].split(",")[0] for line in result.changes] == ["imported", "created"]
     generation = next_generation(cluster)
     assert generation.ca_bundle.count(b"BEGIN CERTIFICATE") == 1
@@ -194,6 +196,7 @@ def test_a_ca_that_expires_soon_is_imported_with_a_warning(shared: ClusterSpec, 
 
 # -- what is refused -----------------------------------------------------------------------------
 
+# A part of the expected message, and the CA's extensions that cause it.
 UNFIT = {
     "is not a CA (basicConstraints)": "basicConstraints=CA:FALSE\n",
     "may not sign certificates (keyUsage": "basicConstraints=critical,CA:TRUE\nkeyUsage=cRLSign\n",
@@ -279,6 +282,7 @@ def test_an_expired_and_a_future_ca_are_refused(shared: ClusterSpec, tmp_path: P
     assert "'root'" not in message
     early = Use((), datetime.now(UTC) - timedelta(days=400), Passphrase().get)
     candidate = read_candidate(signer.chain, signer.key, early)
+    # Each line is compared without the file before it and the time after it.
     assert [line.rpartition(": ")[2].rsplit(" ", 3)[0] for line in candidate.wrong] == [
         "'signer' is not valid before",
         "'root' is not valid before",

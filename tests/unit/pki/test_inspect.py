@@ -93,6 +93,7 @@ def test_mismatched_key_is_a_reason_to_renew() -> None:
 def test_all_reasons_to_renew_are_returned_together() -> None:
     new = Authority.create("other", "ecdsa-p256", 3650, NOW)
     profile = replace(PROFILE, dns=(), key="ecdsa-p384")
+    # Four reasons: the expiry, the names, the issuer and the key type.
     assert len(why_renew(_leaf(), profile, new, NOW + timedelta(days=91))) == 4
 
 
@@ -112,6 +113,7 @@ def test_a_leaf_is_no_ca() -> None:
 
 def test_expiring_and_expired_are_distinct_causes() -> None:
     profile = replace(PROFILE, key="ecdsa-p384")
+    # With None, a leaf is due in the last third of its 90 days.
     soon, late = (why_renew(_leaf(), profile, CA, NOW + timedelta(days=days), None) for days in (80, 90))
     assert [reason.cause for reason in soon] == [Trigger.EXPIRING, Trigger.KEY_TYPE]
     assert [reason.cause for reason in late] == [Trigger.EXPIRED, Trigger.KEY_TYPE]

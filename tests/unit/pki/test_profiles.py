@@ -65,7 +65,7 @@ def test_names_of_the_inventory_go_to_servers_and_peers_only() -> None:
     profiles = _profiles(replace(NODE, names=("N1.Example.",)), PkiSpec(names=("etcd.svc", "10.9.9.9")))
     for kind in (Kind.SERVER, Kind.PEER):
         assert {"n1.example", "etcd.svc", "10.9.9.9"} <= profiles[kind].names
-    assert len(profiles[Kind.CLIENT].names) == 1
+    assert len(profiles[Kind.CLIENT].names) == 1  # only its URI
 
 
 def test_unresolved_interface_raises_an_error() -> None:
@@ -106,7 +106,7 @@ def test_node_name_that_is_not_a_host_name_is_left_out() -> None:
 def test_any_member_name_gives_distinct_common_names_that_fit(name: str) -> None:
     first = common_name("etcd-server", name)
     second = common_name("etcd-server", name + "x")
-    assert len(first) <= 64
+    assert len(first) <= 64  # the limit of X.509 for a common name
     assert len(second) <= 64
     assert first != second
 

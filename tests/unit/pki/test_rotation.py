@@ -23,7 +23,7 @@ from etcdctl_remote.pki.store import Store
 
 from .stores import NODES, NOW, killed_at
 
-SAME = PkiSpec(peer_ca="same")
+SAME = PkiSpec(peer_ca="same")  # one CA for clients and peers
 
 
 def load_generation(store: Store) -> Generation:
@@ -41,7 +41,10 @@ def trusts(members: Generation, issued: Generation) -> bool:
 def run_rotation(
     store: Store, cluster: ClusterSpec, which: frozenset[Which] = rotation.BOTH
 ) -> list[Generation]:
-    """Save each phase, and return the generations: the old one, trust in both, new leaves, trust in the new CA only."""
+    """Save each phase, and return five generations.
+
+    They are: the old one, trust in both CAs, new leaves, trust in the new CA only, and the finished replacement.
+    """
     generations = [load_generation(store)]
     store.save(renew_leaves(rotation.trust_both(generations[0], cluster, NOW, which), cluster, NOW))
     generations.append(load_generation(store))
@@ -91,7 +94,7 @@ def test_old_and_new_cas_are_known_in_every_rotation_state(cluster: ClusterSpec,
     assert both.authorities == before.authorities
     assert new.authorities == last.authorities == after.authorities
     assert new.rotation is not None
-    assert new.rotation.other == before.authorities
+    assert new.rotation.other == before.authorities  # `other` is the pair of CAs that does not sign
 
 
 @pytest.mark.parametrize("which", ["client", "peer"])
@@ -99,10 +102,12 @@ def test_rotating_one_ca_leaves_the_other_ca_unchanged(
     cluster: ClusterSpec, store: Store, which: Which
 ) -> None:
     generations = run_rotation(store, cluster, frozenset((which,)))
-    peers = which == "client"
+    peers = which == "client"  # whether the peers' CA is the one that stays
     assert len({g.peer_ca_bundle if peers else g.ca_bundle for g in generations}) == 1
+    # The replaced CA has three bundles: old, both, and new.
     assert len({g.ca_bundle if peers else g.peer_ca_bundle for g in generations}) == 3
     for slot in generations[0].leaves:
+        # A slot is (node, kind). A leaf of the CA that stays keeps its serial, and any other is issued once more.
         assert len({g.leaves[slot].serial for g in generations}) == (
             1 if (slot[1] is Kind.PEER) is peers else 2
         )
@@ -155,7 +160,7 @@ def test_expired_cas_are_replaced_at_once(cluster: ClusterSpec, store: Store, pk
 def expiring_rotation(
     cluster: ClusterSpec, store: Store, which: Which
 ) -> tuple[ClusterSpec, Store, datetime]:
-    """Return a store whose first CAs expire during the replacement of one of them, which began on day 50."""
+    """Return a cluster, its store, and the day after its first CAs expire. The replacement of one CA began on day 50."""
     cluster = replace(cluster, pki=PkiSpec(ca_days=100, leaf_days=90))
     store = Store(store.root.parent / "aging")
     store.save(store.prepare(cluster, NOW))
@@ -186,7 +191,7 @@ def test_valid_ca_is_kept_when_the_other_ca_has_expired(
     cluster: ClusterSpec, store: Store, which: Which
 ) -> None:
     cluster, store, late = expiring_rotation(cluster, store, which)
-    for _ in range(3):
+    for _ in range(3):  # finish the replacement
         store.save(
             renew_leaves(rotation.next_ca_state(load_generation(store)), cluster, NOW + timedelta(days=51))
         )
@@ -251,6 +256,7 @@ def test_former_returns_the_previous_state_which_can_be_saved(cluster: ClusterSp
         store.require_former()
     first, both, new, *_ = run_rotation(store, cluster)
     back = store.require_former()
+    # Generation 0004 is skipped: it has the same certificates as the current one, 0005.
     assert back.news == ("all certificates (back to generation 0003)",)
     assert (back.rotation, dict(back.leaves)) == (new.rotation, dict(new.leaves))
     store.save(back)
@@ -282,6 +288,7 @@ def _kill_save(store: Store, generation: Generation, change: int) -> int:
 
 
 @pytest.mark.long
+# `begun` is the number of phases that are saved before the one that is killed.
 @pytest.mark.parametrize("begun", [0, 1, 2])
 def test_killed_save_leaves_the_old_or_the_new_rotation_state(
     cluster: ClusterSpec, store: Store, begun: int
@@ -309,4 +316,4 @@ def test_killed_save_leaves_the_old_or_the_new_rotation_state(
         if not os.WIFSIGNALED(status):
             break
     assert os.waitstatus_to_exitcode(status) == 0
-    assert len(outcomes) == 2
+    assert len(outcomes) == 2  # some kills have left the old state, and some the new one

@@ -43,7 +43,7 @@ def save(store: Store, cluster: ClusterSpec, due: Due | None = None) -> None:
     store.save(store.sign_pending(store.prepare(cluster, NOW, due or Due()), cluster, NOW))
 
 
-ALL = Due(timedelta(days=10000), force=True)
+ALL = Due(timedelta(days=10000), force=True)  # renew every leaf
 
 
 @pytest.fixture
@@ -150,7 +150,7 @@ def test_file_descriptor_not_open_at_startup_is_never_read(tmp_path: Path) -> No
     ours = os.open(tmp_path / "ours", os.O_RDWR | os.O_CREAT)
     os.write(ours, b"no passphrase")
     os.lseek(ours, 0, os.SEEK_SET)
-    number = os.dup(ours)
+    number = os.dup(ours)  # find a number that is free when the keyring is made
     os.close(number)
     keys = Keyring(CaKeySpec("passphrase", f"fd:{number}"))
     os.dup2(ours, number)
@@ -205,6 +205,7 @@ def test_passphrase_encryption_has_a_work_factor_above_10(monkeypatch: pytest.Mo
     assert decrypt(sealed, "x", Secret(b"correct horse")) == Secret(b"a key")
 
 
+# Encryption is tried three times at most, and ends at the first work factor of 15 or more.
 @pytest.mark.parametrize(
     ("factors", "best", "unused"), [((18, 9), 18, 1), ((11, 15, 9), 15, 1), ((11, 13, 12, 20), 13, 1)]
 )
@@ -316,7 +317,7 @@ def test_sealing_killed_anywhere_loses_no_key(cluster: ClusterSpec, age: CaKeySp
         if not os.WIFSIGNALED(status):
             break
     assert os.waitstatus_to_exitcode(status) == 0
-    assert change > 8
+    assert change > 8  # the loop has really killed it at many places
 
 
 def test_key_protection_that_differs_from_the_inventory_gives_a_warning(cluster: ClusterSpec) -> None:

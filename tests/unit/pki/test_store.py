@@ -34,7 +34,7 @@ def test_first_prepare_issues_and_lists_all_certificates(cluster: ClusterSpec) -
         "peer certificate for n1 (new)",
         "client certificate for n1 (new)",
     )
-    assert len(generation.news) == 11
+    assert len(generation.news) == 11  # two CAs, and three leaves for each of three nodes
     assert list(cluster.source.parent.iterdir()) == []
 
 
@@ -93,7 +93,7 @@ def test_no_ca_key_ever_goes_to_a_node(store: Store, cluster: ClusterSpec) -> No
     for key in ca_keys:
         body = key.split(b"-----")[2].strip()
         assert not any(body in data for data in shipped.values())
-    assert shipped["n1"].count(b"PRIVATE KEY-----") == 2 * 3
+    assert shipped["n1"].count(b"PRIVATE KEY-----") == 2 * 3  # the BEGIN and END lines of its three keys
     own = generation.client("n1").key_pem.reveal
     assert own in shipped["n1"]
     assert own not in shipped["n2"]
@@ -167,7 +167,7 @@ def test_expired_ca_is_refused_with_a_hint_to_rotate(store: Store, cluster: Clus
 
 @pytest.mark.parametrize(("first", "then"), [("separate", "same"), ("same", "separate")])
 def test_the_peer_ca_of_a_cluster_cannot_be_switched(cluster: ClusterSpec, first: str, then: str) -> None:
-    """Members that run would not trust the other CA."""
+    """Running members would not trust the other CA."""
     specs = {"separate": PkiSpec(peer_ca="separate"), "same": PkiSpec(peer_ca="same")}
     store = Store.beside(cluster)
     store.save(store.prepare(replace(cluster, pki=specs[first]), NOW))
@@ -253,6 +253,7 @@ def test_files_are_synced_before_the_current_link_is_switched(cluster: ClusterSp
     )
     synced = {line.removeprefix("fsync ") for line in log[:last] if line.startswith("fsync ")}
     folders = {line.removeprefix("mkdir ") for line in log if line.startswith("mkdir ")}
+    # .gitignore; two CAs with their keys; generation.json and two bundles; .crt, .key and .csr of nine leaves.
     assert len(written) == 1 + 4 + 3 + 27
     assert written | {path for path in folders if ".partial-" in path} <= synced
     assert {f"{root}/ca", f"{root}/generations", str(root)} <= synced
@@ -289,6 +290,6 @@ def test_preparing_three_nodes_stays_within_the_call_budget(
         monkeypatch.setattr(module, "new_key", lambda kind: (new_keys.append(kind), new_key(kind))[1])
     fresh = Store(store.root.with_name("fresh"))
     assert count_calls(lambda: fresh.prepare(cluster, NOW)) < 15_000
-    assert new_keys == ["ecdsa-p256"] * 11 * 2
+    assert new_keys == ["ecdsa-p256"] * 11 * 2  # 11 keys, and `count_calls` runs the action twice
     assert count_calls(lambda: store.prepare(cluster, NOW)) < 7_500
-    assert len(new_keys) == 11 * 2
+    assert len(new_keys) == 11 * 2  # no further key

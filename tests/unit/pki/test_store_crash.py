@@ -44,7 +44,7 @@ def test_a_first_save_killed_anywhere_is_finished_by_the_next_run(cluster: Clust
         status = killed_at(change, lambda: store.save(first))  # noqa: B023 (called at once)
         ca = [path.read_bytes() for path in store.root.glob("ca/0001/ca.crt")]
         again = store.prepare(cluster, NOW)
-        assert [again.ca_bundle] == ca or not ca, change
+        assert [again.ca_bundle] == ca or not ca, change  # a CA that reached the disk is used again
         store.save(again)
         assert [path.name for path in (store.root / "ca").iterdir()] == ["0001"], change
         assert not list(store.root.rglob(".partial-*")), change
@@ -52,7 +52,7 @@ def test_a_first_save_killed_anywhere_is_finished_by_the_next_run(cluster: Clust
         if not os.WIFSIGNALED(status):
             break
     assert os.waitstatus_to_exitcode(status) == 0
-    assert change > 40
+    assert change > 40  # the loop has really killed it at many places
 
 
 @pytest.mark.long
@@ -70,8 +70,8 @@ def test_a_later_save_killed_anywhere_leaves_the_old_state_or_the_new(cluster: C
         assert after is not None
         assert (after.token, after.ca_bundle) == (before.token, before.ca_bundle)
         same = [after.node_files(node.name) == before.node_files(node.name) for node in NODES]
-        assert len(set(same)) == 1, change
-        assert bool(again.issued) is same[0], change
+        assert len(set(same)) == 1, change  # all nodes have their old files, or none has
+        assert bool(again.issued) is same[0], change  # work is left exactly if the old state stayed
         outcomes.add(same[0])
         store.save(again)
         assert store.prepare(desired, NOW).issued == ()

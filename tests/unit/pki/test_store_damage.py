@@ -136,7 +136,7 @@ def test_a_store_copied_without_its_link_is_read(store: Store, cluster: ClusterS
 
 
 def test_deleted_leaf_certificate_and_key_are_reissued(store: Store, cluster: ClusterSpec) -> None:
-    """It is what the hint for a broken pair tells the operator to do."""
+    """The hint for a broken certificate or key tells the operator to delete both."""
     for path in store.root.glob("generations/0001/n1/peer.*"):
         path.unlink()
     assert store.prepare(cluster, NOW).news == ("peer certificate for n1 (new)",)
@@ -156,7 +156,7 @@ def test_store_of_another_user_is_reported_with_a_chown_hint(store: Store, clust
     read, write = os.pipe()
     child = os.fork()
     if child == 0:
-        os.setuid(65534)
+        os.setuid(65534)  # nobody
         try:
             store.prepare(cluster, NOW)
         except UsageError as error:

@@ -19,7 +19,7 @@ from etcdctl_remote.pki.inspect import read_leaf
 from tests.simulation.fake_hosts import cluster_spec
 from tests.unit.pki.stores import NOW
 
-WEAK = 1024
+WEAK = 1024  # bits of an RSA key
 
 
 def make_csr(key: Any, encoding: Encoding = Encoding.PEM) -> bytes:
@@ -61,7 +61,7 @@ def test_utf_16_request_is_accepted() -> None:
 
 
 def test_a_request_whose_signature_is_wrong_is_refused() -> None:
-    """Its sender has not proved that they have the private key."""
+    """The request's sender has not proved that they have the private key."""
     der = bytearray(make_csr(ec.generate_private_key(ec.SECP256R1()), Encoding.DER))
     place = der.index(b"evil.example")
     der[place] ^= 1
