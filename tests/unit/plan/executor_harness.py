@@ -30,7 +30,7 @@ class FunctionStep:
     title: str
     work: Work = do_nothing
     diff: str = ""
-    said: str | None = None
+    said: str | None = None  # the remark that the step returns
 
     def __str__(self) -> str:
         return self.title
@@ -69,12 +69,14 @@ class ExecutorHarness:
     events: list[Event] = field(default_factory=list)
     explained: list[str] = field(default_factory=list)
     observations: int = 0
+    # For each observation, the nodes to whose ports it connected.
     dialled: list[tuple[str, ...]] = field(default_factory=list)
     takes: float = 0.0
     """Seconds an observation takes."""
     state: Callable[[int], ClusterState] = lambda number: cluster_state([Voter()] * 3)
+    """Returns the result of a full observation, by its number from 1."""
     members: Callable[[ClusterState], ClusterState | None] = lambda seen: None
-    """Returns the result of an observation that asks only the members."""
+    """Returns the result of an observation that asks only the members. None means that the hosts must be read too."""
 
     def refresh(self, previous):
         state = self.members(previous)
@@ -132,5 +134,6 @@ def fail_with_full_disk(host: str, progress: Progress) -> None:
     raise CommandFailed(host, "write", 28, "disk full")
 
 
+# A gate returns the reason why it is closed, or None.
 OPEN: Gate = lambda state: None  # noqa: E731
 CLOSED: Gate = lambda state: "not now"  # noqa: E731

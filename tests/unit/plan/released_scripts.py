@@ -1,6 +1,6 @@
 """Verbatim scripts of the first release. What they left on hosts must keep working.
 
-They did everything as root, also in a member's directory.
+These scripts did everything as root, also in a member's directory.
 """
 
 from __future__ import annotations

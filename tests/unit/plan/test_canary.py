@@ -1,4 +1,7 @@
-"""The canary's counts of gaps, stops and leaders, on a fake clock."""
+"""The canary's counts of gaps, stops and leaders, on a fake clock.
+
+The canary is a client that sends requests while a plan runs. `record_answer` takes a node, a raft term and the leader's ID.
+"""
 
 from __future__ import annotations
 
@@ -30,7 +33,7 @@ def tally(clock: Clock) -> Tally:
 
 
 def final_report(tally: Tally) -> CanaryReport:
-    return tally.report(0, 1.0, "")
+    return tally.report(0, 1.0, "")  # no lost write, and an election timeout of 1 s
 
 
 def test_the_longest_gap_is_between_two_acknowledgements(clock: Clock, tally: Tally) -> None:
@@ -39,6 +42,7 @@ def test_the_longest_gap_is_between_two_acknowledgements(clock: Clock, tally: Ta
         tally.record_failed_write()
         tally.count_write()
     report = final_report(tally)
+    # The gap from 100.1 to 101.4 is two election timeouts, rounded up.
     assert (report.acknowledged, report.longest_gap, report.timeouts) == (5, 1.3, 2)
 
 
@@ -66,7 +70,7 @@ def test_downtime_counts_only_while_a_member_is_asked_and_silent(clock: Clock, t
     clock.now = 104.0
     tally.record_silence("n1")
     clock.now = 105.5
-    assert final_report(tally).stops["n1"] == 2.5
+    assert final_report(tally).stops["n1"] == 2.5  # since its last answer, at 103
     tally.record_answer("n1", 2, 7)
     clock.now = 110.0
     assert final_report(tally).stops["n1"] == 2.5
@@ -93,7 +97,7 @@ def test_downtime_across_a_reboot_is_counted(clock, tally):
 def test_leaders_are_counted_by_their_terms(tally: Tally) -> None:
     for node, term, leader in (("n1", 2, 7), ("n2", 2, 7), ("n1", 3, 8), ("n2", 2, 7), ("n2", 4, 0)):
         tally.record_answer(node, term, leader)
-    assert final_report(tally).leader_changes == 1
+    assert final_report(tally).leader_changes == 1  # from 7 to 8; a leader of 0 means that none is known
 
 
 def test_report_without_observations_is_all_zeros(tally: Tally) -> None:

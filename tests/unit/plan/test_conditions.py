@@ -131,6 +131,7 @@ def is_outdated(unit: UnitState) -> bool:
 
 
 @pytest.mark.parametrize(
+    # The applied index of n1, n2 and n3. The highest is the committed one, and a member may lag by 5000 entries.
     ("applied", "late"),
     [
         ((1000, 1000, 1000), None),
@@ -146,6 +147,7 @@ def test_caught_up_measures_lag_against_the_committed_index(
     assert conditions.caught_up(["n2", "n3"])(state) == late
     endpoint = state.hosts["n1"].endpoint
     assert endpoint
+    # A member that claims a huge index does not make the others look late.
     exaggerated = replace(
         state.hosts["n1"], endpoint=replace(endpoint, raft_applied=1 << 62, raft_index=1 << 62)
     )
@@ -175,6 +177,7 @@ def test_restarted_needs_a_new_serving_and_caught_up_process(alive: bool, digest
     others = Voter(applied=applied)
     state = cluster_state([Voter(alive=alive, digest=digest), others, others])
     holds = conditions.has_restarted("n1", is_outdated)(state) is None
+    # n1 has applied 100 entries.
     assert holds == (alive and digest == "new" and applied == 100)
 
 
@@ -202,7 +205,7 @@ SERVER = leaf("server")
 PEER = leaf("peer")
 OTHER = leaf("other")
 GOOD = Wire(Served(SERVER[0], True), Served(PEER[0], True), frozenset((2, 3)))
-"""What n1 of three shows when all is well."""
+"""What n1 of three shows when all is well: both ports accept us, and it has links to the members with the IDs 2 and 3."""
 
 
 def state_with_wire(wire: Wire | None, *voters: Voter) -> ClusterState:
@@ -212,6 +215,7 @@ def state_with_wire(wire: Wire | None, *voters: Voter) -> ClusterState:
 
 
 def shows_refusal(wire: Wire | None) -> str | None:
+    """Return why the gate `shows` is closed, or None. That gate waits until n1's ports serve SERVER and PEER."""
     return conditions.shows("n1", SERVER[1], PEER[1])(state_with_wire(wire))
 
 

@@ -1,4 +1,4 @@
-"""Which steps of a part that was planned again count as confirmed."""
+"""A long task plans each part again just before it runs. Which of these new steps count as confirmed?"""
 
 from __future__ import annotations
 
@@ -67,6 +67,7 @@ def test_announced_kind_of_step_does_not_admit_other_kinds():
     assert list(refused.value.hosts) == ["n2"]
 
 
+# SPARE is the routine risk, which a plain yes accepts. THIN (no spare member is left) and OUTAGE are severe.
 @pytest.mark.parametrize("shown", [(), (Risk.THIN,), (Risk.OUTAGE,)])
 def test_severe_risk_is_taken_only_if_it_was_shown(shown):
     later = plan(RestartEtcd("n1"), accepted=(Risk.SPARE, Risk.THIN, Risk.OUTAGE))

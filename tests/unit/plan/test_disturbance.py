@@ -94,7 +94,7 @@ ELSEWHERE = {
     "update_command": "the same",
     "RejoinByHand": "the same",
 }
-"""The other places that contain such a command, each with its reason."""
+"""The definitions, other than gated steps, that contain a command which disturbs a member. Each has its reason."""
 
 DISTURBS = re.compile(
     r"""\bunits\.(stop|end|restart)\b | \bunits\ import\b | \.(stop|restart)_command\(
@@ -106,7 +106,7 @@ DISTURBS = re.compile(
     | \*\w+(\.\w+)*,\s+"move-leader" | \bmove-leader\ \W{0,2}\$""",
     re.VERBOSE,
 )
-"""Matches such a command in code: as a call, or in a script before a variable. Advice in messages has neither form."""
+"""Matches a disturbing command: as a call, or in a script before a variable. Advice in messages has neither form."""
 
 
 def step_classes() -> dict[str, type[Any]]:
@@ -145,7 +145,7 @@ def test_only_gated_steps_contain_disruptive_commands() -> None:
 
 
 def _disturbers(path: Path) -> Iterator[str]:
-    """Yield the definitions that contain such a command, directly or through a constant or a script."""
+    """Yield the definitions that contain a disturbing command, directly or through a constant or a script."""
     source = path.read_text("utf-8")
     if not DISTURBS.search(_with_scripts(source)):
         return

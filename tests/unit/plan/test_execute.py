@@ -49,6 +49,7 @@ def test_each_hosts_steps_are_reported_in_order() -> None:
     stages = [event for event in harness.events if isinstance(event, StageStarted)]
     assert stages == [StageStarted(1, 2, "first", ("n1", "n2")), StageStarted(2, 2, "second", ("n1",))]
     assert harness.events[0] == stages[0]
+    # Only the start and the end of the last step follow.
     assert harness.events.index(stages[1]) == len(harness.events) - 3, (
         "a stage begins when the former has ended"
     )

@@ -1,4 +1,8 @@
-"""The gates before and after a stage: when they open, how long each is polled, and how fresh its observation must be."""
+"""The gates before and after a stage: when they open, how long each is polled, and how fresh its observation must be.
+
+A stage's `gate` is asked before its steps, and its `until` after them. A `Permit` is the gate of a disturbing stage.
+The fake clock starts at 1000. An observation may open the next stage's gate only if it is less than a second old.
+"""
 
 from __future__ import annotations
 
@@ -57,6 +61,7 @@ def test_gate_refuses_if_every_observation_is_too_slow(takes: float) -> None:
     with pytest.raises(Refused, match=r"too slow for a reliable safety check"):
         harness.run(Stage("restart", (FunctionStep("n1", "restart"),), gate=OPEN))
     assert harness.step_events("n1") == []
+    # The gate is asked at least ATTEMPTS times, and for at least TRANSIENT seconds.
     assert harness.observations >= ATTEMPTS
     assert (
         TRANSIENT
@@ -87,7 +92,7 @@ class RecordingPermit(Permit):
     """A permit with scripted answers, which records the time of each observation that it judged."""
 
     seen: list[float] = field(default_factory=list)
-    no: frozenset[float] = frozenset()
+    no: frozenset[float] = frozenset()  # the times of the observations that it refuses
 
     def __call__(self, state: ClusterState) -> str | None:
         self.seen.append(state.taken_at)
@@ -160,7 +165,7 @@ def test_fresh_planning_observation_is_reused_by_the_first_gate(
     state = harness.observe(dials)
     harness.time.sleep(later)
     harness.run(Stage("restart", (FunctionStep("n1", "a"),), gate=RecordingPermit(())), seen=state)
-    assert harness.observations == 1 + observations
+    assert harness.observations == 1 + observations  # the first is the one for planning
 
 
 @dataclass(frozen=True)
@@ -173,6 +178,7 @@ class RecordingMoveLeader(MoveLeader):
         self.asked.append(self.host)
 
 
+# `leader` is an index: with 0, n1 leads and n2 is a follower. With `stops`, n2 is stopped after the step.
 @pytest.mark.parametrize(("leader", "stops", "runs"), [(0, True, 0), (1, True, 1), (0, False, 1)])
 def test_move_leader_is_skipped_for_a_known_follower_about_to_stop(
     leader: int, stops: bool, runs: int
@@ -255,7 +261,7 @@ def test_gate_is_checked_again_after_a_step_arrived_too_late(late: int, observat
     with pytest.raises(Overdue) if late == ATTEMPTS else nullcontext():
         harness.run(stage)
     assert harness.observations == observations
-    assert next(attempts) == min(late + 1, ATTEMPTS) + 1
+    assert next(attempts) == min(late + 1, ATTEMPTS) + 1  # the counter is one ahead of the tries
 
 
 def test_a_removal_that_came_too_soon_is_tried_again_behind_the_gate() -> None:
@@ -309,7 +315,7 @@ def test_wait_for_a_transient_refusal_times_out() -> None:
                 gate=lambda state: Transient("n1 came up a moment ago", 9.0),
             )
         )
-    assert 60 < harness.time.now - 1000 < 75
+    assert 60 < harness.time.now - 1000 < 75  # a little more than TRANSIENT
 
 
 def test_closed_gates_reason_is_reported_even_if_observation_is_slow() -> None:
@@ -355,7 +361,7 @@ def test_without_an_explanation_the_reason_is_raised() -> None:
 
 
 def state_with_down(*names: str) -> ClusterState:
-    """Three hosts; the named ones have no process."""
+    """Return a state of three hosts. The named ones have no process, and on the others etcd is starting."""
     gone = UnitState("failed", "failed", result="exit-code")
     up = UnitState("activating", "start", pid=7)
     return ClusterState(
@@ -387,6 +393,7 @@ def test_crash_looping_process_is_not_waited_for() -> None:
 
 
 @pytest.mark.parametrize(
+    # `free` is the free space of n1's disk, in bytes.
     ("learner", "free", "responds", "waited"),
     [(True, 0, False, False), (True, 0, True, True), (True, 1 << 30, False, True), (False, 0, False, True)],
 )
@@ -423,6 +430,7 @@ def test_a_process_that_comes_back_is_waited_for() -> None:
 @pytest.mark.parametrize(("host", "dials"), [("n1", ()), ("n2", ("n1",))])
 def test_a_lost_host_is_not_waited_for(host: str, dials: tuple[str, ...]) -> None:
     lost = replace(state_with_down(), hosts={}, unreachable={"n1": "the link broke"})
+    # n1 is lost once in observation 5, which ends nothing, and for good after 2 to 3 s.
     harness = ExecutorHarness(state=lambda number: lost if number > 20 or number == 5 else state_with_down())
     with pytest.raises(Unreachable) as caught:
         harness.run(Stage("start", (FunctionStep(host, "s"),), until=CLOSED, deadline=300, dials=dials))

@@ -10,7 +10,7 @@ from tests.unit.plan.clusters import Voter, cluster_state
 
 
 def state_with_cuts(size, *apart, down=(), one_sided=()):
-    """Return a state in which the pairs in `apart` have no link. Of a pair in `halves`, only the first reports that."""
+    """Return a state in which the pairs in `apart` have no link. Of a pair in `one_sided`, only the first says so."""
     state = cluster_state([Voter(alive=number not in down) for number in range(1, size + 1)])
     cut = {*apart, *((two, one) for one, two in apart), *one_sided}
     hosts = {}
@@ -44,7 +44,7 @@ def test_quorum_with_two_silent_members_tolerates_no_failure():
         (state_with_cuts(5, (4, 5), down=(1,)), 1, "n4 and n5"),
         (state_with_cuts(5, (4, 5), down=(1, 2)), 0, "n4 and n5"),
         (cluster_state([Voter()] * 3), 1, ""),
-        (cluster_state([Voter(), Voter(alive=False), Voter(alive=False)]), -1, ""),
+        (cluster_state([Voter(), Voter(alive=False), Voter(alive=False)]), -1, ""),  # -1: writes have stopped
     ],
 )
 def test_broken_links_lower_the_failure_tolerance(state, tolerance, expected):
@@ -52,6 +52,7 @@ def test_broken_links_lower_the_failure_tolerance(state, tolerance, expected):
     line = fault_tolerance.describe(state)
     assert bool(line) == bool(fault_tolerance.broken_links(state))
     assert expected in line
+    # `state.tolerates` ignores the links. The line names both numbers only if they differ.
     assert (f"failure tolerance is {tolerance} instead of {state.tolerates}" in line) == (
         tolerance != state.tolerates
     )

@@ -1,5 +1,6 @@
-"""Journals without kinds and codes are read, and `audit` shows those with them in the same shape.
+"""Old journals stay readable, and the JSON of `audit` has one shape for old and new journals.
 
+Entries got the fields `kind` and `code` later, so `audit` leaves both out.
 `format1.jsonl` is the removal of n1 from three members, written by the planner and the journal of commit 09ad2a7.
 """
 

@@ -132,6 +132,7 @@ def test_announcements_are_flushed(tmp_path: Path, monkeypatch: pytest.MonkeyPat
     announced = path.stat().st_size
     journal(StepDone("n1", "a", 1.0))
     journal.end(0)
+    # The file's size at each sync: none follows the StepDone.
     assert synced == [announced, path.stat().st_size]
 
 
@@ -167,7 +168,7 @@ def test_a_plan_is_recorded_once_although_its_notes_and_gates_change(tmp_path):
 def test_a_killed_process_leaves_a_readable_journal(tmp_path: Path) -> None:
     path = tmp_path / "j.jsonl"
     process = finish(start_script(KILLED, str(path)))
-    assert process.returncode == -9, process.stderr
+    assert process.returncode == -9, process.stderr  # SIGKILL
     recorded = entries(path)
     assert [entry["event"] for entry in recorded] == ["start", "plan", "stage", "step", "done", "step"]
     assert recorded[-1]["step"] == "fatal"
@@ -227,7 +228,7 @@ def test_threads_write_whole_lines(tmp_path: Path) -> None:
     )
     fleet = Fleet({f"n{host}": NamedHost(f"n{host}") for host in range(6)})  # type: ignore[misc]
     Executor(fleet, lambda dials: ClusterState({}), journal).run_stages(Plan("p", (Stage("s", steps),)))
-    assert sum(entry["event"] == "done" for entry in entries(path)) == 90
+    assert sum(entry["event"] == "done" for entry in entries(path)) == 90  # 15 steps on each of 6 hosts
 
 
 def test_unwritable_journal_is_a_usage_error_at_the_start(tmp_path: Path) -> None:

@@ -69,8 +69,8 @@ def test_journal_readers_survive_any_damaged_entry() -> None:
         assert (measurements[0], measurements[-1]) == (measurement, measurement)
         assert len(marks) == 2 + (read == ["revision"] and '"c1"' in line), line[:200]
         assert (marks[0], marks[-1]) == (mark, mark)
-        assert names == ()
-        assert checksums - {"x"} == {"0a"}
+        assert names == ()  # only a run of the task `backup` adds a name
+        assert checksums - {"x"} == {"0a"}  # "x" from WRONG_VALUES has the type of a checksum
 
 
 @pytest.mark.parametrize("line", ["[1, 2]", '"x"', '{"run": "a", "event": 5}', "no json", '{"run": 1}'])
@@ -82,11 +82,12 @@ def test_damage_is_named_once_a_run(tmp_path: Path, line: str) -> None:
     )
     beside(path).write_text(f"{json.dumps(SOUND[0])}\n{line}\n\n{line}\n" + '{"run": "a", "at": "20')
     assert list(session.past_entries()) == [SOUND[0]]
+    # Neither the empty line nor the unfinished last one counts as damage.
     assert messages == [f"skipped a damaged line of the journal: {line!r}, and 1 more"]
 
 
 def test_a_journal_that_cannot_be_read_ends_no_task(tmp_path: Path) -> None:
-    """For example, it belongs to root after a run with sudo. A read-only task only warns."""
+    """For example, the journal belongs to root after a run with sudo. A read-only task only warns."""
     messages: list[str] = []
     path = tmp_path / "inventory.yaml"
     beside(path).mkdir()

@@ -27,15 +27,15 @@ def with_host(state: ClusterState, name: str, **facts: object) -> ClusterState:
 
 @pytest.mark.parametrize("name", ["n1", "n2", "n3"])
 def test_plan_made_right_after_a_boot_proceeds_once_the_host_has_settled(name: str) -> None:
-    young = with_host(THREE, name, booted=3.0)
+    young = with_host(THREE, name, booted=3.0)  # seconds since its boot
     gate = planned_permit(RESTART, state=young)
-    assert gate.accepted == {Risk.SPARE}
-    assert (gate(young) is None) == (name == "n2")
+    assert gate.accepted == {Risk.SPARE}  # the routine risk of any restart among three members
+    assert (gate(young) is None) == (name == "n2")  # n2 restarts, so only the others must have settled
     assert gate(THREE) is None
 
 
 def test_pending_shutdown_or_package_update_is_not_an_accepted_risk() -> None:
-    for fact in ("halting", "packaging"):
+    for fact in ("halting", "packaging"):  # a shutdown is pending; a package manager has its lock
         gone = with_host(THREE, "n1", **{fact: "something"})
         assert planned_permit(RESTART, state=gone).accepted == frozenset()
         assert planned_permit(RESTART, state=THREE)(gone)

@@ -1,4 +1,7 @@
-"""The gate on every state of one to five members. `tests/matrix/gate` has more states, and mutation tests."""
+"""The gate on every state of one to five members. `tests/matrix/gate` has more states, and mutation tests.
+
+`UNCHANGED` is the real gate, without any of the faults that `mutants.py` plants.
+"""
 
 from __future__ import annotations
 

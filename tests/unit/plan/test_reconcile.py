@@ -59,6 +59,7 @@ def test_kept_directory_is_created_but_its_rights_are_left_alone() -> None:
     assert step.dirs == (log,)
     existing = {log.path: PathState("directory", 0o2755, "etcd", "adm")}
     assert files(desired, replace(state, paths={**state.paths, **existing})) == []
+    # `stat` prints UNKNOWN for a deleted owner. A new user could get that ID, so these rights are not kept.
     existing = {log.path: PathState("directory", 0o750, "UNKNOWN", "UNKNOWN")}
     (step,) = files(desired, replace(state, paths={**state.paths, **existing}))
     assert isinstance(step, WriteFiles)
@@ -66,6 +67,7 @@ def test_kept_directory_is_created_but_its_rights_are_left_alone() -> None:
 
 
 @pytest.mark.parametrize(
+    # `names` are the entries of others in the directory. The group UNKNOWN was deleted.
     ("names", "owner", "group", "is_left_alone"),
     [
         (("ssl",), "root", "root", True),
@@ -126,6 +128,7 @@ def test_other_rights_write_that_file_only(file: FileSpec, aspect: str) -> None:
     step = only_write_step(host_with(file.path, **{aspect: WRONG_RIGHTS[aspect]}))
     assert step.files == (file,)
     if not file.secret:
+        # For example: `/etc/etcd/etcdctl.env: 0600 root:etcd → 0640 root:etcd`.
         assert step.diff == (
             f"{file.path}: "
             + {"mode": "0600 root", "owner": f"{file.mode:04o} joe", "group": f"{file.mode:04o} root"}[aspect]

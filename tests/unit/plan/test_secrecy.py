@@ -47,6 +47,7 @@ def assert_hidden(secret: bytes, *texts: str) -> None:
     """Assert that no text contains the secret, or its first half, in any encoding."""
     for text in texts:
         for spelling in spellings(secret) | spellings(secret[: max(8, len(secret) // 2)]):
+            # A spelling that is short, or only punctuation, could be in the text by chance.
             assert len(spelling) < 6 or not spelling.strip(" \0.-_/") or spelling not in text
 
 
@@ -139,6 +140,7 @@ def test_failed_run_leaks_no_key_to_events_journal_or_errors(journal_folder: Pat
     with pytest.raises(CommandFailed) as caught:
         Executor(Fleet({"n1": host}), lambda dials: ClusterState({}), tell).run_stages(plan)  # type: ignore[dict-item]
     journal.end(1, str(caught.value))
+    # The key was really sent, so it could have leaked.
     assert any(secret in data for data in host.inputs if isinstance(data, bytes))
     both = gather({"n1": caught.value, "n2": caught.value}, "write")
     shown = [str(caught.value), repr(caught.value), str(both), repr(both)]

@@ -18,11 +18,13 @@ HEALTHY = cluster_state([Voter()] * 3)
 
 
 def turn(node, *before):
+    """Return the stage that restarts one member, after the steps in `before`."""
     gate = permit(Intent(Act.RESTART, node), accepted=ROUTINE)
     return Stage(f"Restart {node}", (*before, FunctionStep(node, "restart")), gate=gate, until=OPEN)
 
 
 def slow_harness(members=lambda state: state):
+    """Return a harness in which reading the hosts takes 20 s. `members` is the quick way to ask only the members."""
     return ExecutorHarness(takes=20.0, members=members)
 
 
@@ -68,6 +70,7 @@ def test_a_confirmed_outage_needs_no_quick_answers():
 
 @pytest.mark.parametrize(("asked_at", "later"), [(99.0, 0), (120.0, 20)])
 def test_the_deadline_of_a_step_counts_from_the_last_question(asked_at, later):
+    # The host was read at 100, when its uptime was 500. The members were asked at `asked_at`. A deadline is an uptime.
     state = replace(with_hosts(HEALTHY, "n1", up=500.0, read_at=100.0), taken_at=asked_at)
     assert with_start_deadline(NamedHost("n1"), state).terms == StartBy(500 + later + START_WITHIN)
 

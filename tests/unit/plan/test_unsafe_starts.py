@@ -21,7 +21,7 @@ from tests.simulation.fake_hosts import cluster_spec
 from tests.unit.plan.executor_harness import OPEN, ExecutorHarness, FunctionStep
 
 RUNNER = Container("docker", "etcd")
-STOPPED = HostState("n1", data=Data.MEMBER, log_id="5-100")
+STOPPED = HostState("n1", data=Data.MEMBER, log_id="5-100")  # a log that begins anew gets another ID
 ERASING = replace(STOPPED, installed=UnitConfig("/d", "", "", "", "", runner=RUNNER, start_erases=True))
 ATTACHED = replace(cluster_spec(1), managed=False)
 

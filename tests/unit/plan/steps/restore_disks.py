@@ -53,7 +53,7 @@ class Disks:
     """One host: its data directory, perhaps one for the log, its configuration, and the programs that scripts find."""
 
     place: Path
-    apart: bool
+    apart: bool  # whether the write-ahead log has a directory of its own
 
     def __post_init__(self) -> None:
         self.data, self.log, self.config = (self.place / name for name in ("data", "log", "config"))
@@ -149,7 +149,7 @@ class Disks:
         PutBack("n1", self.places(stamp)).run(self.host, ignore_progress)
 
     def kill_at(self, at: int, when: str, run: Callable[[], None], program: str = "mv") -> bool:
-        """Call `run`, and kill its script before or after call number `at` of a program. Return whether it got that far."""
+        """Call `run`, and kill its script before or after call number `at` of a program. Return whether it was killed."""
         calls = self.place / "calls"
         real = shutil.which(program)
         calls.write_text("")
@@ -170,4 +170,5 @@ class Disks:
 MakeDisks = Callable[[], Disks]
 
 
+# A part of `member_files` after a restore.
 RESTORED = {"data/member/snap/db": "the backup", "config/member": "member of the backup"}

@@ -14,7 +14,10 @@ def ignore_progress(done: int, total: int) -> None:
 
 
 def stub_host(folder: Path, **programs: str) -> Host:
-    """Return this machine, with /opt, /var and /etc below `folder`. `programs` are stubs that log their calls."""
+    """Return this machine, with /opt, /var and /etc below `folder`.
+
+    `programs` maps the name of each stub to its shell code. The stubs log their calls.
+    """
     stubs = folder / "stubs"
     stubs.mkdir(exist_ok=True)
     for name, body in programs.items():

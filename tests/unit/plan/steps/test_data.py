@@ -86,6 +86,7 @@ def test_remove_leaves_certificates_of_others(tmp_path: Path, linked: bool) -> N
     (pki / "0123456789abcdef").mkdir(parents=True)
     if linked:
         (pki / "current").symlink_to("0123456789abcdef")
+    # Our folders are named with 16 hexadecimal digits, and `g` is not one.
     for name in ("ca.pem", "0123456789abcdeg"):
         (pki / name).touch()
     step = Remove("n1", "remove", (), ("/etc/etcd/pki", "/etc/etcd"), certificates="/etc/etcd/pki")

@@ -92,7 +92,7 @@ def test_a_host_downloads_with_a_login_that_is_in_no_command_line(tmp_path, mirr
     assert install_release(tmp_path, host, with_login(mirrors[0])) == []
     assert mirrors[0].asked == [NAME]
     assert not list((tmp_path / "cache").rglob("*.gz"))
-    assert host.asked[0].secret
+    assert host.asked[0].secret  # so it would be refused where sudo records its input
     assert "ops" not in (tmp_path / "lines").read_text() + repr(host.asked[0].args[1:]).replace(
         str(tmp_path), ""
     )
@@ -157,6 +157,7 @@ def test_a_dry_run_does_not_ask_a_mirror_that_only_hosts_may_reach(tmp_path, mir
     assert mirrors[0].asked == []
 
 
+# `speed` is in bytes a second. `named_after` lists the seconds at which the inventory key `release.fetch` is advised.
 @pytest.mark.parametrize(("speed", "named_after"), [(0.8e6, [3]), (0.05e6, [3]), (1.3e6, []), (50e6, [])])
 def test_an_upload_of_more_than_20_seconds_names_the_key_once(monkeypatch, speed, named_after) -> None:
     """The archive has 23 MB. SSH accepts the first 2 MiB at once, however slow the line is."""
@@ -167,7 +168,7 @@ def test_an_upload_of_more_than_20_seconds_names_the_key_once(monkeypatch, speed
     report = install._with_slow_upload_advice(
         lambda done, total, remark="": remark and remarks.append((now[0], remark))
     )
-    for now[0] in count():
+    for now[0] in count():  # each round advances the clock by a second
         report(done := min(total, int(install.WINDOW + now[0] * speed)), total)
         if done == total:
             break

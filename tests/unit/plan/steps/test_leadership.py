@@ -58,7 +58,7 @@ def test_move_leader_before_a_stop_is_skipped_on_a_leaderless_member(tmp_path: P
     step = MoveLeader("n1", "n2", 0xA2, ("etcdctl",))
     message = step.run(stub_host(tmp_path, etcdctl=STATUS % LEADERLESS, sleep=""), ignore_progress)
     slept = [float(call.removeprefix("sleep ")) for call in calls(tmp_path) if call.startswith("sleep ")]
-    assert sum(slept) > MAX_ANSWER_AGE
+    assert sum(slept) > MAX_ANSWER_AGE  # so the gate is asked again before the stop
     assert "the member has no leader" in (message or "")
     assert not [call for call in calls(tmp_path) if "move-leader" in call]
 
@@ -73,7 +73,7 @@ def test_move_leader_fails_if_the_status_request_fails(tmp_path: Path) -> None:
 
 def test_move_leader_is_skipped_if_etcd_has_exited(tmp_path: Path) -> None:
     """A member whose data was removed exits by itself, sometimes between the plan and its first step."""
-    ended = stub_host(tmp_path, etcdctl="exit 1", systemctl="exit 3")
+    ended = stub_host(tmp_path, etcdctl="exit 1", systemctl="exit 3")  # 3: the unit is not active
     assert MoveLeader("n1", "n2", 0xA2, ("etcdctl",)).run(ended, ignore_progress) is None
 
 
@@ -99,6 +99,7 @@ def test_a_hand_over_that_etcd_refuses_fails_the_step(tmp_path: Path) -> None:
     with pytest.raises(CommandFailed, match="exit 69: Error: context deadline exceeded") as caught:
         run_refused_transfer(tmp_path, "context deadline exceeded")
     assert "n1 is still the leader, and its etcd is unchanged" in caught.value.hint
+    # The transfer is tried twice.
     assert [call for call in calls(tmp_path) if "move-leader" in call] == ["etcdctl move-leader a2"] * 2
 
 

@@ -41,7 +41,7 @@ def test_stop_calls_systemctl_stop_and_waits(tmp_path: Path) -> None:
 @pytest.mark.parametrize("ends", [True, False])
 @runs("systemd/kill")
 def test_stop_kills_a_slow_member_whose_data_will_be_replaced(tmp_path: Path, ends: bool) -> None:
-    """etcd would wait seven seconds for watching clients. It gets one, and is then killed without a failed unit."""
+    """etcd would wait seven seconds for watching clients. It gets one second, and is then killed without a failed unit."""
     state = '[ "$1" != show ] || echo ' + ("inactive" if ends else "deactivating")
     StopEtcd("n1", replaced=True).run(stub_host(tmp_path, systemctl=state, sleep=""), ignore_progress)
     actions = [call for call in calls(tmp_path) if "show" not in call and "sleep" not in call]
@@ -114,6 +114,7 @@ def test_load_unit_reloads_systemd_exactly_once(tmp_path: Path, state: str, then
 
 def test_failed_unit_install_has_a_hint_that_fits_the_cause() -> None:
     unit = FileSpec("/etc/systemd/system/etcd.service", b"")
+    # Our scripts exit with 28 (ENOSPC) on a full disk.
     for status, hint in ((units.BAD_UNIT, "fix it under `service`"), (28, "free some space")):
         failing_host = CannedHost("n1", {"write": command_result(stderr="what was seen", exit=status)})
         with pytest.raises(CommandFailed, match="what was seen") as caught:
@@ -128,7 +129,7 @@ def test_forget_unit_disables_and_removes_the_unit_but_keeps_drop_ins(tmp_path: 
     dropin.parent.mkdir(parents=True)
     dropin.touch()
     unit.touch()
-    machine = stub_host(tmp_path, systemctl='[ "$1" != reset-failed ]')
+    machine = stub_host(tmp_path, systemctl='[ "$1" != reset-failed ]')  # `reset-failed` fails
     ForgetUnit("n1").run(machine, ignore_progress)
     assert not unit.exists()
     assert dropin.exists()

@@ -73,6 +73,7 @@ def test_move_aside_works_in_a_mount_point_with_root_owned_leftovers(data: Path)
     (data / "etcdctl-remote.identity").symlink_to(data.parent / "secret")
     (data / "link").symlink_to(data.parent / "theirs")
     host = host_with_mount_points(data.parent)
+    # The first release moved data as root, and left a folder that belongs to root.
     words = (str(data), "", f"{data}/moved-aside.1", "")
     path = f"{data.parent}/bin:{LocalHost.path}"
     subprocess.run(["sh", "-c", MOVE_ASIDE, "sh", *words], check=True, env={"PATH": path})
@@ -119,6 +120,7 @@ def test_leftover_copies_are_removed_even_with_a_newline_in_the_name(data: Path)
         (snap / name).write_text("x")
         os.utime(snap / name, (time.time() - 60,) * 2)
     chown_to_etcd(data)
+    # `left` is in bytes: one for each file.
     assert database_copies.find_copies(host, str(data)).left == 2  # type: ignore[arg-type]
     RemoveCopies("n1", str(data), 2).run(host, ignore_progress)  # type: ignore[arg-type]
     assert list(snap.iterdir()) == []
@@ -160,6 +162,7 @@ def test_disk_latency_probe_runs_as_the_directorys_owner(data: Path, monkeypatch
     host = host_with_mount_points(data.parent)
     (data.parent / "bin/dd").write_text("#!/bin/sh\nid -u\n")
     (data.parent / "bin/dd").chmod(0o755)
+    # This `stat` prints the path as its device number, so each directory seems to be a file system of its own.
     (data.parent / "bin/stat").write_text(
         '#!/bin/sh\n[ "$1 $2" != "-c %d" ] || { for last; do :; done; echo "$last"; exit; }\nexec /usr/bin/stat "$@"\n'
     )
@@ -183,7 +186,7 @@ def test_root_owned_link_to_the_data_directory_is_followed_and_kept(data: Path) 
 
 
 def test_root_owned_link_to_another_users_link_is_not_followed(data: Path) -> None:
-    """That user has replaced the link's target. Root's directory must not be chowned, emptied or moved."""
+    """The other user has replaced the target of root's link. Root's directory must not be chowned, emptied or moved."""
     host: Any = LocalHost("n1")
     link = data.parent / "link"
     (data / "etcd").symlink_to(data.parent / "theirs")

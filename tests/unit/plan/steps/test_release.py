@@ -34,7 +34,7 @@ from tests.unit.plan.steps.stub_hosts import ignore_progress
 pytestmark = runs()
 
 BODY = bytes(range(256)) * 4
-SOUND = BODY + hashlib.sha256(BODY).digest()
+SOUND = BODY + hashlib.sha256(BODY).digest()  # a snapshot ends with the SHA-256 of its content
 
 
 @dataclass
@@ -111,7 +111,7 @@ def test_endless_snapshot_download_stops_at_a_size_limit(
         Failed, match=r"^n1: save .*: the download exceeded its limit of 25 MiB; nothing was stopped"
     ):
         step.run(host, ignore_progress)
-    assert host.sent == 25 << 20
+    assert host.sent == 25 << 20  # twice the database's size, plus GROWTH
     assert not list(tmp_path.glob("a.db*"))
     monkeypatch.setattr(shutil, "disk_usage", lambda place: SimpleNamespace(free=20 << 20))
     for db_size in (None, 1 << 40):
@@ -121,7 +121,7 @@ def test_endless_snapshot_download_stops_at_a_size_limit(
                 host, Command("", about="take"), tmp_path / f"{db_size}.db", lambda size: None, db_size
             )
         assert f"free some space in {tmp_path}" in caught.value.hint
-        assert host.sent == 19 << 20
+        assert host.sent == 19 << 20  # 5 % of the free space stays free
 
 
 def test_failed_snapshot_reports_etcds_error(tmp_path: Path) -> None:
@@ -133,7 +133,7 @@ def test_failed_snapshot_reports_etcds_error(tmp_path: Path) -> None:
 
 @runs("releases/save_checked")
 def test_snapshot_fails_if_the_host_lacks_disk_space(tmp_path: Path) -> None:
-    """The member's own data may be on that file system. With enough space, the snapshot succeeds."""
+    """The member's own data may be on the file system that holds the snapshot. With enough space, the snapshot succeeds."""
     etcdctl = tmp_path / "etcdctl"
     pages = tmp_path / "sound"
     pages.write_bytes(SOUND)
@@ -203,6 +203,7 @@ def test_a_snapshot_is_on_the_disk_before_an_older_one_is_deleted(tmp_path, monk
 
     monkeypatch.setattr(durable, "sync", sync)
     save(StreamingHost([SOUND]), new, keep=1)
+    # First the new file is synced before it has its name, then the folder. The old snapshot exists both times.
     assert synced == [(new.stat().st_ino, True, False), (tmp_path.stat().st_ino, True, True)]
     assert not old.exists()
 
@@ -270,13 +271,14 @@ def test_a_downgrade_is_enabled_once(tmp_path: Path, status: str, calls: list[st
 @runs("releases/cancel_downgrade")
 def test_a_downgrade_is_cancelled_if_there_is_one(tmp_path: Path, status: str, count: int) -> None:
     CancelDowngrade("n1", fake_etcdctl(tmp_path, status)).run(LocalHost("n1"), ignore_progress)  # type: ignore[arg-type]
-    assert len(logged_calls(tmp_path)) == count
+    assert len(logged_calls(tmp_path)) == count  # the status, and perhaps the cancellation
 
 
 @runs("releases/await_snapshot")
 def test_a_snapshot_beyond_an_index_is_awaited(tmp_path: Path) -> None:
     place = tmp_path / "member" / "snap"
     place.mkdir(parents=True)
+    # A name is TERM-INDEX.snap, in hexadecimal.
     (place / "0000000000000009-00000000000000fe.snap").touch()
     beyond = place / "0000000000000009-00000000000000ff.snap"
     later = Timer(0.3, beyond.touch)

@@ -51,7 +51,11 @@ def test_undo_after_a_restore_brings_back_the_original_files(make_disks: MakeDis
 def interrupted_hosts(
     make_disks: MakeDisks, live: bool, run: Callable[[Disks], None], *, restored: bool = False
 ) -> Iterator[tuple[Disks, dict[str, str]]]:
-    """Yield hosts on which a run was killed before or after each step, with their data from before the restore."""
+    """Yield hosts on which a run was killed before or after each step, with their data from before the restore.
+
+    With `live`, the host has a member. With `restored`, a whole restore comes before `run`; otherwise only its preparation.
+    After each yield, assert that the caller has brought the old data back, and that no write was deleted.
+    """
     for when, program in KILL_POINTS:
         for at in count(1):
             disks = make_disks()
@@ -60,7 +64,7 @@ def interrupted_hosts(
             before = disks.member_files()
             disks.restore() if restored else disks.prepare()
             if not disks.kill_at(at, when, lambda: run(disks), program):  # noqa: B023 (called at once)
-                assert at > 1
+                assert at > 1  # at least one run was killed
                 break
             if live:
                 assert (disks.config / "member").exists(), "without its mark it would start without its data"
@@ -114,7 +118,7 @@ def test_restore_and_undo_work_if_the_data_or_wal_disk_was_lost(make_disks: Make
     disks = make_disks()
     disks.create_member("before")
     shutil.rmtree(disks.place / lost)
-    disks.written &= disks.texts()
+    disks.written &= disks.texts()  # forget the writes that were on the lost disk
     before = disks.member_files()
     disks.restore()
     disks.restore(f"{LATER_STAMP}-unused")
@@ -189,7 +193,7 @@ def test_timeouts_allow_a_large_snapshot_over_a_slow_link(tmp_path: Path) -> Non
     PrepareData("n1", snapshot, ETCD, "/data", "", ("etcdutl",)).run(host, ignore_progress)
     send_for_drill(host, snapshot)
     restore, drill = (command.timeout for command in host.asked if command.about != compression.PROBE_ABOUT)
-    assert min(restore, drill) > 3 * (8 << 33) / 10e6
+    assert min(restore, drill) > 3 * (8 << 33) / 10e6  # 8 << 33 is 8 GiB in bits
 
 
 def send_for_drill(host: Any, snapshot: Path) -> None:

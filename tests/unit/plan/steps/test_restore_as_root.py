@@ -16,7 +16,7 @@ pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="has files of two user
 
 
 def test_root_owned_data_can_be_swapped_and_put_back(make_disks: MakeDisks) -> None:
-    """etcd was once started by hand as root. The swap must not fail on that once all members are stopped."""
+    """etcd was once started by hand as root. The swap must not fail on root's files: by then all members are stopped."""
     disks = make_disks()
     disks.create_member("before")
     before = disks.member_files()
@@ -65,12 +65,13 @@ def released_swap_arguments(disks: Disks) -> tuple[str, ...]:
 
 @runs("restore/put_back", "restore/put_back_out.owner", "restore/put_back_in.owner")
 def test_restore_made_by_the_first_release_can_be_undone(make_disks: MakeDisks) -> None:
-    """That release kept the old data in directories and files that belong to root."""
+    """The first release kept the old data in directories and files that belong to root."""
     disks = make_disks()
     disks.create_member("before")
     before = disks.member_files()
     log = str(disks.log) if disks.apart else ""
     words = (str(disks.place / "bin/etcdutl"), "snapshot", "restore")
+    # The two numbers are the snapshot's size and the space that must stay free, in bytes.
     run_released_script(disks, PREPARE, ETCD, str(disks.data), log, "10", "10", *words, backup=b"the backup")
     run_released_script(disks, SWAP, *released_swap_arguments(disks))
     kept = disks.data / f"moved-aside.{FIRST_STAMP}"
@@ -87,6 +88,7 @@ def test_interrupted_restore_of_the_first_release_is_finished(make_disks: MakeDi
     before = disks.member_files()
     log = str(disks.log) if disks.apart else ""
     words = (str(disks.place / "bin/etcdutl"), "snapshot", "restore")
+    # The two numbers are the snapshot's size and the space that must stay free, in bytes.
     run_released_script(disks, PREPARE, ETCD, str(disks.data), log, "10", "10", *words, backup=b"the backup")
     swap = (SWAP, *released_swap_arguments(disks))
     assert disks.kill_at(at, "after", lambda: run_released_script(disks, *swap))

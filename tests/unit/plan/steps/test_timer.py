@@ -49,7 +49,7 @@ def test_take_backup_waits_and_reports_the_last_log_line(tmp_path: Any, result: 
     else:
         with pytest.raises(CommandFailed, match="so it is"):
             step.run(host, lambda done, total: None)
-    assert (tmp_path / "calls").read_text().count("\n") == 3
+    assert (tmp_path / "calls").read_text().count("\n") == 3  # two polls see the job, and the third its end
 
 
 LOGGING_RM = """#!/bin/sh
@@ -62,7 +62,7 @@ exec /bin/rm "$@"
 @pytest.mark.skipif(os.geteuid() != 0 or not shutil.which("setpriv"), reason="needs root to become nobody")
 @runs("backups/unschedule")
 def test_removal_keeps_backups_and_deletes_leftovers_as_their_owner(tmp_path: Path) -> None:
-    for place in (tmp_path, *tmp_path.parents):
+    for place in (tmp_path, *tmp_path.parents):  # the user nobody (65534) must be able to reach the folder
         if not place.stat().st_mode & 0o001:
             place.chmod(0o755)
     folder = tmp_path / "backups"

@@ -1,4 +1,7 @@
-"""How a failed trial start is reported."""
+"""How a failed trial start is reported.
+
+With the exit codes CLIENTS, MEMBERS and OTHERS, etcd runs, but the handshake with clients, new or running members fails.
+"""
 
 from __future__ import annotations
 

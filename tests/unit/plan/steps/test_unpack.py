@@ -59,12 +59,12 @@ def test_install_is_refused_if_only_reserved_disk_space_is_left(tmp_path: Path) 
     full = stub_host(tmp_path, df="printf '%s\\n' '" + "' '".join(output) + "'")
     with pytest.raises(CommandFailed, match=r"/ has 65000 KiB free, 655\d+ KiB are needed") as caught:
         step.run(full, ignore_progress)
-    assert caught.value.exit_status == 28
+    assert caught.value.exit_status == 28  # ENOSPC
     assert list((tmp_path / "opt/etcd").iterdir()) == []
 
 
 def test_incomplete_release_directory_is_moved_aside(tmp_path: Path) -> None:
-    """It is not deleted, because a process may be running from it."""
+    """The directory is not deleted, because a process may be running from it."""
     step = make_archive(tmp_path / "etcd-v3.6.14-linux-amd64.tar.gz")
     half = tmp_path / "opt/etcd/v3.6.14"
     half.mkdir(parents=True)
@@ -133,4 +133,4 @@ def test_tar_error_is_passed_on_if_the_disk_is_not_full(tmp_path: Path) -> None:
     step = make_archive(tmp_path / "etcd-v3.6.14-linux-amd64.tar.gz")
     with pytest.raises(CommandFailed, match="Input/output error") as caught:
         step.run(stub_host(tmp_path, tar="echo tar: Input/output error >&2; exit 2"), ignore_progress)
-    assert caught.value.exit_status == 1
+    assert caught.value.exit_status == 1  # and not 28, which means a full disk

@@ -60,6 +60,7 @@ def test_defrag_denied_by_auth_names_the_missing_root_role(etcdctl: Program, tmp
     log = f"""echo '{{"level":"warn","error":"{denial}"}}' >&2"""
     program = etcdctl(f"{log}; echo 'Failed to defragment etcd member[x] ({denial})' >&2; exit 1")
     with pytest.raises(CommandFailed, match="permission denied") as caught:
+        # The numbers are the database's size and its used bytes, and the seconds for which the member may stall.
         run(Defragment("n1", program, str(make_data_dir(tmp_path)), 100, 100, 1.0))
     assert "level" not in caught.value.message
     assert "grant-role etcdctl-n1 root" in caught.value.hint
@@ -89,7 +90,7 @@ def test_only_old_and_unopened_database_copies_are_removed(tmp_path: Path) -> No
     open_ = make_copy(data_dir, "4444", 5000)
     with open_.open("rb"):
         copies = database_copies.find_copies(LOCAL_HOST, str(data_dir))
-        assert copies.left == 340
+        assert copies.left == 340  # the bytes of `old` and `older`
         assert copies.free > 0
         run(RemoveCopies("n1", str(data_dir), 340))
     assert not old.exists()
@@ -130,7 +131,9 @@ def test_a_directory_that_cannot_be_synced_fails_the_defragmentation(
 
 
 def test_defrag_needs_room_for_the_copy_and_one_wal_segment() -> None:
+    # 500 of the 900 bytes are in use, and only those are copied. LOG is the size of a WAL segment.
     step = Defragment("n1", (), "/data", 900, 500, 1.0)
+    # Free bytes, and those of leftover copies.
     step.refuse_full(database_copies.DatabaseCopies(LOG + 100, 400))
     with pytest.raises(Refused):
         step.refuse_full(database_copies.DatabaseCopies(LOG + 99, 400))
@@ -156,6 +159,7 @@ def test_etcdctl_error_is_reported_without_its_json_log(etcdctl: Program) -> Non
 
 
 @pytest.mark.parametrize(
+    # `agreed`: the members were seen to hold the same data. Only then may a CORRUPT alarm be disarmed.
     ("raised", "agreed", "disarmed"),
     [
         ("memberID:7 alarm:NOSPACE ", False, True),
@@ -215,7 +219,7 @@ class Member:
 def test_corrupt_alarm_is_raised_for_a_member_by_its_id() -> None:
     member: Any = Member()
     run(RaiseCorruptAlarm("n1", "n3", 7, lambda: member))
-    body = {"action": 1, "memberID": "7", "alarm": 2}
+    body = {"action": 1, "memberID": "7", "alarm": 2}  # in etcd's API: ACTIVATE and CORRUPT
     assert (member.asked, member.closed) == ([("/v3/maintenance/alarm", body)], True)
     silent: Any = Member("the JSON gateway is off there")
     with pytest.raises(Failed, match="the JSON gateway is off there") as caught:
