@@ -69,9 +69,10 @@ def test_progress_counts_each_host_once() -> None:
         yield progress[what].append
 
     hosts: Any = {name: RecordedHost(member_output(), name) for name in ("n1", "n2", "n3")}
-    hosts["n3"] = None
+    hosts["n3"] = None  # its inspection fails, so its unit is not verified
     scope = checks.Scope(network=False, units=("n1", "n2", "n3"), part=part)
     checks.run(cluster(3), certificates(), Fleet(hosts), scope)
+    # Each list has the total, and then a 1 for each finished host.
     assert progress == {"inspect the hosts": [3, 1, 1, 1], "verify the systemd unit": [2, 1, 1]}
 
 

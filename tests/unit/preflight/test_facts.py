@@ -44,7 +44,7 @@ def test_facts_of_a_running_member_are_parsed() -> None:
     assert ("eth0", "10.226.82.11/24") in host_facts.addresses
     assert host_facts.names["localhost"] == ("::1", "127.0.0.1")
     assert host_facts.memory["MemTotal"] > host_facts.memory["MemAvailable"] > 1 << 30
-    assert host_facts.files == 20000
+    assert host_facts.files == 20000  # systemd's limit of open files
 
 
 def test_ports_of_the_managed_etcd_are_not_foreign() -> None:
@@ -98,7 +98,7 @@ def test_without_ip_the_kernels_own_tables_give_the_addresses() -> None:
     environment = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL": "C"}
     process = subprocess.run(bare, capture_output=True, check=True, env=environment)
     host_facts = facts.read(cluster(), "n1", process.stdout.decode())
-    assert ("-", "127.0.0.1") in host_facts.addresses
+    assert ("-", "127.0.0.1") in host_facts.addresses  # `-` is in the place of the interface's name
 
 
 def test_truncated_output_gives_unknown_facts() -> None:
@@ -163,6 +163,8 @@ def read_facts(folder: Path) -> facts.Facts:
 
 
 OURS = ("pki/current -> 0123456789abcdef", "pki/0123456789abcdef/ca.crt", "identity", "member -> identity")
+# The directory's entries (`a/` is a folder, `a -> b` a link), and then, by folder, the first four that are not ours.
+# In a directory that a deploy of ours has set up, other files are not reported.
 CONFIGS = [
     ((), ()),
     (("ssl/", "openssl.cnf"), (("", ("openssl.cnf", "ssl")),)),
@@ -203,7 +205,7 @@ def test_foreign_files_in_the_config_directory_are_detected(
 
 
 def test_every_program_that_scripts_run_is_checked_for() -> None:
-    """A minimal image without one of them must fail here, not in the middle of a deploy."""
+    """A minimal image that lacks one of these programs must fail in the preflight, not in the middle of a deploy."""
     checked = set(facts_command.NEEDED.split())
     names = {f"{path.parent.name}/{path.stem}" for path in scripts.FOLDER.glob("*/*.sh")}
     # These look for their programs themselves, and no change depends on them.
@@ -229,6 +231,7 @@ def test_ip_is_needed_where_an_interface_is_named() -> None:
 
 
 def needed_programs(spec: ClusterSpec) -> set[str]:
+    # One argument lists the needed programs, and base64 is the first of them.
     return {
         word for arg in facts_command.command(spec).args if arg.startswith("base64 ") for word in arg.split()
     }

@@ -52,4 +52,5 @@ def test_every_closed_directory_above_the_data_is_found(tmp_path: Path, user: st
     host: Any = LocalHost("n1")
 
     closed = {path.partition(f"{tmp_path}/")[2] for path in ask(spec, spec.nodes[0], host).closed} - {""}
+    # `closed` are the directories that etcd's user cannot enter. The user `not-yet` does not exist.
     assert closed == {"disk", "disk/a"} | (set() if user == "daemon" else {"disk/a/grouped"})

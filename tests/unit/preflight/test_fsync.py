@@ -16,7 +16,7 @@ DD_OUTPUT = "1+0 records in\n1+0 records out\n2300 bytes (2.3 kB, 2.2 KiB) copie
 
 def test_times_are_read_from_dd() -> None:
     text = "".join(DD_OUTPUT.format(seconds) for seconds in ("0.000331021", "0.0021", "9.9e-05"))
-    assert read(text) == pytest.approx((0.099, 0.331021, 2.1))
+    assert read(text) == pytest.approx((0.099, 0.331021, 2.1))  # in milliseconds, and sorted
 
 
 def test_percentile_uses_the_nearest_rank() -> None:
@@ -26,6 +26,7 @@ def test_percentile_uses_the_nearest_rank() -> None:
 
 @pytest.mark.parametrize(("slow", "result"), [(1.0, Grade.PASS), (11.0, Grade.WARN), (600.0, Grade.WARN)])
 def test_fsync_slower_than_ten_milliseconds_is_a_warning(slow: float, result: Grade) -> None:
+    # Of 100 writes, two are slow, so the 99th percentile is a slow one.
     finding = speed_finding("n1", "/var/lib/etcd", sorted([0.5] * 98 + [slow] * 2))
     assert finding.result is result
     assert f"{slow:.3g} ms" in finding.message

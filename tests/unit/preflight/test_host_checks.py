@@ -81,6 +81,7 @@ def test_etcd_package_gives_a_warning_unless_its_own_etcd_runs() -> None:
 
 
 def test_sudo_input_logging_fails_and_output_logging_warns() -> None:
+    # A line says what sudo records, whether it needs a password (`free` if not), and the login user.
     for output, result in (("input free ops", Grade.FAIL), ("output password ops", Grade.WARN)):
         finding = only_finding(replace(fresh_facts(), recorded=parse_recording([output])), "sudo log")
         assert finding.result is result
@@ -94,7 +95,7 @@ def test_new_port_of_a_running_member_is_reported_as_free() -> None:
 
 
 def test_member_without_local_certificates_fails_the_check() -> None:
-    generation = replace(certificates(), new_authorities=True)
+    generation = replace(certificates(), new_authorities=True)  # as if the store were lost
     hosts = {"n1": deployed_facts("n1"), "n2": fresh_facts("n2")}
     findings = host_checks.check_hosts(cluster(), generation, hosts)
     (lost,) = (finding for finding in findings if finding.check == "certificates")
@@ -108,10 +109,12 @@ def places_with(path: str, **changes: object) -> Mapping[str, FileSystem]:
     return {**places, path: replace(places[path], **changes)}  # type: ignore[arg-type]
 
 
+# 0A is LISTEN; 7 is the inode.
 FOREIGN = Socket(End(ip_address("::"), 2379), End(ip_address("::"), 0), "0A", 7)
 ON_ONE_ADDRESS = replace(FOREIGN, local=End(ip_address("10.0.0.9"), 2379))
 
 Change = Callable[[Facts], Facts]
+# The check, a change to the facts of a good host, the expected grade, and a part of the message.
 CASES: list[tuple[str, Change, Grade, str]] = [
     ("sudo", lambda f: replace(f, uid=1000), Grade.FAIL, "uid 1000"),
     ("architecture", lambda f: replace(f, machine="armv7l"), Grade.FAIL, "armv7l"),
@@ -309,6 +312,7 @@ CASES: list[tuple[str, Change, Grade, str]] = [
 ]
 
 
+# The check, and a problem on the host of a running member.
 RUNNING: list[tuple[str, Change]] = [
     ("disk", lambda f: replace(f, places=places_with("/var/lib/etcd", free=64 * MIB))),
     ("disk", lambda f: replace(f, installed=True, places=places_with("/opt/etcd", free=MIB))),
@@ -330,12 +334,13 @@ def test_existing_problems_of_a_running_member_do_not_block_deploy(check: str, c
 
 @pytest.mark.parametrize(("check", "change"), [each for each in RUNNING if each[0] in ("disk", "memory")])
 def test_existing_problems_of_a_stopped_member_do_not_block_deploy(check: str, change: Change) -> None:
-    """The conditions that it ran under before must not block its start, because the cluster may need it."""
+    """The member ran under these conditions before. They must not block its start, because the cluster may need it."""
     down = replace(deployed_facts(), unit=UnitState(), clock=NOW.timestamp(), asked_at=NOW.timestamp())
     assert Grade.FAIL not in {finding.result for finding in findings_by_check(change(down))[check]}
 
 
 @pytest.mark.parametrize(
+    # `data` is the content of the inventory's directory. `holds` is whether the unit's directory has a member's data.
     ("data", "holds", "result", "expected"),
     [
         (
@@ -385,6 +390,7 @@ def test_free_space_below_the_quota_is_a_warning() -> None:
     assert "2 GiB" in finding.message
 
 
+# In MiB: 1024 for the database, and 256 for the log.
 @pytest.mark.parametrize(("free", "fails"), [(1279, True), (1280, False)])
 def test_a_new_member_needs_room_for_the_database_and_its_log(free: int, fails: bool) -> None:
     facts = replace(fresh_facts(), places=places_with("/var/lib/etcd", free=free * MIB))

@@ -43,6 +43,7 @@ class ListeningHost:
 
 
 def open_ports(host: Any, facts: Facts, spec=None) -> tuple[dict[str, str], dict[str, str]]:
+    """Return what listens on each port (`plain` is our TCP listener), and why the other ports cannot be probed."""
     listeners = open_listeners(host, spec or cluster(), facts, Contexts({}, {}))
     return listeners.open, listeners.unprobed_reasons
 
@@ -86,6 +87,7 @@ def test_ports_are_opened_on_the_new_address_of_a_moving_member() -> None:
     moved = replace(cluster(), nodes=(replace(first, address="10.226.82.99"), *others))
     moving = replace(deployed_facts(), etcd_on_other_ports=True)
     assert open_ports(host, moving, moved)[0] == dict.fromkeys(PORTS, "plain")
+    # `former` is our running etcd, whose certificates do not have its new names yet.
     assert open_ports(host, moving)[0] == dict.fromkeys(PORTS, "former")
     _, why = open_ports(host, deployed_facts(), moved)
     assert "`readdress` moves it to the address in the inventory" in why["peer"]
@@ -107,4 +109,5 @@ def test_ports_are_opened_wherever_etcd_will_listen_for_other_hosts(listen, sock
     host = ListeningHost()
     open_ports(host, fresh_facts(), replace(cluster(), listen=ListenSpec(peer=listen)))
     (command,) = host.asked
+    # Each argument is `ADDRESS:PORT TARGET`. With the target `-`, connections are not passed on.
     assert command.args[1:] == ("10.226.82.11:2379 -", *(f"{socket} -" for socket in sockets))

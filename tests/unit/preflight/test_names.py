@@ -14,7 +14,7 @@ OWN = {f"n{n}.example": (f"10.226.82.1{n}",) for n in (1, 2, 3)}
 SPEC = replace(
     cluster(), nodes=tuple(replace(node, advertise=f"{node.name}.example") for node in cluster().nodes)
 )
-HOSTS_LINE = (2, "127.0.1.1\tN1.example n1 # made by the installer")
+HOSTS_LINE = (2, "127.0.1.1\tN1.example n1 # made by the installer")  # its number in /etc/hosts, and its text
 
 
 def check_names(
@@ -61,6 +61,7 @@ def test_a_hosts_own_name_at_127_0_1_1_is_a_warning_with_its_line() -> None:
     )
     assert finding.message.endswith("change the address to 10.226.82.11")
     template = "/etc/cloud/templates/hosts.debian.tmpl"
+    # The line number 0 stands for cloud-init's template.
     (finding,) = complaints({"n1": {"n1.example": ("127.0.1.1",)}}, lines=(HOSTS_LINE, (0, template)))
     assert f"also in {template}, from which cloud-init rewrites /etc/hosts at each boot" in finding.message
 

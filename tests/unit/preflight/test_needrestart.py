@@ -16,7 +16,7 @@ from .host_facts import cluster
 pytestmark = runs()
 
 DEBIAN = 'DPkg::Post-Invoke {"test -x /usr/lib/needrestart/apt-pinvoke && /usr/lib/needrestart/apt-pinvoke || true"; };'
-UBUNTU = DEBIAN.replace(" || true", " -m u || true")
+UBUNTU = DEBIAN.replace(" || true", " -m u || true")  # in Ubuntu's mode, the default is to restart
 AUTOMATIC = "$nrconf{restart} = 'a';"
 
 

@@ -44,7 +44,7 @@ def connection(source: str, target: str, kind: str) -> Connection:
 
 
 def test_probe_covers_every_pair_on_both_ports_and_each_node_itself() -> None:
-    assert len(ALL) == len(set(ALL)) == 15
+    assert len(ALL) == len(set(ALL)) == 15  # 6 ordered pairs on 2 ports, and each node's own client port
     assert {(conn.source, conn.kind) for conn in ALL if conn.source == conn.target} == {
         (n, "client") for n in FACTS
     }
@@ -68,10 +68,11 @@ def test_a_node_without_ssh_is_left_out() -> None:
 
 
 def test_large_cluster_probes_each_node_over_tls_from_two_peers() -> None:
+    # Up to nine nodes, each is probed by all 8 others on 2 ports, and by itself. With ten, 2 others do that.
     for count, by_tls in ((9, 9 * 8 * 2 + 9), (10, 10 * 2 * 2 + 10)):
         nodes = cluster(count).nodes
         todo = list(among(cluster(count), [node.name for node in nodes]))
-        near, far = split(todo, [node.name for node in nodes])
+        near, far = split(todo, [node.name for node in nodes])  # with TLS, and without
         assert len(near) == by_tls
         assert {*near, *far} == {*todo}
         assert len(near) + len(far) == len(todo) == count * (count - 1) * 2 + count
@@ -95,7 +96,7 @@ def addresses(conn: Connection) -> list[Address]:
 
 
 def socket_tables(seen_as: str) -> dict[str, tuple[Socket, ...]]:
-    """n1 and n3 have dialled n2's peer port; n2 sees n1 under the address given."""
+    """n1 and n3 have dialled n2's peer port; n2 sees n1 as `seen_as`. The state 01 is ESTABLISHED."""
     target = end("10.226.82.12", 2380)
     here = end("10.226.82.11", 5001)
     there = end("10.226.82.13", 5002)
@@ -182,6 +183,7 @@ def test_uncertain_source_address_only_warns() -> None:
 
 def test_port_that_cannot_be_probed_only_warns() -> None:
     trials = [
+        # `tcp`: TLS could not be tried. `waiting`: etcd holds the port, but does not answer yet.
         Trial(connection("n1", "n2", "peer"), "tcp"),
         Trial(connection("n3", "n2", "peer"), "unknown", "sshd forbids forwarding"),
         Trial(connection("n2", "n3", "client"), "waiting", "no answer"),
@@ -200,6 +202,7 @@ def test_tls_failure_names_source_target_and_address() -> None:
 
 
 def test_members_may_reject_only_the_placeholder_of_a_new_node():
+    # n1's peer certificate is a placeholder, so n2 may reject it. n1 → n3 fails because n1 rejects n3's certificate.
     planned = replace(certificates(), pending={("n1", Kind.PEER): None})
     trials = (
         Trial(connection("n1", "n2", "peer"), "certificate", "TLSV1_ALERT_UNKNOWN_CA"),
@@ -214,7 +217,7 @@ def test_bash_connect_result_overrides_the_ssh_error() -> None:
     """SSH says only that the connection failed. bash on the node gives the reason, or connects after all."""
     failed = Trial(ALL[0], "refused", "Connect failed")
     assert combine_results(failed, "No route to host") == Trial(ALL[0], "refused", "No route to host")
-    assert combine_results(failed, "").outcome == "lost"
+    assert combine_results(failed, "").outcome == "lost"  # bash timed out
     assert combine_results(failed, "open").outcome == "tcp"
     assert combine_results(failed, None) is failed
     assert combine_results(failed, "bash: not found") is failed

@@ -33,7 +33,7 @@ fi
 
 
 def run_script(folder: Path, **files: str) -> list[str]:
-    """Return what the script finds among these package files."""
+    """Return what the script finds among these package files. `server_postrm` names the file `server.postrm`."""
     others = {"cron.postinst": "systemctl restart cron\n", "etcd-client.list": "/usr/bin/etcdctl\n"}
     for name, text in (others | files).items():
         (folder / name.replace("_", ".")).write_text(text)

@@ -113,6 +113,7 @@ def test_lint_is_skipped_without_systemd() -> None:
 
 
 @pytest.mark.parametrize(
+    # What systemd-analyze prints, its exit code, and a part of our refusal; empty if the unit is accepted.
     ("output", "status", "refused"),
     [
         ("", 0, ""),

@@ -49,6 +49,7 @@ def test_arbitrary_fact_lines_do_not_crash_the_checks(text: str) -> None:
 
 
 @pytest.mark.long
+# The first 14 pieces are the line breaks, the space and the tab.
 @pytest.mark.parametrize(
     "text", [*untrusted_input.DEEP, *untrusted_input.PIECES[:14], "9" * 20], ids=lambda text: repr(text)[:8]
 )
