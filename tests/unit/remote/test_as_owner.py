@@ -67,6 +67,7 @@ def test_symlink_gives_no_access_to_files_of_root(data: Path) -> None:
 def test_lock_descriptor_is_not_inherited_by_the_owners_command(data: Path) -> None:
     busy = data.parent / "busy"
     script = f'{AS_OWNER}exec 9>>"$2"; as_owner "$1" ls /proc/self/fd; ls /proc/self/fd'
+    # Each listing begins with descriptor 0.
     owners_descriptors, roots_descriptors = run(script, data, busy).stdout.split("0\n")[1:]
     assert "9" not in owners_descriptors.split()
     assert "9" in roots_descriptors.split()
@@ -84,7 +85,7 @@ def test_terminated_command_waits_for_the_owners_cleanup(data: Path) -> None:
         with pytest.raises(subprocess.TimeoutExpired):
             process.wait(0.2)
         (data / "go").touch()
-        assert process.wait(PATIENCE) == 143
+        assert process.wait(PATIENCE) == 143  # 128 + SIGTERM
     assert not (data / "mine").exists()
 
 
@@ -95,18 +96,18 @@ def test_terminating_the_outer_shell_ends_the_command(data: Path) -> None:
         assert process.stdout
         assert process.stdout.readline()
         process.terminate()
-        assert process.wait(PATIENCE) == 143
+        assert process.wait(PATIENCE) == 143  # 128 + SIGTERM
 
 
 def test_command_runs_with_the_primary_group_of_the_owner(data: Path) -> None:
     os.chown(data, ETCD.pw_uid, 0)
     assert run(as_owner("id -g"), data).stdout == f"{ETCD.pw_gid}\n"
-    os.chown(data, 54321, 54322)
+    os.chown(data, 54321, 54322)  # without an account, the directory's group is used
     assert run(as_owner("id -u; id -g"), data).stdout == "54321\n54322\n"
 
 
 def test_root_directory_inside_a_user_directory_runs_as_that_user(data: Path) -> None:
-    """That user could replace the directory with a link to another one."""
+    """The user could replace root's directory with a link to another one."""
     (data / "root").mkdir()
     (data / "link").symlink_to(data.parent)
     for name in ("root", "link"):
@@ -190,6 +191,7 @@ def test_restore_in_an_empty_group_writable_directory_runs_as_the_named_user(dat
     share_with_group(data)
     (data / "member").rmdir()
     tool = ("sh", "-c", ": >/proc/self/fd/6/made")
+    # There is no directory for the log. The zeros are the snapshot's size and the bytes that must stay free.
     run(scripts.load("restore/prepare"), data, "", ETCD.pw_uid, 0, 0, *tool)
     assert (data / "made").stat().st_uid == ETCD.pw_uid
 
@@ -224,7 +226,7 @@ def test_a_copy_replaces_only_that_of_the_same_log_and_holds_only_what_the_owner
     (data / "wal").rename(data / "moved-aside.1")
     (data / "wal").mkdir()
     assert copy() == 0
-    (data / "secret").touch(mode=0o600)
+    (data / "secret").touch(mode=0o600)  # root's, so the owner cannot read it
     assert copy() == 1
     (second,) = {*copies.glob("*.tar"), *copies.glob("*.new")} - {first}
     with tarfile.open(first) as old, tarfile.open(second) as new:
@@ -233,6 +235,7 @@ def test_a_copy_replaces_only_that_of_the_same_log_and_holds_only_what_the_owner
 
 
 @runs("attach/copy_room", "attach/copy_room.owner")
+# `times` the size of the data must be free. Exit 28 means that there is no room.
 @pytest.mark.parametrize(("times", "code"), [(2, 0), (10**12, 28)])
 def test_a_copy_needs_room_before_its_directory_exists(data, times, code):
     (data / "db").write_bytes(b"x" * 8192)

@@ -60,6 +60,7 @@ def download_file(host, path: Path, size: int | None, monkeypatch) -> bytes:
     return b"".join(pieces)
 
 
+# The kind of data, the speed of the line, and whether the data is compressed.
 CASES = [("text", SLOW, True), ("text", FAST, False), ("random", SLOW, False)]
 
 
@@ -72,7 +73,7 @@ def test_upload_is_compressed_only_if_that_is_faster(tmp_path, kind, speed, comp
     assert compression.upload(host, Command("gzip -cdf"), tmp_path / "db", sent.append).stdout == DATA[kind]
     assert len(host.moved[0]) < SIZE / 3 if compressed else host.moved[0] == DATA[kind]
     assert sum(sent) == SIZE
-    assert len(host.asked) == (1 if kind == "random" else 2)
+    assert len(host.asked) == (1 if kind == "random" else 2)  # the line is timed only for data that shrinks
 
 
 @runs()
@@ -113,7 +114,7 @@ def test_the_line_is_timed_with_a_small_part_and_only_for_a_large_snapshot(tmp_p
         compression.download(host, Command("true"), size, len, len)
         timed = [command for command in host.asked if command.about == "time the line"]
         assert [(command.root, command.writes) for command in timed] == [(False, False)] * probes
-    assert timed[1].args == (str(SIZE // 64),)
+    assert timed[1].args == (str(SIZE // 64),)  # the sample is a 64th of the snapshot
 
 
 def test_a_host_that_answers_the_probe_without_end_is_stopped() -> None:

@@ -12,7 +12,7 @@ from etcdctl_remote.remote.exchange import hang_up
 
 
 def test_data_arriving_while_a_channel_closes_raises_no_error(monkeypatch: pytest.MonkeyPatch) -> None:
-    """paramiko's thread writes to the pipe that we waited on. If that were closed meanwhile, the connection would end."""
+    """paramiko's thread writes to the pipe that we waited on. If the pipe were closed by then, the connection would end."""
     channel = paramiko.Channel(1)
     channel.fileno()
     pipe: Any = channel._pipe  # type: ignore[attr-defined]

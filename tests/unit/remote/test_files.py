@@ -76,6 +76,7 @@ def run(words: str, *args: str) -> None:
 
 def test_keys_of_old_generations_do_not_stay(tmp_path: Path) -> None:
     names = [digit * 16 for digit in "1234"]
+    # A generation's name has 16 hexadecimal digits. The current generation and the former one stay.
     for name in (*names, "a-directory-of-16", "0" * 15):
         (tmp_path / name).mkdir()
     (tmp_path / "current").symlink_to(names[3])
@@ -88,7 +89,7 @@ def test_keys_of_old_generations_do_not_stay(tmp_path: Path) -> None:
 
 
 def test_leftovers_of_a_power_cut_are_swept(tmp_path: Path) -> None:
-    """They are removed only after an hour, because a newer one may belong to a running task."""
+    """A leftover is removed only after an hour, because a newer one may belong to a running task."""
     for name in (".etcdctl-remote.0123456789ab", ".etcdctl-remote.ab0123456789", "other"):
         (tmp_path / name).mkdir()
         (tmp_path / name / "peer.key").touch()

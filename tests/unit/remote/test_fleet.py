@@ -103,7 +103,7 @@ def test_an_interrupt_waits_less_than_a_second_for_all_threads(monkeypatch: pyte
             interrupt()
     finally:
         signal.signal(signal.SIGINT, before)
-    assert 100.5 < now[0] < 101
+    assert 100.5 < now[0] < 101  # the five threads share one time limit
 
 
 PROMPT = """

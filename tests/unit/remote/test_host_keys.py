@@ -22,7 +22,7 @@ from etcdctl_remote.remote.host_keys import (
 )
 from etcdctl_remote.remote.ssh_config import Route, Server
 
-BLOB = b"\0\0\0\x0bssh-ed25519\0\0\0\x04abcd"
+BLOB = b"\0\0\0\x0bssh-ed25519\0\0\0\x04abcd"  # the key's type and the key, each after its length
 KEY = base64.b64encode(BLOB).decode()
 FILE = Path("/known_hosts")
 

@@ -38,9 +38,9 @@ class Node:
 
     name: str
     owner: str = ""
-    beats: int = 0
+    beats: int = 0  # the heartbeats that it got
     turn: threading.Lock = field(default_factory=threading.Lock)
-    asked: list[str] = field(default_factory=list)
+    asked: list[str] = field(default_factory=list)  # who has asked for the lock
 
 
 @dataclass
@@ -61,6 +61,7 @@ class NodeConnection:
             raise self.sick
         with self.node.turn:
             if self.node.owner:
+                # The script prints the holder and its process ID.
                 raise CommandFailed(self.name, command.about, EXIT_LOCK_TAKEN, f"{self.node.owner}\n7\n")
             self.node.owner = holder
         return HeldLock(self.node, "held")
@@ -202,6 +203,7 @@ def test_at_most_one_of_two_runs_gets_the_lock(size: int) -> None:
         winners = race_for_lock(nodes(size), {"ann": sick_for_ann, "bob": sick_for_bob})
         assert len(winners) <= 1, (sick_for_ann, sick_for_bob)
         if sick_for_ann == sick_for_bob:
+            # If both runs see the same hosts, exactly one wins, provided that a majority is healthy.
             assert len(winners) == (2 * len(sick_for_ann) < size), sick_for_ann
 
 

@@ -13,12 +13,13 @@ from etcdctl_remote.remote.host import Command
 from etcdctl_remote.remote.sudo import Mode, SudoPassword, line, script
 from etcdctl_remote.values.secret import Secret
 
+# Without sudo, with a sudo that needs no password, and with one that does.
 MODES: tuple[Mode, ...] = ("plain", "free", "password")
 
 
 @pytest.mark.parametrize("mode", MODES)
 def test_line_holds_nothing_that_shells_read_differently(mode: Mode) -> None:
-    text = line(mode, "0123abcd", 100, 60)
+    text = line(mode, "0123abcd", 100, 60)  # a nonce, the script's size, and the time limit
     before, quoted, after = text.split("'")
     assert after == f" sh READY-0123abcd 100 {mode}"
     assert not set("\\!\n`") & set(text)
@@ -70,7 +71,7 @@ def test_rejected_password_is_not_tried_elsewhere() -> None:
         password.get()
 
     other = SudoPassword(lambda: Secret(b"x"))
-    other.accept()
+    other.accept()  # a password that has worked once is still tried
     other.reject("n2", "no")
     assert other.get() == Secret(b"x")
 

@@ -46,6 +46,8 @@ ReadOnlyPaths=a/b
 
 
 @pytest.mark.parametrize(
+    # What systemd-analyze prints, its exit code, and a part of our refusal; empty if the unit is accepted.
+    # Its line numbers count no comment or empty line, and a continued line only once.
     ("output", "status", "refused"),
     [
         ("", 0, ""),
