@@ -27,6 +27,7 @@ def same_user(host):
 
 
 def tree(folder):
+    """Return the text of each file and the target of each link, by path."""
     paths = (path for path in folder.rglob("*") if path.is_symlink() or path.is_file())
     return {
         str(path.relative_to(folder)): str(path.readlink()) if path.is_symlink() else path.read_text()
@@ -124,6 +125,7 @@ def test_files_are_read_and_etcdctl_runs_as_the_user_of_the_process(host, tmp_pa
     db = tmp_path / "member/snap/db"
     db.parent.mkdir(parents=True)
     db.write_text("db")
+    # `ZGI=` is `db` in base64. A missing file and a directory each give an empty line.
     assert host.run("adoption/read", os.getpid(), db, tmp_path / "absent", tmp_path) == (0, "ZGI=\n\n\n", "")
     etcdctl = host.add("etcdctl", "echo @@members; echo answer; exit 3")
     with db.open(), (tmp_path / "0.wal").open("w"):
@@ -146,8 +148,9 @@ def test_files_are_read_and_etcdctl_runs_as_the_user_of_the_process(host, tmp_pa
 def test_only_an_etcd_of_the_expected_version_is_copied(host, tmp_path):
     etcd = Path(host.add("etcd", "echo 'etcd Version: 3.5.16'"))
     tool = host.add("etcdctl")
-    words = ("", os.getpid(), tool, "")
+    words = ("", os.getpid(), tool, "")  # no package version, etcd's process, etcdctl, no etcdutl
     swapped = {"/proc/$3/exe": etcd}
+    # The directory's name says which version is expected.
     assert host.run("adoption/copy_release", tmp_path / "opt/v3.5.17", *words, swapped=swapped)[0] == 65
     assert host.run("adoption/copy_release", tmp_path / "opt/v3.5.16", *words, swapped=swapped)[0] == 0
     assert sorted(tree(tmp_path / "opt")) == [
@@ -174,6 +177,7 @@ def test_the_offer_is_apts_candidate_and_a_failed_update_is_reported(host):
     host.add("apt-get", "echo 'W: Failed to fetch'")
     host.add("apt-cache", "echo '  Candidate: 1:3.5.16+dfsg-4'")
     host.add("dpkg", '[ -z "$4" ]')
+    # The arguments are the version that the host has, and whether to update the package lists first.
     new, same = (read_offer(host.run("install/offer", *words)[1]) for words in (("", "refresh"), ("1", "")))
     assert (new.version, new.newer, new.trouble) == (
         "3.5.16",
@@ -208,6 +212,7 @@ def test_a_rebuild_replaces_the_programs_and_keeps_the_former_ones(host, tmp_pat
 
 @runs("install/package")
 @pytest.mark.usefixtures("same_user")
+# Exit 77: the host forbids the program. Exit 65: the program is not a usable etcd.
 @pytest.mark.parametrize(("error", "code"), [("Operation not permitted", 77), ("Exec format error", 65)])
 def test_forbidden_program_of_a_package_is_told_from_a_broken_one(host, tmp_path, error, code):
     host.add("apt-get", ": >a.deb")
@@ -267,6 +272,7 @@ def test_force_new_cluster_is_found_in_every_spelling_unless_it_is_off(host, tmp
     (old := tmp_path / "old").mkdir()
     for number, line in enumerate((*on, *off)):
         (old / str(number)).write_text(f"{line}\n")
+    # The first file is behind a link, and the unit names the link's target as its environment file.
     (old / "0").symlink_to((old / "0").rename(tmp_path / "linked"))
     (old / "unit").write_text(f"EnvironmentFile=-{tmp_path}/linked\n")
     code, output, *_ = host.run("adoption/forced", old, "", tmp_path / "absent")
@@ -293,6 +299,7 @@ def test_the_directories_are_as_before_once_the_record_ends(host, tmp_path):
         folder.mkdir(parents=True)
     releases.chmod(0o775)
     (wal / "0.wal").write_text("log")
+    # A release is there already, and the directory's former owner may have planted it. So the script fails.
     assert (host.run("adoption/secure", record, releases)[0], releases.stat().st_mode & 0o777) == (1, 0o775)
     (releases / "v3.6.18").rmdir()
     for _ in range(2):

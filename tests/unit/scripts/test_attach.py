@@ -98,6 +98,7 @@ def test_a_log_directory_may_have_any_name(tmp_path):
 
 
 @runs("attach/host")
+# etcd lengthens even an empty database by 16 MiB.
 @pytest.mark.parametrize(("length", "is_empty"), [((16 << 20) + 4096, True), (32 << 20, False)])
 def test_the_room_that_etcd_adds_to_an_empty_database_does_not_count(tmp_path, length, is_empty):
     database = tmp_path / "member/snap/db"
@@ -106,6 +107,7 @@ def test_the_room_that_etcd_adds_to_an_empty_database_does_not_count(tmp_path, l
     os.truncate(database, length)
     fake_program(tmp_path / "systemctl", ":")
     state = parse("n1", script_output("attach/host", "", tmp_path, tmp_path / "log", 0, programs=tmp_path))
+    # `received` is the size that the host reports for the database. EMPTY_DATABASE is the most for one without keys.
     assert (0 < state.received <= EMPTY_DATABASE) == is_empty
 
 
@@ -131,6 +133,7 @@ def test_the_log_of_a_pod_reaches_back_beyond_its_last_start(tmp_path):
     for at, (name, text) in enumerate({"9.log": "a\nb\n", "9.log.1.gz": "packed\n", "10.log": "c\n"}.items()):
         (folder / name).write_text(text)
         os.utime(folder / name, (at, at))
+    # The last two lines of the log.
     assert script_output("attach/pod_log", 2, "", swapped={"/var/log/pods": tmp_path}) == "b\nc\n"
 
 
@@ -152,6 +155,7 @@ def test_a_binary_is_asked_for_its_version_but_a_script_is_not_run(tmp_path):
 def test_a_change_through_the_api_is_refused_after_the_gates_deadline():
     guarded = scripts.join(scripts.load("lock/due"), scripts.load("lock/check"))
     assert script_output("lock/check") == ""
+    # The deadline is an uptime of 0 s. Exit 79 means that the command came too late.
     assert subprocess.run(sh(guarded, 0, ""), check=False).returncode == 79
 
 
@@ -187,6 +191,7 @@ def test_swapped_data_is_put_back_and_neither_is_deleted(tmp_path):
     for path in ("member/wal/old", "etcdctl-remote.restored/member/wal/new"):
         (tmp_path / path).mkdir(parents=True)
     for verb in ("swap", "put_back", "put_back"):
+        # `kept` gets the data from before the restore, and `made` gets the data that the restore made.
         script_output(f"restore/{verb}", tmp_path, "", "", "kept", "made")
     logs = {str(path.relative_to(tmp_path)) for path in tmp_path.rglob("wal/*")}
     assert logs == {"member/wal/old", "made/member/wal/new"}
@@ -209,6 +214,8 @@ def test_stray_manifests_are_found_but_other_pods_are_no_strays(tmp_path):
     for name, text in (strays | others).items():
         (tmp_path / name).write_text(text)
     manifests = [tmp_path / name for name in ("etcd.yaml", "none", "api.yaml", "none")]
+    # The arguments: data directory, user, unit, client port; the manifests of etcd and the API server,
+    # each with its place while stopped; and etcd's process ID.
     facts = read_encoded_values(
         script_output("attach/before_restore", tmp_path, 0, "", 2379, *manifests, 0).splitlines()
     )
@@ -235,6 +242,7 @@ def test_a_container_does_not_inherit_the_lock_and_a_failure_is_passed_on(tmp_pa
     engine = fake_program(tmp_path / "podman", "[ -e /proc/self/fd/9 ] || exit 3")
     with_lock = ("sh", "-c", '"$@" 9</dev/null', "sh")
     start = sh(scripts.load("attach/container"), engine, "start", "store")
+    # Descriptor 9 is the lock. The fake engine exits with 3 only if it has not inherited it.
     assert subprocess.run([*with_lock, *start], check=False).returncode == 3
 
 

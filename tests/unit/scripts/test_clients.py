@@ -75,7 +75,7 @@ def test_nothing_is_read_below_a_directory_that_others_can_change(host, roots_fo
 
 
 def deliver(host, folder, number, *extra_files):
-    """Write a set whose files hold its number.
+    """Write a set of a client's files, as a delivery does. Each file contains `number`.
 
     The script looks for the set's name in all mounts of this machine, so no other test may use the same name.
     """
@@ -118,6 +118,7 @@ def test_a_container_gets_each_new_set_until_it_ends(host, roots_folder):
         key = inside / "client.key"
         assert (key.stat().st_mode & 0o777, key.group()) == (0o640, "daemon")
     deliver(host, roots_folder, 5)
+    # The last two sets stay.
     assert {key.read_text() for key in roots_folder.glob("*/client.key")} == {"4", "5"}
     assert list(roots_folder.glob("mounted.*")) == []
 
@@ -165,6 +166,7 @@ def test_each_reload_changes_the_manifest_and_fails_while_the_old_process_runs(h
             assert (code, "kubelet has not replaced" in stderr) == (1, True)
             pod = yaml.safe_load(manifest.read_text())
             stamps.add(pod["metadata"]["annotations"].pop("etcdctl-remote/reloaded"))
+    # Each of the two reloads wrote another stamp.
     assert (len(stamps), pod["metadata"]["annotations"]) == (2, {"theirs": "kept"})
     assert pod["command"][1] == "--etcd-servers=https://a:1,https://[::1]:2"
     assert manifest.stat().st_mode & 0o777 == 0o600

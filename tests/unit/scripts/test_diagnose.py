@@ -41,6 +41,7 @@ def test_a_flood_is_thinned_and_hides_no_rare_event(host):
         (EventKind.SLOW_SYNC, 62),
         (EventKind.SLOW_APPLY, 1.5),
     ]
+    # The script keeps three lines of each second, and 1000 in all. These reach back about 333 s from 9000.
     assert len(log.of(EventKind.SLOW_APPLY)) == 1000
     assert 8600 < log.complete_since < 8700
 
@@ -49,8 +50,8 @@ def test_a_flood_is_thinned_and_hides_no_rare_event(host):
 def test_a_key_cannot_pose_as_an_event_and_a_journal_that_ends_early_says_so(host):
     lines = [line(9, "trace", key="slow fdatasync"), line(8, "Starting over"), line(7, "a short cut")]
     assert read(host, lines) == log_events.Log()
-    assert read(host, lines, "exit 124") == log_events.Log(complete_since=7)
-    assert read(host, [], "exit 1").complete_since == float("inf")
+    assert read(host, lines, "exit 124") == log_events.Log(complete_since=7)  # 124: it timed out
+    assert read(host, [], "exit 1").complete_since == float("inf")  # nothing could be read
 
 
 @runs("diagnose/sample")
@@ -82,4 +83,4 @@ def test_log_is_measured_with_its_prepared_file_and_a_missing_one_is_not_empty(h
         (log / name).write_bytes(bytes(100))
     os.utime(log / "0-0.wal", (0, time.time() - 5000))
     measured = wal_size.measure(paths.log, local)
-    assert (measured.size, measured.age // 1000) == (300, 5)
+    assert (measured.size, measured.age // 1000) == (300, 5)  # the oldest file is about 5000 s old

@@ -13,6 +13,7 @@ from tests import sync_order
 from tests.shells import runs, sh
 
 NAMES = sorted(str(path.relative_to(scripts.FOLDER).with_suffix("")) for path in scripts.FOLDER.rglob("*.sh"))
+# Scripts that need no sync, because nothing that they write has to survive a power cut.
 NOTHING_TO_KEEP = {
     # They work below /run.
     *sync_order.TRIALS,
@@ -66,6 +67,7 @@ def unsynced_writes(lines):
     writes = []
     for line, next_line in pairwise([*lines, ""]):
         command = re.sub(r'echo "[^"]*"', "", line)
+        # `$new` is a temporary file. A `mv` only prepares it if `$new` is the target.
         prepares = '"$new' in command and not re.search(r'\bmv (?!.* "\$new[^"]*"( &&|$))', command)
         is_synced = re.search(r"\bsync_(paths|parents|tree) ", f"{command}\n{next_line}")
         if WRITES.search(command) and not prepares and not is_synced:

@@ -23,7 +23,10 @@ LOADED = "ExecStart={ path=/gone/etcd ; argv[]=/gone/etcd --name old --data-dir 
 
 
 def install(host, folder, unit, drop_in="", noticed="yes"):
-    """Write the files of store.service, and have systemd show what it had loaded before."""
+    """Write the files of store.service, and have systemd show what it had loaded before.
+
+    `noticed` is systemd's `NeedDaemonReload`: whether it has seen that the files were edited.
+    """
     (folder / "store.service").write_text(f"[Service]\n{unit}\n")
     if drop_in:
         (folder / "store.service.d").mkdir()
@@ -93,6 +96,7 @@ def test_secrets_in_the_files_stay_on_the_host(host, tmp_path):
 
 
 @runs("attach/trial")
+# A missing file passes only with `-`. NOT_LOADED means that the files passed, but systemd has not loaded them yet.
 @pytest.mark.parametrize(
     ("setting", "code"), [("EnvironmentFile=-/lost", NOT_LOADED), ("EnvironmentFile=/lost", 1)]
 )

@@ -23,7 +23,7 @@ TEXTS = {
     str(path.relative_to(scripts.FOLDER).with_suffix("")): path.read_text("utf-8")
     for path in sorted(scripts.FOLDER.rglob("*.sh"))
 }
-PROGRAMS = {name for name in TEXTS if not name.startswith("lib/")}
+PROGRAMS = {name for name in TEXTS if not name.startswith("lib/")}  # the scripts, without the libraries
 
 
 @cache
@@ -179,6 +179,7 @@ def test_every_file_is_used() -> None:
 
 
 def test_every_script_is_run_under_both_shells() -> None:
+    """A test names the scripts that it runs in its decorator `runs`, from `tests/shells.py`."""
     named = {
         name
         for folder in ("unit", "contract")

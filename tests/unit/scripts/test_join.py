@@ -13,6 +13,7 @@ from tests.shells import runs, sh
 
 
 def join(data, etcd, patience=60):
+    """Run the script with the shell code `etcd` in the place of etcd. It may make no progress for `patience` seconds."""
     (data / "member").mkdir()
     words = sh(scripts.load("attach/join"), data, os.getuid(), patience, "sh", "-c", etcd, "etcd")
     return subprocess.run(words, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)

@@ -69,5 +69,6 @@ def test_the_newest_folder_comes_first_and_a_folder_without_data_is_left_out(hos
     ],
 )
 def test_a_host_cannot_name_another_path(row):
+    # A row is FOLDER, its Unix time and its log's folder, with tabs between. The second row has an impossible time.
     folders = parse_folders("n1", f"{row}\n/data/moved-aside.old\t{'9' * 30}\t\n", "/data", "/log")
     assert [(folder.path, folder.written) for folder in folders] == [("/data/moved-aside.old", None)]

@@ -32,7 +32,7 @@ def test_second_run_gets_the_name_and_pid_of_the_lock_holder(host: Programs, tmp
 
 @runs("lock/hold")
 def test_third_line_of_the_lock_file_is_empty_for_the_first_release(host: Programs, tmp_path: Path) -> None:
-    """That release reads a counter from the third line. Leftover text there, such as 089, would abort its shell."""
+    """The first release reads a counter from the third line. Leftover text there, such as 089, would abort its shell."""
     (tmp_path / "lock").write_text("ann\n" + "089" * 9 + "\n")
     with hold_lock(host, tmp_path, "bob") as process:
         assert (tmp_path / "lock").read_text().split("\n")[:3] == ["bob", str(process.pid), ""]
@@ -70,5 +70,6 @@ def test_command_past_its_deadline_is_refused(host: Programs) -> None:
 @runs("lock/due")
 @pytest.mark.parametrize("sign", ["/run/nologin", "/run/systemd/shutdown/scheduled"])
 def test_command_is_refused_after_a_shutdown_that_the_gate_did_not_see(host, tmp_path, sign):
+    # The deadline is far away, but the sign of a shutdown exists. `halting` says that the gate knew of it.
     codes = [host.run("lock/due", 10**9, seen, swapped={sign: tmp_path})[0] for seen in ("", "halting")]
     assert codes == [EXIT_TOO_LATE, 0]

@@ -65,6 +65,7 @@ def test_etcdctl_uses_the_address_that_the_member_listens_on(
     with subprocess.Popen(["sh", "-c", "read -r _", flag, "--other"], stdin=subprocess.PIPE) as process:
         host.add("systemctl", f"echo {process.pid}")
         assert host.run("etcdctl/health", *words)[1].startswith(f"--endpoints=https://{health_address}:1\n")
+        # `own`: the endpoint is from the inventory, and may be replaced. One that the operator typed stays.
         assert host.run("etcdctl/run", "own", *words) == (0, f"--endpoints=https://{run_address}:1\n", "")
         assert host.run("etcdctl/run", "typed", *words)[1] == "--endpoints=https://inventory:1\n"
 
@@ -73,6 +74,7 @@ def test_etcdctl_uses_the_address_that_the_member_listens_on(
 def test_only_the_given_transient_error_is_retried(host: Programs) -> None:
     host.add("sleep")
     etcdctl = host.add("etcdctl", "echo unhealthy cluster; exit 1")
+    # The arguments are the words of the error to retry, and the seconds to try.
     assert host.run("etcdctl/patiently", "not in sync", 2, etcdctl, "a") == (1, "", "unhealthy cluster\n")
     assert host.run("etcdctl/patiently", "unhealthy", 2, etcdctl, "b")[0] == 1
     assert host.calls == ["etcdctl a", *["etcdctl b", "sleep 1"] * 2, "etcdctl b"]

@@ -24,7 +24,7 @@ def test_data_is_moved_back_once_and_data_kept_by_a_restore_is_not_listed(host, 
     assert host.run("data/moved", data, "")[1] == f"{DATE} whose\n"
     for _ in range(2):
         assert host.run("data/move_back", data, DATE)[0] == 0
-    (data / "moved-aside.20200101T000000/whole").touch()
+    (data / "moved-aside.20200101T000000/whole").touch()  # marks data that a restore has kept
     assert (data / "member/wal").is_dir()
     assert not (tmp_path / aside).exists()
     assert host.run("data/moved", data, "")[1] == ""
@@ -42,6 +42,7 @@ def test_another_file_of_the_same_name_stays_aside(host, tmp_path):
 
 @runs("data/move_back")
 @pytest.mark.parametrize("aside", [f"etcd.{DATE}", f"etcd/moved-aside.{DATE}"])
+# Exit 1: the directory has data already. Exit 73: an etcd may be using it.
 @pytest.mark.parametrize(("state", "code"), [("inactive", 1), ("active", 73)])
 def test_data_in_place_is_never_replaced(host, tmp_path, aside, state, code):
     host.add("systemctl", f"echo {state}")
@@ -114,6 +115,7 @@ def test_an_adopted_log_comes_back_whole_wherever_a_swap_ended(host, home, tmp_p
     (wal / "etcdctl-remote.restored/wal").mkdir(parents=True)
     (wal / "etcdctl-remote.restored/wal" / LOG[0]).write_text("new")
     words = (home, wal, tmp_path / "member", "moved-aside.1", "moved-aside.2", tmp_path / "identity")
+    # Only the first `moves` renames succeed. A whole swap needs seven.
     host.add("mv", f'[ "$(grep -c ^mv {host.folder}/calls)" -le {moves} ] && exec /bin/mv "$@"')
     assert (host.run("restore/swap", *words, "whose")[0] == 0) is (moves == 7)
     (host.folder / "mv").unlink()

@@ -47,6 +47,7 @@ def test_connections_are_printed_without_ss_too(host: Programs) -> None:
     host.add("ss", "exit 127")
     with socket.create_server(("127.0.0.1", 0)) as server:
         port = server.getsockname()[1]
+        # As in /proc/net/tcp: 127.0.0.1 and the port in hexadecimal, no remote end, and the state LISTEN.
         code, output, _ = host.run("preflight/connections", f"0100007F:{port:04X} 00000000:0000 0A", port)
     assert (code, len(output.splitlines())) == (0, 1)
 
@@ -54,6 +55,7 @@ def test_connections_are_printed_without_ss_too(host: Programs) -> None:
 @runs("preflight/dial", "preflight/dial.bash")
 def test_each_connection_has_its_outcome(host: Programs) -> None:
     with socket.create_server(("127.0.0.1", 0)) as server:
+        # Each target is `NUMBER ADDRESS PORT`. The answer is one line, with `|` between the results.
         targets = (f"0 127.0.0.1 {server.getsockname()[1]}", f"1 127.0.0.1 {free_port()}")
         with host.start("preflight/dial", 600, int(PATIENCE), *targets) as process:
             output = process.stdout.readline()

@@ -25,6 +25,7 @@ esac"""
 
 @runs("attach/trial")
 @pytest.mark.parametrize(
+    # The unit's ExecStart, and that of its trial; None if it is not tried. PLAY stands for the trial's wrapper of etcd.
     ("start", "tried"),
     [
         ("/opt/etcd/etcd \\\n# why\n --name=%i", "PLAY /opt/etcd/etcd --name=a"),
@@ -47,7 +48,7 @@ def test_a_unit_is_tried_if_it_only_starts_etcd(host, tmp_path, start, tried):
     sent = [FileSpec(f"{place}/{name}", b"") for name in ("last", "config")]
     command, payload = files.build_write_command(sent, (), (), "0", trial)
     result = host.run("attach/trial", *command.args, swapped={"/run/systemd/system": tmp_path}, given=payload)
-    assert result[0] == (0 if tried else 84), result
+    assert result[0] == (0 if tried else 84), result  # 84 is NOT_TRIED
     assert not place.exists()
     if tried:
         started = (tmp_path / "started").read_text().replace(f"/bin/sh {place}/play {place}", "PLAY")

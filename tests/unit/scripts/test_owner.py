@@ -10,6 +10,7 @@ from tests.shells import runs
 
 @pytest.fixture
 def ask(host, tmp_path):
+    """Set up the files of a member, and return a function that runs the script and returns its output."""
     unit = "ExecStart=/bin/etcd \\\n  --initial-cluster-token=demo-1 \\\n# --initial-cluster-token=old\n"
     (tmp_path / "unit").write_text(unit)
     (tmp_path / "member").write_bytes(Identity("demo", "a", "b", "n1").encode())

@@ -19,6 +19,7 @@ def test_boot_state_is_read_and_includes_the_answer_of_needs_restarting(host, tm
     local = LocalHost("n1", host.path)
     boot = read_boot(local, (str(tmp_path),))
     assert (boot.id, boot.booting, boot.data_in_memory) == (own_boot(), True, True)
+    # This machine may itself need a reboot.
     assert boot.needs_reboot == (needed or read_boot(local).needs_reboot)
 
 

@@ -8,6 +8,7 @@ import pytest
 
 from tests.shells import runs
 
+# The files of cgroups v2 and v1 for process 7, without any limit.
 VERSION_2 = {
     "proc/7/cgroup": "0::/pods/etcd",
     "cgroup/pods/etcd/memory.max": "max",
@@ -18,6 +19,7 @@ VERSION_1 = {
     "cgroup/memory/memory.limit_in_bytes": "9223372036854771712",
     "cgroup/cpu/cpu.cfs_quota_us": "-1",
 }
+# Each key is the expected output: the bytes of memory that are left, and the percent of one core.
 LIMITS = {
     "1024000 100": VERSION_2,
     "600 25": {
@@ -57,4 +59,4 @@ def test_reading_the_database_prints_nothing_and_ends_in_time(host, tmp_path):
     assert host.run("data/cache_database", tmp_path, 60) == (0, "", "")
     database.unlink()
     os.mkfifo(database)
-    assert host.run("data/cache_database", tmp_path, 0.1)[0] == 124
+    assert host.run("data/cache_database", tmp_path, 0.1)[0] == 124  # timed out

@@ -18,6 +18,7 @@ from .programs import Programs
 def test_boot_reads_the_script_and_leaves_it_the_rest(host: Programs) -> None:
     text = b"pwd; umask; cat; exit 7"
     outcome = host.run("ssh/boot", "READY", len(text), "plain", given=text + b"data")
+    # The script ran in / with the umask 0022, and got the input that followed it.
     assert outcome == (7, "READY\n/\n0022\ndata", "READY\n")
 
 
@@ -57,7 +58,7 @@ def test_a_streamed_script_gets_its_pieces_and_ends_with_our_input(host: Program
         assert [process.stdout.readline() for _ in range(2)] == ["one two\n", "read\n"]
         assert process.poll() is None
         process.stdin.close()
-        assert process.wait(PATIENCE) == 143
+        assert process.wait(PATIENCE) == 143  # 128 + SIGTERM
 
 
 @runs("ssh/relay", "ssh/relay.bash")

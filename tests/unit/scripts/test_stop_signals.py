@@ -49,4 +49,5 @@ def test_the_cgroup_driver_of_kubelet_is_read_where_it_is_decided(tmp_path, flag
         path.chmod(0o755)
     command = sh(scripts.load("diagnose/kubelet"), swapped={"/proc": tmp_path, "/var/log/pods": tmp_path})
     printed = subprocess.check_output(command, env={"PATH": f"{tmp_path}:{os.environ['PATH']}"}, text=True)
+    # The restarts (from the name 12.log), kubelet's driver, and containerd's.
     assert parse_kubelet(printed) == Kubelet(12, driver, "systemd")

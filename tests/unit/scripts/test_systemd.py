@@ -47,7 +47,7 @@ def test_a_unit_is_linted_before_it_takes_its_place(
         write(host, units.replace_unit(), {unit: "bad=1\n"})
     assert (caught.value.exit_status, unit.read_text(), systemctl_calls(host)) == (units.BAD_UNIT, "old", [])
     assert list(unit.parent.iterdir()) == [unit]
-    write(host, units.replace_unit(["bad=1"]), {unit: "bad=1\n"})
+    write(host, units.replace_unit(["bad=1"]), {unit: "bad=1\n"})  # now systemd may ignore that line
     assert (unit.read_text(), systemctl_calls(host)) == ("bad=1\n", ["is-enabled etcd.service", loads])
     assert list(unit.parent.iterdir()) == [unit]
 
@@ -88,7 +88,7 @@ def test_journalctl_output_and_exit_code_are_passed_on(host: Programs) -> None:
 
 
 def fake_trial_systemd(host: Programs, folder: Path, output: str) -> dict[str, object]:
-    """Fake a systemd whose trial unit prints `says`, and that keeps a copy of the unit. Return the paths to swap."""
+    """Fake a systemd whose trial unit prints `output`, and that keeps a copy of the unit. Return the paths to swap."""
     for name in ("mount", "umount", "journalctl"):
         host.add(name)
     started = f"cp {folder}/system/t.service {folder}/started; printf '{output}' >{folder}/trial/said"
@@ -102,6 +102,7 @@ UNIT = f"[Unit]\nAfter=x\n[Service]\nUser={getpass.getuser()}\nSyslogIdentifier=
 
 @runs("install/trial")
 def test_a_trial_has_the_service_sections_only(host: Programs, tmp_path: Path) -> None:
+    # A trial's last line is `@@` and its exit code.
     swapped = fake_trial_systemd(host, tmp_path, "@@0\\n")
     place = tmp_path / "trial"
     place.mkdir()
@@ -124,6 +125,7 @@ def test_a_trial_has_the_service_sections_only(host: Programs, tmp_path: Path) -
 
 @runs("install/rehearse")
 def test_rehearsal_returns_the_exit_code_of_the_trial_start(host: Programs, tmp_path: Path) -> None:
+    # A trial's last line is `@@` and its exit code. 81 means that no client could connect.
     swapped = fake_trial_systemd(host, tmp_path, "no client\\n@@81\\n")
     place = tmp_path / "trial"
     sent = [FileSpec(f"{place}/unit", UNIT.encode()), FileSpec(f"{place}/last", b"")]
