@@ -76,6 +76,7 @@ def files_without_journal(folder: Path) -> dict[str, bytes]:
 IMPORT = ("certs.init", "--import")
 ISSUE = ("certs.issue", "--name", "app", "--out", "out")
 
+# For each case: the command line, and two texts that its error must contain.
 IMPORTS = {
     "missing": ((*IMPORT, "none.crt,none.key"), "none.crt cannot be read: No such file", "none.key cannot"),
     "unreadable": ((*IMPORT, "garbage.crt,good.key"), "garbage.crt contains no certificate in PEM, DER", ""),

@@ -67,7 +67,7 @@ def test_wrong_input_is_exit_2_and_changes_nothing(
 
 
 def test_lost_store_is_restored_from_its_backup(folder: Path) -> None:
-    assert run("certs.backup", folder=folder).returncode == 4
+    assert run("certs.backup", folder=folder).returncode == 4  # refused: there is no store yet
     assert run("certs.init", folder=folder).returncode == 0
     key = folder / "id"
     subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", str(key)], check=True)
@@ -75,9 +75,10 @@ def test_lost_store_is_restored_from_its_backup(folder: Path) -> None:
     saved = run("certs.backup", "--out", "store.age", "--recipient", public, folder=folder)
     assert saved.returncode == 0, saved.stderr
     assert "encrypted for 1 recipient" in saved.stdout
+    # The file exists now, and is not overwritten.
     assert run("certs.backup", "--out", "store.age", "--recipient", public, folder=folder).returncode == 2
     (folder / "certs/demo").rename(folder / "lost")
-    assert run("certs.restore", "--from", "store.age", folder=folder).returncode == 2
+    assert run("certs.restore", "--from", "store.age", folder=folder).returncode == 2  # no identity
     restored = run("certs.restore", "--from", "store.age", "--identity", "id", folder=folder)
     assert restored.returncode == 0, restored.stderr
     again = run("certs.restore", "--from", "store.age", "--identity", "id", folder=folder)

@@ -27,6 +27,7 @@ LOST = replace(FINE, unreachable={"n3": "no route to host"})
 
 
 @pytest.mark.parametrize(
+    # Only --fail-within turns a bad or expiring certificate into exit 1. An unreachable host always gives 3.
     ("report", "flags", "code"),
     [
         (FINE, {}, 0),

@@ -32,6 +32,7 @@ CHANGING = {
     "move-leader", "add-node", "promote", "remove-node", "replace-node", "readdress", "backup.schedule", "backup.prune",
     "restore", "recover", "defrag", "compact", "alarms.resolve", "adopt", "reboot",
 }  # fmt: skip
+# These tasks accept --yes, although they show no plan to confirm.
 YES_WITHOUT_QUESTION = {
     "backup.save", "backup.verify", "certs.init", "certs.issue", "certs.export", "certs.backup", "certs.restore",
     "lab.up", "lab.down",
@@ -212,6 +213,7 @@ def test_the_journal_gets_the_flags(tmp_path: Path, monkeypatch: pytest.MonkeyPa
         TASKS["destroy"](Context(), inventory=str(path), confirm="demo", delete_data=True)
     with suppress(Exit):
         TASKS["etcdctl"](Context(), inventory=str(path), command="put k hunter2", node="n1")
+    # The journal gets neither the value of --confirm nor the arguments of the etcdctl command.
     assert journaled == [
         {"yes": False, "dry_run": False, "delete_data": True, "confirm": True},
         {"node": "n1", "command": "put"},

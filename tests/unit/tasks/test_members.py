@@ -102,5 +102,5 @@ def test_request_that_the_inventory_cannot_rule_out_goes_to_the_hosts(
 ) -> None:
     with pytest.raises(Exit) as caught:
         TASKS[task](Context(), inventory=str(folder / "i.yaml"), **words)
-    assert caught.value.code == 1
+    assert caught.value.code == 1  # `Dialled` is reported as a bug
     assert "Dialled" in capsys.readouterr().err

@@ -22,6 +22,7 @@ from tests.unit.backups.manifests import NOW, manifest
 from tests.unit.operations.backups.backup_files import put_backup, with_checksums
 from tests.unit.program import run
 
+# Nobody listens on this port. So `127.0.0.1` in an error shows that the task went on to the host.
 HEAD = 'cluster: demo\nversion: "3.6.14"\nnodes: {n1: 127.0.0.1}\nssh: {port: 9, user: nobody}\n'
 
 

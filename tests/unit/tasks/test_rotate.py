@@ -87,7 +87,7 @@ def run_task(tmp_path: Path) -> RunTask:
 @pytest.mark.parametrize(
     ("flags", "due"),
     [
-        ({}, Due(None)),
+        ({}, Due(None)),  # None: a leaf is due in the last third of its lifetime
         ({"within": "30d"}, Due(timedelta(days=30))),
         ({"within": "2w", "force": True}, Due(timedelta(weeks=2), force=True)),
         ({"only": "peer"}, Due(None, (Kind.PEER,))),

@@ -84,7 +84,7 @@ def test_passphrase_is_not_read_from_a_descriptor_that_the_program_opened(
     inventory: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The operator forgot the redirection `3<`, and one of our connections got that file descriptor."""
-    number = fcntl.fcntl(0, fcntl.F_DUPFD, 100)
+    number = fcntl.fcntl(0, fcntl.F_DUPFD, 100)  # a free descriptor, from 100 upwards
     os.close(number)
     text = INVENTORY + f"pki: {{ca_key: {{protect: passphrase, passphrase: 'fd:{number}'}}}}\n"
     inventory.write_text(text)
@@ -150,7 +150,7 @@ def test_inventory_edited_before_the_lock_was_taken_is_refused(
         open_session(inventory, TaskPolicy("add-node")),
     ):
         pytest.fail("it would add the node that was just removed")
-    new = f"{new}# mine\n"
+    new = f"{new}# mine\n"  # an added comment does not count as an edit
     with open_session(inventory, TaskPolicy("deploy")):
         pass
 
@@ -196,6 +196,7 @@ def test_exit_code_set_without_an_exception_is_journaled(inventory: Path) -> Non
 
 # -- addresses of interfaces -----------------------------------------------------------------
 
+# A fake `ip` that knows only the interface wg0. The constants below are lines of its output.
 IP = """#!/bin/sh
 [ "$5" = wg0 ] || { echo "Device does not exist" >&2; exit 1; }
 cat "${0%/*}/addresses"
@@ -301,7 +302,7 @@ def test_hint_about_missing_interfaces_appears_once(inventory: Path, monkeypatch
 def test_a_host_cannot_take_the_address_of_another(
     inventory: Path, monkeypatch: pytest.MonkeyPatch, theirs: str
 ) -> None:
-    """That address would go into its certificates. The other node may get it from the inventory or from its own host."""
+    """The address would go into the host's certificates. The other node has it from the inventory, or from its own host."""
     text = INVENTORY.replace("n2: {address: 10.0.0.2,", "n2: {interface: wg0,")
     text = text.replace("n3: {address: 10.0.0.3,", "n3: {interface: wg0,")
     inventory.write_text(text)

@@ -58,7 +58,7 @@ def test_a_restore_and_its_undo_are_short_and_end_with_the_lost_data(kind, tmp_p
     operator = new_operator(kind, tmp_path, monkeypatch)
     for plan in (operator.restore(), operator.undo()):
         for text in (dry_run(plan), PlanView(plan, diffs=False).text(width=80)):
-            assert len(text.splitlines()) <= 24
+            assert len(text.splitlines()) <= 24  # one screen
             assert text.splitlines()[-1].startswith("warning: all data written to demo")
             assert text.count("will be lost") == text.count("unavailable") == 1
         everything = dry_run(plan, diff=True)

@@ -27,6 +27,7 @@ CONTEXTS = {name: each for each in namespace.to_contexts() for name in (each.nam
 TASKS = set(CONTEXTS)
 VALUE = "…"
 """Stands for what a message fills in."""
+# A valid value for each flag.
 SAMPLES = {
     "--budget": "30",
     "--cluster": "demo",
@@ -52,6 +53,7 @@ SAMPLES = {
     "-c": "get key",
     "-i": "inventory.yaml",
 }
+# The values that differ for one task, by the word before them.
 OWN_SAMPLES = {
     "init": {"--node": "n1=10.0.0.1", "-i": "new.yaml", "--inventory": "new.yaml"},
     "adopt": {"--host": "n1", "-i": "new.yaml", "demo": "--host=n1"},
@@ -86,7 +88,7 @@ def messages():
 
 
 def printed_commands():
-    """Map each command to its places in the source. It stands in backticks, or is a string that a message quotes later."""
+    """Map each command to its places in the source. A command is in backticks, or is a string that is quoted later."""
     places = {}
     for place, text in messages():
         whole = [text] if re.fullmatch(r"[a-z.-]+ --[^`,:]*", text) else []
@@ -144,7 +146,7 @@ def test_every_printed_command_passes_the_parser_and_its_tasks_checks(capsys):
             words = with_sample_values(command)
             if (words[0] == "init" or "--cluster" in words) and "new.yaml" not in words:
                 words += ["-i", "new.yaml"]
-            complaint = capsys.readouterr().err if exit_code(words) == 2 else ""
+            complaint = capsys.readouterr().err if exit_code(words) == 2 else ""  # 2 is wrong usage
         except Exception as error:
             complaint = repr(error)
         if complaint:

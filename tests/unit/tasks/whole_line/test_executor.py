@@ -36,6 +36,7 @@ READ_ONLY_TASKS = {
     "members", "versions", "help", "completion", "backup.list", "certs", "certs.list", "alarms", "alarms.list",
     "lab.list",
 }  # fmt: skip
+# The tasks whose act `may` can judge.
 ACTS = {"restart", "stop", "promote", "move-leader", "remove-node", "defrag"}
 
 
@@ -56,6 +57,7 @@ class Outcome:
 
     @property
     def meant(self):
+        """The line that the program suggests, without the program's name."""
         return " ".join(re.search(r"You probably meant:\s+`\S+ ([^`]*)`", self.text)[1].split())
 
 
@@ -166,6 +168,7 @@ def test_a_repeated_read_runs_again_and_a_repeated_change_is_skipped_with_a_warn
 @pytest.mark.slow
 def test_a_repeated_change_runs_again_if_invoke_is_configured_so(folder):
     (folder / "tasks.py").write_text("from etcdctl_remote.tasks import namespace\n")
+    # `CHECKOUT[:3]` is `python -m invoke`, which finds the tasks.py of this folder.
     twice = run("--no-dedupe", *2 * ["monitoring", "--out", "files"], folder=folder, program=CHECKOUT[:3])
     once = run("monitoring", "--out", "files", folder=folder)
     assert (twice.stdout, "repeated" in twice.stderr) == (2 * once.stdout, False)
@@ -251,10 +254,13 @@ def is_doubtful(chain):
     inventories = [flags.get("inventory") for name, flags in chain if "inventory" in CONTEXTS[name].args]
     return any(changes(*call) for call in chain) and any(
         [
+            # One task uses the default inventory, and another names a different one.
             None in inventories and any(inventory and "./" not in inventory for inventory in inventories),
+            # A dry run, or help, was perhaps meant for the whole line.
             any("dry_run" in flags for _, flags in chain),
             any(name == "help" for name, _ in chain),
             *(
+                # Two names were perhaps meant as one task, such as `certs backup` or `may restart`.
                 changes(*second)
                 and (f"{first}.{second[0]}" in CONTEXTS or (first == "may" and second[0] in ACTS))
                 for (first, _), second in pairwise(chain)
