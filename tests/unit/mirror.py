@@ -15,10 +15,10 @@ class Mirror:
     """The server's files and faults, and the requests that it received."""
 
     files: dict[str, bytes] = field(default_factory=dict)
-    asked: list[str] = field(default_factory=list)
+    asked: list[str] = field(default_factory=list)  # the file name of each authorized request
     cut_at: list[int] = field(default_factory=list)
     """The next answers are cut off after these numbers of bytes."""
-    resumes: bool = True
+    resumes: bool = True  # whether it honours a `Range` header
     starts: list[int] = field(default_factory=list)
     """The offset at which each answer started."""
     measures: bool = True
@@ -26,13 +26,13 @@ class Mirror:
     busy: list[int] = field(default_factory=list)
     """The status codes of the next answers; 0 closes the connection."""
     retry_after: str = ""
-    status: int = 0
+    status: int = 0  # if not 0, the error code of every answer
     redirect: dict[str, str] = field(default_factory=dict)
     url: str = ""
     login: str = ""
-    """The `user:password` that it demands. With `proxy`, it does so as a proxy."""
+    """The `user:password` that the server demands. With `proxy`, it demands them as a proxy does."""
     proxy: bool = False
-    denial: int = 401
+    denial: int = 401  # the status code for a missing or wrong login
     logins: list[str | None] = field(default_factory=list)
     """The credentials that each request came with."""
 
@@ -62,6 +62,7 @@ class Mirror:
         if content is None or self.status:
             request.send_error(self.status or 404)
             return
+        # `Range` has the form `bytes=START-`.
         start = int(request.headers.get("Range", "bytes=0-")[6:-1]) if self.resumes else 0
         self.starts.append(start)
         request.send_response(206 if start else 200)

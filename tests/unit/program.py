@@ -19,8 +19,9 @@ LOADED = (
     "-c",
     f"import pyrage; from tests.unit.pki import age; pyrage.passphrase.encrypt = age.encrypt; {PROGRAM[-1]}",
 )
-"""The program as a fork from `fork_server`, with cheap encryption for passphrases."""
+"""The program as a fork from `fork_server`, which has the package loaded. Encryption with a passphrase is cheap in it."""
 CHECKOUT = (sys.executable, "-m", "invoke", "--search-root", str(ROOT))
+"""Plain `invoke`, with the tasks of this checkout."""
 
 Done = subprocess.CompletedProcess[str]
 

@@ -15,6 +15,7 @@ from dataclasses import dataclass
 
 from tests.unit.syntax import find_all, name_of, tree_of
 
+# Attributes that hold a text.
 FIELDS = {
     "title",
     "fix",
@@ -30,10 +31,11 @@ FIELDS = {
 }
 COLLECTIONS = {"notes", "advice", "news", "issued", "unreachable", "details"}
 """The fields that hold several texts. Slicing them or looking up a key does not depend on any wording."""
-NAMES = {"title", "fix", "hint", "note", "advice", "reason", "why"}
+NAMES = {"title", "fix", "hint", "note", "advice", "reason", "why"}  # variables that hold a text
 PRINTABLE = {"step", "stage", "problem", "refusal", "change", "renewal"}
 """The names of objects whose `str()` is one of our texts."""
-KEYS = {"title", "step", "message"}
+KEYS = {"title", "step", "message"}  # keys of a journal entry that hold a text
+# Our functions that return a text.
 FUNCTIONS = {
     "message_without_host",
     "error_text",
@@ -43,11 +45,14 @@ FUNCTIONS = {
     "why_not_shown",
     "gate",
 }
+# Methods of `str` that search or cut.
 METHODS = {
     "startswith", "endswith", "find", "rfind", "index", "rindex", "count", "replace", "removeprefix", "removesuffix",
     "split", "rsplit", "splitlines", "partition", "rpartition",
 }  # fmt: skip
+# Functions of `re` that search or cut.
 PATTERNS = {"search", "match", "fullmatch", "findall", "finditer", "sub", "subn", "split"}
+# Methods whose result still has the wording of the text, or of the texts, that they are called on.
 SAME_TEXT = {"lower", "upper", "casefold", "strip", "lstrip", "rstrip", "values", "items"}
 
 
@@ -88,6 +93,7 @@ class Scope:
         self.texts = set(NAMES)
         self.printable = PRINTABLE | set(_caught_errors(code, errors))
         bindings = list(_bindings(code))
+        # A name that is given a text is a text too. Repeat until no new name is found.
         while new_texts := {
             name for name, value in bindings if name not in self.texts and self.is_text(value)
         }:

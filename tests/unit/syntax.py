@@ -31,7 +31,7 @@ def name_of(node):
 def _nodes(tree):
     """Do what `ast.walk` does, without its two generators for each node."""
     nodes = [tree]
-    for node in nodes:
+    for node in nodes:  # the list grows during the loop
         for field in node._fields:
             value = getattr(node, field)
             if isinstance(value, ast.AST):

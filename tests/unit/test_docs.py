@@ -40,7 +40,7 @@ def keys(model: type[BaseModel], prefix: str = "") -> Iterator[str]:
     """Yield every key of the inventory as the manual writes it: `ssh.user`, `nodes.<name>.address`."""
     for name, field in model.model_fields.items():
         yield prefix + (field.alias or name)
-        if prefix:
+        if prefix:  # only two levels of keys are listed
             continue
         inner = schema.Node if name == "nodes" else field.annotation
         if isinstance(inner, type) and issubclass(inner, BaseModel):
@@ -91,12 +91,14 @@ def test_a_subject_has_one_table_with_the_tasks_of_its_help(subject, tasks):
 
 @pytest.mark.parametrize("task", TASKS)
 def test_a_row_has_the_flags_of_its_task(task):
+    # A row is | `task` | purpose | flags |, and a cell may contain an escaped bar.
     (cell,) = re.findall(rf"^\| `{re.escape(task)}` \|.*?[^\\]\|(.*)\|$", manual("tasks.md"), re.M)
     cell = cell.replace("plan flags", "`--confirm` `-y` `-n` `--diff` `--no-canary`")
     named = set(re.findall(r"`(--?[a-z][\w-]*)", cell))
     accepted, context = flags(task)
     assert named <= accepted
     documented = {context.flags[context.inverse_flags.get(flag, flag)].name for flag in named}
+    # A row may leave out only these common flags.
     assert {argument.name for argument in context.flags.values()} - documented <= {
         "inventory",
         "output",
@@ -178,6 +180,7 @@ def test_symptoms_quote_what_the_program_prints():
 
 def test_headings_that_messages_name_exist():
     sources = "".join(path.read_text("utf-8") for path in (ROOT / "etcdctl_remote").rglob("*.py"))
+    # A message names a heading in quotes after the page: `{page(...)}, "Heading"` or `{..._PAGE}, "Heading"`.
     named = re.findall(r"""(?:troubleshooting\.md["']\)|_PAGE)}, "([^"]+)\"""", sources)
     assert len(named) >= 4
     assert set(named) <= set(re.findall(r"^## (.+)$", manual("troubleshooting.md"), re.M))

@@ -37,7 +37,7 @@ RANKS: tuple[tuple[type[Problem], ...], ...] = (
     (Failed, TimedOut),
     (UsageError,),
 )
-"""In order of severity, the most severe first."""
+"""Error types, the most severe group first. When several errors are merged, the first type of a group stands for it."""
 
 
 @pytest.mark.parametrize(
@@ -70,6 +70,7 @@ def test_hosts_are_copied() -> None:
     ("first", "second"), list(itertools.combinations([kind for rank in RANKS for kind in rank], 2))
 )
 def test_gather_uses_the_most_severe_error_type(first: type[Problem], second: type[Problem]) -> None:
+    # The more severe of their groups.
     rank = next(rank for rank in RANKS if first in rank or second in rank)
     for kinds in ((first, second), (second, first)):
         problem = gather({f"n{i}": kind("x") for i, kind in enumerate(kinds)}, "connect")

@@ -96,13 +96,14 @@ def test_a_section_has_its_subsections_and_a_comment_in_code_is_no_heading():
 def test_a_page_fits_keeps_its_commands_whole_and_has_links_that_help_finds(name):
     page = topics()[name].read_text()
     rendered_page = render_markdown(page, name, plain, 80)
-    parts = re.split(r"(?m)^ *```.*\n", page)
+    parts = re.split(r"(?m)^ *```.*\n", page)  # prose and code blocks alternate
     code = {line.strip() for block in parts[1::2] for line in block.splitlines()}
     lines = {line.lstrip(): len(line) for line in rendered_page.splitlines()}
     assert code <= set(lines)
     for span in re.findall(r"`[^`]+`", "".join(parts[::2])):
         assert re.sub(r"\n *", " ", span).replace(r"\|", "|") in rendered_page
     long = [line for line, width in lines.items() if width > 80 and line not in code]
+    # A line of prose may be too long only if it has no space to break at.
     assert [line for line in long if " " in re.sub(r"^- |`[^`]+`", "", line)] == []
     assert [
         link for link in re.findall(r"\(`help ([^`]+)`\)", rendered_page) if not look_up(link.split())

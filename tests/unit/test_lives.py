@@ -19,6 +19,7 @@ def scripts():
 
 def test_every_task_is_a_step_or_a_check_or_excused():
     covered = checks.TASKS.union(*(step.tasks for step in STEPS.values()))
+    # `EXCUSED` has exactly the tasks that are not covered.
     assert set(namespace.task_names) ^ covered == set(EXCUSED)
 
 
@@ -37,6 +38,7 @@ def test_ten_seeds_have_every_step_and_repeat_no_pair(scripts):
 
 def test_a_shortened_script_that_lacks_a_precondition_is_rejected():
     with pytest.raises(AssertionError, match="undo:a:0 needs: undo"):
+        # A script is its initial cluster, then its steps. Nothing has happened that `undo` could undo.
         Script.parse("deployed,3.6.18 backup undo")
 
 
@@ -52,6 +54,7 @@ def test_a_change_stays_open_for_up_to_three_steps_which_include_mishaps(scripts
         names = [event.step for event in script.events]
         for index, name in enumerate(names):
             if STEPS[name].opens:
+                # The steps between the one that leaves a change unfinished, and its `finish`.
                 overlaps.append(names[index + 1 : names.index("finish", index)])
     assert set(map(len, overlaps)) == {0, 1, 2, 3}
     assert {"lost-disk", "lost-majority", "lost-hosts", "lost-laptop"} <= set().union(*overlaps)

@@ -6,6 +6,7 @@ from pathlib import Path
 import etcdctl_remote
 from tests.unit.syntax import find_all, tree_of
 
+# The modules outside the inventory that may choose by `managed`.
 CHOOSERS = {
     "observed/diagnosis/remedies.py",
     "operations/connect/parts.py",

@@ -25,7 +25,7 @@ ROOT = Path(__file__).parents[2]
 
 
 def test_failed_pieces_come_first_then_new_ones_then_the_oldest():
-    commits = ("newest", "old", NEVER, "rebased", FAILED)
+    commits = ("newest", "old", NEVER, "rebased", FAILED)  # "rebased" is no longer in the history
     record = {("nodes", commit): Result(commit) for commit in commits}
     order = [name for _, name in stalest_first(record, ["newest", "old"])]
     assert order == [FAILED, NEVER, "rebased", "old", "newest"]
@@ -33,6 +33,7 @@ def test_failed_pieces_come_first_then_new_ones_then_the_oldest():
 
 @pytest.mark.parametrize(("minutes", "count"), [(1, 1), (14, 1), (15, 2), (20, 3)])
 def test_only_pieces_that_share_the_machine_take_half_the_time(minutes, count):
+    # Each piece takes 10 minutes. With two workers they cost 5, 10 and 5, because "alone" shares with no other.
     record = {piece: Result(NEVER, 10) for piece in (("nodes", "a"), ("alone", "b"), ("faults", "c"))}
     assert pieces_within(minutes, list(record), record, workers=2) == list(record)[:count]
 
@@ -58,7 +59,7 @@ def checkout(tmp_path):
 
 
 def run_matrix(checkout, seconds, *flags):
-    """Run the matrix with a time limit, and return the recorded result of each module."""
+    """Run the matrix with a time limit, and return the recorded result of each module by its letter: `a` for test_a.py."""
     now = time.time()
     limit = ["--group=nodes", f"--began={now}", f"--until={now + seconds}"]
     environment = {**os.environ, "PYTHONPATH": str(ROOT / "tests"), "WORKERS": "1", "CASES": ""}
@@ -71,8 +72,9 @@ def run_matrix(checkout, seconds, *flags):
 @pytest.mark.slow
 def test_a_run_records_what_fits_and_the_next_goes_on(checkout):
     assert run_matrix(checkout, -1) == {"a": "older"}
+    # Each piece counts as three minutes, so two of them fit into seven.
     assert run_matrix(checkout, 7 * 60, "-n2") == {"a": "older", "b": FAILED, "c": "passed"}
-    (checkout / "edited").touch()
+    (checkout / "edited").touch()  # a pass is recorded only for a clean checkout
     assert run_matrix(checkout, 7 * 60)["a"] == "older"
     (checkout / "edited").unlink()
     assert run_matrix(checkout, 7 * 60) == {"a": "passed", "b": FAILED, "c": "passed"}

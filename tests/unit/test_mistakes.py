@@ -15,13 +15,15 @@ from tests.matrix.mistakes.verdicts import Hosts, Kind, Verdict, judge, names_th
 SETUPS = example_setups()
 MISTAKES = {f"{mistake.thing}: {mistake.way}": mistake for mistake in all_mistakes(SETUPS)}
 N2_CHANGED = Hosts(frozenset({"n2"}), frozenset({"192.0.2.12"}), frozenset({"n1", "n3"}))
+# What is really the case: n2 is unusable; only the clients of n2 fail; all members work.
 BROKEN = Truth({"n2": "timed out"})
 CLIENTS = Truth({"n2": "refused"}, clients_only=True)
 WORKS = Truth({})
-RIGHT = "n2 listens only on 127.0.0.1: correct ETCD_LISTEN_PEER_URLS"
+RIGHT = "n2 listens only on 127.0.0.1: correct ETCD_LISTEN_PEER_URLS"  # the correct advice
 
 
 def make_case(mistake, later=True, hosts=("n2",)):
+    """Return a case. With `later`, the mistake is made after the cluster has worked, and not before its first start."""
     return Case(1, "3.6.18", "flags", MISTAKES[mistake], hosts, "n1", later)
 
 
@@ -33,6 +35,7 @@ def verdict_kind(mistake_case, truth, state, *lines):
 def test_a_seed_draws_the_same_cases_again_and_covers_each_version_in_each_style():
     first, again, other = ([f"{case} {case.other}" for case in draw_cases(seed)] for seed in (5, 5, 6))
     assert first == again != other
+    # No mistake is drawn twice.
     assert len({(case.mistake.thing, case.mistake.way) for case in draw_cases(5)}) == 40
     assert len({(case.version, case.style) for case in draw_cases(5)}) == 12
 

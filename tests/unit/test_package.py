@@ -25,7 +25,7 @@ PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]
 LINK = re.compile(r"\]\((?![a-z]+:|#)([^)#\s]+)")
 """A relative link of Markdown."""
 EXTRAS = {"lab": ("lab/",), "offsite": ("backups/cloud.py", "backups/cloud_errors.py")}
-"""Where each extra is used."""
+"""For each extra, the files and folders that may import its packages."""
 ONLY_LIMITED = {"bcrypt"}
 """Dependencies of our dependencies, which are stated only to limit their version."""
 

@@ -49,7 +49,7 @@ def test_help_never_does_anything(words: tuple[str, ...], tmp_path: Path) -> Non
     "words", [("deploy", "-i", "--help"), ("deploy", "--inventory", "-h"), ("logs", "--node", "--help")]
 )
 def test_help_in_the_place_of_a_value_does_nothing_either(words: tuple[str, ...], tmp_path: Path) -> None:
-    """Invoke would take it for the value and run the task (pyinvoke/invoke#982)."""
+    """Invoke would take `--help` for the flag's value, and run the task (pyinvoke/invoke#982)."""
     process = run(*words, folder=tmp_path)
     assert process.returncode in (0, 2)
     assert "Traceback" not in process.stderr
@@ -161,6 +161,7 @@ def test_wrong_usage_exits_2(words: tuple[str, ...], expected: str, tmp_path: Pa
 )
 def test_an_unknown_flag_names_the_help(words: tuple[str, ...], task: str, tmp_path: Path) -> None:
     stderr = run(*words, folder=tmp_path).stderr
+    # A flag before any task belongs to none, so no task's help is named.
     assert (f"`etcdctl-remote {task} --help` lists its flags" in stderr) == bool(task), stderr
 
 
@@ -230,12 +231,13 @@ def test_interrupt_exits_130(output: str, tmp_path: Path) -> None:
 
 
 def has_reader(pipe: Path) -> bool:
-    """Whether a process has the pipe open for reading. If so, it is left blocked in its read."""
+    """Whether a process has the pipe open for reading. If so, our end stays open, and that process blocks in its read."""
     with suppress(OSError):
         return os.open(pipe, os.O_WRONLY | os.O_NONBLOCK) > 0
     return False
 
 
+# Packages that are slow to import.
 HEAVY = {"fabric", "paramiko", "pydantic", "rich", "jinja2", "cryptography", "yaml", "docker", "asyncio"}
 
 
@@ -245,6 +247,7 @@ def loaded_packages(code: str, *words: str, folder: Path) -> set[str]:
         [sys.executable, "-X", "importtime", "-c", code, *words],
         cwd=folder, env=environment(), capture_output=True, text=True, check=True,
     )  # fmt: skip
+    # A line is `import time: SELF | CUMULATIVE | package.module`.
     return {line.rpartition("|")[2].strip().partition(".")[0] for line in process.stderr.splitlines()}
 
 

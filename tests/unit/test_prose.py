@@ -21,7 +21,7 @@ ALLOWED = {
 
 
 def test_no_text_is_compared_searched_or_cut() -> None:
-    """Give the stage a kind, the error a class, or the record a field, and ask for that."""
+    """If this fails, give the stage a kind, the error a class, or the record a field, and have the code ask for that."""
     package = Path(etcdctl_remote.__file__).parent
     uses = find_uses({str(path.relative_to(package)): path.read_text() for path in package.rglob("*.py")})
     assert [

@@ -16,7 +16,7 @@ def canonical(requirement: str) -> str:
 
 
 def test_the_lock_holds_no_index_address() -> None:
-    """Whoever installs from it uses their own index."""
+    """Whoever installs from the lock file uses their own index."""
     assert "://" not in LOCK
     assert "index-url" not in LOCK
 

@@ -52,7 +52,7 @@ def forms(key: Path) -> dict[str, bytes]:
 @pytest.mark.parametrize("kind", KINDS)
 def test_every_form_of_a_key_is_found(key_folder: Path, kind: str) -> None:
     keys = secrets.Keys.below(key_folder)
-    assert len(keys.secrets) == 1 + 1 + 1 + 3
+    assert len(keys.secrets) == 1 + 1 + 1 + 3  # one secret number a key, but three for RSA: d, p and q
     detected = {
         name: keys.known_key_in(b"some text\n" + text)
         for name, text in forms(key_folder / f"{kind}.key").items()
@@ -68,7 +68,7 @@ def test_certificates_and_unrelated_keys_do_not_match_the_store_keys(
     public = openssl.openssl("pkey", "-in", key_folder / "rsa.key", "-pubout")
     assert not keys.shown_in(public + root.certificate.read_bytes())
     other = forms(root.key)
-    assert keys.shown_in(other["as it lies"])
+    assert keys.shown_in(other["as it lies"])  # any private key in PEM counts, even an unknown one
     assert not keys.shown_in(other["one line"])
     assert not secrets.Keys.below().shown_in(public)
 
@@ -147,6 +147,7 @@ def test_private_key_outside_its_allowed_place_is_reported(key_folder: Path, tmp
 
 
 def test_ca_key_on_a_node_is_reported(key_folder: Path, tmp_path: Path) -> None:
+    # Keys below `ca/` count as keys of a CA. ec384 is moved out, so a node may have it.
     shutil.copytree(key_folder, tmp_path / "ca" / "1")
     (tmp_path / "ca" / "1" / "ec384.key").rename(tmp_path / "leaf.key")
     peer_key = "/etc/etcd/pki/0123456789abcdef/peer.key"
@@ -167,6 +168,7 @@ def test_truncated_or_garbled_node_response_is_an_error(tmp_path: Path) -> None:
     cuts += [whole[:-size] for size in range(1, 200)]
     modes, packed, journal, end = whole.split("\n")
     tar = base64.b64decode(packed)
+    # 512 + 3072 is the header and the padded file, without the end of the archive.
     for damaged in (b"", tar[:100], tar[:2000], tar[: 512 + 3072], b"no tar" + bytes(1024)):
         cuts.append("\n".join([modes, base64.b64encode(damaged).decode(), journal, end]))
     cuts.append("\n".join([modes, packed, f"*{journal}", end]))
@@ -185,6 +187,7 @@ def test_a_broken_answer_fails_the_test_of_a_node_that_is_up(
         return broken
 
     def last_look(*states: str) -> secrets.NodeScan | None:
+        """Scan a node whose container reports these states, one each time it is asked."""
         remaining = iter(states)
         monkeypatch.setattr(LabNode, "handle", lambda _: SimpleNamespace(status=next(remaining)))
         return secrets.scan_and_stop_node(LabNode("n1", "n1", "192.0.2.1", None))
@@ -196,6 +199,7 @@ def test_a_broken_answer_fails_the_test_of_a_node_that_is_up(
         last_look("running", "running")
 
 
+# By path: the type as `find` prints it, the mode, and owner:group.
 CORRECT_MODES = {
     "/etc/etcd": "d 750 root:etcd",
     "/etc/etcd/member": "l 777 root:root",
@@ -268,7 +272,7 @@ class Audit:
     """A fake of the kernel's audit, which has a fixed status and refuses every rule."""
 
     def __init__(self, enabled: int = 0, pid: int = 0) -> None:
-        self.state = (0, enabled, 0, pid, 0, 64, 0, 0)
+        self.state = (0, enabled, 0, pid, 0, 64, 0, 0)  # the fields of the kernel's `audit_status`
 
     def status(self) -> tuple[int, ...]:
         return self.state

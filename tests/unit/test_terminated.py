@@ -97,7 +97,7 @@ def test_repeated_sigterm_counts_only_after_a_pause(monkeypatch: pytest.MonkeyPa
             for at in (100.0, 100.0 + SAME_SIGNAL_SECONDS / 2, 100.0 + 2 * SAME_SIGNAL_SECONDS):
                 now[0] = at
                 signal.raise_signal(signal.SIGTERM)
-        assert interrupts == ["pressed", "pressed"]
+        assert interrupts == ["pressed", "pressed"]  # the second signal came too soon to count
         assert signal.getsignal(signal.SIGTERM) is signal.SIG_DFL
     finally:
         signal.signal(signal.SIGINT, old_handler)
@@ -106,6 +106,7 @@ def test_repeated_sigterm_counts_only_after_a_pause(monkeypatch: pytest.MonkeyPa
 @pytest.mark.parametrize("stall", [0, 5 * RESEND_SECONDS])
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
 def test_signal_that_arrives_in_a_finalizer_is_not_lost(number, stall, monkeypatch):
+    """Python drops an exception in a finalizer, so a timer sends the signal again. `stall` makes its `start` slow."""
     monkeypatch.setattr(
         threading.Timer, "start", lambda timer: (threading.Thread.start(timer), time.sleep(stall))
     )
@@ -119,6 +120,8 @@ def test_signal_that_arrives_in_a_finalizer_is_not_lost(number, stall, monkeypat
 
 
 def test_interrupt_while_a_class_is_made_is_not_called_a_bug(folder, capsys):
+    """Python 3.11 wraps an exception from `__set_name__` in a RuntimeError."""
+
     class Field:
         def __set_name__(self, owner, name):
             raise KeyboardInterrupt

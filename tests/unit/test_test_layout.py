@@ -33,7 +33,7 @@ def imports_of_tests(source: str) -> list[str]:
 
 
 def test_no_module_imports_from_a_test_module_or_a_conftest() -> None:
-    """Move what is shared to a helper module that is named by its subject."""
+    """If this fails, move what is shared to a helper module that is named by its subject."""
     files = [path for folder in ("tests", "bench") for path in (ROOT / folder).rglob("*.py")]
     files.remove(Path(__file__))
     imports = {str(path.relative_to(ROOT)): imports_of_tests(path.read_text("utf-8")) for path in files}

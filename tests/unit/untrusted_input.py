@@ -61,6 +61,7 @@ few_examples = settings(max_examples=40, derandomize=True, deadline=None)
 @st.composite
 def damaged_json(draw: st.DrawFn, good: str) -> str:
     """Draw a valid JSON answer in which one part is replaced with arbitrary JSON."""
+    # Descend a random path, and replace `place[key]`. The outer list lets the whole answer be replaced too.
     tree = [json.loads(good)]
     place = tree
     key = 0
@@ -100,8 +101,9 @@ def texts_in(value: object, but: Mapping[type, set[str]] = {}) -> Iterator[str]:
 
 
 def is_one_line(text: str) -> bool:
-    """Whether a terminal shows it in one line, from left to right."""
+    """Whether a terminal shows the text in one line, from left to right."""
     kinds = {unicodedata.category(char) for char in text}
+    # The categories are controls, surrogates, and line and paragraph separators. U+202E reverses the direction.
     return len(text) <= 2000 and not kinds & {"Cc", "Cs", "Zl", "Zp"} and "\u202e" not in text
 
 
