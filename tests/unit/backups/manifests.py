@@ -32,7 +32,7 @@ def manifest(taken_at: datetime = NOW, *, drilled: bool | None = True, cluster: 
         sha256=total,
         stored_size=len(name),
         stored_sha256=total,
-        content=Content(1234, 1000, 56, 0xABCDEF01),
+        content=Content(1234, 1000, 56, 0xABCDEF01),  # revision, compacted revision, keys, HashKV
     )
     return untested if drilled is None else untested.after(Drill(taken_at, "laptop", drilled, 1.5))
 

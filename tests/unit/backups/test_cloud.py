@@ -41,7 +41,7 @@ def test_missing_credentials_are_a_usage_error_before_any_request(
 ) -> None:
     """The error says which variables to export, and comes before any library could ask a metadata server."""
     monkeypatch.setenv("AZURE_STORAGE_ACCOUNT_NAME", "account")
-    clients: list[object] = []
+    clients: list[object] = []  # gets an entry for each attempt to create a client
     monkeypatch.setattr(Bucket, "_new_client", lambda *words: clients.append(words))
     with pytest.raises(UsageError, match=f"{url[:7]}.*no credentials") as caught:
         Bucket(url, parse(url))
@@ -156,11 +156,12 @@ class ScriptedS3(BaseHTTPRequestHandler):
     """Refuses requests as real stores do. `answers` has an HTTP status and an S3 error code for each method."""
 
     answers: dict[str, tuple[int, str]]
-    held: dict[str, bytes]
+    held: dict[str, bytes]  # the uploaded files, by path
 
     def answer(self) -> None:
         content = self.rfile.read(int(self.headers.get("Content-Length") or 0))
         status, code = self.answers.get(self.command, (200, ""))
+        # Only a conditional request is answered with NotImplemented.
         if code and (code != "NotImplemented" or "If-None-Match" in self.headers):
             return self.say(status, f"<Error><Code>{code}</Code><Message>No.</Message></Error>".encode())
         if self.command == "PUT":
@@ -242,7 +243,7 @@ def test_unusable_self_signed_certificate_is_refused_with_a_working_fix(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, extensions: str, why: str
 ) -> None:
     self_signed = openssl.root(tmp_path, "127.0.0.1", extensions=extensions)
-    if not extensions:
+    if not extensions:  # make a certificate of X.509 version 1
         csr = openssl.openssl("req", "-new", "-key", self_signed.key, "-subj", "/CN=127.0.0.1")
         self_signed.certificate.write_bytes(
             openssl.openssl("x509", "-req", "-signkey", self_signed.key, stdin=csr)
@@ -255,6 +256,7 @@ def test_unusable_self_signed_certificate_is_refused_with_a_working_fix(
         bucket.remove("one")
     self_signed.key.rename(tmp_path / "private.key")
     assert "CA:FALSE, and has the host in subjectAltName" in caught.value.hint
+    # The manual's command must make a certificate that is accepted.
     (command,) = [line.strip() for line in PAGE.read_text().splitlines() if "openssl req -x509 -new" in line]
     subprocess.run(
         command.replace("DNS:", "IP:").replace("HOST", "127.0.0.1").split(), check=True, cwd=tmp_path

@@ -32,6 +32,7 @@ from tests.simulation.fake_hosts import CannedHost, LocalHost, command_result
 
 pytestmark = runs()
 
+# etcdctl's output of `endpoint hashkv` and of `get`. `%d` is the revision.
 HASH = '[{"Endpoint":"x","HashKV":{"header":{"revision":%d},"hash":7,"compact_revision":3}}]\n'
 KEYS = '{"header":{"revision":%d},"kvs":[{"key":"YQ=="}],"more":true,"count":5}\n'
 
@@ -45,7 +46,7 @@ def canned_drill(tmp_path: Path, text: str = "", errors: str = "", exit: int = 0
 
 def test_drill_reports_content_at_the_revision_of_the_snapshot(tmp_path: Path) -> None:
     """Leases also expire in the copy, so its revision may have risen by the time that its keys are counted."""
-    drill = canned_drill(tmp_path, "6\n" + HASH % 6 + KEYS % 9)
+    drill = canned_drill(tmp_path, "6\n" + HASH % 6 + KEYS % 9)  # line 1: the snapshot's revision
     assert drill.content == Content(revision=6, compacted=3, keys=5, hash=7)
     assert (drill.alarms, drill.auth, drill.where) == ((), False, "n1")
 
@@ -119,6 +120,7 @@ def test_concurrent_drills_do_not_remove_each_others_folders(tmp_path: Path) -> 
         drill_on_node(recorder, str(tmp_path / "bin"), tmp_path / "x.db")
     (tmp_path / "drill").write_text(recorder.asked[0].script)
     words = shlex.join([*recorder.asked[0].args[:4], str(tmp_path / "drills"), ""])
+    # After each call of the programs below, a second drill runs and cleans up. AGAIN prevents a third.
     again = f'[ -n "$AGAIN" ] || AGAIN=1 sh {tmp_path}/drill {words} </dev/null >>{tmp_path}/others 2>&1'
     for name in ("mkdir", "mktemp", "flock", "mv"):
         stub(tmp_path / "bin", name, f'{shutil.which(name)} "$@" || exit\n{again}\nexit 0')
@@ -134,7 +136,7 @@ def test_concurrent_drills_do_not_remove_each_others_folders(tmp_path: Path) -> 
         'echo "Error: open data: permission denied" >&2; exit 1',
         'echo "Error: open data: too many open files" >&2; exit 1',
         "exit 127",
-        "rm said; exit 1",
+        "rm said; exit 1",  # `said` is the file in which the script collects the error
     ],
 )
 def test_system_failure_does_not_mark_the_snapshot_unrestorable(tmp_path: Path, text: str) -> None:
@@ -149,7 +151,7 @@ def test_drill_on_a_node_reserves_disk_space_for_the_member(tmp_path: Path) -> N
     (tmp_path / "x.db").touch()
     host: Any = CannedHost("n1", {"run a test restore": command_result("6\n" + HASH % 6 + KEYS % 6)})
     drill_on_node(host, "/opt/etcd/v3.6.14", tmp_path / "x.db")
-    assert int(host.asked[0].args[2]) == ROOM + MARGIN
+    assert int(host.asked[0].args[2]) == ROOM + MARGIN  # the bytes that must be free; the snapshot is empty
 
 
 @pytest.mark.parametrize(
@@ -210,6 +212,7 @@ def test_exit_code_of_the_drill_selects_the_error_type(tmp_path: Path, code: int
 def test_the_scripts_for_this_computer_pass_on_the_tools_error(tmp_path: Path) -> None:
     stub(tmp_path / "bin", "etcdutl", 'echo "Error: no snapshot" >&2; exit 1')
     for name, values, code in (
+        # The values: the argument of `lib/temporary_root.sh`, the bytes needed, the revision to compact to, the snapshot.
         ("local/drill", ("a,b", 0, 0, "x.db"), EXIT_UNRESTORABLE),
         ("local/replay", (), 1),
     ):
@@ -222,7 +225,7 @@ def test_the_scripts_for_this_computer_pass_on_the_tools_error(tmp_path: Path) -
 def test_the_guard_kills_its_group_once_its_input_ends() -> None:
     pipe = subprocess.PIPE
     with subprocess.Popen(sh(scripts.load("local/guard")), stdin=pipe, process_group=0) as guard:
-        guard.wait()
+        guard.wait()  # the script ends at once, and leaves its guard in the group
         with subprocess.Popen(["sleep", "60"], process_group=guard.pid) as member:
             assert member.poll() is None
             guard.stdin.close()

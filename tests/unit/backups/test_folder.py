@@ -23,7 +23,7 @@ def ignore_progress(count: int) -> None:
 
 @pytest.fixture
 def source(tmp_path: Path) -> Path:
-    """A file of 3 MB that others may read, so that it is copied."""
+    """A file of 3 MB that others may read."""
     path = tmp_path / "source"
     path.write_bytes(os.urandom(3_000_000))
     path.chmod(0o644)
@@ -84,6 +84,7 @@ def test_put_and_get_refuse_to_overwrite_a_different_file(
 
 def test_put_removes_only_stale_partial_backups(folder: Folder, source: Path) -> None:
     folder.path.mkdir()
+    # The partial files of a killed run, and of a run that is still writing.
     dead, alive = (f".demo-2026121{day}T101500Z.db.age.part" for day in (8, 9))
     for name in (dead, alive, ".film.part", "film.part"):
         (folder.path / name).write_bytes(b"half")
@@ -91,6 +92,7 @@ def test_put_removes_only_stale_partial_backups(folder: Folder, source: Path) ->
         os.utime(folder.path / name, (0, 0))
     folder.put(NAME, source, ignore_progress)
     assert names(folder) == sorted([alive, ".film.part", "film.part", NAME])
+    # A leftover that is longer than the new file must not show in the result.
     (folder.path / f".{NAME}.part").write_bytes(b"longer than what comes" * 200_000)
     folder.remove(NAME)
     folder.put(NAME, source, ignore_progress)

@@ -75,7 +75,7 @@ def test_highest_manifest_number_counts_in_a_store_without_delete(folder: Folder
         backup = backup.after(Drill(NOW + number * HOUR, "laptop", True, 1.0))
         store_manifest(locked, backup)
     assert read_listing(locked, "demo").manifests == (backup,)
-    assert len(read_listing(locked, "demo").manifest_files[backup.name]) == 11
+    assert len(read_listing(locked, "demo").manifest_files[backup.name]) == 11  # the original and ten updates
 
 
 class Busy(Folder):

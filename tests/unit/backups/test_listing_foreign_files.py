@@ -80,9 +80,9 @@ def test_hundreds_of_forged_manifests_cost_a_bounded_number_of_reads(
         (folder.path / f"{ours.name}.{number}.json").write_bytes(manifest().encode())
     counting = CountingFolder(folder.path)
     assert read_listing(counting, "demo", provenance).manifests == (ours,)
-    assert counting.got == MANIFESTS_TRIED + 1
+    assert counting.got == MANIFESTS_TRIED + 1  # the highest numbers, and then the original
     assert read_listing(counting, "demo").manifests == (manifest(),)
-    assert counting.got == MANIFESTS_TRIED + 2
+    assert counting.got == MANIFESTS_TRIED + 2  # with no way to prove an origin, only the last one is read
     by_journal = Provenance(journal_checksums=frozenset({ours.sum}))
     assert read_listing(counting, "demo", by_journal).doubts == {}
 

@@ -22,6 +22,7 @@ ONLY_ONE = KeepSpec(last=1, hourly=0, daily=0, weekly=0, monthly=0)
 
 
 def prune(backups, now=NOW, unproven=()):
+    """Return the backups that stay under the smallest policy."""
     return [
         decision.manifest
         for decision in decide_retention(backups, ONLY_ONE, now, unproven)
@@ -37,6 +38,7 @@ def without_drill(backup):
     ("had", "has", "lost"), [(200, 99, True), (200, 100, False), (20, 0, True), (19, 0, False)]
 )
 def test_a_loss_is_more_than_half_of_at_least_twenty_keys(had, has, lost):
+    # The two numbers of each backup are its keys and its revision.
     backups = [backup_with_keys(has, 301, hours_ago=0), backup_with_keys(had, 300, hours_ago=1)]
     assert any(recent_losses(backups, NOW)) is lost
 

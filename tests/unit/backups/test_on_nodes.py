@@ -38,7 +38,7 @@ def manifest(at: datetime = NOW, **changed: object) -> str:
 
 
 def answer(*manifests: str, script: str = "", **sections: str) -> str:
-    """Return a node's output, in which any section can be replaced."""
+    """Return a node's output, in which any section can be replaced. Each section follows a line `@@NAME`."""
     sound = {
         "schedule": script or schedule.files(cluster_spec(), SCHEDULE, "n1")[0].data.decode(),
         "timer": "active\nenabled",
@@ -57,6 +57,7 @@ def parse_answer(text: str) -> OnNode:
 def test_node_response_gives_schedule_timer_state_and_sorted_backups() -> None:
     on_node = parse_answer(answer(manifest(), manifest(NOW - timedelta(hours=6))))
     assert on_node.schedule == SCHEDULE
+    # `waits`: the timer is active and enabled. `current`: the script is the one that this release installs.
     assert (on_node.waits, on_node.current, on_node.failed, on_node.invalid) == (True, True, False, 0)
     assert on_node.next == on_node.last_line_at == datetime(2026, 11, 21, 0, 0, tzinfo=UTC)
     assert [backup.taken_at for backup in on_node.backups] == [NOW - timedelta(hours=6), NOW]
@@ -145,6 +146,7 @@ def test_only_regular_manifest_files_with_a_backup_are_read(place: Path) -> None
     folder.mkdir()
     for name in ("a", "b", "c"):
         (folder / name).touch()
+    # This manifest has lines that look like the end of the script's output.
     (folder / "a.json").write_text(manifest().replace(", ", ",\n@@end\n"))
     os.mkfifo(folder / "b.json")
     (folder / "c.json").mkdir()

@@ -33,8 +33,8 @@ def test_journal_order_wins_over_backup_dates() -> None:
     for by_revision in (False, True):
         ordered = newest_first(
             [ahead, restored, behind, before, after],
-            (),
-            [each.name for each in oldest_first],
+            (),  # no backup is of doubted origin
+            [each.name for each in oldest_first],  # the order in the journal
             by_revision=by_revision,
         )
         assert ordered == oldest_first[::-1]
@@ -54,7 +54,7 @@ def test_backups_with_different_cluster_ids_sort_by_date() -> None:
     first = backup_at(NOW - 5 * HOUR, 100)
     restored = backup_at(NOW - 4 * HOUR, 10**15, OTHER_CLUSTER)
     undone = backup_at(NOW - 3 * HOUR, 120)
-    unopened = backup_at(NOW - 2 * HOUR, None)
+    unopened = backup_at(NOW - 2 * HOUR, None)  # never restored, so its revision is unknown
     assert newest_first([restored, first, unopened, undone]) == [unopened, undone, restored, first]
 
 
@@ -71,5 +71,6 @@ def test_prune_keeps_the_newer_backup_or_both_when_the_order_is_unknown() -> Non
     ahead = backup_at(NOW - HOUR, 200)
     after = backup_at(NOW - 2 * HOUR, 300)
     for journal_order, expected in (((ahead.name, after.name), [after]), ((), [ahead, after])):
+        # The policy keeps only the last backup. A decision with `reasons` keeps its backup.
         decisions = decide_retention([ahead, old, after], KeepSpec(1, 0, 0, 0, 0), NOW, (), journal_order)
         assert [each.manifest for each in decisions if each.reasons] == expected

@@ -21,7 +21,7 @@ from etcdctl_remote.operations.backups.fetch import Fetcher
 from tests.simulation.fake_hosts import cluster_spec
 from tests.unit.observed.bolt import database
 
-SNAPSHOT = database() + hashlib.sha256(database()).digest()
+SNAPSHOT = database() + hashlib.sha256(database()).digest()  # etcd appends the database's SHA-256
 
 
 def make_zip(files, method=zipfile.ZIP_DEFLATED, flags=0):
@@ -61,6 +61,7 @@ FORMS = {
     "tar.gz": gzip.compress(make_tar({"pki/ca.crt": b"text", "a.db": SNAPSHOT})),
     "data directory": gzip.compress(make_tar({"member/snap/db": database(), "member/wal/0.wal": bytes(999)})),
 }
+# Each key is a pattern that the refusal must match.
 REFUSED = {
     "packed with xz": lzma.compress(SNAPSHOT, preset=0),
     "packed with bzip2": bz2.compress(SNAPSHOT),
@@ -78,6 +79,7 @@ REFUSED = {
 @pytest.mark.parametrize("form", FORMS)
 def test_only_the_snapshot_is_unpacked_and_the_stored_file_stays(tmp_path, form):
     backup = fetch_backup(tmp_path, FORMS[form])
+    # `raw`: the backup is a member's database file, and not a snapshot.
     assert (backup.path.read_bytes(), backup.raw) == (SNAPSHOT, form == "data directory")
     assert backup.path.stat().st_mode & 0o777 == 0o600
     assert {each for each in tmp_path.rglob("*") if each.is_file()} == {tmp_path / "stored", backup.path}
@@ -108,7 +110,7 @@ def test_unpacking_stops_before_the_disk_is_full(tmp_path, monkeypatch):
 @pytest.mark.parametrize("form", ["RKE", "tar.gz"])
 def test_a_wrong_byte_anywhere_is_refused_or_harmless(tmp_path, form):
     path = tmp_path / "stored"
-    for at in range(4, len(FORMS[form])):
+    for at in range(4, len(FORMS[form])):  # the first bytes tell the format
         data = bytearray(FORMS[form])
         data[at] ^= 0xFF
         path.write_bytes(data)

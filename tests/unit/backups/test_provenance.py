@@ -55,6 +55,7 @@ def signer(tmp_path: Path) -> Signer:
 def test_changing_any_manifest_field_invalidates_the_signature(signer: Signer) -> None:
     backup = sign_manifest(TO_SIGN, signer)
     provenance = Provenance(signer)
+    # `doubt` says why a backup's origin is not proven. It is empty if the origin is proven.
     assert provenance.doubt(Manifest.decode(backup.encode(), "x.json")) == ""
     assert CHANGED_FIELDS.keys() == {field.name for field in fields(Manifest)}
     for key, value in CHANGED_FIELDS.items():
@@ -68,6 +69,7 @@ def test_agreement_is_signed_and_cannot_be_taken_out(signer):
     backup = sign_manifest(replace(TO_SIGN, agreement=CHANGED_FIELDS["agreement"]), signer)
     provenance = Provenance(signer)
     read = Manifest.decode(backup.encode(), "x.json")
+    # The origin is proven, but a disputed backup does not count: it cannot be the `latest`.
     assert (json.loads(backup.encode())["format"], provenance.doubt(read), read.counts) == (3, "", False)
     assert provenance.doubt(replace(read, agreement=None))
     assert provenance.doubt(replace(read, agreement=replace(read.agreement, verdict=Confirmation.CONFIRMED)))
@@ -80,7 +82,7 @@ def test_journal_verifies_an_unchanged_manifest_without_the_key(tmp_path: Path, 
     assert "this computer has no backups.key" in read_provenance(spec).doubt(backup)
     Journal(beside(spec.source))(BackedUp(backup.name, backup.stored_sha256, backup.sum))
     with beside(spec.source).open("a") as file:
-        file.write('{"event": "backup"}\n[]\n7\n{"event": "backup", "mani')
+        file.write('{"event": "backup"}\n[]\n7\n{"event": "backup", "mani')  # damaged lines
     assert read_provenance(spec).doubt(backup) == ""
     assert read_provenance(spec).doubt(replace(backup, signature="")) == ""
     assert read_provenance(spec).doubt(replace(backup, stored_sha256="0" * 64))

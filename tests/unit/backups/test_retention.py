@@ -1,4 +1,7 @@
-"""Which backups are kept, for any history and any policy."""
+"""Which backups are kept, for any history and any policy.
+
+The counts of `KeepSpec` are: last, hourly, daily, weekly, monthly. A decision with `reasons` keeps its backup.
+"""
 
 from __future__ import annotations
 
@@ -114,7 +117,7 @@ def test_default_policy_keeps_28_of_a_year_of_hourly_backups() -> None:
     assert kept[0].reasons == ("newest", "newest drilled", "last", "daily", "weekly", "monthly")
     counts = {reason: sum(reason in decision.reasons for decision in kept) for reason in kept[0].reasons[2:]}
     assert counts == {"last": 7, "daily": 7, "weekly": 5, "monthly": 12}
-    assert len(kept) == 28
+    assert len(kept) == 28  # 7 + 7 + 5 + 12, less 3 because the newest is in all four groups
 
 
 def test_a_failed_drill_does_not_displace_a_good_backup() -> None:
@@ -147,7 +150,7 @@ def test_future_dated_backup_is_kept_and_displaces_no_other_backup() -> None:
 def test_daily_retention_uses_utc_days() -> None:
     """The laptop's time zone may change between two runs."""
     east = timezone(timedelta(hours=2))
-    late = datetime(2026, 12, 21, 1, 30, tzinfo=east)
+    late = datetime(2026, 12, 21, 1, 30, tzinfo=east)  # still December 20 in UTC
     backups = [manifest(at) for at in (late, late - timedelta(hours=12), late - timedelta(days=1))]
     assert kept_names(backups, KeepSpec(0, 0, 2, 0, 0)) == {backups[0].name, backups[2].name}
 
@@ -191,6 +194,7 @@ def test_backups_of_a_long_outage_push_out_no_confirmed_one():
     backups = [manifest(NOW - timedelta(hours=hours)) for hours in range(6)]
     backups[:3] = [replace(each, agreement=outage) for each in backups[:3]]
     is_kept = [bool(each.reasons) for each in decide_retention(backups, KeepSpec(2, 0, 0, 0, 0), LATER)]
+    # Newest first: the last two of all backups stay, and so do the last two from before the outage.
     assert is_kept == [True, True, False, True, True, False]
 
 
@@ -206,7 +210,7 @@ def test_after_a_downgrade_the_newest_backup_that_restores_stays():
 @given(histories(), POLICIES)
 def test_backups_that_failed_their_drill_push_out_no_other(backups, policy):
     others = [backup for backup in backups if not backup.failed]
-    counting = {backup.name for backup in others if backup.counts}
+    counting = {backup.name for backup in others if backup.counts}  # drilled, and without an objection
     assert kept_names(others, policy) & counting <= kept_names(backups, policy)
 
 

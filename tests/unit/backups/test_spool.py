@@ -54,6 +54,7 @@ def test_cleanup_spares_the_spool_of_a_run_that_is_just_starting(
     lock = fcntl.flock
 
     def late(file: IO[str], how: int) -> None:
+        """Let another run start and clean up just before this run takes its lock."""
         monkeypatch.setattr(fcntl, "flock", lock)
         with spool(tmp_path):
             lock(file, how)
