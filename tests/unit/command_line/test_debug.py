@@ -56,6 +56,7 @@ def test_debug_flag_in_any_position_adds_only_our_lines(words, folder):
     assert re.fullmatch(r"n1 \| #1 start login as \S+@127.0.0.1:\d+ by paramiko, directly", start)
     assert re.fullmatch(r"n1 \| #1 end login .*: \w+.* \(\d+\.\d{3} s\)", end)
     others = [line for line in process.stderr.splitlines() if not LINE.fullmatch(line)]
+    # Exit code 3 means that the host is unreachable.
     assert (process.returncode, process.stdout, others) == (3, plain.stdout, plain.stderr.splitlines())
     assert "hunter2" not in process.stderr
 
@@ -64,6 +65,7 @@ def test_debug_flag_in_any_position_adds_only_our_lines(words, folder):
 def test_invoke_also_prints_its_own_lines_if_the_flag_comes_first(folder):
     before = run("-d", *ETCDCTL, folder=folder, program=CHECKOUT).stderr
     after = run(*ETCDCTL, "-d", folder=folder, program=CHECKOUT).stderr
+    # Invoke's own lines quote the command line, and with it the password.
     assert ("invoke.executor" in before, "hunter2" in before) == (True, True)
     assert ("invoke.executor" in after, "hunter2" in after) == (False, False)
     assert (before.count(" start login "), after.count(" start login ")) == (1, 1)

@@ -75,7 +75,7 @@ def folder(tmp_path, monkeypatch):
         ("restart -i other.yaml --node d", ["delta"]),
         ("restart -i missing.yaml --node ", []),
         ("restore --from ", ["latest", "prod-20260101T000000Z.db"]),
-        ("restore --from ./", [FILES]),
+        ("restore --from ./", [FILES]),  # FILES tells the shell to offer file names
         ("upgrade --to ", ["3.7.5"]),
         ("status -i ", [FILES]),
         ("help trou", ["troubleshooting"]),
@@ -99,7 +99,7 @@ def test_the_tab_key_completes_nodes_and_files(folder, shell, load):
     if not all(map(shutil.which, ("tmux", shell.split()[0]))):
         pytest.skip("`scripts/setup test` installs tmux and the shells")
     with screen(folder, 200, shell=shell, HOME=str(folder)) as terminal:
-        terminal.type(f"{load}; echo load''ed", "Enter")
+        terminal.type(f"{load}; echo load''ed", "Enter")  # the quotes keep the typed line from matching
         terminal.wait_for("loaded")
         terminal.type("etcdctl-remote -i oth", "Tab")
         terminal.wait_for("-i other.yaml")

@@ -118,6 +118,7 @@ LONG = Sample(
 
 def screens(sample):
     """Return, for the name of each screen, its text and the names that it must show."""
+    # Each group yields a screen's name, its view, and the names that it must show.
     groups = (_status, _members, _checks, _certificates, _backups, _journal, _data, _changes)
     texts = {
         name: (view.text(plain, WIDTH), names) for group in groups for name, view, names in group(sample)

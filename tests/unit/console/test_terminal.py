@@ -25,6 +25,7 @@ from tests.unit.console.streams import terminals
 
 def test_the_terminal_wraps_between_words_and_never_inside_backticks():
     line = soft_wrap("  → if it stays down, run `restart --node n2` again", 32)
+    # No line break is added: spaces fill the first row up to the terminal's width.
     assert (line[:32].rstrip(), line[32:]) == ("  → if it stays down, run", "    `restart --node n2` again")
 
 
@@ -35,6 +36,7 @@ def test_wrapped_line_keeps_its_words_and_gets_no_newline(text, width):
 
 
 def test_no_gap_is_widened_inside_quotes():
+    # At each of the 52 widths, the shell must still see the same words.
     command = """sudo sh -c 'echo a b c >file' && rule add family="ip v4" accept"""
     assert [shlex.split(soft_wrap(command, width)) for width in range(8, 60)] == [shlex.split(command)] * 52
 
@@ -46,6 +48,7 @@ def test_clipping_keeps_the_colours():
 
 def test_a_narrow_terminal_leaves_out_optional_columns():
     table = Table(("A", "B", "C", "D"), (("1", "2" * 10, "3" * 10, "4"),), optional=("C", "B"))
+    # The first three headings. Only at a width of 20 is a column left out: C, the first optional one.
     assert [table.text(plain, width).split()[:3] for width in (None, 28, 20)] == [
         [*"ABC"],
         [*"ABC"],

@@ -36,6 +36,7 @@ def created_tables(monkeypatch):
 
 
 def without_prose(text, tables):
+    """Return the lines of a screen, except the sentences above and below its tables."""
     prose = {line.text for table in tables for line in (*table.before, *table.after)}
     return [line for line in text.splitlines() if line not in prose]
 

@@ -1,4 +1,4 @@
-"""The canary's report as text."""
+"""The canary's report as text. The canary writes keys during a task, to measure what applications experience."""
 
 from __future__ import annotations
 
@@ -22,6 +22,8 @@ from etcdctl_remote.plan.steps.membership import MoveMember
 from etcdctl_remote.plan.steps.node import RestartEtcd, StartEtcd, StopEtcd
 from etcdctl_remote.tasks.runner.running import canary_listener, finish
 
+# The fields: writes acknowledged, writes lost, stale reads, longest gap, election timeout, leader changes, and
+# each node's longest silence (None if the node was not seen). Times are seconds.
 QUIET = CanaryReport(412, 0, 0, 0.214, 1.0, 0, {"n1": 0.0, "n2": None})
 ROLLED = replace(QUIET, longest_gap=1.34, leader_changes=1, stops={"n1": 1.94, "n2": 0.0, "n3": 2.1})
 
@@ -61,7 +63,7 @@ def test_report_is_summarised_in_one_line(report: CanaryReport, line: str) -> No
 
 def test_summary_omits_short_pauses_of_members_that_were_not_stopped() -> None:
     busy = replace(ROLLED, stops={"n1": 1.94, "n2": 0.84, "n3": 7.1})
-    end = summary(busy, ("n1",)).partition("1 leader change")[2]
+    end = summary(busy, ("n1",)).partition("1 leader change")[2]  # a step has stopped only n1
     assert end == "; longest stop: n1 1.94 s; n3 did not respond for 7.10 s, although no step stopped it"
     assert summary(ROLLED, ()).endswith("1 leader change")
     canary: Any = document(busy)["canary"]

@@ -102,6 +102,7 @@ def test_long_step_without_progress_stays_animated() -> None:
         assert earlier[2] != later[2]
     assert frames[-1][1].endswith("1 KiB transferred, working for 21 s")
     assert frames[-1][2].endswith("for 21 s")
+    # n2's line must change also between its spinner and its time, where the bar is.
     assert len({frame[2][1:].partition("for")[0] for frame in frames}) > 1, "the bar stands still"
 
 
@@ -186,7 +187,7 @@ def test_closing_twice_is_harmless() -> None:
         live(StageStarted(1, 1, "Install", ("n1",)))
         live.close()
         live.close()
-        assert output.above is None
+        assert output.above is None  # lines are no longer printed through the display
         before = err.getvalue()
     assert err.getvalue() == before
 
@@ -258,7 +259,7 @@ except KeyboardInterrupt:
     )
     os.close(theirs)
     drawn = _read_until(ours, "install etcd")
-    os.write(ours, b"\x03")
+    os.write(ours, b"\x03")  # Ctrl-C
     drawn += _read_until(ours, SHOW_CURSOR)
     assert process.wait(PATIENCE) == 130
     os.close(ours)
@@ -296,7 +297,7 @@ def test_progress_of_items_shows_a_count_without_a_speed() -> None:
 
 def test_long_step_title_is_clipped_and_the_host_stays_visible():
     with display(Clock()) as (live, _, _):
-        live(StageStarted(0, 0, "Install", ("n1",)))
+        live(StageStarted(0, 0, "Install", ("n1",)))  # 0 of 0: a stage without a number
         live(StepDone("n1", "write " + "/etc/etcd/file, " * 20, 0.8))
         heading, row = frame_lines(live)
     assert heading == "Install  0.0 s"

@@ -160,6 +160,7 @@ def test_json_lists_risks_and_whether_the_cluster_name_is_needed() -> None:
         )
         return document["risks"], document["confirm"]
 
+    # SPARE comes with every restart among three members, so it does not need the name.
     assert answer_for(Risk.SPARE) == ([Risk.SPARE.value], False)
     assert answer_for(Risk.SPARE, Risk.OUTAGE) == ([Risk.SPARE.value, Risk.OUTAGE.value], True)
 

@@ -73,7 +73,7 @@ def test_long_wait_is_printed_at_growing_intervals() -> None:
     for second in range(3600):
         clock.now = 100 + second
         listener(Waiting(f"n4 has {second} MiB"))
-    assert 40 < len(err.getvalue().splitlines()) < 80
+    assert 40 < len(err.getvalue().splitlines()) < 80  # of 3600 different reasons in an hour
 
 
 def test_same_waiting_reason_is_printed_again_in_a_new_stage() -> None:

@@ -21,6 +21,8 @@ def test_stages_of_all_parts_are_numbered_in_sequence_and_unplanned_stages_get_n
     )
     for title in ("B", "Back up", "A", "A", "A"):
         numbers(StageStarted(1, 1, title, ("n1",)))
+    # The plan has three stages with steps, and "Second part: A" starts under the title "A".
+    # (0, 0) is no number: "Test restore", "Back up" and the third "A" are not in the plan.
     assert [(event.number, event.total) for event in events] == [
         (0, 0),
         (1, 3),

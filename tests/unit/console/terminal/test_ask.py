@@ -81,4 +81,4 @@ def test_without_a_terminal_the_flag_is_named(redirected: str) -> None:
         "this plan needs your confirmation, and there is no terminal; nothing was changed. The risk: data is lost"
     )
     assert password.value.hint == "run the task from a terminal"
-    assert stdin.tell() == 0
+    assert stdin.tell() == 0  # the waiting answer was not read

@@ -9,6 +9,7 @@ from hypothesis import strategies as st
 
 from etcdctl_remote.console.terminal.passthrough import passthrough
 
+# It sets the title and clears the screen. Then come a valid ä, an invalid byte, and an 8-bit control sequence.
 HOSTILE = b"a\x1b]0;title\x07b\x1b[2Jc\r\n \xc3\xa4\xff \x9b31m\n"
 
 

@@ -12,6 +12,7 @@ from tests.cluster.screen import screen
 pytestmark = pytest.mark.slow
 
 SIGN = "running for"
+# In this script, `work()` is silent until the test creates the file `go`.
 TASK = """
 import getpass, os, sys, time
 from invoke.context import Context
@@ -49,6 +50,7 @@ def terminal(tmp_path):
 @pytest.fixture
 def start(terminal, tmp_path):
     def start(*body, settings=SHORT_DELAYS, shell=""):
+        """Run a task with these lines as its body. `settings` is Python code, and `shell` ends the command line."""
         (tmp_path / "task.py").write_text(TASK.format(body="\n    ".join(body), settings=settings))
         terminal.type(f"python task.py{shell}", "Enter")
 
@@ -97,7 +99,7 @@ def test_there_is_no_sign_at_a_question_but_after_it(terminal, start, finish, qu
     assert SIGN not in terminal.text()
     terminal.type("y", "Enter")
     terminal.wait_for(SIGN)
-    assert len(finish()) == 1
+    assert len(finish()) == 1  # only the question is left
 
 
 def test_the_visible_prompt_of_another_program_is_not_covered(terminal, start, finish):

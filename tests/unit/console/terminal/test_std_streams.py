@@ -51,6 +51,7 @@ def test_full_stdout_exits_1_and_closed_pipe_exits_141(words: str, tmp_path: Pat
 
 def test_closed_or_full_outputs_keep_the_exit_code(tmp_path: Path) -> None:
     assert run("audit", tmp_path, ">&-") == (0, "")
+    # Exit code 2 is a usage error: the inventory `none` does not exist.
     assert run("audit -i none", tmp_path, "2>&-")[0] == 2
     for words in ("audit -i none -o json", "deply"):
         assert run(words, tmp_path, "2>/dev/full")[0] == 2

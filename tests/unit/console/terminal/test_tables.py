@@ -4,7 +4,7 @@ from etcdctl_remote.console.terminal.style import ansi, plain
 from etcdctl_remote.console.terminal.tables import Cell, Table
 
 TABLE = Table(
-    ("NODE", ">SIZE", "ALARMS", "MESSAGE"),
+    ("NODE", ">SIZE", "ALARMS", "MESSAGE"),  # `>` aligns a column to the right
     (("n1", "5", "", "fine"), ("node-22", "1234", "", Cell("a longer text\nof two lines", "red"))),
     after=(Cell("two nodes", "green"),),
 )

@@ -154,6 +154,7 @@ def journal_lines(count: int) -> list[str]:
     """Return a journal of this many runs, in which each run's end is written after the next one's start."""
     kinds = ("start", "task"), ("done", "host"), ("end", "message")
     events = [
+        # The time of the event: a run starts every 5 s, has its step done after 3 s, and ends after 6 s.
         (5 * number + (0, 3, 6)[place], f"run-{number:05}", event, field)
         for number in range(count)
         for place, (event, field) in enumerate(kinds)
@@ -171,11 +172,11 @@ def test_newest_runs_are_listed_without_reading_the_whole_journal(tmp_path: Path
     path.write_text("\n".join(journal_lines(5000)) + "\n")
     lines_read: list[str] = []
     backwards = (lines_read.append(line) or line for line in read_backwards(path))
-    past_runs, older = history.newest_runs(backwards, 20)
+    past_runs, older = history.newest_runs(backwards, 20)  # `older`: whether there are more runs
     assert [run.id for run in past_runs] == [f"run-{number:05}" for number in range(4980, 5000)]
     assert {(run.outcome, run.steps, run.task) for run in past_runs} == {("done", 1, "x")}
     assert older
-    assert len(lines_read) < 70
+    assert len(lines_read) < 70  # 20 runs of 3 lines, and a few more
     assert history.OLDER in history.runs_table(past_runs, older=older).text(plain)
 
 

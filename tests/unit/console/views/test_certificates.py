@@ -40,6 +40,7 @@ def leaf(subject: str, digest: str, days: int = 365) -> Leaf:
 def row(
     node: str, role: str, place: str, certificate: Leaf | None, *faults: Flaw, signs: bool = False
 ) -> Row:
+    """Return a row as seen at `BORN`, when the certificates were issued. `signs` marks the CA that signs new ones."""
     return Row(
         node, role, place, certificate, certificate.not_after - BORN if certificate else None, faults, signs
     )
@@ -83,7 +84,7 @@ REPORT = CertReport("demo", BORN, ROWS, ("there is a note",), {"n3": "no route t
 
 
 def test_table_matches_the_snapshot(snapshot: SnapshotAssertion) -> None:
-    assert CertificatesView(REPORT, 30 * DAY).text(plain) == snapshot
+    assert CertificatesView(REPORT, 30 * DAY).text(plain) == snapshot  # what expires within 30 days fails
 
 
 def test_table_fits_100_columns_and_shows_faults_in_red(snapshot: SnapshotAssertion) -> None:

@@ -56,6 +56,7 @@ def test_following_sorts_what_arrives_within_one_window() -> None:
     slow = JournalStream()
     quick = JournalStream()
 
+    # `follow` calls this instead of sleeping for one window.
     def meanwhile(seconds: float) -> None:
         quick.send(LogLine(3, "n2", "later"))
         slow.send(LogLine(2, "n1", "earlier, but arrived later"))
@@ -116,7 +117,7 @@ def test_a_lost_node_does_not_end_the_others() -> None:
 
 def test_log_line_has_utc_time_padded_node_and_no_escape_codes() -> None:
     output, out, _ = files()
-    at = 1795237953_123456
+    at = 1795237953_123456  # microseconds
     show(output, [LogLine(at, "n1", "one\ntwo \x1b[31mred"), LogLine(at, "node2", "x")], ("n1", "node2"))
     assert out.getvalue() == (
         "2026-11-21T05:12:33.123456Z n1    | one\n"
@@ -145,6 +146,7 @@ def readable_lines(*lines):
 
 
 def test_alternating_repeats_are_counted_and_the_last_event_stays_last():
+    # One line a second: n1 logs "lost" and "back", then n2 does, and so on.
     lines = (warning(at, f"n{1 + at // 2 % 2}", ("lost", "back")[at % 2]) for at in range(7))
     assert readable_lines(*lines, warning(3600, "n1", "lost")) == [
         "00:00:00.000 n1 warn  lost",
@@ -176,6 +178,7 @@ def test_following_reports_a_repeat_although_no_line_comes_after_it():
     journal = JournalStream()
     screens = []
 
+    # `follow` calls this instead of sleeping for one window. It writes the counts after `TICK` windows.
     def meanwhile(seconds):
         screens.append(out.getvalue())
         if len(screens) <= 2:

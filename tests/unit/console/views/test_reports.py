@@ -17,6 +17,8 @@ from etcdctl_remote.observed.member.etcdctl import milliseconds
 from etcdctl_remote.observed.report import Status
 from etcdctl_remote.values.codes import Coded
 
+# The 0 is how many more voters may be lost; -1 would mean no quorum, and None unknown.
+# The rows have their fields in the order of the columns of STATUS_TEXT.
 STATUS = Status(
     "demo",
     0xC1,

@@ -38,12 +38,12 @@ def test_columns_are_aligned_by_cells_instead_of_characters(word, width):
     text = render_usage(f"/{word * 20}".encode(), width)
     assert max(map(cell_len, text.splitlines())) <= width
     rows = [row for row in text.split("\n\n")[1].splitlines() if "MiB" in row]
-    assert len(rows) == 3
+    assert len(rows) == 3  # the total and the two keys
     assert len({cell_len(row.partition("MiB")[0]) for row in rows}) == 1
 
 
 def test_a_name_is_not_cut_inside_a_character():
-    assert untrusted.key("/日本".encode(), 5) == "/日…"
+    assert untrusted.key("/日本".encode(), 5) == "/日…"  # 5 bytes end inside the second character
     assert untrusted.key("/日本".encode()[:5]) == "/日\\xe6"
 
 
