@@ -13,6 +13,7 @@ from etcdctl_remote.desired.host import render
 from etcdctl_remote.desired.layout import Layout
 
 PACKAGE = Path(etcdctl_remote.__file__).parent
+# PATHS matches a constant path of `Layout`, its default directories, or a known file below a variable `config`.
 FIXED = [path for name, path in vars(Layout).items() if name.isupper() and "/" in path]
 BELOW_CONFIG = r"config\}?/(pki|member|identity|etcdctl\.env|before-restore|backup\.sh)"
 PATHS = re.compile(

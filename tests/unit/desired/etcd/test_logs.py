@@ -30,6 +30,7 @@ def test_log_outputs_are_split_into_files_and_streams(
 ) -> None:
     (node, *_) = parse_inventory(extra=f"settings: {{log-outputs: {value}}}\n").nodes
     assert logs.files(node.settings) == files
+    # `only_files` is empty if etcd also logs to a stream.
     assert logs.only_files(node.settings) == only_files
 
 

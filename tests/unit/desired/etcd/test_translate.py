@@ -30,7 +30,7 @@ def test_every_flag_is_translated_or_refused_between_release_lines(start: Versio
         if flag.name in OWNED or flag.kind == "gates" or not flag.known_to(start):
             continue
         written = {flag.name: sample_value(flag)}
-        if settings.check(written, end):
+        if settings.check(written, end):  # refused
             assert not flag.known_to(end)
             continue
         translated = settings.translate(written, end)
@@ -43,9 +43,10 @@ def test_every_flag_is_translated_or_refused_between_release_lines(start: Versio
 
 
 def test_every_renamed_flag_is_accepted_by_the_newest_release() -> None:
+    # `becomes` is the flag that replaces an old one, and `gate` the feature gate that does.
     renamed = [flag for flag in settings.flags().values() if flag.becomes or flag.gate]
     refused = {flag.name for flag in renamed if settings.check({flag.name: sample_value(flag)}, NEWEST[-1])}
-    assert refused == {"debug", "log-package-levels"}
+    assert refused == {"debug", "log-package-levels"}  # their values do not carry over to `log-level`
 
 
 def test_null_under_an_old_name_cancels_our_default() -> None:
@@ -108,4 +109,4 @@ def test_an_older_release_gets_no_setting_that_it_lacks(tmp_path: Path) -> None:
     plain = reader.parse(text, tmp_path / "inventory.yaml")
     newer = "settings: {max-learners: 2, feature-gates: {SetMemberLocalAddr: true}}"
     cluster = reader.parse(text + newer, plain.source)
-    assert settings.at_release(cluster, NEWEST[1]) == settings.at_release(plain, NEWEST[1])
+    assert settings.at_release(cluster, NEWEST[1]) == settings.at_release(plain, NEWEST[1])  # 3.5

@@ -1,4 +1,7 @@
-"""The upgrade path between every pair of releases, also from every half-done upgrade."""
+"""The upgrade path between every pair of releases, also from every half-done upgrade.
+
+A *line* is a minor version, such as "3.5". A *stop* is a release on the path, and a *hop* leads from one to the next.
+"""
 
 from __future__ import annotations
 
@@ -32,6 +35,7 @@ def is_allowed_hop(old: Version, new: Version) -> bool:
     """Whether etcd's upgrade guides allow this hop."""
     if new <= old or minor_index(new) - minor_index(old) > 1:
         return False
+    # The oldest release from which each line may be entered.
     floors = {"3.6": Version(3, 5, 32), "3.7": Version(3, 6, 11)}
     return old.line == new.line or old >= floors.get(new.line, old)
 
@@ -48,6 +52,7 @@ def test_every_version_pair_gets_a_valid_minimal_upgrade_path(target: Version) -
         assert not stops or stops[-1] == target
         assert all(is_allowed_hop(*hop) for hop in hops(start, stops))
         assert all(stop == versions.newest(stop.line) for stop in stops[:-1])
+        # The path has one stop for each line, and one more if the start is too old a patch to leave its line.
         needed = minor_index(target) - minor_index(start)
         floor = upgrade_path.FLOORS.get(start.line)
         extra = bool(floor and start.line != target.line and start < Version.parse(floor[0]))
@@ -117,6 +122,7 @@ def test_invalid_downgrade_target_is_a_usage_error(text: str) -> None:
 
 
 @pytest.mark.parametrize(
+    # `expected` is the text of the refusal, or else whether any member has to be downgraded.
     ("running", "line", "expected"),
     [
         ("3.7.5 3.7.5", "3.6", True),

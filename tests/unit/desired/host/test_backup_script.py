@@ -30,7 +30,7 @@ IN_EVERY_SHELL = pytest.mark.parametrize("shell", SHELLS, ids=lambda shell: shel
 def script_functions(
     nodes: Sequence[str] = ("n1",), keep: int = 3, days: int = 30, max_size: int = 1 << 40
 ) -> str:
-    """Return the script without its last part, which queries etcd."""
+    """Return the script without its last part, which queries etcd. Its functions are in templates/etcd-backup.sh.j2."""
     plan = Schedule(tuple(nodes), timedelta(hours=1), keep, days, max_size)
     head, separator, _ = schedule.files(CLUSTER, plan, "n1")[0].data.decode().partition("\nnow=$(date")
     assert separator
@@ -69,6 +69,7 @@ def test_exactly_one_healthy_node_takes_each_backup(shell: Sequence[str], size: 
     turn_of = dict(zip(cases, turns(shell, nodes, cases), strict=True))
     assert all(chosen in healthy for (_, healthy, _), chosen in turn_of.items())
     for (leader, healthy, firing), chosen in turn_of.items():
+        # The chosen node must choose itself also if it sees only some of the healthy nodes.
         partial_views = [group for group in groups if chosen in group and set(group) <= set(healthy)]
         assert {turn_of[leader, group, firing] for group in partial_views} == {chosen}
     assert turns(shell, nodes, [("n1", (), 0)]) == [""]
@@ -77,6 +78,7 @@ def test_exactly_one_healthy_node_takes_each_backup(shell: Sequence[str], size: 
 @pytest.mark.parametrize(("size", "by_leader"), [(1, 48), (2, 24), (3, 4), (4, 3)])
 def test_backups_rotate_evenly_among_followers(size: int, by_leader: int) -> None:
     nodes = [f"n{number}" for number in range(1, size + 1)]
+    # Of these 48 runs, every fourth rotates among all nodes, the leader too. With one or two nodes, every run does.
     counts = Counter(turns(SHELLS[0], nodes, [("n1", nodes, firing) for firing in range(480, 528)]))
     others = {name: times for name, times in counts.items() if name != "n1"}
     assert counts["n1"] == by_leader
@@ -119,6 +121,7 @@ def test_only_caught_up_voters_with_a_leader_count_as_healthy(shell: Sequence[st
     script = (
         f"{functions}self={IDS['n1']}\nmembers='{members}'\nwell '{response}'\nvalue '{response}' Version"
     )
+    # `well` prints the healthy members, and `value` the first value of a key.
     assert sh(shell, script) == ["n1", "3.6.14"]
 
 
@@ -132,6 +135,7 @@ KEYS = ("ID", "Name", "MemberID", "Leader", "IsLearner", "RaftIndex", "RaftAppli
 LINES = st.tuples(st.sampled_from(KEYS), st.sampled_from(VALUES)).map(lambda pair: f'"{pair[0]}" : {pair[1]}')
 ANY_TEXT = st.text(st.characters(codec="utf-8", exclude_characters="\0"), max_size=40)
 RESPONSES = st.lists(LINES | LINES | ANY_TEXT, max_size=15).map(lambda lines: "\n".join(lines))
+# This node is n1, has the ID 1, and is healthy. $1 is what the others answered, and $2 the member list.
 TWELVE_TURNS = """self=1 members=$2
 own='"MemberID" : 1
 "Leader" : 2
@@ -165,7 +169,7 @@ def test_responses_of_other_members_are_never_executed(
         text=True,
         check=True,
     )
-    assert not list(tmp_path.iterdir())
+    assert not list(tmp_path.iterdir())  # no injection has created the file `owned`
     assert process.stderr == ""
     assert len(chosen := process.stdout.splitlines()) == 12
     assert {"n1"} <= set(chosen) <= {"n1", "n2", "n3"}
@@ -195,7 +199,7 @@ def test_invalid_number_or_version_becomes_empty(
 ) -> None:
     script = script_functions() + 'echo "[$(number "$1")][$(release "$1")]"'
     process = subprocess.run([*shell, "-c", script, "sh", text], capture_output=True, text=True, check=True)
-    assert process.stdout == f"[{text * number}][{release}]\n"
+    assert process.stdout == f"[{text * number}][{release}]\n"  # the text itself if it is a number
 
 
 @IN_EVERY_SHELL
@@ -226,6 +230,7 @@ def file_names(folder: Path) -> set[str]:
 @pytest.mark.slow
 @settings(max_examples=40, suppress_health_check=[HealthCheck.function_scoped_fixture])
 @given(
+    # The other backups: each one's age in hours, and its size.
     others=st.dictionaries(st.integers(-50, 1500), st.integers(1, 300), max_size=8),
     keep=st.integers(1, 5),
     days=st.integers(1, 60),
@@ -253,6 +258,7 @@ def test_prune_keeps_the_newest_and_limits_by_count_size_and_age(
 
     total = 100
     kept = {saved}
+    # The newest backup takes 100 bytes, and the next one will need 120.
     room = min(max_size, free + 100 + sum(size for _, size in ours.values()) - 120)
     for path, (hours, size) in sorted(ours.items(), key=lambda each: each[1]):
         total += size
@@ -263,11 +269,12 @@ def test_prune_keeps_the_newest_and_limits_by_count_size_and_age(
 
 @IN_EVERY_SHELL
 @pytest.mark.parametrize(
+    # `present` has the cluster's ID, revision and keys now. The backup is of the cluster a1 at revision 300.
     ("keys_before", "present", "lost"),
     [
         (200, "a1 301 100", False),
         (200, "a1 301 99", True),
-        (19, "a1 301 0", False),
+        (19, "a1 301 0", False),  # fewer than 20 keys are too few to judge
         (5, "a1 299 5", True),
         (5, "b2 299 5", False),
         (200, "a1 '' ''", True),
@@ -325,7 +332,7 @@ def test_every_timer_run_prunes_old_and_oversized_backups(
     )
     (bin / "etcdctl.sh").write_text(FAKE_ETCDCTL.format(leader=leader, status=status))
     (bin / "etcdctl.sh").chmod(0o755)
-    df = f"df() {{ echo head; echo 0 $((50000 - $(cat {folder}/*.db | wc -c))); }}"
+    df = f"df() {{ echo head; echo 0 $((50000 - $(cat {folder}/*.db | wc -c))); }}"  # a disk of 50,000 bytes
     script = schedule.files(CLUSTER, Schedule(("n1", "n2", "n3"), timedelta(hours=1)), "n1")[0].data.decode()
     for place, there in (("folder=/var/backups/etcd-demo", folder), ("bin=/usr/local/bin", bin)):
         assert place in script
@@ -337,6 +344,7 @@ def test_every_timer_run_prunes_old_and_oversized_backups(
 
 
 @pytest.mark.parametrize(
+    # `files` are the endings that the killed run has left after the backup's name.
     ("files", "whole"),
     [
         ([".part.part"], False),
@@ -364,6 +372,7 @@ def test_snapshot_is_valid_only_with_a_matching_trailing_checksum(
     pages = bytes(range(256)) * 8
     good = pages + hashlib.sha256(pages).digest()
     flipped = bytes([good[0] ^ 1]) + good[1:]
+    # This checksum is right, but the size before it is no multiple of 512.
     odd = pages[:-1] + hashlib.sha256(pages[:-1]).digest()
     verdicts = []
     for content in (good, flipped, good[:-512], good[:-1], b"", odd):

@@ -16,7 +16,10 @@ UNIT = "/etc/systemd/system/etcd.service"
 
 
 def spec(cluster: ClusterSpec | None = None, files: Pki | None = None, **changed: str) -> HostSpec:
-    """Return the desired state of the first node's host."""
+    """Return the desired state of the first node's host.
+
+    `changed` may set the cluster's `token` and `state`, the identity file's text (`member`), and the hash of `dropins`.
+    """
     cluster = cluster or parse_inventory()
     return host_spec(
         cluster,

@@ -30,7 +30,7 @@ def test_each_mode_has_its_urls_and_is_read_back_from_the_process(clients, serve
         f"tls: {{clients: {clients}, peers: off}}\nlisten: {{client: [0.0.0.0, 'http://[::1]:4001']}}"
     )
     urls = member_flags["listen-client-urls"].split(",")
-    assert urls.pop(1) == "http://[::1]:4001"
+    assert urls.pop(1) == "http://[::1]:4001"  # an entry with its own scheme and port stays as it is
     assert urls == [f"{scheme}://0.0.0.0:2379" for scheme in served]
     assert member_flags["advertise-client-urls"] == f"{advertised}://10.0.0.1:2379"
     assert ("cert-file" in member_flags, "peer-cert-file" in member_flags) == (clients != "off", False)

@@ -65,7 +65,7 @@ def test_empty_service_value_does_not_clear_the_managed_lines(key: str) -> None:
 @pytest.mark.parametrize("case", CASES)
 def test_rendered_files_match_the_snapshots(case: str, snapshot: SnapshotAssertion) -> None:
     spec = host_spec(CASES[case], CASES[case].nodes[0], Membership("token-1", "new", fake_pki()), Platform())
-    for file in spec.files[:3]:
+    for file in spec.files[:3]:  # the unit, etcdctl.env and etcdctl.sh
         assert file.data.decode() == snapshot(name=file.path.rpartition("/")[2])
 
 
@@ -157,6 +157,7 @@ def test_under_selinux_only_a_command_follows_the_link_to_the_log(marked, has_lo
     if has_log:
         (tmp_path / "log/0-0.wal").touch()
     text = unit(CASES["plain"], systemd=252, selinux=True)
+    # The assertions stand only in the section [X-Guard], which systemd ignores.
     assert "\nAssert" not in re.sub(r"(?s)\n\[X-Guard\]\n.*?\n\[", "\n[", text)
     (command,) = re.findall(r"^ExecStartPre=\+(.*\.wal.*)", text, re.M)
     local_command = command.replace("/etc/etcd", str(tmp_path)).replace("/var/lib/etcd/member", str(tmp_path))
@@ -171,12 +172,13 @@ def test_unit_for_selinux_keeps_the_digest_and_the_lines_that_released_versions_
         re.findall(pattern, unit(CASES["wal and metrics"], selinux=selinux), re.M)
         for selinux in (False, True)
     )
-    assert (len(confined), confined) == (3, usual)
+    assert (len(confined), confined) == (3, usual)  # two assertions and the digest
 
 
 def test_proxy_variables_are_unset_in_upper_and_lower_case() -> None:
     """Peer traffic would otherwise go through the proxy."""
     line = next(line for line in unit(CASES["plain"]).splitlines() if line.startswith("UnsetEnvironment="))
+    # 17 is the length of "UnsetEnvironment=".
     assert {"HTTP_PROXY", "http_proxy", "HTTPS_PROXY", "no_proxy", "ALL_PROXY"} <= set(line[17:].split())
 
 
@@ -276,7 +278,7 @@ def test_wrapper_omits_the_variable_of_a_flag_that_was_typed(wrapper: Path, flag
     """etcdctl fails if a setting is given both as a flag and as a variable."""
     output = run_wrapper(wrapper, *spelled.format(flag).split(), "get", "k")
     names = {line.partition("=")[0] for line in output if line.startswith("ETCDCTL_")}
-    assert len(names) == 4
+    assert len(names) == 4  # the wrapper sets five
     assert f"ETCDCTL_{flag.upper().replace('-', '_')}" not in names
 
 

@@ -47,7 +47,7 @@ def test_invalid_size_is_refused(text: str) -> None:
 
 
 def test_schedule_is_read_back_from_the_installed_script() -> None:
-    plan = Schedule(("a.b", "n-1", "n_2"), 2 * HOUR, 3, 4, 5 << 30)
+    plan = Schedule(("a.b", "n-1", "n_2"), 2 * HOUR, 3, 4, 5 << 30)  # nodes, every, keep, days, max_size
     script, _, _ = schedule.files(parse_inventory(), plan, "n-1")
     assert schedule.read(script.data.decode()) == plan
     assert schedule.read("#!/bin/sh\necho somebody else's\n") is None

@@ -80,7 +80,7 @@ def test_a_list_of_members_stays_one_argument(text: str) -> None:
     UTF8_TEXT.filter(str.strip),
 )
 def test_an_option_of_the_unit_stays_one_line(key: str, text: str) -> None:
-    if any(not mistake.warning for mistake in service.check({key: text})):
+    if any(not mistake.warning for mistake in service.check({key: text})):  # the inventory refuses this text
         return
     plain, cluster = (replace(CLUSTER, service=service.resolve({key: value})) for value in ("x", text))
     assert keys(unit(cluster)) == keys(unit(plain))

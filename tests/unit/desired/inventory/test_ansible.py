@@ -58,11 +58,11 @@ def convert_inventory(text: str, name: str = "hosts") -> ClusterSpec:
     with pytest.raises(UsageError, match="is an Ansible inventory") as caught:
         reader.load(Path(name))
     assert "not shown" not in caught.value.hint
-    words = shlex.split(caught.value.hint.split("`")[3])
+    words = shlex.split(caught.value.hint.split("`")[3])  # the second command in backticks
     process = run(*words, folder=Path.cwd())
     assert process.returncode == 0, process.stderr
     assert Path(name).read_text() == text
-    return reader.load(Path(words[-1]))
+    return reader.load(Path(words[-1]))  # the command ends with the new inventory's path
 
 
 @pytest.mark.parametrize(("text", "name"), [(KUBESPRAY_INI, "hosts.ini"), (KUBESPRAY_YAML, "inventory.yaml")])

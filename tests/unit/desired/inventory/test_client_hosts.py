@@ -12,6 +12,7 @@ NODES = {
     "IPv6": '"fd00::2"',
     "a login": "{address: 10.0.0.2, host: db2.example, ssh: {user: dba, port: 2222, key: keys/dba}}",
 }
+# The ways to write a client's `hosts`. Each has a comment, which the edit must keep.
 HOSTS = {
     "a list": " [n1, n2]  # both",
     "a block": "\n      - n1\n      - n2  # both",

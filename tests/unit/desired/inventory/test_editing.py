@@ -41,7 +41,7 @@ def addresses(cluster: ClusterSpec) -> dict[str, str | None]:
 
 @st.composite
 def layouts(draw: st.DrawFn) -> tuple[str, list[str]]:
-    """Draw an inventory in one of the usual layouts. Each comment has a unique number."""
+    """Draw an inventory in one of the usual layouts, and its node names. Each comment has a unique tag, such as `#c7`."""
     count = itertools.count(1)
 
     def comment(lead: str = "  ") -> str:
@@ -110,8 +110,10 @@ def test_drop_node_removes_only_the_lines_of_that_node(
     gone = data.draw(st.sampled_from(names))
     before, after, new_text = apply_edit(scratch, text, lambda path: editing.drop_node(path, gone))
     assert after.nodes == tuple(node for node in before.nodes if node.name != gone)
+    # In YAML's flow style, a node may share its line with other nodes or with the closing brace.
     shares_lines = "nodes: {n1" in text or "}" in text.splitlines()[-1]
     old_tags = COMMENT_TAG.findall(text)
+    # The remaining comments are old ones, in their old order.
     assert [tag for tag in old_tags if tag in COMMENT_TAG.findall(new_text)] == COMMENT_TAG.findall(new_text)
     if not shares_lines:
         mentions_node = re.compile(rf"\b{gone}\b")
@@ -245,7 +247,7 @@ def test_edit_that_changes_nothing_does_not_rewrite_the_file(write_inventory: Ca
     assert not editing.set_version(path, Version(3, 6, 14))
     assert not editing.drop_node(path, "n9")
     assert not editing.set_address(path, "n1", "10.0.0.1")
-    assert path.stat().st_ino == inode
+    assert path.stat().st_ino == inode  # a rewrite would replace the file
 
 
 def test_trial_edit_writes_nothing_and_reports_uneditable_lines(
@@ -258,12 +260,13 @@ def test_trial_edit_writes_nothing_and_reports_uneditable_lines(
     assert editing.drop_node(path, "n2", trial=True)
     assert editing.set_address(path, "n1", "10.0.0.7", trial=True)
     with pytest.raises(Failed, match="cannot edit this line"):
-        editing.drop_node(path, "n1", trial=True)
+        editing.drop_node(path, "n1", trial=True)  # n2 uses n1's anchor
     with pytest.raises(Failed, match="cannot edit this line"):
-        editing.set_address(path, "n1", "10.0.0.2", trial=True)
+        editing.set_address(path, "n1", "10.0.0.2", trial=True)  # n2 has this address
     assert path.stat().st_ino == inode
 
 
+# Each case has the `nodes` section, the edit, the line that the error names, and the reason that it gives.
 UNEDITABLE: list[tuple[str, Edit, int, str]] = [
     ("nodes:\n  n1: 10.0.0.1\n", lambda path: editing.drop_node(path, "n1"), 4, "not be a valid inventory"),
     (
@@ -387,7 +390,7 @@ def test_concurrent_change_to_the_file_is_not_overwritten(
 
     def saved_meanwhile(text: str, where: Path) -> ClusterSpec:
         cluster = parse(text, where)
-        if "n1" not in text:
+        if "n1" not in text:  # the editor is checking its new text
             path.write_text("# mine\n" + text)
         return cluster
 

@@ -25,6 +25,7 @@ def _example_with_alternatives() -> str:
 
 
 @pytest.mark.parametrize(
+    # Some alternatives exclude each other. Each pattern removes the lines of all but one set.
     "without",
     [
         r"^ +(shared|at|recipients|identity|external|trust|peer_trust|folder|command|peer_command):.*\n",

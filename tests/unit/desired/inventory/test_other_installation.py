@@ -32,7 +32,7 @@ def advised_commands(cluster):
 
 def test_advised_init_writes_a_managed_inventory_with_the_logins_of_the_attached_one(tmp_path):
     (tmp_path / "pg.yaml").write_text(ATTACHED)
-    (tmp_path / "pg-new.yaml").touch()
+    (tmp_path / "pg-new.yaml").touch()  # this name is taken, so the advice must choose another
     attached = reader.load(tmp_path / "pg.yaml")
     status, init, deploy = advised_commands(attached)
     assert (status, deploy) == ("status", f"deploy --replace -i {tmp_path}/pg-new-2.yaml")

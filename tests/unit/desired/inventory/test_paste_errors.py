@@ -13,6 +13,7 @@ GOOD = 'cluster: prod\nversion: "3.6.14"\nnodes:\n  n1: 10.0.0.11\n  n2: 10.0.0.
 
 
 def mistakes(text: str) -> list[str]:
+    """Return the errors in this text. Each has the form `i:LINE:COLUMN: MESSAGE`."""
     with pytest.raises(UsageError) as caught:
         reader.parse(text, Path("i"))
     return caught.value.message.splitlines()

@@ -24,6 +24,7 @@ HOST_NAMES = st.from_regex(
 ADDRESSES = st.ip_addresses().filter(
     lambda a: (
         not (a.is_multicast or a.is_link_local or a.is_loopback)
+        # Not `::`, nor an IPv4 address in 0.0.0.0/8 or from 224.0.0.0 on.
         and (int(a) > 1 if a.version == 6 else 1 << 24 < int(a) < 224 << 24)
     )
 )
@@ -108,7 +109,7 @@ def inventories(draw: st.DrawFn) -> dict[str, Any]:
         nodes[name] = draw(st.sampled_from([str(address), long]))
     ports = draw(st.lists(st.integers(1, 65535), min_size=3, max_size=3, unique=True))
     flags = draw(st.dictionaries(st.sampled_from(NUMERIC_SETTINGS), st.integers(5000, 6000), max_size=4))
-    flags.pop("heartbeat-interval", None)
+    flags.pop("heartbeat-interval", None)  # it must be at most a fifth of the election timeout
     return {
         "cluster": draw(NAMES),
         "version": str(NEWEST_3_6),

@@ -20,6 +20,7 @@ def parse(text: str) -> ClusterSpec:
 
 
 def mistakes(text: str) -> list[str]:
+    """Return the errors in this text. Each has the form `inv.yaml:LINE:COLUMN: MESSAGE`."""
     with pytest.raises(UsageError) as caught:
         reader.parse(text, Path("inv.yaml"))
     return caught.value.message.splitlines()

@@ -9,7 +9,7 @@ from etcdctl_remote.desired.inventory.ssh_target import SshTarget
 TARGETS = {
     "cp1": SshTarget("cp1"),
     "10.0.0.1:2222": SshTarget("10.0.0.1", port=2222),
-    "fd00::1:22": SshTarget("fd00::1:22"),
+    "fd00::1:22": SshTarget("fd00::1:22"),  # without brackets, `:22` is part of the address
     "ops@fd00::1": SshTarget("fd00::1", "ops"),
     "ops@[fd00::1]:22": SshTarget("fd00::1", "ops", 22),
 }

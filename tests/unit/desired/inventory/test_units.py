@@ -44,12 +44,12 @@ def parse(line: str) -> ClusterSpec:
     ],
 )
 def test_a_unit_or_quotes_give_the_same_cluster(line: str, typed: str, plain: str) -> None:
-    """The unit file is then the same, and no member restarts."""
+    """systemd's unit file is then the same too, and no member restarts."""
     assert parse(line % typed) == parse(line % plain)
 
 
 def test_values_passed_to_etcd_and_systemd_keep_their_spelling() -> None:
-    """Another spelling would restart the clusters that run with this one."""
+    """A new spelling would change the systemd unit, and so restart existing clusters."""
     cluster = parse("settings: {auto-compaction-retention: 60m}\nservice: {MemoryMax: 2G, Environment: 1GiB}")
     assert cluster.nodes[0].settings["auto-compaction-retention"] == "60m"
     assert (cluster.service["MemoryMax"], cluster.service["Environment"]) == (("2G",), ("1GiB",))
