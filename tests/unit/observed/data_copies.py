@@ -12,6 +12,7 @@ MIDNIGHT = datetime(2026, 1, 1, tzinfo=UTC)
 
 
 def member(name, revision, term=2, **fields):
+    """Return a member's data whose whole log is committed."""
     index = revision + 10
     return _copy(name, CopyKind.MEMBER, revision, position=(term, index), committed=index, **fields)
 
@@ -25,6 +26,7 @@ def timer_backup(name, revision, **fields):
 
 
 def _copy(name, kind, revision, hour=0, cluster_id=OLD_ID, **fields):
+    """Return a sound copy that was last written `hour` hours after `MIDNIGHT`."""
     written = MIDNIGHT + timedelta(hours=hour)
     return DataCopy(
         name,

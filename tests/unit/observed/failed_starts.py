@@ -14,7 +14,7 @@ REJECTED = "rejected connection on peer endpoint"
 
 
 def entry(message: str, start: str = "a", *, systemd: bool = False) -> str:
-    """One line of `journalctl -o json`: etcd's own, or systemd's about the unit."""
+    """One line of `journalctl -o json`: etcd's own, or systemd's about the unit. `start` is the ID of the unit's start."""
     own = (
         {"INVOCATION_ID": start, "_SYSTEMD_INVOCATION_ID": "of-pid-1"}
         if systemd

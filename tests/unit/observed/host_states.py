@@ -36,6 +36,7 @@ LIST = tuple(member(name) for name in NAMES)
 
 def serving_host(name: str, members: tuple[Member, ...] | None = LIST, **changes: object) -> HostState:
     """Return a host whose member serves. `changes` replace fields of its endpoint."""
+    # n1 leads in term 3, and the raft index and the applied index are 100. The revision is 5.
     endpoint = Endpoint(0xC1, IDS[name], "3.6.14", IDS["n1"], 3, 100, 100, 20480, 16384, False, 5)
     return HostState(
         name,
@@ -53,6 +54,7 @@ def healthy_hosts() -> dict[str, HostState]:
 
 def status_of(hosts: dict[str, HostState], *, cluster: ClusterSpec | None = None, **lost: str) -> Status:
     """Return the status of these hosts. `lost` gives the reason for each unreachable one."""
+    # n1's certificates last 300 more days.
     return status(cluster or cluster_spec(), ClusterState(hosts, lost), {"n1": 300})
 
 
@@ -74,4 +76,5 @@ def inventory_of(*names: str) -> ClusterSpec:
 
 
 def hosts_without(*names: str, **extra: HostState) -> dict[str, HostState]:
+    """Return the healthy hosts, without those in `names` and with those in `extra`."""
     return {name: host for name, host in healthy_hosts().items() if name not in names} | extra

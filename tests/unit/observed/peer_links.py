@@ -7,7 +7,7 @@ from dataclasses import replace
 from etcdctl_remote.observed.member.member_state import Served, Wire
 from tests.unit.plan.clusters import Voter, cluster_state
 
-ALL = frozenset((1, 2, 3))
+ALL = frozenset((1, 2, 3))  # the member IDs of n1, n2 and n3
 N1 = "10.226.82.11"
 N2 = "10.226.82.12"
 N3 = "10.226.82.13"
@@ -17,6 +17,7 @@ def state_with_links(links, *members, age=60.0):
     """Return the state of three voters, or of `members`.
 
     `links` maps a node to the IDs of the peers that it reports as linked. Other nodes report all their peers.
+    `age` is the seconds since each etcd started.
     """
     state = cluster_state(members or [Voter()] * 3)
     hosts = {

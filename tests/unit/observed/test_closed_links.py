@@ -44,7 +44,7 @@ class DiallingHost:
         return Tunnel()
 
     def run(self, command, check):
-        """Repeat a connection as etcd."""
+        """Stand in for the script that tries the connection again as etcd's user."""
         _, _, address, port, seconds = command.args
         try:
             if address not in self.open_for_etcd:
@@ -77,7 +77,7 @@ def test_link_is_dropped_only_if_a_new_connection_clearly_fails(answer, stands):
     host = DiallingHost("n1", {N2: answer})
     state = LinkProbe(Fleet({"n1": host})).correct_links(OURS, state_with_links({}))
     assert links_of(state, "n1") == ({2, 3} if stands else {3})
-    assert sorted(host.dialled) == ([N2, N3] if stands else [N2, N2, N3])
+    assert sorted(host.dialled) == ([N2, N3] if stands else [N2, N2, N3])  # a failure is tried again as etcd
 
 
 def test_link_stands_if_only_etcd_may_connect():
@@ -138,8 +138,8 @@ def test_gate_refuses_a_restart_because_of_a_closed_link():
 
 
 def test_only_links_of_serving_members_in_small_clusters_are_probed():
-    assert len(reported_links(state_with_links({}))) == 6
-    assert len(list(reported_links(state_with_links({"n1": None})))) == 4
+    assert len(reported_links(state_with_links({}))) == 6  # three members with two peers each
+    assert len(list(reported_links(state_with_links({"n1": None})))) == 4  # n1's links are unknown
     assert len(list(reported_links(state_with_links({}, Voter(), Voter(alive=False), Voter())))) == 2
     many = state_with_links({}, *([Voter()] * (MAX_MEMBERS_FOR_ALL_LINKS + 1)))
     wide = {n: replace(h, wire=replace(h.wire, links=ALL)) for n, h in many.hosts.items()}

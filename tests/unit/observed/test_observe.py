@@ -36,6 +36,7 @@ DIGEST = "9a210587452da17ce324af6c8a6c59025fdfa56e9faadc889effb3b340714554"
 
 
 def member(name: str, id: int, last: int) -> Member:
+    """Return a member of the recorded cluster. `last` is the last byte of its address."""
     base = f"https://10.212.158.{last}"
     return Member(id, name, (f"{base}:2380",), (f"{base}:2379",))
 
@@ -53,11 +54,11 @@ def test_deployed_member_is_parsed_completely() -> None:
         "running",
         "enabled",
         Layout.UNIT,
-        False,
+        False,  # needs_reload
         "success",
-        445,
-        0,
-        None,
+        445,  # pid
+        0,  # job
+        None,  # age
         DIGEST,
         "/opt/etcd/v3.6.14/etcd",
     )
@@ -75,6 +76,7 @@ def test_deployed_member_is_parsed_completely() -> None:
 def test_process_flags_are_parsed_unless_a_drop_in_sets_the_command() -> None:
     line = "\n@@flags\n/usr/local/bin/etcd\n--name=n1\n--pre-vote=true\n"
     assert parse("n1", line).unit.flags == ("--name=n1", "--pre-vote=true")
+    # `commanded` lists the drop-ins that set ExecStart.
     assert parse("n1", f"{line}\n@@commanded\n/etc/systemd/system/etcd.service.d/x.conf\n").unit.flags is None
     assert recorded_host("deployed").unit.flags is None
     program = "/opt/etcd/v3.6.14/etcd"
@@ -158,7 +160,7 @@ def test_etcd_3_4_without_a_quorum_is_not_serving_despite_its_list() -> None:
     ("original", "changed"),
     [
         ("\n@@read\n", "\n@@other\n"),
-        ("\n@@read\n0\n", "\n@@read\n1\n"),
+        ("\n@@read\n0\n", "\n@@read\n1\n"),  # a section's first line is etcdctl's exit code
         ('"health":true', '"health":false'),
     ],
 )
@@ -217,7 +219,7 @@ def test_torn_answers_are_never_wrong() -> None:
 def test_a_torn_marker_is_still_a_marker() -> None:
     text = ANSWERS["deployed"]
     cut = text.index('"cluster_id"')
-    assert parse("n1", text[:cut]).marker == Marker("", 0, 0, "")
+    assert parse("n1", text[:cut]).marker == Marker("", 0, 0, "")  # it exists, but names no member
 
 
 @pytest.mark.parametrize(
@@ -364,5 +366,6 @@ def test_a_cut_off_answer_is_refused() -> None:
 
 
 def test_a_hanging_member_does_not_spoil_the_observation() -> None:
+    # The answers of the other members must still be fresh enough after a hanging member has timed out.
     assert MAX_ANSWER_AGE >= 2 * ETCDCTL_TIMEOUT
     assert f"{ETCDCTL_TIMEOUT:g}s" in command(cluster(), Question(NODE, ())).args

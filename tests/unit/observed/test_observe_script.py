@@ -89,6 +89,7 @@ def test_files_in_another_users_directory_are_read_as_that_user(tmp_path: Path) 
             os.chown(path, 1, 1)
         states = run_script(place, *(foreign / name for name in ("text", "hidden", "large", "hard"))).paths
     texts = {Path(path).name: (state.text, bool(state.sha256)) for path, state in states.items()}
+    # For each file: its text, and whether it has a checksum. `hidden` and `hard` are readable only for root.
     assert texts == {
         "text": ("hello\n", True),
         "hidden": (None, False),
@@ -144,6 +145,7 @@ def test_the_script_sends_no_secret_and_no_binary(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("entries", "expected"),
     [
+        # An entry that ends in a slash is a directory, and "" is the data directory itself.
         ((), Data.ABSENT),
         (("",), Data.EMPTY),
         (("lost+found/",), Data.EMPTY),
@@ -224,6 +226,7 @@ def test_process_cannot_forge_sections_of_the_observation(tmp_path: Path) -> Non
         ["sh", "-c", "read -r _", *FORGED.split("\n")],
         executable=program, stdin=subprocess.PIPE, env={"ETCDCTL_REMOTE_DIGEST": "@@installed"},
     ) as process:  # fmt: skip
+        # The shell poses as the running etcd.
         active = SYSTEMCTL.replace("MainPID=0", f"MainPID={process.pid}").replace("=inactive", "=active")
         host = run_script(tmp_path, link, systemctl=active, bin=str(etcdctl.parent))
     assert (host.unit.pid, host.unit.program, host.unit.digest, host.unit.flags) == (
@@ -249,7 +252,7 @@ def test_the_script_lists_foreign_files_in_our_directories(tmp_path: Path) -> No
         (),
         (),
     ]
-    (config / "0123456789abcdeg").touch()
+    (config / "0123456789abcdeg").touch()  # not hexadecimal, so no name of our certificate sets
     assert run_script(tmp_path, config).paths[str(config)].foreign_entries == ("0123456789abcdeg",)
     (config / "0123456789abcdeg").unlink()
     (config / "pki" / "ca.pem").touch()
@@ -279,6 +282,7 @@ def test_a_member_whose_address_is_gone_is_asked_on_the_loopback(
 def test_one_df_gives_the_free_space_and_the_free_inodes(tmp_path):
     (tmp_path / "bin").mkdir()
     (tmp_path / "bin/df").write_text(
+        # After the device come the total, used and free KiB and their share, then the same for inodes.
         "#!/bin/sh\necho head; echo '/dev/vdb 100 60 40 60% 9 2 7 23% /srv/a b'\n"
     )
     (tmp_path / "bin/df").chmod(0o755)
@@ -292,7 +296,7 @@ def test_one_df_gives_the_free_space_and_the_free_inodes(tmp_path):
 )
 def test_a_meta_page_is_known_in_both_byte_orders(tmp_path, magic, is_meta_page):
     (tmp_path / "member/snap").mkdir(parents=True)
-    (tmp_path / "member/snap/db").write_bytes(bytes(16) + magic)
+    (tmp_path / "member/snap/db").write_bytes(bytes(16) + magic)  # the magic follows the page's header
     text = scripts.load("lib/holds") + scripts.load("lib/next_start") + "data=$1; meta_at 0"
     assert (
         subprocess.run(sh(text, tmp_path), capture_output=True, check=False).returncode == 0

@@ -39,7 +39,7 @@ def test_damaged_release_files_are_detected(tmp_path: Path, harm: Callable[[Path
         os.utime(program, (0, 0))
     mark = tmp_path / ".complete"
     mark.touch()
-    os.utime(mark, (1, 1))
+    os.utime(mark, (1, 1))  # a program that is newer than this file has been changed
     assert is_intact(tmp_path)
     harm(tmp_path / "etcd")
     assert not is_intact(tmp_path)

@@ -28,8 +28,9 @@ def test_a_healthy_cluster_needs_no_advice() -> None:
         0xC1,
         "3.6.14",
         "n1",
-        1,
+        1,  # the voters that may still be lost
         (
+            # The numbers: database size, size in use, raft term, raft index, lag.
             StatusRow(
                 "n1", 0xA1, "leader", "3.6.14", 20480, 16384, 3, 100, 0, cert_days=300, **row_fields(1)
             ),
@@ -81,11 +82,12 @@ def test_lag_is_measured_against_the_committed_index() -> None:
     hosts = {name: serving_host(name, raft_index=9000) for name in NAMES}
     hosts["n1"] = serving_host("n1", raft_index=9000, raft_applied=9000)
     report = status_of(hosts)
-    assert [row.applied_lag for row in report.members] == [0, 8900, 8900]
+    assert [row.applied_lag for row in report.members] == [0, 8900, 8900]  # n2 and n3 have applied only 100
     assert (
         report.advice[0]
         == "n2 is 8900 entries behind: it has just started, or is slow. `diagnose` looks for the cause"
     )
+    # An absurd index of a single member does not make the others lag.
     report = status_of(
         {**healthy_hosts(), "n1": serving_host("n1", raft_index=1 << 62, raft_applied=1 << 62)}
     )
@@ -94,7 +96,7 @@ def test_lag_is_measured_against_the_committed_index() -> None:
 
 def test_expiring_and_expired_certificates_are_reported() -> None:
     state = ClusterState(healthy_hosts())
-    report = status(cluster_spec(), state, {"n1": 30, "n2": 12, "n3": -1})
+    report = status(cluster_spec(), state, {"n1": 30, "n2": 12, "n3": -1})  # the days left
     assert report.advice == (
         "n3: a certificate has expired. Run `rotate-certs` to renew it",
         "n2: a certificate expires in 12 days. Run `rotate-certs` to renew it",

@@ -47,7 +47,7 @@ def test_alarm_of_a_removed_member_is_reported() -> None:
     (line,) = report.advice
     assert line.startswith("member ff raised CORRUPT: the member was removed, but its alarm is still active")
     assert "`alarms.resolve`" in line
-    alone = {"n1": serving_host("n1", None, errors=("memberID:163 alarm:CORRUPT ",))}
+    alone = {"n1": serving_host("n1", None, errors=("memberID:163 alarm:CORRUPT ",))}  # 163 is n3's ID
     advice = status_of(alone, n2="timed out", n3="timed out").advice
     assert not any("was removed" in line for line in advice), "an unseen member is not a removed one"
 

@@ -26,6 +26,7 @@ from tests.unit.observed.host_states import (
 
 def test_unstarted_member_gets_advice_to_deploy_or_add_node() -> None:
     url = "https://10.0.0.13:2380"
+    # A founding member's ID follows from its URL and the cluster's token. Any other ID was added later.
     for id, installed, fix in (
         (member_id([url], "t0"), UNIT_CONFIG, "run `deploy`"),
         (0xA3, UNIT_CONFIG, "run `add-node --name n3` to finish adding it"),

@@ -1,4 +1,7 @@
-"""What `status` reports about members that are down, unreachable or without their data."""
+"""What `status` reports about members that are down, unreachable or without their data.
+
+`serving_host(name, None, leader=0)` is a member that answers, but has no leader and so no member list.
+"""
 
 from __future__ import annotations
 
@@ -142,6 +145,7 @@ def test_stopped_members_without_a_quorum_get_advice_to_start() -> None:
         {"n1": serving_host("n1", None, leader=0), "n2": stopped_host("n2"), "n3": stopped_host("n3")}
     )
     assert one.advice[1:] == tuple(f"{name} {down} {name}`, then run `start`" for name in ("n2", "n3"))
+    # Without a marker, no member has ever run.
     never = status_of({name: stopped_host(name, marker=None) for name in NAMES})
     assert never.advice[0] == "no member responds: run `deploy`"
     two = status_of({"n1": stopped_host("n1")}, n2="timed out", n3="timed out")
@@ -169,6 +173,7 @@ def test_lost_data_without_a_quorum_gets_advice_to_recover_or_restore() -> None:
     report = status_of(
         {"n1": stopped_host("n1"), **{n: stopped_host(n, data=Data.EMPTY) for n in ("n2", "n3")}}
     )
+    # The lost data comes first, then "no member responds", then the stopped member.
     assert [line.split()[0] for line in report.advice] == ["n2", "n3", "no", "n1"]
     assert all("`recover`" in line and "replace-node" not in line for line in report.advice)
     none = status_of({name: stopped_host(name, data=Data.EMPTY) for name in NAMES})

@@ -82,7 +82,7 @@ def test_started_needs_a_name_and_urls_and_running_needs_a_process() -> None:
 # -- how far the log is committed ----------------------------------------------------------------
 
 COMMITTED = 9000
-LATE = 100
+LATE = 100  # the index of a member that lags
 LIE = 1 << 62
 
 
@@ -100,11 +100,11 @@ def with_indexes(*indexes: int | None) -> ClusterState:
 @pytest.mark.parametrize("size", range(1, 7))
 def test_committed_index_is_found_despite_silent_or_lying_members(size: int) -> None:
     for indexes in itertools.product((COMMITTED, LATE, None), repeat=size):
-        missing = size - quorum(size) - indexes.count(LATE)
+        missing = size - quorum(size) - indexes.count(LATE)  # how many more members could lag
         if missing < 0 or COMMITTED not in indexes:
             continue  # fewer than a quorum can know the index, or no member reports it
         assert with_indexes(*indexes).furthest == COMMITTED, indexes
-        if size - indexes.count(None) > quorum(size):
+        if size - indexes.count(None) > quorum(size):  # only then is a liar outvoted
             for liar in (number for number, index in enumerate(indexes) if index is not None):
                 lying = (LIE if number == liar else index for number, index in enumerate(indexes))
                 assert with_indexes(*lying).furthest == COMMITTED, (indexes, liar)
@@ -113,7 +113,7 @@ def test_committed_index_is_found_despite_silent_or_lying_members(size: int) -> 
 def test_single_highest_index_counts_only_if_no_second_must_confirm_it() -> None:
     for indexes in ((9000,), (9000, 100), (9000, 100, None), (100, None, 9000, None, 100)):
         assert with_indexes(*indexes).furthest == 9000
-    assert with_indexes(9000, 100, 100).furthest == 100
+    assert with_indexes(9000, 100, 100).furthest == 100  # if 9000 were committed, two of three would have it
     for index in (100, LIE):
         state = with_indexes(9000, index)
         listed = state.members[0], replace(state.members[1], learner=True)
@@ -127,4 +127,5 @@ def test_single_highest_index_counts_only_if_no_second_must_confirm_it() -> None
 
 def test_apart_is_the_absolute_distance_from_the_committed_index() -> None:
     state = with_indexes(9000, 9000, 8990, 9020, None)
+    # The silent member counts as being at index 0.
     assert [state.apart(name) for name in state.hosts] == [0, 0, 10, 20, 9000]

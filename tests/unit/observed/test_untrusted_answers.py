@@ -118,6 +118,7 @@ def test_invalid_member_name_is_replaced_by_the_id() -> None:
     ]
     members = [{"ID": id, "name": name, "peerURLs": urls} for id, name, urls in output]
     parsed = etcdctl.members(json.dumps({"members": members}))
+    # `odd` says that a peer URL was invalid. "ab" is 171 in hex.
     assert [(each.name, each.peer_urls, each.odd) for each in parsed] == [
         ("1", ("https://10.0.0.1:2380",), True),
         ("2", ("https://10.0.0.2:2380",), False),
@@ -224,14 +225,14 @@ def test_any_etcdctl_output_gives_a_one_line_error_and_a_sane_duration(text: str
 
 
 ISSUED = ssl.PEM_cert_to_DER_cert(issue_leaf(Kind.PEER).certificate_pem.decode())
-VERSION = ISSUED.index(bytes.fromhex("a003020102")) + 4
+VERSION = ISSUED.index(bytes.fromhex("a003020102")) + 4  # the offset of the X.509 version
 
 
 @pytest.mark.filterwarnings("ignore::cryptography.utils.CryptographyDeprecationWarning")
 @untrusted_input.few_examples
 @given(st.dictionaries(st.integers(0, len(ISSUED) - 1), st.integers(0, 255), max_size=3))
 @example({VERSION: 9})
-@example({ISSUED.index(bytes.fromhex("2a8648ce3d0201")) + 6: 9})
+@example({ISSUED.index(bytes.fromhex("2a8648ce3d0201")) + 6: 9})  # an unknown type of key
 def test_corrupt_certificate_does_not_affect_other_nodes_rows(changes: Mapping[int, int]) -> None:
     der = bytes(changes.get(at, byte) for at, byte in enumerate(ISSUED))
     pem = ssl.DER_cert_to_PEM_cert(der).encode()

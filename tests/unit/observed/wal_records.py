@@ -40,6 +40,7 @@ def message(*fields: int | bytes) -> bytes:
 def records(text: bytes) -> Iterator[tuple[int, bytes, int]]:
     """List the records of a file: type, data, and where each ends."""
     at = 0
+    # A record has 8 bytes for its length and padding, then a protobuf message: type, checksum, data.
     while size := struct.unpack_from("<I", text, at)[0]:
         kind = text[at + 9]
         begins = at + 11
@@ -58,7 +59,7 @@ class Log:
     """One file of a log. `crc` is the checksum of the previous file."""
 
     crc: int = 0
-    metadata: bytes = message(MEMBER, 1 << 63)
+    metadata: bytes = message(MEMBER, 1 << 63)  # the IDs of the member and of the cluster
     text: bytes = b""
 
     def __post_init__(self) -> None:
@@ -74,11 +75,12 @@ class Log:
         return self
 
     def entry(self, term: int, index: int, data: bytes = b"put") -> Log:
-        return self.add(ENTRY, message(0, term, index, data))
+        return self.add(ENTRY, message(0, term, index, data))  # 0: a normal entry
 
     def promotion(self, term: int, index: int) -> Log:
         """Append the entry that promotes this member to a voter."""
         context = b'{"id":%d,"isPromote":true}' % MEMBER
+        # A ConfChange: field 3 is the member, and field 4 the context.
         change = number(3 << 3) + number(MEMBER) + number(4 << 3 | 2) + number(len(context)) + context
         return self.add(ENTRY, message(1, term, index, change))
 

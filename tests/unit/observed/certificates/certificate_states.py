@@ -27,7 +27,7 @@ from etcdctl_remote.pki.renewal import first_generation, renew_leaves
 from etcdctl_remote.values.secret import Secret
 
 DAY = timedelta(days=1)
-BORN = datetime(2030, 5, 17, 12, tzinfo=UTC)
+BORN = datetime(2030, 5, 17, 12, tzinfo=UTC)  # when the certificates were issued
 NODES = tuple(NodeSpec(f"n{i}", f"h{i}", address=f"10.0.0.{i}") for i in (1, 2, 3))
 CLUSTER = ClusterSpec("demo", Version(3, 6, 14), NODES, Path("inventory.yaml"))
 Where = tuple[str, str, str]
@@ -54,6 +54,7 @@ def node_certificates(stored: Generation, node: str) -> NodeCertificates:
     wire = Wire(
         serving_port(stored.credential(node, Kind.SERVER)), serving_port(stored.credential(node, Kind.PEER))
     )
+    # Its clock is right, and its etcd runs with the present configuration.
     return NodeCertificates(node, "/etc/etcd/pki/current", files, timedelta(), True, False, wire)
 
 

@@ -63,6 +63,7 @@ def survey_of(stored: Generation, now: timedelta = timedelta()) -> Survey:
 
 
 def split_chain(served: Served) -> Served:
+    """Separate the leaf from the certificates that follow it, as a real handshake does."""
     first, *rest = chain.load(served.certificate)
     return replace(served, certificate=chain.pem([first]), carried=chain.pem(rest))
 
@@ -85,6 +86,7 @@ def test_intermediate_is_listed_for_the_laptop_each_disk_and_each_port(outside: 
     assert {row.role for row in rows} == {CLIENT_INTERMEDIATE}
     assert {row.leaf.subject.split()[0] for row in rows if row.leaf} == {"inner"}
     assert {(row.verdict, row.days) for row in rows} == {(Validity.OK, 1000)}
+    # `signs` marks the CA that signs new certificates. Of an external CA, only the root is known.
     assert {row.signs for row in rows} == {not outside}
     roots = [row for row in judge(survey_of(with_intermediate(outside=outside))) if row.role == "client CA"]
     assert {row.signs for row in roots} == {outside}
@@ -127,7 +129,7 @@ def test_intermediate_appears_in_metrics_and_json() -> None:
     end = int((BORN + 1000 * DAY).timestamp())
     lines = [line for line in text.splitlines() if 'role="client intermediate CA"' in line]
     ends = [line for line in lines if line.startswith("etcdctl_remote_ca_not_after_timestamp_seconds{")]
-    assert len(ends) == 1 + 3 * 2
+    assert len(ends) == 1 + 3 * 2  # the laptop, and the disk and client port of three nodes
     assert all(line.endswith(f" {end}") for line in ends)
     assert len([line for line in lines if line.startswith("etcdctl_remote_ca_ok{")]) == len(ends)
     authorities = document(cert_report)["authorities"]
@@ -167,5 +169,5 @@ def test_unobservable_intermediate_is_not_reported_as_missing() -> None:
 
 def test_intermediates_are_checked_without_a_local_store() -> None:
     rows = intermediate_rows(replace(survey_of(with_intermediate()), generation=None))
-    assert len(rows) == 3 * 2
+    assert len(rows) == 3 * 2  # the disk and the client port of three nodes
     assert not any(row.faults for row in rows)

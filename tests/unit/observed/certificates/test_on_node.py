@@ -46,10 +46,10 @@ def test_certificates_are_read_in_full_and_keys_as_digests(tmp_path: Path) -> No
     assert certificates.files["server.crt"].pem == b"a certificate\n\n@@end\n"
     key = certificates.files["server.key"]
     assert (key.mode, key.pem, key.sha256) == (0o600, None, hashlib.sha256(b"a secret").hexdigest())
-    assert certificates.files["big.crt"].pem is None
+    assert certificates.files["big.crt"].pem is None  # too large to be sent
     assert certificates.place == f"{tmp_path}/pki/current"
     assert certificates.ahead is not None
-    assert abs(certificates.ahead) < timedelta(seconds=30)
+    assert abs(certificates.ahead) < timedelta(seconds=30)  # how far the host's clock is ahead
     (command,) = host.asked
     assert not command.writes
     assert command.root
@@ -60,7 +60,7 @@ def test_no_key_leaves_the_host(tmp_path: Path) -> None:
     read_certificates(host, tmp_path)
     answer = host.run(host.asked[0]).stdout
     assert b"secret" not in answer
-    assert b"YSBzZWNyZXQ" not in answer
+    assert b"YSBzZWNyZXQ" not in answer  # "a secret" in base64
 
 
 @runs("observe/certificates")
@@ -79,6 +79,7 @@ def test_truncated_answer_is_an_error() -> None:
 @pytest.mark.parametrize(
     ("facts", "running", "stale"),
     [
+        # `wanted` is the digest in the unit, and `started` the digest of the running process.
         ("MainPID=12\nwanted=aa\nstarted=aa", True, False),
         ("MainPID=12\nwanted=aa\nstarted=bb", True, True),
         ("MainPID=12\nwanted=aa", True, False),

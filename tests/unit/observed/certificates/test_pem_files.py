@@ -43,7 +43,7 @@ def test_an_extension_that_is_not_der_makes_the_file_unknown_and_leaves_it_usabl
 @pytest.mark.parametrize("cut", [40, 65, 1000], ids=["not base64", "a line less", "no end"])
 def test_a_garbled_file_has_no_certificate(cut):
     pem = LEAF.pem()
-    file = read_certificate_file(pem[:93] + pem[93 + cut :])
+    file = read_certificate_file(pem[:93] + pem[93 + cut :])  # 93 bytes: the BEGIN line and one line of 65
     assert (file.pem, file.is_unknown) == (b"", False)
 
 

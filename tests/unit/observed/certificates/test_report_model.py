@@ -36,7 +36,9 @@ from tests.unit.observed.certificates.certificate_states import (
 def test_healthy_cluster_has_no_faults() -> None:
     rows = judge(healthy_certificates())
     assert [row for row in rows if row.faults] == []
+    # Two CAs are each on the laptop and on three nodes.
     assert len([row for row in rows if row.authority]) == 2 * (1 + 3)
+    # Three nodes have three leaves each on the laptop and on their disks, and two each on their ports.
     assert len([row for row in rows if not row.authority]) == 9 + 9 + 6
     assert {row.role for row in rows if row.signs} == {"client CA", "peer CA"}
     assert {row.days for row in rows if not row.authority} == {365}
@@ -47,6 +49,7 @@ def test_healthy_cluster_has_no_faults() -> None:
 
 
 @pytest.mark.parametrize(
+    # A leaf lasts 365 days. `days` is its age, and `within` the operator's limit for the days that are left.
     ("days", "within", "verdict"),
     [
         (200, None, "ok"),
@@ -72,7 +75,7 @@ def test_leaf_is_ok_expiring_or_expired_by_its_remaining_days(
 
 def test_a_ca_is_due_when_its_leaves_would_be_cut_short() -> None:
     assert not any(row.faults for row in judge(healthy_certificates(now=BORN + 200 * DAY)))
-    late = BORN + 3300 * DAY
+    late = BORN + 3300 * DAY  # the CA has 350 days left, and no leaf outlasts it
     leaf = issue_leaf(Kind.SERVER, at=late, days=900)
     young = with_leaf(healthy_certificates(with_stored_leaf(Kind.SERVER, leaf), late), Kind.SERVER, leaf)
     row = judged_rows(young)["n1", "server", "disk"]
@@ -194,7 +197,7 @@ def test_unreachable_hosts_certificates_are_reported_as_not_seen() -> None:
     nodes = {name: certificates for name, certificates in survey.nodes.items() if name != "n3"}
     rows = judged_rows(replace(survey, nodes=nodes, unreachable={"n3": "no route to host"}))
     gone = [row for (node, _, place), row in rows.items() if node == "n3" and place != "laptop"]
-    assert len(gone) == 2 + 3 + 2
+    assert len(gone) == 2 + 3 + 2  # two CAs and three leaves on the disk, and two ports
     assert {fault_text(row) for row in gone} == {"not seen: no route to host → make n3 reachable"}
     assert not rows["n3", "server", "laptop"].faults
 
@@ -272,6 +275,7 @@ def test_application_certificates_are_judged_by_dates_and_current_ca() -> None:
     rows = judged_rows(survey)
     assert fault_text(rows["billing", "application", "laptop"]).endswith("→ `certs.issue --name billing`")
     old = rows["old", "application", "laptop"]
+    # A certificate of a former CA is still listed, but its expiry does not matter.
     assert (old.verdict, old.gone, old.failing(4000 * DAY)) == (Validity.RETIRED, True, False)
     ended = judged_rows(replace(survey, now=BORN + 4000 * DAY))
     assert ("billing", "application", "laptop") in ended
@@ -289,9 +293,9 @@ def test_report_gives_the_first_expiry_and_the_failing_rows() -> None:
     assert report.first
     assert (report.first.role, report.first.days) == ("server", 65)
     assert report.failing(64 * DAY) == ()
-    assert len(report.failing(65 * DAY)) == 24
+    assert len(report.failing(65 * DAY)) == 24  # all leaves in all places
     assert report.verdict is Validity.EXPIRING
-    assert report.verdict in MILD
+    assert report.verdict in MILD  # no failure by itself
     broken = judge(with_files(survey, "n1", {"server.crt": None}))
     assert len(CertReport("demo", survey.now, broken).failing(timedelta())) == 1
     assert not CertReport("demo", survey.now, ()).deployed

@@ -27,7 +27,7 @@ from etcdctl_remote.remote.tunnels import SshTunnel
 from tests.unit.observed.certificates.tls_servers import connect_tls
 from tests.unit.preflight.host_facts import NOW, certificates, cluster
 
-ROLES = contexts(certificates(), ["n1", "n2"])
+ROLES = contexts(certificates(), ["n1", "n2"])  # each node's TLS contexts, to `serve` and to `dial`
 
 
 @pytest.mark.parametrize("kind", ["client", "peer"])

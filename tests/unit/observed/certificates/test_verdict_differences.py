@@ -152,7 +152,7 @@ def test_leaf_in_a_ca_bundle_is_reported_as_wrong_usages() -> None:
 
 def test_cas_are_reported_as_not_loaded_if_the_process_is_stale() -> None:
     """etcd reads CA files only at its start, so it may not trust what is on the disk now."""
-    survey = with_node(healthy_certificates(), "n3", stale=True)
+    survey = with_node(healthy_certificates(), "n3", stale=True)  # started with another configuration
     assert bad_verdicts(survey) == {("n3", role, "disk"): "not loaded" for role in ("client CA", "peer CA")}
     stopped = with_node(survey, "n3", running=False, wire=None)
     assert bad_verdicts(stopped).keys().isdisjoint({("n3", "peer CA", "disk")})

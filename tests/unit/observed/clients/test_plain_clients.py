@@ -6,11 +6,13 @@ import pytest
 
 from etcdctl_remote.observed.clients.plain_clients import plain_clients, read
 
+# Lines of `ss`. In LOCAL, `{}` is the process at the client's end.
 SERVER = '0 0 [::ffff:10.0.0.1]:2379 [::ffff:10.0.0.9]:5000 users:(("etcd",pid=7,fd=9))'
 LOCAL = '0 0 127.0.0.1:2379 127.0.0.1:6000 users:(("etcd",pid=7,fd=9))\n0 0 127.0.0.1:6000 127.0.0.1:2379 users:(({}))'
 
 
 def plain_clients_in(*arguments, **options):
+    """Return the plain clients of one member. The arguments are the script's output, etcd's port, and etcd's process ID."""
     return plain_clients({"n1": read(*arguments, **options)}).get("n1", [])
 
 

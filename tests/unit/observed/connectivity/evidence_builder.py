@@ -71,14 +71,19 @@ def _member(node):
         network=HostNetwork((ipaddress.ip_interface(f"{address}/24"),)),
         files={path: FileState("readable") for flag, path in flags.items() if flag.endswith("-file")},
     )
+    # `written_by` has the IDs of the cluster and of the member in its log.
     observed = replace(serving_host(node), clock=NOW.timestamp(), written_by=(0xC1, 1))
     setup = MemberSetup(node, flags, lambda flag: f"--{flag} in the unit", frozenset({address}))
     bundles = {"/ca.pem": (CA[0],), "/peer.pem": (leaf,), "/server.pem": (leaf,)}
-    return MemberFacts(setup, observed, host, bundles, stored=LIST)
+    return MemberFacts(setup, observed, host, bundles, stored=LIST)  # `stored`: the member list in its data
 
 
 class Cluster:
-    """Three members that a test can change. `replies` overrides the outcome of single connection attempts."""
+    """Three members that a test can change.
+
+    `replies` overrides the outcome of single connection attempts, by source, target and port. `routes` overrides where a
+    name leads from a node; None if it does not resolve. `rules` has the firewall rules of each node.
+    """
 
     def __init__(self):
         self.members = {node: _member(node) for node in NAMES}
@@ -111,6 +116,7 @@ class Cluster:
             self.observe(node, endpoint=None, members=None)
 
     def crash(self, node, line, kind=None):
+        """Make a member exit again and again, with this line in its log."""
         self.stall(node)
         self.observe(
             node,

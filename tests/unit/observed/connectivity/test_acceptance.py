@@ -21,6 +21,7 @@ from tests.waiting import PATIENCE
 
 STORED = certificates()
 SERVE = contexts(STORED, ["n1"])["n1"].serve
+# The first frame that an HTTP/2 server sends.
 SETTINGS = b"\x00\x00\x06\x04\x00\x00\x00\x00\x00\x00\x05\x00\x00\x40\x00"
 
 Behave = Callable[[Stream], None]

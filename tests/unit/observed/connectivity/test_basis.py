@@ -36,6 +36,7 @@ def peer_cause_bases(cluster):
 
 
 def touch(cluster, node, path):
+    """Mark a file as changed since etcd started."""
     cluster.on_host(node, files={**cluster.members[node].host.files, path: FileState("readable")})
 
 
@@ -53,6 +54,7 @@ def list_n2_at(cluster, *urls):
         cluster.change(node, stored=(LIST[0], replace(LIST[1], peer_urls=urls), LIST[2]))
 
 
+# Faults that we find in n2's files.
 OBJECTIONS = {
     "another issuer": lambda cluster: cluster.put(
         "n2", "/peer.pem", issue("n2", ["10.0.0.12"], issue("other"))
@@ -60,6 +62,7 @@ OBJECTIONS = {
     "another address": lambda cluster: cluster.put("n2", "/peer.pem", issue("n2", ["10.0.0.99"], CA)),
     "another CA": lambda cluster: cluster.put("n2", "/ca.pem", issue("other")),
 }
+# Reasons why the running members no longer prove that those files work.
 DOUBTS = {
     "its certificate has changed": lambda cluster: touch(cluster, "n2", "/peer.pem"),
     "a peer's CA has changed": lambda cluster: touch(cluster, "n1", "/ca.pem"),
@@ -99,7 +102,7 @@ def test_a_failed_attempt_counts_although_the_members_are_linked(cluster):
 
 def test_a_changed_file_that_we_cannot_parse_is_not_judged(cluster):
     for path in ("/peer.pem", "/ca.pem"):
-        cluster.put("n2", path)
+        cluster.put("n2", path)  # no certificate could be parsed
         touch(cluster, "n2", path)
     assert cluster.advice() == []
 

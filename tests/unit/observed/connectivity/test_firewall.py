@@ -13,6 +13,7 @@ from etcdctl_remote.observed.connectivity.firewall import (
 
 N2 = "10.0.0.2"
 N3 = "10.0.0.3"
+# n2 connects to n3. IN and OUT let its packets pass, and BACK_OUT and BACK_IN let n3's replies pass.
 IN = f"sudo iptables -I INPUT -s {N2} -d {N3} -p tcp --dport 2380 -j ACCEPT"
 OUT = f"sudo iptables -I OUTPUT -s {N2} -d {N3} -p tcp --dport 2380 -j ACCEPT"
 BACK_OUT = f"sudo iptables -I OUTPUT -s {N3} -d {N2} -p tcp --sport 2380 -j ACCEPT"
@@ -64,7 +65,7 @@ def test_iptables_rule_is_suggested_only_for_drops_outside_ufw_chains():
 def test_nftables_and_ipv6_chains_get_matching_rules():
     rules = read(
         [
-            "nft inet filter input INPUT",
+            "nft inet filter input INPUT",  # the family, the table, the chain, and INPUT or OUTPUT
             "nft ip6 mine in INPUT",
             "nft ip filter INPUT INPUT",
             "nft inet x;reboot input INPUT",

@@ -50,6 +50,7 @@ def test_host_script_shows_listeners_files_and_a_proxy_without_its_password(host
         ) as process,
     ):
         port = server.getsockname()[1]
+        # The arguments: etcd's user, its process, its unit, its data directory, a former one, and the files.
         _, output, _ = host.run(
             "connectivity/host", os.getuid(), process.pid, "etcd.service", tmp_path, "", *paths
         )
@@ -80,6 +81,7 @@ def swap_folders(file):
     file.parent.with_name("2").rename(file.parent.with_name("1"))
 
 
+# Each change, and whether the file still counts as unchanged after it.
 CHANGES = {
     "nothing": (lambda file: None, True),
     "another file beside it": (lambda file: file.with_name("other.pem").touch(), True),
@@ -108,6 +110,7 @@ def test_host_script_tells_whether_a_file_is_unchanged_since_etcd_started(host, 
 
 @runs("connectivity/host")
 def test_no_file_of_a_stopped_member_counts_as_unchanged_since_its_start(host, tmp_path):
+    # The process ID 0 says that etcd is stopped.
     _, output, _ = host.run("connectivity/host", os.getuid(), 0, "", tmp_path, "", "/etc/passwd")
     assert not host_facts.parse(output, ["/etc/passwd"]).files["/etc/passwd"].as_at_start
 

@@ -18,6 +18,7 @@ from etcdctl_remote.observed.connectivity.sockets import (
     source_of,
 )
 
+# Lines of /proc/net/tcp and tcp6, in hex. 094C is port 2380. The state 01 is established, and 0A listening.
 TCP = "   2: 0B52E20A:094C 0C52E20A:B2F4 01 00000000:00000000 00:00000000 00000000   999        0 1139283 2 0000 20"
 TCP6 = (
     "   4: 64F652FD00003BB90000000011000000:094C 64F652FD00003BB90000000012000000:B2F6 01 00000000:00000000 "
@@ -70,6 +71,7 @@ def test_only_the_state_column_makes_a_socket_established(line: str) -> None:
 
 def test_endpoint_in_both_tables_is_the_certain_source() -> None:
     mine = end("10.0.0.1", 5000)
+    # The arguments: this client's local ends, the remote ends that the server sees, and the local ends of all clients.
     assert source_of([mine], [mine, end("10.0.0.3", 6000)], []) == Source(frozenset({mine.address}))
 
 

@@ -27,6 +27,7 @@ from tests.unit.observed.host_states import LIST, NAMES, member
 
 from .evidence_builder import CA, CLIENT, Cluster, address_of, issue
 
+# The member list of a cluster in which no member has served yet.
 UNSTARTED = tuple(member(name, started=False) for name in NAMES)
 
 
@@ -169,7 +170,7 @@ def test_a_rejection_of_good_certificates_names_the_restriction(cluster):
 def test_a_proxy_is_blamed_unless_all_peers_are_excepted(cluster, exceptions, blamed):
     cluster.stall("n2")
     cluster.on_host("n2", proxies={"https_proxy": "proxy.test:3128", "NO_PROXY": exceptions})
-    assert ["https_proxy" in line for line in cluster.advice()] == [True] * blamed
+    assert ["https_proxy" in line for line in cluster.advice()] == [True] * blamed  # one line, or none
 
 
 def test_leaked_connections_name_the_limit_and_who_holds_them(cluster):
@@ -248,6 +249,7 @@ def test_data_of_another_cluster_is_moved_aside_by_a_command_only_if_it_never_se
     for node in ("n1", "n2"):
         cluster.change(node, stored=(*LIST[:2], UNSTARTED[2]))
     cluster.set("n3", "initial-cluster-token", "other")
+    # n3's log names another cluster than the others' 0xC1.
     cluster.observe("n3", written_by=(0xC2, 1))
     cluster.change("n3", stored=own_list)
     line = assert_one_advice(cluster, "n3 has begun another cluster", "--initial-cluster-token", "not enough")
@@ -281,8 +283,10 @@ def test_a_wrong_peer_url_moves_data_aside_only_if_no_member_can_have_keys(clust
         cluster.on_host(node, has_snapshot=restored)
         founders = cluster.members[node].setup.flags["initial-cluster"]
         cluster.set(node, "initial-cluster", founders.replace("10.0.0.12", "10.0.0.99"))
+    # Advice to move the data aside says that a corrected setting is "not enough".
     assert ("not enough" in assert_one_advice(cluster, "10.0.0.99", "--initial-advertise-peer-urls")) == moves
 
+    # The settings are corrected now, but the data still has the wrong URL.
     for node in NAMES:
         cluster.set(node, "initial-cluster", founders)
     cluster.set("n2", "initial-advertise-peer-urls", "https://10.0.0.12:2380")
@@ -327,6 +331,7 @@ def test_a_server_certificate_that_the_system_trusts_is_no_fault(cluster):
     public = issue("a public CA")
     for node in NAMES:
         cluster.put(node, "/server.pem", issue(node, [address_of(node)], public))
+    # Neither "Replace" nor "replace" is in the advice.
     assert "eplace" not in assert_one_advice(cluster, "a public CA", UNCONFIRMED)
     for node in NAMES:
         cluster.put(node, SYSTEM_CAS[0], public)

@@ -99,7 +99,7 @@ def test_served_chain_after_the_leaf_is_returned(version: ssl.TLSVersion) -> Non
     longer = Credential(own.certificate_pem + behind, own.key_pem)
     serves = replace(OURS, credentials={**OURS.credentials, slot: longer})
     served, _ = request_version(server_context(serves, version=version), http_response("hello"))
-    assert (served.carried, served.accepted) == (behind, True)
+    assert (served.carried, served.accepted) == (behind, True)  # `carried`: the chain after the leaf
 
 
 @VERSIONS
@@ -230,7 +230,7 @@ def test_member_is_probed_on_both_ports() -> None:
     assert (ports.client.accepted, ports.peer.accepted) == (True, True)
     assert ports.client.fingerprint == OURS.leaf("n1", Kind.SERVER).fingerprint
     assert ports.peer.fingerprint == OURS.leaf("n1", Kind.PEER).fingerprint
-    assert ports.links == frozenset((0x91BC3C398FB3C146,))
+    assert ports.links == frozenset((0x91BC3C398FB3C146,))  # the only active peer in METRICS
     assert sorted(host.dialled) == [("10.226.82.11", 2379), ("10.226.82.11", 2380)]
 
 

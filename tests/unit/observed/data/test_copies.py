@@ -1,4 +1,7 @@
-"""Copies are sorted into histories, and ranked only within one."""
+"""Copies of the data are sorted into histories, and ranked only within one.
+
+The number after a copy's name is its revision. The second argument of `rank` is the cluster ID that the hosts last had.
+"""
 
 from __future__ import annotations
 
@@ -14,13 +17,13 @@ def names(ranking):
 
 
 def test_a_member_beats_a_backup_of_its_own_revision_and_loses_to_a_higher_one():
-    """Its log may have changes of users and leases, which raise no revision."""
+    """The member's log may have changes of users and leases, which raise no revision."""
     assert rank([backup("b", 50), member("n1", 50)]).best.name == "n1"
     assert rank([backup("b", 51), member("n1", 50)]).best.name == "b"
 
 
 def test_the_later_term_beats_a_longer_log_that_was_never_committed():
-    cut_off = replace(member("n1", 50), position=(2, 90), revision=80)
+    cut_off = replace(member("n1", 50), position=(2, 90), revision=80)  # term 2, index 90
     assert names(rank([cut_off, member("n2", 55, term=3)])) == [["n2", "n1"]]
 
 
@@ -63,6 +66,7 @@ def test_an_accepted_drop_of_the_revision_begins_a_new_history():
 
 
 def test_an_unaccepted_drop_of_the_revision_leaves_the_older_backup_best():
+    # This backup was taken from members that had lost the cluster's history.
     fallen = backup("fallen", 9, hour=3, side=AFTER_LOSS, usable=False)
     assert rank([backup("before", 900, hour=1), fallen]).best.name == "before"
 

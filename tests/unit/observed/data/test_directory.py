@@ -21,6 +21,7 @@ pytestmark = runs()
 
 FIRST = "0000000000000000-0000000000000000.wal"
 SECOND = "0000000000000001-0000000000000040.wal"
+# A log with only its head: checksum, metadata and an empty snapshot. Type 2 would add an entry, and 3 a vote.
 HEAD = log(4, 1, 5, size=64 << 10)
 
 
@@ -29,6 +30,7 @@ AS_ORDINARY_USER: dict[str, Any] = {} if os.geteuid() else {"user": "nobody"}
 
 
 def classify(data: Path, wal: Path | None = None, **run_options: Any) -> tuple[Data, Data]:
+    """Return what the data directory holds, and what a separate log directory holds."""
     words = sh(scripts.load("data/holds"), data, wal or "")
     process = subprocess.run(words, capture_output=True, text=True, check=True, **run_options)
     assert process.stderr == ""
@@ -134,6 +136,7 @@ def test_a_log_elsewhere_that_cannot_be_read_leaves_both_unknown(readable_folder
 
 
 def test_an_answer_that_is_cut_off_proves_nothing() -> None:
+    # The script prints `absent`, `empty` or `other`, then lines such as `unread ERROR`, `db SIZE` and `log ID`.
     assert read_contents([]) == (Data.UNKNOWN, Data.ABSENT)
     assert read_contents(["odd"]) == (Data.UNKNOWN, Data.ABSENT)
     assert read_contents(["empty", "db "]) == (Data.NO_LOG, Data.ABSENT)

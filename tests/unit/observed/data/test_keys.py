@@ -25,4 +25,5 @@ def test_pages_shrink_for_large_values_and_grow_again(monkeypatch):
     sizes = [400] * 17 + [5000] + [1] * 150
     member = Member({b"/%03d" % number: bytes(size) for number, size in enumerate(sizes)})
     assert [len(each.value) for each in keys.read(member, Selection((b"/",)))] == sizes
+    # The first page has 16 keys. Then 1000 bytes are divided by the last page's largest key and value, within 1 to 100.
     assert member.limits == [16, 2, 1, 100, 100]

@@ -22,7 +22,7 @@ from tests.unit.observed.script_host import NODE, SYSTEMCTL
 
 pytestmark = runs()
 
-MINE = (0xC1, 0xA1)
+MINE = (0xC1, 0xA1)  # the IDs of the cluster and of the member
 OTHERS = (0xC2, 0xA1)
 
 
@@ -45,7 +45,11 @@ def observe_host(
     inventory: str = "",
     certificates: str = "",
 ) -> HostState:
-    """Observe a host whose data belongs in `data`, and whose unit names `unit_data_dir`."""
+    """Observe a host whose data belongs in `data`, and whose unit names `unit_data_dir`.
+
+    `log` and `certificates` are other directories in the unit, and `guard` is where the unit asserts that the log exists.
+    `dropin` has the flags of a drop-in that replaces the command. `inventory` is the inventory's data directory.
+    """
     (tmp_path / "bin").mkdir()
     stub = tmp_path / "bin" / "systemctl"
     stub.write_text(SYSTEMCTL)

@@ -41,6 +41,7 @@ def test_quota_of_the_running_process_wins_over_the_inventory() -> None:
 
 
 @pytest.mark.parametrize(
+    # Sizes are GiB, and the quota is 4. `free`: the database is nearly full only because of its free pages.
     ("size", "used", "share", "free"),
     [(4, 3, 1.0, True), (3, 1, 0.75, False), (4, 4, 1.0, False), (5, 1, 1.25, True)],
 )

@@ -19,6 +19,7 @@ def test_a_running_copy_is_named_first_and_counts_for_no_member(unreachable):
         name: replace(
             serving_host(name, members, member_id=IDS[runs]), marker=Marker("demo", 0xC1, IDS[name], name)
         )
+        # Each host, and the member as which it answers.
         for name, runs in {"n1": "n1", "n2": "n3", "n3": "n3"}.items()
         if name not in unreachable
     }

@@ -46,12 +46,13 @@ def test_member_that_is_still_starting_must_not_be_restarted() -> None:
     assert "Do not restart it" in message
     assert "systemctl restart" not in message
     assert "database" not in message
+    # `received` is the size of the database that a starting member has.
     large = ClusterState({**healthy_hosts(), "n3": replace(loading, received=2 << 30)})
     assert "loading a database of 2 GiB" in describe_unhealthy(cluster_spec(), large, "n3")
 
 
 def test_crash_looping_member_is_not_reported_as_starting() -> None:
-    """systemd counts how often it had to start it again."""
+    """`crashes` is how often systemd has had to start etcd again."""
     crashing = replace(
         HANGING_HOST, unit=UnitState("activating", "start", pid=7, crashes=9), endpoint_error=""
     )

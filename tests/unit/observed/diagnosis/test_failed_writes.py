@@ -13,6 +13,10 @@ from tests.unit.observed.host_states import NAMES, cluster_spec, healthy_hosts, 
 
 
 def timeouts_of(*names, **changes):
+    """Return the observations around test writes that timed out on these nodes.
+
+    Without `changes`, each member has applied two more entries, but its revision is still 5: it has skipped the write.
+    """
     during = {name: serving_host(name, **{"raft_applied": 102, **changes}) for name in NAMES}
     return WriteTimeouts(ClusterState(healthy_hosts()), ClusterState(during), names, dict.fromkeys(names, ""))
 
@@ -49,5 +53,6 @@ def test_a_slow_member_is_not_called_damaged(timeouts):
 def test_an_old_cut_log_is_not_blamed_while_a_member_loads_its_data_or_is_frozen():
     starting = HostState("n1", unit=UnitState("activating", pid=7))
     assert not waits_for_own_write(starting)
+    # A sole member has no peers, so a timeout that it logs is about its own write.
     assert waits_for_own_write(replace(starting, failure=Failure((), kind=Topic.PEERS)))
     assert not waits_for_own_write(HostState("n1", unit=UnitState("active", pid=7, frozen="signal")))

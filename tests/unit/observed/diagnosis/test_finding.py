@@ -13,7 +13,7 @@ def finding(code, layer, *nodes, evidence=()):
     return StatusFinding(Coded(code, f"{code} in {layer.name}"), layer, Basis.SEEN, nodes, evidence)
 
 
-NOT_RUN = finding("unhealthy", Layer.SYSTEMD, "n3")
+NOT_RUN = finding("unhealthy", Layer.SYSTEMD, "n3")  # systemd could not run etcd
 
 
 def test_consequences_of_a_start_that_failed_in_systemd_are_left_out():

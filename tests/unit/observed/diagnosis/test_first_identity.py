@@ -10,7 +10,7 @@ from etcdctl_remote.observed.state import ClusterState, HostState
 from etcdctl_remote.remote.runners import OUR_UNIT
 from tests.unit.observed.host_states import healthy_hosts
 
-DEFAULT_IDS = (0xCDF818194E3A8C32, 0x8E9E05C52164694D)
+DEFAULT_IDS = (0xCDF818194E3A8C32, 0x8E9E05C52164694D)  # cluster and member of an etcd without flags
 IDENTITY = FirstIdentity("n3", "n3", OUR_UNIT, "/data", "", v3_keys=0)
 
 
@@ -20,7 +20,7 @@ def host(listed, ids=DEFAULT_IDS):
 
 def test_started_alone_means_the_ids_of_a_cluster_of_one_and_settings_for_several():
     assert started_alone(host("a=http://a:1,b=http://b:1"))
-    assert not started_alone(host("a=http://a:1,a=http://b:1"))
+    assert not started_alone(host("a=http://a:1,a=http://b:1"))  # one member with two URLs
     assert not started_alone(host("a=http://a:1,b=http://b:1", ids=(1, 2)))
 
 

@@ -40,7 +40,7 @@ def test_known_etcd_errors_are_explained_with_a_fix(lines: Sequence[str], means:
     assert means in why.splitlines()[0]
     assert len(why.splitlines()) > 1
     assert fix in advice
-    assert "{" not in advice.replace("service: {", "")
+    assert "{" not in advice.replace("service: {", "")  # no placeholder is left
 
 
 @pytest.mark.parametrize(("lines", "means", "fix"), [pytest.param(*case[1:], id=case[0]) for case in SYSTEMD])
@@ -92,7 +92,7 @@ def test_every_cause_has_a_case() -> None:
 
 
 def test_errors_of_older_starts_are_ignored() -> None:
-    old = entry("flag provided but not defined: -old", "a")
+    old = entry("flag provided but not defined: -old", "a")  # "a", "b" and "c" are three starts
     between = entry("hello", "b")
     last = entry("hello again", "c")
     assert explain_node("n1", [old, between, last]) == ("", "")
@@ -225,7 +225,7 @@ def test_a_warning_beside_an_unknown_fatal_line_is_not_taken_for_the_cause():
 
 def test_old_warnings_of_a_running_member_explain_nothing():
     warning = json.loads(zap("warn", "prober", "x509: certificate signed by unknown authority"))
-    journal = [json.dumps({**warning, "__REALTIME_TIMESTAMP": "1000000000"})]
+    journal = [json.dumps({**warning, "__REALTIME_TIMESTAMP": "1000000000"})]  # logged at second 1000
     assert "same CA" in find_failure("n1", journal, running_at=1010.0).means
     assert find_failure("n1", journal, running_at=2000.0) is None
 
@@ -262,8 +262,8 @@ def test_the_host_sends_no_info_lines_and_no_stack(tmp_path):
     host = LocalHost("n1", f"{tmp_path}:/usr/bin:/bin")
     assert read_failure(HostState("n1"), host).means.startswith("its data directory is damaged: the database")
     (command,) = host.asked
-    assert (command.writes, command.args, command.timeout) == (False, ("400",), 20)
-    assert host.run(command).text.splitlines() == [compact[1], compact[-1]]
+    assert (command.writes, command.args, command.timeout) == (False, ("400",), 20)  # 400 lines
+    assert host.run(command).text.splitlines() == [compact[1], compact[-1]]  # the lines in `kept`
 
 
 @pytest.mark.parametrize(

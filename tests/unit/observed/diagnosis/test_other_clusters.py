@@ -69,7 +69,7 @@ def with_markers(state: ClusterState, **ids: int | None) -> ClusterState:
 def test_inventorys_cluster_is_identified_only_when_certain(
     state: ClusterState, expected: int | None
 ) -> None:
-    assert inventory_cluster_id(state, 3) == expected
+    assert inventory_cluster_id(state, 3) == expected  # the inventory has 3 nodes
 
 
 def test_status_advises_replacing_the_member_of_the_other_cluster() -> None:
@@ -82,7 +82,7 @@ def test_status_advises_replacing_the_member_of_the_other_cluster() -> None:
 
 def test_stopped_member_of_another_cluster_is_recognised_by_its_wal() -> None:
     state = with_other_cluster()
-    host = stopped_host("n3", written_by=(OTHER, 3))
+    host = stopped_host("n3", written_by=(OTHER, 3))  # the IDs of cluster and member in its log
     state = ClusterState({**state.hosts, "n3": host})
     assert "`replace-node --name n3`" in describe_other_data(state, host)
     waiting = replace(host, unit=replace(host.unit, active="activating", pid=7))

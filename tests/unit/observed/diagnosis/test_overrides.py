@@ -46,6 +46,7 @@ def run_observation(root, files):
 
 
 def override_symptoms(root, files, host=HOST):
+    """Return how each override is described, up to the first comma. `ROOT` in a file's text stands for `root`."""
     all_overrides = find_overrides(
         CLUSTER, host, read_sources(sections(run_observation(root, files))["sources"])
     )
@@ -77,7 +78,7 @@ def test_an_override_is_named_with_its_file(tmp_path, files, expected):
     "files",
     [
         {DROP_IN: f"#Environment={FORCE}\nEnvironment=ETCD_MAX_WALS=7 ETCD_UNSAFE_NO_FSYNC=False"},
-        {VENDOR_DROP_IN: f"Environment={FORCE}", DROP_IN: ""},
+        {VENDOR_DROP_IN: f"Environment={FORCE}", DROP_IN: ""},  # a drop-in in etc hides one of the same name
         {DROP_IN: f"Environment={FORCE}", "lib/service.d/z.conf": "Environment=ETCD_FORCE_NEW_CLUSTER=0"},
         {DROP_IN: f"UnsetEnvironment=ETCD_FORCE_NEW_CLUSTER\nEnvironment={FORCE}"},
         {DROP_IN: "EnvironmentFile=ROOT/e\nEnvironmentFile=", "e": FORCE},

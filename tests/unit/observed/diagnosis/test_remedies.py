@@ -28,6 +28,7 @@ RUNNERS = {
     "container": (Container("podman", "store"), "/data"),
     "k3s": (Unit("k3s.service"), "/var/lib/rancher/k3s/server/db/etcd"),
 }
+# A value for every placeholder in the texts of the remedies.
 VALUES = dict.fromkeys(("pid", "fix", "task", "version", "settings", "flag", "file", "keys"), "x")
 
 
@@ -78,13 +79,14 @@ def healthy(tmp_path_factory):
 def with_faults(state, kind, *faults):
     """Give each host its fault, as the observer of attached clusters would see it."""
     runner, data = RUNNERS[kind]
+    # Any `connect` marks a member as attached. `by_hand`: only its owner stops and starts it.
     config = UnitConfig(data, "", "", "", "", runner=runner, connect=print, by_hand=kind == "k3s")
     observed = {
         name: FAULTS[fault](replace(host, installed=config))
         for (name, host), fault in zip(state.hosts.items(), faults, strict=True)
     }
     hosts = {name: host for name, host in observed.items() if host}
-    if sum(bool(host.endpoint) for host in hosts.values()) < 2:
+    if sum(bool(host.endpoint) for host in hosts.values()) < 2:  # no quorum
         hosts = {name: without_leader(host) for name, host in hosts.items()}
     return ClusterState(hosts, dict.fromkeys(observed.keys() - hosts.keys(), "no answer"))
 
@@ -107,6 +109,7 @@ def advice(cluster, state):
 
 
 def assert_allowed(kind, lines):
+    """Assert that no line has a command, or a word about managed clusters, that does not apply to this kind of runner."""
     for line in lines:
         assert refused_commands(line) == [], line
         assert not re.search("blank host|etcd.service|`settings", line), line

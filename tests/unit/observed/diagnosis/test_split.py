@@ -37,6 +37,7 @@ def test_two_nodes_that_lead_to_one_machine_are_no_split():
 
 @pytest.mark.parametrize(("revision", "serving"), [(2, {"n2", "n3"}), (900, set())])
 def test_a_majority_outweighs_a_lone_member_only_if_that_is_not_ahead(revision, serving):
+    # The other two members are at revision 5.
     first = restored_alone("n1", revision)
     first = replace(
         first, own_members=first.members, unit=replace(first.unit, flags=("--initial-cluster=n1=x",))

@@ -70,6 +70,7 @@ def status_text(state):
     return unfold_blocks(status_table(status(cluster_spec(), state, {})).text(plain))
 
 
+# The words that the advice must have, and the facts that the host prints. `read_next_start` reads their format.
 OBSTACLES = {
     "sudo groupadd -r -g 996 etcd && sudo useradd -r -u 997 -g etcd": ["absent=user group", "owner=997 996 UNKNOWN UNKNOWN"],
     "`sudo useradd -r -g etcd": ["absent=user", "owner=997 996 other etcd"],
@@ -111,6 +112,7 @@ def test_a_limit_that_may_be_enough_only_warns():
     ("changed", "needs_reload", "refused"), [(800, False, False), (950, False, True), (800, True, True)]
 )
 def test_a_limit_with_which_the_member_has_started_is_no_obstacle(changed, needs_reload, refused):
+    # etcd started at second 900. `changed` is when the drop-in was last changed.
     host = member(2, "limit=/d/a.conf|MemoryMax=8M", f"changed=/d/a.conf|{changed}")
     host = replace(host, clock=1000.0, unit=replace(host.unit, age=100.0, needs_reload=needs_reload))
     assert bool(obstacles(host)) == refused
@@ -121,7 +123,7 @@ def test_an_obstacle_that_the_plan_removes_must_be_gone_before_the_restart():
     prepare, restart = restart_stages(
         "n2", state, [CreateUser("n2", "etcd", "/")], lambda _: None, lambda _: None
     )
-    assert prepare.gate(state) is None
+    assert prepare.gate(state) is None  # the gate returns its refusal, or None
     assert "n2 would not start again" in restart.gate(state)
     assert restart.gate(state_with()) is None
 
@@ -161,7 +163,7 @@ def test_two_damaged_members_of_three_need_recover():
     assert "`recover`" in output
     assert "`start`" not in output
     assert "replace-node" not in output
-    refuse_startable(cluster_spec(), state)
+    refuse_startable(cluster_spec(), state)  # `recover` does not refuse
 
 
 def test_three_damaged_members_are_salvaged():
@@ -220,6 +222,7 @@ def test_etcd_starts_without_etcdctl():
 
 
 def survivor(number, index, cluster_id=9):
+    # The log ends at this index, in term 2.
     tail = Tail(2, index, HardState(2), 0, 0, number, cluster=cluster_id)
     return Survivor(f"n{number}", tail, "0.wal", datetime(2030, 1, 1, tzinfo=UTC), 100)
 

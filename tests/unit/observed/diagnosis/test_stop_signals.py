@@ -43,12 +43,13 @@ def test_a_running_member_without_a_loop_is_no_finding(events):
 
 def test_a_task_of_ours_excuses_restarts_but_no_direct_signals():
     assert "3 times in the last 50 s, through systemd" in stop_symptom(restarts(950, 970, 990))
+    # Until `excused_until`, a stop may come from a task of ours.
     assert stop_symptom(restarts(950, 970, 990), excused_until=995) == ""
     assert "3 times" in stop_symptom(signals(950, 970, 990), excused_until=995)
 
 
 def test_one_direct_signal_explains_a_member_that_is_down():
-    assert "1 time" in stop_symptom([*signals(500), exit_event(501, 143)], pid=0)
+    assert "1 time" in stop_symptom([*signals(500), exit_event(501, 143)], pid=0)  # 143: ended by SIGTERM
     assert stop_symptom(restarts(500), pid=0) == ""
 
 

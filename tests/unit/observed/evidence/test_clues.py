@@ -24,6 +24,7 @@ TOUCH = NamedPath("/var/lib/etcd/.touch", "/var/lib/etcd", "etcd:etcd", "700")
 
 
 def member(node, *lines, **fields):
+    """Return the evidence on a member that has exited, and whose drop-in has these lines."""
     options = (UnitOption(*line.split("=", 1), DROP_IN, number) for number, line in enumerate(lines, 1))
     observed = HostState(node, installed=CONFIG, failure=Failure((), ended=True))
     return HostEvidence(observed, None, in_force(options), **fields)
@@ -84,7 +85,7 @@ def test_a_failed_start_is_no_evidence_once_the_next_has_got_further():
 
 
 def test_a_file_counts_as_changed_only_after_a_known_start_that_served():
-    answer = "@@changed\n100 /etc/old\n300 /etc/new\n"
+    answer = "@@changed\n100 /etc/old\n300 /etc/new\n"  # the time of the change, and the file
     assert gather.parse(member("n3"), answer, ready=200).changed == ("/etc/new",)
     assert gather.parse(member("n3"), f"@@ready\n50.5\n{answer}").changed == ("/etc/old", "/etc/new")
     assert gather.parse(member("n3"), answer).changed == ()

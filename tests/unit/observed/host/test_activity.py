@@ -19,6 +19,7 @@ from tests.shells import runs, sh
 
 pytestmark = runs()
 
+# `ticks` is when PID 1 started, in hundredths of a second after the boot. `usec` is when userspace started.
 STAT = "stat=S 0 0 0 0 -1 4194560 3 2 0 2 7 5 5 2 10 -10 14 0 {ticks} 50225152 4078"
 STARTED = "UserspaceTimestampMonotonic={usec}"
 
@@ -26,10 +27,10 @@ STARTED = "UserspaceTimestampMonotonic={usec}"
 @pytest.mark.parametrize(
     ("up", "ticks", "usec", "booted"),
     [
-        ("61191.73", "24", "1500000", 61190.23),
-        ("61191.73", "6119000", "61190100000", 1.63),
-        ("61191.73", "24", "61190000000", 1.73),
-        ("5.00", "6119000", "61190100000", 5.0),
+        ("61191.73", "24", "1500000", 61190.23),  # a machine
+        ("61191.73", "6119000", "61190100000", 1.63),  # a container on an old machine
+        ("61191.73", "24", "61190000000", 1.73),  # a soft reboot
+        ("5.00", "6119000", "61190100000", 5.0),  # a container that shows its own uptime
         ("61191.73", "24", "", 61191.49),
         ("61191.73", "", "1500000", 61190.23),
         ("61191.73", "", "", None),
@@ -84,10 +85,10 @@ def test_holders_of_package_manager_locks_are_named() -> None:
     front = "/var/lib/dpkg/lock-frontend"
     back = "/var/lib/dpkg/lock"
     lines = [
-        f"lock={front}|77|apt-get",
+        f"lock={front}|77|apt-get",  # the file, and the ID and name of the process
         f"lock={back}|78|dpkg",
         f"lock={back}|-1|",
-        "pid=/run/dnf.pid|9|sshd",
+        "pid=/run/dnf.pid|9|sshd",  # a stale file: another program has that ID by now
     ]
     assert read_activity(lines).packaging == (
         f"apt-get (process 77) holds {front}; dpkg (process 78) holds {back}; an unknown process holds {back}"
@@ -155,6 +156,7 @@ def test_process_waiting_for_a_lock_is_not_named_as_its_holder(tmp_path: Path) -
         ) as other:
             assert other.stdout
             assert other.stdout.readline() == b"waits\n"
+            # /proc/locks marks a waiting process with `->`.
             while not any("->" in line and waiting in line for line in lines_of_locks()):
                 assert other.poll() is None
             (line,) = lock_holders(path)

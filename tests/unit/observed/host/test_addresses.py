@@ -6,6 +6,7 @@ import pytest
 
 from etcdctl_remote.observed.host.addresses import CLIENT_URLS, PEER_URLS, Addresses, read_network
 
+# The output of `ip -o addr`, then `ip_nonlocal_bind`. With 1, a process may listen on an address that the host lacks.
 HOST = ("1: lo    inet 127.0.0.1/8 scope host lo", "2: eth0    inet 10.0.0.9/24 brd 10.0.0.255", "0")
 
 
@@ -28,6 +29,7 @@ def test_an_absent_listener_needs_proof(lines, expected):
 
 
 @pytest.mark.parametrize(
+    # `stored` is the address by which the other members know this one.
     ("advertised", "stored", "expected"),
     [
         ("203.0.113.7", "203.0.113.7", set()),

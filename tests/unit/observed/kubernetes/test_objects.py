@@ -117,6 +117,7 @@ def test_a_damaged_value_raises_nothing(sample, data):
 @given(st.sampled_from(SAMPLES), JSON, JSON)
 def test_fields_of_the_wrong_type_raise_nothing(sample, owners, body):
     document = {"metadata": {"uid": "\ud800", "ownerReferences": owners}, "spec": body, "status": body}
+    # The lone surrogate in the UID is replaced by a question mark.
     assert read_object(KeyValue(sample.key, json.dumps(document).encode())).uid == b"?"
 
 

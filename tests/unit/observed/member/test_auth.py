@@ -66,6 +66,7 @@ def test_member_with_denied_status_and_a_failed_read_does_not_serve() -> None:
 
 def test_denied_status_is_not_taken_for_a_lost_quorum() -> None:
     state = denied_everywhere()
+    # `uncertain` lists the nodes that may have a quorum which we cannot see.
     assert (state.has_quorum, state.tolerates, state.uncertain, state.denied) == (True, 1, (), NODES)
     assert len(state.cluster_ids) == 1
     assert all(state.node_of(member) == member.name for member in state.members)

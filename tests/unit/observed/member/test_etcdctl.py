@@ -37,6 +37,8 @@ STATUS_WITH_ALARM = {
     '"errors":["memberID:15077012241364510018  alarm:NOSPACE"],"dbSizeInUse":1224704,'
     '"storageVersion":"3.7.0","dbSizeQuota":1048576,"downgradeInfo":{}}}]',
 }
+# The fields: cluster ID, member ID, version, leader; then term, raft index, applied index, size, size in use, learner,
+# revision, errors.
 ENDPOINTS = {
     "3.4": Endpoint(
         2631374622657682990, 11525266799836537009, "3.4.23", 11525266799836537009,

@@ -45,7 +45,7 @@ class MappingHost(LoopbackHost):
     doors: dict[str, int] = field(default_factory=dict)
 
     def dial(self, address, port, timeout):
-        return super().dial(address, self.doors.get(address, 1), timeout)
+        return super().dial(address, self.doors.get(address, 1), timeout)  # nothing listens on port 1
 
 
 def test_link_counts_if_the_right_peer_accepts_a_new_connection():
@@ -53,6 +53,7 @@ def test_link_counts_if_the_right_peer_accepts_a_new_connection():
         tls_server(peer_port("n2"), http_response("{}")) as two,
         tls_server(peer_port("n1"), http_response("{}")) as another,
     ):
+        # In the second case, n3's address answers with n1's certificate.
         for ports_by_address, links in (({N2: two}, {2}), ({N3: another}, set())):
             host = MappingHost("n1", doors=ports_by_address)
             state = LinkProbe(Fleet({"n1": host})).correct_links(OURS, state_with_links({"n1": frozenset()}))

@@ -16,6 +16,7 @@ def zap(msg, **fields):
     )
 
 
+# Each message, and a text that must be left of it.
 WITH_SECRET = {
     "unrecognized environment variable ETCD_ROOT_PASSWORD=hunter 2": "ETCD_ROOT_PASSWORD=…",
     "unrecognized environment variable ETCD_ROOT_PW=hunter2": "ETCD_ROOT_PW=…",

@@ -32,6 +32,7 @@ def test_labels_are_summed():
 def test_a_percentile_is_of_what_came_between_two_readings():
     earlier = {0.1: 900, 0.2: 900, math.inf: 900}
     later = {0.1: 950, 0.2: 1000, math.inf: 1000}
+    # Of 100 new samples, 50 are between 0.1 and 0.2. The 99th is interpolated in that bucket.
     assert percentile(0.99, later, earlier) == pytest.approx(0.198)
     assert (percentile(0.99, later, later), percentile(0.99, {0.1: 0, math.inf: 5}, {})) == (None, 0.1)
 

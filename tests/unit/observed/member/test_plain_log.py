@@ -31,7 +31,7 @@ def read_log(folder, *messages):
     lines = [f"{100 + number}.000000 n1 etcd[7]: {text}\n" for number, text in enumerate(messages)]
     (folder / "journal").write_text("".join(reversed(lines)))
     host.add("journalctl", f"cat {folder}/journal")
-    return log_events.read(LocalHost("n1", host.path), 3600)
+    return log_events.read(LocalHost("n1", host.path), 3600)  # the last hour
 
 
 @pytest.mark.parametrize(
