@@ -16,7 +16,11 @@ from etcdctl_remote.etcd_api import gateway
 def test_one_slow_handshake_does_not_inflate_the_timeout(
     monkeypatch: pytest.MonkeyPatch, answer_seconds: float, expected: list[float]
 ) -> None:
-    """On a busy machine one handshake took 0.7 s. A member that then stalled for 2.5 s went unnoticed."""
+    """On a busy machine one handshake took 0.7 s. A member that then stalled for 2.5 s went unnoticed.
+
+    The timeout is four times the handshake, and at least 0.25 s. Twice an answer's time replaces the handshake's time
+    if that is less.
+    """
     clock = [0.0]
     timeouts: list[float] = []
 

@@ -14,6 +14,7 @@ from etcdctl_remote.observed.data.keys import to_base64
 
 RANGE = "/v3/kv/range"
 PING = frame.PingFrame().serialize()
+# What a member sends when it begins to stop.
 STOPPING = frame.GoAwayFrame(last_stream_id=2**31 - 1).serialize() + PING
 
 
@@ -47,7 +48,7 @@ def member(monkeypatch):
         tunnel = FakeTunnel(pieces, seconds)
         for module in (grpc, stream):
             monkeypatch.setattr(module, "time", tunnel)
-        return grpc.Grpc(tunnel, None, "etcd", 10, **options)
+        return grpc.Grpc(tunnel, None, "etcd", 10, **options)  # no TLS; the member has 10 s to answer
 
     return connect
 
@@ -57,6 +58,7 @@ def split_bytes(data, size):
 
 
 def answer(value):
+    """Return the frames of an answer to a range request: one key (field 2) with this value (field 5)."""
     encode = hpack.Encoder().encode
     body = protobuf.message({2: protobuf.message({5: value})})
     frames = [
@@ -90,6 +92,7 @@ def test_a_large_answer_may_take_minutes(member):
 
 
 def test_a_member_may_be_silent_only_while_a_large_request_travels(member):
+    # The member has 10 s, and a call gets one more second for every 8000 bytes that it transfers.
     assert value_from(member([answer(b"x")], seconds=16), bytes(60_000)) == to_base64(b"x")
     with pytest.raises(TimeoutError):
         value_from(member([answer(b"x")], seconds=16))

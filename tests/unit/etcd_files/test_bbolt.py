@@ -12,14 +12,17 @@ from tests.unit.observed.bolt import PAGE, database
 
 
 def with_root(page):
+    """Return an empty database whose root, page 3, is replaced."""
     return database()[: 3 * PAGE] + page.ljust(PAGE, b"\0")
 
 
 def page_header(kind, count, overflow=0):
+    """Return the header of page 3. `kind` is 1 for a branch and 2 for a leaf."""
     return struct.pack("<QHHI", 3, kind, count, overflow)
 
 
 @pytest.mark.parametrize(
+    # A branch's entry ends with its child's page. A leaf's entry has flags, offset, key size and value size.
     ("data", "message"),
     [
         (b"", "no valid meta page"),

@@ -1,4 +1,8 @@
-"""Find the end of a member's log, however its last write ended."""
+"""Find the end of a member's log, however its last write ended.
+
+The records of a test's log are `entry(term, index)`, `state(term, vote, commit)` and `snapshot(index, term)`.
+`log.text` has only the records, and `log.file` also the zeros that etcd reserves after them.
+"""
 
 from __future__ import annotations
 
@@ -46,6 +50,7 @@ def test_crc32c_matches_the_standard_check_value() -> None:
 
 def test_tail_includes_uncommitted_entries() -> None:
     log = log_with_entries()
+    # The last entry has term 2 and index 5, although the commit index is 1.
     assert tail(log.file) == Tail(2, 5, HardState(2, 7, 1), len(log.text), log.crc, MEMBER, cluster=1 << 63)
     assert tail(log.text) == tail(log.file), "also where nothing is reserved behind it"
 
@@ -74,6 +79,7 @@ def test_overwriting_entry_discards_later_entries() -> None:
 def test_snapshot_record_beyond_the_entries_sets_the_last_index() -> None:
     log_tail = tail(log_with_entries().snapshot(34, 3).state(3, 0, 34).file)
     assert (log_tail.term, log_tail.index, log_tail.state.commit) == (3, 34, 34)
+    # A snapshot at an index within the entries does not move the end.
     own = tail(log_with_entries(9).state(2, 7, 9).snapshot(6, 2).file)
     assert (own.term, own.index) == (2, 9)
 
@@ -95,7 +101,7 @@ def test_partly_written_last_record_is_ignored(kind: str) -> None:
     whole = log_with_entries()
     longer = copy(whole)
     longer.entry(2, 6, b"written 6" * 9) if kind == "entry" else longer.state(2, 7, 5)
-    for cut in range(len(whole.text), len(longer.text) - 8):
+    for cut in range(len(whole.text), len(longer.text) - 8):  # the last bytes may be padding
         assert tail(longer.text[:cut] + bytes(4096)) == tail(whole.file), f"cut at {cut}"
 
 
@@ -104,7 +110,7 @@ def test_records_after_a_torn_sector_are_ignored() -> None:
     log = log_with_entries(3)
     whole = copy(log)
     log.entry(2, 4, b"w" * 2000).entry(2, 5).entry(2, 6)
-    sector = len(whole.text) // 512 * 512 + 1024
+    sector = len(whole.text) // 512 * 512 + 1024  # a sector inside entry 4
     torn = log.text[:sector] + bytes(512) + log.text[sector + 512 :]
     assert tail(torn + bytes(4096)) == tail(whole.file)
     assert tail(log.file).index == 6
@@ -129,13 +135,17 @@ def test_empty_or_preallocated_file_has_no_entries() -> None:
 
 
 def send_log(data: Path, back: int) -> list[bytes]:
+    """Run the script for the file that is `back` files before the newest.
+
+    Its output is `MTIME DATABASE_SIZE`, the file's name, and the file's content.
+    """
     words = sh(scripts.load("restore/send_log"), data, "", back)
     return subprocess.run(words, capture_output=True, check=True, timeout=PATIENCE).stdout.split(b"\n", 2)
 
 
 @runs("restore/send_log", "restore/send_log.owner")
 def test_database_size_is_the_used_size_not_the_file_size(tmp_path: Path) -> None:
-    """etcd preallocates the file. Its size is used only if it is no valid database."""
+    """etcd preallocates the file. The file's size is reported only if the file is no valid database."""
     for folder in ("wal", "snap"):
         (tmp_path / "member" / folder).mkdir(parents=True)
     (tmp_path / "member/wal/0.wal").touch()

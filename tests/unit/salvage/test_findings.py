@@ -25,6 +25,7 @@ def examine_member(tmp_path):
 
 def test_the_end_of_a_lease_may_raise_the_revision(examine_member):
     """If the revocation were not counted, an older backup could seem newer than the member."""
+    # The revision starts at 1, and each of the three keys adds one.
     assert examine_member(later=(publish(9),)).highest_revision() == 4
     assert examine_member(later=(revoke_lease(),)).highest_revision() == 5
 
@@ -45,12 +46,14 @@ def test_a_member_counts_from_its_addition_until_its_removal_is_committed(
 
 def test_a_removal_that_a_later_leader_has_overwritten_does_not_count(tmp_path):
     kind, removal = change_member(REMOVE, 2)
+    # The removal is entry 8 of term 2. The leader of term 3 writes another entry 8, and commits it.
     log = Log().add(ENTRY, message(kind, 2, 8, removal)).entry(3, 8).state(3, 0, 8)
     (tmp_path / "0.wal").write_bytes(log.file)
     assert MemberLog([tmp_path / "0.wal"]).members_after(7, frozenset({1, 2})) == {1, 2}
 
 
 @pytest.mark.parametrize(
+    # `other` is how the second member differs. `birth` tells the first leaders apart: 1 is the usual one, and 0 none.
     ("other", "is_witness"),
     [
         ({"keys": KEYS[:1]}, True),

@@ -21,6 +21,7 @@ from etcdctl_remote.operations.recovery.salvage_copy import CopyRequest, salvage
 def database(path, values):
     """Write a database with one key. `values` maps each revision to the key's value."""
     keys = [
+        # The fields of etcd's KeyValue: 1 is the key, 3 the revision of its last change, 5 the value.
         (revision.to_bytes(8) + b"_" + bytes(8), message({1: b"/key", 3: revision, 5: value}))
         for revision, value in values.items()
     ]
@@ -29,6 +30,7 @@ def database(path, values):
 
 @pytest.fixture
 def refusal(tmp_path, monkeypatch):
+    """Return a function that salvages with a changed request, and returns the message of the refusal."""
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     (tmp_path / "data/member/snap").mkdir(parents=True)
     database(tmp_path / "data/member/snap/db", {2: b"value"})
@@ -83,7 +85,7 @@ def test_zeros_that_clients_wrote_are_no_damage(tmp_path, ending):
     state = database(
         tmp_path / "db", {revision: b"x" * (2000 + revision) + ending for revision in range(2, 700)}
     )
-    assert check_state(tmp_path / "db", state, int).index == 9
+    assert check_state(tmp_path / "db", state, int).index == 9  # `int` ignores the progress
 
 
 def test_a_sector_of_zeros_in_a_value_and_a_missing_revision_are_damage(tmp_path):
@@ -92,7 +94,7 @@ def test_a_sector_of_zeros_in_a_value_and_a_missing_revision_are_damage(tmp_path
         check_state(path, database(path, {2: b"a", 4: b"b"}), int)
     state = database(path, {2: b"x" * 3000})
     with path.open("r+b") as file:
-        file.seek(2 * 4096 + 1024)
+        file.seek(2 * 4096 + 1024)  # inside the value, on page 2
         file.write(bytes(512))
     with pytest.raises(Malformed, match="page 2 has a sector of zeros"):
         check_state(path, state, int)
@@ -114,12 +116,13 @@ def extent_of(path, *records):
 
 
 def test_an_entry_that_a_new_leader_may_have_replaced_in_damaged_records_is_not_used(tmp_path):
-    committed = (entry(1, 1), entry(2, 2), (wal.STATE, message({1: 2, 3: 2})))
+    committed = (entry(1, 1), entry(2, 2), (wal.STATE, message({1: 2, 3: 2})))  # term 2, commit index 2
     extent = extent_of(tmp_path / "wal", *committed, entry(2, 3), entry(3, 3, b"spoil"), entry(3, 4))
-    assert extent.stretches == (range(1, 3), range(4, 5))
+    assert extent.stretches == (range(1, 3), range(4, 5))  # the indexes of the usable entries: all but 3
 
 
 def test_a_damaged_record_before_the_first_election_may_be_that_of_a_restore(tmp_path):
     committed = (entry(1, 1), (wal.STATE, message({1: 1, 3: 1})))
+    # `began_empty`: the log proves that the cluster had no data before entry 1, and so was not restored.
     assert extent_of(tmp_path / "wal", *committed, entry(2, 2)).began_empty
     assert not extent_of(tmp_path / "wal", *committed, (wal.SNAPSHOT, b"spoil"), entry(2, 2)).began_empty
