@@ -183,20 +183,20 @@ def test_checksum_mismatch_reports_both_sums_and_the_size(mirror: Mirror, get: G
 def test_a_cut_transfer_is_resumed(mirror: Mirror, https_mirror: Mirror, get: Get, resumes, starts) -> None:
     """Also behind a redirect, as on GitHub. A server without ranges sends everything again."""
     mirror.redirect = {f"/v3.6.14/{NAME}": f"{https_mirror.url}/v3.6.14/{NAME}"}
-    https_mirror.cut_at = [200, 300]
+    https_mirror.cut_at = [200, 300]  # the next two answers end after this many bytes
     https_mirror.resumes = resumes
     assert get(pinned_release(mirror)).path.read_bytes() == CONTENT
-    assert https_mirror.starts == starts
+    assert https_mirror.starts == starts  # the offset at which each answer began
 
 
 def test_download_keeps_retrying_while_it_makes_progress(mirror: Mirror, get: Get, pauses) -> None:
     mirror.cut_at = [1000] * 8
     assert get(pinned_release(mirror)).sha256 == SUM
-    assert pauses == [1] * 8
+    assert pauses == [1] * 8  # progress resets the pause to 1 s
 
 
 def test_a_busy_server_is_asked_again(https_mirror: Mirror, tmp_path: Path, pauses) -> None:
-    https_mirror.busy = [429, 503, 0, 502]
+    https_mirror.busy = [429, 503, 0, 502]  # the next answers; 0 closes the connection
     lines: list[str] = []
     assert acquire(ReleaseSpec(https_mirror.url), VERSION, "amd64", tmp_path, lines.append).sha256 == SUM
     assert pauses == [1, 2, 4, 8]
@@ -220,7 +220,7 @@ def test_cut_checksums_are_fetched_again(https_mirror: Mirror, get: Get, pauses)
     for _ in range(2):
         https_mirror.cut_at = [70]
         assert get(ReleaseSpec(https_mirror.url)).sha256 == SUM
-    assert pauses == [1]
+    assert pauses == [1]  # the second run does not retry, because the archive is cached
 
 
 @pytest.mark.parametrize(
@@ -232,7 +232,7 @@ def test_truncated_checksums_are_not_reported_as_an_unknown_version(
 ) -> None:
     """The file is truncated on the mirror or in transit, or is a proxy's page. That exits 1, not 2."""
     https_mirror.files["/v3.6.14/SHA256SUMS"] = text.encode()
-    https_mirror.measures = measures
+    https_mirror.measures = measures  # whether answers have a Content-Length
     with pytest.raises(Failed, match="cut off") as caught:
         get(ReleaseSpec(https_mirror.url))
     assert "version exists" not in caught.value.hint
@@ -262,7 +262,7 @@ def test_a_failure_after_a_redirect_names_that_host(
 def test_download_that_always_ends_early_fails_and_caches_nothing(
     mirror: Mirror, get: Get, tmp_path: Path
 ) -> None:
-    mirror.cut_at = [200] * 5
+    mirror.cut_at = [200] * 5  # the first try and all four retries
     mirror.resumes = False
     with pytest.raises(Failed, match=f"ended {len(CONTENT) - 200} bytes early") as caught:
         get(pinned_release(mirror))
@@ -281,7 +281,7 @@ def test_http_error_is_reported_and_only_server_errors_are_retried(
         get(pinned_release(mirror))
     assert caught.value.exit_code == code
     assert ("nothing was changed" in caught.value.message) == (code == 2)
-    assert len(mirror.asked) == (5 if status >= 500 else 1)
+    assert len(mirror.asked) == (5 if status >= 500 else 1)  # four retries
     assert download.BY_HAND in caught.value.hint
 
 

@@ -19,7 +19,7 @@ NAME = "etcd-v3.6.14-linux-amd64.tar.gz"
 CONTENT = b"an archive"
 PINNED = {NAME: hashlib.sha256(CONTENT).hexdigest()}
 PASSWORD = "pä:ss@w/rd"
-URL_LOGIN = "me:p%C3%A4:ss%40w%2Frd@"
+URL_LOGIN = "me:p%C3%A4:ss%40w%2Frd@"  # PASSWORD, percent-encoded
 
 MakeMirror = Callable[[], Mirror]
 
@@ -82,7 +82,7 @@ def test_netrc_login_is_sent_only_to_its_host_and_on_demand(
     write_netrc(tmp_path, "machine 127.0.0.1 login me password secret")
     assert download_archive(closed.url, tmp_path) == CONTENT
     assert download_archive(open_.url, tmp_path) == CONTENT
-    assert open_.logins == [None]
+    assert open_.logins == [None]  # one request, without a login
     write_netrc(tmp_path, "machine elsewhere login me password secret\ndefault login me password secret")
     with pytest.raises(Problem, match=str(denial)):
         download_archive(closed.url + "/", tmp_path / "anew")

@@ -50,7 +50,7 @@ def ask(url: str, *in_use: Version) -> PublishedPatches:
 def test_site_without_newer_releases_gets_few_requests(site: Mirror) -> None:
     publish(site, *map(versions.newest, versions.minor_versions()))
     assert ask(site.url) == PublishedPatches(site.url)
-    assert site.asked == ["SHA256SUMS"] * 12
+    assert site.asked == ["SHA256SUMS"] * 12  # 3 patches each, of 3 maintained minor versions and the next
 
 
 def test_newer_patches_past_gaps_and_the_next_minor_version_are_found(site: Mirror) -> None:
@@ -89,6 +89,7 @@ def test_the_login_is_sent_and_never_shown(site: Mirror) -> None:
 def test_an_error_does_not_mean_that_nothing_is_newer(site: Mirror, status: int) -> None:
     site.status = status
     assert f"the server answered {status}" in ask(site.url).error
+    # One request for each of the three maintained minor versions, and one for the next.
     assert len(site.asked) == 4, "nothing is tried again"
 
 

@@ -35,6 +35,7 @@ ERRORS = """
 command-failed, compacted, connection-lost, failed, host-key, interrupted, inventory, locked, login,
 no-terminal, not-ours, nothing-to-salvage, overdue, refused, sudo, timed-out, unreachable, usage
 """
+# The codes of risks, refusals and advice.
 SENTENCES = """
 adoption-unfinished, alarm, already-voter, apiserver, auth-denied, auth-off, backup-damaged, backup-differs,
 backup-not-stored, backup-unconfirmed, backup-untested, backups-exist, behind, ca-keys-lost, ca-replacement-unfinished,
@@ -132,6 +133,7 @@ def test_the_verdicts_on_certificates_are_unchanged() -> None:
 
 def test_the_manual_lists_only_codes_that_exist() -> None:
     section = (PACKAGE.parent / "docs/tasks.md").read_text("utf-8").split("\n## Codes in JSON\n")[1]
+    # The codes are in the last column of the section's tables.
     cells = re.findall(r"\| ([^|]*) \|$", section.split("\n#")[0], re.M)
     named = set(re.findall("`(.+?)`", " ".join(cells)))
     assert "outage" in named

@@ -57,6 +57,7 @@ def test_a_login_is_shown_nowhere(text: str, expected: str, tmp_path: Path) -> N
     assert json.loads(written.splitlines()[-1])["message"] == expected
     for shown in (out.getvalue(), err.getvalue(), written):
         assert "cret" not in shown
+    # The first line is the result as text, and the JSON follows it.
     assert json.loads(out.getvalue().partition("\n")[2]) == {"seen": [expected]}
 
 
