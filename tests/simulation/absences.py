@@ -25,6 +25,7 @@ GIVING_UP = "lost permanently"
 
 
 def assert_ends_well_without(host: str, change: Change, moments: Iterable[Moment]) -> None:
+    """From each kill point, take `host` away and follow the advice. Fail with the first bad run's transcript."""
     failures = []
     for moment in moments:
         change.terminal.return_to(moment)
@@ -82,10 +83,11 @@ class Absence:
             answer = self.change.terminal.run(command)
             if answer.code == Unreachable.exit_code:
                 return
-            if answer.code != Refused.exit_code:
+            if answer.code != Refused.exit_code:  # a refused command has changed nothing
                 self._read_status()
                 self.postponed += commands_in(filter(_is_postponed, f"{answer.out}{answer.err}".splitlines()))
             lines = _error_lines(answer) or self.unfinished
+            # The error's hint says to wait for the host.
             if answer.code and any(map(_is_postponed, lines[:1])):
                 return
 
@@ -95,7 +97,7 @@ def _is_postponed(line: str) -> bool:
 
 
 def _error_lines(answer: Answer) -> list[str]:
-    """Return the lines of the error, its hint first."""
+    """Return the lines of the error. The hint, which begins with an arrow, comes first."""
     _, separator, error = answer.err.rpartition("error:")
     lines = [line.partition(GIVING_UP)[0] for line in error.splitlines()] if separator else []
     return sorted(lines, key=lambda line: not line.lstrip().startswith("→"))

@@ -65,6 +65,7 @@ class AuthStore:
 
 
 def accounts_in(log) -> AuthStore:
+    """Return the newest accounts in a member's log. Each change appends a whole new `AuthStore`."""
     return next((entry for entry in reversed(log or ()) if isinstance(entry, AuthStore)), AuthStore())
 
 
@@ -74,7 +75,7 @@ def keys_in(log) -> tuple[str, ...]:
 
 @dataclass
 class EtcdConnection:
-    """A connection to one member. The login names the user, or else the certificate does."""
+    """A connection to one member. Its user is that of `login`, or without a login the certificate's common name."""
 
     world: ClusterWorld
     node: str
@@ -98,7 +99,7 @@ class EtcdConnection:
             )
         elif path == READ:
             self._require(self.accounts.may_read(self._user(), body["key"]))
-        elif path not in (STATUS, MEMBERS, ALARM):
+        elif path not in (STATUS, MEMBERS, ALARM):  # these three need no permission
             self._require(self.accounts.is_root(self._user()))
             return self._ask_auth(path.removeprefix("/v3/auth/"), body)
         return {}

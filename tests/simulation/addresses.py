@@ -1,4 +1,4 @@
-"""A world in which hosts get new addresses: a member that was started for its old one is unreachable."""
+"""A world in which hosts get new addresses: a member that was started for its old address is unreachable."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ class AddressWorld(SnapshotWorld):
 
 
 def moved_deployment(folder: Path, monkeypatch: pytest.MonkeyPatch, size: int = 3) -> Deployment:
-    """Return a cluster whose hosts all have new addresses, with an inventory that names those."""
+    """Return a cluster whose hosts all have new addresses, with an inventory that names the new addresses."""
     deployment = new_deployment(folder, size)
     world = deployment.world = AddressWorld(**vars(deployment.world))
     monkeypatch.setattr(settle, "SETTLE", 0.0)

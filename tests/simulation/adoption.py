@@ -1,6 +1,6 @@
 """A cluster without TLS that runs from another tool's units, and what `adopt` does to it.
 
-The world replaces the inspection of the old installation, its checks, and the first backup.
+The world stands in for the inspection of the old installation, its checks, and the first backup.
 """
 
 from __future__ import annotations

@@ -59,7 +59,7 @@ class AttachedWorld(SnapshotWorld):
         return Marker("demo", cluster_id(ids.values()), ids[name], name)
 
     def data_in(self, folder):
-        """Observe the hosts as if this folder of the data directory held their data."""
+        """Observe what each host has in a subfolder of its data directory: prepared data, or data that was moved aside."""
         hosts = {name: HostState(name) for name in self.machines}
         if folder == PREPARED:
             return hosts | {name: HostState(name, data=Data.MEMBER) for name in self.restored}
@@ -97,6 +97,7 @@ class AttachedWorld(SnapshotWorld):
             del self.tools[step.host]
 
     def _check(self, step):
+        """Fail the test if a step would be wrong on a cluster that another tool runs."""
         assert not isinstance(step, InstallUnit), "the owner's unit was overwritten"
         if isinstance(step, StartEtcd | StopEtcd | RestartEtcd):
             assert step.runner == RUNNER
@@ -119,6 +120,7 @@ class AttachedHost:
 
     def run(self, command):
         if command.script == scripts.load("attach/read"):
+            # The paths follow the user, the process ID and the part to read.
             files = map(self.world.machines[self.name].paths.get, command.args[3:])
             return command_result("\n".join(_base64(file.text if file else "") for file in files))
         if command.script == scripts.load("data/list_aside"):
@@ -148,7 +150,7 @@ class AttachedSession(SimulatedSession):
 
 
 def attached_session(cluster, world):
-    """Open a session with an inventory that still has the cluster's first ID."""
+    """Open a session whose inventory has the cluster's original ID, even if a restore has changed that ID."""
     cluster = replace(cluster, managed=False, cluster_id=world.marker("n1", "").cluster_id)
     fleet = Fleet({name: AttachedHost(name, world) for name in world.machines})
     return AttachedSession(

@@ -53,7 +53,7 @@ def attached_site(world, folder, monkeypatch):
 
 def _connect_members(terminal, patch):
     def read_host(cluster, member, host):
-        folder = member.data.removeprefix(DATA).lstrip("/")
+        folder = member.data.removeprefix(DATA).lstrip("/")  # empty for the data directory itself
         host_state = (terminal.world.data_in(folder) if folder else terminal.world.observe().hosts)[host.name]
         if host_state.marker:
             observer._refuse_other_cluster(cluster, host, host_state.marker.cluster_id)

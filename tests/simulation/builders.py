@@ -21,7 +21,7 @@ nodes: {{{nodes}}}
 settings: {{{settings}}}
 """
 AGED = "has known vulnerabilities"
-"""The warning that the simulated cluster's fixed version gets once the table has newer patches."""
+"""The warning that etcd 3.6.14 gets once we know of newer patches. It is removed, so that tests do not age."""
 
 
 def desired_cluster(tmp_path: Path, size: int = 3, settings: str = "") -> DesiredState:
@@ -32,6 +32,7 @@ def desired_cluster(tmp_path: Path, size: int = 3, settings: str = "") -> Desire
     store = Store(tmp_path / "certs")
     generation = store.prepare(cluster, datetime(2026, 11, 21, tzinfo=UTC))
     store.save(generation)
+    # Prepare again from the saved store, so that no certificate counts as newly issued.
     generation = store.prepare(cluster, datetime(2026, 11, 21, tzinfo=UTC))
     cluster = replace(cluster, warnings=tuple(each for each in cluster.warnings if AGED not in each))
     return DesiredState(cluster, generation, {"amd64": Archive(Path("etcd.tar.gz"), "0" * 64, 1)})

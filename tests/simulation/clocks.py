@@ -18,6 +18,7 @@ def set_node_clocks(deployment: Deployment, monkeypatch: pytest.MonkeyPatch, *ah
     def observe_with_clocks(*arguments: Any) -> ClusterState:
         state = observe(*arguments)
         hosts = {
+            # Only the difference between `clock` and `asked_at` matters.
             name: replace(host, clock=1e9 + seconds, asked_at=1e9)
             for (name, host), seconds in zip(state.hosts.items(), ahead, strict=True)
         }

@@ -152,7 +152,7 @@ class ClusterWorld:
         for place in re.findall(r"^ReadWritePaths=(.+)$", machine.unit, re.MULTILINE):
             assert place in machine.paths, f"{name}: systemd cannot open {place} to the unit"
         if machine.marker and machine.log is None:
-            return  # the unit's assertion
+            return  # the unit's `Assert…` line refuses a former member without data
         if machine.stuck:
             machine.looping = True
             return
@@ -166,6 +166,7 @@ class ClusterWorld:
         machine.load()
         digest_match = re.search(r"ETCDCTL_REMOTE_DIGEST=(\w+)", machine.unit)
         machine.digest = digest_match[1] if digest_match else None
+        # The unit has each flag on a line of its own, indented by two spaces.
         machine.flags = tuple(re.findall(r"^  (--.*?)(?: \\)?$", machine.unit, re.MULTILINE))
         self.settle()
 
@@ -256,6 +257,7 @@ class ClusterWorld:
     def _remove(self, machine: Machine, paths: Sequence[str]) -> None:
         for path in filter(None, paths):
             assert path != DATA
+            # A release's folder is /opt/etcd/vVERSION.
             machine.releases.discard(path.removeprefix("/opt/etcd/v"))
             for each in [name for name in machine.paths if name == path or name.startswith(f"{path}/")]:
                 del machine.paths[each]
@@ -281,7 +283,10 @@ class ClusterWorld:
     def observe(
         self, wanted_paths: Mapping[str, Collection[str]] | None = None, dials: Collection[str] = ()
     ) -> ClusterState:
-        """Return the cluster's state. With `wanted_paths`, it has only those paths, as a real observation does."""
+        """Return the cluster's state. With `wanted_paths`, it has only those paths, as a real observation does.
+
+        On the hosts in `dials`, new connections to both ports are tried as well.
+        """
         self.settle()
         hosts = {name: self._host(machine, name in dials) for name, machine in self.machines.items()}
         if wanted_paths is not None:
@@ -305,6 +310,7 @@ class ClusterWorld:
         return Served(served_certificate, accepted, "" if accepted else "tls alert bad certificate")
 
     def _wire(self, machine: Machine, ids: Mapping[str, int]) -> Wire:
+        """Connect to both ports with the host's own certificates, and list the peers that its member is linked to."""
         address = machine.peer.removeprefix("https://").rpartition(":")[0]
         client = self.dial(address, 2379, machine.file("etcdctl.crt"))
         links = frozenset(ids[m.name] for m in self._connected_members(machine.name)) - {ids[machine.name]}
@@ -337,8 +343,10 @@ class ClusterWorld:
 
     def _endpoint(self, machine: Machine, ids: Mapping[str, int], led: bool) -> Endpoint:
         cluster = cluster_id(list(ids.values()))
+        # The Raft index: an entry for each founder, and once there has been a leader, 10 more and one for each write.
         index = len(self.machines) + (10 + len(self.acknowledged) if self.led else 0)
         leader = ids[self.leader] if self.leader and led else 0
+        # After the leader: Raft term, index and applied index; size and size in use; learner; revision.
         return Endpoint(cluster, ids[machine.name], "3.6.14", leader, 2, index, index, 1, 1, False, 1)
 
     def _members(self, ids: Mapping[str, int]) -> tuple[Member, ...]:

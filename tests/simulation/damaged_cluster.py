@@ -30,7 +30,7 @@ STALE_WRITES = 4
 
 
 class Fate(Enum):
-    """What has become of a member: how many writes it had, and what it has lost since."""
+    """What has become of a member: how many writes it had, what it has lost since, and who has started it again."""
 
     CURRENT = len(WRITES), ""
     STALE = STALE_WRITES, ""
@@ -50,7 +50,7 @@ class Fate(Enum):
 
     @property
     def gives(self):
-        """How many writes can be recovered from its files."""
+        """How many writes can be recovered from its files. Without the log, the last write is lost."""
         return {"": self.writes, "database": self.writes, "log": self.writes - 1}.get(self.lost, 0)
 
 
@@ -65,7 +65,7 @@ class Base:
 
     keys: tuple[str, ...] = ()
     restored: bool = False
-    """Whether they come from a restore by hand. Otherwise the member had committed them in another history."""
+    """Whether the keys come from a restore by hand. Otherwise the member had committed them in another history."""
     skipped: int = 0
     """How many of the leader's writes the member wrongly treats as already applied."""
 
@@ -74,7 +74,7 @@ class Base:
 class WithFiles:
     """Adds damage to a world, and the files and revisions that its members would have."""
 
-    lost: dict[str, str] = field(default_factory=dict)
+    lost: dict[str, str] = field(default_factory=dict)  # by node: "database", "log" or "host"
     unled: set[str] = field(default_factory=set)
     """The members that have started empty, and have had no leader since."""
     timers: dict[str, list] = field(default_factory=dict)
@@ -92,6 +92,7 @@ class WithFiles:
         base = self.bases.get(name, Base()) if place == DATA else Base()
         restored = base.keys if base.restored else ()
         log = log[len(restored) :]
+        # `birth` tells histories apart: 0 never had a leader, 1 is the original, 2 began again empty.
         birth = 0 if name in self.unled else 1 if self.is_original_history(log) else 2
         return MemberData(
             tuple(log), member, founders, cluster, birth, lost=self.lost.get(name, ""), restored=restored
@@ -120,6 +121,7 @@ class WithFiles:
             name = machine.name
             self.unled.discard(name)
             base = self.bases.get(name, Base())
+            # The member's log is not a prefix of the leader's, so its keys so far become its base.
             if logs[name] != self.acknowledged[base.skipped :][: len(logs[name])]:
                 base = self.bases[name] = Base(tuple(keys[name]), skipped=len(self.acknowledged))
             keys[name] = [*base.keys, *self.acknowledged[base.skipped :]]
@@ -135,6 +137,7 @@ class WithFiles:
         )
 
     def replace_member(self, name):
+        """Replace a member as `replace-node` would. It gets all keys of a serving member, including that one's `Base`."""
         self.lost.pop(name, None)
         self.joins[name] += 1
         source = min(self.served().keys() - {name})
@@ -143,7 +146,7 @@ class WithFiles:
         self.start(name)
 
     def _do(self, step):
-        if isinstance(step, SwapData):
+        if isinstance(step, SwapData):  # a rebuild replaces the damaged data, and leaves out the lost hosts
             for name in [name for name, lost in self.lost.items() if lost == "host"]:
                 del self.machines[name], self.lost[name]
             self.lost.pop(step.host, None)
@@ -164,6 +167,7 @@ class WithFiles:
 
     def _endpoint(self, machine, ids, led):
         index = len(self.data_of(machine.name).entries)
+        # An empty cluster is at revision 1.
         revision = 1 + len(machine.log) + self.raised.get(machine.token, 0)
         endpoint = super()._endpoint(machine, ids, led)
         return replace(endpoint, raft_index=index, raft_applied=index, revision=revision)
@@ -229,6 +233,7 @@ class HostWithFiles:
         elif command.script == scripts.load("restore/send_log"):
             self.world.sent.append("log")
             data = self.world.data_of(self.name, command.args[0])
+            # The log's modification time and the database's size; the log's name; then its content.
             out(b"%d 1000\n%b\n%b" % (time_of(len(data.keys)).timestamp(), LOG_NAME.encode(), data.log()))
         elif command.script == scripts.load("data/send_database"):
             database = self.world.data_of(self.name, command.args[0]).database()

@@ -90,6 +90,7 @@ class DatabaseWorld(ClusterWorld):
                 super()._do(step)
 
     def _defragment(self, name: str) -> None:
+        # The members that serve during the defragmentation.
         others = len(self._connected_members(self.leader or "")) - 1
         self.lowest_alive = min(others, others if self.lowest_alive is None else self.lowest_alive)
         if self.leader == name:
@@ -130,21 +131,21 @@ class DatabaseHost:
     name: str
     world: DatabaseWorld
     owner: str = ""
-    """The revision to which a kube-apiserver says that it has compacted."""
+    """The value of `compact_rev_key`, in which a kube-apiserver records its compactions; empty if there is none."""
     registry: bool = False
     """Whether the cluster has keys of a kube-apiserver."""
 
     def run(self, command: Command, *, check: bool = True) -> Result:
         database = self.world.databases[self.name]
         match command.about.split():
-            case ["check", "free", "space", *_]:
+            case ["check", "free", "space", *_]:  # answer: the free bytes, then those of leftover copies
                 return command_result(
                     "\n".join(map(str, (database.room * MIB, *filter(None, [database.left * MIB]))))
                 )
             case ["compute", "the", "hash", *_]:
                 reply = {"header": {"revision": REVISION}, "hash": zlib.crc32(database.holds.encode())}
                 return command_result(json.dumps([{"HashKV": reply}]))
-            case ["read", "the", "limits", *_]:
+            case ["read", "the", "limits", *_]:  # answer: bytes of memory, and percent of a core
                 return command_result(f"{1 << 40} 100")
             case ["read", "the", "database", *_]:
                 return command_result("")

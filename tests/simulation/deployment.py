@@ -47,8 +47,8 @@ pki: {{{pki}}}
 settings: {{{settings}}}
 """
 
-ALL = Due(None)
-FORCED = Due(None, force=True)
+ALL = Due(None)  # renews each certificate that is in the last third of its lifetime
+FORCED = Due(None, force=True)  # renews every certificate
 
 
 def parse_inventory(folder: Path, size: int = 3, pki: str = "", settings: str = "") -> ClusterSpec:
@@ -61,7 +61,7 @@ def parse_inventory(folder: Path, size: int = 3, pki: str = "", settings: str = 
 class HashingHost(NamedHost):
     """A host that answers with the hash of its member's data."""
 
-    diverged: Mapping[str, str]
+    diverged: Mapping[str, str]  # see `Deployment` for this field and the next
     rootless: Collection[str] = ()
     kept: Collection[tuple[str, str]] = ()
     """The host and the stamp of each folder that was moved aside."""
@@ -117,9 +117,9 @@ class Deployment:
 
     cluster: ClusterSpec
     world: ClusterWorld
-    shown: list[Plan] = field(default_factory=list)
+    shown: list[Plan] = field(default_factory=list)  # the plans that the operator was shown
     messages: list[str] = field(default_factory=list)
-    lost: dict[str, Problem] = field(default_factory=dict)
+    lost: dict[str, Problem] = field(default_factory=dict)  # the unreachable hosts, each with its error
     diverged: dict[str, str] = field(default_factory=dict)
     """The members whose data differs from the others', each with a text that stands for its data."""
     rootless: set[str] = field(default_factory=set)
@@ -193,7 +193,7 @@ class Deployment:
                     assert machine.file(file) == content.decode(), f"{name}: {file}"
 
     def assert_never_disrupted(self) -> None:
-        """Assert that no new connection would ever have failed, and that the quorum was never lost."""
+        """Assert that no new connection between members would ever have failed, and that the quorum was never lost."""
         assert self.world.strangers == []
         assert self.world.lowest_alive is not None
         assert self.world.lowest_alive >= len(self.world.machines) // 2 + 1

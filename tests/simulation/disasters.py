@@ -87,7 +87,7 @@ class Rescuer(Operator):
     def back_up(self, writes, node="", **changes):
         """Store a backup with this number of writes, and return its name. With `node`, that node's timer has taken it."""
         cluster = self.deployment.cluster
-        content = Content(1 + writes, 0, writes, 0)
+        content = Content(1 + writes, 0, writes, 0)  # revision, compacted revision, keys, hash
         taken_at = changes.get("taken_at", time_of(writes))
         backup = replace(manifest(taken_at), cluster_id=self.world.ids("n1")[0], content=content)
         backup = replace(backup, **changes)
@@ -118,7 +118,7 @@ class Rescuer(Operator):
         return save.backup(session, [store], Path(mkdtemp(dir=self.folder)), request)
 
     def advised_command(self):
-        """Return the first task that `status` advises; empty if there is none. A lost host never returns."""
+        """Return the first task that `status` advises; empty if there is none. Lost hosts are given up if it offers that."""
         advice = "\n".join(self.status().advice)
         if "If a host is permanently lost" in advice:
             self._give_up_hosts()
@@ -127,8 +127,9 @@ class Rescuer(Operator):
             advice = advise(compare(self.session(), self.session().observe()))
             if (command := _COMMAND.findall(advice)[0]).startswith("recover"):
                 assert "stop" in advice.partition(command)[0]
-                return f"stop {command}"
+                return f"stop {command}"  # two tasks: `stop`, then the recovery
         commands = _COMMAND.findall(advice)
+        # Skip commands whose last word names a lost host.
         return next((each for each in commands if each.split()[-1] not in self.deployment.lost), "")
 
     def obey(self, command):
@@ -159,6 +160,7 @@ class Rescuer(Operator):
             case ["recover", "--node", node]:
                 return self.recover(node)
             case ["restore", "--from", name]:
+                # A name with a colon is NODE:NAME, a backup on a host.
                 name = max(each for each in self.backups if ":" not in each) if name == "latest" else name
                 return self._run(RESTORE, restore.restore, self.backups[name], self.folder)
             case ["replace-node", "--name", node]:
@@ -177,7 +179,7 @@ class Rescuer(Operator):
 
 
 def _session_limited_to(hosts, session):
-    """Return a session that observes only these hosts, and remembers them as the real observers do."""
+    """Return a session that observes only these hosts, and records their state in `contact` as real observers do."""
 
     class Seeing(type(session)):
         def observe(self, paths=None, dials=()):
@@ -202,7 +204,7 @@ def new_rescuer(installation, folder, monkeypatch):
     deployment = new_operator(installation, folder, monkeypatch).deployment
     world = {"ours": OurWorld, "attached": TheirWorld}[installation](**vars(deployment.world))
     deployment.world = world
-    for key in WRITES[2:]:
+    for key in WRITES[2:]:  # `new_operator` has written the first two
         world.write(key)
 
     def replay_log(place):

@@ -53,6 +53,7 @@ def deployed_site(kind, folder: Path, monkeypatch, *, size=3, version="3.6.14", 
     terminal.must("deploy")
     terminal.must("backup.schedule")
     world.write("first")
+    # Only a world for member changes gets the spare host.
     if hasattr(world, "list_founders") and not isinstance(world, SnapshotWorld):
         world.list_founders()
         world.machines[spare.name] = spare
@@ -72,6 +73,7 @@ def outcome(terminal: Terminal, first_ca: str) -> dict[str, object]:
     installed = [machine for machine in world.machines.values() if machine.unit or machine.log is not None]
     removed_while_away = world.returned - world.listed()
     installed = [machine for machine in installed if machine.name not in removed_while_away]
+    # A node that has yet to join may or may not have its user already, so such users are not compared.
     future_users = {auth.user(node.name) for node in cluster.nodes if node.name not in world.listed()}
     users = {name: user for name, user in accounts.users.items() if name not in future_users}
     return {
@@ -91,11 +93,13 @@ def outcome(terminal: Terminal, first_ca: str) -> dict[str, object]:
 
 
 def _trusted_cas(machine: Machine, first_ca: str) -> tuple[int, bool]:
+    """Return how many CAs a member trusts on its client port, and whether the original CA is among them."""
     bundle = machine.trusts["client"]
     return bundle.count("BEGIN CERTIFICATE"), first_ca in bundle
 
 
 def _without_suffix(user: str) -> str:
+    """Remove the hex suffix from a name of the form NAME.SUFFIX, so that two runs can be compared."""
     return re.sub(r"\.[0-9a-f]+$", "", user)
 
 
@@ -131,6 +135,7 @@ def commands_in(lines: Iterable[str]) -> list[str]:
 
 
 def advice_of_status(terminal: Terminal) -> list[str]:
+    """Run `status`, and return its advice and its `unfinished:` lines. Only those stay in the transcript."""
     answer = terminal.must("status -o json")
     last_lines = [line for line in answer.err.splitlines() if line.startswith("unfinished: ")]
     advice = [*answer.json()["advice"], *last_lines]
@@ -222,7 +227,10 @@ class Change:
             pytest.fail("\n".join([*titles, "", failures[0]]), pytrace=False)
 
     def follow_status(self, done: list[str], also: Collection[str] = (), put_off: Sequence[str] = ()) -> None:
-        """Try each advised command and those in `also`. Once `status` advises nothing, run those in `put_off`."""
+        """Try each advised command and those in `also`. Once `status` advises nothing, run those in `put_off`.
+
+        Each command is tried from the same state, and then the advice is followed again. `done` has the commands so far.
+        """
         terminal = self.terminal
         advice = [line for line in self.advice() if line not in self.usual_advice]
         assert not (self.has_ended and any(map(mentions_open_record, advice))), "the change is open again"
@@ -255,6 +263,7 @@ class Change:
             if "; left out: " in answer.out:  # it has done its work, and `status` names the rest
                 break
             lines = answer.err[answer.err.rfind("error:") :].splitlines()
+            # The error's hint, which begins with an arrow, comes first.
             advised = commands_in(sorted(lines, key=lambda line: not line.lstrip().startswith("→")))
             assert advised, f"`{command}` fails, and names no command"
             command = advised[0]
@@ -280,13 +289,14 @@ class Change:
                 f"{list(before)} differ from before, and {list(after)} from after\n{before}\n{after}"
             )
             raise AssertionError(f"nothing is advised after {done}, but {differences}")
+        # A host that was away must have caught up, so `plan` must be empty if this outcome's plan was.
         if self.terminal.world.returned and self.plans_nothing[self.outcomes.index(actual)]:
             self.terminal.must("plan")
 
 
 class Rebuild(Change):
     def may_lose_write(self, done):
-        """A write to the new data of an unfinished run is lost only by an undo. Any loss must be confirmed."""
+        """Any loss needs the cluster's name typed. A write to an unfinished run's new data may be lost only by an undo."""
         is_in_new_data = self.written_to in self.outcomes[-1]["data"].values()
         asked_for_undo = UNDO in done and self.command != UNDO
         confirmed = any(line.startswith(TYPED) for line in self.terminal.transcript)

@@ -142,13 +142,15 @@ class SimulatedObserver(OfflineObserver):
 
 
 class AnyPlan(ConfirmedPlan):
+    """A confirmed plan that admits every step."""
+
     def admit(self, part):
         return part
 
 
 @dataclass(frozen=True, kw_only=True)
 class PermissiveSession(ConfirmedSession):
-    """A session that admits every step until a plan is confirmed. Its subclasses keep their class after that."""
+    """A session that admits every step until a plan is confirmed. Confirming returns a session of the same subclass."""
 
     confirmed: ConfirmedPlan = field(default_factory=lambda: AnyPlan(Plan("")))
     begin: Callable[[], object] = lambda: None

@@ -1,4 +1,4 @@
-"""Keys and values as an API server stores them. The tests beside a real one show that these are its field numbers."""
+"""Keys and values as an API server stores them. The tests with a real API server confirm the field numbers."""
 
 from __future__ import annotations
 
@@ -18,6 +18,7 @@ RESOURCES = {
 }
 """The resource names that are not simply the plural of their kind."""
 _CLUSTER_WIDE = ("Namespace", "PersistentVolume", "Tenant", "CustomResourceDefinition", "ClusterRoleBinding")
+# Protobuf field numbers, by the name of the enclosing field. The empty name is the object itself.
 _NUMBERS = {
     "": {"metadata": 1, "spec": 2, "status": 3, "padding": 99},
     "metadata": {"name": 1, "uid": 5, "deletionTimestamp": 9, "ownerReferences": 13, "finalizers": 14},
@@ -60,6 +61,7 @@ class Stored:
 
     @property
     def home(self) -> str:
+        """The namespace in the object's key; empty for a cluster-wide object."""
         return "" if self.kind in _CLUSTER_WIDE else self.namespace
 
     @property
@@ -73,6 +75,7 @@ class Stored:
     @property
     def value(self) -> bytes:
         plain = self._plain()
+        # Reversing the bytes stands in for encryption.
         return f"k8s:enc:aesgcm:v1:{self.encrypted}:".encode() + plain[::-1] if self.encrypted else plain
 
     @property
@@ -93,6 +96,7 @@ class Stored:
         if self.deleting:
             metadata["deletionTimestamp"] = "2027-01-01T00:00:00Z"
         document = {"metadata": metadata, **self.body}
+        # Custom resources, whose group has a dot, are stored as JSON.
         if self.as_json or "." in self.resource:
             return json.dumps({"apiVersion": "example.com/v1", "kind": self.kind, **document}).encode()
         numbers = _NUMBERS | {"status": {"conditions": 2 if self.kind == "Namespace" else 1}}

@@ -1,10 +1,10 @@
 """A world whose etcd has keys, and Kubernetes' controllers that act on them.
 
-The controllers are as quick as they can be: they act after every transaction. What they do is what `order.py` relies on:
+The controllers are as quick as they can be: they act after every transaction. `order.py` relies on this behaviour:
 
 - The garbage collector deletes an object none of whose owners exists.
 - It does not notice that an overwritten owner has another UID. We assume that it does after a restart.
-- It also deletes an object with a formerly deleted owner, if a dependent follows that object without a pause.
+- It also deletes an object whose owner was once deleted, if a dependent of that object is written without a pause between.
 - A namespace gets a default service account, and a Service gets Endpoints, if these are missing.
 - Endpoints are deleted with their Service.
 - A volume without its claim is deleted, and so is every object in a terminating namespace.
@@ -37,7 +37,7 @@ from tests.simulation.kube_values import Stored
 from tests.unit.backups.manifests import NOW, manifest
 
 MAX_OPERATIONS = 128
-MAX_BYTES = 3 << 19
+MAX_BYTES = 3 << 19  # 1.5 MiB; this and the line above are etcd's limits for a transaction
 
 
 class KubeEtcd:
@@ -90,7 +90,7 @@ class KubeEtcd:
         """Nothing is open."""
 
     def _range(self, body):
-        keys = self.history[body["revision"] or -1]
+        keys = self.history[body["revision"] or -1]  # revision 0 asks for the newest
         start, end = b64decode(body["key"]), b64decode(body["range_end"])
         matching = sorted(key for key in keys if start <= key and (key < end or end == b"\0"))
         page = [
@@ -115,7 +115,7 @@ class KubeEtcd:
             raise ConnectionError("etcdserver: request is too large")
         revisions = {key: revision for key, (_, revision, _) in self.history[-1].items()}
         if any(revisions.get(b64decode(each["key"]), 0) != each["mod_revision"] for each in body["compare"]):
-            return {}
+            return {}  # a comparison failed, so the answer lacks `succeeded`
         self.budget = self.budget and self.budget - 1
         self.transactions.append(list(puts))
         before = self.objects
@@ -200,7 +200,7 @@ class Kubernetes:
     warnings: list = field(default_factory=list)
     told: list = field(default_factory=list)
     meanwhile: list = field(default_factory=list)
-    """What happens during each wait, in their order."""
+    """The functions to call during the task's waits, one for each wait."""
     _hours: count = field(default_factory=count)
 
     def start(self, *objects):
@@ -215,6 +215,7 @@ class Kubernetes:
         record = manifest(NOW - timedelta(days=400, hours=-next(self._hours)))
         path = folder.path / record.name
         rows = (
+            # etcd's row: the revision as MAIN_SUB, and a KeyValue whose field 1 is the key and 5 the value.
             (b"%s_%s" % (number.to_bytes(8), bytes(8)), message({1: key, 5: value}))
             for number, (key, (value, _, _)) in enumerate(self.etcd.history[-1].items(), 1)
         )
@@ -238,7 +239,7 @@ class Kubernetes:
         self.etcd.delete(*self.contents(namespace).values())
 
     def restore(self, source, wanted="shop", *, overwrite=False, **consent):
-        """`wanted` is a namespace, or a prefix in bytes."""
+        """Restore keys from the backup `source`. `wanted` is a namespace, or a prefix in bytes."""
         selection = NamespaceKeys(wanted.encode()) if isinstance(wanted, str) else Selection((wanted,))
         self.etcd.unseen = []
         unattended = unattended_consent(self.deployment.shown, **consent)

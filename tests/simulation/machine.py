@@ -29,9 +29,9 @@ class Machine:
     """One host. `log` is what its member has in its data directory, None without data."""
 
     name: str
-    peer: str
+    peer: str  # its peer URL
     paths: dict[str, PathState] = field(default_factory=dict)
-    user: bool = False
+    user: bool = False  # whether etcd's user exists
     releases: set[str] = field(default_factory=set)
     log: list[str] | None = None
     token: str = ""
@@ -39,7 +39,7 @@ class Machine:
     running: bool = False
     failed: bool = False
     """Whether its process crashed instead of being stopped."""
-    digest: str | None = None
+    digest: str | None = None  # the digest of the settings that its process was started with
     flags: tuple[str, ...] = ()
     """The command line that etcd was started with."""
     stuck: bool = False
@@ -50,8 +50,8 @@ class Machine:
     """Whether its process is still loading its data. systemd then shows it as active, but it does not serve."""
     halting: str = ""
     """Why this host is about to shut down; empty if it is not. The shutdown happens as soon as another member is down."""
-    foreign: bool = False
-    ready: bool = False
+    foreign: bool = False  # whether the data directory holds somebody else's files
+    ready: bool = False  # whether its process has had a leader since its start
     starts: int = 0
     trusts: Mapping[str, str] | None = None
     """The CA bundles that its process loaded, by port; None where certificates are not modelled."""
@@ -66,7 +66,9 @@ class Machine:
         return (file_state.text or "") if file_state else ""
 
     def flag(self, name: str) -> str:
+        """Return a flag's value in the unit; empty if it is not there."""
         match = re.search(rf"--(?<!=--){name}=(\S+?)(?:\s|\\|$)", self.unit)
+        # A founder's unit says `new` only until the host has its marker.
         if match and self.unit.startswith(FOUNDING, match.start()):
             return "existing" if MARKER in self.paths else "new"
         return match[1] if match else ""
@@ -130,7 +132,7 @@ class Machine:
     def visible_paths(self) -> dict[str, PathState]:
         """Return all paths, including those reached through the link `pki/current`."""
         link = self.paths.get(f"{PKI}/current")
-        place = f"{PKI}/{link.target}/" if link else "none"
+        place = f"{PKI}/{link.target}/" if link else "none"  # no path starts with "none"
         through_link = {
             p.replace(place, f"{PKI}/current/"): s for p, s in self.paths.items() if p.startswith(place)
         }

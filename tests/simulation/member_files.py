@@ -19,28 +19,29 @@ from etcdctl_remote.salvage.files import MemberFiles
 
 LOG_NAME = "0000000000000000-0000000000000000.wal"
 TERM = 2
-ADD = 0
+ADD = 0  # this and the next are Raft's types of a member change
 REMOVE = 1
-REQUEST = 0
+REQUEST = 0  # this and the next are Raft's types of a log entry
 MEMBER_CHANGE = 1
 
 
 def put(key):
+    """Return the entry's type and data. Numbers in `message` are protobuf fields: 4 is a put, with key and value."""
     return REQUEST, message({4: message({1: key.encode(), 2: b"v"})})
 
 
 def revoke_lease():
-    return REQUEST, message({9: message({1: 7})})
+    return REQUEST, message({9: message({1: 7})})  # field 9 revokes a lease, here lease 7
 
 
 def change_member(kind, member):
     described = b'{"name": "n%d", "peerURLs": ["https://10.0.0.%d:2380"]}' % (member, member)
-    return MEMBER_CHANGE, message({2: kind, 3: member, 4: described})
+    return MEMBER_CHANGE, message({2: kind, 3: member, 4: described})  # type, member ID, context
 
 
 def publish(request_id):
     """Return the request with which a member publishes its name once there is a leader."""
-    return REQUEST, message({100: message({1: request_id}), 1301: b"name"})
+    return REQUEST, message({100: message({1: request_id}), 1301: b"name"})  # header, member attributes
 
 
 @dataclass(frozen=True)
@@ -52,10 +53,10 @@ class MemberData:
     founders: tuple[int, ...] = (1, 2, 3)
     cluster: int = 0xC1
     birth: int = 1
-    """Distinguishes the first leaders of clusters with equal IDs; 0 if there has been no leader."""
+    """The ID of the first request after the founding, which tells clusters with equal IDs apart; 0 if it had no leader."""
     later: tuple[tuple[int, bytes], ...] = ()
     """The log entries that follow the writes of the keys."""
-    uncommitted: int = 0
+    uncommitted: int = 0  # how many entries at the log's end are not marked as committed
     lost: str = ""
     """The file that is lost: the `database` is zeros, or the `log` is missing."""
     restored: tuple[str, ...] = ()
@@ -74,6 +75,7 @@ class MemberData:
             records.append((wal.ENTRY, message({1: kind, 2: term, 3: index, 4: data})))
             if self.restored and index == len(self.founders):
                 records.append((wal.SNAPSHOT, message({1: index, 2: wal.RESTORED})))
+        # Field 3 is the commit index.
         records.append((wal.STATE, message({1: term, 3: index - self.uncommitted})))
         content = b""
         checksum = 0
@@ -86,6 +88,7 @@ class MemberData:
         if self.lost == "database":
             return bytes(4 * 4096)
         applied = self.keys[:-1]
+        # The last applied entry: founding entries, the publish request, then the writes.
         index = len(self.founders) + bool(self.birth) + len(applied)
         buckets = {
             b"key": [_revision(number, key) for number, key in enumerate((*self.restored, *applied), 2)],
@@ -123,5 +126,6 @@ def replayed_keys(folder):
 
 
 def _revision(number, key):
+    # Key, create revision, mod revision, version, value.
     value = message({1: key.encode(), 2: number, 3: number, 4: 1, 5: b"v"})
-    return number.to_bytes(8) + b"_" + bytes(8), value
+    return number.to_bytes(8) + b"_" + bytes(8), value  # the row's key is the revision, as MAIN_SUB

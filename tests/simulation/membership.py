@@ -40,13 +40,13 @@ class MemberEntry:
 class MembershipWorld(ClusterWorld):
     """A world in which members come and go."""
 
-    roster: dict[int, MemberEntry] = field(default_factory=dict)
+    roster: dict[int, MemberEntry] = field(default_factory=dict)  # the member list, by ID
     who: dict[str, int] = field(default_factory=dict)
     """The ID of the member whose data each machine has."""
     lived: set[int] = field(default_factory=set)
     """The IDs of the members that have ever had data. None of them may start empty again."""
-    cluster: int = 0
-    most_learners: int = 0
+    cluster: int = 0  # the cluster's ID
+    most_learners: int = 0  # the most learners that the list has had at once
     removed_leading: list[str] = field(default_factory=list)
     """The members that were the leader when their removal was requested."""
     slow: bool = False
@@ -131,7 +131,7 @@ class MembershipWorld(ClusterWorld):
             self.outages.append(": ".join(self.done[-1]) if self.done else "before the first step")
 
     def stop(self, name: str) -> None:
-        """Stop a member. Hosts with a pending shutdown go down too, because nobody checks that this one is back."""
+        """Stop a member. Hosts with a pending shutdown go down too, because a shutdown waits for no member."""
         self.machines[name].loading = False
         for machine in self.machines.values():
             if machine.halting:
@@ -147,7 +147,7 @@ class MembershipWorld(ClusterWorld):
             return
         if machine.log is None:
             self._begin(machine)
-        elif self.entry(name) is None:
+        elif self.entry(name) is None:  # a removed member exits
             machine.failed = True
             return
         machine.peer = machine.flag("initial-advertise-peer-urls")
@@ -159,6 +159,7 @@ class MembershipWorld(ClusterWorld):
         assert machine.flag("initial-cluster-state") == "existing", (
             f"{machine.name} would begin a new cluster"
         )
+        # Each pair is NAME=URL.
         urls = {pair.partition("=")[2] for pair in machine.flag("initial-cluster").split(",")}
         assert urls == {entry.peer for entry in self.roster.values()}, "etcd: member count is unequal"
         own_entry = next(

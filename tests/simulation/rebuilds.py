@@ -44,7 +44,7 @@ from tests.simulation.deployment import Deployment, new_deployment
 from tests.simulation.settling import skip_settling
 from tests.simulation.snapshots import SnapshotWorld
 
-RESTORE = rebuild_policy("restore", outdated=False)
+RESTORE = rebuild_policy("restore", outdated=False)  # as without the flag `--outdated`
 LOG_READERS = (
     recover,
     from_survivor,
@@ -64,7 +64,10 @@ WORLDS = {"ours": SnapshotWorld, "attached": AttachedWorld}
 
 @dataclass
 class Operator:
-    """The cluster holds `first` and `second`. The backup `old` holds `first`, and the backup `other` holds `other`."""
+    """Runs tasks on a cluster with the keys `first` and `second`.
+
+    The backup `old` has the key `first`, and the backup `other` has the key `other`.
+    """
 
     deployment: Deployment
     folder: Path
@@ -107,7 +110,7 @@ class Operator:
         return replace(self, deployment=replace(self.deployment, world=deepcopy(self.world)))
 
     def killed_everywhere(self, task):
-        """Yield a copy for each step of the task, in which it was killed before that step."""
+        """For each step of the task, yield a copy of this operator whose task was killed before that step."""
         for steps in range(task(self.copy()).changes):
             copy = self.copy()
             copy.kill(task, steps)

@@ -38,11 +38,12 @@ class OldInstallation:
     running: bool = True
     has_unit: bool = True
     aside: list = field(default_factory=list)
-    unmounted: str = ""
+    unmounted: str = ""  # a mount point above the data that is not mounted; empty if there is none
     is_hidden: bool = False
     """Whether the owner of the data's directory cannot see its files."""
 
     def listing(self):
+        """Return what `scripts/adoption/other_data.sh` would print."""
         holds = "empty\ndb 4096\nlog 1" if self.data else "absent"
         mounts = f"disk.mount {self.unmounted}\n" if self.unmounted else ""
         return f"@@data\n{holds}\n@@unmounted\n{mounts}"
@@ -104,7 +105,7 @@ class ReinstallWorld(SiteWorld):
 
 def first_logs(state):
     """Return the logs that our members write at their first start. They begin with no snapshot."""
-    tail = Tail(1, 3, HardState(1, 0, 3), 100, 0, 1)
+    tail = Tail(1, 3, HardState(1, 0, 3), 100, 0, 1)  # term 1, and three entries, one for each founder
     names = (name for name in state.installed if state.hosts[name].data is Data.MEMBER)
     return {name: Survivor(name, tail, FIRST_FILE, datetime.now(UTC), 1000) for name in names}
 
@@ -114,6 +115,7 @@ def failed_site(folder, monkeypatch) -> Terminal:
     numbers = (1, 2, 3)
     world = ReinstallWorld(
         {f"n{number}": Machine(f"n{number}", f"https://10.0.0.{number}:2380") for number in numbers},
+        # `birth=0` is a log that has never had a leader.
         old={f"n{number}": OldInstallation(MemberData(member=number, birth=0)) for number in numbers},
     )
     terminal = open_terminal(world, folder / "work", monkeypatch)

@@ -23,12 +23,13 @@ from tests.simulation.membership import MembershipWorld
 @dataclass
 class RejoinWorld(MembershipWorld):
     stopped_api_servers: set[str] = field(default_factory=set)
+    # Those that ran while their etcd was a cluster of one.
     stale_api_servers: set[str] = field(default_factory=set)
     alone: set[str] = field(default_factory=set)
     """The hosts whose data is that of a cluster of one."""
     received: dict[str, int] = field(default_factory=dict)
-    """By host, the ID of the member whose received data waits beside the host's own."""
-    tools: dict[str, str] = field(default_factory=dict)
+    """By host, the ID of the new member whose data was received, and waits beside the host's old data."""
+    tools: dict[str, str] = field(default_factory=dict)  # where a run has put etcd's programs, by host
 
     def marker(self, name, token=""):
         return Marker("demo", self.cluster, self.who[name], name)
@@ -37,6 +38,7 @@ class RejoinWorld(MembershipWorld):
         return [machine for machine in super().members() if machine.name not in self.alone]
 
     def start(self, name):
+        """Start a member. Without data it founds a cluster of one, because its settings list only itself."""
         machine = self.machines[name]
         if machine.log is None:
             machine.log = ["written alone"]
@@ -105,6 +107,7 @@ class RejoinWorld(MembershipWorld):
                 super()._do(step)
 
     def _receive(self, machine, words):
+        """Let a learner receive the cluster's data. `words` is etcd's path, followed by its flags."""
         assert words[0].startswith(self.tools[machine.name])
         assert not machine.running, "the peer port is in use"
         flags = dict(word.split("=", 1) for word in words[1:])

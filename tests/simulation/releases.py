@@ -57,15 +57,15 @@ class ReleaseWorld(ClusterWorld):
     """The cluster version, such as `3.6`."""
     looks_to_agree: int = 0
     """How many observations pass before the cluster version rises. A real etcd needs some seconds."""
-    downgrade: str = ""
+    downgrade: str = ""  # the target of an enabled downgrade, such as `3.5`; empty if there is none
     unread: set[str] = field(default_factory=set)
     """Members with entries of 3.5 or older in the log since their last snapshot: 3.7.0 to 3.7.3 cannot read them."""
     v2: set[str] = field(default_factory=set)
     """Members with data of the v2 API."""
     learners: set[str] = field(default_factory=set)
-    """Members whose databases still list learners that 3.5 has promoted. etcd 3.6 does not start on those."""
+    """Members whose databases still list learners that 3.5 has promoted. etcd 3.6 does not start on such a database."""
     broken: set[tuple[str, str]] = field(default_factory=set)
-    """Pairs of a node and a release that exits at once on that node's data."""
+    """Pairs of a node and a release. That release exits at once on that node's data."""
     poison: str = "--none"
     """A flag that every release accepts, but that makes etcd exit on real data."""
     mute: bool = False
@@ -107,7 +107,7 @@ class ReleaseWorld(ClusterWorld):
         unknown = [flag for flag in _flags(machine) if not settings.flags()[flag].known_to(new)]
         if unknown:
             return f"unknown flags {unknown}"
-        if self.agreed and new.minor < int(self.agreed[2:]):
+        if self.agreed and new.minor < int(self.agreed[2:]):  # "3.6"[2:] is the minor version
             return f"lower than the cluster version {self.agreed}"
         if self.agreed and new.minor > int(self.agreed[2:]) + 1:
             return f"two lines above the cluster version {self.agreed}"
@@ -131,7 +131,7 @@ class ReleaseWorld(ClusterWorld):
             return
         low = min(self.runs[name] for name in alive).line
         high = max(self.runs[name] for name in alive).line
-        if self.downgrade == high:
+        if self.downgrade == high:  # every member runs the target, so the downgrade has ended
             self.downgrade = ""
         if not self.downgrade and low > self.agreed:
             self.looks_to_agree -= 1

@@ -25,7 +25,9 @@ from tests.simulation.execution import NamedHost
 from tests.simulation.fake_hosts import command_result
 from tests.simulation.machine import IDENTITY, MARKER, Machine
 
+# Saved at import, because a `Terminal` replaces the `run` of every step.
 SEND_AUTH_REQUESTS = ChangeAuth.run
+# The scripts whose output is always empty here.
 FIND_NOTHING = (
     "observe/evidence",
     "preflight/packages",
@@ -42,6 +44,7 @@ class ClientHost:
     """A client's host, with its sets of delivered files by name."""
 
     sets: dict[str, dict[str, FileSpec]] = field(default_factory=dict)
+    # The set that each link, `current` or `loaded`, points to.
     links: dict[str, str] = field(default_factory=dict)
 
     def files(self, link: str) -> dict[str, FileSpec]:
@@ -64,7 +67,7 @@ class SiteWorld(ClusterWorld):
 
     away: set[str] = field(default_factory=set)
     """The hosts that have no power."""
-    returned: set[str] = field(default_factory=set)
+    returned: set[str] = field(default_factory=set)  # the hosts that were away and are back
 
     def take_away(self, name: str) -> None:
         self.away.add(name)
@@ -72,7 +75,7 @@ class SiteWorld(ClusterWorld):
             self.stop(name)
 
     def bring_back(self, name: str) -> None:
-        """Boot a host. Its unit is enabled once its member has started."""
+        """Boot a host. Its member starts only if it has run before, because only then is its unit enabled."""
         self.away.remove(name)
         self.returned.add(name)
         machine = self.machines.get(name)
@@ -98,6 +101,7 @@ class SiteWorld(ClusterWorld):
     def _host(self, machine, dialled):
         host = replace(super()._host(machine, dialled), scheduled=has_timer(machine))
         accounts = accounts_in(machine.log)
+        # With auth on, a member denies the requests of a host whose certificate is not that of a root user.
         if (
             host.endpoint
             and accounts.enabled
@@ -159,6 +163,7 @@ class SiteHost(NamedHost):
         return self.machine.paths.get(path, PathState("link")).target or ""
 
     def _owner(self, *arguments) -> str:
+        """Answer `observe/owner` with the marker and the token, or with nothing while a change is unfinished."""
         *_, member_note, restore_note, release = arguments
         other_release = not self._target(Layout().etcd).startswith(f"{release}/")
         if other_release or self._text(member_note) or self._text(restore_note):

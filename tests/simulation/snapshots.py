@@ -32,6 +32,7 @@ def restored_revision(words: Sequence[str], revision: int) -> int:
     flag = next((word for word in words if "-revision=" in word), "")
     if not flag:
         return revision
+    # `--bump-revision=N`, or our `--raise-revision=LEAST:ABOVE`.
     least, _, above = flag.partition("=")[2].partition(":")
     assert flag.startswith(RAISE if above else "--bump-revision=")
     return max(revision + int(least), int(above or 0))
@@ -57,14 +58,15 @@ class SnapshotWorld(ClusterWorld):
         for name, host in state.hosts.items():
             if host.data is Data.MEMBER and host.installed:
                 token, log = self.data_at(name, host.installed.data)
+                # Restored data stays in the term RESTORED until its first election.
                 term = self.terms.get(token, RESTORED) if token else 2
                 tail = Tail(
                     term,
-                    8 + len(log or ()),
+                    8 + len(log or ()),  # the last index
                     HardState(term, 0, 1),
-                    100,
-                    0,
-                    int(name[1:]),
+                    100,  # the log's size in bytes
+                    0,  # its checksum
+                    int(name[1:]),  # the member's ID
                     cluster=hash(token) & 0xFFFF,
                     restored=bool(token),
                 )
@@ -104,6 +106,7 @@ class SnapshotWorld(ClusterWorld):
                 self.raised[token] = revision - len(log)
             case SwapData(places=places, mark=text):
                 key = step.host, places.old_data_stamp
+                # A rerun keeps the original data, and moves the earlier run's data aside under another stamp.
                 key = (step.host, places.superseded_stamp) if key in self.kept else key
                 self._swap(machine, key, self.restored.pop(step.host))
                 self._write(machine, [FileSpec(IDENTITY, text.encode())])
@@ -124,11 +127,12 @@ class SnapshotWorld(ClusterWorld):
                 super()._do(step)
 
     def _swap(self, machine: Machine, key: tuple[str, str], new_data: TokenAndLog) -> None:
-        """Move a machine's data aside under `key`, and put `found` in its place."""
+        """Move a machine's data aside under `key`, and put `new_data` in its place."""
         assert not machine.running, "data was taken from under a running member"
         self.kept[key] = machine.token, machine.log
         machine.token, machine.log = new_data
         self.history.add(machine.name)
+        # The file `whole` marks a folder that has all of the old data.
         for name in ("whole", *(["member"] if self.kept[key][1] is not None else [])):
             machine.paths[f"{DATA}/{ASIDE}.{key[1]}/{name}"] = PathState("other")
         if MARKER in machine.paths:

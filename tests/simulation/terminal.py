@@ -100,6 +100,7 @@ class Terminal:
         return Answer(code, out.getvalue(), err.getvalue())
 
     def must(self, line: str) -> Answer:
+        """Run a command line, and assert that it succeeds."""
         answer = self.run(line)
         assert answer.code == 0, self.transcript[-1]
         return answer
@@ -142,6 +143,7 @@ class Terminal:
 
 
 def _is_state(path: Path) -> bool:
+    """Whether a file can affect a later run. The journal, which is a .jsonl file, is left out."""
     return path.is_file() and path.suffix != ".jsonl"
 
 
@@ -223,6 +225,7 @@ def _connect_steps(terminal: Terminal, patch) -> None:
 
     def executor(fleet, observe, *parts, **options):
         clock = SimulatedClock()
+        # Each sleep passes any deadline, so a wait ends after one more observation.
         timing = {"clock": clock, "sleep": lambda seconds: clock.sleep(1000), "refresh": lambda state: None}
         return real_executor(
             fleet, lambda dials: replace(observe(dials), taken_at=clock()), *parts, **options | timing
@@ -268,7 +271,7 @@ def _connect_checks(terminal: Terminal, patch) -> None:
     patch(checks, "run", check_data)
     patch(Observer, "member_setup", lambda *_: None)
     patch(log_events, "read", lambda *_: log_events.parse(""))
-    patch(canary, "disturbs", lambda plan: False)
+    patch(canary, "disturbs", lambda plan: False)  # so no canary runs
     patch(git_secrets, "_tracked_secrets", lambda folder: [])
 
 
