@@ -49,7 +49,7 @@ def run(make_deployment, monkeypatch):
 
         def change(session):
             events.append("signed")
-            for _ in range(2):
+            for _ in range(2):  # two changes, each of which calls `begin`
                 session.begin()
                 events.append("changed")
 
@@ -58,6 +58,7 @@ def run(make_deployment, monkeypatch):
             module, "refuse_unreachable_peers", lambda *_, dry_run: events.append("peers checked")
         )
         consent = Consent(lambda plan: events.append("shown"), NoTerminal(), cluster="demo", **flags)
+        # The call returns True if it has executed the plan, which a dry run never does.
         assert (
             confirm_and_execute(cluster.session(), consent, plan, cluster.world.observe(), change)
             != consent.dry_run

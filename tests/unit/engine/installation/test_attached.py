@@ -34,6 +34,7 @@ INVENTORY = 'cluster: k8s\nmanaged: false\ncluster_id: a\nversion: "3.6.18"\nnod
 CLUSTER = reader.parse(INVENTORY, Path("inventory.yaml"))
 UNIT = Unit("etcd.service")
 FIRST = RestoreRun("restore", "a.db", "20260102T030405", ("n1",), (0xA, 0xB))
+# The later run, because it lists more cluster IDs, although its stamp is earlier.
 SECOND = replace(FIRST, stamp="20250102T030405", ids=(0xA, 0xB, 0xC))
 
 
@@ -78,7 +79,7 @@ def test_other_runners_get_their_own_way(located, advice):
 
 
 def read(*records):
-    """Read the records of hosts. Each has an unfinished run and a last run, either of which may be None."""
+    """Read the records of the hosts n0, n1, …. Each record is a pair (unfinished run, last run); either may be None."""
 
     def host(name, runs):
         files = (write_step(name, "/record", run).files[0].data if run else b"" for run in runs)
@@ -101,7 +102,7 @@ def test_a_host_that_was_away_does_not_open_a_run_again():
 
 
 def test_the_record_of_another_cluster_is_ignored():
-    assert read((replace(FIRST, ids=(1, 2)), None)) == Restores()
+    assert read((replace(FIRST, ids=(1, 2)), None)) == Restores()  # the inventory's ID is 0xA
 
 
 def test_a_stamp_cannot_name_another_path():
@@ -109,7 +110,7 @@ def test_a_stamp_cannot_name_another_path():
         read((replace(FIRST, stamp="20260102T030405/../.."), None))
 
 
-@pytest.mark.parametrize("id", [0xABC, 0x123, 0x1E5])
+@pytest.mark.parametrize("id", [0xABC, 0x123, 0x1E5])  # YAML could read 123 and 1e5 as numbers
 def test_the_inventory_gets_an_id_that_looks_like_a_number(tmp_path, id):
     (path := tmp_path / "inventory.yaml").write_text(INVENTORY)
     editing.set_cluster_id(path, id)

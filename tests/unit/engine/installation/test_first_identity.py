@@ -14,6 +14,7 @@ from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.remote.runners import OUR_UNIT
 from tests.simulation.fake_hosts import LocalHost
 
+# Requests of the v2 API, as a log stores them. etcd's own keys are below /0, and the clients' keys below /1.
 OWN_REQUEST = b"\x12\x03PUT\x1a\x0a/0/version"
 CLIENTS_REQUEST = b"\x12\x03PUT\x1a\x06/1/key"
 

@@ -26,14 +26,15 @@ def starts(operator):
     return [machine.starts for machine in operator.world.machines.values()]
 
 
+# `flags` are those of the running process, and `changed` names those in which its unit now differs.
 @pytest.mark.parametrize(
     ("flags", "changed", "program", "forbidden"),
     [
         ({FORCE: "true"}, (), "/bin/etcd", True),
         ({}, (FORCE,), "/bin/etcd", True),
-        ({FORCE: "true"}, (FORCE,), "/bin/etcd", False),
+        ({FORCE: "true"}, (FORCE,), "/bin/etcd", False),  # the unit no longer has the flag
         ({}, ("data-dir",), "/bin/etcd", True),
-        ({}, ("config-file",), "", False),
+        ({}, ("config-file",), "", False),  # started by a script, so nothing is known
     ],
 )
 def test_the_next_start_counts_and_not_the_last(flags, changed, program, forbidden):
@@ -50,7 +51,7 @@ def test_k3s_is_not_restarted():
 @pytest.mark.parametrize("task", [Operator.restart, Operator.restore])
 def test_bad_settings_of_the_last_member_stop_none(operator, task):
     before = starts(operator)
-    operator.world.bad_settings.add(operator.world.leader)
+    operator.world.bad_settings.add(operator.world.leader)  # the leader restarts last
     with pytest.raises(Refused, match="would not start"):
         task(operator)
     assert starts(operator) == before

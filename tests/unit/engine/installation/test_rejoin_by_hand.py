@@ -30,6 +30,7 @@ etcdctl() { [ "$1" != snapshot ] || echo -n copied >"$3"; }
 def commands(data="/d", wal="/w", runner=OUR_UNIT, user="0", client_files=None):
     etcd = FoundEtcd(runner, {"name": "n1", "data-dir": str(data), "wal-dir": str(wal)}, user)
     member = AttachedMember(etcd, urlsplit("https://127.0.0.1:2379"), Access(client_files=client_files))
+    # No old entry in the member list; "1" is the stamp in the names of folders.
     return list(RejoinByHand(member, None, ("https://n1:2380",), ("etcdctl",), ("etcd",), "1").commands())
 
 

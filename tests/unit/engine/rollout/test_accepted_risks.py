@@ -17,6 +17,7 @@ from etcdctl_remote.plan.steps.node import RestartEtcd
 from tests.simulation.deployment import Deployment, SimulatedSession
 from tests.simulation.releases import release_deployment
 
+# A restart that allows two risks. THIN needs `--confirm`; SPARE comes with any restart among three members.
 THIN = Stage(
     "Restart n1",
     (RestartEtcd("n1"),),

@@ -44,7 +44,7 @@ def test_all_missing_archives_are_named_at_once(tmp_path: Path, dry_run: bool) -
         "intermediate version 3.5.37 is required because every member must run 3.5.32 or newer before"
     )
     archives = [f"etcd-v{stop}-linux-{arch}" for stop in stops for arch in ("amd64", "arm64")]
-    assert [archive in message for archive in archives] == [True] * 4
+    assert [archive in message for archive in archives] == [True] * 4  # two versions, two architectures
     assert caught.value.hint.count("put the archive there") == 1
 
 

@@ -51,7 +51,7 @@ def test_member_ids_come_from_the_member_list_when_status_is_denied(tmp_path: Pa
         desired, replace(state, hosts={name: replace(each, members=members) for name, each in hosts.items()})
     )
     (step,) = [step for stage in deploy_plan.stages for step in stage.steps]
-    assert (step.host, "beef" in step.diff) == ("n2", True)
+    assert (step.host, "beef" in step.diff) == ("n2", True)  # the one step records n2's new ID
 
 
 @pytest.mark.parametrize("nodes", [ALL, ("n2",)])
@@ -83,7 +83,7 @@ def test_a_start_is_done_when_reads_go_through(tmp_path: Path) -> None:
     deploy_plan = plan_start(desired.cluster, with_status_denied(world.observe()), desired.generation)
     (stage,) = deploy_plan.stages
     assert stage.until
-    assert stage.until(with_status_denied(world.observe())) is not None
+    assert stage.until(with_status_denied(world.observe())) is not None  # a reason to keep waiting
     for step in stage.steps:
         world.apply(step)
     assert stage.until(with_status_denied(world.observe())) is None

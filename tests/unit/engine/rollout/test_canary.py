@@ -1,4 +1,4 @@
-"""The canary against fake members that share a dictionary: which members it uses, and what it reports."""
+"""The canary, which writes test keys during a plan, against fake members: which ones it uses, and what it reports."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ class Store:
     """The members that accept requests, but apply them only in `resume_stalled`."""
     pending: list[tuple[FakeConnection, str, Mapping[str, Any]]] = field(default_factory=list)
     blind: bool = False
-    """Whether reads return nothing."""
+    """Whether the next read returns nothing."""
     leases: set[str] = field(default_factory=set)
     lock: threading.Lock = field(default_factory=threading.Lock)
 
@@ -166,6 +166,7 @@ def test_canary_writes_during_a_plan_and_cleans_up_afterwards(
     assert (canary.report.lost, canary.report.why) == (0, "")
     assert not store.keys
     assert not store.leases
+    # All writes went to one member.
     assert len({name for name, path in store.asked if path == "/v3/kv/put"}) == 1
 
 
@@ -209,7 +210,7 @@ def test_canary_fails_over_to_the_next_member(
                 wait_for_writes(canary, 1)
     assert canary.report
     assert canary.report.lost == 0
-    assert any(canary.report.stops.values())
+    assert any(canary.report.stops.values())  # some member was measured as down
 
 
 def test_lost_ssh_connection_is_not_reopened(store: Store, session: Callable[..., Session]) -> None:
@@ -222,7 +223,7 @@ def test_lost_ssh_connection_is_not_reopened(store: Store, session: Callable[...
         wait_for_writes(canary, 20)
         assert store.dialled.count("n1") - tries <= 1
     assert canary.report
-    assert canary.report.stops["n1"] is None
+    assert canary.report.stops["n1"] is None  # n1's downtime is unknown
     assert canary.report.lost == 0
 
 
@@ -237,7 +238,7 @@ def test_request_applied_late_by_a_stalled_member_loses_no_write(
             wait_for_writes(canary, 1)
         store.resume_stalled()
         wait_for_writes(canary)
-        assert len(store.keys) >= 10
+        assert len(store.keys) >= 10  # two waits for five writes each
     assert canary.report
     assert (canary.report.lost, canary.report.stale) == (0, 0)
     assert not store.leases
@@ -309,7 +310,7 @@ def test_canary_reports_and_cleans_up_when_the_plan_fails(
 
 
 def test_an_interrupted_run_waits_for_nothing(store: Store, session: Callable[..., Session]) -> None:
-    """Its connections are closed by then, and the lease removes the keys."""
+    """The run's connections are closed by then. The canary's keys expire with their lease."""
     events: list[Event] = []
     interrupted = session(events)
     waited = list[float]()
@@ -338,7 +339,7 @@ def test_no_canary_thread_outlives_the_run(store: Store, session: Callable[..., 
         canary_threads = [
             each for each in threading.enumerate() if each.name.startswith("canary-") and each not in others
         ]
-        assert len(canary_threads) == 5
+        assert len(canary_threads) == 5  # a writer, a reader, and a watcher for each of three members
         assert all(thread.daemon for thread in canary_threads)
     for thread in canary_threads:
         thread.join(PATIENCE)

@@ -18,7 +18,7 @@ from etcdctl_remote.plan.steps.node import StartEtcd, StopEtcd
 from tests.simulation.builders import desired_cluster, first_stage_done
 from tests.simulation.cluster import ClusterWorld, run
 
-LOOPING = UnitState(active="activating", sub="auto-restart", enabled="enabled")
+LOOPING = UnitState(active="activating", sub="auto-restart", enabled="enabled")  # systemd keeps restarting it
 NAMES = ("n1", "n2", "n3")
 
 
@@ -105,7 +105,7 @@ def test_a_member_that_began_since_the_plan_was_made_is_not_stopped(tmp_path: Pa
     world = formed_without(desired, "n1")
     gate = stage(plan(desired, world.observe()), "Stop first starts that are stuck").gate
     assert gate
-    assert gate(world.observe()) is None
+    assert gate(world.observe()) is None  # None means that the gate is open
     state = world.observe()
     assert (
         gate(replace(state, hosts={"n2": state.hosts["n2"]}, unreachable={"n1": "no route"}))
@@ -121,7 +121,7 @@ def test_a_member_that_began_since_the_plan_was_made_is_not_stopped(tmp_path: Pa
 
 
 def test_no_member_is_stopped_once_a_leader_is_elected(tmp_path: Path) -> None:
-    """The others may have elected one since the plan was made."""
+    """The other members may have elected a leader since the plan was made."""
     desired = desired_cluster(tmp_path)
     running = state_with_remains(desired, Data.NO_LOG, replace(LOOPING, pid=7))
     stop = plan(desired, running).stages[0]

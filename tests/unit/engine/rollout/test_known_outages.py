@@ -276,7 +276,7 @@ def test_known_incident_is_stopped_before_harm_is_done(
     with pytest.raises(Problem, match=incident.refusal):
         incident.replay()
     assert [harm(incident.world) for harm in HARMS] == [[], []]
-    incident.world.write("after")
+    incident.world.write("after")  # fails without a quorum
 
 
 @EVERY_STORY
@@ -339,6 +339,7 @@ def test_leader_hands_over_before_being_removed(tmp_path: Path) -> None:
     plan = plan_removal(desired, world.observe(), "n1")
     run(plan, world)
     assert (world.removed_leading, len(world.roster)) == ([], 2)
+    # Row 8's story is this plan without its first two stages.
     assert removal_lost_in_the_election(tmp_path).stages[0].title == plan.stages[2].title
 
 
@@ -367,7 +368,7 @@ class Etcdctl:
 
 @pytest.mark.parametrize("ignores_learner", [False, True])
 def test_unstarted_second_member_is_harmless_only_as_a_learner(tmp_path: Path, ignores_learner: bool) -> None:
-    """Row 6: as a voter it stops the cluster, and cannot even be removed. As a learner it does no harm.
+    """Row 6: as a voter, the new member stops the cluster and cannot even be removed. As a learner it does no harm.
 
     No gate could help here, because the only member is healthy. Our request to etcd has to be right.
     """

@@ -39,7 +39,7 @@ def test_each_member_gets_its_new_peer_url_and_then_restarts(tmp_path: Path, siz
     run(deploy_plan, world)
     assert not plan(desired, world.observe())
     assert {entry.peer.rpartition(":")[2] for entry in world.roster.values()} == {"12380"}
-    assert all(machine.starts == 2 for machine in world.machines.values())
+    assert all(machine.starts == 2 for machine in world.machines.values())  # the first start and one restart
     assert size == 1 or (world.lowest_alive or 0) >= size - 1
 
 
@@ -87,6 +87,7 @@ def test_last_peer_url_update_goes_through_a_member_on_the_new_port(tmp_path: Pa
     desired, world = cluster_with_new_ports(tmp_path, 3, peer=12380, client=12379)
     deploy_plan = plan(desired, world.observe())
     moves = [step for stage in deploy_plan.stages for step in stage.steps if isinstance(step, MoveMember)]
+    # The last member sends the first two updates. Its own goes through the first member, which has the new ports.
     assert [step.host for step in moves] == [moves[2].target, moves[2].target, moves[0].target]
     assert [":12379" in " ".join(step.etcdctl) for step in moves] == [False, False, True]
 

@@ -46,6 +46,7 @@ def desired(tmp_path: Path) -> DesiredState:
     """Three nodes, with their inventory and their certificates on disk."""
     three_nodes = desired_cluster(tmp_path)
     three_nodes.cluster.source.write_text(THREE_NODES)
+    # Move the store to certs/CLUSTER, where a session looks for it.
     (tmp_path / "certs").rename(tmp_path / "kept")
     (tmp_path / "certs").mkdir()
     (tmp_path / "kept").rename(Store.beside(three_nodes.cluster).root)
@@ -116,7 +117,7 @@ def test_the_note_goes_when_the_removal_is_done(desired: DesiredState) -> None:
 
 
 def test_replacing_an_already_removed_node_is_refused(desired: DesiredState) -> None:
-    """The task would only add a member, and the one that was meant would stay."""
+    """The task would only add a member, and the member that the operator meant to replace would stay."""
     world = membership_world(desired)
     remove(desired, world, "n3")
     desired.cluster.source.write_text(THREE_NODES.replace("n3: 10.0.0.3", "n4: 10.0.0.4"))
@@ -169,12 +170,12 @@ def test_a_removal_that_was_given_up_is_not_advised_during_a_replacement(desired
     """That removal was killed before it removed the member. Following its note would remove the node for good."""
     world = membership_world(desired)
     world.leader = "n3"
-    world.budget = 1
+    world.budget = 1  # only the note is written
     with pytest.raises(Crash):
         remove(desired, world, "n2")
     world.budget = None
     plan = plan_replacement(desired, world.observe(), "n2", "")
-    run(replace(plan, stages=plan.stages[:3]), world)
+    run(replace(plan, stages=plan.stages[:3]), world)  # up to the removal of the old member
     assert world.entry("n2") is None
     assert pending_change.advice(desired.cluster, world.observe())["n2"].startswith(
         "`replace-node --name n2`"
@@ -216,6 +217,7 @@ def test_the_advice_names_both_nodes_of_a_replacement(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     "text",
     [
+        # A note is `TASK NAME MEMBER_ID` and a newline. The first three are stale, and the others are damaged.
         "remove-node n2 77\n",
         "replace-node n2 77\n",
         "remove-node n9 77\n",

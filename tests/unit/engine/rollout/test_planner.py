@@ -52,6 +52,7 @@ def test_a_first_deploy_writes_each_unit_once(tmp_path: Path) -> None:
     world = deployed_world(desired)
     assert sorted(host for host, step in world.done if Layout.UNIT in step) == ["n1", "n2", "n3"]
     assert {machine.flag("initial-cluster-state") for machine in world.machines.values()} == {"existing"}
+    # Although the unit was written only once, it refuses to start a wiped member.
     world.stop("n2")
     world.machines["n2"].log = None
     world.start("n2")
@@ -106,7 +107,7 @@ def test_unit_with_a_literal_cluster_state_new_is_rewritten(tmp_path: Path) -> N
     world.write_files("n2", [FileSpec(Layout.UNIT, text.encode())])
     run(plan(desired, world.observe()), world)
     assert "--initial-cluster-state=existing \\\n" in world.machines["n2"].unit
-    assert world.machines["n2"].starts == 1
+    assert world.machines["n2"].starts == 1  # no restart
 
 
 def test_members_that_wait_for_their_first_quorum_are_not_done(tmp_path: Path) -> None:
@@ -119,7 +120,7 @@ def test_members_that_wait_for_their_first_quorum_are_not_done(tmp_path: Path) -
     deploy_plan = plan(desired, world.observe())
     assert [str(step) for stage in deploy_plan.stages for step in stage.steps] == ["start etcd"] * 3
     assert deploy_plan.stages[0].until
-    assert deploy_plan.stages[0].until(world.observe())
+    assert deploy_plan.stages[0].until(world.observe())  # a reason to keep waiting
 
 
 def test_first_start_starts_all_members_in_one_stage(tmp_path: Path) -> None:
@@ -179,7 +180,7 @@ def test_data_that_appears_after_planning_is_refused(tmp_path: Path) -> None:
 def test_first_start_is_refused_if_running_peers_already_know_the_member(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path)
     world, remaining_plan = first_stage_done(desired)
-    world.history.add("n1")
+    world.history.add("n1")  # the others list n1 as a member that has started
     world.start("n2")
     world.start("n3")
     with pytest.raises(
@@ -200,7 +201,7 @@ def test_bootstrap_restart_is_refused_once_a_leader_is_elected(tmp_path: Path) -
     world.start("n2")
     with pytest.raises(Refused, match="are not waiting for n1"):
         run(deploy_plan, world)
-    assert world.machines["n1"].starts == 1
+    assert world.machines["n1"].starts == 1  # no restart
 
 
 @pytest.mark.parametrize("seed", range(3))
@@ -208,6 +209,7 @@ def test_bootstrap_restart_is_refused_once_a_leader_is_elected(tmp_path: Path) -
 def test_deploy_interrupted_twice_still_converges(tmp_path: Path, seed: int) -> None:
     desired = desired_cluster(tmp_path)
     order = shuffled_order(seed)
+    # The steps after which the two runs are killed.
     for first, second in itertools.product(range(0, 18, 2), range(0, 18, 3)):
         world = blank_world(desired)
         for cut in (first, second):

@@ -37,7 +37,7 @@ def test_a_changed_setting_restarts_one_at_a_time_leader_last(tmp_path: Path) ->
     deploy_plan = plan(desired, world.observe())
     assert restart_order(deploy_plan) == ["n1", "n3", "n2"]
     run(deploy_plan, world)
-    assert world.lowest_alive == 2
+    assert world.lowest_alive == 2  # only one member was down at a time
     assert not plan(desired, world.observe())
 
 
@@ -54,7 +54,7 @@ def test_log_directory_is_created_before_any_restart(tmp_path: Path) -> None:
 
 
 def test_a_member_that_runs_and_does_not_serve_is_restarted_first(tmp_path: Path) -> None:
-    """Its restart cannot cost the quorum, and may cure it. The gate then opens for the others."""
+    """Its restart cannot cost the quorum, and may cure the member. The gate then opens for the others."""
     world = deployed_world(desired_cluster(tmp_path))
     world.leader = "n2"
     state = world.observe()
@@ -64,10 +64,10 @@ def test_a_member_that_runs_and_does_not_serve_is_restarted_first(tmp_path: Path
         desired_cluster(tmp_path, settings="heartbeat-interval: 200, election-timeout: 2000"), state
     )
     assert restart_order(deploy_plan) == ["n3", "n1", "n2"]
-    first, second, third, *_ = deploy_plan.stages
+    first, second, third, *_ = deploy_plan.stages  # two stages for n3, then the first for n1
     assert (first.gate and first.gate(state), second.gate and second.gate(state)) == (None, None)
     assert third.gate
-    assert third.gate(state)
+    assert third.gate(state)  # a reason: the gate is closed while n3 does not serve
     assert not any(isinstance(step, MoveLeader) for step in first.steps), (
         "it leads nobody, and answers nothing"
     )
@@ -189,7 +189,7 @@ def test_restart_is_refused_if_another_member_goes_down_after_planning(tmp_path:
     world.stop("n3")
     with pytest.raises(Refused, match="without n2, only 1 of 3 voters would be available"):
         run(deploy_plan, world)
-    assert {machine.starts for machine in world.machines.values()} == {1}
+    assert {machine.starts for machine in world.machines.values()} == {1}  # nobody was restarted
 
 
 def test_a_member_that_is_down_is_started(tmp_path: Path) -> None:
@@ -218,7 +218,7 @@ def test_a_member_whose_data_goes_meanwhile_is_not_started(tmp_path: Path, down:
     assert [world.machines[name].running for name in down] == [False] * len(down)
 
 
-@pytest.mark.parametrize("stage", [0, 1])
+@pytest.mark.parametrize("stage", [0, 1])  # the stages that prepare and restart n1
 def test_a_member_whose_data_goes_meanwhile_is_not_restarted(tmp_path: Path, stage: int) -> None:
     world = deployed_world(desired_cluster(tmp_path))
     world.leader = "n3"
@@ -304,11 +304,11 @@ def test_operator_must_stop_a_retrying_member_if_another_is_silent(tmp_path: Pat
 
 
 def test_deploy_rewrites_the_lost_certificates_of_one_member_and_then_restarts_the_others(tmp_path):
-    """The gates of the later restarts must count the repaired member. Otherwise they would refuse its repair."""
+    """The gates of the later restarts must count the repaired member. Otherwise the whole plan would be refused."""
     world = deployed_world(desired_cluster(tmp_path))
     desired = desired_cluster(tmp_path, settings="snapshot-count: 5000")
     deploy_plan = plan(desired, world.observe())
-    run(replace(deploy_plan, stages=deploy_plan.stages[:2]), world)
+    run(replace(deploy_plan, stages=deploy_plan.stages[:2]), world)  # prepare and restart the first member
     machine = world.machines[deploy_plan.stages[1].hosts[0]]
     for path in [path for path in machine.paths if path.endswith(("/server.crt", "/etcdctl.crt"))]:
         del machine.paths[path]

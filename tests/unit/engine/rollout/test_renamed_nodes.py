@@ -22,7 +22,7 @@ from tests.simulation.membership import membership_world
 
 
 def renamed_cluster(tmp_path: Path, **names: str) -> tuple[DesiredState, ClusterState]:
-    """A cluster of n1, n2 and n3, whose inventory was edited since."""
+    """Return a cluster of n1, n2 and n3 whose inventory has since renamed nodes. `names` maps old names to new ones."""
     desired = desired_cluster(tmp_path)
     state = membership_world(desired).observe()
     new_names = {old: names.get(old, old) for old in ("n1", "n2", "n3")}

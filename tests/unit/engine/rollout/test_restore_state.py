@@ -1,4 +1,8 @@
-"""A restore that has not finished: which tasks run, and how `start` ends it."""
+"""A restore that has not finished: which tasks run, and how `start` ends it.
+
+Each host has a note of the form `STAMP TASK [WORD]...`. `undone=ID` marks an undo, `serving` says that the data is in
+place, and `done` that the run has finished. `ended STAMP done` records a run that was undone or given up.
+"""
 
 from __future__ import annotations
 
@@ -68,6 +72,7 @@ def test_restore_notes_are_parsed_and_invalid_notes_ignored(deployment: Deployme
         assert read_note(deployment.cluster, observe_notes(deployment)) is None
 
 
+# Restored data is in term 1 until its first election.
 @pytest.mark.parametrize(("term", "continued"), [(1, True), (2, False)])
 def test_a_stopped_restore_is_continued_only_if_its_data_never_had_a_leader(deployment, term, continued):
     mark_swapped(deployment, "n1", "n2", "n3")
@@ -99,13 +104,13 @@ def test_an_ending_does_not_hide_a_later_run():
 
 
 def test_run_has_ended_if_an_earlier_release_deleted_most_of_its_notes(deployment):
-    for name, is_open in (("n1", True), ("n2", False)):
+    for name, is_open in (("n1", True), ("n2", False)):  # one of three notes is gone, then two
         del deployment.world.machines[name].paths[deployment.cluster.paths.restore_note]
         assert (read_note(deployment.cluster, observe_notes(deployment)) is not None) == is_open
 
 
 def note_from(*texts: str | Exception) -> RestoreNote | None:
-    """Return the restore note that is read from hosts with these answers."""
+    """Return the restore note that is read from hosts with these notes. An exception stands for an unreachable host."""
     hosts = {
         f"n{at}": HostRecord(restore_note=text) for at, text in enumerate(texts, 1) if isinstance(text, str)
     }
@@ -130,7 +135,7 @@ def test_start_applies_no_auth_from_an_old_inventory(deployment, monkeypatch):
         "auth", "false", "true", Author("run", "ann", "deploy", "2026-11-21T05:00:00Z")
     )
     monkeypatch.setattr(inventory_check, "unseen_changes", lambda session: [revert])
-    assert with_ending(deployment.session(), START, PAST) == START
+    assert with_ending(deployment.session(), START, PAST) == START  # the policy gets no added work
 
 
 def test_tasks_that_can_end_an_unfinished_restore_are_allowed() -> None:
@@ -162,6 +167,7 @@ def test_start_delivers_nothing_from_a_store_that_may_be_outdated(deployment):
 
 
 def mark_swapped(deployment: Deployment, *names: str) -> None:
+    """Make these hosts look as if the restore had moved all of their old data aside."""
     for name in names:
         deployment.world.machines[name].paths[f"/var/lib/etcd/moved-aside.{PAST.stamp}/whole"] = PathState(
             "file"
@@ -169,7 +175,7 @@ def mark_swapped(deployment: Deployment, *names: str) -> None:
 
 
 def test_start_ends_an_unfinished_restore_without_stopping_members(deployment: Deployment) -> None:
-    """A cluster may have served for weeks with such a note: `plan` refuses, and after `start` has nothing to do."""
+    """A cluster may have served for weeks with such a note. `plan` is refused before `start`, and is empty after it."""
     mark_swapped(deployment, "n1", "n2", "n3")
     starts = deployment.starts()
     with pytest.raises(Refused, match="has not finished"):

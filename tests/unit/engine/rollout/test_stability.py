@@ -41,7 +41,7 @@ def with_silent(state: ClusterState, *names: str) -> ClusterState:
 
 
 def observe_until_stable(*states: ClusterState) -> tuple[ClusterState, int]:
-    """Replay these states. Return the one that counts as stable, and how many were not used."""
+    """Replay these states. Return the one that counts as stable, and the number of states left unobserved."""
     remaining: Iterator[ClusterState] = iter(states)
     stable = stability.observe_stable(
         ReplaySession(cluster_spec(), Fleet({}), None, UserInterface(), states=remaining)
@@ -74,6 +74,7 @@ def test_status_ignores_a_single_late_answer(healthy: ClusterState, monkeypatch:
 
 def test_pending_restart_is_awaited(healthy: ClusterState) -> None:
     """A run was killed right after it requested a restart. The next run must not request another."""
+    # systemd has a job queued.
     queued = with_changes(healthy, "n3", unit=replace(healthy.hosts["n3"].unit, job=77))
     ending = with_changes(
         with_silent(healthy, "n3"), "n3", unit=UnitState(active="deactivating", pid=5, job=77)
@@ -103,13 +104,13 @@ def test_member_without_etcdctl_is_not_waited_for(healthy: ClusterState) -> None
 
 
 def test_wait_for_a_silent_member_times_out(healthy: ClusterState, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(stability, "SETTLE", -1.0)
+    monkeypatch.setattr(stability, "SETTLE", -1.0)  # the deadline has already passed
     hung = with_silent(healthy, "n3")
     assert observe_until_stable(hung, hung, healthy) == (hung, 1)
 
 
 def test_answer_that_took_all_the_time_gets_a_second_look(healthy, monkeypatch):
-    monkeypatch.setattr(stability, "SETTLE", -1.0)
+    monkeypatch.setattr(stability, "SETTLE", -1.0)  # the deadline has already passed
     assert observe_until_stable(with_silent(healthy, "n3"), healthy) == (healthy, 0)
 
 

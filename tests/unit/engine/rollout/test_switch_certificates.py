@@ -1,4 +1,4 @@
-"""Which files on a host are checked before its leaves change, and how the plan describes the change."""
+"""Which files on a host are checked before its leaf certificates change, and how the plan describes the change."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ def test_spec_is_split_into_certificates_and_the_rest_without_loss(
     assert [link.path for link in certificates.links] == ["/etc/etcd/pki/current"]
     assert not any("/pki/" in file.path for file in rest.files)
     assert not any("/pki/" in link.path for link in rest.links)
-    assert len(certificates.files) == 8
+    assert len(certificates.files) == 8  # two CA bundles, and three certificates with their keys
 
 
 def test_correct_certificates_need_no_step(make_deployment: DeploymentFactory) -> None:

@@ -73,6 +73,7 @@ def test_hostile_member_name_cannot_inject_lines_into_units(name: str, urls: lis
     members = member_list({"ID": 0xBAD, "name": name, "peerURLs": urls, "clientURLs": urls})
     flag_value = initial_cluster.format_members(CLUSTER, members)
     before, after = (systemd.lines(text) for text in (UNIT, initial_cluster.in_unit(UNIT, flag_value)))
+    # Each line is (section, key, value). Only ExecStart may differ.
     assert [line for line in after if line[1] != "ExecStart"] == [
         line for line in before if line[1] != "ExecStart"
     ]
@@ -83,7 +84,7 @@ def test_hostile_member_name_cannot_inject_lines_into_units(name: str, urls: lis
     assert [word for word in new_words if word not in old_words] == (
         [f"--initial-cluster={flag_value}"] if flag_value not in str(old_words) else []
     )
-    pairs = [pair.partition("=") for pair in flag_value.split(",")]
+    pairs = [pair.partition("=") for pair in flag_value.split(",")]  # each pair is NAME=URL
     assert {(who, url) for who, _, url in pairs} >= {
         (node.name, CLUSTER.peer_url(node)) for node in CLUSTER.nodes
     }
@@ -96,7 +97,7 @@ def test_hostile_member_name_cannot_inject_lines_into_units(name: str, urls: lis
 def test_member_with_a_hostile_name_can_be_selected_for_removal(name: str, urls: list[str]) -> None:
     state = serving_state(member_list({"ID": 0xBAD, "name": name, "peerURLs": urls, "clientURLs": urls}))
     (ghost,) = (member for member in state.members if member.id == 0xBAD)
-    for called in (membership.gate_name(state, ghost), "bad"):
+    for called in (membership.gate_name(state, ghost), "bad"):  # "bad" is its ID in hex
         member = find(CLUSTER, state, called).member
         assert member
         assert member.id == 0xBAD
@@ -155,6 +156,7 @@ def test_hash_of_a_never_compacted_member_is_parsed(before: str) -> None:
         '1904773793635818400,"revision":3,"raft_term":2},"hash":3628877040,"compact_revision":-1,"hash_revision":2}}]\n'
     )
     host = cast(Host, CannedHost("n1", {"compute the hash": command_result(before + text)}))
+    # Revision, compacted revision, hash.
     assert hashes.ask_for_hash(host, UNIT_CONFIG, 2) == hashes.Hash(2, 0, 3628877040)
     assert hashes.ask_for_hash(host, UNIT_CONFIG, hashes.NEWEST) == hashes.Hash(3, 0, 3628877040)
 
@@ -188,7 +190,7 @@ def test_one_members_implausible_revision_is_ignored_for_compaction() -> None:
     assert (
         compact.require_revision(state)
         == compact.require_revision(replace(state, hosts={**state.hosts, "n3": odd}))
-        == (5, 1)
+        == (5, 1)  # the revision and the cluster ID
     )
 
 
@@ -201,7 +203,7 @@ def test_any_journal_line_gives_a_valid_timestamp_or_is_skipped(text: str) -> No
     host = cast(Host, CannedHost("n1", journal=(text, *untrusted_input.DEEP)))
     for at, node, _ in logs.entries(host, logs.LogFilter(1)):
         assert node == "n1"
-        assert 0 <= at < 10**16
+        assert 0 <= at < 10**16  # microseconds since 1970
 
 
 @untrusted_input.few_examples

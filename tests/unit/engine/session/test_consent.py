@@ -175,4 +175,5 @@ def test_inventory_edited_during_the_question_is_refused() -> None:
 
     with pytest.raises(Refused, match="edited"):
         replace(consent(RecordingAsker(), []), unedited=refuse_edit).obtain(PLAN)
+    # With --yes there is no question, so no time for an edit.
     assert replace(consent(RecordingAsker(), [], yes=True), unedited=refuse_edit).obtain(PLAN)

@@ -18,6 +18,7 @@ from tests.simulation.fake_hosts import cluster_spec, fake_session
 HOUR = 3600.0
 
 
+# `ahead` has each node's lead over this computer's clock, in seconds. 9e7 is nearly three years.
 @pytest.mark.parametrize("ahead", [(-HOUR,) * 3, (9e7, 9e7, 0.0), (400.0, -400.0, 1.0)])
 def test_local_clock_that_disagrees_with_most_nodes_is_refused(
     make_deployment: DeploymentFactory, monkeypatch: pytest.MonkeyPatch, ahead: tuple[float, ...]
@@ -33,6 +34,7 @@ def test_local_clock_that_disagrees_with_most_nodes_is_refused(
     ):
         with pytest.raises(Refused, match=r"this computer's clock \(.* UTC\) disagrees with") as caught:
             run()
+        # A difference of up to five minutes is tolerated.
         assert sorted(caught.value.hosts) == [f"n{i}" for i, off in enumerate(ahead, 1) if abs(off) > 300]
         assert "timedatectl" in caught.value.hint
     assert deployment.held == before
@@ -43,7 +45,7 @@ def test_ca_expired_only_by_a_wrong_local_clock_is_not_replaced(
     make_deployment: DeploymentFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Otherwise all members would restart together without need."""
-    deployment = make_deployment(born=days_ago(4000))
+    deployment = make_deployment(born=days_ago(4000))  # by this computer's clock, the CA has expired
     set_node_clocks(deployment, monkeypatch, *(-4000 * 24 * HOUR,) * 3)
     with pytest.raises(Refused, match=r"this computer's clock \(.* UTC\) disagrees with"):
         deployment.rotate(confirm="demo")
@@ -91,4 +93,5 @@ def test_other_nodes_expired_certificates_do_not_block_a_renewal(tmp_path: Path)
     session.certs.issue(session.certs.prepare(Due(only=names[:1])))
     stored = session.certs.load()
     assert stored
+    # Only the first node's certificate is renewed.
     assert [stored.leaf(name, Kind.PEER).not_after > days_ago(0) for name in names] == [True, False, False]

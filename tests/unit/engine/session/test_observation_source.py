@@ -45,6 +45,7 @@ class OneHost:
         desired = desired_cluster(folder)
         self.with_answers = replace(deployed_world(desired).observe().hosts["n1"], listed_by=(1, 2))
         endpoint = url(desired.cluster.node("n1").bind, desired.cluster.ports.client)
+        # Only the endpoint and the number of listed members matter.
         self.installed = UnitConfig("", "", "", "", endpoint, "", ("n1=",) * 3)
         self.without_answers = replace(
             self.with_answers, installed=self.installed, endpoint=None, members=None, listed_by=None
@@ -63,7 +64,7 @@ class OneHost:
         )
         self.used_etcdctl: list[bool] = []
         patch.setattr(observer, "observe", self.observe)
-        self.unchanged = True
+        self.unchanged = True  # what the check of a host's activity reports
         patch.setattr(observer, "same_activity", lambda state, host: self.unchanged)
 
     def observe(self, cluster: ClusterSpec, question: Question, host: Host) -> HostState:
@@ -91,7 +92,7 @@ def test_silent_member_is_asked_through_etcdctl_until_it_answers(
     one_host = OneHost(tmp_path, monkeypatch, answers_directly=False)
     assert one_host.host_state().health.serves_reads
     assert one_host.host_state().health.serves_reads
-    assert one_host.used_etcdctl == [False, True, True]
+    assert one_host.used_etcdctl == [False, True, True]  # the first observation tries both ways
     one_host.members.answers = one_host.answers
     until(lambda: one_host.host_state() and not one_host.used_etcdctl[-1])
 
@@ -160,7 +161,7 @@ def test_hosts_must_be_read_again_if_a_member_falls_silent_or_changes_its_id(tmp
         replace(one_host.answers, endpoint=replace(one_host.answers.endpoint, member_id=99)),
     ):
         one_host.members.answers = answers
-        assert one_host.session.observer.refresh(state) is None
+        assert one_host.session.observer.refresh(state) is None  # None: the hosts must be read again
 
 
 def test_hosts_must_be_read_again_once_a_stopped_member_answers(tmp_path, monkeypatch):
@@ -184,6 +185,7 @@ def test_links_are_asked_again_and_kept_without_metrics(tmp_path, monkeypatch, p
     assert one_host.session.observer.refresh(one_host.session.observe()).hosts["n1"].wire.links == links
 
 
+# An observation is fresh for 2 s. The host reports a change, so `refresh` returns None exactly if it has checked the host.
 @pytest.mark.parametrize(
     ("age", "active", "checked"), [(0, "active", False), (3, "active", True), (0, "inactive", True)]
 )
@@ -208,5 +210,5 @@ def test_activity_is_checked_on_a_host_whose_reading_was_slow_and_has_just_ended
     monkeypatch.setattr(observer, "clock", lambda: now)
     one_host.without_answers = replace(one_host.without_answers, read_at=now)
     one_host.unchanged = False
-    state = replace(one_host.session.observe(), taken_at=now - 3)
+    state = replace(one_host.session.observe(), taken_at=now - 3)  # an observation is fresh for 2 s
     assert one_host.session.observer.refresh(state) is None

@@ -17,7 +17,7 @@ from tests.simulation.builders import deployed_world, desired_cluster
 
 
 def reinstalled_host(host: HostState, written_by: tuple[int, int]) -> HostState:
-    """Return the host as reinstalled, with a data disk that these cluster and member IDs wrote."""
+    """Return the host as reinstalled, with a data disk whose log has the cluster ID and member ID in `written_by`."""
     return replace(
         host,
         installed=None,
@@ -65,7 +65,7 @@ def test_a_marker_without_its_identity_file_is_completed_only_by_the_own_log(
     state = deployed_world(desired).observe()
     own = state.hosts["n3"].marker
     second = state.hosts["n2"].marker
-    unknown = Marker("", 0, 0, "")
+    unknown = Marker("", 0, 0, "")  # how a marker without its identity file is observed
     log = {
         "its own": (own.cluster_id, own.member_id),
         "n2's": (own.cluster_id, second.member_id),
@@ -113,6 +113,7 @@ def test_replaced_member_without_a_marker_is_recognised_by_its_wal(tmp_path: Pat
     assert marker is not None
     assert (marker.cluster_id, marker.member_id) == ids
 
+    # If no host has a marker or answers, the logs count only once the store records that the cluster has run.
     alone = {
         name: replace(lost, node=name, written_by=(0xC5, 0xD0 + at)) for at, name in enumerate(state.hosts)
     }

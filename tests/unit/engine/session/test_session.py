@@ -16,7 +16,7 @@ from etcdctl_remote.observed.state import ClusterState, HostState
 from tests.simulation.fake_hosts import CannedHost, cluster_spec, command_result, fake_session
 from tests.unit.observed.failed_starts import entry
 
-WHOLE = command_result("@@data\nempty\n\n@@end\n")
+WHOLE = command_result("@@data\nempty\n\n@@end\n")  # a complete answer ends with @@end
 
 
 def test_one_silent_host_does_not_spoil_the_observation() -> None:

@@ -22,6 +22,7 @@ def section(title, facts):
 
 
 def process(*words, pid=7, **overrides):
+    """Describe a running process with this command line."""
     facts = {
         "words": "\0".join(words) + "\0",
         "status": "PPid:\t6\nUid:\t998\t998",
@@ -34,6 +35,7 @@ def process(*words, pid=7, **overrides):
 
 
 def unit(command, pid=0, variables="", name="store.service", shown="", **overrides):
+    """Describe a systemd unit. `variables` is its environment file, and `shown` has more lines of `systemctl show`."""
     show = (
         f"Id={name}\nMainPID={pid}\nExecStart={{ path=x ; argv[]={command} ; ignore_errors=no }}\n"
         f"EnvironmentFiles=/etc/default/etcd (ignore_errors=yes)\nActiveState={'active' if pid else 'inactive'}\n{shown}"
@@ -65,12 +67,13 @@ def candidates(output):
 
 
 def find(output, files=None, **remembered):
-    """Locate the member of n1 on a host that has these files."""
+    """Locate the member of n1 from a scan's output. The host has `files`, and the inventory has `remembered`."""
 
     def run(command):
         if command.script == scripts.load("attach/find"):
             return SimpleNamespace(text=output)
         return SimpleNamespace(
+            # The paths follow the user, the process ID and the part to read.
             text="\n".join(to_base64((files or {}).get(path, "")) for path in command.args[3:])
         )
 

@@ -9,7 +9,8 @@ from etcdctl_remote.errors import Refused
 
 from .scans import candidates, container, find, process, unit
 
-ANONYMOUS = "a" * 64
+ANONYMOUS = "a" * 64  # Docker names an anonymous volume with 64 hex digits
+# Each line is NAME|DRIVER|MOUNTPOINT|TYPE|DEVICE.
 VOLUMES = f"""@@volumes docker
 keys|local|/volumes/keys||
 bound|local|/volumes/bound|none|/disk
@@ -57,6 +58,7 @@ def test_the_data_of_a_stopped_unit_is_where_its_command_mounts_it(options, data
     ],
 )
 def test_only_the_unit_that_would_start_a_container_again_runs_it(command, script, run_by):
+    # The unit's main process is 5, and etcd's is 7.
     (etcd,) = candidates(container(pid=7, labels=PROJECT) + unit(command, 5, script=script))
     assert etcd.runner.key == run_by
     assert etcd.differs_from_unit == ()
@@ -80,6 +82,7 @@ def test_the_inventory_tells_what_the_variables_of_a_script_hide():
     assert etcd.remembered
 
 
+# For each case: the scan's output, and words of the reason why only the owner may restart the member.
 REASONS = {
     "no mount": (container(pid=7, Mounts=[]), "no volume"),
     "nfs": (container(Mounts=volume("remote")), "no volume"),

@@ -63,9 +63,9 @@ def test_the_data_of_a_pod_is_where_its_volume_says():
     }
     spec = {"containers": [container], "volumes": [{"name": "data", "hostPath": {"path": "/restored"}}]}
     (etcd,) = candidates(section(f"pod {KUBEADM_MANIFEST}", {"manifest": yaml.safe_dump({"spec": spec})}))
-    assert etcd.runner == StaticPod(KUBEADM_MANIFEST, 70)
+    assert etcd.runner == StaticPod(KUBEADM_MANIFEST, 70)  # seconds: 8 - 1 probes, 10 s apart
     assert etcd.on_host("/var/lib/etcd") == "/restored"
-    assert etcd.on_host("/var/lib/etcd2") == "/proc/0/root/var/lib/etcd2"
+    assert etcd.on_host("/var/lib/etcd2") == "/proc/0/root/var/lib/etcd2"  # not in the volume
 
 
 def test_a_container_with_its_own_network_is_never_asked_at_the_loopback_of_the_host():
@@ -92,7 +92,7 @@ def test_a_stopped_member_is_preferred_to_another_etcd_that_runs():
 def test_no_etcd_and_two_equal_ones_are_refused():
     with pytest.raises(Failed, match="no etcd was found"):
         find("")
-    for pid in (0, 7):
+    for pid in (0, 7):  # both stopped, then both running
         with pytest.raises(Refused, match="several etcd"):
             find(container("a", pid=pid) + container("b", pid=2 * pid))
 

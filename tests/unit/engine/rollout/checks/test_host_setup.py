@@ -68,7 +68,7 @@ def test_shared_directory_with_unsuitable_permissions_is_refused(
     blank = blank_world(desired)
     for world in (ours, blank):
         world.machines["n2"].paths[path] = path_state
-    refuse_unsafe(desired, ours.observe())
+    refuse_unsafe(desired, ours.observe())  # a deployed host is never refused for this
     if accepted:
         refuse_unsafe(desired, blank.observe())
         return
@@ -77,7 +77,7 @@ def test_shared_directory_with_unsuitable_permissions_is_refused(
 
 @pytest.mark.parametrize("fresh", [True, False])
 def test_refuses_a_drop_in_that_clears_the_guards(tmp_path: Path, fresh: bool) -> None:
-    """Nothing would write or check the member's marker, so it could start without its data."""
+    """Nothing would write or check the member's marker, so the member could start without its data."""
     desired = desired_cluster(tmp_path)
     state = (blank_world(desired) if fresh else deployed_world(desired)).observe()
     file = "/etc/systemd/system/etcd.service.d/mine.conf"
@@ -111,7 +111,7 @@ def test_refuses_a_drop_in_that_clears_a_key_needed_for_the_first_start(tmp_path
 def test_cleared_unit_key_is_refused_only_if_it_guards_the_members_data(
     tmp_path: Path, key: str, platform: dict, guards: bool
 ) -> None:
-    """Newer systemd would restart a wiped member by itself without `ExecStartPre`."""
+    """With SELinux or a systemd after 252, a wiped member could be started again without `ExecStartPre`."""
     desired = desired_cluster(tmp_path)
     state = deployed_world(desired).observe()
     host = replace(state.hosts["n2"], **platform, emptied=(ClearedKey("/mine.conf", key),))

@@ -47,6 +47,7 @@ def test_advice_for_a_reinstalled_host_moves_both_data_and_wal_aside(tmp_path: P
     advice = caught.value.hosts["n2"]
     assert "mv /var/lib/etcd/member /var/lib/etcd/moved-aside.old/" in advice
     assert "mv /srv/wal/*wal /srv/wal/moved-aside.old/" in advice
+    # If no member answers, this data may be the only copy.
     silent = {name: replace(host, endpoint=None) for name, host in hosts.items()}
     with pytest.raises(Refused) as caught:
         refuse_unsafe(desired, replace(state, hosts=silent))
@@ -95,7 +96,7 @@ def test_recorded_cluster_id_does_not_block_ordinary_plans(tmp_path: Path) -> No
     world = deployed_world(desired)
     assert not plan(with_recorded_run(desired), world.observe())
     world.stop("n2")
-    assert plan(with_recorded_run(desired), world.observe()).changes == 1
+    assert plan(with_recorded_run(desired), world.observe()).changes == 1  # the start of n2
     changed = with_recorded_run(desired_cluster(tmp_path, settings="heartbeat-interval: 150"))
     assert plan(changed, world.observe())
 
@@ -208,7 +209,7 @@ def test_refuses_data_of_another_etcd(tmp_path: Path) -> None:
 
 
 def test_a_member_of_another_cluster_is_not_started_beside_the_one_that_serves(tmp_path: Path) -> None:
-    """It was started as a new cluster by hand, and then stopped. Its log still shows that cluster's ID."""
+    """n3 was started as a new cluster by hand, and then stopped. Its log still shows that cluster's ID."""
     desired = desired_cluster(tmp_path)
     state = deployed_world(desired).observe()
     host = state.hosts["n3"]
@@ -218,7 +219,7 @@ def test_a_member_of_another_cluster_is_not_started_beside_the_one_that_serves(t
         endpoint=None,
         members=None,
         listed_by=None,
-        written_by=(0xBAD, 0xA3),
+        written_by=(0xBAD, 0xA3),  # the cluster ID and member ID in its log
         data=Data.MEMBER,
     )
     with pytest.raises(Refused) as caught:

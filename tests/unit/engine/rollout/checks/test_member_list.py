@@ -51,13 +51,14 @@ def test_member_with_a_changed_address_is_not_advised_for_removal(tmp_path: Path
 def test_first_start_is_refused_once_the_member_list_has_changed(tmp_path: Path, size: int) -> None:
     """While the list is the original one, a deploy starts a member that never ran.
 
-    Later that would found another cluster.
+    With a fourth node in the inventory, the same first start would found another cluster.
     """
     desired = desired_cluster(tmp_path)
     world = deployed_world(desired)
     peer = world.machines["n3"].peer
     world.machines["n3"] = Machine("n3", peer)
     state = world.observe()
+    # A member that has never started has no name and no client URLs in the list.
     waiting = tuple(
         replace(member, name="", client_urls=()) if peer in member.peer_urls else member
         for member in state.members
@@ -112,7 +113,7 @@ def test_member_readded_by_hand_with_its_old_data_is_refused(tmp_path: Path) -> 
     with pytest.raises(Refused) as caught:
         plan(desired, replace(state, hosts=hosts))
     assert re.search(r"the removed member \w+: run `replace-node --name n3`", caught.value.hosts["n3"])
-    others = replace(hosts["n3"], written_by=(0xBAD, 0xBEEF))
+    others = replace(hosts["n3"], written_by=(0xBAD, 0xBEEF))  # the log of another cluster
     with pytest.raises(Refused) as caught:
         plan(desired, replace(state, hosts={**hosts, "n3": others}))
     assert "removed" not in caught.value.hosts["n3"], "another cluster's data may be the only copy"
@@ -134,7 +135,7 @@ def test_member_with_a_copy_of_another_members_data_is_not_started(
     copy = replace(state.hosts["n3"], written_by=(own.cluster_id, ids["n2"]))
     state = replace(state, hosts={**state.hosts, "n3": copy})
     start_plan = plan_start(desired.cluster, state, desired.generation)
-    assert start_plan.hosts == down[:-1]
+    assert start_plan.hosts == down[:-1]  # all but n3
     assert "n3 is not started: has the data of n2, so" in start_plan.notes[0]
     with pytest.raises(Refused) as caught:
         plan(desired, state)

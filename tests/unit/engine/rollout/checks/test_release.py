@@ -33,7 +33,7 @@ def with_bin(host: HostState, place: PathState) -> HostState:
 
 @pytest.mark.parametrize("copied", ["over the link", "through the link"])
 def test_refuses_to_undo_an_upgrade_by_hand(tmp_path: Path, copied: str) -> None:
-    """All members run a newer etcd, whose data the inventory's cannot read. The running version counts, not its path."""
+    """All members run a newer etcd, whose data the inventory's version cannot read. The version counts, not the path."""
     desired = desired_cluster(tmp_path)
     state = deployed_world(desired).observe()
     program = BIN if copied == "over the link" else None
@@ -49,6 +49,7 @@ def test_refuses_to_undo_an_upgrade_by_hand(tmp_path: Path, copied: str) -> None
             "runs etcd 3.7.1, but the inventory asks for 3.6.14: set version 3.7.1 in the inventory" in reason
         )
     upgraded = replace(desired, cluster=replace(desired.cluster, version=Version(3, 7, 1)))
+    # Two stages for each member: one prepares it, and one restarts it.
     assert len(plan(upgraded, state).stages) == 6, "the way out: each is restarted from our own copy of it"
 
 
@@ -81,6 +82,7 @@ def test_refuses_a_program_of_unknown_release(tmp_path: Path, running: bool, pla
     assert set(caught.value.hosts) == {"n2"}
     assert f"etcdctl-remote did not install {BIN}" in caught.value.hosts["n2"]
     assert f"`{BIN} --version`" in caught.value.hosts["n2"]
+    # Without the unknown program, nothing is refused.
     away = replace(host, paths={path: state for path, state in host.paths.items() if path != BIN})
     refuse_unsafe(desired, replace(state, hosts={**state.hosts, "n2": away}))
 
@@ -146,7 +148,7 @@ def test_lost_member_can_be_replaced_during_an_unfinished_upgrade(
     with pytest.raises(Refused) as caught:
         refuse_unsafe(desired, state, any_release=True)
     assert "`replace-node --name n3`" in caught.value.hosts["n3"], "what an upgrade says"
-    for version in ("3.5.33", named):
+    for version in ("3.5.33", named):  # a wrong version is refused, and the advised one is accepted
         with_version = replace(desired, cluster=replace(desired.cluster, version=Version.parse(version)))
         change = identify(
             OurHosts(with_version).is_joining,

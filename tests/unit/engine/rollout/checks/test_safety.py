@@ -61,20 +61,20 @@ def test_one_refusal_lists_the_problems_of_all_hosts(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("running_quota", "desired_quota", "refused"),
     [
-        ("0", "1073741824", True),
+        ("0", "1073741824", True),  # 0 is etcd's default of 2 GiB
         ("0", "4294967296", False),
         ("1073741824", "1073741824", False),
-        ("-1", "0", False),
+        ("-1", "0", False),  # -1 is no quota
     ],
 )
 def test_lowering_the_quota_below_the_database_size_is_refused(
     tmp_path: Path, running_quota: str, desired_quota: str, refused: bool
 ) -> None:
-    """The member would refuse writes after its restart. One that is over its quota already does not block a deploy."""
+    """The member would refuse writes after its restart. A member that is already over its quota blocks no deploy."""
     state = deployed_world(desired_cluster(tmp_path)).observe()
     host = state.hosts["n2"]
     assert host.endpoint
-    endpoint = replace(host.endpoint, db_size=3 << 29)
+    endpoint = replace(host.endpoint, db_size=3 << 29)  # 1.5 GiB
     unit = replace(host.unit, flags=(f"--quota-backend-bytes={running_quota}",))
     state = replace(state, hosts={**state.hosts, "n2": replace(host, endpoint=endpoint, unit=unit)})
     desired = desired_cluster(tmp_path, settings=f"quota-backend-bytes: {desired_quota}")
@@ -93,9 +93,9 @@ def test_two_clusters_are_refused(tmp_path: Path) -> None:
     assert other.endpoint
     hosts = {**state.hosts, "n3": replace(other, endpoint=replace(other.endpoint, cluster_id=0xBAD))}
     state = replace(state, hosts=hosts)
-    own = inventory_cluster_id(state, 3)
+    own = inventory_cluster_id(state, 3)  # 3 nodes
     assert own == state.hosts["n1"].cluster_id
-    for id in (own, None):
+    for id in (own, None):  # with None, it is unknown which cluster is ours, so all hosts are named
         with pytest.raises(Refused) as caught:
             refuse_unsafe(desired, replace(state, inventory_cluster_id=id))
         assert "is a member of cluster bad" in caught.value.hosts["n3"]
@@ -105,7 +105,7 @@ def test_two_clusters_are_refused(tmp_path: Path) -> None:
 
 
 def test_changed_cluster_id_is_refused_with_the_command_to_accept_it(tmp_path: Path) -> None:
-    """A manual restore gives new IDs. The refusal names the command that accepts them, and then they are recorded."""
+    """A manual restore gives new IDs. The refusal names the command that records them, after which the check passes."""
     desired = desired_cluster(tmp_path)
     state = deployed_world(desired).observe()
     hosts = {

@@ -1,4 +1,4 @@
-"""New leaves are validated before they are installed, also against their node's clock."""
+"""New leaf certificates are validated before they are installed, also against their node's clock."""
 
 from __future__ import annotations
 

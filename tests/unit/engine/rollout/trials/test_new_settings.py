@@ -34,7 +34,7 @@ def test_trial_unit_tolerates_directories_not_yet_created(make_deployment: Calla
     desired = DesiredState(cluster, deployment.session().certs.prepare(), {})
     state = deployment.world.observe({})
     step = next(trial_starts(desired, state, ["n1"]))
-    assert "\nReadWritePaths=-/var/lib/etcd\n" in step.unit
+    assert "\nReadWritePaths=-/var/lib/etcd\n" in step.unit  # with "-", systemd ignores a missing path
     assert "\nReadOnlyPaths=-/etc/etcd /srv/mistyped\n" in step.unit
 
 

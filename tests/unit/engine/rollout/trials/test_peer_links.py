@@ -34,7 +34,7 @@ CLOSED = {
 
 
 def cluster(*silent: HostState) -> ClusterState:
-    """Return three serving members, with the given hosts in their place."""
+    """Return a state with three serving members. Each given host replaces the one of the same name."""
     members = (Member(1, "n1", ("p",), ("c",)),)
     serving = Endpoint(7, 1, "3.6.14", 1, 2, 9, 9, 1, 1, False, 1)
     hosts = {
@@ -51,6 +51,7 @@ def silent_host(active: str = "active", pid: int = 5) -> HostState:
 
 @pytest.mark.parametrize("active", ["active", "activating"])
 def test_partitioned_member_is_refused_with_the_blocked_ports(active: str) -> None:
+    # The state before the test of the ports, the closed ports, and the state afterwards.
     refusal = closed_port_refusal(cluster(silent_host(active)), CLOSED, cluster(silent_host(active)))
     assert refusal is not None
     assert refusal.exit_code == 4
