@@ -13,7 +13,7 @@ from tests.contract.sshd import Sshd
 from tests.waiting import PATIENCE
 
 QUICK = Timeouts(connect=5.0, ask_after=0.5, lost_after=2.0)
-"""Use these only for a peer that never answers again. On a busy machine, a live one can be silent for as long."""
+"""Use these only for a peer that never answers again. On a busy machine, a live peer may be silent for 2 s too."""
 PATIENT = Timeouts(connect=PATIENCE, lost_after=PATIENCE)
 Start = Callable[..., Sshd]
 Connect = Callable[..., Fleet]

@@ -23,8 +23,10 @@ from etcdctl_remote.salvage.method import Outcome
 from etcdctl_remote.salvage.salvage import TemporaryEtcd, salvage
 from tests.contract.plain_member import running_etcd, wait_for_leader
 
+# The kinds of history: plain, with auth on, restored by hand, and with the first log file deleted.
 KINDS = ("new", "auth", "restored", "purged")
 DATABASE = "member/snap/db"
+# With these flags etcd does not commit its database, so new writes are only in the log.
 LAZY = ("--backend-batch-interval=1h", "--backend-batch-limit=100000")
 FLAGS = ("--snapshot-count=50", "--bcrypt-cost=4")
 
@@ -132,6 +134,7 @@ class Past:
             self.ask("kv/put", **self.put())
 
     def record(self):
+        """Store all current keys in `states`, under the current revision."""
         answer = self.ask("kv/range", key=to_base64(b"\0"), range_end=to_base64(b"\0"))
         self.states[int(answer["header"]["revision"])] = {
             base64.b64decode(kv["key"]): (
@@ -145,7 +148,7 @@ class Past:
     def fill_log_file(self):
         """Fill the log with transactions whose unused branch is large. That branch never reaches the database."""
         unused = {"request_put": {"key": to_base64(b"/unused"), "value": to_base64(b"x" * 1_000_000)}}
-        for _ in range(65):
+        for _ in range(65):  # 65 MB, just over the 64 MB at which etcd begins a new log file
             self.ask("kv/txn", failure=[unused])
 
     def restore(self):
@@ -195,7 +198,7 @@ def record_history(programs, folder, kind):
 
 def salvage_data(past, data, folder, *, partial=False, backups=()):
     """Salvage a data directory. Return the result, or None if nothing can be salvaged."""
-    findings = examine(find_member_files(data), int)
+    findings = examine(find_member_files(data), int)  # `int` is a progress callback that does nothing
     for backup in backups:
         add_backup(findings, backup, int)
     method = findings.method(partial=partial)
@@ -212,19 +215,21 @@ def keys_in(snapshot):
     keys = {}
     for revision in Revisions(snapshot):
         fields = dict(protobuf.fields(revision.encoded))
-        keys[revision.key] = (fields.get(5), fields.get(3), fields.get(6, 0))
+        keys[revision.key] = (fields.get(5), fields.get(3), fields.get(6, 0))  # value, last revision, lease
         if revision.deleted:
             del keys[revision.key]
     return keys
 
 
 def assert_true_state(past, result):
+    """Assert that the salvaged snapshot has exactly the keys that the member had at the snapshot's revision."""
     recorded = past.states[result.proof.content.revision]
     assert keys_in(result.path) == recorded
     assert result.proof.content.keys == len(recorded)
 
 
 def assert_everything(past, result):
+    """Assert that the salvage has kept all writes, the leases and the auth setting."""
     assert (result.outcome, result.proof.content.revision) == (Outcome.EVERYTHING, past.revision)
     assert_true_state(past, result)
     assert (result.proof.auth, result.is_lossless) == (past.auth, True)

@@ -18,10 +18,10 @@ def still_running(text: str) -> bool:
 
 
 def long_sleep(number: int) -> str:
-    """Return a command that sleeps for ten minutes, with an argument that is unique on this machine."""
+    """Return a command that sleeps for ten minutes, with an argument that is unique to `number` and this process."""
     return f"sleep 600.{number:02}{os.getpid()}s"
 
 
 def is_sleeping(command: str) -> bool:
     """Whether this command is running on this machine."""
-    return still_running(command.replace(" ", "\0"))
+    return still_running(command.replace(" ", "\0"))  # /proc separates arguments with NUL

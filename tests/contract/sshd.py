@@ -140,6 +140,7 @@ def pids() -> list[int]:
 def parent(pid: int) -> int:
     """The parent of a process; 0 once it is gone."""
     try:
+        # The file begins with `PID (NAME) STATE PARENT`.
         return int(Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[1])
     except OSError:
         return 0

@@ -35,6 +35,7 @@ def test_accounts_are_created_narrowed_and_removed(programs, tmp_path, version):
     with running_member(programs(version), tmp_path, version) as etcd:
         session = etcd.session([])
         own = session.certs.load().credentials["n1", Kind.CLIENT]
+        # This certificate names no etcd user, so only a login counts.
         no_user = session.certs.load().credentials["n1", Kind.SERVER]
 
         def connect():
@@ -82,7 +83,7 @@ def test_token_from_before_a_restore_is_replaced(programs, tmp_path):
     with running_member(programs(FOR_TESTS[0]), tmp_path, FOR_TESTS[0], "--bcrypt-cost=4") as etcd:
         for words in ("user add root:secret", "user grant-role root root", "auth enable"):
             assert etcd.etcdctl(*words.split())
-        token = Token(Login("root", Secret(b"secret")), "stale.999999")
+        token = Token(Login("root", Secret(b"secret")), "stale.999999")  # a simple token is TEXT.INDEX
         context = etcd.session([]).observer.tls_context("n1", HTTP2)
 
         def ask(wait):
@@ -91,5 +92,5 @@ def test_token_from_before_a_restore_is_replaced(programs, tmp_path):
                 return member.ask("/v3/auth/user/list", {})
 
         with pytest.raises(TimeoutError):
-            ask(0.2)
+            ask(0.2)  # etcd waits for that index
         assert ask(PATIENCE) == {"users": ["root"]}

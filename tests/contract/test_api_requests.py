@@ -22,6 +22,8 @@ SMALL = 1 << 18
 
 
 class GuardedHost:
+    """A host that refuses writing commands once its lock is lost."""
+
     name = "n1"
     locked = True
 
@@ -49,16 +51,17 @@ def test_requests_through_the_api(programs, tmp_path, version):
 
         host.locked = False
         with pytest.raises(Refused):
-            member.compact(6)
-        assert member.count("/a/1", revision=2) == 1
+            member.compact(6)  # five puts have led to revision 6
+        assert member.count("/a/1", revision=2) == 1  # the refused compaction has kept the history
         host.locked = True
         member.compact(6)
-        member.compact(6)
+        member.compact(6)  # repeating it is no error
         member.defragment()
         assert (
             snapshot.fetch(host, member.connect, tmp_path / "after", lambda size: None, 0).size < before.size
         )
 
+        # Activate the alarm NOSPACE.
         ask(ALARM, {"action": 1, "memberID": member.members()[0].id, "alarm": 1})
         with pytest.raises(CommandFailed, match="NOSPACE is active"):
             member.disarm("NOSPACE")

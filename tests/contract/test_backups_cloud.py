@@ -126,7 +126,7 @@ def test_large_small_and_empty_objects_round_trip(
         (tmp_path / "back").unlink()
     bucket(server, "/deeper").put("other", small, ignore_progress)
     assert store.sizes() == {name: path.stat().st_size for name, path in sorted(files.items())}
-    for _ in range(2):
+    for _ in range(2):  # removing it twice is no error
         store.remove(NAME)
     assert NAME not in store.sizes()
     with pytest.raises(Failed, match=f"{NAME} was not found"):
@@ -177,7 +177,7 @@ def test_transfers_survive_dropped_connections(
     bucket(upload.port).put(NAME, source, ignore_progress)
     download = Relay(server, cuts=[PART // 2, 2 * PART, 4 * PART], back=True)
     bucket(download.port).get(NAME, tmp_path / "back", ignore_progress)
-    assert (upload.cuts, download.cuts) == ([], [])
+    assert (upload.cuts, download.cuts) == ([], [])  # every cut has happened
     assert (tmp_path / "back").read_bytes() == source.read_bytes()
 
 
@@ -230,7 +230,7 @@ def test_transfer_of_200_mib_uses_less_than_150_mib_of_memory(
         file.truncate(200 << 20)
     words = [sys.executable, "-c", ROUND_TRIP, bucket(server).url, str(large)]
     done = subprocess.run(words, check=True, capture_output=True, text=True)
-    assert int(done.stdout) < 150 << 10
+    assert int(done.stdout) < 150 << 10  # KiB
 
 
 def test_ctrl_c_interrupts_a_request_to_a_silent_store(source: Path) -> None:

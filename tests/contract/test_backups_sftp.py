@@ -125,7 +125,7 @@ def test_transfers_resume_after_dropped_connections(
     for transfer, path in ((store.put, source), (store.get, tmp_path / "back")):
         killer = SessionKiller(server, 5_000_000, 20_000_000, 35_000_000)
         transfer(NAME, path, killer)
-        assert (killer.at, killer.count) == ([], SIZE)
+        assert (killer.at, killer.count) == ([], SIZE)  # all kills happened, and each byte was counted once
     assert files_on(server) == [NAME]
     assert (server.folder / "backups" / NAME).read_bytes() == source.read_bytes()
     assert (tmp_path / "back").read_bytes() == source.read_bytes()
@@ -162,7 +162,7 @@ def test_upload_removes_only_stale_partial_backups(start: Start, ssh_config: Pat
     for name in (".demo-20261218T101500Z.db.part", ".demo-20261219T101500Z.db.part", "film.part"):
         (place / name).write_bytes(b"half")
     for name in (".demo-20261218T101500Z.db.part", "film.part"):
-        os.utime(place / name, (0, 0))
+        os.utime(place / name, (0, 0))  # make it old
     (tmp_path / "one").write_bytes(b"one")
     folder_on(server).put(NAME, tmp_path / "one", ignore_progress)
     assert files_on(server) == sorted([".demo-20261219T101500Z.db.part", "film.part", NAME])

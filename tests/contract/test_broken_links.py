@@ -28,7 +28,7 @@ from .sshd import Sshd
 SLEEP = Command(long_sleep(6), about="a long step", root=False, writes=False, timeout=PATIENCE)
 
 
-NUMBERS = count(10)
+NUMBERS = count(10)  # gives each `long_sleep` a number of its own
 
 
 def command_that_triggers(action: Callable[[], object]) -> Command:
@@ -62,6 +62,7 @@ def test_frozen_peer_is_noticed_in_time(server: Sshd, host: SshHost, when: str) 
 def test_default_timeout_detects_a_frozen_peer_before_the_lock_expires() -> None:
     """By default, a frozen peer is detected in about fifteen seconds, long before its lock expires."""
     patience = Timeouts()
+    # A host frees the lock after SILENCE seconds. The loss must be noticed at least 10 s earlier.
     assert patience.lost_after + patience.ask_after / 3 <= SILENCE - 10
 
 
@@ -85,7 +86,7 @@ def test_silent_command_on_a_responsive_peer_completes(host: SshHost, tmp_path) 
     assert next(stream) == "begun"
     watched = replace(host.link, host="watched", patience=QUICK, _over=Ticks())
     watched.watch()
-    assert (watched.lost, watched._over.left) == ("", 0)
+    assert (watched.lost, watched._over.left) == ("", 0)  # not lost after all 100 ticks
     pipe.write_text("done")
     assert list(stream) == ["done"]
 
@@ -226,7 +227,7 @@ def test_stalled_handshake_reports_the_stage_reached(
 
 def test_connections_dropped_at_random_are_tried_again(start: Start) -> None:
     """sshd's MaxStartups drops some of twelve simultaneous logins; all of them get in."""
-    server = start("busy", "MaxStartups 3:70:8")
+    server = start("busy", "MaxStartups 3:70:8")  # from 3 pending logins it drops 70 %, from 8 all
     fleet, lost = Fleet.connect(server.cluster(*(f"n{number}" for number in range(12))), patience=PATIENT)
     assert (len(fleet.hosts), lost) == (12, {})
     fleet.close()

@@ -1,4 +1,4 @@
-"""The canary against a real etcd: what it counts, which faults it finds, and that it cleans up."""
+"""The canary, which writes test keys during a plan, against a real etcd: what it counts and finds, and its cleanup."""
 
 from __future__ import annotations
 
@@ -80,7 +80,7 @@ def test_healthy_member_loses_no_writes_and_canary_keys_are_removed(etcd: TlsMem
     assert report == canary.report
     assert report.acknowledged >= 20
     assert (report.lost, report.stale, report.leader_changes, report.why) == (0, 0, 0, "")
-    assert report.stops == {"n1": 0.0}
+    assert report.stops == {"n1": 0.0}  # seconds of downtime
     assert report.longest_gap > 0
     assert report.election_timeout == 0.5
     assert etcd.left() == ["mine"]
@@ -119,7 +119,7 @@ def test_paused_member_is_measured_as_a_gap_without_lost_writes(etcd: TlsMember)
     report = final_report(events)
     assert report.lost == 0
     assert 1.2 <= report.longest_gap < took
-    assert report.timeouts == -(-report.longest_gap // 0.5)
+    assert report.timeouts == -(-report.longest_gap // 0.5)  # election timeouts of 0.5 s, rounded up
     assert 1.2 <= (report.stops["n1"] or 0) < took
 
 

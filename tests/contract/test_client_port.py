@@ -24,6 +24,7 @@ def client_of(member):
 
 
 def states(client):
+    """Return the states of gRPC, the JSON gateway and the v2 API, in that order."""
     port = client.ask_all()
     return [port.answer(api).state for api in (Api.GRPC, Api.GATEWAY, Api.V2)]
 

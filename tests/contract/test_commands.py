@@ -198,7 +198,7 @@ def test_stream_delivers_stdout_and_stderr_as_they_arrive(host: SshHost, tmp_pat
         out.extend(data)
         marker.touch()
 
-    request = command(script, str(marker), timeout=0.1)
+    request = command(script, str(marker), timeout=0.1)  # a stream outlives its timeout
     assert host.stream(request, io.BytesIO(b"given"), take, err.extend) == 7
     assert (out, err) == (b"a\ngiven", b"alas\n")
     assert host.stream(command("cat; exit 5"), None, take, err.extend) == 5
@@ -234,6 +234,7 @@ def test_a_stream_takes_input_of_any_size(host: SshHost) -> None:
     assert host.stream(command("cat"), io.BytesIO(data), output.extend, output.extend) == 0
     assert output == data
     assert host.stream(command("exit 7"), io.BytesIO(data), output.extend, output.extend) == 7
+    # 137 is 128 + SIGKILL.
     assert host.stream(command("kill -9 $$"), io.BytesIO(data), output.extend, lambda _: None) == 137
     assert output == data
 

@@ -101,6 +101,7 @@ def observe(members):
 
 
 def logs(**ids):
+    """Return a log for each node, which differs from the others only in its member ID."""
     return {name: Survivor(name, Tail(2, 9, None, 0, 0, id), "", None, 0) for name, id in ids.items()}
 
 
@@ -112,6 +113,7 @@ def compare_members(members, meanwhile=lambda: None):
 
 @pytest.mark.parametrize("version", FOR_TESTS)
 def test_damage_after_a_compaction_is_found_although_etcd_saved_a_hash(members):
+    # An empty etcd is at revision 1, so the second put has revision 3.
     write(members, "put a 1", "put a GOOD", "compact --physical 3")
     assert compare_members(members).ok
     members[2].overwrite(b"GOOD", b"EVIL")
@@ -141,7 +143,10 @@ def test_large_databases_are_compared_by_snapshots_of_different_moments(members,
 
 
 def compare_as_backup_does(members, spared):
-    """Compare with a snapshot of n3, and name the other databases that were downloaded. n1 counts as the leader."""
+    """Compare with a snapshot of n3. Return the majority, the differing members, and those whose database was downloaded.
+
+    The members in `spared` seem too large to be asked for a hash. n1 counts as the leader.
+    """
     session, state = observe(members)
     for name in spared:
         too_large = replace(state.endpoints[name], db_in_use=1 << 40)
@@ -199,7 +204,7 @@ def test_stopped_member_decides_a_tie_only_if_it_has_the_revision(members, key, 
 def test_database_with_a_damaged_structure_differs(members):
     write(members, "put a 1", "put b 2")
     members[0].stop()
-    members[0].overwrite((3).to_bytes(8) + b"_", (1).to_bytes(8) + b"_")
+    members[0].overwrite((3).to_bytes(8) + b"_", (1).to_bytes(8) + b"_")  # turn revision 3 into 1
     comparison = compare_members(members)
     assert (comparison.differing, comparison.evidence["n1"]) == (
         ("n1",),
@@ -212,7 +217,7 @@ def test_database_with_a_damaged_structure_differs(members):
 
 def test_member_that_cannot_be_compared_may_only_leave(members):
     session, state = observe(members)
-    members[0].client = ("false",)
+    members[0].client = ("false",)  # n1 can be neither asked nor read
     members[0].data = "/nonexistent"
     with pytest.raises(Refused, match="could not be compared") as refused:
         refuse_different(session, state, "n2")
@@ -235,10 +240,12 @@ def test_database_file_that_changes_while_it_is_read_is_read_again(tmp_path):
 
     host = WrittenOnce("n1")
     snapshot.fetch_file(host, str(tmp_path), tmp_path / "copy", lambda size: None)
+    # The copy ends with a checksum of 32 bytes.
     assert (host.reads, (tmp_path / "copy").read_bytes()[:-32]) == (2, bytes(4096))
 
 
 def sides_of(members, **ids):
+    """Stop all members, and describe for each other member what it has that n1 lacks."""
     for member in members:
         member.stop()
     session, state = observe(members)
@@ -251,5 +258,6 @@ def test_the_keys_of_another_side_are_counted_and_covered_by_prefixes(members):
     write(members[1:2], "put /app/b 1", "put /app/shared 2", "put it's 1", "put gone 1", "del gone")
     sides = sides_of(members, n1=1, n2=1, n3=1)
     assert sides["n2"].startswith("n2 has 2 keys that n1 lacks or has deleted, and 1 with another value")
+    # The last words of the advised command, which stands in backticks.
     assert shlex.split(sides["n2"].split("`")[1])[3:] == ["--prefix", "/app/", "--prefix", "it's"]
     assert sides["n3"].startswith("n3 had no v3 key that n1 lacks")

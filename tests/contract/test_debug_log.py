@@ -26,11 +26,12 @@ from .tls_member import running_member
 
 SECRET = "hunter2"
 LEAKY = Command('cat; echo "$1"; echo "$1" >&2; exit "$2"', (SECRET, "3"), about=SECRET, root=False)
-"""Has the secret in its arguments, its description and both outputs."""
+"""A command with the secret in its arguments, its description and both outputs. It exits with 3."""
 
 
 @pytest.fixture
 def log(caplog):
+    """Capture the debug log, and assert after the test that the secret is not in it."""
     watch_debug_log(caplog)
     yield caplog
     assert not [record for record in caplog.get_records("call") if SECRET in record.getMessage()]

@@ -149,7 +149,7 @@ def test_killed_process_does_not_mark_the_snapshot_unrestorable(
         (stubs / name).symlink_to(backup.programs / name)
     with pytest.raises(Failed, match="killed by signal 9") as caught:
         replace(backup, programs=stubs).drill()
-    assert type(caught.value) is Failed
+    assert type(caught.value) is Failed  # and not its subclass Unrestorable
     assert backup.leftovers() == []
 
 

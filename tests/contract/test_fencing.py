@@ -89,6 +89,7 @@ def test_only_one_of_twenty_concurrent_runs_gets_the_lock(
         try:
             with hold(fleets[number], f"run-{number}@laptop", "deploy", SINCE, "@/run.lock"):
                 proceeded.append(number)
+                # Keep the lock until all other runs were refused.
                 assert all(ended.acquire(timeout=PATIENCE) for _ in range(RUNS - 1))
         except Locked as error:
             refused.append(error)
@@ -128,7 +129,10 @@ with hold(fleet, "ann@laptop", "restart", path="@/run.lock") as lock:
         except Problem as error:
             print(error.exit_code, error.message, flush=True)
 """
-"""Runs one command on each host that a line of standard input names. Its lock does not expire from silence."""
+"""A program that takes the lock, and runs one command on each host that a line of standard input names.
+
+It prints `did it`, or an exit code and an error. Its lock does not expire for lack of heartbeats.
+"""
 
 
 class Laptop:
@@ -185,6 +189,7 @@ def test_a_killed_run_frees_all_hosts_at_once(laptop: Laptop, connect: Callable[
 
 def kill_lock_holder(host: Sshd) -> None:
     """End the process that holds a host's lock, as the error message advises."""
+    # The lock file's second line is the ID of the process that holds it.
     process = int((host.folder / "run.lock").read_text(encoding="utf-8").splitlines()[1])
     os.kill(process, signal.SIGTERM)
     until(lambda: is_free(host))
@@ -272,6 +277,6 @@ def test_command_is_not_run_after_its_safety_check_expired(
         due = StartBy(uptime + 600)
         FencedHost("n1", host, due).run(touch)
         marker.unlink()
-        due.by = uptime - 2
+        due.by = uptime - 2  # only the first command has the deadline
         FencedHost("n1", host, due).run(touch)
         assert marker.exists()

@@ -193,7 +193,7 @@ def test_upload_is_verified_and_replaces_atomically(host: SshHost, tmp_path: Pat
         files.upload(host, local, str(remote), digest(local), sent=sizes.append)
     assert remote.read_bytes() == local.read_bytes()
     assert mode(remote) == 0o644
-    assert sum(sizes) == 2 * 3_000_001
+    assert sum(sizes) == 2 * 3_000_001  # two uploads
     assert left_over(tmp_path) == []
 
 
@@ -285,7 +285,7 @@ def test_memory_is_flat_for_200_megabytes(server: Sshd, tmp_path: Path) -> None:
     words = [str(arg) for arg in args]
     done = subprocess.run([sys.executable, "-c", MEASURE_UPLOAD, *words], capture_output=True, text=True)
     assert done.returncode == 0, done.stderr
-    assert int(done.stdout) < 16 * 1024
+    assert int(done.stdout) < 16 * 1024  # KiB of growth
     assert (tmp_path / "remote").stat().st_size == 200_000_000
 
 
@@ -329,4 +329,5 @@ def test_a_switch_retires_old_generations(host: SshHost, tmp_path: Path) -> None
             dirs=[DirSpec(place, 0o750)],
             links=[LinkSpec(f"{tmp_path}/pki/current", digit * 16)],
         )
+    # The current generation and the one before it stay.
     assert {path.name for path in (tmp_path / "pki").iterdir()} == {"2" * 16, "3" * 16, "current"}

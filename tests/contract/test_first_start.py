@@ -55,8 +55,9 @@ def head_of(segment: bytes) -> int:
     """Return the offset at which a log's first three records end."""
     at = 0
     for _ in range(3):
+        # A frame's first 7 bytes have the record's size.
         size = int.from_bytes(segment[at : at + 7], "little")
-        at += 8 + size + -size % 8
+        at += 8 + size + -size % 8  # the frame, the record, and padding to a multiple of 8
     return at
 
 
@@ -140,6 +141,7 @@ def test_only_a_log_without_a_record_is_set_aside(member: tuple[Path, Path]) -> 
     database_before = (data / "member/snap/db").read_bytes()
     head = head_of(segment)
     assert HEAD - SHORTEST < head <= HEAD, "the script looks for records from this byte on"
+    # One record after the head makes it a member's data, which must stay.
     (data / SEGMENT).write_bytes(segment[: head + SHORTEST].ljust(len(segment), b"\0"))
     set_aside(data)
     assert classify(data) is Data.MEMBER

@@ -75,6 +75,7 @@ def test_silent_hosts_are_waited_for_all_at_once(server: Sshd, monkeypatch: pyte
     fleet, lost = connecting.result()
     fleet.close()
     assert (list(fleet.hosts), lost.keys()) == (["n1"], {node.name for node in nodes})
+    # The first message is about the wait.
     assert sorted(messages[1:]) == sorted(f"{node.name} is unreachable" for node in nodes)
 
 
@@ -109,6 +110,7 @@ def test_each_keeps_every_failure_and_finishes_the_others(server: Sshd, connect:
 
 def test_hosts_run_in_parallel(server: Sshd, connect: Connect, tmp_path: Path) -> None:
     fleet = connect(server, *(f"n{number}" for number in range(6)))
+    # Each command waits until all six have begun.
     meet = 'cd "$1" && : >"here.$2" && until [ "$(ls here.* | wc -l)" = 6 ]; do sleep 0.05; done'
     exits = fleet.each(lambda host: host.run(command(meet, str(tmp_path), host.name)).exit)
     assert exits == {f"n{number}": 0 for number in range(6)}

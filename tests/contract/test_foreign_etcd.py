@@ -41,10 +41,10 @@ def test_foreign_etcd_is_detected_while_it_runs(programs: Release, tmp_path: Pat
     port = int(client.rpartition(":")[2])
     assert port in foreign.ports
     assert f"etcd {FOR_TESTS[0]} from another installation is running here and has data: " in str(foreign)
-    beside = cluster_spec()
+    beside = cluster_spec()  # our cluster with other ports and another data directory
     same = replace(cluster_spec(), ports=PortsSpec(client=port))
     assert (foreign.in_the_way(beside), foreign.in_the_way(same)) == (False, True)
-    above = replace(beside, paths=Layout(data=str(our_data)))
+    above = replace(beside, paths=Layout(data=str(our_data)))  # our data directory contains theirs
     stopped = replace(foreign, runs=False, unit="kv.service")
     assert "is stopped here" in str(stopped)
     assert [foreign.in_the_way(above) for foreign in (foreign, stopped)] == [True, True]

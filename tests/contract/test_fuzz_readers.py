@@ -66,6 +66,7 @@ def database_mutator(data):
         changed = mutate_bytes(content, random, range(0, len(content), 4096))
         if random.random() < 0.1:  # a wrong meta page with a right checksum
             wrong = {random.choice(("root", "pages")): random.getrandbits(random.choice((3, 5, 64)))}
+            # The two meta pages are the first 8192 bytes.
             changed = state._replace(**wrong).meta_pages() + changed[8192:]
         return changed
 
@@ -76,7 +77,7 @@ def log_mutator(data):
     records = list(read_records(pasts.last_log(data)))
 
     def mutate(random):
-        """Mutate either records, with new checksums so that the change passes them, or the raw file."""
+        """Mutate either the raw file, or its records. Records get new checksums, so that the reader accepts the change."""
         inside = random.random() < 0.5
         content = b""
         checksum = 0
@@ -92,7 +93,7 @@ def log_mutator(data):
 
 
 def read_database(path):
-    collect_pages(path, path.with_name("partial"), int)
+    collect_pages(path, path.with_name("partial"), int)  # `int` is a no-op progress callback
     with suppress(Damaged):
         Revisions(path).count_keys()
 
@@ -144,4 +145,4 @@ def test_no_traceback_no_endless_loop_and_bounded_memory(
             outcomes.add((*describe(findings), findings.minor, findings.rank, len(findings.later_keys())))
             read(path)
     record_property(SUMMARY_LINE, f"fuzzed {name}: {seed} files, {len(outcomes)} different findings")
-    assert len(outcomes) > 10
+    assert len(outcomes) > 10  # the mutations lead to many different findings

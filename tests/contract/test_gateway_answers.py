@@ -153,7 +153,7 @@ def test_missing_certificates_give_no_status() -> None:
 
 @pytest.mark.parametrize("version", ["3.5.37"])
 def test_an_unused_grpc_connection_does_not_hold_up_a_stop_for_ever(version, programs, tmp_path):
-    """Without TLS, etcd waits for its first bytes until systemd kills it."""
+    """Without TLS, a stopping etcd waits for a connection's first bytes until systemd kills it."""
     with running_etcd(programs(version), tmp_path) as (process, client):
         assert wait_for_leader(process, client)
         tunnel = LoopbackHost().dial(ADDRESS, int(client.rpartition(":")[2]), PATIENCE)
@@ -184,6 +184,6 @@ def test_without_forwarding_a_member_is_asked_through_relays_that_do_not_stay(pr
         port = etcd.cluster.ports.client
         until(lambda: connections.ask(host, ADDRESS, port) == answers_of(etcd))
         assert "etcd_server_has_leader 1" in connections.metrics(host, ADDRESS, port)
-        assert {relay.channel.fileno() for relay in host.relays} == {-1}
+        assert {relay.channel.fileno() for relay in host.relays} == {-1}  # all are closed
         with pytest.raises(PermissionError):
             connections.connect(host, ADDRESS, port, may_relay=False)

@@ -25,6 +25,7 @@ def test_open_refused_and_dropped_connections_are_each_reported(server: Sshd, co
     fleet = connect(server, "n1")
     with (
         socket.create_server(("127.0.0.1", 0)) as listener,
+        # The next line fills its queue, so it drops later connections.
         socket.create_server(("127.0.0.1", 0), backlog=0) as full,
         socket.create_connection(full.getsockname()),
     ):

@@ -134,4 +134,5 @@ def test_failing_proxy_command_is_retried_a_limited_number_of_times(
     ssh_config.write_text(f"Host *\n  ProxyCommand sh -c 'echo log in first | tee -a {runs} >&2'\n")
     with pytest.raises(Unreachable, match="ProxyCommand did not connect"):
         connect(server)
+    # The last run is that of the fallback to ssh.
     assert len(runs.read_text().splitlines()) == opening.PROXY_RUNS + 1

@@ -26,11 +26,12 @@ from tests.waiting import until
 
 pytestmark = pytest.mark.contract
 
-ALL = Selection((b"/", b"\xff"))
+ALL = Selection((b"/", b"\xff"))  # the prefixes of all keys in these tests
 PAGE = 4096
 
 
 def write(connect, pairs):
+    """Write keys, each only if etcd still has it at the pair's revision, or lacks it if the pair has none."""
     step = WriteKeys("n1", "create", (tuple(pairs),), connect)
     step.run(LoopbackHost(), lambda done, total: None)
     return step.results
@@ -82,6 +83,7 @@ def test_keys_are_written_exactly_and_read_from_a_snapshot_as_etcd_has_them(prog
         write(connect, [KeyValue(b"/app/2/299", b"was missing at the plan")])
         after = read(connect)
         assert (after[b"/app/1/001"].value, b"/app/1/004" in after) == (b"newer", False)
+        # 150, less the key that was changed and the one that was deleted.
         assert sum(pair.value == b"again" for pair in after.values()) == 148
         assert after[b"/app/1/001"].created == before[b"/app/1/001"].modified < after[b"/app/1/001"].modified
         assert after[b"/app/2/299"] == before[b"/app/2/299"]
@@ -105,7 +107,7 @@ def test_keys_are_written_exactly_and_read_from_a_snapshot_as_etcd_has_them(prog
         measured = usage(save_snapshot(etcd, tmp_path / "third.db"))
         status = status_of(etcd)
         assert (measured.history, measured.tree.keys) == (0, len(read(connect)))
-        assert measured.size == status["dbSize"] + 32
+        assert measured.size == status["dbSize"] + 32  # a snapshot ends with a checksum of 32 bytes
         assert measured.live + measured.other == pytest.approx(
             status["dbSizeInUse"], abs=0.02 * measured.size
         )
@@ -134,4 +136,4 @@ def test_a_damaged_file_is_refused_or_read_but_raises_nothing_else(programs, tmp
             assert sum(len(pair.content()[0]) for pair in Revisions(path)) <= len(data)
         except Damaged:
             refused += 1
-    assert 500 < refused < 1500
+    assert 500 < refused < 1500  # of 1500 files, many are refused and some are read

@@ -46,7 +46,7 @@ def lock_path(server: Sshd) -> str:
 def has_waiter(path: Path) -> bool:
     """Whether a process waits for the lock on a file."""
     lines = Path("/proc/locks").read_text().splitlines()
-    return any("->" in line and f":{path.stat().st_ino} " in line for line in lines)
+    return any("->" in line and f":{path.stat().st_ino} " in line for line in lines)  # "->" marks a waiter
 
 
 def test_second_run_is_refused_with_the_name_of_the_lock_holder(server: Sshd, connect: Connect) -> None:
@@ -70,6 +70,7 @@ def test_second_run_is_refused_with_the_name_of_the_lock_holder(server: Sshd, co
 def test_refusal_names_a_new_holder_not_the_previous_holder(server: Sshd, connect: Connect) -> None:
     """The file still names the previous run when the attempt fails, so we wait briefly for the new holder's name."""
     path = Path(lock_path(server))
+    # A lock file has the holder as JSON, and on its second line the holder's process ID.
     path.write_text('{"who": "old", "task": "stop", "since": "x"}\n1\n7\n', encoding="utf-8")
     late = """exec 9<>"$1"; flock 9; read -r self _ </proc/self/stat; echo taken; read -r _
 printf '%s\n%s\n' '{"who": "ann", "task": "deploy", "since": "now"}' "$self" 1<>"$1"; read -r _"""
@@ -162,7 +163,7 @@ def test_heartbeats_keep_the_lock(server: Sshd, connect: Connect, monkeypatch: p
 
         def restarted_twice():
             timers.update(pid for pid in children(holder) if command_line(pid).startswith(b"timeout\0"))
-            return len(timers) >= 3
+            return len(timers) >= 3  # the first `timeout`, and two replacements
 
         until(restarted_twice)
         with pytest.raises(Refused, match="ann has been running deploy"):
@@ -208,6 +209,7 @@ def test_lock_files_have_mode_600(server: Sshd, connect: Connect) -> None:
     """Anybody who can read a file can lock it, so old lock files also get mode 600. Commands keep their own umask."""
     path = Path(lock_path(server))
     marker = server.folder / "made"
+    # The second lock file, which each writing command holds while it runs.
     busy = path.with_suffix(".busy")
     busy.touch(0o644)
     check = beside(connect(server), "a check", str(path)).hosts["n1"]

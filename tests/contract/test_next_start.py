@@ -27,7 +27,7 @@ def trial(folder, release, flags=(), variables=(), config=""):
     environment = {"PATH": os.environ["PATH"], **dict(variables)}
     output = subprocess.check_output(command, cwd=folder, env=environment, text=True, timeout=PATIENCE)
     assert {path.name for path in folder.iterdir()} == {"work", "config"}
-    reason, _, code = output.rpartition("@@")
+    reason, _, code = output.rpartition("@@")  # the last line is @@ and the exit code
     return int(code), reason.strip()
 
 

@@ -239,7 +239,7 @@ def test_control_master_is_reused_and_a_frozen_peer_is_detected(server, connect,
         "ControlPersist 60",
     )
     subprocess.run(["ssh", "127.0.0.1", "true"], check=True, stderr=subprocess.DEVNULL)
-    authorize(server)
+    authorize(server)  # no key is accepted any more, so only the shared connection works
     freeze(server, host := log_in_like_ssh(server, connect))
     with pytest.raises(ConnectionLost, match="no response for"):
         host.run(HELLO)

@@ -50,7 +50,7 @@ def test_stream_limits_the_line_length_but_not_the_total(host: SshHost) -> None:
 
 @pytest.mark.parametrize("script", ANSWERS)
 def test_endless_first_line_of_a_held_command_is_stopped(host: SshHost, script: str) -> None:
-    if script == "yes":
+    if script == "yes":  # its first line does end
         held = host.hold(endless(script))
         assert held.first_line == "y"
         held.close()

@@ -45,6 +45,7 @@ RESTART = Plan("restart", (Stage("Restart n1", STEPS, permit_for_steps(STEPS, ac
 @dataclass
 class Cluster:
     port: int
+    # The role of each Patroni that reaches etcd.
     connected: dict = field(default_factory=lambda: {"a": "primary", "b": "replica"})
     warnings: list = field(default_factory=list)
     in_outage: object = None
@@ -74,12 +75,15 @@ class Cluster:
         return Session(parse_inventory(), Fleet({}), None, ui)
 
     def report(self):
+        """Act as the connected Patronis: each reports its role and the pause, and `a` renews the leader's lease."""
         for name, role in self.connected.items():
             self.put(f"members/{name}", json.dumps(member(role, pause=self.scope.paused)))
         if "a" in self.connected:
             self.ask("lease/keepalive", ID=LEASE)
 
     def run(self, plan=RESTART, *, error=None, dry_run=False, revives=False, after_question=lambda: None):
+        """Run a task with Patroni's part, but execute no step. `error` is raised at the time of the outage."""
+
         def operation(session, consent):
             if consent.obtain(plan):
                 after_question()
@@ -152,13 +156,13 @@ def test_a_pause_that_the_operator_sets_at_the_same_time_stays(cluster, monkeypa
 
 
 def test_a_failover_that_is_under_way_is_not_paused(cluster):
-    cluster.ask("lease/revoke", ID=LEASE)
+    cluster.ask("lease/revoke", ID=LEASE)  # the leader key goes with its lease
     cluster.run()
     assert not cluster.in_outage.paused
 
 
 def test_a_full_database_does_not_hold_up_the_task(cluster):
-    cluster.ask("maintenance/alarm", action=1, memberID=1, alarm=1)
+    cluster.ask("maintenance/alarm", action=1, memberID=1, alarm=1)  # activate NOSPACE
     assert not cluster.run().incomplete
     assert "space exceeded" in cluster.warnings[0]
 
@@ -180,7 +184,7 @@ def test_a_rerun_with_nothing_to_do_ends_the_pause_of_a_killed_task(cluster):
 
 
 def test_the_pause_stays_if_only_the_old_keys_of_the_primary_are_left(cluster, monkeypatch):
-    monkeypatch.setattr(resume, "PROMOTION", -3.0)
+    monkeypatch.setattr(resume, "PROMOTION", -3.0)  # the wait is then 3 s: three cycles of 2 s, less 3
     del cluster.connected["a"]
     assert cluster.run().incomplete
     assert "no answer from a" in cluster.warnings[0]

@@ -25,7 +25,7 @@ OTHERS = [b"/jobs/%02d" % number for number in range(35)]
 
 @dataclass
 class Member:
-    """Records the names that a member lists."""
+    """A connection to a real member, which records the names of the keys that the member lists."""
 
     etcd: Grpc
     searches: dict = field(default_factory=dict)

@@ -23,6 +23,7 @@ pytestmark = [pytest.mark.contract, pytest.mark.slow]
 
 BOTH = {"a": member("primary"), "b": member()}
 ODD = "/a \"b'/ü/0/".encode()
+# The keys in the snapshot.
 OLD = [
     *keys(BOTH, ODD, leader="a", sync={"leader": "a"}, failover={"member": "a"}, status=""),
     *keys(BOTH, b"/s/paused/", leader="a"),
@@ -30,6 +31,7 @@ OLD = [
     KeyValue(b"/other/leader", b"a", leased=True),
     KeyValue(b"/other/config", b'{"ttl": 1}'),
 ]
+# Patroni's scopes in the running cluster, before the restore.
 TODAY = {
     **scopes(BOTH, prefix=b"/s/paused/", leader="b", config={"pause": True}),
     **scopes({}, prefix=b"/s/stopped/", sync={"leader": "b"}),
@@ -56,7 +58,7 @@ def save(release, folder, pairs=OLD):
 def test_the_copy_has_patroni_paused_and_without_a_leader(version, programs, tmp_path):
     release = programs(version)
     snapshot = save(release, tmp_path)
-    tool = max(release.glob("etcd?tl"))
+    tool = max(release.glob("etcd?tl"))  # etcdutl if this release has it, or else etcdctl
     pause = Pause(old_keys.in_file(snapshot), TODAY, tmp_path)
     step = EditSnapshot(
         "n1", "edit", snapshot, pause.into, pause.requests, str(tmp_path / "data"), "root", str(tool)

@@ -258,6 +258,7 @@ def test_https_metrics_take_a_client_of_any_node(member: Member) -> None:
     assert "etcd_server_has_leader 1" in answer
 
 
+# An etcdctl that zeroes nine pages of each snapshot that it saves.
 DAMAGING = """#!/bin/sh
 "{etcdctl}" "$@" || exit
 case "$*" in *" save "*) ;; *) exit 0 ;; esac

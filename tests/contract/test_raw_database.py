@@ -63,6 +63,7 @@ def test_raw_database_file_is_restored_when_intact_and_refused_when_torn(
     backup = fetch(data / "member/snap/db")
     assert backup.raw
     content = drill_locally(release, backup.path, tmp_path / "drills").content
+    # Each key was written twice, from revision 1.
     assert (content.keys, content.revision) == (KEYS, 2 * KEYS + 1)
     assert (data / "member/snap/db").read_bytes() == late, "the file itself stays as it is"
 

@@ -61,8 +61,8 @@ def tail_of(log: bytes) -> Tail:
 
 
 def longest_entry_run(log: bytes) -> tuple[int, int]:
-    """Return the start and end offsets of the longest run of entries. No record in it marks them as committed."""
-    longest = (0, 0, 0)
+    """Return the start and end offsets of the longest run of entries. No record within the run marks them as committed."""
+    longest = (0, 0, 0)  # length, start, end
     begins = 0
     for kind, _, end in records(log):
         begins = begins if kind == ENTRY else end
@@ -132,7 +132,7 @@ def test_recovery_includes_log_entries_not_marked_committed(survivor: Survivor) 
     all_writes = writes_in(survivor.log)
     assert tail.index > tail.state.commit
     assert survivor.recover(tail) == all_writes
-    assert survivor.recover(replace(tail, index=tail.state.commit)) < all_writes
+    assert survivor.recover(replace(tail, index=tail.state.commit)) < all_writes  # a proper subset
 
 
 @pytest.mark.parametrize("version", FOR_TESTS)
@@ -184,7 +184,7 @@ def peer_flags(peer: str) -> tuple[str, str]:
 
 def test_recovery_keeps_all_entries_before_a_hole_in_the_log(survivor: Survivor) -> None:
     begins, end = longest_entry_run(survivor.log)
-    hole = (begins + end) // 2 // 512 * 512
+    hole = (begins + end) // 2 // 512 * 512  # the start of a sector in the middle of the run
     survivor.cut(survivor.log[:hole] + bytes(512) + survivor.log[hole + 512 : end])
     tail = survivor.tail
     all_writes = writes_in(survivor.log[: tail.end])
@@ -202,7 +202,7 @@ def test_recovery_works_from_a_log_with_a_snapshot_and_no_entries(survivor: Surv
     record_by_kind = {kind: data for kind, data, _ in records(survivor.log)}
     log = Log(metadata=record_by_kind[METADATA]).add(SNAPSHOT, b"").add(SNAPSHOT, record_by_kind[SNAPSHOT])
     index = tail_of(log.text).index
-    survivor.cut(log.state(1, 0, index).text)
+    survivor.cut(log.state(1, 0, index).text)  # term, vote, commit index
     tail = survivor.tail
     assert (tail.index, tail.entries) == (index, False)
     assert index > 0
@@ -236,6 +236,7 @@ def test_damaged_log_is_reported_with_the_etcd_error(survivor: Survivor) -> None
     whole = survivor.log
     value = whole.index(b"fresh/", tail.end // 2)
     record = max(end for _, _, end in records(whole) if end < value) + FRAME
+    # Flip a bit in a value, or in a record's first byte.
     for at, why in ((value, "crc mismatch"), (record, "proto:")):
         survivor.cut(whole[:at] + bytes([whole[at] ^ 1]) + whole[at + 1 :])
         with pytest.raises(Unreadable, match=why):

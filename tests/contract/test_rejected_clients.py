@@ -50,10 +50,11 @@ def await_logged(member, text, count):
 def test_rejections_exclude_our_own_probes_and_connections_that_only_close(tmp_path, programs, version):
     with running_member(programs(version), tmp_path, version) as member:
         port = member.cluster.ports.client
-        for _ in range(4):
+        for _ in range(4):  # connections that only close, or reset
             socket.create_connection(("127.0.0.1", port)).close()
             with socket.create_connection(("127.0.0.1", port)) as reset:
                 reset.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+        # Our own probe, which etcd logs too.
         PortClient(LoopbackHost(), Url("https", "localhost", port), "127.0.0.1", None).greet()
         connect(port)
         await_logged(member, "didn't provide a certificate", 2)
@@ -76,7 +77,7 @@ def test_a_certificate_of_another_ca_is_read_from_the_log(tmp_path, programs, ve
         await_logged(member, "unknown authority", 2)
     log = tmp_path / "log"
     log.write_text(re.sub(r'(from |addr":)"127.0.0.1:', r'\1"10.0.9.9:', log.read_text()))
-    both_ports = version.startswith("3.4.")
+    both_ports = version.startswith("3.4.")  # 3.4's log does not say which port rejected
     who = "a client or peer at 10.0.9.9" if both_ports else "the client at 10.0.9.9"
     count = 2 if both_ports else 1
     assert read_rejections(member) == [(who, "certificate signed by unknown authority")] * count

@@ -54,6 +54,7 @@ def test_restore_and_undo_work_with_a_wal_on_a_separate_disk(
     words = (str(tool), "snapshot", "restore", "--name=n1", "--initial-cluster=n1=http://127.0.0.1:1")
     flags = (*words, "--initial-advertise-peer-urls=http://127.0.0.1:1", "--initial-cluster-token=new")
     PrepareData("n1", tmp_path / "saved.db", ME, str(data), str(log), flags).run(host, ignore_progress)
+    # The last two are stamps for moved data.
     places = Places(str(data), str(log), str(config), "S", "S-unused")
     SwapData("n1", places, "n1").run(host, ignore_progress)
     assert run("get a --print-value-only") == "before"
@@ -87,6 +88,7 @@ def test_revisions_are_raised_from_those_of_the_snapshot(
             )
             revisions.append(int(json.loads(result.stdout)[0]["Status"]["header"]["revision"]))
         if number < len(above):
+            # Raise the revision by at least 1000, and to at least `above[number]`.
             flags = (f"{RAISE}1000:{above[number]}", "--mark-compacted")
             restore_command = (str(release / "etcdutl"), "snapshot", "restore", *flags)
             into = tmp_path / str(number + 1)
@@ -94,7 +96,7 @@ def test_revisions_are_raised_from_those_of_the_snapshot(
                 host, ignore_progress
             )
             (into / "etcdctl-remote.restored/member").rename(into / "member")
-    assert revisions == [2, 5_000_000, 8_000_000, 8_001_000]
+    assert revisions == [2, 5_000_000, 8_000_000, 8_001_000]  # the last is raised by the minimum of 1000
 
 
 @versions_that_raise

@@ -58,6 +58,8 @@ def past_of(programs, tmp_path_factory):
     ]
 )
 def damage_member(request, past_of, tmp_path):
+    """Return a function that damages a copy of a history's data, and asserts that etcd does not start on it."""
+
     def damage_and_start_twice(kind, damage):
         if reason := SKIP_REASONS.get((request.param, damage.__name__)):
             pytest.skip(reason)
@@ -76,6 +78,7 @@ def damage_member(request, past_of, tmp_path):
 
 
 def offset_in_log(data, content):
+    """Return an offset inside the first record of the last log file that has this content."""
     record = next(record for record in read_records(pasts.last_log(data)) if content in record.data)
     return record.offset + record.data.index(content) + 30
 
@@ -93,6 +96,7 @@ def zeroed_root(past, data):
 
 
 def zeroed_shared_leaf(past, data):
+    """Zero each page that has the oldest value. Both states of the database need such a page."""
     oldest_value, _, _ = min(past.states[past.revision].values(), key=lambda stored: stored[1])
     while (offset := (data / DATABASE).read_bytes().find(oldest_value[:30])) > 0:
         overwrite(data / DATABASE, offset // 4096 * 4096, bytes(4096))
@@ -131,6 +135,7 @@ def test_everything_comes_back(damage_member, tmp_path, kind, damage):
 def test_damaged_unapplied_entry_gives_the_state_before_it_and_names_the_later_keys(damage_member, tmp_path):
     past, data = damage_member("auth", changed_unapplied_entry)
     result = salvage_data(past, data, tmp_path / "work")
+    # The writes of /last/5, /last/6 and /last/7 are lost.
     assert (result.outcome, result.proof.content.revision) == (Outcome.EARLIER_STATE, past.revision - 3)
     assert_true_state(past, result)
     assert result.loss.endswith("/last/6 /last/7")
@@ -168,7 +173,7 @@ def test_undamaged_pages_are_salvaged_only_with_partial(damage_member, tmp_path)
     result = salvage_data(past, data, tmp_path / "work", partial=True)
     assert "missing, old, or back from deletion" in result.loss
     lost = past.states[past.revision].items() - pasts.keys_in(result.path).items()
-    assert 1 <= len(lost) <= 8
+    assert 1 <= len(lost) <= 8  # only the keys of the zeroed pages
 
 
 @pytest.mark.parametrize(

@@ -225,6 +225,7 @@ def test_wrong_password_is_reported_per_host_with_one_hint(prepare: Prepare, tmp
     assert len(messages) == 3
     assert tries(tmp_path) == 1
     (tried,) = (host for host, message in caught.value.hosts.items() if "not tried here" not in message)
+    # The host that tried the password has the shortest message, which sorts first.
     assert messages[1:] == [f"{messages[0]} on {tried}, so it was not tried here"] * 2
     assert not any(message.startswith(("n1:", "n2:", "n3:")) for message in messages)
     assert caught.value.hint == sudo_module.RETYPE

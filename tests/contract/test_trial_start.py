@@ -64,7 +64,7 @@ def trial(
         timeout=PATIENCE,
         check=False,
     )
-    output, _, code = done.stdout.rpartition("@@")
+    output, _, code = done.stdout.rpartition("@@")  # the last line is @@ and the exit code
     return int(code), output
 
 
@@ -76,6 +76,7 @@ def test_trial_start_succeeds_with_quiet_logs_and_slow_elections(
     assert trial(tmp_path, programs(version), version, overrides) == (0, "\n")
 
 
+# The script's exit code is 1 if etcd does not start. MEMBERS and CLIENTS say that it runs, but fails new members or clients.
 @pytest.mark.parametrize(
     ("version", "overrides", "code", "why"),
     [

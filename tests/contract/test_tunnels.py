@@ -151,6 +151,7 @@ def test_relay_carries_bytes_when_sshd_forbids_forwarding(
     nobody.settimeout(PATIENCE)
     assert nobody.recv(1) == b""
     nobody.close()
+    # Succeeds once no relay is left. The brackets keep pgrep from finding this command.
     left = Command("! pgrep -f [d]ev/tcp.*$1", (str(echo),), root=False, writes=False)
     until(lambda: host.run(left, check=False).exit == 0, "the relay lives on")
 

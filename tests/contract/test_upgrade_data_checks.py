@@ -112,6 +112,7 @@ def test_v2_keys_are_removed_only_once_all_are_saved(start_member, tmp_path):
     api = V2Api("n1", lambda: Gateway(socket.create_connection(address), None, address[0], PATIENCE))
 
     def files():
+        """Write enough entries for etcd to take a snapshot, and return what its files show of the v2 store."""
         etcdctl = (str(member.programs / "etcdctl"), f"--endpoints={member.url}")
         AddEntries("n1", 3, etcdctl).run(local, no_progress)
         paths = Layout(data=str(member.data))
@@ -128,8 +129,9 @@ def test_v2_keys_are_removed_only_once_all_are_saved(start_member, tmp_path):
     api.ask("PUT", "/v2/keys/late?value=2", dict)
     with pytest.raises(Refused, match="has just written /late"):
         remove(early)
+    # Only our two writes: the refused removal has deleted nothing.
     assert (api.writes() - writes, len(api.listed())) == (2, 2)
-    until(lambda: len(files().keys) == 3, "a snapshot")
+    until(lambda: len(files().keys) == 3, "a snapshot")  # two keys and the directory "/a b"
     remove(files().keys)
     saved = json.loads((tmp_path / "saved/keys.json").read_text())
     assert {entry["key"]: entry["value"] for entry in saved} == {

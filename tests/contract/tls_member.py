@@ -75,6 +75,7 @@ class TlsMember:
         return Session(self.cluster, Fleet(hosts), None, ui)  # type: ignore[arg-type]
 
     def etcdctl(self, *words: str) -> str:
+        """Run etcdctl, and return its output; empty if it fails."""
         pki = self.place / "pki"
         env = {
             "PATH": os.environ["PATH"],
