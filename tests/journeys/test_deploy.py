@@ -18,7 +18,7 @@ pytestmark = pytest.mark.cluster
 def test_blank_hosts_are_deployed_and_a_setting_is_rolled_out(lab3: Lab, tmp_path: Path) -> None:
     drive.must(lab3, "check")
     with drive.untouched(lab3):
-        assert drive.run(lab3, "plan").code == 5
+        assert drive.run(lab3, "plan").code == 5  # there is something to do
     drive.deploy(lab3)
     assert_three_voters_serve(lab3)
     deploy_again(lab3)
@@ -62,4 +62,4 @@ def try_invalid_setting(lab: Lab) -> None:
     """A setting that etcd rejects in a trial start is refused before any member stops."""
     drive.edit(lab, settings="{cipher-suites: [FOO]}")
     with drive.untouched(lab, "/var/lib/etcd"):
-        drive.assert_fails(lab, 4, "would not start", "FOO", "nothing was stopped")
+        drive.assert_fails(lab, 4, "would not start", "FOO", "nothing was stopped")  # exit 4: refused

@@ -24,7 +24,7 @@ def test_a_new_cluster_is_healthy_gets_new_certificates_and_is_restored(lab_fact
     old_serials = served_serials(lab)
     drive.must(lab, "rotate-certs", "--force", "-y")
     assert served_serials(lab).isdisjoint(old_serials)
-    assert drive.pids(lab) == processes
+    assert drive.pids(lab) == processes  # no member was restarted
 
     drive.put(n1, "greeting", "saved")
     assert "test restore passed" in drive.must(lab, "backup").out

@@ -22,21 +22,21 @@ def test_cluster_grows_and_replaces_two_members_without_lost_writes(
 ) -> None:
     lab = lab_factory(4)
     drive.shorten_connect_timeout(lab)
-    drive.name_only(lab, "n1")
+    drive.name_only(lab, "n1")  # the inventory lists only n1
     drive.deploy(lab)
     clients.equip(lab, tmp_path)
     with clients.writing_patiently(lab, tmp_path, pause=0.06) as logs:
         add_two_nodes(lab)
         lose_disk_and_replace(lab)
         lose_host_and_replace(lab)
-    assert invariants.assert_writes_kept(lab.node("n4"), logs) > 100
+    assert invariants.assert_writes_kept(lab.node("n4"), logs) > 100  # more than 100 writes were checked
     remove_one_node(lab)
 
 
 def add_two_nodes(lab: Lab) -> None:
     """Add two nodes. `deploy` adds no member, and names the task that does."""
     drive.name_only(lab, "n1", "n2", "n3")
-    drive.assert_line(drive.assert_fails(lab, 4), "n2:", "`add-node --name n2`")
+    drive.assert_line(drive.assert_fails(lab, 4), "n2:", "`add-node --name n2`")  # `deploy` is refused
     drive.must(lab, "add-node", "-y")
     assert_members(lab, "n1", "n2", "n3")
 
@@ -57,7 +57,7 @@ def lose_host_and_replace(lab: Lab) -> None:
     assert drive.run(lab, "health").code == 1
     assert drive.document(lab, "status")["tolerates"] == 0
     done = drive.run(lab, "restart", "-y", "--node", "n3")
-    assert done.code in (3, 4), done
+    assert done.code in (3, 4), done  # unreachable, or refused
     drive.name_only(lab, "n1", "n2", "n3", "n4")
     drive.must(lab, "replace-node", "-y", "--name", "n2", "--with", "n4", "--confirm", lab.name)
     assert_members(lab, "n1", "n3", "n4")
@@ -65,7 +65,7 @@ def lose_host_and_replace(lab: Lab) -> None:
 
 def remove_one_node(lab: Lab) -> None:
     """Remove a member. Two members tolerate no failure, so that needs `--confirm`."""
-    assert drive.run(lab, "remove-node", "-y", "--name", "n1").code == 2
+    assert drive.run(lab, "remove-node", "-y", "--name", "n1").code == 2  # wrong usage
     drive.must(lab, "remove-node", "-y", "--name", "n1", "--confirm", lab.name)
     assert_members(lab, "n3", "n4")
 

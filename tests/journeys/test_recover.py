@@ -28,6 +28,7 @@ def test_recover_keeps_every_write_in_the_survivors_log(lab3: Lab, tmp_path: Pat
         each(others, faults.kill)
         each(others, lambda node: execute(node, drive.BLANK))
     logged = set(map(int, execute(survivor, LOGGED).split()))
+    # The log has acknowledged writes to recover.
     assert {number for number, _ in logs["fresh"].acked} & logged
 
     drive.assert_fails(lab3, 4, "lost its quorum", "`recover`")

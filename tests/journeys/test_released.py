@@ -65,7 +65,7 @@ def test_cluster_deployed_by_the_released_commit_needs_no_restart(
     laptop = folders.copy(lab3, tmp_path / "laptop", "certs", "*.jsonl")
     assert drive.document(laptop, "status")["last_change"] == documents["status"]["last_change"]
     (manifest,) = laptop.state.glob("backups/**/*.db.json")
-    assert json.loads(manifest.read_text())["format"] == 3
+    assert json.loads(manifest.read_text())["format"] == 3  # the format of a backup with a test restore
     assert "cannot verify" not in drive.must(laptop, "backup.list", "--check").out
 
     compatibility.deploy_without_restart(lab3, former, tmp_path)
@@ -80,7 +80,7 @@ def test_restore_and_replacement_that_the_released_commit_left_unfinished_are_fi
     drive.must(lab3, "deploy", "-y", program=program)
     drive.put(lab3.nodes[0], "precious", "kept")
     backup = drive.must(lab3, "backup", "--no-drill", "-o", "json", program=program).json()
-    assert backup["format"] == 4
+    assert backup["format"] == 4  # without a test restore, the manifest has a key count, which needs format 4
     listed = compatibility.listed_backups(lab3)[backup["name"]]
     assert (listed["keys"], listed["doubt"]) == (1, None)
     drive.put(lab3.nodes[0], "precious", "later")
