@@ -18,8 +18,7 @@ from ..errors import CLOSED, Problem
 from ..local.debug_log import LoggedWork, logged
 from ..remote.host import Tunnel
 from ..values.secret import Login
-from .denial import DENIAL
-from .responses import DIAL_SECONDS, LIMIT, Incoming, begin_response, body_of
+from .responses import DENIAL, DIAL_SECONDS, LIMIT, Incoming, begin_response, body_of
 from .stream import stream_over
 
 C = TypeVar("C", bound="Tunnel | Gateway")

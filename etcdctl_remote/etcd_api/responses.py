@@ -1,9 +1,10 @@
-"""Read a member's HTTP responses, within limits of time and size."""
+"""Read a member's HTTP responses, within limits of time and size, and recognise a denial by etcd's auth."""
 
 from __future__ import annotations
 
 import http.client
 import io
+import re
 import zlib
 from typing import Any
 
@@ -14,6 +15,10 @@ DIAL_SECONDS = 3.0
 """Seconds for the connection, and again for the handshake; both stay within one host."""
 LIMIT = 8 << 20
 """The most bytes that are read of an answer. The metrics of a large member take less than 1 MB."""
+DENIAL = re.compile(
+    r"etcdserver: (user name not found|user name is empty|permission denied|authentication failed)"
+)
+"""What etcd's auth answers when a certificate's common name is not a user, the user lacks the role, or a login fails."""
 
 
 class Incoming(io.RawIOBase):

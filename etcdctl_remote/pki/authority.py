@@ -8,16 +8,19 @@ from datetime import datetime, timedelta
 from functools import cached_property
 
 from cryptography import x509
-from cryptography.x509.oid import NameOID
+from cryptography.hazmat.primitives import hashes, serialization
+from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
+from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from ..desired.inventory.model import KeyType
 from ..errors import Refused, UsageError
 from ..values.secret import Secret
 from . import chain
-from .csr import KeyedCsr, key_usage, requested_extensions, x509_name
 from .keyring import Sealed
-from .keys import PrivateKey, PublicKey, digest_for, key_pem, load_key, new_key
-from .profiles import Profile
+from .profiles import Profile, Usage
+
+PrivateKey = ec.EllipticCurvePrivateKey | rsa.RSAPrivateKey
+PublicKey = ec.EllipticCurvePublicKey | rsa.RSAPublicKey | ed25519.Ed25519PublicKey
 
 BACKDATE = timedelta(minutes=5)
 """How far a node's clock may lag behind the laptop's before a new certificate is refused there."""
@@ -25,6 +28,11 @@ BACKDATE = timedelta(minutes=5)
 RESTORE = "restore the file from a backup of the certificate store"
 """The hint for a damaged file of the store."""
 _MAX_CA_NAME = 55  # a blank and eight digits follow, which makes the 64 characters that RFC 5280 allows
+
+USAGES: dict[Usage, x509.ObjectIdentifier] = {
+    "server": ExtendedKeyUsageOID.SERVER_AUTH,
+    "client": ExtendedKeyUsageOID.CLIENT_AUTH,
+}
 
 
 @dataclass(frozen=True)
@@ -70,7 +78,7 @@ class Authority:
         serial = x509.random_serial_number()
         subject = x509_name(f"{name[:_MAX_CA_NAME]} {serial % 16**8:08x}")
         start = _whole_seconds(now) - BACKDATE
-        usage = key_usage(key_cert_sign=True, crl_sign=True)
+        usage = _key_usage(key_cert_sign=True, crl_sign=True)
         identifier = x509.SubjectKeyIdentifier.from_public_key(key.public_key())
         builder = (
             x509.CertificateBuilder(subject, subject, key.public_key(), serial)
@@ -82,14 +90,6 @@ class Authority:
             .add_extension(_authority_key(identifier), critical=False)
         )
         return cls(chain.pem([builder.sign(key, digest_for(key))]), key_pem(key))
-
-    def issue(self, profile: Profile, now: datetime) -> Credential:
-        """Make a new key and a request for it, and sign that request."""
-        return self.sign_request(KeyedCsr.make(profile), profile, now)
-
-    def sign_request(self, request: KeyedCsr, profile: Profile, now: datetime) -> Credential:
-        """Sign the public key of a request. The names and usages come from `profile`, whatever the request asks for."""
-        return Credential(self.certify(profile, request.public_key, now), request.key, request.csr)
 
     def certify(self, profile: Profile, key: PublicKey, now: datetime, serial: int = 0) -> bytes:
         """Sign a leaf (PEM) for a given public key; it never outlives this CA."""
@@ -234,6 +234,76 @@ class Authority:
     @cached_property
     def _signer(self) -> PrivateKey:
         return load_key(self.opened)
+
+
+def requested_extensions(profile: Profile, key: PublicKey) -> list[tuple[x509.ExtensionType, bool]]:
+    """Return the extensions of a leaf, each with its critical flag."""
+    rsa_key = isinstance(key, rsa.RSAPublicKey)
+    names_are_critical = not profile.common_name  # RFC 5280, 4.2.1.6
+    return [
+        (x509.BasicConstraints(ca=False, path_length=None), True),
+        (_key_usage(key_encipherment=rsa_key), True),
+        (x509.ExtendedKeyUsage([USAGES[usage] for usage in profile.usages]), False),
+        (x509.SubjectAlternativeName(alternative_names(profile)), names_are_critical),
+    ]
+
+
+def alternative_names(profile: Profile) -> list[x509.GeneralName]:
+    dns = map(x509.DNSName, profile.dns)
+    addresses = map(x509.IPAddress, profile.addresses)
+    return [*dns, *addresses, *map(x509.UniformResourceIdentifier, profile.uris)]
+
+
+def x509_name(common: str) -> x509.Name:
+    """Build a name that has only a common name, or is empty."""
+    return x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, common)] if common else [])
+
+
+def _key_usage(
+    *, key_encipherment: bool = False, key_cert_sign: bool = False, crl_sign: bool = False
+) -> x509.KeyUsage:
+    return x509.KeyUsage(
+        digital_signature=True,
+        content_commitment=False,
+        key_encipherment=key_encipherment,
+        data_encipherment=False,
+        key_agreement=False,
+        key_cert_sign=key_cert_sign,
+        crl_sign=crl_sign,
+        encipher_only=False,
+        decipher_only=False,
+    )
+
+
+def new_key(kind: KeyType) -> PrivateKey:
+    if kind == "ecdsa-p256":
+        return ec.generate_private_key(ec.SECP256R1())
+    if kind == "ecdsa-p384":
+        return ec.generate_private_key(ec.SECP384R1())
+    return rsa.generate_private_key(65537, int(kind.removeprefix("rsa-")))
+
+
+def key_pem(key: PrivateKey) -> Secret:
+    """Write a key as PKCS#8 PEM, which etcd and everything else reads."""
+    encoding = serialization.Encoding.PEM
+    layout = serialization.PrivateFormat.PKCS8
+    return Secret(key.private_bytes(encoding, layout, serialization.NoEncryption()))
+
+
+def load_key(pem: Secret) -> PrivateKey:
+    """Read an unencrypted PEM key (PKCS#8, PKCS#1, SEC1); ValueError or TypeError if it is not one.
+
+    OpenSSL's primality checks on RSA keys are skipped because they cost tens of milliseconds. A swapped
+    or truncated file is detected when the key is checked against its certificate.
+    """
+    key = serialization.load_pem_private_key(pem.reveal, None, unsafe_skip_rsa_key_validation=True)
+    if not isinstance(key, ec.EllipticCurvePrivateKey | rsa.RSAPrivateKey):
+        raise ValueError(f"neither an ECDSA nor an RSA key: {type(key).__name__}")
+    return key
+
+
+def digest_for(signer: PrivateKey) -> hashes.SHA256 | hashes.SHA384:
+    return hashes.SHA384() if signer.key_size == 384 else hashes.SHA256()  # a P-384 key
 
 
 def plain_name(name: x509.Name) -> str:

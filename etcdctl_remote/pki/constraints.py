@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from cryptography import x509
 
 from . import chain
-from .csr import alternative_names
+from .authority import alternative_names
 from .profiles import Profile
 
 

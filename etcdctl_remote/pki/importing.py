@@ -20,11 +20,10 @@ from ..desired.inventory.encoding import as_ascii, read_bounded
 from ..errors import UsageError
 from ..values.secret import Secret
 from . import chain, formats
-from .authority import Authority, plain_name
+from .authority import Authority, PrivateKey, key_pem, plain_name
 from .constraints import constraint_errors
 from .inspect import is_ca, key_type
 from .keyring import Ask
-from .keys import PrivateKey, key_pem
 from .profiles import Profile
 
 ACCEPTED = "use RSA with at least 2048 bits, ECDSA P-256 or P-384"

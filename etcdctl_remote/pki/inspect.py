@@ -13,9 +13,7 @@ from cryptography.hazmat.primitives.asymmetric import ec, rsa
 
 from ..values.secret import Secret
 from . import chain
-from .authority import plain_name
-from .csr import USAGES
-from .keys import load_key
+from .authority import USAGES, load_key, plain_name
 from .profiles import Profile, Usage
 
 _ECDSA: Mapping[str, str] = {"secp256r1": "ecdsa-p256", "secp384r1": "ecdsa-p384"}

@@ -12,10 +12,17 @@ from datetime import datetime
 from cryptography import x509
 
 from . import chain
-from .authority import BACKDATE, Authority, Credential, common_name, plain_name
-from .csr import KeyedCsr, requested_extensions
+from .authority import (
+    BACKDATE,
+    Authority,
+    Credential,
+    common_name,
+    load_key,
+    plain_name,
+    requested_extensions,
+)
+from .csr import KeyedCsr
 from .inspect import Leaf, is_ca, key_type, read_leaf
-from .keys import load_key
 from .profiles import Profile
 
 

@@ -10,6 +10,7 @@ from ..desired.inventory.model import ClusterSpec
 from ..errors import Refused
 from . import external_roots
 from .authority import Authority, Credential
+from .csr import new_credential
 from .generation import EXPIRED, Authorities, Due, Generation, Slot, from_cas
 from .inspect import Leaf, read_leaf
 from .outgoing_csr import Request
@@ -72,7 +73,7 @@ def renew_leaves(
             # A placeholder CA signs for the plan. `Store.sign_pending` replaces its leaves after consent.
             pending[slot] = Request(owner, kind.value, profile, signer)
             placeholders[signer] = placeholders.get(signer) or signer.placeholder(now)
-        credentials[slot] = placeholders.get(signer, signer).issue(profile, now)
+        credentials[slot] = new_credential(placeholders.get(signer, signer), profile, now)
         leaves[slot] = read_leaf(credentials[slot].certificate_pem)
         remark = _remark(leaves[slot], signer, profile, now)
         changes.append(Renewal(owner, kind, tuple(reasons or [_ASKED]), remark))

@@ -10,8 +10,8 @@ from ..desired.inventory.model import ClusterSpec
 from ..desired.layout import Layout
 from ..values import untrusted
 from ..values.secret import Login, Secret
+from .authority import key_pem, new_key
 from .inspect import Leaf
-from .keys import key_pem, new_key
 from .profiles import Kind, common_name
 
 USER = "etcdctl-remote"

@@ -38,6 +38,7 @@ from ..values.secret import Secret
 from . import backup_key, external, reading, shared_secrets
 from .authority import Authority, Credential
 from .clients import issued
+from .csr import new_credential
 from .generation import EXPIRED, Authorities, Due, Formed, Generation
 from .keyring import Keyring, Sealed, by_passphrase
 from .outgoing_csr import Request
@@ -161,7 +162,8 @@ class Store:
         for_external_ca = {slot: request for slot, request in pending.items() if request.authority.outside}
         for_own_ca = {slot: request for slot, request in pending.items() if not request.authority.outside}
         credentials = {
-            slot: request.authority.issue(request.profile, now) for slot, request in for_own_ca.items()
+            slot: new_credential(request.authority, request.profile, now)
+            for slot, request in for_own_ca.items()
         }
         if for_external_ca:
             answers = self.request_signatures(cluster, list(for_external_ca.values()), now)

@@ -24,6 +24,7 @@ from etcdctl_remote.pki import crl
 from etcdctl_remote.pki.authority import Credential
 from etcdctl_remote.pki.clients.applications import IssueOptions
 from etcdctl_remote.pki.crl import Port, Revoked
+from etcdctl_remote.pki.csr import new_credential
 from etcdctl_remote.pki.generation import Generation
 from etcdctl_remote.pki.profiles import Kind, Profile, node_profiles
 from etcdctl_remote.pki.store import Store
@@ -178,8 +179,10 @@ def test_revoked_client_certificate_is_refused_without_a_restart(member: Member)
 
 def test_revoked_peer_certificate_is_refused_on_the_peer_port(member: Member) -> None:
     good = member.held.credential("n1", Kind.PEER)
-    stolen = member.held.authorities.peer.issue(
-        replace(profile(member), common_name="etcd-peer-gone"), datetime.now(UTC)
+    stolen = new_credential(
+        member.held.authorities.peer,
+        replace(profile(member), common_name="etcd-peer-gone"),
+        datetime.now(UTC),
     )
     assert member.accepts("peer", stolen) == {True}
     member.revoke(f"{serial(stolen):x}")

@@ -31,7 +31,7 @@ FIELDS = {
 }
 COLLECTIONS = {"notes", "advice", "news", "issued", "unreachable", "details"}
 """The fields that hold several texts. Slicing them or looking up a key does not depend on any wording."""
-NAMES = {"title", "fix", "hint", "note", "advice", "reason", "why"}  # variables that hold a text
+NAMES = {"title", "hint", "note", "advice", "reason", "why"}  # variables that hold a text
 PRINTABLE = {"step", "stage", "problem", "refusal", "change", "renewal"}
 """The names of objects whose `str()` is one of our texts."""
 KEYS = {"title", "step", "message"}  # keys of a journal entry that hold a text

@@ -38,6 +38,7 @@ def test_no_text_is_compared_searched_or_cut() -> None:
         "stage.title == stopping_of(name)",
         'plan.title in ("deploy", "restart")',
         '"again" in problem.hint',
+        'fault.fix == "`rotate-certs`"',
         '"timed out" in message_without_host(host, problem)',
         '"sudo" not in error.message.lower()',
         'error.message.replace("; nothing was changed", "")',

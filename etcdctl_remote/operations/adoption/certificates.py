@@ -15,11 +15,10 @@ from ...errors import Refused, UsageError
 from ...observed.state import ClusterState
 from ...pki import from_nodes
 from ...pki.archive import StoreArchive, write
-from ...pki.authority import Authority, Credential
+from ...pki.authority import Authority, Credential, key_pem, load_key
 from ...pki.crl import Port
 from ...pki.generation import Authorities, Generation, from_cas
 from ...pki.inspect import read_leaf
-from ...pki.keys import key_pem, load_key
 from ...pki.profiles import Kind
 from ...pki.renewal import renew_leaves
 from ...remote.host import Host

@@ -23,6 +23,7 @@ from ...observed.member import auth
 from ...observed.state import ClusterState
 from ...pki.authority import Credential
 from ...pki.clients.issued import read_register, with_name
+from ...pki.csr import new_credential
 from ...pki.generation import Generation
 from ...pki.profiles import Kind, Profile
 from ...pki.reading import former_logins
@@ -188,4 +189,4 @@ def _root_certificates(session: Session, generation: Generation) -> Iterator[Cre
             key=session.cluster.pki.key,
             uris=("urn:etcdctl-remote:root",),
         )
-        yield signer.issue(profile, now)
+        yield new_credential(signer, profile, now)

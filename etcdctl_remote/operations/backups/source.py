@@ -12,7 +12,7 @@ from ...desired.inventory.model import Version
 from ...desired.layout import Layout
 from ...engine.session.progress import StageReporter
 from ...errors import Refused
-from ...etcd_api.denial import DENIAL
+from ...etcd_api.responses import DENIAL
 from ...observed.health import LAG
 from ...observed.member import auth
 from ...observed.state import ClusterState

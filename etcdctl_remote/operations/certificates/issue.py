@@ -25,6 +25,7 @@ from ...pki.clients import incoming_csr, issued
 from ...pki.clients.applications import Application, IssueOptions, parse_application
 from ...pki.clients.bundle import Bundle, prepare_bundle
 from ...pki.clients.issued import Issued
+from ...pki.csr import new_credential
 from ...pki.generation import Generation, State
 from ...pki.inspect import read_leaf
 from ...pki.keyring import Keyring
@@ -79,7 +80,7 @@ def _sign(
 ) -> Credential:
     """Sign with the CA's key, decrypted if necessary, or have the external CA sign."""
     if not signer.outside:
-        return signer.issue(app.profile, now)
+        return new_credential(signer, app.profile, now)
     request = Request(app.name, "application", app.profile, signer)
     store.tidy(cluster, [entry.credential for entry in issued.read_register(store.root) if entry.credential])
     return store.request_signatures(cluster, [request], now)[request.label]

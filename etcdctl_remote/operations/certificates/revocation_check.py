@@ -10,10 +10,9 @@ from ...engine.rollout.stability import look_again
 from ...engine.session.session import Session
 from ...errors import Failed
 from ...observed.connectivity.acceptance import Acceptance, Protocol, probe
-from ...pki.authority import Authority, Credential
+from ...pki.authority import Authority, Credential, key_pem, new_key
 from ...pki.crl import Port, ToRevoke
 from ...pki.generation import Generation
-from ...pki.keys import key_pem, new_key
 from ...pki.profiles import Kind, Profile
 from ...remote.host import Host
 

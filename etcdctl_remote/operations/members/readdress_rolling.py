@@ -40,8 +40,8 @@ from .target import refuse_ambiguous
 
 def lacks_address(session: Session, name: str, address: str) -> bool:
     """Whether a host reports that it does not have an address."""
-    script = scripts.load("observe/has_address")
-    command = Command(script, (address,), about="look for the address", writes=False, root=False)
+    about = "look for the address"
+    command = Command(scripts.load("observe/has_address"), (address,), about=about, writes=False, root=False)
     return session.fleet.hosts[name].run(command).text.split() == ["absent"]
 
 
@@ -169,9 +169,10 @@ def read_source_addresses(session: Session, cluster: ClusterSpec) -> Mapping[str
 
     def ask(host: Host) -> tuple[str, ...]:
         peer_addresses = tuple(node.bind for node in cluster.nodes if node.name != host.name)
-        script = scripts.load("observe/source_addresses")
         about = "find the source address of connections to peers"
-        command = Command(script, peer_addresses, about=about, writes=False, root=False)
+        command = Command(
+            scripts.load("observe/source_addresses"), peer_addresses, about=about, writes=False, root=False
+        )
         new_names = node_profiles(cluster, cluster.node(host.name))[Kind.PEER].names
         addresses = set(host.run(command).text.split()) & _certified_names(generation, host.name)
         return tuple(sorted(addresses - new_names))

@@ -10,7 +10,7 @@ from urllib.parse import quote
 from ...desired.inventory.model import ClusterSpec
 from ...desired.inventory.suggest import did_you_mean
 from ...errors import UsageError
-from ..csr import USAGES
+from ..authority import USAGES
 from ..profiles import Profile, Usage, split_names
 
 NAME = re.compile(r"(?!(?i:ca)$)[A-Za-z0-9][A-Za-z0-9._@-]{0,63}", re.ASCII)

@@ -7,6 +7,7 @@ from dataclasses import replace
 from datetime import datetime
 
 from ...desired.inventory.model import ClientSpec, ClusterSpec
+from ..csr import new_credential
 from ..generation import Authorities, Due, Generation, State
 from ..inspect import read_leaf
 from ..outgoing_csr import Request
@@ -67,7 +68,7 @@ def issue(
     requests = [Request(app.name, "application", app.profile, signer) for app in applications]
     answers = store.request_signatures(cluster, requests, now) if signer.outside and requests else {}
     for app, request in zip(applications, requests, strict=True):
-        credential = answers.get(request.label) or signer.issue(app.profile, now)
+        credential = answers.get(request.label) or new_credential(signer, app.profile, now)
         pem = credential.certificate_pem
         key = credential.key_pem
         entry = Issued(

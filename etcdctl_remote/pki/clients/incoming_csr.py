@@ -12,8 +12,8 @@ from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
 
 from ...desired.inventory.encoding import as_ascii
 from ...errors import UsageError
+from ..authority import PublicKey
 from ..inspect import key_type
-from ..keys import PublicKey
 from ..profiles import Usage
 
 LIMIT = 1 << 16

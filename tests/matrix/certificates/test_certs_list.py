@@ -15,6 +15,7 @@ from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.lab.hosts import execute, write
 from etcdctl_remote.lab.model import Lab, LabNode, each
 from etcdctl_remote.pki.authority import Credential
+from etcdctl_remote.pki.csr import new_credential
 from etcdctl_remote.pki.generation import Generation
 from etcdctl_remote.pki.profiles import Kind, node_profiles
 from etcdctl_remote.pki.store import Store
@@ -114,8 +115,8 @@ def damage_certificates(lab: Lab) -> None:
     issued_at = generation.authorities.client.parsed.not_valid_before_utc + timedelta(seconds=1)
     wrong_names = replace(profiles[Kind.PEER], addresses=(), dns=("elsewhere",))
     expired = replace(profiles[Kind.CLIENT], days=0)
-    overwrite_certificate(n2, "peer", generation.authorities.peer.issue(wrong_names, issued_at))
-    overwrite_certificate(n2, "etcdctl", generation.authorities.client.issue(expired, issued_at))
+    overwrite_certificate(n2, "peer", new_credential(generation.authorities.peer, wrong_names, issued_at))
+    overwrite_certificate(n2, "etcdctl", new_credential(generation.authorities.client, expired, issued_at))
 
 
 def load_generation(lab: Lab) -> Generation:

@@ -18,8 +18,8 @@ from hypothesis import strategies as st
 
 from etcdctl_remote.desired.inventory.model import KeyType
 from etcdctl_remote.errors import Refused
-from etcdctl_remote.pki.authority import Authority, Credential
-from etcdctl_remote.pki.keys import load_key
+from etcdctl_remote.pki.authority import Authority, Credential, load_key
+from etcdctl_remote.pki.csr import new_credential
 from etcdctl_remote.pki.profiles import Profile, split_names
 
 NOW = datetime(2030, 5, 17, 12, 0, 0, 123456, tzinfo=UTC)
@@ -51,26 +51,26 @@ def ca() -> Authority:
 @pytest.mark.parametrize("key", KEYS)
 def test_strict_verifiers_accept_every_key_type(key: KeyType) -> None:
     ca = Authority.create("demo etcd CA", key, 3650, NOW)
-    server = _certificate(ca.issue(replace(SERVER, key=key), NOW))
+    server = _certificate(new_credential(ca, replace(SERVER, key=key), NOW))
     for name in SERVER.dns:
         assert _policy(ca).build_server_verifier(x509.DNSName(name)).verify(server, [])
     for address in SERVER.addresses:
         assert _policy(ca).build_server_verifier(x509.IPAddress(address)).verify(server, [])
     assert _policy(ca).build_client_verifier().verify(server, []).chain[0] == server
-    client = _certificate(ca.issue(replace(CLIENT, key=key), NOW))
+    client = _certificate(new_credential(ca, replace(CLIENT, key=key), NOW))
     assert _policy(ca).build_client_verifier().verify(client, []).chain[0] == client
 
 
 def test_client_certificate_is_refused_as_a_server_certificate(ca: Authority) -> None:
     """Whoever steals an etcdctl certificate cannot pose as a server with it."""
-    client = _certificate(ca.issue(replace(CLIENT, dns=("n1",)), NOW))
+    client = _certificate(new_credential(ca, replace(CLIENT, dns=("n1",)), NOW))
     with pytest.raises(verification.VerificationError):
         _policy(ca).build_server_verifier(x509.DNSName("n1")).verify(client, [])
 
 
 def test_leaf_of_another_ca_with_the_same_name_is_refused(ca: Authority) -> None:
     twin = Authority.create("demo etcd CA", "ecdsa-p256", 3650, NOW)
-    leaf = _certificate(twin.issue(SERVER, NOW))
+    leaf = _certificate(new_credential(twin, SERVER, NOW))
     assert twin.has_signed(leaf)
     assert not ca.has_signed(leaf)
     with pytest.raises(verification.VerificationError):
@@ -95,9 +95,9 @@ def test_a_ca_signs_leaves_but_no_cas(ca: Authority) -> None:
 @pytest.mark.parametrize(("key", "enciphers"), [("ecdsa-p256", False), ("rsa-2048", True)])
 def test_only_rsa_leaves_have_key_encipherment_usage(ca: Authority, key: KeyType, enciphers: bool) -> None:
     """Key encipherment applies only to RSA key exchange. A leaf never signs certificates."""
-    usage = _certificate(ca.issue(replace(SERVER, key=key), NOW)).extensions.get_extension_for_class(
-        x509.KeyUsage
-    )
+    usage = _certificate(
+        new_credential(ca, replace(SERVER, key=key), NOW)
+    ).extensions.get_extension_for_class(x509.KeyUsage)
     assert usage.value.digital_signature
     assert usage.value.key_encipherment is enciphers
     assert not usage.value.key_cert_sign
@@ -105,7 +105,7 @@ def test_only_rsa_leaves_have_key_encipherment_usage(ca: Authority, key: KeyType
 
 def test_a_leaf_points_to_the_key_of_its_issuer(ca: Authority) -> None:
     """The authority key identifier is the CA's own, so that chains are found during a rotation."""
-    leaf = _certificate(ca.issue(SERVER, NOW)).extensions
+    leaf = _certificate(new_credential(ca, SERVER, NOW)).extensions
     subject_key = ca.parsed.extensions.get_extension_for_class(x509.SubjectKeyIdentifier).value
     authority_key = leaf.get_extension_for_class(x509.AuthorityKeyIdentifier).value
     assert authority_key.key_identifier == subject_key.key_identifier
@@ -113,7 +113,7 @@ def test_a_leaf_points_to_the_key_of_its_issuer(ca: Authority) -> None:
 
 def test_a_leaf_is_backdated_by_five_minutes(ca: Authority) -> None:
     """A node whose clock lags a little accepts it at once."""
-    leaf = _certificate(ca.issue(SERVER, NOW + timedelta(days=1)))
+    leaf = _certificate(new_credential(ca, SERVER, NOW + timedelta(days=1)))
     issued_at = NOW.replace(microsecond=0) + timedelta(days=1)
     assert leaf.not_valid_before_utc == issued_at - timedelta(minutes=5)
     assert leaf.not_valid_after_utc == issued_at + timedelta(days=365)
@@ -121,7 +121,7 @@ def test_a_leaf_is_backdated_by_five_minutes(ca: Authority) -> None:
 
 def test_a_leaf_never_outlives_its_ca() -> None:
     ca = Authority.create("short", "ecdsa-p256", 30, NOW)
-    leaf = _certificate(ca.issue(SERVER, NOW))
+    leaf = _certificate(new_credential(ca, SERVER, NOW))
     assert leaf.not_valid_after_utc == ca.not_after
     assert leaf.not_valid_before_utc == ca.parsed.not_valid_before_utc
 
@@ -133,7 +133,7 @@ def test_a_leaf_never_outlives_its_ca() -> None:
 def test_ca_refuses_to_sign_outside_its_validity_period(days: int, word: str, hint: str) -> None:
     ca = Authority.create("short", "ecdsa-p256", 30, NOW)
     with pytest.raises(Refused) as caught:
-        ca.issue(SERVER, NOW + timedelta(days=days))
+        new_credential(ca, SERVER, NOW + timedelta(days=days))
     assert word in str(caught.value)
     assert hint in caught.value.hint
     assert ca.common_name in str(caught.value)
@@ -142,26 +142,26 @@ def test_ca_refuses_to_sign_outside_its_validity_period(days: int, word: str, hi
 
 def test_ca_without_its_key_names_the_missing_file(ca: Authority) -> None:
     with pytest.raises(Refused, match=r"certs/demo/ca/0001/ca\.key is missing"):
-        Authority(ca.certificate, None, "certs/demo/ca/0001/ca.key").issue(SERVER, NOW)
+        new_credential(Authority(ca.certificate, None, "certs/demo/ca/0001/ca.key"), SERVER, NOW)
 
 
 def test_serials_and_keys_never_repeat(ca: Authority) -> None:
-    pairs = [ca.issue(SERVER, NOW) for _ in range(20)]
+    pairs = [new_credential(ca, SERVER, NOW) for _ in range(20)]
     assert len({_certificate(pair).serial_number for pair in pairs}) == 20
     assert len({pair.key_pem.reveal for pair in pairs}) == 20
 
 
 def test_a_naive_time_is_refused(ca: Authority) -> None:
     with pytest.raises((ValueError, TypeError)):
-        ca.issue(SERVER, NOW.replace(tzinfo=None))
+        new_credential(ca, SERVER, NOW.replace(tzinfo=None))
 
 
 def test_keys_are_pkcs8_and_redacted(ca: Authority) -> None:
-    credential = ca.issue(SERVER, NOW)
+    credential = new_credential(ca, SERVER, NOW)
     assert credential.key_pem.reveal.startswith(b"-----BEGIN PRIVATE KEY-----")
     assert "BEGIN PRIVATE" not in repr(credential) + repr(ca)
     assert isinstance(load_key(credential.key_pem), ec.EllipticCurvePrivateKey)
-    rsa_leaf = ca.issue(replace(SERVER, key="rsa-2048"), NOW)
+    rsa_leaf = new_credential(ca, replace(SERVER, key="rsa-2048"), NOW)
     assert isinstance(load_key(rsa_leaf.key_pem), rsa.RSAPrivateKey)
 
 
@@ -170,7 +170,7 @@ def test_keys_are_pkcs8_and_redacted(ca: Authority) -> None:
 def test_openssl_verifies_strictly(tmp_path: Path, key: KeyType) -> None:
     ca = Authority.create("demo etcd CA", key, 3650, NOW)
     (tmp_path / "ca").write_bytes(ca.certificate)
-    (tmp_path / "leaf").write_bytes(ca.issue(replace(SERVER, key=key), NOW).certificate_pem)
+    (tmp_path / "leaf").write_bytes(new_credential(ca, replace(SERVER, key=key), NOW).certificate_pem)
     at = str(int(NOW.timestamp()))
     base = ["openssl", "verify", "-x509_strict", "-attime", at, "-CAfile", str(tmp_path / "ca")]
     for options in (
@@ -189,5 +189,5 @@ def test_openssl_verifies_strictly(tmp_path: Path, key: KeyType) -> None:
 def test_any_host_name_the_profile_accepts_verifies(name: str) -> None:
     authority = Authority.create("demo etcd CA", "ecdsa-p256", 3650, NOW)
     dns, _ = split_names([name])
-    leaf = _certificate(authority.issue(replace(SERVER, dns=dns), NOW))
+    leaf = _certificate(new_credential(authority, replace(SERVER, dns=dns), NOW))
     assert _policy(authority).build_server_verifier(x509.DNSName(name)).verify(leaf, [])

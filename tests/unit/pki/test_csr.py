@@ -10,7 +10,7 @@ from cryptography import x509
 
 from etcdctl_remote.pki import history
 from etcdctl_remote.pki.authority import Authority
-from etcdctl_remote.pki.csr import KeyedCsr
+from etcdctl_remote.pki.csr import KeyedCsr, sign_request
 from etcdctl_remote.pki.generation import Due
 from etcdctl_remote.pki.inspect import read_leaf
 from etcdctl_remote.pki.profiles import Kind, Profile
@@ -61,7 +61,7 @@ def test_each_certificate_has_its_request_beside_it(signer, request):
 def test_our_ca_takes_names_and_usages_from_the_profile():
     profile = Profile("etcd-peer-n1", ("n1",), (), ("client",), days=1)
     greedy = KeyedCsr.make(replace(profile, common_name="root", dns=("n2",), usages=("server", "client")))
-    credential = Authority.create("ca", "ecdsa-p256", 10, NOW).sign_request(greedy, profile, NOW)
+    credential = sign_request(greedy, Authority.create("ca", "ecdsa-p256", 10, NOW), profile, NOW)
     leaf = read_leaf(credential.certificate_pem, credential.key_pem)
     assert leaf.certificate.subject.rfc4514_string() == "CN=etcd-peer-n1"
     assert (leaf.names, set(leaf.usages)) == ({"n1"}, {"client"})

@@ -8,9 +8,9 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from etcdctl_remote.pki.authority import Authority
+from etcdctl_remote.pki.authority import Authority, key_pem, new_key
+from etcdctl_remote.pki.csr import new_credential
 from etcdctl_remote.pki.inspect import Leaf, is_ca, key_matches, read_leaf
-from etcdctl_remote.pki.keys import key_pem, new_key
 from etcdctl_remote.pki.profiles import Profile
 from etcdctl_remote.pki.reasons import Trigger, why_renew
 from etcdctl_remote.values.secret import Secret
@@ -21,7 +21,7 @@ CA = Authority.create("demo etcd CA", "ecdsa-p256", 3650, NOW)
 
 
 def _leaf(profile: Profile = PROFILE, ca: Authority = CA) -> Leaf:
-    credential = ca.issue(profile, NOW)
+    credential = new_credential(ca, profile, NOW)
     return read_leaf(credential.certificate_pem, credential.key_pem)
 
 
@@ -86,7 +86,7 @@ def test_leaf_that_expires_with_its_ca_is_not_renewed() -> None:
 
 
 def test_mismatched_key_is_a_reason_to_renew() -> None:
-    leaf = read_leaf(CA.issue(PROFILE, NOW).certificate_pem, key_pem(new_key("ecdsa-p256")))
+    leaf = read_leaf(new_credential(CA, PROFILE, NOW).certificate_pem, key_pem(new_key("ecdsa-p256")))
     assert _reasons(leaf, PROFILE, CA, NOW) == ["its key belongs to another certificate"]
 
 

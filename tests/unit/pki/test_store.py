@@ -16,8 +16,8 @@ import pytest
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, PkiSpec
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.pki import authority, csr
+from etcdctl_remote.pki.authority import new_key
 from etcdctl_remote.pki.generation import Due
-from etcdctl_remote.pki.keys import new_key
 from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.pki.store import KEPT, Store
 from etcdctl_remote.values.secret import Secret

@@ -87,7 +87,7 @@ def test_a_commands_script_is_only_changed_by_prepending_another_script() -> Non
         if word.arg == "script"
     ]
     assert [(file, ast.unparse(value)) for file, value in changed] == [
-        ("remote/host.py", "joined(first, self.script)")
+        ("remote/host.py", "join(first, self.script)")
     ]
     assert {file for file, _ in calls("Script")} == {"scripts/__init__.py"}
 

@@ -18,10 +18,10 @@ from etcdctl_remote.observed.certificates.on_node import File, NodeCertificates
 from etcdctl_remote.observed.certificates.report_model import Row, Survey
 from etcdctl_remote.observed.certificates.report_rows import judge
 from etcdctl_remote.observed.member.member_state import Served, Wire
-from etcdctl_remote.pki.authority import Authority, Credential
+from etcdctl_remote.pki.authority import Authority, Credential, load_key
+from etcdctl_remote.pki.csr import new_credential
 from etcdctl_remote.pki.generation import Generation
 from etcdctl_remote.pki.inspect import read_leaf
-from etcdctl_remote.pki.keys import load_key
 from etcdctl_remote.pki.profiles import Kind, Profile, node_profiles
 from etcdctl_remote.pki.renewal import first_generation, renew_leaves
 from etcdctl_remote.values.secret import Secret
@@ -86,7 +86,7 @@ def issue_leaf(
 ) -> Credential:
     """Issue another certificate for a node, with the given changes to its profile."""
     profile: Profile = replace(node_profiles(CLUSTER, CLUSTER.node(node))[kind], **changes)
-    return (ca or generation().authorities.signer(kind)).issue(profile, at)
+    return new_credential(ca or generation().authorities.signer(kind), profile, at)
 
 
 def with_leaf(survey: Survey, kind: Kind, credential: Credential, node: str = "n1") -> Survey:

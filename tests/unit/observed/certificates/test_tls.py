@@ -17,9 +17,9 @@ from etcdctl_remote.etcd_api.stream import Stream
 from etcdctl_remote.observed.certificates.tls import answer, contexts
 from etcdctl_remote.observed.connectivity.attempt import PortRequest, Reach, exchange
 from etcdctl_remote.pki import chain
+from etcdctl_remote.pki.authority import load_key
 from etcdctl_remote.pki.generation import Due
 from etcdctl_remote.pki.inspect import read_leaf
-from etcdctl_remote.pki.keys import load_key
 from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.pki.renewal import renew_leaves
 from etcdctl_remote.pki.store import Store

@@ -53,7 +53,7 @@ def test_a_connection_at_the_edge_of_the_watch_is_not_called_silent(edge):
 
 def test_a_listener_that_stays_plain_is_not_watched():
     output = f"@@packets\nplain 127.0.0.1:2379 127.0.0.1:6000\n@@after\n{LOCAL.format('')}\n"
-    assert plain_clients_in(output, 2379, 7, kept={"127.0.0.1"}) == []
+    assert plain_clients_in(output, 2379, 7, http_addresses={"127.0.0.1"}) == []
 
 
 def test_a_watch_is_taken_to_use_tls_if_its_address_does_so_on_any_member():

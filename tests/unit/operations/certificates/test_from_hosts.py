@@ -18,6 +18,7 @@ from etcdctl_remote.pki import from_nodes, rotation
 from etcdctl_remote.pki.authority import Authority
 from etcdctl_remote.pki.clients.applications import IssueOptions
 from etcdctl_remote.pki.crl import Revoked, revoke
+from etcdctl_remote.pki.csr import new_credential
 from etcdctl_remote.pki.from_nodes import NAMES, Files
 from etcdctl_remote.pki.generation import State
 from etcdctl_remote.pki.profiles import Kind, node_profiles
@@ -152,7 +153,7 @@ def test_ca_trusted_by_only_one_host_is_reported_and_not_imported(make_deploymen
     generation = deployment.held
     foreign_ca = Authority.create("strange", "ecdsa-p256", 30, datetime.now(UTC))
     profile = node_profiles(deployment.cluster, deployment.cluster.node("n1"))[Kind.SERVER]
-    leaf = foreign_ca.issue(profile, datetime.now(UTC))
+    leaf = new_credential(foreign_ca, profile, datetime.now(UTC))
     files["n1"]["ca.crt"] = foreign_ca.certificate + files["n1"]["ca.crt"]
     files["n1"] |= {
         "server.crt": leaf.certificate_pem + foreign_ca.certificate,

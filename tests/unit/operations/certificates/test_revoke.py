@@ -22,10 +22,9 @@ from etcdctl_remote.operations.certificates.revocation_targets import RevokeOpti
 from etcdctl_remote.operations.certificates.revoke import OPEN, RESTARTS
 from etcdctl_remote.operations.certificates.revoke import plan as plan_revocation
 from etcdctl_remote.pki import crl
-from etcdctl_remote.pki.authority import Authority
+from etcdctl_remote.pki.authority import Authority, load_key
 from etcdctl_remote.pki.clients.applications import IssueOptions
 from etcdctl_remote.pki.generation import Due, Generation
-from etcdctl_remote.pki.keys import load_key
 from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.step import Plan

@@ -25,7 +25,7 @@ from tests.unit.operations.members.removal_plans import plan_removal
 from tests.unit.operations.members.replacement_plans import plan_replacement
 
 
-def with_node_fields(cluster: ClusterSpec, name: str, **changes: str | None) -> ClusterSpec:
+def with_node_fields(cluster: ClusterSpec, name: str, /, **changes: str | None) -> ClusterSpec:
     nodes = tuple(
         replace(node, **changes) if node.name == name else node  # type: ignore[arg-type]
         for node in cluster.nodes
