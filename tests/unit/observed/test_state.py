@@ -7,7 +7,6 @@ from dataclasses import replace
 
 import pytest
 
-from etcdctl_remote.observed.host.file_state import Marker
 from etcdctl_remote.observed.host.unit_state import UnitState
 from etcdctl_remote.observed.member.member_state import Endpoint, Member
 from etcdctl_remote.observed.state import ClusterState, HostState, quorum
@@ -76,7 +75,6 @@ def test_started_needs_a_name_and_urls_and_running_needs_a_process() -> None:
     assert not Member(1, "", ("p",), ("c",)).started
     assert UnitState("activating", "start", pid=7).running
     assert not UnitState("active", "exited").running
-    assert Marker("demo", 1, 2, "n1") == Marker("demo", 1, 2, "n1")
 
 
 # -- how far the log is committed ----------------------------------------------------------------

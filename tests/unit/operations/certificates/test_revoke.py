@@ -77,7 +77,7 @@ def test_the_first_revocation_restarts_one_by_one_and_the_next_none(tmp_path: Pa
     assert sorted(restarted_hosts(plan)) == ["n1", "n2", "n3"]
     assert plan.notes[-2:] == (RESTARTS, OPEN)  # about restarts, and about open connections
     assert "app (serial" in plan.title
-    world.forget()
+    world.reset_run()
     run(plan, world)
     assert world.lowest_alive == 2  # the fewest members that served at any time
     assert not make_plan(first, world.observe())
@@ -103,8 +103,8 @@ def test_revocation_interrupted_after_any_stage_is_finished_by_the_next_run(tmp_
     start = deploy_world(desired)
     issue_client(desired)
     later, make_plan = revoke_and_save(desired, RevokeOptions("app"))
-    total = make_plan(later, start.observe()).changes
-    for cut in range(total):
+    stages = make_plan(later, start.observe()).stages
+    for cut in range(len(stages) + 1):
         world = deploy_world(desired)
         run(replace(plan := make_plan(later, world.observe()), stages=plan.stages[:cut]), world)
         again = revocation_planner(later.generation, revocation_targets(desired, RevokeOptions("app")))

@@ -48,9 +48,7 @@ def test_one_run_upgrades_through_all_intermediate_versions(
     plan = upgrade(deployment)
     assert len(deployment.shown) == 1, "asked once"
     assert len(hosts_with_step(deployment, "restart etcd")) == 3 * stops
-    assert [str(step) for stage in plan.stages for step in stage.steps] == [
-        step for _, step in deployment.world.done
-    ] or len(deployment.world.done) == plan.changes
+    assert len(deployment.world.done) == plan.changes
     assert len(release_world(deployment).snapshots) == 1
     assert release_world(deployment).ends == []  # no process exited right after its start
     assert_runs_release(deployment, NEWEST)
@@ -88,10 +86,10 @@ def test_upgrade_killed_after_any_step_is_finished_by_a_rerun(
     step_count = upgrade(deploy_release(start), target, dry_run=True).changes
     for budget in range(0, step_count, 4 if start == "3.6.18" else 11):
         deployment = deploy_release(start)
-        deployment.world.forget(budget)  # kills the run after this many steps
+        deployment.world.reset_run(budget)  # kills the run after this many steps
         with pytest.raises(Crash):
             upgrade(deployment, target)
-        deployment.world.forget()
+        deployment.world.reset_run()
         runs = set(map(str, release_world(deployment).runs.values()))
         assert (
             reload_inventory(deployment).cluster.version in release_world(deployment).runs.values()
@@ -330,25 +328,26 @@ def test_downgrade_goes_one_minor_version_at_a_time_down_to_3_5(deploy_release: 
 def test_downgrade_killed_after_any_step_is_finished_by_a_rerun(deploy_release: DeploymentFactory) -> None:
     for budget in range(0, 60, 3):
         deployment = deploy_release("3.7.5")
-        deployment.world.forget(budget)
+        deployment.world.reset_run(budget)
         try:
             downgrade(deployment, "3.6")
         except Crash:
-            deployment.world.forget()
+            deployment.world.reset_run()
             downgrade(deployment, "3.6")
         else:
             assert budget > 10  # the loop has not ended before it tested some kills
             return
         assert_runs_release(deployment, Version(3, 6, 18))
+    pytest.fail("the kills did not reach the end of the downgrade")
 
 
 def test_upgrade_reverts_a_half_finished_downgrade(deploy_release: DeploymentFactory) -> None:
     deployment = deploy_release("3.7.5")
-    deployment.world.forget(14)  # kills the run after 14 steps
+    deployment.world.reset_run(14)  # kills the run after 14 steps
     with pytest.raises(Crash):
         downgrade(deployment, "3.6")
     assert release_world(deployment).downgrade == "3.6"
-    deployment.world.forget()
+    deployment.world.reset_run()
     upgrade(deployment)
     assert_runs_release(deployment, NEWEST)
 
