@@ -58,7 +58,7 @@ class ClusterWorld:
     led: bool = False
     """Whether the cluster has ever had a leader."""
     leader: str | None = None
-    budget: int | None = None
+    steps_until_kill: int | None = None
     """How many more steps run before the program is killed; None for no kill."""
     torn: int = 0
     """How many paths a `Remove` step still deletes if the program is killed during it."""
@@ -72,16 +72,16 @@ class ClusterWorld:
     """The time at which certificates are validated; None if all count as valid."""
     links: set[frozenset[str]] = field(default_factory=set)
     """The pairs of members that are connected. A connection survives a change of certificates, but not a restart."""
-    strangers: list[str] = field(default_factory=list)
+    failed_reconnections: list[str] = field(default_factory=list)
     """One line for each pair of running members that could not have made a new connection after a step."""
 
-    clings: bool = False
+    keeps_leader: bool = False
     """Whether etcd ignores requests to transfer the leadership."""
 
-    def forget(self, budget: int | None = None) -> None:
+    def reset_run(self, steps_until_kill: int | None = None) -> None:
         """Reset `lowest_alive`, and set the number of steps after which the program is killed."""
         self.lowest_alive = None
-        self.budget = budget
+        self.steps_until_kill = steps_until_kill
 
     def write_files(self, name: str, files: Sequence[FileSpec]) -> None:
         """Write files on a host, outside of any step."""
@@ -184,20 +184,20 @@ class ClusterWorld:
     def apply(self, step: Step) -> None:
         self._record_step(step)
         self._do(step)
-        self.strangers += [
+        self.failed_reconnections += [
             f"{first.name} to {second.name} after: {step.host}: {step}"
             for first, second in itertools.combinations(self.members(), 2)
             if not can_link(first, second, self.clock)
         ]
 
     def _record_step(self, step: Step) -> None:
-        """Record the next step, or raise Crash if the budget is used up."""
-        if self.budget is not None:
-            if self.budget == 0:
+        """Record the next step, or raise Crash if the program is to be killed now."""
+        if self.steps_until_kill is not None:
+            if self.steps_until_kill == 0:
                 if isinstance(step, Remove):
                     self._remove(self.machines[step.host], (step.certificates, *step.paths)[: self.torn])
                 raise Crash
-            self.budget -= 1
+            self.steps_until_kill -= 1
         self.done.append((step.host, str(step)))
 
     def _do(self, step: Step) -> None:
@@ -231,7 +231,7 @@ class ClusterWorld:
                 self.start(step.host)
             case StopEtcd():
                 self.stop(step.host)
-            case MoveLeader(to=to) if self.leader == step.host and self.clings:
+            case MoveLeader(to=to) if self.leader == step.host and self.keeps_leader:
                 raise CommandFailed(step.host, str(step), 69, "context deadline exceeded")
             case MoveLeader(to=to):
                 self.leader = to if self.leader == step.host else self.leader

@@ -169,7 +169,7 @@ class Deployment:
     def lose(self, name: str) -> None:
         self.lost[name] = Unreachable(f"{name}: no route to host")
 
-    def shows(self) -> dict[str, str]:
+    def served_certificates(self) -> dict[str, str]:
         """Return the server and peer certificates of each running member."""
         return {
             name: machine.file("server.crt") + machine.file("peer.crt")
@@ -194,7 +194,7 @@ class Deployment:
 
     def assert_never_disrupted(self) -> None:
         """Assert that no new connection between members would ever have failed, and that the quorum was never lost."""
-        assert self.world.strangers == []
+        assert self.world.failed_reconnections == []
         assert self.world.lowest_alive is not None
         assert self.world.lowest_alive >= len(self.world.machines) // 2 + 1
 
@@ -215,7 +215,7 @@ def new_deployment(
     world.write("first")
     world.clock = now
     world.done.clear()
-    world.forget()
+    world.reset_run()
     return Deployment(cluster, world)
 
 

@@ -21,8 +21,8 @@ def killed_runs(start: World, plan: Callable[[World], Plan]) -> Iterator[World]:
     """
     for steps in range(plan(deepcopy(start)).changes):
         world = deepcopy(start)
-        world.budget = steps
+        world.steps_until_kill = steps
         with pytest.raises(Crash):
             run(plan(world), world)
-        world.budget = None
+        world.steps_until_kill = None
         yield world

@@ -49,7 +49,7 @@ class KubeEtcd:
         self.by_value = {}
         """The object that each stored value encodes. The controllers can read it even if the value is encrypted."""
         self.transactions = []
-        self.budget = None
+        self.transactions_until_kill = None
         """How many more transactions arrive before the task is killed."""
         self.deleted_owners = set()
         self.overwritten = set()
@@ -105,7 +105,7 @@ class KubeEtcd:
         return {"kvs": page, "more": len(matching) > len(page)}
 
     def _transaction(self, body):
-        if self.budget == 0:
+        if self.transactions_until_kill == 0:
             raise Crash
         puts = {
             b64decode(each["request_put"]["key"]): b64decode(each["request_put"]["value"])
@@ -116,7 +116,7 @@ class KubeEtcd:
         revisions = {key: revision for key, (_, revision, _) in self.history[-1].items()}
         if any(revisions.get(b64decode(each["key"]), 0) != each["mod_revision"] for each in body["compare"]):
             return {}  # a comparison failed, so the answer lacks `succeeded`
-        self.budget = self.budget and self.budget - 1
+        self.transactions_until_kill = self.transactions_until_kill and self.transactions_until_kill - 1
         self.transactions.append(list(puts))
         before = self.objects
         self.commit(puts)

@@ -41,7 +41,7 @@ class MembershipWorld(ClusterWorld):
     """A world in which members come and go."""
 
     roster: dict[int, MemberEntry] = field(default_factory=dict)  # the member list, by ID
-    who: dict[str, int] = field(default_factory=dict)
+    member_id_on: dict[str, int] = field(default_factory=dict)
     """The ID of the member whose data each machine has."""
     lived: set[int] = field(default_factory=set)
     """The IDs of the members that have ever had data. None of them may start empty again."""
@@ -65,12 +65,12 @@ class MembershipWorld(ClusterWorld):
         for machine in self.members():
             id = member_id([machine.peer], machine.flag("initial-cluster-token"))
             self.roster[id] = MemberEntry(id, machine.name, machine.peer)
-            self.who[machine.name] = id
+            self.member_id_on[machine.name] = id
             self.lived.add(id)
         self.cluster = cluster_id(list(self.roster))
 
     def entry(self, name: str) -> MemberEntry | None:
-        return self.roster.get(self.who.get(name, 0))
+        return self.roster.get(self.member_id_on.get(name, 0))
 
     def listed(self) -> set[str]:
         return {entry.name for entry in self.roster.values()} or super().listed()
@@ -169,7 +169,7 @@ class MembershipWorld(ClusterWorld):
         identity = machine.paths["/etc/etcd/identity"].text or ""
         assert Identity.decode(identity.encode()).member_id == f"{own_entry.id:x}"
         self.lived.add(own_entry.id)
-        self.who[machine.name] = own_entry.id
+        self.member_id_on[machine.name] = own_entry.id
         machine.log = []
 
     # -- what steps do -------------------------------------------------------------------------
@@ -216,7 +216,7 @@ class MembershipWorld(ClusterWorld):
 
     def _promote(self, entry: MemberEntry) -> None:
         """Promote a learner if its log is up to date. Like etcd, this does not check that it still runs."""
-        machine = next((m for m in self.machines.values() if self.who.get(m.name) == entry.id), None)
+        machine = next((m for m in self.machines.values() if self.member_id_on.get(m.name) == entry.id), None)
         assert machine is not None, "can only promote a learner member which is in sync with leader"
         assert machine.log == self.acknowledged, (
             "can only promote a learner member which is in sync with leader"
@@ -226,7 +226,7 @@ class MembershipWorld(ClusterWorld):
     def _remove_member(self, id: int) -> None:
         if id not in self.roster:
             return
-        name = next((name for name, owner_id in self.who.items() if owner_id == id), "")
+        name = next((name for name, owner_id in self.member_id_on.items() if owner_id == id), "")
         if name and self.leader == name:
             self.removed_leading.append(name)
             if self.forgets:
@@ -247,7 +247,7 @@ class MembershipWorld(ClusterWorld):
             return host
         host = replace(host, halting=machine.halting)
         if host.written_by:  # a new peer URL changes no ID in a log
-            member = self.who.get(machine.name, host.written_by[1])
+            member = self.member_id_on.get(machine.name, host.written_by[1])
             host = replace(host, written_by=(self.cluster, member))
         leader = self.entry(self.leader) if self.leader else None
         if host.endpoint and own_entry:

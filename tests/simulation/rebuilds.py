@@ -123,10 +123,10 @@ class Operator:
         self.kill(task, sum(len(stage.steps) for stage in stages[:place]))
 
     def kill(self, task, steps):
-        self.world.budget = steps
+        self.world.steps_until_kill = steps
         with pytest.raises(Crash):
             task(self)
-        self.world.budget = None
+        self.world.steps_until_kill = None
 
     def assert_serves(self, *keys, killed_at_end=False):
         """Assert that every member serves these keys, and that no run is unfinished.

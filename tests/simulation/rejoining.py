@@ -32,7 +32,7 @@ class RejoinWorld(MembershipWorld):
     tools: dict[str, str] = field(default_factory=dict)  # where a run has put etcd's programs, by host
 
     def marker(self, name, token=""):
-        return Marker("demo", self.cluster, self.who[name], name)
+        return Marker("demo", self.cluster, self.member_id_on[name], name)
 
     def members(self):
         return [machine for machine in super().members() if machine.name not in self.alone]
@@ -62,12 +62,12 @@ class RejoinWorld(MembershipWorld):
             unit=replace(host.unit, flags=(f"--initial-cluster={name}={machine.peer}",)),
             paths={path: file for path, file in host.paths.items() if path == Layout.PENDING_CHANGE},
             marker=None if machine.log is None else self.marker(name),
-            written_by=None if machine.log is None else (self.cluster, self.who[name]),
+            written_by=None if machine.log is None else (self.cluster, self.member_id_on[name]),
             own_members=host.members or (),
         )
         if not (name in self.alone and machine.running):
             return host
-        own = Member(self.who[name], name, (machine.peer,), (machine.peer,))
+        own = Member(self.member_id_on[name], name, (machine.peer,), (machine.peer,))
         endpoint = Endpoint(self.cluster, own.id, "3.6.14", own.id, 2, 4, 4, 1, 1, False, 1)
         return replace(host, endpoint=endpoint, members=(own,), own_members=(own,))
 
@@ -101,7 +101,7 @@ class RejoinWorld(MembershipWorld):
             case UseReceivedData():
                 self._take_data(machine, machine.aside)
                 machine.log = list(self.acknowledged)
-                self.who[step.host] = self.received.pop(step.host)
+                self.member_id_on[step.host] = self.received.pop(step.host)
                 self.alone.discard(step.host)
             case _:
                 super()._do(step)

@@ -223,7 +223,7 @@ def release_deployment(folder: Path, version: str, size: int = 3, settings: str 
     run(planner.plan(desired, world.observe()), world)
     world.write("first")
     world.done.clear()
-    world.forget()
+    world.reset_run()
     return Deployment(cluster, world)
 
 

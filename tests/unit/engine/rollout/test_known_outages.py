@@ -60,7 +60,7 @@ def voters_without_data(world: MembershipWorld) -> Sequence[str]:
     return [
         name
         for name, machine in world.machines.items()
-        if world.votes(name) and world.who[name] in world.lived and machine.log is None
+        if world.votes(name) and world.member_id_on[name] in world.lived and machine.log is None
     ]
 
 
@@ -298,7 +298,7 @@ def test_wiping_two_hosts_before_removal_loses_the_quorum_without_gates(
     incident.replay()
     assert voters_without_data(incident.world) == ["n2", "n3"]
     with pytest.raises(AssertionError, match="the list cannot change without a quorum"):
-        incident.world.apply(RemoveMember("n1", "n3", incident.world.who["n3"], ()))
+        incident.world.apply(RemoveMember("n1", "n3", incident.world.member_id_on["n3"], ()))
 
 
 def test_restart_step_without_a_matching_gate_is_refused(tmp_path: Path) -> None:
@@ -377,7 +377,7 @@ def test_unstarted_second_member_is_harmless_only_as_a_learner(tmp_path: Path, i
     steps = [s for stage in add_node.plan(desired, world.observe(), ["n2"]).stages for s in stage.steps]
     (add,) = (step for step in steps if isinstance(step, JoinAsLearner))
     add.run(Etcdctl("n2", world, ignores_learner), lambda done, total: None)  # type: ignore[arg-type]
-    remove = RemoveMember("n1", "n2", next(id for id in world.roster if id != world.who["n1"]), ())
+    remove = RemoveMember("n1", "n2", next(id for id in world.roster if id != world.member_id_on["n1"]), ())
     if ignores_learner:
         assert leaderless_steps(world)
         with pytest.raises(AssertionError, match="the list cannot change without a quorum"):

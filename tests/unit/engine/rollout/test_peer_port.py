@@ -73,10 +73,10 @@ def test_rerun_converges_if_a_member_reboots_during_the_port_change(tmp_path: Pa
         desired, world = cluster_with_new_ports(tmp_path, 3, peer=12380)
         deploy_plan = plan(desired, world.observe())
         first = deploy_plan.stages[0].hosts[0]
-        world.budget = cut
+        world.steps_until_kill = cut
         with pytest.raises(Crash):
             run(deploy_plan, world)
-        world.budget = None
+        world.steps_until_kill = None
         world.stop(first)
         world.start(first)
         run(plan(desired, world.observe()), world)
@@ -95,7 +95,7 @@ def test_last_peer_url_update_goes_through_a_member_on_the_new_port(tmp_path: Pa
 def test_peer_port_change_is_refused_while_a_learner_exists(tmp_path: Path) -> None:
     """etcd has had a bug that made a voter of a learner whose URL was changed, so a learner must be promoted first."""
     desired, world = cluster_with_new_ports(tmp_path, 3, peer=12380)
-    world.roster[world.who["n2"]].learner = True
+    world.roster[world.member_id_on["n2"]].learner = True
     with pytest.raises(Refused) as caught:
         plan(desired, world.observe())
     assert "`promote --name n2` first" in caught.value.hosts["n2"]

@@ -68,10 +68,10 @@ def remove(desired: DesiredState, world: MembershipWorld, name: str) -> Plan:
 
 def half_removed_world(desired: DesiredState) -> MembershipWorld:
     world = membership_world(desired)
-    world.budget = OFF_THE_LIST
+    world.steps_until_kill = OFF_THE_LIST
     with pytest.raises(Crash):
         remove(desired, world, "n3")
-    world.budget = None
+    world.steps_until_kill = None
     assert world.entry("n3") is None
     return world
 
@@ -170,10 +170,10 @@ def test_a_removal_that_was_given_up_is_not_advised_during_a_replacement(desired
     """That removal was killed before it removed the member. Following its note would remove the node for good."""
     world = membership_world(desired)
     world.leader = "n3"
-    world.budget = 1  # only the note is written
+    world.steps_until_kill = 1  # only the note is written
     with pytest.raises(Crash):
         remove(desired, world, "n2")
-    world.budget = None
+    world.steps_until_kill = None
     plan = plan_replacement(desired, world.observe(), "n2", "")
     run(replace(plan, stages=plan.stages[:3]), world)  # up to the removal of the old member
     assert world.entry("n2") is None
@@ -194,12 +194,12 @@ def test_unfinished_removal_of_a_node_not_in_the_inventory_is_refused(desired: D
 def test_a_replacement_that_did_all_its_steps_only_deletes_its_note(desired: DesiredState) -> None:
     world = membership_world(desired)
     run(plan_replacement(desired, world.observe(), "n2", ""), world)
-    new = world.who["n2"]
+    new = world.member_id_on["n2"]
     assert pending_commands(world) == ["replace-node --name n2"]
     assert not with_ending(
         replace_node, open_session(desired, world), unattended_consent([], confirm="demo"), "n2", "n2"
     )
-    assert (world.who["n2"], pending_commands(world)) == (new, [])
+    assert (world.member_id_on["n2"], pending_commands(world)) == (new, [])
 
 
 def test_the_advice_names_both_nodes_of_a_replacement(tmp_path: Path) -> None:

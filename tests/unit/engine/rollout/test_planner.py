@@ -139,13 +139,13 @@ def test_interrupted_after_every_step_the_rest_is_planned(tmp_path: Path, size: 
     order = shuffled_order(seed)
     for cut in range(total + 1):
         world = blank_world(desired)
-        world.budget = cut
+        world.steps_until_kill = cut
         if cut < total:
             with pytest.raises(Crash):
                 run(plan(desired, world.observe()), world, order)
         if world.has_quorum():
             world.write("between")
-        world.budget = None
+        world.steps_until_kill = None
         run(plan(desired, world.observe()), world, order)
         assert not plan(desired, world.observe()), f"not converged after a kill at step {cut}"
         assert world.has_quorum()
@@ -213,11 +213,11 @@ def test_deploy_interrupted_twice_still_converges(tmp_path: Path, seed: int) -> 
     for first, second in itertools.product(range(0, 18, 2), range(0, 18, 3)):
         world = blank_world(desired)
         for cut in (first, second):
-            world.budget = cut
+            world.steps_until_kill = cut
             try:
                 run(plan(desired, world.observe()), world, order)
             except Crash:
                 continue
-        world.budget = None
+        world.steps_until_kill = None
         run(plan(desired, world.observe()), world, order)
         assert not plan(desired, world.observe()), (first, second)

@@ -32,7 +32,7 @@ from tests.unit.operations.plan_steps import restart_order
 def test_a_changed_setting_restarts_one_at_a_time_leader_last(tmp_path: Path) -> None:
     world = deployed_world(desired_cluster(tmp_path))
     world.leader = "n2"
-    world.forget()
+    world.reset_run()
     desired = desired_cluster(tmp_path, settings="heartbeat-interval: 200, election-timeout: 2000")
     deploy_plan = plan(desired, world.observe())
     assert restart_order(deploy_plan) == ["n1", "n3", "n2"]
@@ -120,7 +120,7 @@ def test_a_member_that_has_to_be_replaced_waits_for_the_others(tmp_path: Path) -
 def test_interrupted_rolling_restart_restarts_each_member_only_once(tmp_path: Path) -> None:
     changed = "heartbeat-interval: 200, election-timeout: 2000"
     first = deployed_world(desired_cluster(tmp_path))
-    first.forget()
+    first.reset_run()
     desired = desired_cluster(tmp_path, settings=changed)
     for world in killed_runs(first, lambda world: plan(desired, world.observe())):
         run(plan(desired, world.observe()), world)

@@ -96,10 +96,10 @@ def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path)
     for cut in range(plan_schedule(desired, deployed_world(desired)).changes):
         world = deployed_world(desired)
-        world.budget = cut  # kills the run after this many steps
+        world.steps_until_kill = cut  # kills the run after this many steps
         with pytest.raises(Crash):
             run(plan_schedule(desired, world), world)
-        world.budget = None
+        world.steps_until_kill = None
         run(plan_schedule(desired, world), world)
         assert not plan_schedule(desired, world), f"killed at step {cut}"
 

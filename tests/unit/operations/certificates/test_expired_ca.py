@@ -77,11 +77,11 @@ def test_replacement_killed_at_any_step_can_be_finished(make_deployment: Deploym
     total = expired_deployment(make_deployment).rotate(dry_run=True).changes
     for cut in range(total):
         deployment = expired_deployment(make_deployment)
-        deployment.world.budget = cut  # kills the run after this many steps
+        deployment.world.steps_until_kill = cut  # kills the run after this many steps
         with pytest.raises(Crash):
             deployment.rotate(confirm="demo")
         new_cas = deployment.held.authorities
-        deployment.world.budget = None
+        deployment.world.steps_until_kill = None
         if cut < total - 1:
             assert deployment.rotate(confirm="demo")
         else:  # only the last restart is missing

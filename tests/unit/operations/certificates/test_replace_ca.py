@@ -56,7 +56,7 @@ def test_replacement_takes_two_rolling_restarts_and_none_for_leaves(
     assert new.ca_bundle == new.authorities.client.certificate != old.ca_bundle
     assert new.peer_ca_bundle == new.authorities.peer.certificate != old.peer_ca_bundle
     assert not old.authorities.client.has_signed(new.leaf("n1", Kind.SERVER).certificate)
-    assert deployment.world.strangers == []  # after every step, all members could have reconnected
+    assert deployment.world.failed_reconnections == []  # after every step, all members could have reconnected
     if size > 1:
         deployment.assert_never_disrupted()
     deployment.assert_converged()
@@ -143,10 +143,10 @@ def test_leaf_renewal_is_refused_while_members_run_with_old_cas(make_deployment:
     plan = deployment.replace_ca(dry_run=True)
     first = next(n for n, stage in enumerate(plan.stages) if stage.title.startswith("State 3 of 3"))
     # Kill the run two stages into the last state, so that not every member has restarted.
-    deployment.world.budget = sum(len(stage.steps) for stage in plan.stages[: first + 2])
+    deployment.world.steps_until_kill = sum(len(stage.steps) for stage in plan.stages[: first + 2])
     with pytest.raises(Crash):
         deployment.replace_ca()
-    deployment.world.budget = None
+    deployment.world.steps_until_kill = None
     before = deployment.held.state_when_read
     with pytest.raises(Refused, match=r"n[23]: not yet restarted with the current CAs") as caught:
         deployment.rotate(FORCED)
@@ -164,10 +164,10 @@ def test_status_reports_an_unfinished_ca_replacement(
     monkeypatch.setattr(Session, "observe", lambda self, *args: deployment.world.observe())
     session = fake_session(*map(CannedHost, deployment.world.machines), spec=deployment.cluster)
     assert not [line for line in status(session).advice if "CA" in line]
-    deployment.world.budget = 5  # kills the run after this many steps
+    deployment.world.steps_until_kill = 5  # kills the run after this many steps
     with pytest.raises(Crash):
         deployment.replace_ca()
-    deployment.world.budget = None
+    deployment.world.steps_until_kill = None
     deployment.deploy()
     assert not deployment.deploy()
     assert status(session).advice[-1] == (
@@ -228,7 +228,7 @@ def test_replacement_starts_a_member_that_is_down(make_deployment: DeploymentFac
     """That member must load the bundle with both CAs like the others, or it would be locked out."""
     deployment = make_deployment()
     deployment.world.stop("n3")
-    deployment.world.forget()
+    deployment.world.reset_run()
     deployment.replace_ca()
     assert deployment.world.machines["n3"].running
     deployment.assert_never_disrupted()

@@ -26,11 +26,11 @@ def test_killed_at_every_step_the_next_run_finishes(
         deployment = make_deployment(pki=pki)
         before = deployment.starts()
         old = deployment.held
-        deployment.world.budget = cut  # kills the run after this many steps
+        deployment.world.steps_until_kill = cut  # kills the run after this many steps
         with pytest.raises(Crash):
             deployment.replace_ca(which=ca_request.which)
         begun = deployment.held
-        deployment.world.budget = None
+        deployment.world.steps_until_kill = None
         new = begun.authorities
         if begun.rotation and begun.rotation.state is State.TRUST_BOTH:
             new = begun.rotation.other  # in the first state, the new CAs do not sign yet
@@ -48,13 +48,13 @@ def test_killed_at_every_step_the_next_run_finishes(
 def test_replacement_finishes_although_killed_repeatedly(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
     for _ in range(40):
-        deployment.world.budget = 2  # a handover and a restart: neither alone is progress
+        deployment.world.steps_until_kill = 2  # a handover and a restart: neither alone is progress
         with suppress(Crash):
             deployment.replace_ca()
             break
     else:
         pytest.fail("it never came to an end")
-    deployment.world.budget = None
+    deployment.world.steps_until_kill = None
     assert len(list((deployment.store.root / "ca").iterdir())) == 2  # the old CA and only one new one
     deployment.assert_never_disrupted()
     deployment.assert_converged()
@@ -66,13 +66,13 @@ def test_deploy_after_a_kill_completes_the_current_state_only(
     make_deployment: DeploymentFactory, cut: int
 ) -> None:
     deployment = make_deployment()
-    deployment.world.budget = cut
+    deployment.world.steps_until_kill = cut
     try:
         deployment.replace_ca()
     except Crash:
         stopped = ca_state(deployment)
         generation = deployment.held
-        deployment.world.budget = None
+        deployment.world.steps_until_kill = None
         deployment.deploy()
         assert ca_state(deployment) is stopped
         assert deployment.held.ca_bundle == generation.ca_bundle
@@ -123,16 +123,16 @@ def test_rollback_killed_at_any_step_is_finished_by_deploy(
     for cut in (0, 1, 3, 4, 7, 10):
         deployment = make_deployment()
         deployment.replace_ca(pause=pause)
-        deployment.world.budget = cut
+        deployment.world.steps_until_kill = cut
         try:
             deployment.rotate(back=True)
         except Crash:
-            deployment.world.budget = None
+            deployment.world.steps_until_kill = None
             stopped = ca_state(deployment)
             deployment.deploy()
             assert ca_state(deployment) is stopped
             deployment.assert_converged()
-        deployment.world.budget = None
+        deployment.world.steps_until_kill = None
         deployment.replace_ca()
         assert ca_state(deployment) is None
         deployment.assert_never_disrupted()
@@ -143,10 +143,10 @@ def test_rollback_killed_at_any_step_is_finished_by_deploy(
 @pytest.mark.long
 def test_interrupted_replacement_can_be_rolled_back(make_deployment: DeploymentFactory, cut: int) -> None:
     deployment = make_deployment()
-    deployment.world.budget = cut
+    deployment.world.steps_until_kill = cut
     with pytest.raises(Crash):
         deployment.replace_ca()
-    deployment.world.budget = None
+    deployment.world.steps_until_kill = None
     stopped = ca_state(deployment)
     deployment.rotate(back=True)
     previous_state = {

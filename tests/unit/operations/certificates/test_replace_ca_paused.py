@@ -82,18 +82,18 @@ def test_names_added_during_a_pause_are_issued_and_kept(
 def test_leaves_are_renewed_during_a_pause(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
     deployment.replace_ca(pause="before-drop")
-    before = deployment.shows()  # the certificates that each running member presents
+    before = deployment.served_certificates()  # the certificates that each running member presents
     deployment.rotate(FORCED)
-    assert not set(deployment.shows().values()) & set(before.values())
+    assert not set(deployment.served_certificates().values()) & set(before.values())
     edited = "heartbeat-interval: 200, election-timeout: 2000"
     deployment.cluster = parse_inventory(deployment.cluster.source.parent, settings=edited)
     with pytest.raises(Refused, match="with edited settings") as caught:
         deployment.rotate(FORCED)
     assert "`deploy` first" in caught.value.hint
     deployment.deploy()
-    before = deployment.shows()
+    before = deployment.served_certificates()
     deployment.rotate(FORCED)
-    assert not set(deployment.shows().values()) & set(before.values())
+    assert not set(deployment.served_certificates().values()) & set(before.values())
     assert ca_state(deployment) == "new-leaves"
     deployment.replace_ca()
     deployment.assert_never_disrupted()

@@ -29,14 +29,14 @@ def test_every_leaf_is_renewed_without_a_restart(make_deployment: DeploymentFact
     deployment = make_deployment()
     deployment.world.leader = "n2"
     before = deployment.starts()
-    served = deployment.shows()  # the certificates that each running member presents
+    served = deployment.served_certificates()  # the certificates that each running member presents
     plan = deployment.rotate(FORCED)
     assert [stage.hosts for stage in plan.stages] == [("n1",), ("n3",), ("n2",)]
     assert all(isinstance(step, WriteFiles) for stage in plan.stages for step in stage.steps)
     assert len(plan.notes) == 9  # one for each of the 3 leaves of the 3 nodes
     assert plan.notes[0] == "server certificate for n1 (requested)"
     assert deployment.starts() == before
-    assert all(deployment.shows()[name] != served[name] for name in served)
+    assert all(deployment.served_certificates()[name] != served[name] for name in served)
     assert not deployment.rotate()
     deployment.assert_never_disrupted()
     deployment.assert_converged()
@@ -93,9 +93,13 @@ def test_an_unknown_node_is_a_usage_error(make_deployment: DeploymentFactory) ->
 def test_a_dry_run_changes_nothing(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
     before = deployment.held.state_when_read
-    served = deployment.shows()
+    served = deployment.served_certificates()
     assert deployment.rotate(FORCED, dry_run=True).changes == 3
-    assert (deployment.held.state_when_read, deployment.shows(), deployment.shown) == (before, served, [])
+    assert (deployment.held.state_when_read, deployment.served_certificates(), deployment.shown) == (
+        before,
+        served,
+        [],
+    )
 
 
 @pytest.mark.long
@@ -104,11 +108,11 @@ def test_killed_after_any_step_the_next_run_finishes(make_deployment: Deployment
     for cut in range(size):
         deployment = make_deployment(size)
         before = deployment.starts()
-        deployment.world.budget = cut  # kills the run after this many steps
+        deployment.world.steps_until_kill = cut  # kills the run after this many steps
         with pytest.raises(Crash):
             deployment.rotate(FORCED)
         issued = deployment.held.leaves
-        deployment.world.budget = None
+        deployment.world.steps_until_kill = None
         deployment.world.write("between")
         plan = deployment.rotate()
         assert len(step_hosts(plan)) == size - cut
@@ -204,7 +208,7 @@ def test_host_certificates_that_differ_from_the_store_are_replaced(
 def test_a_member_that_was_stopped_is_not_started(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
     deployment.world.stop("n3")
-    deployment.world.forget()
+    deployment.world.reset_run()
     plan = deployment.rotate(FORCED)
     assert [stage.hosts for stage in plan.stages] == [("n3",), ("n2",), ("n1",)]
     assert "n3 is unhealthy and gets its certificates first, before the other members" in plan.notes
@@ -302,13 +306,13 @@ def test_rotate_is_refused_while_another_member_is_unhealthy(make_deployment: De
     other = make_deployment()
     deployment = make_deployment()
     deployment.world.machines["n3"].trusts = other.world.machines["n3"].trusts
-    served = deployment.shows()
+    served = deployment.served_certificates()
     with pytest.raises(
         Refused, match="n3: running but unhealthy, although the certificates are correct"
     ) as caught:
         deployment.rotate(Due(None, only=("n1",), force=True))
     assert list(caught.value.hosts) == ["n3"]
-    assert deployment.shows() == served
+    assert deployment.served_certificates() == served
 
 
 def test_plan_advises_replacing_a_ca_in_the_last_third_of_its_validity(

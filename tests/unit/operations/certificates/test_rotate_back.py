@@ -16,16 +16,16 @@ from tests.simulation.deployment import FORCED, DeploymentFactory, days_ago
 
 def test_rollback_restores_the_previous_leaves_without_a_restart(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
-    first = deployment.shows()  # the certificates that each running member presents
+    first = deployment.served_certificates()  # the certificates that each running member presents
     starts = deployment.starts()
     deployment.rotate(FORCED)
-    second = deployment.shows()
+    second = deployment.served_certificates()
     plan = deployment.rotate(back=True)
     assert plan.notes == ("all certificates (back to generation 0001)",)
-    assert deployment.shows() == first
+    assert deployment.served_certificates() == first
     deployment.assert_converged()
     deployment.rotate(back=True)
-    assert deployment.shows() == second
+    assert deployment.served_certificates() == second
     assert deployment.starts() == starts
     deployment.assert_never_disrupted()
     deployment.assert_converged()
@@ -83,10 +83,10 @@ def test_interrupted_renewal_of_expired_leaves_is_finished_by_a_rerun(
         for name in ("n1", "n2", "n3"):
             deployment.world.stop(name)
             deployment.world.machines[name].failed = True
-        deployment.world.budget = cut  # kills the run after this many steps
+        deployment.world.steps_until_kill = cut  # kills the run after this many steps
         with pytest.raises(Crash):
             deployment.rotate(Due())
-        deployment.world.budget = None
+        deployment.world.steps_until_kill = None
         plan = deployment.rotate(Due())
         if cut == 5:  # two of three are a quorum, so the third is left to `start`
             assert not plan
@@ -110,10 +110,10 @@ def test_store_older_than_a_revocation_is_refused(make_deployment: DeploymentFac
         replace(older, state_when_read=deployment.held.state_when_read, issued=("restored",))
     )
     before = deployment.held.state_when_read
-    served = deployment.shows()
+    served = deployment.served_certificates()
     with pytest.raises(Refused, match="they would reject every connection") as caught:
         deployment.rotate(FORCED)
     assert caught.value.hosts == dict.fromkeys(("n1", "n2", "n3"), "runs with ca.crl")
     with pytest.raises(Refused, match="they would reject every connection"):
         deployment.replace_ca()
-    assert (deployment.held.state_when_read, deployment.shows()) == (before, served)
+    assert (deployment.held.state_when_read, deployment.served_certificates()) == (before, served)

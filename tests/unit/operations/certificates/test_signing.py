@@ -58,7 +58,7 @@ def sealed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Deployment:
 
 
 def test_a_declined_plan_opens_no_key(sealed: Deployment) -> None:
-    before = sealed.shows()  # the certificates that each running member presents
+    before = sealed.served_certificates()  # the certificates that each running member presents
     shown = list[Plan]()
     with pytest.raises(Declined):
         rotate(sealed.session(), Consent(shown.append, FixedAnswer(answer=False)), FORCED)
@@ -66,7 +66,7 @@ def test_a_declined_plan_opens_no_key(sealed: Deployment) -> None:
     assert SEALED_NOTE in plan.notes
     with pytest.raises(UsageError, match="identity"):
         rotate(sealed.session(), Consent(shown.append, FixedAnswer(answer=True)), FORCED)
-    assert sealed.shows() == before
+    assert sealed.served_certificates() == before
     assert sealed.world.done == []
 
 
@@ -77,9 +77,9 @@ def test_a_dry_run_opens_no_key(sealed: Deployment) -> None:
 
 def test_a_confirmed_plan_is_signed_and_executed(sealed: Deployment, tmp_path: Path) -> None:
     (tmp_path / "kept.txt").rename(tmp_path / "away.txt")
-    before = sealed.shows()
+    before = sealed.served_certificates()
     sealed.rotate(FORCED)
-    assert not set(sealed.shows().values()) & set(before.values())
+    assert not set(sealed.served_certificates().values()) & set(before.values())
     sealed.assert_converged()
     sealed.assert_never_disrupted()
 

@@ -135,11 +135,11 @@ def test_destroy_killed_after_any_step_is_finished_by_a_rerun(
     total = plan_destroy(desired, deployed_world(desired), delete_data=delete_data).changes
     for cut in range(total):
         world = deployed_world(desired)
-        world.budget = cut  # kills the run after this many steps
+        world.steps_until_kill = cut  # kills the run after this many steps
         world.torn = torn  # a killed `Remove` step still deletes this many paths
         with pytest.raises(Crash):
             run(plan_destroy(desired, world, delete_data=delete_data), world)
-        world.budget = None
+        world.steps_until_kill = None
         run(plan_destroy(desired, world, delete_data=delete_data), world)
         assert all(is_uninstalled(machine) for machine in world.machines.values()), f"killed at step {cut}"
         kept = [machine.deleted if delete_data else machine.aside for machine in world.machines.values()]
@@ -159,10 +159,10 @@ def test_destroy_removes_an_interrupted_deploy(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path)
     for cut in range(planner.plan(desired, blank_world(desired).observe()).changes):
         world = blank_world(desired)
-        world.budget = cut
+        world.steps_until_kill = cut
         with pytest.raises(Crash):
             run(planner.plan(desired, world.observe()), world)
-        world.budget = None
+        world.steps_until_kill = None
         ours = [machine for machine in world.machines.values() if IDENTITY in machine.paths]
         run(plan_destroy(desired, world), world)
         assert all(is_uninstalled(machine) for machine in ours), f"deploy was killed at step {cut}"

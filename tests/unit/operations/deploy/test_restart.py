@@ -24,7 +24,7 @@ from tests.unit.operations.plan_steps import plan_restart, restart_order
 def test_every_member_restarts_once_and_the_leader_last(tmp_path: Path, size: int) -> None:
     desired = desired_cluster(tmp_path, size)
     world = deployed_world(desired)
-    world.forget()
+    world.reset_run()
     before = {name: machine.starts for name, machine in world.machines.items()}
     leader = world.leader
     plan = plan_restart(desired, world.observe(), ())
@@ -39,7 +39,7 @@ def test_a_leader_that_cannot_hand_over_is_not_restarted(tmp_path: Path) -> None
     desired = desired_cluster(tmp_path)
     world = deployed_world(desired)
     before = {name: machine.starts for name, machine in world.machines.items()}
-    world.clings = True  # etcd ignores requests to transfer the leadership
+    world.keeps_leader = True  # etcd ignores requests to transfer the leadership
     with pytest.raises(CommandFailed, match="context deadline exceeded"):
         run(plan_restart(desired, world.observe(), ()), world)
     assert {n: m.starts - before[n] for n, m in world.machines.items()} == {"n1": 0, "n2": 1, "n3": 1}
@@ -130,10 +130,10 @@ def test_a_rerun_after_a_kill_at_any_step_restarts_every_member_again(tmp_path: 
     desired = desired_cluster(tmp_path)
     for cut in range(plan_restart(desired, deployed_world(desired).observe(), ()).changes):
         world = deployed_world(desired)
-        world.forget(budget=cut)
+        world.reset_run(steps_until_kill=cut)
         with pytest.raises(Crash):
             run(plan_restart(desired, world.observe(), ()), world)
-        world.budget = None
+        world.steps_until_kill = None
         before = {name: machine.starts for name, machine in world.machines.items()}
         run(plan_restart(desired, world.observe(), ()), world)
         assert {n: m.starts - before[n] for n, m in world.machines.items()} == dict.fromkeys(before, 1), cut
@@ -215,7 +215,7 @@ def test_a_quorum_that_has_come_back_is_not_interrupted(tmp_path, active):
     desired = desired_cluster(tmp_path)
     world = deployed_world(desired)
     plan = plan_restart(desired, without_quorum(world, active)(), ())
-    world.forget()
+    world.reset_run()
     with pytest.raises(Refused, match="have elected a leader"):
         run(plan, world)
     assert world.lowest_alive == 3

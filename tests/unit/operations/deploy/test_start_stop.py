@@ -62,10 +62,10 @@ def test_stop_and_start_killed_after_any_step_are_finished_by_a_rerun(tmp_path: 
     for cut in range(3):
         world = deployed_world(desired)
         for planner in (stop_plan, start_plan):
-            world.budget = cut  # kills the run after this many steps
+            world.steps_until_kill = cut  # kills the run after this many steps
             with pytest.raises(Crash):
                 run(planner(desired, world), world)
-            world.budget = None
+            world.steps_until_kill = None
             run(planner(desired, world), world)
             assert not planner(desired, world)
         assert all(machine.running for machine in world.machines.values())

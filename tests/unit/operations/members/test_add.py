@@ -59,10 +59,10 @@ def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path, start: int
     total = plan(desired, world.observe(), missing_nodes(desired, world.observe())).changes
     for cut in range(total):
         world = membership_world(desired_cluster(tmp_path, start), [desired])
-        world.budget = cut  # kills the run after this many steps
+        world.steps_until_kill = cut  # kills the run after this many steps
         with pytest.raises(Crash):
             add_missing_nodes(desired, world)
-        world.budget = None
+        world.steps_until_kill = None
         world.write("between")
         add_missing_nodes(desired, world)
         assert_converged(desired, world)
@@ -103,7 +103,7 @@ def test_an_added_member_that_lost_its_data_is_replaced(tmp_path: Path) -> None:
         ),
         world,
     )
-    former = world.who["n4"]  # its member ID
+    former = world.member_id_on["n4"]  # its member ID
     world.stop("n4")
     world.machines["n4"].log = None
     with pytest.raises(Refused) as caught:
@@ -112,7 +112,7 @@ def test_an_added_member_that_lost_its_data_is_replaced(tmp_path: Path) -> None:
     run(plan_replacement(desired, world.observe(), "n4", ""), world)
     assert_converged(desired, world)
     assert former not in world.roster
-    assert world.who["n4"] != former
+    assert world.member_id_on["n4"] != former
 
 
 def test_deploy_refuses_new_nodes_and_advises_add_node(tmp_path: Path) -> None:
@@ -128,7 +128,7 @@ def test_deploy_refuses_new_nodes_and_advises_add_node(tmp_path: Path) -> None:
 def test_host_with_existing_data_cannot_be_added(tmp_path: Path) -> None:
     desired, world = growing_cluster(tmp_path, 3, 4)
     add_missing_nodes(desired, world)
-    del world.roster[world.who["n4"]]
+    del world.roster[world.member_id_on["n4"]]
     world.stop("n4")
     with pytest.raises(Refused) as caught:
         refuse_unfit_hosts(desired, world.observe(), ["n4"])

@@ -38,7 +38,7 @@ def cluster_with_rebuilt_host(tmp_path: Path) -> tuple[DesiredState, MembershipW
     desired = desired_cluster(tmp_path, 5)
     world = membership_world(desired)
     world.stop("n5")
-    del world.who["n5"]
+    del world.member_id_on["n5"]
     world.machines["n5"] = Machine("n5", "https://10.0.0.77:2380")
     world.settle()
     cluster = with_node_fields(desired.cluster, "n5", address="10.0.0.77", host="10.0.0.77")
@@ -86,7 +86,7 @@ def test_unreachable_renamed_node_is_refused_as_ambiguous(tmp_path: Path) -> Non
     dead = replace(state, hosts=hosts, unreachable={"db3": "no route to host"})
     with pytest.raises(Refused, match="not certain which member db3 is; nothing was changed") as caught:
         find(cluster, dead, "db3")
-    assert f"{world.who['n3']:x} (n3)" in caught.value.hosts["db3"]
+    assert f"{world.member_id_on['n3']:x} (n3)" in caught.value.hosts["db3"]
 
 
 def test_node_with_a_copy_of_another_members_disk_is_refused(tmp_path: Path) -> None:

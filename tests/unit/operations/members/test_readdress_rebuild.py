@@ -55,10 +55,10 @@ def test_readdress_killed_after_any_step_is_finished_by_a_rerun(
         vars(deployment.world).update(deepcopy(before))
         shutil.rmtree(deployment.store.root)
         shutil.copytree(certs, deployment.store.root, symlinks=True)
-        deployment.world.budget = cut  # kills the run after this many steps
+        deployment.world.steps_until_kill = cut  # kills the run after this many steps
         with pytest.raises(Crash):
             readdress(deployment, tmp_path)
-        deployment.world.budget = None
+        deployment.world.steps_until_kill = None
         if deployment.world.has_quorum():
             deployment.world.write("between")
         acknowledged = list(deployment.world.acknowledged)

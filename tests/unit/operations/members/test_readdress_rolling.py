@@ -84,7 +84,7 @@ def test_blank_host_must_be_replaced_before_members_move(tmp_path: Path, moving:
         with pytest.raises(Refused) as caught:
             plan(variant, world.observe())
         reason = caught.value.hosts["n3"]
-        assert reason.startswith(f"was member {world.who['n3']:x}, but /var/lib/etcd does not exist")
+        assert reason.startswith(f"was member {world.member_id_on['n3']:x}, but /var/lib/etcd does not exist")
         assert reason.split("`")[1] == "replace-node --name n3"
     run(plan_replacement(desired, world.observe(), "n3", ""), world)
     run(plan(desired, world.observe()), world)
@@ -99,7 +99,7 @@ def test_member_moves_from_an_ip_address_to_a_dns_name_and_back(tmp_path: Path) 
     for desired, url in ((dialled, "https://n3.example.net:2380"), (plain, "https://10.0.0.3:2380")):
         run(plan(desired, world.observe()), world)
         assert not plan(desired, world.observe())
-        assert world.roster[world.who["n3"]].peer == url
+        assert world.roster[world.member_id_on["n3"]].peer == url
 
 
 @pytest.mark.slow
@@ -218,13 +218,13 @@ def test_certificates_name_the_old_address_until_all_is_done(
     )
     move = follow_inventory(session, unattended_consent(shown), tmp_path, "")
     assert [move.title] == [plan.title for plan in shown] == ["move n2 to 10.1.0.2"]
-    assert world.roster[world.who["n2"]].peer == "https://10.1.0.2:2380"
+    assert world.roster[world.member_id_on["n2"]].peer == "https://10.1.0.2:2380"
     generation = session.certs.load()
     assert generation
     names = generation.leaf("n2", Kind.PEER).names
     assert "10.1.0.2" in names
     assert "10.0.0.2" not in names
-    assert world.strangers == []  # after every step, all members could have reconnected
+    assert world.failed_reconnections == []  # after every step, all members could have reconnected
     again = follow_inventory(session, unattended_consent(shown), tmp_path, "")
     assert not again
     assert "every member already has the address given in inventory.yaml" in again.notes
@@ -254,14 +254,14 @@ def test_a_new_address_is_in_the_inventory_before_the_first_step(
         assert source.read_text() == THREE_NODES
         if cut == move.changes:
             break
-        world.budget = cut  # kills the run after this many steps
+        world.steps_until_kill = cut  # kills the run after this many steps
         with pytest.raises(Crash):
             readdress_to_address.readdress_to_address(session, unattended_consent([]), "n2", "10.1.0.2")
         assert source.read_text() == THREE_NODES.replace("10.0.0.2", "10.1.0.2")
-        world.budget = None
+        world.steps_until_kill = None
         again = replace(session, cluster=reader.load(source))
         follow_inventory(again, unattended_consent([]), tmp_path, "")
-        assert world.roster[world.who["n2"]].peer == "https://10.1.0.2:2380"
+        assert world.roster[world.member_id_on["n2"]].peer == "https://10.1.0.2:2380"
         assert not plan(DesiredState(again.cluster, again.certs.prepare(), {}), world.observe()), cut
 
 

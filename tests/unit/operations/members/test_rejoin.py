@@ -81,7 +81,7 @@ def start_n1_empty(world):
 
 def remove_n1(world):
     world.stop("n1")
-    del world.roster[world.who["n1"]]
+    del world.roster[world.member_id_on["n1"]]
 
 
 @pytest.mark.slow
@@ -91,10 +91,10 @@ def test_a_run_that_is_killed_at_any_step_is_finished_by_the_next(desired, world
     fault(world)
     for steps in range(rejoin(desired, deepcopy(world)).changes):
         killed = deepcopy(world)
-        killed.budget = steps  # kills the run after this many steps
+        killed.steps_until_kill = steps  # kills the run after this many steps
         with pytest.raises(Crash):
             rejoin(desired, killed)
-        killed.budget = None
+        killed.steps_until_kill = None
         if boots:
             killed.stop("n1")
             killed.start("n1")
@@ -110,7 +110,7 @@ def assert_rejoined(before, after):
     old = before.machines["n1"]
     new = after.machines["n1"]
     assert after.serving_voters() == len(after.roster) == 3
-    assert before.who["n1"] not in after.roster
+    assert before.member_id_on["n1"] not in after.roster
     assert new.paths.keys() - {Layout.OWN} == old.paths.keys()
     assert new.unit == old.unit
     assert old.log is None or new.aside[0][: len(old.log)] == old.log
@@ -189,7 +189,7 @@ def test_a_member_with_a_wal_dir_gets_commands(desired, world, monkeypatch, faul
     give_wal_dir(monkeypatch)
     fault(world)
     hint = refusal(desired, world).hint
-    assert (f"member remove {world.who['n1']:x}`" in hint) == (fault is not remove_n1)
+    assert (f"member remove {world.member_id_on['n1']:x}`" in hint) == (fault is not remove_n1)
     assert "first install etcd and etcdctl 3.6" in hint
     assert "\non n1: `sudo systemctl stop theirs.service`\n" in hint
 
@@ -213,7 +213,7 @@ def test_no_commands_are_printed_that_would_give_up_newer_data(desired, world, m
     state = world.observe()
     monkeypatch.setattr(Observer, "last_seen", state)
     (cluster_id,) = state.cluster_ids
-    record = NewerMember("n1", cluster_id, world.who["n1"], "", 9, datetime.now(UTC))
+    record = NewerMember("n1", cluster_id, world.member_id_on["n1"], "", 9, datetime.now(UTC))
     Journal(beside(desired.cluster.source))(record)
     assert refusal(desired, world).code == "newer-data"
 
@@ -221,7 +221,7 @@ def test_no_commands_are_printed_that_would_give_up_newer_data(desired, world, m
 def test_a_learner_with_a_wal_dir_and_its_data_is_started_and_promoted(desired, world, monkeypatch):
     give_wal_dir(monkeypatch)
     world.stop("n1")
-    world.roster[world.who["n1"]].learner = True
+    world.roster[world.member_id_on["n1"]].learner = True
     rejoin(desired, world)
-    assert not world.roster[world.who["n1"]].learner
+    assert not world.roster[world.member_id_on["n1"]].learner
     assert world.serving_voters() == 3

@@ -67,10 +67,10 @@ def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path, leader: st
     for cut in range(total):
         world = membership_world(desired)
         world.leader = leader
-        world.budget = cut  # kills the run after this many steps
+        world.steps_until_kill = cut  # kills the run after this many steps
         with pytest.raises(Crash):
             run(plan_removal(desired, world.observe(), "n1"), world)
-        world.budget = None
+        world.steps_until_kill = None
         world.write("between")
         run(plan_removal(desired, world.observe(), "n1"), world)
         assert_removed(desired, world, "n1")
@@ -165,7 +165,7 @@ def test_ambiguous_or_unknown_member_names_are_refused(tmp_path: Path) -> None:
         world.roster[id] = MemberEntry(id, "old", f"https://10.9.9.{id}:2380")
     with pytest.raises(UsageError, match="2 members are named old"):
         plan_removal(desired, world.observe(), "old")
-    own = world.who["n2"]  # its member ID
+    own = world.member_id_on["n2"]  # its member ID
     with pytest.raises(UsageError, match="is the node n2"):
         plan_removal(desired, world.observe(), f"{own:x}")
     with pytest.raises(UsageError, match="no node or member is named n9; nothing was changed"):
@@ -250,10 +250,10 @@ def test_only_learners_are_promoted(tmp_path: Path) -> None:
     world = membership_world(desired)
     assert "n2 is already a voter" in promote.plan(desired.cluster, world.observe(), "n2").notes
     assert "there is no learner" in promote.plan(desired.cluster, world.observe(), "").notes
-    world.roster[world.who["n3"]].learner = True
+    world.roster[world.member_id_on["n3"]].learner = True
     run(promote.plan(desired.cluster, world.observe(), ""), world)
-    assert not world.roster[world.who["n3"]].learner
-    del world.roster[world.who["n3"]]
+    assert not world.roster[world.member_id_on["n3"]].learner
+    del world.roster[world.member_id_on["n3"]]
     world.stop("n3")
     with pytest.raises(UsageError, match="n3 is not a member"):
         promote.plan(desired.cluster, world.observe(), "n3")
@@ -262,7 +262,7 @@ def test_only_learners_are_promoted(tmp_path: Path) -> None:
 def test_promote_skips_an_unreachable_host_and_updates_it_later(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path)
     world = membership_world(desired)
-    world.roster[world.who["n3"]].learner = True
+    world.roster[world.member_id_on["n3"]].learner = True
     state = world.observe()
     away = replace(
         state, hosts={name: state.hosts[name] for name in ("n1", "n3")}, unreachable={"n2": "timed out"}
@@ -285,8 +285,8 @@ def test_every_member_is_listed_with_its_role_and_a_fix(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path, 5)
     world = membership_world(desired_cluster(tmp_path, 4), [desired])
     world.leader = "n1"
-    world.roster[world.who["n2"]].learner = True
-    world.roster[world.who["n4"]].peer = world.machines["n4"].peer = "https://10.0.0.44:2380"
+    world.roster[world.member_id_on["n2"]].learner = True
+    world.roster[world.member_id_on["n4"]].peer = world.machines["n4"].peer = "https://10.0.0.44:2380"
     world.roster[0x77] = MemberEntry(0x77, "", "https://10.9.9.9:2380", learner=True, started=False)
     world.stop("n3")
     world.machines["n3"].log = None

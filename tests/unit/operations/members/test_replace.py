@@ -67,7 +67,7 @@ def test_member_is_replaced_by_a_new_member_with_a_new_id(
     tmp_path: Path, name: str, by: str, lost: str
 ) -> None:
     desired, world = before_replacement(tmp_path, by, lost)
-    former = world.who[name]  # its member ID
+    former = world.member_id_on[name]  # its member ID
     starts = {n: m.starts for n, m in world.machines.items()}
     run(plan_replacement(desired, world.observe(), name, by), world)
     assert_converged(desired, world, name if by else "")
@@ -119,10 +119,10 @@ def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path, name: str,
     total = plan_replacement(desired, world.observe(), name, by).changes
     for cut in range(total):
         desired, world = before_replacement(tmp_path, by, lost)
-        world.budget = cut  # kills the run after this many steps
+        world.steps_until_kill = cut  # kills the run after this many steps
         with pytest.raises(Crash):
             run(plan_replacement(desired, world.observe(), name, by), world)
-        world.budget = None
+        world.steps_until_kill = None
         world.write("between")
         run(plan_replacement(desired, world.observe(), name, by), world)
         assert_converged(desired, world, name if by else "")
@@ -143,7 +143,7 @@ def test_rerun_keeps_the_new_member_while_the_pending_note_exists(tmp_path: Path
         "the note is about n2"
     )
     lose_data(world, "n2")
-    second = world.who["n2"]
+    second = world.member_id_on["n2"]
     run(plan_replacement(desired, world.observe(), "n2", ""), world)
     assert second not in world.roster
     assert not plan_replacement(desired, world.observe(), "n2", "")
@@ -157,14 +157,14 @@ def test_learner_without_data_is_replaced_despite_a_kill_at_any_step(tmp_path: P
         desired, world = before_replacement(tmp_path, "", "n2")
         first = plan_replacement(desired, world.observe(), "n2", "")
         run(replace(first, stages=first.stages[:-1]), world)
-        learner = world.who["n2"]
+        learner = world.member_id_on["n2"]
         assert world.roster[learner].learner
         lose_data(world, "n2")
-        world.budget = cut
+        world.steps_until_kill = cut
         with suppress(Crash):
             run(plan_replacement(desired, world.observe(), "n2", ""), world)
             break
-        world.budget = None
+        world.steps_until_kill = None
         run(plan_replacement(desired, world.observe(), "n2", ""), world)
         assert_converged(desired, world)
         assert learner not in world.roster
@@ -178,11 +178,11 @@ def test_killed_replacement_by_another_host_finishes_at_any_size(tmp_path: Path,
     for cut in itertools.count():
         desired = desired_cluster(tmp_path, size + 1)
         world = membership_world(desired_cluster(tmp_path, size), [desired])
-        world.budget = cut
+        world.steps_until_kill = cut
         try:
             run(plan_replacement(desired, world.observe(), "n1", new), world)
         except Crash:
-            world.budget = None
+            world.steps_until_kill = None
             run(plan_replacement(desired, world.observe(), "n1", new), world)
             assert_converged(desired, world, "n1")
         else:
@@ -213,7 +213,9 @@ def test_voter_is_accepted_as_replacement_only_with_a_matching_note(
 ) -> None:
     desired = desired_cluster(tmp_path, 5)
     world = membership_world(desired)
-    world.write_files(host, [FileSpec(Layout.PENDING_CHANGE, f"{text}\n".format(**world.who).encode())])
+    world.write_files(
+        host, [FileSpec(Layout.PENDING_CHANGE, f"{text}\n".format(**world.member_id_on).encode())]
+    )
     if resumed:
         run(plan_replacement(desired, world.observe(), "n5", "n4"), world)
         assert_converged(desired, world, "n5")

@@ -323,10 +323,12 @@ def test_third_recover_keeps_writes_made_between_two_interrupted_runs(
         stages = recover.recover(
             proven_session(deployment), unattended_consent([], dry_run=True), tmp_path
         ).stages
-        world.budget = sum(len(each.steps) for each in takewhile(lambda each: each.title != title, stages))
+        world.steps_until_kill = sum(
+            len(each.steps) for each in takewhile(lambda each: each.title != title, stages)
+        )
         with pytest.raises(Crash):
             recover.recover(proven_session(deployment), unattended_consent([], confirm="demo"), tmp_path)
-        world.budget = None
+        world.steps_until_kill = None
 
     monkeypatch.setattr(recover, "datetime", Clock)
     kill_recover_before("Record that the data is in place")

@@ -125,10 +125,10 @@ def test_writes_after_an_interrupted_restore_survive_restore_and_undo(tmp_path: 
     """Applications use the cluster, although the restore was never recorded as done. The next run must keep their writes."""
     desired = desired_cluster(tmp_path)
     world = world_with_backup(desired)
-    world.budget = observe_and_plan(desired, world_with_backup(desired)).changes - 1
+    world.steps_until_kill = observe_and_plan(desired, world_with_backup(desired)).changes - 1
     with pytest.raises(Crash):
         run(observe_and_plan(desired, world), world)
-    world.budget = None
+    world.steps_until_kill = None
     world.write("third")
     run(observe_and_plan(desired, world, LATER), world)
     run_undo(desired, world, LAST)
@@ -267,10 +267,10 @@ def test_writes_survive_restore_and_undo_if_a_new_node_lacks_the_note(tmp_path: 
     desired = desired_cluster(tmp_path)
     world = world_with_backup(desired)
     # Kill the restore before any of the three hosts has recorded that the data is in place.
-    world.budget = observe_and_plan(desired, world_with_backup(desired)).changes - 3
+    world.steps_until_kill = observe_and_plan(desired, world_with_backup(desired)).changes - 3
     with pytest.raises(Crash):
         run(observe_and_plan(desired, world), world)
-    world.budget = None
+    world.steps_until_kill = None
     world.write("third")
     del world.machines["n3"].paths[desired.cluster.paths.restore_note]
     run(observe_and_plan(desired, world, LATER), world)

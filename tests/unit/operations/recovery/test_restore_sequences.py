@@ -71,13 +71,13 @@ class Story:
 
     def completes(self, action_plan: Plan, cut: int | None) -> bool:
         """Run a plan, and return whether it completed without being killed."""
-        self.world.budget = cut  # kills the run after this many steps
+        self.world.steps_until_kill = cut  # kills the run after this many steps
         try:
             run(action_plan, self.world)
         except Crash:
             return False
         finally:
-            self.world.budget = None
+            self.world.steps_until_kill = None
         return True
 
     def restore(self, cut: int | None) -> None:

@@ -171,10 +171,10 @@ def test_undo_killed_before_the_swap_leaves_the_restored_data_in_place(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     deployment, world = restored_deployment(tmp_path, monkeypatch)
-    world.budget = 1 + 3 * 3  # copy the old data; then prepare, record and stop on each host
+    world.steps_until_kill = 1 + 3 * 3  # copy the old data; then prepare, record and stop on each host
     with pytest.raises(Crash):
         undo.undo(deployment.session(), unattended_consent([], confirm="demo"), tmp_path)
-    world.budget = None
+    world.steps_until_kill = None
     assert world.holds() == [["since"]] * 3
     session = deployment.session()
     path = deployment.cluster.paths.restore_note

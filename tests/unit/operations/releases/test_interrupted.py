@@ -223,7 +223,7 @@ def test_run_fails_if_its_changes_keep_being_reverted(deploy_release: Deployment
             machine.paths["/etc/etcd"] = replace(machine.paths["/etc/etcd"], mode=0o2750)
 
     world.settle = settle  # type: ignore[method-assign]
-    world.forget(150)  # an endless loop would be killed after 150 steps
+    world.reset_run(150)  # an endless loop would be killed after 150 steps
     with pytest.raises(Failed, match="were reverted right after they were made") as error:
         upgrade(deployment, NEW) if task == "upgrade" else downgrade(deployment, "3.6")
     assert set(error.value.hosts) == {"n1", "n2", "n3"}

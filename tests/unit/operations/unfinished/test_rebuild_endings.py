@@ -47,7 +47,7 @@ class RebuildWorld(SiteWorld, MembershipWorld, AddressWorld):
             self.roster[id] = MemberEntry(id, name, machine.peer)
             self.lived.add(id)
             if machine.token == token:
-                self.who[name] = id
+                self.member_id_on[name] = id
         self.cluster = cluster_id(list(self.roster))
 
     def _do(self, step):

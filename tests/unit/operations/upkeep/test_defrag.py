@@ -140,10 +140,10 @@ def test_defrag_killed_after_any_step_is_finished_by_a_rerun(make_deployment: De
     for cut in range(steps):
         deployment = make_deployment()
         world = add_databases(deployment, n1=sparse_database(), n2=sparse_database(), n3=sparse_database())
-        world.budget = cut  # kills the run after this many steps
+        world.steps_until_kill = cut  # kills the run after this many steps
         with pytest.raises(Crash):
             run(deployment)
-        world.budget = None
+        world.steps_until_kill = None
         remaining = [name for name, size in file_sizes(world).items() if size == 400]
         assert sorted(defrag_order(run(deployment))) == remaining
         assert set(file_sizes(world).values()) == {100}

@@ -67,10 +67,10 @@ def test_resolve_killed_after_any_step_is_finished_by_a_rerun(make_deployment: D
     for cut in range(steps):
         deployment = make_deployment()
         world = fill_databases(deployment)
-        world.budget = cut  # kills the run after this many steps
+        world.steps_until_kill = cut  # kills the run after this many steps
         with pytest.raises(Crash):
             run(deployment)
-        world.budget = None
+        world.steps_until_kill = None
         small = all(each.file == 500 for each in world.databases.values())
         rest = run(deployment)
         assert not small or step_kinds(rest) in (["DisarmAlarms", "ProveWrites"], [])

@@ -37,10 +37,10 @@ def test_every_object_is_restored_with_one_write_even_after_a_kill_at_any_transa
     backup = kube.start(*OUTSIDE, *objects)
     before = kube.etcd.objects
     kube.delete_namespace()
-    kube.etcd.budget = budget  # kills the task after this many transactions
+    kube.etcd.transactions_until_kill = budget  # kills the task after this many transactions
     with suppress(Crash):
         kube.restore(backup)
-    kube.etcd.budget = None
+    kube.etcd.transactions_until_kill = None
     kube.restore(backup)
     assert kube.etcd.objects == before
     assert sorted(written_keys(kube)) == sorted(each.key for each in objects)
