@@ -9,8 +9,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 
-from .authority import new_key, requested_extensions
-from .csr import x509_name
+from .authority import new_key, requested_extensions, x509_name
 from .profiles import Profile
 
 

@@ -120,7 +120,7 @@ from tests.contract.lock_hosts import connect_fleet
 locks.SILENCE = 3600.0
 fleet = connect_fleet(json.loads(sys.argv[1]))
 with hold(fleet, "ann@laptop", "restart", path="@/run.lock") as lock:
-    hosts = lock.fence(fleet).hosts
+    hosts = lock.guard_fleet(fleet).hosts
     print("held", flush=True)
     for name in sys.stdin:
         try:
