@@ -38,10 +38,9 @@ def mode(path: Path) -> int:
 
 
 def left_over(folder: Path) -> list[str]:
-    """Temporary files that were not removed."""
-    return [
-        str(path) for path in folder.rglob("*") if ".etcdctl-remote." in path.name or ".part-" in path.name
-    ]
+    """List the temporary files. Unlike `rglob`, `os.walk` skips a folder that a script removes meanwhile."""
+    paths = [Path(parent, name) for parent, folders, names in os.walk(folder) for name in (*folders, *names)]
+    return [str(path) for path in paths if ".etcdctl-remote." in path.name or ".part-" in path.name]
 
 
 def await_cleaning(folder: Path) -> None:
