@@ -176,7 +176,14 @@ def _restore_keys(
 
 
 def choose_backup(
-    inventory: str, out: Output, source: str, folder: Path, *, foreign: bool, with_pki: bool = False
+    inventory: str,
+    out: Output,
+    source: str,
+    folder: Path,
+    *,
+    foreign: bool,
+    with_pki: bool = False,
+    scan_keys: bool = False,
 ) -> ChosenBackup:
     """Find the backup that `--from` names. Unless it is a host's copy, fetch and check it in `folder`. Contacts no node."""
     from ..console.run.transfer_progress import transfer_progress
@@ -189,7 +196,8 @@ def choose_backup(
         return on_host
     stores, name = locate_backup(cluster, source, user_interface(out).password)
     with transfer_progress(out, "fetch the backup") as count_bytes:
-        return Fetcher(cluster, stores, folder, count_bytes, foreign=foreign).take(name, with_pki=with_pki)
+        fetcher = Fetcher(cluster, stores, folder, count_bytes, foreign=foreign, scan_keys=scan_keys)
+        return fetcher.take(name, with_pki=with_pki)
 
 
 def _choose_and_accept(flags: ChangeFlags, source: str, folder: Path, *, foreign: bool) -> ChosenBackup:
@@ -203,10 +211,12 @@ def _choose_and_accept(flags: ChangeFlags, source: str, folder: Path, *, foreign
     cluster = load(choose_inventory(flags.inventory))
     out = screen(flags.output)
     if not has_store(cluster):
-        return choose_backup(flags.inventory, out, source, folder, foreign=foreign)
+        return choose_backup(flags.inventory, out, source, folder, foreign=foreign, scan_keys=True)
     catch_up(cluster.source, user_interface(out))
     with_pki = Store.beside(cluster).load() is None  # without a local store, take the backup's certificates
-    backup = choose_backup(flags.inventory, out, source, folder, foreign=foreign, with_pki=with_pki)
+    backup = choose_backup(
+        flags.inventory, out, source, folder, foreign=foreign, with_pki=with_pki, scan_keys=True
+    )
 
     def show(plan: Plan) -> None:
         out.warn(plan.title)

@@ -54,9 +54,8 @@ def test_each_recipient_can_decrypt_the_backup(
     assert stored == hashlib.sha256(sealed.read_bytes()).hexdigest()
     assert sum(sent) == SIZE
     for name, (identity, _) in {"one": age, "two": ssh}.items():
-        checked = bytearray()  # what `unseal` passes on while it writes
-        unseal(sealed, tmp_path / name, identity, ignore_progress, checked.extend)
-        assert (tmp_path / name).read_bytes() == plain.read_bytes() == checked
+        unseal(sealed, tmp_path / name, identity, ignore_progress)
+        assert (tmp_path / name).read_bytes() == plain.read_bytes()
 
 
 def test_encrypted_backup_is_a_standard_age_file(plain: Path, age: tuple[Path, str], tmp_path: Path) -> None:

@@ -17,6 +17,7 @@ from etcdctl_remote.backups.seal import seal
 from etcdctl_remote.desired.inventory.model import BackupSpec
 from etcdctl_remote.errors import Damaged, Refused, UsageError
 from etcdctl_remote.operations.backups.fetch import FetchedBackup, Fetcher, locate_backup
+from etcdctl_remote.operations.patroni import old_keys
 from etcdctl_remote.pki.keyring import encrypt
 from etcdctl_remote.values.secret import Secret
 from tests.simulation.fake_hosts import cluster_spec
@@ -295,3 +296,16 @@ def test_backup_argument_resolves_to_a_local_file_or_a_configured_store(
         assert (store.url, parsed_name) == (str(place), name)
     with pytest.raises(UsageError, match="is a folder"):
         locate_backup(spec, f"{tmp_path}/")
+
+
+def test_key_scan_belongs_to_the_copy_that_was_chosen(
+    stores: tuple[Folder, Folder], spool: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The scan begins before the checksum is known, so one also begins for the damaged copy."""
+    monkeypatch.setattr(old_keys, "in_file", Path.read_bytes)
+    backup = manifest()
+    for folder in stores:
+        put_backup(folder, backup)
+    flip_bit(stores[0].path / backup.name)
+    fetched = Fetcher(cluster_spec(), stores, spool, scan_keys=True).take(backup.name)
+    assert fetched.key_scan.result() == snapshot_bytes(backup)
