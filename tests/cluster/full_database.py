@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab
+from tests import exit_codes
 
 from . import database_load, drive
 from .database_load import GatewayClient
@@ -39,7 +40,7 @@ def resolve_too_many_keys(lab: Lab, gateway: GatewayClient) -> None:
         done = drive.run(lab, "alarms.resolve", "-y")
         if done.code:
             break
-    assert done.code == 1, done
+    assert done.code == exit_codes.FAILED, done
     drive.assert_line(done, "delete keys", "quota-backend-bytes")
     for prefix in ("fill", "again", *prefixes):
         database_load.delete(gateway, prefix)

@@ -24,6 +24,7 @@ from etcdctl_remote.remote.fence import FencedHost, StartBy
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Command
 from etcdctl_remote.remote.lock import hold
+from tests import exit_codes
 from tests.contract.lock_hosts import connect_fleet
 from tests.waiting import PATIENCE, until
 
@@ -103,7 +104,7 @@ def test_only_one_of_twenty_concurrent_runs_gets_the_lock(
         match = re.fullmatch(LOCKED_MESSAGE, error.message)
         assert match, error.message
         assert (match[1], int(match[2])) == ("n1", proceeded[0])
-        assert error.exit_code == 4
+        assert error.exit_code == exit_codes.REFUSED
     with hold(connect(), "bob", "deploy", path="@/run.lock") as lock:
         assert lock.alive()
 

@@ -19,6 +19,7 @@ from etcdctl_remote.errors import CommandFailed, Failed, LoginFailed, Unreachabl
 from etcdctl_remote.remote import fleet as fleets
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Command, Host
+from tests import exit_codes
 from tests.ports import free_port
 from tests.waiting import PATIENCE, until
 
@@ -39,7 +40,7 @@ def test_every_unreachable_host_is_named(server: Sshd) -> None:
     broken = replace(cluster, nodes=tuple(nodes))
     with pytest.raises(Unreachable) as caught:
         Fleet.connect(broken, patience=PATIENT)
-    assert caught.value.exit_code == 3
+    assert caught.value.exit_code == exit_codes.UNREACHABLE
     assert set(caught.value.hosts) == {"n2", "n3"}
     assert "refused" in caught.value.hosts["n2"]
     assert "nobody-here" in caught.value.hosts["n3"]

@@ -22,6 +22,7 @@ from etcdctl_remote.errors import ConnectionLost, Refused, UsageError
 from etcdctl_remote.remote import lock as locks
 from etcdctl_remote.remote.host import Command, Host
 from etcdctl_remote.remote.lock import Lock, beside, hold
+from tests import exit_codes
 from tests.waiting import PATIENCE, until
 
 from .connections import Connect
@@ -58,7 +59,7 @@ def test_second_run_is_refused_with_the_name_of_the_lock_holder(server: Sshd, co
             Refused, match=r"ann@laptop has been running deploy since 2026-11-05T12:30:00\+00:00"
         ) as caught:
             hold(theirs, "bob@desk", "deploy", SINCE, lock_path(server)).__enter__()
-        assert caught.value.exit_code == 4
+        assert caught.value.exit_code == exit_codes.REFUSED
         lock.require()
         match = re.search(r"`sudo kill (\d+)` on n1 to free the lock", caught.value.hint)
         assert match is not None

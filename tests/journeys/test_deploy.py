@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.lab.model import Lab
+from tests import exit_codes
 from tests.cluster import clients, drive, invariants
 from tests.cluster.killing import last_plan, restarts_in
 
@@ -18,7 +19,7 @@ pytestmark = pytest.mark.cluster
 def test_blank_hosts_are_deployed_and_a_setting_is_rolled_out(lab3: Lab, tmp_path: Path) -> None:
     drive.must(lab3, "check")
     with drive.untouched(lab3):
-        assert drive.run(lab3, "plan").code == 5  # there is something to do
+        assert drive.run(lab3, "plan").code == exit_codes.CHANGES  # there is something to do
     drive.deploy(lab3)
     assert_three_voters_serve(lab3)
     deploy_again(lab3)

@@ -9,6 +9,7 @@ import pytest
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab
+from tests import exit_codes
 from tests.cluster import clients, drive, invariants
 from tests.lab import faults
 
@@ -54,7 +55,7 @@ def lose_disk_and_replace(lab: Lab) -> None:
 def lose_host_and_replace(lab: Lab) -> None:
     """A dead host is reported, blocks the restart of any other member, and is replaced by another host."""
     faults.power_off(lab.node("n2"))
-    assert drive.run(lab, "health").code == 1
+    assert drive.run(lab, "health").code == exit_codes.FAILED
     assert drive.document(lab, "status")["tolerates"] == 0
     done = drive.run(lab, "restart", "-y", "--node", "n3")
     assert done.code in (3, 4), done  # unreachable, or refused
@@ -65,7 +66,7 @@ def lose_host_and_replace(lab: Lab) -> None:
 
 def remove_one_node(lab: Lab) -> None:
     """Remove a member. Two members tolerate no failure, so that needs `--confirm`."""
-    assert drive.run(lab, "remove-node", "-y", "--name", "n1").code == 2  # wrong usage
+    assert drive.run(lab, "remove-node", "-y", "--name", "n1").code == exit_codes.USAGE  # wrong usage
     drive.must(lab, "remove-node", "-y", "--name", "n1", "--confirm", lab.name)
     assert_members(lab, "n3", "n4")
 

@@ -7,6 +7,7 @@ import pytest
 from etcdctl_remote.lab import access
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, each
+from tests import exit_codes
 from tests.cluster import drive, terminal
 from tests.cluster.terminal import PASSPHRASE
 
@@ -35,7 +36,7 @@ def invoke(lab: Lab, *words: str, answers: terminal.Answers) -> drive.Done:
 def mistype_password(lab: Lab) -> str:
     """A wrong sudo password ends the run after one failed login in all, not one on each host."""
     done = invoke(lab, "deploy", answers=[(KEY, PASSPHRASE), (SUDO, "not this one")])
-    assert done.code == 3, done  # the login failed
+    assert done.code == exit_codes.UNREACHABLE, done  # the login failed
     assert "retype the password" in done.out
     tries = each(lab.nodes, lambda node: execute(node, f"{JOURNAL} -g 'auth.*failure' || true"))
     assert sum("authentication failure" in line for text in tries for line in text.splitlines()) == 1
@@ -45,7 +46,7 @@ def mistype_password(lab: Lab) -> str:
 def decline_then_deploy(lab: Lab, password: str) -> str:
     """Answering no changes nothing, and answering yes deploys the cluster."""
     passwords = [(KEY, PASSPHRASE), (SUDO, password)]
-    assert invoke(lab, "deploy", answers=[*passwords, (QUESTION, "n")]).code == 4  # declined
+    assert invoke(lab, "deploy", answers=[*passwords, (QUESTION, "n")]).code == exit_codes.REFUSED  # declined
     assert drive.start_counts(lab) == {"n1": 0, "n2": 0, "n3": 0}
     done = invoke(lab, "deploy", answers=[*passwords, (QUESTION, "y")])
     assert done.code == 0, done

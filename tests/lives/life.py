@@ -14,6 +14,7 @@ import yaml
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, each
 from etcdctl_remote.tasks import namespace
+from tests import exit_codes
 from tests.cluster import adopting, drive, follow_advice
 
 from .changes import Change
@@ -168,7 +169,7 @@ class Life:
             self.model.in_use = None
         done = drive.run(self.here, *words, *(["-y"] if asks else []), program=program or self.program)
         self.log(f"$ {line}    # {done.seconds:.1f} s\n{done}")
-        if done.code == 2 and follow_advice.confirming_flags(done) == self.confirm.split():
+        if done.code == exit_codes.USAGE and follow_advice.confirming_flags(done) == self.confirm.split():
             return self.attempt(f"{line} {self.confirm}", program)
         if _needs_newer_store(done) and self._catch_up():
             return self.attempt(line, program)
@@ -199,7 +200,7 @@ class Life:
     def _has_valid_omissions(self, done):
         """During an open change, a task may exit 1 for members that are down, or for clients while the CA's key is lost."""
         names = set(done.out.partition("; left out: ")[2].partition("\n")[0].split())
-        if not (self.change and done.code == 1 and names):
+        if not (self.change and done.code == exit_codes.FAILED and names):
             return False
         down = {node.name for node in self.members} - {node.name for node in self.serving()}
         return all(f"{name} is left out: {_NO_CA_KEY}" in done.err for name in names - down)
@@ -305,4 +306,4 @@ def _needs_newer_store(done):
     output = done.err + done.out
     if done.code == REFUSED:
         return "`certs.restore --from FILE" in output
-    return done.code == 1 and _LEFT_OUT_CLIENTS in output
+    return done.code == exit_codes.FAILED and _LEFT_OUT_CLIENTS in output

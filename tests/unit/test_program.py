@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.tasks.runner.flags import ENVIRONMENT
+from tests import exit_codes
 from tests.simulation.member_files import MemberData
 from tests.unit.program import CHECKOUT, PROGRAM, ROOT, environment, finish, run, start
 from tests.waiting import is_blocked, until
@@ -144,7 +145,7 @@ def test_the_checkout_has_the_same_tasks() -> None:
 )
 def test_wrong_usage_exits_2(words: tuple[str, ...], expected: str, tmp_path: Path) -> None:
     process = run(*words, folder=tmp_path)
-    assert process.returncode == 2, process.stderr
+    assert process.returncode == exit_codes.USAGE, process.stderr
     assert expected in process.stderr
     assert process.stdout == ""
     assert "Traceback" not in process.stderr
@@ -176,14 +177,14 @@ def test_invalid_number_under_invoke_exits_2_without_a_traceback() -> None:
 
 def test_a_wrong_number_in_json_is_one_document(tmp_path: Path) -> None:
     process = run("certs.issue", "--name", "app", "--days", "0", "-o", "json", folder=tmp_path)
-    assert process.returncode == 2
+    assert process.returncode == exit_codes.USAGE
     assert json.loads(process.stdout)["error"] == "--days 0: must be a whole number, 1 or more"
 
 
 @pytest.mark.parametrize("task", ["check", "deploy", "status", "audit"])
 def test_an_error_in_json_is_one_document(task: str, tmp_path: Path) -> None:
     process = run(task, "-o", "json", *MISSING, folder=tmp_path)
-    assert process.returncode == 2
+    assert process.returncode == exit_codes.USAGE
     assert json.loads(process.stdout) == {
         "error": "/nonexistent/inventory.yaml: no such file",
         "hint": "go to the folder of your inventory, or give its path with -i; for a new cluster, run "
@@ -205,7 +206,7 @@ def test_the_environment_names_the_inventory(tmp_path: Path) -> None:
         (("plan", "-i", "flag.yaml"), env, "flag.yaml"),
     ):
         process = run(*words, folder=tmp_path, env=extra)
-        assert process.returncode == 2
+        assert process.returncode == exit_codes.USAGE
         assert f"{chosen}:1:1" in process.stderr
         assert not any(
             f"{other}:1:1" in process.stderr
@@ -224,7 +225,7 @@ def test_interrupt_exits_130(output: str, tmp_path: Path) -> None:
     until(lambda: is_blocked(process.pid))
     process.send_signal(signal.SIGINT)
     ended = finish(process)
-    assert ended.returncode == 130, ended.stderr
+    assert ended.returncode == exit_codes.INTERRUPTED, ended.stderr
     assert "interrupted" in ended.stderr
     assert "again" not in ended.stderr, "it only looked"
     assert "Traceback" not in ended.stderr

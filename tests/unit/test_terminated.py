@@ -19,6 +19,7 @@ from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.tasks.runner.flags import report_problems
 from etcdctl_remote.tasks.runner.open_session import open_journal
 from etcdctl_remote.tasks.runner.signals import RESEND_SECONDS, SAME_SIGNAL_SECONDS, interrupt_on_sigterm
+from tests import exit_codes
 from tests.unit.program import PROGRAM, finish, start
 from tests.waiting import PATIENCE
 
@@ -64,7 +65,7 @@ def test_terminated_task_exits_130_and_is_journaled(
     with silent_server.accept()[0]:
         process.send_signal(number)
         ended = finish(process)
-    assert ended.returncode == 130, ended.stderr
+    assert ended.returncode == exit_codes.INTERRUPTED, ended.stderr
     assert json.loads(ended.stdout)["error"] == "interrupted"
     assert "error: interrupted" in ended.stderr
     assert "Traceback" not in ended.stderr
@@ -82,7 +83,7 @@ def test_double_sigterm_from_timeout_gives_one_json_document(
         process.send_signal(signal.SIGTERM)
         process.send_signal(signal.SIGTERM)
         ended = finish(process)
-    assert ended.returncode == 130, ended.stderr
+    assert ended.returncode == exit_codes.INTERRUPTED, ended.stderr
     assert json.loads(ended.stdout)["error"] == "interrupted"
     assert journal_entries(folder)[-1]["exit"] == 130
 

@@ -9,6 +9,7 @@ from dataclasses import replace
 import pytest
 import yaml
 
+from tests import exit_codes
 from tests.cluster import adopting, clients, drive, invariants, postgres, terminal
 from tests.cluster.installers import INSTALLERS, installed
 from tests.cluster.killing import CUT, KILLED
@@ -58,7 +59,7 @@ def test_peers_and_then_clients_get_tls_without_a_failed_write(
         with socket.create_connection((lab.nodes[0].address, 2379)) as idle:
             own_address = idle.getsockname()[0]
         assert (refused.code, f"n1: http from {own_address}\n" in refused.err) == (4, True), refused
-        assert drive.run(lab, "rotate-certs", "--ca", "--confirm", lab.name).code == 4
+        assert drive.run(lab, "rotate-certs", "--ca", "--confirm", lab.name).code == exit_codes.REFUSED
         clients.equip(lab, tmp_path)
         with clients.writing_patiently(lab, tmp_path) as writes:
             done = deploy(lab, "on")
@@ -66,7 +67,7 @@ def test_peers_and_then_clients_get_tls_without_a_failed_write(
         invariants.assert_nothing_lost(lab, writes)
         assert (schemes(lab, "clientURLs"), drive.document(lab, "status")["advice"]) == ({"https"}, [])
         drive.assert_converged(lab)
-        assert deploy(lab, "both").code == 2, "a step back needs the cluster's name"
+        assert deploy(lab, "both").code == exit_codes.USAGE, "a step back needs the cluster's name"
         assert "cannot be turned off" in deploy(lab, "on", "off").err
 
 

@@ -6,6 +6,7 @@ import pytest
 
 from etcdctl_remote.lab import releases
 from etcdctl_remote.lab.hosts import execute
+from tests import exit_codes
 from tests.cluster import adopting, clients, drive, installers, invariants
 from tests.cluster.installers import INSTALLERS, installed
 from tests.reporting import SUMMARY_LINE
@@ -90,7 +91,7 @@ def finish_adoption(lab, installer):
     )
     assert remaining.split() == ([installer.config] if installer.style == "package" else [])
     assert installers.etcdctl(lab.nodes[0], installer, "get", "precious").split() == ["precious", "kept"]
-    assert drive.run(lab, "adopt", "--undo", "-y").code == 4  # exit 4: refused
+    assert drive.run(lab, "adopt", "--undo", "-y").code == exit_codes.REFUSED
 
 
 def assert_every_task_works(lab, installer):

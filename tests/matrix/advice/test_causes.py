@@ -6,6 +6,7 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import each
+from tests import exit_codes
 from tests.cluster import drive, follow_advice, saved_cluster
 from tests.waiting import until
 
@@ -148,7 +149,7 @@ def test_a_member_that_would_not_start_again_is_named_and_never_stopped(lab, fau
     execute(lab.node("n2"), command)
     assert_reports(lab, "degraded", "n2", "would not start again", culprit)
     for words in (("restart", "-y"), ("stop", "--confirm", lab.name), ("may", "--node", "n2")):
-        assert drive.run(lab, *words).code == 4, words  # exit 4: refused
+        assert drive.run(lab, *words).code == exit_codes.REFUSED, words
     assert drive.pids(lab) == before
     follow_advice_to_health(lab)
     drive.must(lab, "restart", "-y", "--node", "n2")
@@ -160,7 +161,7 @@ def test_a_running_member_that_lost_its_certificate_is_not_stopped(lab):
     execute(lab.node("n2"), "rm /etc/etcd/pki/current/server.crt")
     refused = drive.run(lab, "stop", "--confirm", lab.name, "-o", "json")
     assert (refused.code, refused.json()["error_code"]) == (4, "needs-repair"), str(refused)
-    assert drive.run(lab, "may", "--act", "stop", "--node", "n2").code == 4
+    assert drive.run(lab, "may", "--act", "stop", "--node", "n2").code == exit_codes.REFUSED
     assert drive.pids(lab) == before
     follow_advice_to_health(lab)
 

@@ -8,6 +8,7 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, LabNode
+from tests import exit_codes
 from tests.cluster import drive, follow_advice, saved_cluster
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
@@ -101,7 +102,7 @@ def test_a_link_to_a_missing_disk_never_gets_an_empty_member(lab: Lab) -> None:
     execute(n2, "systemctl stop etcd; mv /mnt/ssd /mnt/away; mkdir /mnt/ssd")
     for task in (("deploy",), ("restore", "--from", "latest"), ("replace-node", "--name", "n2")):
         done = drive.run(lab, *task, "-y", "--confirm", lab.name)
-        assert done.code == 4, done  # exit 4: refused
+        assert done.code == exit_codes.REFUSED, done
         drive.assert_line(done, "n2", f"{DATA} is a symbolic link to {SSD}", "mount")
     drive.run(lab, "start", "-y")
     execute(n2, "systemctl start etcd || true")

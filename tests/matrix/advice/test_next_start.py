@@ -4,6 +4,7 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.releases import BUILT_WITH_GO
+from tests import exit_codes
 from tests.cluster import adopting, drive, follow_advice, saved_cluster
 from tests.cluster.installers import INSTALLERS, installed
 from tests.waiting import until
@@ -52,7 +53,7 @@ def lab(lab3):
     execute(lab3.node("n2"), clean)
 
 
-def assert_refused(lab, *words, code=4, file=DROP_IN):
+def assert_refused(lab, *words, code=exit_codes.REFUSED, file=DROP_IN):
     done = drive.run(lab, *words)
     assert (done.code, file in done.out + done.err) == (code, True), str(done)
 
@@ -80,7 +81,7 @@ def test_no_task_starts_or_restarts_the_member(lab):
     execute(lab.node("n2"), FORCE_IN_DROP_IN + RELOAD)
     before = drive.pids(lab)
     confirm = ("--confirm", lab.name)
-    assert_refused(lab, "check", code=1)
+    assert_refused(lab, "check", code=exit_codes.FAILED)
     assert_refused(lab, "may", "--node", "n2")
     assert_refused(lab, "plan")
     for task in (
@@ -97,7 +98,7 @@ def test_no_task_starts_or_restarts_the_member(lab):
     assert drive.pids(lab) == before
     for node in lab.nodes[1:]:
         execute(node, "systemctl stop etcd")
-    assert_refused(lab, "start", "-y", code=1)
+    assert_refused(lab, "start", "-y", code=exit_codes.FAILED)
     assert [name for name, pid in drive.pids(lab).items() if pid] == ["n1", "n3"]
     for name in ("n1", "n3"):
         execute(lab.node(name), "systemctl stop etcd; rm -r /var/lib/etcd/member")

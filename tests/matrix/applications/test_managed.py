@@ -7,6 +7,7 @@ import re
 import pytest
 
 from etcdctl_remote.lab.hosts import execute
+from tests import exit_codes
 from tests.cluster import applications, drive
 from tests.cluster import declared_clients as clients
 
@@ -19,7 +20,7 @@ def application_rows(report):
 
 def failed_check_output(lab):
     done = drive.run(lab, "check", "--from", "apps")
-    assert done.code == 1, done
+    assert done.code == exit_codes.FAILED, done
     return done.out
 
 
@@ -50,7 +51,7 @@ def test_a_fault_of_a_client_is_a_warning_in_check_and_fails_check_from(lab_fact
         execute(host, 'chmod 600 "$1/client.key"', clients.directory(lab, "pg"))
         ((grade, message),) = application_rows(drive.document(lab, "check"))
         assert (grade, "Patroni cannot read" in message) == ("warn", True)
-        assert drive.run(lab, "check", "--from", "apps").code == 1
+        assert drive.run(lab, "check", "--from", "apps").code == exit_codes.FAILED
         drive.deploy(lab)
         drive.must(lab, "check", "--from", "apps")
 

@@ -9,6 +9,7 @@ import pytest
 import yaml
 
 from etcdctl_remote.lab.hosts import execute
+from tests import exit_codes
 from tests.cluster import adopting, attached, drive
 from tests.lab.fixture_types import NEWEST
 from tests.matrix.applications.real_programs import (
@@ -69,7 +70,7 @@ def await_warning(cluster, *words):
 def assert_check_fails(cluster, *words):
     done = check_from(cluster)
     print(done)
-    assert done.code == 1, done
+    assert done.code == exit_codes.FAILED, done
     assert all(word in " ".join(done.out.split()) for word in words), done
 
 
@@ -221,7 +222,7 @@ def test_a_firewall_between_the_application_and_the_members(cluster):
     for node in cluster.lab.nodes[1:]:
         execute(node, close, cluster.client.address)
     closed = check_from(cluster, "-o", "json")
-    assert closed.code == 1, closed
+    assert closed.code == exit_codes.FAILED, closed
     run_advised(cluster, closed.json()["result"][0]["message"])
     assert "reaches n1, n2 and n3 on port 2379" in check_from(cluster).out
 

@@ -8,6 +8,7 @@ import pytest
 import yaml
 
 from etcdctl_remote.lab.hosts import execute
+from tests import exit_codes
 from tests.cluster import adopting, attached, containers
 from tests.cluster.containers import COMPOSE, DOCKER_RUN, IMAGE, LISTEN
 
@@ -91,7 +92,7 @@ def test_one_of_three_members_without_volumes_is_chosen_and_only_read(host):
         )
     containers.await_etcd(host)
     refusal = adopting.inspect_hosts(host, task="attach")
-    assert refusal.code == 4, refusal
+    assert refusal.code == exit_codes.REFUSED, refusal
     # Attach again with the flags that the refusal prints.
     assert "no volume" in adopting.attach(host, *re.search("`(--run-by .*)`", refusal.err)[1].split()).err
     assert "remove-node" not in attached.run(host, "status").out

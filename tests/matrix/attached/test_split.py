@@ -8,6 +8,7 @@ import shlex
 import pytest
 
 from etcdctl_remote.lab.hosts import execute, write
+from tests import exit_codes
 from tests.cluster import adopting, drive, installers, saved_cluster
 from tests.cluster.installers import INSTALLERS, installed
 
@@ -34,7 +35,7 @@ def recover_every_key(lab, etcdctl):
     status = drive.run(lab, "status", "-o", "json").json()
     assert [row["error"].split()[:2] for row in status["members"]] == [[n.name, "serves"] for n in lab.nodes]
     assert status["advice_codes"] == ["several-clusters"]
-    assert drive.run(lab, "health").code == 1
+    assert drive.run(lab, "health").code == exit_codes.FAILED
     assert "is split" in drive.run(lab, "recover", "--confirm", lab.name).err
     restart = drive.run(lab, "restart", "--confirm", lab.name)
     assert (restart.code, "is split" in restart.err) == (4, True), restart  # exit 4: refused

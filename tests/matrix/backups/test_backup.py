@@ -19,6 +19,7 @@ from etcdctl_remote.errors import Refused
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, LabNode, each
 from etcdctl_remote.operations.backups.fetch import Fetcher
+from tests import exit_codes
 from tests.cluster import clients, drive, invariants, saved_cluster
 from tests.cluster.matrix import PACE
 from tests.lab import faults
@@ -59,7 +60,9 @@ def test_backup_under_load_is_restored_and_the_restore_undone(lab3: Lab, tmp_pat
 
     drive.assert_fails(lab3, 2, "restore needs a backup", "--from latest", task="restore")
     with drive.untouched(lab3, "/var/lib/etcd/member"):
-        assert drive.run(lab3, "restore", "--from", "latest", "-y").code == 2, "--yes is not enough"
+        assert drive.run(lab3, "restore", "--from", "latest", "-y").code == exit_codes.USAGE, (
+            "--yes is not enough"
+        )
         planned = drive.must(lab3, "restore", "--from", "latest", "-n", "--diff").out
         assert "moved-aside" in planned
         assert "passed a test restore" in planned

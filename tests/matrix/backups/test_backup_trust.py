@@ -13,6 +13,7 @@ import pytest
 
 from etcdctl_remote.backups.manifest import Manifest, name_of
 from etcdctl_remote.lab.model import Lab
+from tests import exit_codes
 from tests.cluster import drive, invariants, saved_cluster, secrets, terminal
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
@@ -56,7 +57,7 @@ def test_forged_backup_is_restored_only_by_name_and_with_confirmation(lab3: Lab,
     assert listing.code == 0, listing
     with drive.untouched(lab3, "/var/lib/etcd/member"):
         done = drive.run(lab3, "restore", "--from", "latest", "--confirm", lab3.name)
-        assert done.code == 4, done  # exit 4: refused
+        assert done.code == exit_codes.REFUSED, done
         drive.assert_line(
             done, f"the origin of {forged} is not verified, and it is newer than {genuine['name']}"
         )
@@ -67,11 +68,11 @@ def test_forged_backup_is_restored_only_by_name_and_with_confirmation(lab3: Lab,
     warning = f"the origin of {forged} is not verified (it is not signed)"
     with drive.untouched(lab3, "/var/lib/etcd/member"):
         done = drive.run(lab3, "restore", "--from", forged, "-y")
-        assert done.code == 2, done  # exit 2: not confirmed
+        assert done.code == exit_codes.USAGE, done  # not confirmed
         drive.assert_line(done, warning, "there is no terminal")
         drive.assert_line(done, f"to confirm, give --confirm {lab3.name}")
         done = terminal.run(lab3, "restore", "--from", forged, answers=[("Type the name", "no")])
-        assert done.code == 4, done
+        assert done.code == exit_codes.REFUSED, done
         assert done.out.count(warning) == 1, "only at the end of the plan"
     done = drive.must(lab3, "restore", "--from", forged, "--confirm", lab3.name)
     drive.assert_line(done, warning)

@@ -7,6 +7,7 @@ from dataclasses import replace
 import pytest
 
 from etcdctl_remote.lab.hosts import execute
+from tests import exit_codes
 from tests.cluster import adopting, attached, drive, installers, power_damage, saved_cluster
 from tests.cluster.follow_advice import next_command, run_and_confirm
 from tests.cluster.installers import INSTALLERS, installed
@@ -197,7 +198,7 @@ def test_a_backup_without_a_quorum_outranks_a_stale_member(lab3):
     assert backup["problem_codes"] == ["backup-unconfirmed"]
     execute(n2, "rm -r /var/lib/etcd/member")
 
-    assert drive.run(lab3, "recover", "--confirm", lab3.name).code == 4
+    assert drive.run(lab3, "recover", "--confirm", lab3.name).code == exit_codes.REFUSED
     status, command = status_and_command(lab3)
     assert (best_copy(status), command) == (backup["name"], f"restore --from {backup['name']}")
     assert run_and_confirm(lab3, *command.split()).code == 0

@@ -13,6 +13,7 @@ from etcdctl_remote.errors import Failed
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, LabNode, each
 from etcdctl_remote.plan.journal_entries import beside
+from tests import exit_codes
 from tests.cluster import drive, invariants, saved_cluster
 from tests.cluster.killing import CUT, KILLED, Cut, check_each, cuts, last_run
 from tests.cluster.matrix import STOPPED
@@ -161,7 +162,7 @@ def test_half_finished_restore_and_a_reboot_lose_no_write(lab3: Lab) -> None:
     # A lock on n3's database makes the restore fail there, after it has swapped the data of n1 and n2.
     execute(third, f"setsid flock {DATABASE} sleep 300 >/dev/null 2>&1 & echo $! >/run/held")
     done = drive.run(lab3, "restore", "--from", backup_name, "--confirm", lab3.name)
-    assert done.code == 1, done
+    assert done.code == exit_codes.FAILED, done
     drive.assert_line(done, "n3", f"{DATABASE} is locked", "its data was not touched")
     execute(third, "pkill -g $(cat /run/held); systemctl start --no-block etcd")
     each(lab3.nodes[:2], lambda node: execute(node, "systemctl start etcd"))

@@ -9,6 +9,7 @@ import zipfile
 import pytest
 
 from etcdctl_remote.lab.hosts import execute
+from tests import exit_codes
 from tests.cluster import database_load, drive, full_database
 from tests.cluster.killing import CUT, KILLED
 from tests.cluster.slow_line import slow_line
@@ -44,7 +45,7 @@ def test_deleted_keys_come_back_and_newer_writes_stay(lab3, auth):
     assert "+/app/a\n" in output
     assert list(drive.lines_with(output, "lease", "/app/lock"))
     assert all_keys(lab3) == newer
-    assert drive.run(lab3, *words, "--overwrite", "-y").code == 2  # exit 2: not confirmed
+    assert drive.run(lab3, *words, "--overwrite", "-y").code == exit_codes.USAGE  # not confirmed
 
     forced = (*words, "--overwrite", "--confirm", lab3.name)
     # CUT kills the run after its first step: the missing keys are back, and none is overwritten yet.
@@ -59,7 +60,7 @@ def test_deleted_keys_come_back_and_newer_writes_stay(lab3, auth):
 
     execute(node, 'etcdctl.sh compact "$1"', str(int(revision) + 1))
     done = drive.run(lab3, "restore", "--revision", revision, "--key", "/other", "-y")
-    assert done.code == 2, done
+    assert done.code == exit_codes.USAGE, done
     drive.assert_line(done, "was compacted")
 
 
@@ -81,7 +82,7 @@ def test_usage_works_during_nospace_and_no_key_is_written(lab3, tmp_path):
     output = drive.must(lab3, "usage", "--from", "latest").out
     assert "gone" in output
     assert "secret" not in output
-    assert drive.run(lab3, "restore", "--from", "latest", "--key", "gone", "-y").code == 4  # exit 4: refused
+    assert drive.run(lab3, "restore", "--from", "latest", "--key", "gone", "-y").code == exit_codes.REFUSED
 
 
 def test_packed_snapshots_are_restored_and_a_large_value_passes_a_slow_line(lab3, tmp_path):

@@ -15,6 +15,7 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, each
+from tests import exit_codes
 from tests.cluster import drive, invariants, saved_cluster, secrets
 from tests.contract.object_stores import KEYS, moto
 from tests.lab import faults
@@ -48,7 +49,7 @@ def test_full_disks_are_refused_while_the_members_keep_running(
         done = drive.run(lab, "backup", env={"XDG_CACHE_HOME": str(small)})
     finally:
         subprocess.run(["umount", str(small)], check=True)
-    assert done.code == 1, done
+    assert done.code == exit_codes.FAILED, done
     drive.assert_line(done, "are free", "are needed")
     assert {name for name in backup_files(lab) if not name.startswith(backup["name"])} == set()
 
@@ -104,7 +105,7 @@ def test_backup_goes_to_folder_sftp_and_s3_and_restores_from_there(lab3: Lab, tm
         assert done.code == 0, done
     assert (drive.get(nas, "before"), drive.get(nas, "after")) == ("kept", "")
     done = drive.run(lab3, "backup", env=env)
-    assert done.code == 1, "the object store has died"
+    assert done.code == exit_codes.FAILED, "the object store has died"
     drive.assert_line(done, "could not be stored in s3://backups/etcd")
     assert done.out.count("stored in") == 2  # the folder and SFTP
 

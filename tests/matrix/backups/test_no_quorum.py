@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from etcdctl_remote.lab.hosts import execute
+from tests import exit_codes
 from tests.cluster import drive, saved_cluster
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
@@ -14,7 +15,7 @@ KILL = "systemctl kill -s KILL etcd; systemctl stop etcd"
 
 def take_unconfirmed_backup(lab):
     done = drive.run(lab, "backup", "-o", "json")
-    assert done.code == 1, done
+    assert done.code == exit_codes.FAILED, done
     backup = done.json()
     assert (backup["agreement"]["verdict"], backup["problem_codes"]) == (
         "unconfirmed",
@@ -58,7 +59,7 @@ def test_last_running_member_is_saved_and_keeps_running(lab3):
     before = drive.pids(lab3)
     backup = take_unconfirmed_backup(lab3)
     assert drive.pids(lab3) == before
-    assert drive.run(lab3, "backup.list", "--check").code == 1
+    assert drive.run(lab3, "backup.list", "--check").code == exit_codes.FAILED
     assert value_after_restore(lab3, backup) == "acknowledged"
 
 

@@ -12,7 +12,7 @@ import pytest
 
 from etcdctl_remote.backups.programs import ARCHITECTURES
 from etcdctl_remote.lab.hosts import execute
-from tests import macos
+from tests import exit_codes, macos
 from tests.cluster import adopting, drive
 from tests.lab.fixture_types import NEWEST
 from tests.matrix.mistakes import oracle
@@ -40,7 +40,7 @@ def test_backup_verify_salvage_and_restore(lab_factory, release, programs, tmp_p
         cluster.create_working(NEWEST, "variables")
         adopting.attach(lab)
         adopting.edit(lab, release={"archive": str(tmp_path / for_linux.name)})
-        assert "for this computer is not available" in run("backup", code=1).err
+        assert "for this computer is not available" in run("backup", code=exit_codes.FAILED).err
 
         macos.darwin_zip(programs(NEWEST), tmp_path, NEWEST, ARCHITECTURES[platform.machine()])
         assert "test restore passed" in run("backup").out

@@ -10,6 +10,7 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, each
+from tests import exit_codes
 from tests.cluster import clients, drive, invariants, saved_cluster
 from tests.cluster.matrix import PACE
 from tests.reporting import SUMMARY_LINE
@@ -60,7 +61,7 @@ def test_watchers_see_only_rising_revisions_across_restore_and_undo(
     drive.assert_converged(lab3)
 
     second_undo = drive.run(lab3, "restore", "--undo", "--confirm", lab3.name)
-    assert second_undo.code == 4, second_undo  # exit 4: refused
+    assert second_undo.code == exit_codes.REFUSED, second_undo
     (copy,) = re.findall(r"`restore --from (\S+-undone)`", second_undo.err)
     drive.must(lab3, "restore", "--from", copy, "--confirm", lab3.name)
     assert drive.get(third, "since") == "the restore"

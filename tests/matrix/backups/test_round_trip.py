@@ -8,6 +8,7 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, each
+from tests import exit_codes
 from tests.cluster import clients, drive, invariants
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
@@ -38,7 +39,7 @@ def test_backup_is_restored_undone_and_restored_onto_blank_hosts(lab3: Lab, tmp_
 
 def restore_latest(lab: Lab) -> None:
     """Restore the latest backup, which `--yes` alone must not do."""
-    assert drive.run(lab, "restore", "--from", "latest", "-y").code == 2
+    assert drive.run(lab, "restore", "--from", "latest", "-y").code == exit_codes.USAGE
     drive.must(lab, "restore", "--from", "latest", "--confirm", lab.name)
     assert_values(lab, before="kept", after="")
 

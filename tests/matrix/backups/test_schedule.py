@@ -11,6 +11,7 @@ import pytest
 from etcdctl_remote.backups.manifest import Manifest
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, Shape, each
+from tests import exit_codes
 from tests.cluster import drive, saved_cluster
 from tests.cluster.follow_advice import follow
 from tests.lab import faults
@@ -195,7 +196,7 @@ def test_a_full_disk_gets_no_backup(lab: Lab) -> None:
 def test_a_timer_that_is_off_shows_in_status_and_plan_and_deploy_starts_it(lab):
     execute(lab.node("n2"), "systemctl disable -q --now etcd-backup.timer")
     assert drive.document(lab, "status")["advice_codes"] == ["schedule-incomplete"]
-    assert drive.run(lab, "plan").code == 5  # exit 5: there are changes to make
+    assert drive.run(lab, "plan").code == exit_codes.CHANGES
     pids = drive.pids(lab)
     drive.deploy(lab)
     assert (follow(lab), drive.pids(lab)) == ([], pids)

@@ -9,6 +9,7 @@ import pytest
 
 from etcdctl_remote.lab.model import Lab
 from etcdctl_remote.plan.journal_entries import beside
+from tests import exit_codes
 from tests.cluster import clocks, drive, saved_cluster
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
@@ -48,7 +49,7 @@ def test_newest_backup_is_found_despite_wrong_dates_and_damaged_files(lab3: Lab,
     assert {path.name for path in other_store.glob("*.db")} == {last}
     for ahead in (-2 * HOUR, 3 * YEAR):
         refused = clocks.run(lab, ahead, "rotate-certs", "-y")
-        assert refused.code == 4, refused
+        assert refused.code == exit_codes.REFUSED, refused
         drive.assert_line(refused, "this computer's clock (", "disagrees with n1, n2, n3")
 
     drive.put(lab.nodes[0], "last", "lost")
@@ -60,7 +61,7 @@ def test_newest_backup_is_found_despite_wrong_dates_and_damaged_files(lab3: Lab,
     pids = drive.pids(lab)
     generation = (lab.state / "certs" / lab.name / "current").readlink()
     refused = clocks.run(lab, 3 * YEAR, "restore", "--undo", "--confirm", lab.name)
-    assert refused.code == 4, refused
+    assert refused.code == exit_codes.REFUSED, refused
     drive.assert_line(refused, "this computer's clock (", "nothing was issued; nothing was changed")
     assert (drive.pids(lab), (lab.state / "certs" / lab.name / "current").readlink()) == (pids, generation)
     drive.must(lab, "restore", "--undo", "--confirm", lab.name)

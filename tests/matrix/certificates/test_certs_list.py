@@ -19,6 +19,7 @@ from etcdctl_remote.pki.csr import new_credential
 from etcdctl_remote.pki.generation import Generation
 from etcdctl_remote.pki.profiles import Kind, node_profiles
 from etcdctl_remote.pki.store import Store
+from tests import exit_codes
 from tests.cluster import drive, saved_cluster
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
@@ -35,12 +36,12 @@ def test_every_certificate_is_accounted_for(lab3: Lab) -> None:
         check_monitoring(lab3)
     damage_certificates(lab3)
     done = drive.run(lab3, "certs", "-o", "json", "--fail-within", "30d")
-    assert done.code == 1, done
+    assert done.code == exit_codes.FAILED, done
     assert_faults_reported(done.json())
     check_without_store(lab3)
     execute(lab3.node("n3"), "systemctl stop ssh")
     done = drive.run(lab3, "certs", "-o", "json", "--metrics", str(lab3.state / "certs.prom"))
-    assert done.code == 3, done  # exit 3: no access
+    assert done.code == exit_codes.UNREACHABLE, done
     assert_faults_reported(done.json())
     unreachable_rows = [
         row for row in done.json()["certificates"] if row["node"] == "n3" and row["place"] != "laptop"
@@ -99,7 +100,7 @@ def check_monitoring(lab: Lab) -> None:
     wrong_usage = drive.run(
         lab, "certs", "--fail-within", "soon", "--metrics", str(lab.state / "none" / "x.prom")
     )
-    assert wrong_usage.code == 2, wrong_usage  # exit 2: wrong usage
+    assert wrong_usage.code == exit_codes.USAGE, wrong_usage
     assert "'soon' is not a duration" in wrong_usage.err
     assert "there is no directory" in wrong_usage.err
 

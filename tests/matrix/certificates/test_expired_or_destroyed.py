@@ -15,6 +15,7 @@ from etcdctl_remote.lab.model import Lab
 from etcdctl_remote.pki.generation import Due
 from etcdctl_remote.pki.renewal import renew_leaves
 from etcdctl_remote.pki.store import Store
+from tests import exit_codes
 from tests.cluster import drive, saved_cluster
 from tests.lab import faults
 
@@ -48,7 +49,7 @@ def install_by_hand(lab: Lab, store: Store) -> None:
 def fault_verdicts(lab: Lab) -> set[str]:
     """Run `certs` as a monitoring script would, and return the verdicts of its faults."""
     done = drive.run(lab, "certs", "--fail-within", "1d", "-o", "json")
-    assert done.code == 1, done
+    assert done.code == exit_codes.FAILED, done
     return {fault["verdict"] for row in done.json()["certificates"] for fault in row["faults"]}
 
 
@@ -65,7 +66,7 @@ def test_expired_leaves_are_renewed_without_restarting_running_members(lab3: Lab
     stopped = lab3.nodes[1]
     execute(stopped, "systemctl stop etcd.service")
     pids = drive.pids(lab3)
-    assert drive.run(lab3, "health").code == 1
+    assert drive.run(lab3, "health").code == exit_codes.FAILED
     assert fault_verdicts(lab3) >= {"expired"}
     done = drive.must(lab3, "rotate-certs", "-y")
     drive.assert_line(done, "server certificate for n1", "expired on")
@@ -95,7 +96,7 @@ def test_expired_ca_is_replaced_on_busy_hosts_after_confirming_the_cluster_name(
     assert advice.startswith("the CA has expired")
     assert "`rotate-certs`" in advice
     done = drive.run(lab3, "rotate-certs", "-y")
-    assert done.code == 2, done  # exit 2: not confirmed
+    assert done.code == exit_codes.USAGE, done  # not confirmed
     assert drive.pids(lab3) == pids
     with faults.busy(lab3.nodes):
         done = drive.must(lab3, "rotate-certs", "--confirm", lab3.name)

@@ -12,6 +12,7 @@ from cryptography import x509
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, LabNode
+from tests import exit_codes
 from tests.cluster import authorities, drive, secrets
 from tests.lab.fixture_types import NEWEST, Release
 from tests.unit.pki import openssl
@@ -53,7 +54,7 @@ def test_cluster_runs_on_certificates_signed_by_an_external_command(
     extra_keys = f", command: [{commands[0]}], peer_command: [{commands[1]}]"
     drive.edit(lab, pki=external_pki(authority, peer_authority, extra_keys))
     plan = drive.run(lab, "plan")
-    assert plan.code == 5, plan  # exit 5: there are changes to make
+    assert plan.code == exit_codes.CHANGES, plan
     assert f"to be signed externally, by {commands[0]}: n1-server, n1-peer, n1-client" in plan.out
     assert not (tmp_path / "log").exists()  # the signing command logs each call there
     unconfirmed = drive.run(lab, "deploy")
@@ -99,7 +100,7 @@ def http_status_for_app(node: LabNode, folder: Path) -> int:
 def revoke_with_external_crl(lab: Lab, authority: openssl.CaFiles, folder: Path) -> None:
     """Revoke with a CRL from the issuing intermediate CA. Without that CRL, the task changes nothing."""
     refused = drive.run(lab, "certs.revoke", "--name", "app", "-y", "--confirm", lab.name)
-    assert refused.code == 4, refused
+    assert refused.code == exit_codes.REFUSED, refused
     drive.assert_line(refused, "no revocation list can be signed", "nothing was changed")
     drive.assert_line(refused, "give the new list with --crl FILE")
     crl = openssl.revoke(authority, folder / "app" / "app.crt", folder)
@@ -133,7 +134,7 @@ def test_deploy_waits_for_an_external_ca_to_sign_through_a_folder(
     before = served_certificates(lab)
     pids = drive.pids(lab)
     again = drive.run(lab, "rotate-certs", "--force", "-y", "--confirm", lab.name)
-    assert again.code == 4, again
+    assert again.code == exit_codes.REFUSED, again
     drive.assert_line(again, "not signed yet: the existing n1-server.crt answers an earlier request")
     assert served_certificates(lab) == before
     sign_pending_requests(lab, authority, peer_authority)
@@ -161,7 +162,7 @@ def switch_to_own_cas_and_back(lab: Lab, authority: openssl.CaFiles, peer_author
     assert "the task then stops with exit code 4; when they are signed" in planned
     assert "stand-in" not in planned
     stopped = drive.run(lab, "rotate-certs", "--ca", "-y", "--confirm", lab.name)
-    assert stopped.code == 4, stopped
+    assert stopped.code == exit_codes.REFUSED, stopped
     drive.assert_line(
         stopped, "3 of 3 certificates must be signed by the external CA", "before the task can continue"
     )
@@ -179,7 +180,7 @@ def issue_application_certificate(
     out = lab.state / "app"
     issue = ("certs.issue", "--name", "app", "--out", str(out))
     waiting = drive.run(lab, *issue)
-    assert waiting.code == 4, waiting
+    assert waiting.code == exit_codes.REFUSED, waiting
     drive.assert_line(waiting, "app-application.csr: CN app", "usages clientAuth")
     drive.assert_line(waiting, "its chain in the same folder as app-application.crt", "run the task again")
     assert not out.exists()
@@ -219,7 +220,7 @@ def test_encrypted_ca_keys_are_opened_only_to_sign_and_survive_a_backup(lab1: La
         assert (unconfirmed.code, consent_flag in unconfirmed.err) == (2, True), unconfirmed
         assert "the CA key is encrypted" in unconfirmed.out + unconfirmed.err
     done = drive.run(lab, "rotate-certs", "--force", "-y", "--confirm", lab.name)
-    assert done.code == 2, done  # exit 2: wrong usage
+    assert done.code == exit_codes.USAGE, done
     assert f"the identity {identity} cannot be read" in done.err
     assert served_certificates(lab) == before
     backup = tmp_path / "store.age"

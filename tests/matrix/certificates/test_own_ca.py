@@ -13,6 +13,7 @@ from cryptography import x509
 from cryptography.x509.oid import ExtendedKeyUsageOID
 
 from etcdctl_remote.lab.model import Lab, LabNode
+from tests import exit_codes
 from tests.cluster import authorities, drive, secrets
 from tests.lab.fixture_types import NEWEST, Release
 from tests.unit.pki import openssl
@@ -162,7 +163,7 @@ def check_older_store_is_refused(lab: Lab, backup: Path) -> None:
     with drive.untouched(lab, "/var/lib/etcd"):
         for words in (("plan",), ("deploy", "-y"), ("rotate-certs", "--force", "-y")):
             done = drive.run(lab, *words)
-            assert done.code == 4, done  # exit 4: refused
+            assert done.code == exit_codes.REFUSED, done
             drive.assert_line(done, "old copy", "revocations were changed by", "nothing was changed")
             assert "`certs.restore --from FILE`" in done.err
     shutil.rmtree(certs / lab.name)

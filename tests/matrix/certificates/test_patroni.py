@@ -12,6 +12,7 @@ import pytest
 import yaml
 
 from etcdctl_remote.lab.model import Lab
+from tests import exit_codes
 from tests.cluster import drive, postgres, saved_cluster
 from tests.reporting import SUMMARY_LINE
 
@@ -48,7 +49,7 @@ def test_ca_replacement_does_not_restart_or_demote_the_primary(
         advised_tasks = []
         for _ in range(2):  # the replacement pauses twice, each time for one command
             stopped = drive.run(lab3, *REPLACE)
-            assert stopped.code == 4, stopped  # exit 4: refused
+            assert stopped.code == exit_codes.REFUSED, stopped
             before = drive.certificates(lab3), drive.start_counts(lab3)
             again = drive.run(lab3, *REPLACE)
             assert (again.code, again.err.splitlines()[-1]) == (4, stopped.err.splitlines()[-1]), again

@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.lab.model import Lab
+from tests import exit_codes
 from tests.cluster import authorities, drive, saved_cluster
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
@@ -44,7 +45,7 @@ def check_older_store_is_refused(lab: Lab, backup: Path) -> None:
     with drive.untouched(lab, "/var/lib/etcd"):
         for words in (("deploy", "-y"), ("rotate-certs", "--force", "-y"), ("rotate-certs", "--ca", "-y")):
             done = drive.run(lab, *words)
-            assert done.code == 4, done  # exit 4: refused
+            assert done.code == exit_codes.REFUSED, done
             drive.assert_line(done, "old copy", "the CAs")
             drive.assert_line(done, "replace it with the newer one")
     (certs / lab.name).rename(certs / "older")

@@ -19,6 +19,7 @@ from cryptography.x509.oid import NameOID
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, LabNode
+from tests import exit_codes
 from tests.cluster import drive, saved_cluster
 from tests.cluster.client_access import members_accept, run_printed_etcdctl
 from tests.cluster.traffic import traffic
@@ -120,7 +121,7 @@ def revoke_by_serial(lab3: Lab, release: Path, out: Path, operator: str) -> None
     assert members_accept(lab3, release, operator) == {True}
     revoke_unknown = ("certs.revoke", "--serial", f"serial={UNKNOWN_SERIAL}", "-y")
     refused = drive.run(lab3, *revoke_unknown)
-    assert refused.code == 2, refused  # exit 2: not confirmed
+    assert refused.code == exit_codes.USAGE, refused  # not confirmed
     drive.assert_line(refused, "error: ", "no certificate with this serial is known")
     drive.assert_line(refused, f"to confirm, give --confirm {lab3.name}")
     before = drive.pids(lab3)
@@ -145,7 +146,7 @@ def repair_older_store(lab3: Lab, older: Path) -> None:
     shutil.rmtree(store_path(lab3))
     older.rename(store_path(lab3))
     refused = drive.run(lab3, "plan")
-    assert refused.code == 4, refused
+    assert refused.code == exit_codes.REFUSED, refused
     drive.assert_line(refused, "old copy", "revocations were changed by")
     lists = [lab3.state / name for name in ("ca.crl", "peer-ca.crl")]
     for path in lists:

@@ -9,6 +9,7 @@ import pytest
 from cryptography import x509
 
 from etcdctl_remote.lab.model import Lab, LabNode
+from tests import exit_codes
 from tests.cluster import clients, drive, rotation_killed
 from tests.cluster.drive import Factory
 from tests.cluster.load_settings import DATA_IN_MEMORY
@@ -96,7 +97,7 @@ def test_a_new_name_renews_only_the_certificates_that_need_it(lab3: Lab) -> None
         assert "etcd.example.org" in names.value.get_values_for_type(x509.DNSName)
     drive.assert_converged(lab3)
     refused = drive.run(lab3, "rotate-certs", "--back", "-y")
-    assert refused.code == 4, refused
+    assert refused.code == exit_codes.REFUSED, refused
     drive.assert_line(refused, "n2", "the certificate is not valid for etcd.example.org")
     drive.edit_node(lab3, "n2", lab3.nodes[1].address)
     drive.must(lab3, "rotate-certs", "--back", "-y")

@@ -7,7 +7,7 @@ import time
 import pytest
 
 from etcdctl_remote.lab.hosts import execute
-from tests import released
+from tests import exit_codes, released
 from tests.cluster import compatibility, drive, saved_cluster
 from tests.cluster import declared_clients as clients
 from tests.cluster.compatibility import STOPPED, SWITCHED, advice_codes
@@ -67,7 +67,7 @@ def test_a_host_that_missed_the_end_of_an_undo_is_one_member_to_replace(lab3):
     assert follow(lab3) == ["replace-node --name n1"]
     assert common_values(lab3.nodes, "original", "since") == ("yes", "yes")
     # The undo has ended, so a second one is refused.
-    assert drive.run(lab3, *UNDO, "--confirm", lab3.name).code == 4
+    assert drive.run(lab3, *UNDO, "--confirm", lab3.name).code == exit_codes.REFUSED
     print(f"status took {status_seconds:.1f} s, and start {start_seconds:.1f} s")
     assert max(status_seconds, start_seconds) < STATUS_SECONDS
 
@@ -130,7 +130,7 @@ def test_a_restore_is_finished_although_the_host_of_a_client_is_down(lab_factory
     drive.must(lab, "backup")
     faults.power_off(host)
     done = drive.run(lab, *RESTORE, "--confirm", lab.name)
-    assert done.code == 1, done
+    assert done.code == exit_codes.FAILED, done
     drive.assert_line(done, "when that is fixed, run `deploy`")
     drive.assert_line(done, "has finished", "a second restore would lose the writes since")
     assert "restore-unfinished" not in advice_codes(lab)
@@ -154,9 +154,9 @@ def test_a_restore_that_a_release_left_open_for_a_client_is_not_done_again(lab_f
     drive.must(lab, "deploy", "-y", program=program)
     drive.must(lab, "backup", program=program)
     faults.power_off(host)
-    assert drive.run(lab, *RESTORE, "--confirm", lab.name, program=program).code == 1
+    assert drive.run(lab, *RESTORE, "--confirm", lab.name, program=program).code == exit_codes.FAILED
     drive.put(n1, "since", "yes")
     assert "restore-unfinished" in advice_codes(lab)
-    assert drive.run(lab, *RESTORE, "--confirm", lab.name).code == 1
+    assert drive.run(lab, *RESTORE, "--confirm", lab.name).code == exit_codes.FAILED
     assert "restore-unfinished" not in advice_codes(lab)
     assert drive.get(n1, "since") == "yes"

@@ -29,6 +29,7 @@ from etcdctl_remote.errors import Failed
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, Shape, each
 from etcdctl_remote.plan.journal_entries import beside
+from tests import exit_codes
 from tests.cluster import clients, drive, invariants
 from tests.cluster.killing import KILLED
 from tests.cluster.matrix import SERVES
@@ -158,7 +159,7 @@ def test_gate_refuses_a_restart_that_would_stop_writes(
     with incident.fault(lab):
         with clients.writing(lab, tmp_path, retry=True) as gated:
             done = drive.run(lab, *RESTART, *incident.nodes, program=with_bug("gated", incident.mistake))
-        assert done.code == 4, done  # exit 4: refused
+        assert done.code == exit_codes.REFUSED, done
         assert incident.refusal in done.err, done
         assert max(client.longest_gap for client in gated.values()) < OUTAGE_SECONDS, clients.summary(gated)
         assert drive.start_counts(lab)["n1"] == before["n1"]
@@ -190,12 +191,12 @@ def test_host_is_not_wiped_while_its_member_is_still_listed(lab: Lab) -> None:
     host = lab.node("n3")
     before = drive.pids(lab)
     done = drive.run(lab, *words, program=with_bug("gated", "missed_removal"))
-    assert done.code == 4, done
+    assert done.code == exit_codes.REFUSED, done
     drive.assert_line(done, "Stop n3", "is still in the member list")
     assert drive.pids(lab) == before
 
     done = drive.run(lab, *words, program=with_bug("ungated", "missed_removal"))
-    assert done.code == 1, done
+    assert done.code == exit_codes.FAILED, done
     assert "n3" in invariants.member_list(lab.node("n1"))
     assert execute(host, "ls -d /var/lib/etcd 2>/dev/null; true") == ""
     drive.must(lab, "replace-node", "-y", "--name", "n3")
@@ -220,7 +221,7 @@ def test_stopped_learner_is_not_promoted(
     words = ("promote", "--name", "n2", "--no-canary", "-y", "--confirm", pair.name)
 
     done = drive.run(pair, *words, program=with_bug("gated"))
-    assert done.code == 4, done
+    assert done.code == exit_codes.REFUSED, done
     drive.assert_line(done, "n2 does not respond: start it first")
     drive.put(alone.nodes[0], "meanwhile", "it")
 

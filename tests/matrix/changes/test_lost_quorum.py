@@ -6,6 +6,7 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, each
+from tests import exit_codes
 from tests.cluster import drive
 from tests.cluster.matrix_tasks import await_healthy
 from tests.lab import faults
@@ -38,7 +39,7 @@ def cut_link(lab: Lab) -> None:
     pids = drive.pids(lab)
     for node in ("n1", "n2"):
         done = drive.run(lab, "restart", "-y", "--node", node)
-        assert done.code == 4, done
+        assert done.code == exit_codes.REFUSED, done
     assert drive.pids(lab) == pids
     faults.rejoin(lab)
     assert_serves(lab)
@@ -53,7 +54,7 @@ def cut_power(lab: Lab) -> None:
 def stop_and_destroy(lab: Lab) -> None:
     """`stop` and `destroy` need `--confirm`. A destroy keeps the data under another name."""
     for words in (("stop", "-y"), ("destroy", "-y")):
-        assert drive.run(lab, *words).code == 2  # exit 2: not confirmed
+        assert drive.run(lab, *words).code == exit_codes.USAGE  # not confirmed
     drive.must(lab, "stop", "--confirm", lab.name)
     drive.must(lab, "start", "-y")
     assert_serves(lab)

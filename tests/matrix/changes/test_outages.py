@@ -16,6 +16,7 @@ from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, LabNode, Shape, each
 from etcdctl_remote.pki.store import Store
+from tests import exit_codes
 from tests.cluster import drive
 from tests.cluster.killing import last_plan, restarts_in
 from tests.lab import faults
@@ -75,7 +76,7 @@ def test_recover_is_refused_while_members_outside_the_inventory_run(lab: Lab, tm
     try:
         with drive.untouched(lab, DATA):
             done = drive.run(lab, "recover", "--confirm", lab.name, inventory=inventory)
-        assert done.code == 4, done
+        assert done.code == exit_codes.REFUSED, done
         drive.assert_line(done, f"would keep running as a second {lab.name}: n2, n3;")
         drive.assert_line(done, "n3: ", "responds to n1, and has n1 in its member list")
     finally:
@@ -183,7 +184,7 @@ def test_powered_off_host_is_reported_and_deploy_changes_nothing(lab: Lab) -> No
             done = drive.assert_fails(lab, 3, gone.address)
         assert "n3" in done.err
         health = drive.run(lab, "health")
-        assert health.code == 1
+        assert health.code == exit_codes.FAILED
         lines = [line.split()[:3] for line in health.out.splitlines()]
         assert lines[2] == [f"https://{gone.address}:2379", "is", "unhealthy:"], str(health)
         assert [line[2] for line in lines[:2]] == ["healthy:"] * 2, str(health)

@@ -6,6 +6,7 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, LabNode
+from tests import exit_codes
 from tests.cluster import drive, saved_cluster
 from tests.cluster.killing import CUT, KILLED, last_run
 
@@ -48,11 +49,11 @@ def test_may_and_restart_refuse_while_another_member_is_down(lab3: Lab) -> None:
     assert (needs_confirmation.code, needs_confirmation.json()["answer"]) == (4, "confirm")  # exit 4: refused
     execute(n2, "systemctl stop etcd")
     while_down = drive.run(lab3, "may", "--act", "restart", "--node", "n1", "-o", "json")
-    assert while_down.code == 4
+    assert while_down.code == exit_codes.REFUSED
     assert "n2 does not respond" in while_down.json()["refusals"][0]
     before = drive.pids(lab3)
     refused = drive.run(lab3, "restart", "-y", "--node", "n1")
-    assert refused.code == 4
+    assert refused.code == exit_codes.REFUSED
     drive.assert_line(refused, "a quorum needs 2", "n2 does not respond")
     drive.assert_line(refused, "→ fix that first")
     assert drive.pids(lab3) == before
@@ -61,7 +62,7 @@ def test_may_and_restart_refuse_while_another_member_is_down(lab3: Lab) -> None:
     execute(n2, "shutdown -r +30")
     while_shutting_down = drive.run(lab3, "may", "--act", "restart", "--node", "n1", "-o", "json")
     execute(n2, "shutdown -c")
-    assert while_shutting_down.code == 4
+    assert while_shutting_down.code == exit_codes.REFUSED
     assert "n2 is shutting down" in while_shutting_down.json()["refusals"][0]
     _assert_closed_peer_port_is_refused(lab3, n2)
 
@@ -97,5 +98,5 @@ def _assert_closed_peer_port_is_refused(lab: Lab, node: LabNode) -> None:
 )
 def test_bad_input_exits_2_with_a_hint(lab3: Lab, words: tuple[str, ...], message: str) -> None:
     done = drive.run(lab3, *words)
-    assert done.code == 2, done  # exit 2: wrong usage
+    assert done.code == exit_codes.USAGE, done
     assert message in done.err

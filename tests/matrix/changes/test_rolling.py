@@ -12,6 +12,7 @@ import pytest
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, LabNode
 from etcdctl_remote.plan.journal_entries import beside
+from tests import exit_codes
 from tests.cluster import canaries, drive, invariants, saved_cluster
 from tests.cluster.elections import elections
 from tests.cluster.killing import last_plan, restarts_in
@@ -50,7 +51,7 @@ def outages(lab: Lab, since: float) -> list[Outage]:
 def planned_restarts(lab: Lab, diff_line: str) -> list[str]:
     """Return the order in which the plan restarts members, and assert that each one's diff has this line."""
     plan = drive.run(lab, "plan", "-o", "json")
-    assert plan.code == 5  # exit 5: there are changes to make
+    assert plan.code == exit_codes.CHANGES
     stages = [stage["steps"] for stage in plan.json()["stages"]]
     restarts = restarts_in(plan.json()["stages"])
     for host in restarts:

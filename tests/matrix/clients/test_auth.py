@@ -8,6 +8,7 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import each
+from tests import exit_codes
 from tests.cluster import declared_clients as clients
 from tests.cluster import drive, secrets
 from tests.waiting import until
@@ -30,7 +31,7 @@ def test_auth_waits_for_undeclared_clients_and_can_be_turned_off_again(lab3):
     execute(n2, "systemd-run -q -u etcd-watcher /usr/local/bin/etcdctl.sh watch x")
     clients.declare(lab3, True, **DECLARED)  # `True` turns auth on
     until(lambda: f"{n2.address} is connected" in drive.run(lab3, "plan").out)
-    assert drive.run(lab3, "deploy", "-y").code == 2  # exit 2: not confirmed
+    assert drive.run(lab3, "deploy", "-y").code == exit_codes.USAGE  # not confirmed
     done = drive.must(lab3, "deploy", "--confirm", lab3.name)
     assert "did not create stay as they are: theirs" in done.err
     state = clients.auth_state(n1)  # whether auth is on, and its revision
@@ -171,7 +172,7 @@ def test_after_a_failed_reload_the_printed_task_finishes_auth_and_new_passwords(
     drive.deploy(lab)
     assert clients.auth_state(node)[0]
     execute(node, "touch /run/etcd-broken")
-    assert drive.run(lab, "rotate-certs", "--passwords", "-y").code == 1
+    assert drive.run(lab, "rotate-certs", "--passwords", "-y").code == exit_codes.FAILED
     assert {"pg", "pg@2"} <= set(clients.users(node))  # the old user stays until the client has reloaded
     execute(node, "rm /run/etcd-broken")
     drive.must(lab, "rotate-certs", "-y")

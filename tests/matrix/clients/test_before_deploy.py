@@ -7,6 +7,7 @@ import socket
 import pytest
 
 from etcdctl_remote.lab.hosts import execute, write
+from tests import exit_codes
 from tests.cluster import declared_clients as clients
 from tests.cluster import drive
 from tests.waiting import until
@@ -28,7 +29,7 @@ def test_check_finds_what_would_leave_a_client_out(lab_factory):
     clients.declare(lab, pg=pg, away=away, exposed={"hosts": ["n1"], "to": "/srv/open/app"})
     execute(node, "mkdir -m 777 /srv/open")
     code, output = check_clients(lab)
-    assert code == 1
+    assert code == exit_codes.FAILED
     assert "fail db pg: there is no group postgress" in output
     assert "fail closed away: " in output
     assert "fail n1 exposed: another user than root can change /srv/open" in output

@@ -6,6 +6,7 @@ import pytest
 import yaml
 
 from etcdctl_remote.lab.hosts import execute
+from tests import exit_codes
 from tests.cluster import declared_clients, drive, folders, patroni_pair
 from tests.cluster.compatibility import advice_codes
 from tests.cluster.follow_advice import follow
@@ -39,7 +40,7 @@ def test_patroni_is_resumed_although_the_host_of_another_client_is_down(lab_fact
         # meanwhile.
         with pair.keeping("pg1", running=False):
             done = drive.run(lab, *RESTORE, "--confirm", lab.name)
-        assert done.code == 1, done
+        assert done.code == exit_codes.FAILED, done
         drive.assert_line(done, "has finished", "a second restore would lose the writes since")
         assert not recorded_pauses(lab)
 

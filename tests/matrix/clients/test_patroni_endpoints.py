@@ -7,6 +7,7 @@ import re
 import pytest
 
 from etcdctl_remote.lab.hosts import execute
+from tests import exit_codes
 from tests.cluster import drive, patroni_pair
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled, pytest.mark.alone, pytest.mark.timeout(900)]
@@ -65,7 +66,7 @@ def test_a_single_member_gets_a_new_port_with_the_printed_commands(lab3, program
     with patroni_pair.deployed(lab3, programs, declared=True) as pair, pair.keeping("pg1"):
         drive.edit(lab3, ports="{client: 2479}")
         refused = drive.run(lab3, "deploy", "-y")
-        assert refused.code == 2, refused  # exit 2: not confirmed
+        assert refused.code == exit_codes.USAGE, refused  # not confirmed
         pause, listing, resume = dict.fromkeys(re.findall(r"`patronictl ([^`]+)`", refused.err))
         pair.patronictl(pause)
         drive.must(lab3, "deploy", "--confirm", lab3.name)

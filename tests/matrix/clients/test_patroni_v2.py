@@ -8,6 +8,7 @@ from dataclasses import replace
 import pytest
 
 from etcdctl_remote.lab import releases
+from tests import exit_codes
 from tests.cluster import adopting, drive, installers, invariants, patroni_pair
 
 pytestmark = [pytest.mark.cluster, pytest.mark.alone, pytest.mark.timeout(900)]
@@ -33,7 +34,7 @@ def test_the_primary_is_kept(lab_factory, programs, tmp_path):
         assert "#3118" in drive.must(lab, "adopt", "-y").err
         adopting.edit(lab, release={"archive": releases.pattern()})
         done = drive.run(lab, *upgrade, "--confirm", lab.name)
-        assert done.code == 4, done  # exit 4: refused
+        assert done.code == exit_codes.REFUSED, done
         assert [
             words for words in ("still write", "/members/pg1", "`etcd3:`") if words not in done.err
         ] == [], done

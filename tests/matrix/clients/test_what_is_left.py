@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from etcdctl_remote.lab.hosts import execute
+from tests import exit_codes
 from tests.cluster import declared_clients as clients
 from tests.cluster import drive, folders
 from tests.cluster.compatibility import advice_codes
@@ -69,7 +70,7 @@ def test_the_advice_in_an_outdated_folder_ends_a_killed_restore(lab_factory, tmp
 
     assert {"restore-unfinished", "auth-off", "store-outdated"} <= set(advice_codes(outdated))
     started = drive.run(outdated, "start", "-y")
-    assert started.code == 1, started
+    assert started.code == exit_codes.FAILED, started
     drive.assert_line(started, "`certs.restore --from-hosts")
     drive.must(outdated, "certs.restore", "--from-hosts")
     assert follow(outdated) == ["start"]

@@ -8,6 +8,7 @@ from dataclasses import replace
 import pytest
 
 from etcdctl_remote.lab.hosts import execute, write
+from tests import exit_codes
 from tests.cluster import adopting, attached, drive, saved_cluster
 from tests.cluster.follow_advice import follow, run_and_confirm
 from tests.cluster.installers import INSTALLERS, installed
@@ -47,7 +48,7 @@ def assert_refused(lab, code, *words):
 
 def failing_in_health(lab):
     health = drive.run(lab, "health", "-o", "json")
-    assert health.code == 1, health
+    assert health.code == exit_codes.FAILED, health
     return {
         endpoint["node"]: endpoint["error_code"]
         for endpoint in health.json()["endpoints"]
@@ -77,7 +78,9 @@ def test_an_empty_member_beside_restored_ones_is_not_started_and_is_never_health
         start_by_systemd(n1, n2)
         execute(n3, "chown root /var/lib/etcd; systemctl start --no-block etcd")  # so that it keeps crashing
         assert "`replace-node --name n3`" in attached.status(lab3)["advice"][0]
-        until(lambda: drive.run(lab3, "start", "-y").code == 4, "a refusal between two crashes")
+        until(
+            lambda: drive.run(lab3, "start", "-y").code == exit_codes.REFUSED, "a refusal between two crashes"
+        )
 
         execute(n3, "chown etcd /var/lib/etcd")
         start_by_systemd(n3)

@@ -9,6 +9,7 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.releases import FOR_TESTS
+from tests import exit_codes
 from tests.cluster import damaged_value, drive, follow_advice, invariants, saved_cluster
 from tests.cluster.damaged_value import EVIL, GOOD, KEY, damage, values
 from tests.waiting import until
@@ -93,7 +94,7 @@ def test_sound_follower_that_cannot_start_is_not_replaced_from_the_odd_leader(la
         refused = failure_report(lab, 4, task, "--name", "n2", "--confirm", lab.name)
         assert "one against one" in refused["error"]
     assert failure_report(lab, 1, "backup")["agreement"]["verdict"] == "disputed"
-    assert drive.run(lab, "backup.list", "--check").code == 1
+    assert drive.run(lab, "backup.list", "--check").code == exit_codes.FAILED
     report = failure_report(lab, 1, "compare")
     assert (report["majority"], report["odd"]) == (["n2", "n3"], ["n1"])
     obey(lab, *commands(report["hint"]))

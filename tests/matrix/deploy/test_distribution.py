@@ -6,6 +6,7 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import each
+from tests import exit_codes
 from tests.cluster import clients, debian_packages, drive, invariants
 from tests.cluster.debian_packages import MIRROR, VERSIONS, download
 
@@ -33,7 +34,7 @@ def test_the_package_is_unpacked_and_its_rebuild_is_rolled_out(lab_factory, tmp_
     offer_on_mirrors(lab, fixed, VERSIONS[os])
     each(lab.nodes, lambda node: execute(node, "apt-get update -qq"))
     assert "a newer build" in drive.must(lab, "versions").out
-    assert drive.run(lab, "plan").code == 5  # exit 5: there are changes to make
+    assert drive.run(lab, "plan").code == exit_codes.CHANGES
     before = drive.pids(lab)
     clients.equip(lab, tmp_path)
     with clients.writing_patiently(lab, tmp_path) as writes:

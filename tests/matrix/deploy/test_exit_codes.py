@@ -11,6 +11,7 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, each
+from tests import exit_codes
 from tests.cluster import drive, saved_cluster, terminal
 from tests.lab import faults
 
@@ -25,7 +26,7 @@ def test_every_failure_with_json_is_one_document(lab3: Lab) -> None:
     tasks = ("plan", "deploy", "health", "status", "check", "start", "stop", "destroy")
     for task, path in [*((task, bad) for task in tasks), ("deploy", absent), ("audit", absent)]:
         done = drive.run(lab3, task, "-o", "json", inventory=path)
-        assert done.code == 2, done  # exit 2: wrong usage
+        assert done.code == exit_codes.USAGE, done
         assert done.json().keys() == drive.ERROR
         assert str(path) in json.dumps(done.json())
         assert done.err.strip(), "a person reads standard error"
@@ -35,7 +36,7 @@ def test_every_failure_with_json_is_one_document(lab3: Lab) -> None:
     saved_cluster.restore(lab3)
     for words in (["stop"], ["destroy"], ["destroy", "--confirm", "other"]):
         done = drive.run(lab3, *words, "-o", "json")
-        assert done.code == 2, done
+        assert done.code == exit_codes.USAGE, done
         assert done.json().keys() == drive.ERROR
 
 
@@ -62,7 +63,7 @@ def test_without_a_yes_and_without_a_terminal_nothing_is_deployed(lab3: Lab) -> 
     before = drive.all_files(lab3)
     local_files = set(drive.folder(lab3.state))
     done = drive.run(lab3, "deploy")
-    assert done.code == 2
+    assert done.code == exit_codes.USAGE
     assert "start etcd" in done.err
     assert "--yes" in done.err
     assert not drive.differences(before, drive.all_files(lab3))
@@ -76,7 +77,7 @@ def test_one_host_of_three_down_starts_nothing_anywhere(lab3: Lab) -> None:
     local_files = set(drive.folder(lab3.state))
     for words in (["deploy", "-y", "-o", "json"], ["plan", "-o", "json"]):
         done = drive.run(lab3, *words)
-        assert done.code == 3, done  # exit 3: no access
+        assert done.code == exit_codes.UNREACHABLE, done
         assert done.json().keys() == drive.ERROR
         assert done.json()["hosts"].keys() == {"n3"}
         assert len(re.findall("^error: n3: cannot connect|^  n3: ", done.err, re.M)) == 1, done
@@ -95,16 +96,16 @@ def test_health_and_status_work_with_one_host_down(lab3: Lab) -> None:
     drive.shorten_connect_timeout(lab3)
     faults.power_off(lab3.nodes[2])
     unhealthy = drive.run(lab3, "health", "-o", "json")
-    assert unhealthy.code == 1
+    assert unhealthy.code == exit_codes.FAILED
     assert [e["healthy"] for e in unhealthy.json()["endpoints"]] == [True, True, False]
     status = drive.document(lab3, "status")
     assert status["tolerates"] == 0
     assert [m["node"] for m in status["members"]] == ["n1", "n2", "n3"]
     assert status["members"][2]["role"] == "unreachable"
     assert drive.must(lab3, "etcdctl", "-c", "put a b").out == "OK\n"
-    assert drive.run(lab3, "etcdctl", "-c", "get a", "--node", "n3").code == 3
+    assert drive.run(lab3, "etcdctl", "-c", "get a", "--node", "n3").code == exit_codes.UNREACHABLE
     done = drive.run(lab3, "deploy", "-y", "-o", "json")
-    assert done.code == 3, done
+    assert done.code == exit_codes.UNREACHABLE, done
     assert done.json().keys() == drive.ERROR
     faults.power_on(lab3.nodes[2])
     drive.assert_converged(lab3)
@@ -115,7 +116,7 @@ def test_tasks_exit_3_if_no_host_is_reachable(lab3: Lab) -> None:
     each(lab3.nodes, faults.power_off)
     for task in ("health", "status", "plan"):
         done = drive.run(lab3, task, "-o", "json")
-        assert done.code == 3, done
+        assert done.code == exit_codes.UNREACHABLE, done
         assert done.json().keys() == drive.ERROR
         assert done.json()["hosts"].keys() == {"n1", "n2", "n3"}
 
@@ -185,7 +186,7 @@ def test_ctrl_c_ends_a_deploy_at_once_and_the_next_run_goes_on(lab3: Lab) -> Non
         process = drive.start(lab3, "deploy", "-y", program=drive.HIGH_PRIORITY)
         drive.await_event(lab3, process, event, text, runs=number)
         done = drive.interrupt(process)
-        assert done.code == 130, (event, text, done)
+        assert done.code == exit_codes.INTERRUPTED, (event, text, done)
         assert done.seconds < 1, (event, text, done)
         assert "Traceback" not in done.err
         assert drive.document(lab3, "audit")["runs"][-1]["outcome"] == "interrupted"

@@ -8,6 +8,7 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, each
+from tests import exit_codes
 from tests.cluster import drive, saved_cluster
 
 pytestmark = pytest.mark.cluster
@@ -135,7 +136,7 @@ def test_manual_damage_to_files_is_fixed_without_a_restart(lab3: Lab) -> None:
     execute(n2, "rm /etc/etcd/etcdctl.env; echo broken >/usr/local/bin/etcdctl.sh")
     execute(n3, "systemctl disable --quiet etcd; rm /usr/local/bin/etcdctl")
     done = drive.run(lab3, "plan", "-o", "json")
-    assert done.code == 5
+    assert done.code == exit_codes.CHANGES
     steps = [(step["host"], step["step"]) for stage in done.json()["stages"] for step in stage["steps"]]
     assert {host for host, _ in steps} == {"n1", "n2", "n3"}
     assert not [step for _, step in steps if "start" in step]

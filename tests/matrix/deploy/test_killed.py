@@ -7,6 +7,7 @@ import signal
 import pytest
 
 from etcdctl_remote.lab.model import Lab
+from tests import exit_codes
 from tests.cluster import drive
 from tests.cluster.killing import (
     CUT,
@@ -57,5 +58,5 @@ def deploy_while_locked(lab: Lab) -> None:
     drive.assert_fails(lab, 4, "the cluster is locked", "has been running deploy since")  # exit 4: refused
     process.send_signal(signal.SIGCONT)
     done = drive.interrupt(process)
-    assert done.code == 130, done
+    assert done.code == exit_codes.INTERRUPTED, done
     assert_converges(lab)

@@ -10,6 +10,7 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute, write
 from etcdctl_remote.lab.model import Lab, LabNode
+from tests import exit_codes
 from tests.cluster import drive
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
@@ -92,7 +93,7 @@ def test_manual_flag_edits_are_undone_and_other_changes_refused(
 
     drive.edit(lab, paths="{config: /etc/etcd2, bin: /opt/bin}")
     done = drive.run(lab, "destroy", "--confirm", lab.name)
-    assert done.code == 4, done
+    assert done.code == exit_codes.REFUSED, done
     drive.assert_line(
         done, "n1:", "paths.config is /etc/etcd on the host", "paths.bin is /usr/local/bin on the host"
     )

@@ -17,6 +17,7 @@ from etcdctl_remote.observed.connectivity import connections
 from etcdctl_remote.observed.host.findings import Finding, Grade
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.preflight import checks
+from tests import exit_codes
 from tests.cluster import saved_cluster
 from tests.cluster.connections import connected
 from tests.cluster.drive import run
@@ -192,7 +193,7 @@ def test_a_deploy_behind_a_firewall_is_refused_untouched(lab3: labs.Lab) -> None
     before = [execute(node, LIST_FILES) for node in lab3.nodes]
     execute(lab3.nodes[1], "iptables -I INPUT -p tcp --dport 2380 -j DROP")
     done = run(lab3, "deploy", "--yes")
-    assert done.code == 4  # exit 4: refused
+    assert done.code == exit_codes.REFUSED
     assert "port 2380 of n2" in done.err
     assert [execute(node, LIST_FILES) for node in lab3.nodes] == before
 
@@ -241,7 +242,7 @@ def test_a_failed_start_is_explained(lab3: labs.Lab, fault: str) -> None:
         done = run(lab3, "deploy", "--yes")
     finally:
         execute(lab3.nodes[1], "systemctl stop etcd-squat.path etcd-squat.socket etcd 2>/dev/null; true")
-    assert done.code == 1, done.err
+    assert done.code == exit_codes.FAILED, done.err
     assert "n2: " in done.err
     assert cause in done.err
     assert fix in done.err

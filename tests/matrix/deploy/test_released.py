@@ -11,7 +11,7 @@ import pytest
 import yaml
 
 from etcdctl_remote.lab.hosts import execute
-from tests import released
+from tests import exit_codes, released
 from tests.cluster import adopting, attached, compatibility, drive, folders, installers
 from tests.cluster import declared_clients as clients
 from tests.cluster.installers import INSTALLERS, installed
@@ -215,12 +215,12 @@ def test_revision_drop_seen_by_a_released_version_is_reported_until_accepted(lab
         adopting.attach(lab, program=program)
         reached = drive.must(lab, "backup", "-o", "json", program=program).json()["content"]["revision"]
         execute(node, START_EMPTY, installer.unit, installer.data)
-        assert drive.run(lab, "health", program=program).code == 1
+        assert drive.run(lab, "health", program=program).code == exit_codes.FAILED
         for _ in range(reached):  # until the revision is past the backup's
             installers.etcdctl(node, installer, "put", "precious", "later")
 
         assert compatibility.advice_codes(lab) == ["revision-fell"]
-        assert drive.run(lab, "health").code == 1
+        assert drive.run(lab, "health").code == exit_codes.FAILED
         drive.must(lab, "backup", "--accept", program=program)
         assert compatibility.advice_codes(lab) == []
 

@@ -12,7 +12,7 @@ import yaml
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.plan.journal_entries import beside
-from tests import released
+from tests import exit_codes, released
 from tests.cluster import adopting, attached, compatibility, drive, folders, installers, invariants
 from tests.cluster.compatibility import MOVED_ASIDE, STARTED, STOPPED, SWITCHED, advice_codes, assert_finished
 from tests.cluster.installers import INSTALLERS, installed
@@ -77,7 +77,7 @@ def test_repeated_restore_keeps_the_writes_since_the_kill_and_can_be_undone(depl
     kill(deployed, former, STARTED, RESTORE)
     execute(deployed.nodes[0], "etcdctl.sh put precious meanwhile --command-timeout=60s")
     assert "restore-unfinished" in advice_codes(deployed)
-    assert drive.run(deployed, "restart", "-y").code == 4
+    assert drive.run(deployed, "restart", "-y").code == exit_codes.REFUSED
     finish(deployed, RESTORE)
     assert_finished(deployed, "meanwhile")
     finish(deployed, UNDO)

@@ -10,6 +10,7 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, LabNode, each
+from tests import exit_codes
 from tests.cluster import drive, saved_cluster
 
 pytestmark = pytest.mark.cluster
@@ -37,17 +38,17 @@ def test_stop_needs_the_cluster_name_and_start_brings_the_data_back(lab3: Lab) -
     saved_cluster.restore(lab3)
     drive.put(lab3.nodes[0], "kept", "yes")
     refused = drive.run(lab3, "stop")
-    assert refused.code == 2  # exit 2: not confirmed
+    assert refused.code == exit_codes.USAGE  # not confirmed
     assert "every client" in refused.err
     assert f"--confirm {lab3.name}" in refused.err
-    assert drive.run(lab3, "stop", "--yes").code == 2, "--yes is not enough"
+    assert drive.run(lab3, "stop", "--yes").code == exit_codes.USAGE, "--yes is not enough"
     assert unit_states(lab3) == ["active"] * 3
 
     assert drive.must(lab3, "stop", "--confirm", lab3.name, "-o", "json").json()["changes"] == 3
     assert unit_states(lab3) == ["inactive"] * 3
     assert "nothing to do" in drive.must(lab3, "stop", "-y").out
     unhealthy = drive.run(lab3, "health", "-o", "json")
-    assert unhealthy.code == 1
+    assert unhealthy.code == exit_codes.FAILED
     assert unhealthy.json()["healthy"] is False
     assert [e["healthy"] for e in unhealthy.json()["endpoints"]] == [False] * 3
     assert all(e["error"] for e in unhealthy.json()["endpoints"])
@@ -73,7 +74,7 @@ def test_stopped_member_is_reported_and_started_by_deploy(lab3: Lab) -> None:
     saved_cluster.restore(lab3)
     execute(lab3.nodes[1], "systemctl stop etcd")
     unhealthy = drive.run(lab3, "health")
-    assert unhealthy.code == 1
+    assert unhealthy.code == exit_codes.FAILED
     lines = unhealthy.out.splitlines()
     assert [" is healthy: " in line for line in lines] == [True, False, True]
     assert lines[1].startswith(
@@ -81,7 +82,7 @@ def test_stopped_member_is_reported_and_started_by_deploy(lab3: Lab) -> None:
     )
     assert drive.document(lab3, "status")["tolerates"] == 0
     plan = drive.run(lab3, "plan", "-o", "json")
-    assert plan.code == 5  # exit 5: there are changes to make
+    assert plan.code == exit_codes.CHANGES
     steps = [(step["host"], step["step"]) for stage in plan.json()["stages"] for step in stage["steps"]]
     assert steps == [("n2", "start etcd")]
     drive.deploy(lab3)
@@ -101,7 +102,7 @@ def test_destroy_needs_the_clusters_name(lab3: Lab) -> None:
             ),
         ):
             done = drive.run(lab3, *words)
-            assert done.code == 2, done
+            assert done.code == exit_codes.USAGE, done
             assert expected in done.err
 
 

@@ -8,7 +8,7 @@ import pytest
 
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.lab.hosts import execute
-from tests import released
+from tests import exit_codes, released
 from tests.cluster import compatibility, drive, invariants, saved_cluster
 from tests.cluster.killing import CUT, KILLED
 
@@ -45,7 +45,7 @@ def test_status_names_the_undo_and_a_killed_undo_is_finished(lab3):
         assert drive.run(lab3, host, step, "after", *UNDO, program=CUT).code == KILLED
     assert "the hosts changed" not in (done := drive.must(lab3, *UNDO)).err, str(done)
     assert_cluster_is_back(lab3, cluster_id)
-    assert drive.run(lab3, *UNDO).code == 4  # exit 4: refused
+    assert drive.run(lab3, *UNDO).code == exit_codes.REFUSED
 
 
 def test_an_undo_killed_just_before_the_start_is_finished_by_start(lab3):
@@ -54,7 +54,7 @@ def test_an_undo_killed_just_before_the_start_is_finished_by_start(lab3):
     cluster_id = destroy_cluster(lab3)
     assert drive.run(lab3, "all", f"write {Layout.UNIT}", "after", *UNDO, program=CUT).code == KILLED
     refused = drive.run(lab3, *UNDO)
-    assert refused.code == 4, refused
+    assert refused.code == exit_codes.REFUSED, refused
     drive.assert_line(refused, "run `start`")
     drive.must(lab3, "start", "-y")
     assert_cluster_is_back(lab3, cluster_id)
@@ -67,7 +67,7 @@ def test_a_member_without_data_is_left_out_and_replaced(lab3):
     execute(lab3.node("n3"), "mv /var/lib/etcd.2* /var/lib/etcd.20200101T000000")
     assert drive.run(lab3, "any", "3", "after", *UNDO, program=CUT).code == KILLED
     done = drive.run(lab3, *UNDO)
-    assert done.code == 1, done
+    assert done.code == exit_codes.FAILED, done
     drive.assert_line(done, "`replace-node --name n3`")
     assert drive.document(lab3, "status")["tolerates"] == 0
     drive.must(lab3, "replace-node", "--name", "n3", "-y")
@@ -91,7 +91,7 @@ def test_the_cluster_from_before_a_new_deploy_is_chosen_by_its_date(lab3):
     drive.assert_line(drive.deploy(lab3), "`destroy --undo`")
     drive.must(lab3, "stop", "--confirm", lab3.name)
     refused = drive.run(lab3, *UNDO)
-    assert refused.code == 4, refused
+    assert refused.code == exit_codes.REFUSED, refused
     (date,) = re.findall(r"--date (\w+)", refused.err)
     drive.must(lab3, "destroy", "--confirm", lab3.name)
     drive.must(lab3, *UNDO, "--date", date)
@@ -130,7 +130,7 @@ def test_deleted_data_is_refused(lab3):
     saved_cluster.restore(lab3)
     drive.must(lab3, "destroy", "--confirm", lab3.name, "--delete-data")
     done = drive.run(lab3, *UNDO)
-    assert done.code == 4, done
+    assert done.code == exit_codes.REFUSED, done
     drive.assert_line(done, "no majority of the hosts has data")
 
 

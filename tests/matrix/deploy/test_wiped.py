@@ -10,6 +10,7 @@ import pytest
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, LabNode, each
+from tests import exit_codes
 from tests.cluster import drive, saved_cluster
 from tests.cluster.killing import kill_deploy_when_all_did, last_run
 from tests.lab import faults
@@ -165,7 +166,7 @@ def test_second_inventory_with_the_same_cluster_name_is_refused(lab3: Lab) -> No
             ["destroy", "--confirm", lab3.name],
         ):
             done = drive.run(lab3, *words, inventory=other)
-            assert done.code == 4, done
+            assert done.code == exit_codes.REFUSED, done
             drive.assert_line(
                 done, f"certs/{lab3.name}", first.address, str(other), second.address, third.address
             )

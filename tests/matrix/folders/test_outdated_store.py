@@ -6,7 +6,7 @@ import json
 
 import pytest
 
-from tests import released
+from tests import exit_codes, released
 from tests.cluster import compatibility, declared_clients, drive, folders
 from tests.cluster.client_access import members_accept
 from tests.cluster.folders import assert_refused, run_with_confirm
@@ -51,7 +51,7 @@ def test_a_revoked_certificate_comes_back_only_with_outdated_and_confirm(lab, tm
     error = assert_restore_refused(old)
     assert ("revocations were changed by" in error["error"], "--outdated" in error["hint"]) == (True, True)
     assert client_accepted() == {False}
-    assert drive.run(old, *RESTORE, "--outdated", "-y").code == 2  # exit 2: not confirmed
+    assert drive.run(old, *RESTORE, "--outdated", "-y").code == exit_codes.USAGE  # not confirmed
     drive.assert_line(
         run_with_confirm(old, *RESTORE, "--outdated"), "the revoked certificate of client works again"
     )

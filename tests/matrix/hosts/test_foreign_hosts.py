@@ -10,6 +10,7 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute, write
 from etcdctl_remote.lab.model import Lab, LabNode, each
+from tests import exit_codes
 from tests.cluster import drive, saved_cluster
 from tests.lab.fixture_types import NEWEST
 
@@ -82,7 +83,7 @@ def precious_values(lab: Lab) -> list[str]:
 def assert_refused(lab: Lab, *task: str, message: str) -> None:
     """Assert that a task is refused with each host's owner, and gives no harmful advice."""
     done = drive.run(lab, *task)
-    assert done.code == 4, done  # exit 4: refused
+    assert done.code == exit_codes.REFUSED, done
     for node in lab.nodes:
         drive.assert_line(done, f"{node.name}:", message)
     assert not [word for word in HARMFUL if word in f"{done.out}{done.err}"], done
@@ -136,7 +137,7 @@ def test_copied_inventory_is_refused_under_another_cluster_name(lab3: Lab, tmp_p
     for task in (*READ_ONLY, "deploy", "start"):
         words = (task, "-y") if task in ("deploy", "start") else (task,)
         done = drive.run(lab3, *words, inventory=copy)
-        assert done.code == 4, done
+        assert done.code == exit_codes.REFUSED, done
         drive.assert_line(done, "n1:", f"is a member of the cluster {lab3.name}, not of other")
     assert not (tmp_path / "snapshots").exists()
     # Under the right cluster name, these tasks need no certificate store.
@@ -172,7 +173,7 @@ def test_reinstalled_host_with_unknown_data_is_replaced_by_the_advice(lab3: Lab)
     (aside,) = re.findall(r"`sudo (sh -c '.*?')`", done.err)
     execute(lab3.nodes[2], aside)
     done = drive.run(lab3, "replace-node", "--name", "n3", "-y")
-    assert done.code == 4, done
+    assert done.code == exit_codes.REFUSED, done
     drive.assert_line(done, "n3: /var/lib/etcd", "does not belong to etcd: move those files elsewhere")
     execute(lab3.nodes[2], "mv /var/lib/etcd/default /tmp/")
     drive.must(lab3, "replace-node", "--name", "n3", "-y")

@@ -14,6 +14,7 @@ import pytest
 from etcdctl_remote.lab.access import give_password
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, LabNode, each
+from tests import exit_codes
 from tests.cluster import drive, saved_cluster, terminal
 from tests.lab import variants
 from tests.lab.fixture_types import LabFactory
@@ -110,12 +111,14 @@ def test_login_missing_from_sudoers_is_reported_and_the_advice_works(lab3: Lab, 
     each(lab3.nodes, lambda node: execute(node, rename, login))
     terminal.login(lab3, f'"{login}"', lab3.key)
     done = terminal.run(lab3, "plan", answers=[("sudo password", password)], env={"COLUMNS": "500"})
-    assert done.code == 3, done  # exit 3: no access
+    assert done.code == exit_codes.UNREACHABLE, done
     assert done.out.count(f"{login} is not in the sudoers file") == 3, done
     assert "rejected" not in done.out
     (command,) = set(re.findall(r"`(echo [^`]+)`", done.out))
     each(lab3.nodes, lambda node: execute(node, f"{command} && visudo -c"))
-    assert drive.run(lab3, "plan").code == 5  # the login works: 5 means that there are changes to make
+    assert (
+        drive.run(lab3, "plan").code == exit_codes.CHANGES
+    )  # the login works: 5 means that there are changes to make
 
 
 def test_root_login_works_with_an_encrypted_key_in_an_agent(lab3: Lab, tmp_path: Path) -> None:

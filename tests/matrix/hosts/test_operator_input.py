@@ -11,6 +11,7 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.plan.journal_entries import beside
+from tests import exit_codes
 from tests.cluster import drive
 from tests.lab.fixture_types import NEWEST, LabFactory, Release
 from tests.unit.mirror import Mirror, serve
@@ -62,7 +63,7 @@ def test_mirror_login_is_used_and_never_shown_or_stored(
         )  # fmt: skip
         lines = [line for line in done.stderr.splitlines() if not line.startswith("connecting to")]
         assert lines == ["error: cannot write to standard output: No space left on device"], task
-        assert done.returncode == 1
+        assert done.returncode == exit_codes.FAILED
     # etcdctl warns of every unknown `ETCDCTL_*` variable. Our own variable has no underscore there, and causes no warning.
     plain = (
         "ETCDCTLREMOTE_INVENTORY=x etcdctl.sh get a 2>&1; ETCDCTL_REMOTE_INVENTORY=x etcdctl.sh get a 2>&1"

@@ -13,6 +13,7 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, LabNode, Shape
+from tests import exit_codes
 from tests.cluster import database_load, drive, follow_advice, full_database, invariants
 from tests.lab import faults
 from tests.lab.fixture_types import NEWEST, Release
@@ -49,7 +50,7 @@ def test_advice_fixes_a_blocked_link_between_two_followers(lab: Lab, release: Re
     execute(second, BLOCK_PEER, first.address)
     assert drive.document(lab, "status")["tolerates"] == 0
     may_restart = drive.run(lab, "may", "--act", "restart", "--node", leader, "-o", "json")
-    assert may_restart.code == 4  # exit 4: refused
+    assert may_restart.code == exit_codes.REFUSED
     assert "has no link to" in may_restart.json()["refusals"][0]
     commands = follow_advice.follow(lab)
     assert [command.partition(" -s")[0] for command in commands] == ["sudo iptables -I INPUT"] * 2
@@ -61,7 +62,7 @@ def test_advice_recovers_from_a_lost_certificate_store(lab: Lab, release: Releas
     shutil.rmtree(lab.inventory.parent / "certs")
     for task in ("certs.init", "deploy", "add-node", "rotate-certs"):
         done = drive.run(lab, task, "-y")
-        assert done.code == 4, done
+        assert done.code == exit_codes.REFUSED, done
         drive.assert_line(done, "Only if there is no copy, run `certs.restore --from-hosts`")
     assert follow_advice.follow(lab) == [
         "certs.restore --from-hosts",
@@ -97,7 +98,7 @@ def test_advice_resolves_a_full_database_with_a_lost_host(lab: Lab, release: Rel
     # Rewrite the same megabyte until the database is full.
     full_database.overfill(client, "again", 1)
     refused = drive.run(lab, "alarms.resolve", "-y")
-    assert refused.code == 4
+    assert refused.code == exit_codes.REFUSED
     drive.assert_line(refused, "→ ", f"`remove-node --name {gone.name}`); then run `alarms.resolve`")
     consent = ("-y", "--confirm", lab.name)
     drive.must(lab, "remove-node", "--name", gone.name, *consent)

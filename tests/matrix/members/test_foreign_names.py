@@ -7,6 +7,7 @@ import pytest
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, LabNode
+from tests import exit_codes
 from tests.cluster import drive, invariants
 from tests.lab.fixture_types import LabFactory
 
@@ -89,7 +90,7 @@ def test_hostile_member_name_reaches_no_unit_and_can_be_removed(lab_factory: Lab
     execute(staying[0], ADD_HOSTILE_URL)
     (ghost,) = (row for row in drive.document(lab, "members")["members"] if row["role"] == "ghost")
     done = drive.run(lab, "replace-node", "--name", "n4", "-y", "--confirm", lab.name)
-    assert done.code == 4, done  # exit 4: refused
+    assert done.code == exit_codes.REFUSED, done
     drive.assert_line(
         done, "has an unusable peer URL", f"`remove-node --name {ghost['id']}` before you add n4"
     )

@@ -8,6 +8,7 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.plan.journal_entries import beside
+from tests import exit_codes
 from tests.cluster import drive
 from tests.cluster.database_load import GatewayClient, fill, tls_context
 from tests.cluster.matrix_tasks import add_to_inventory, list_only_base
@@ -32,7 +33,7 @@ def test_a_learner_with_a_full_disk_ends_the_wait_and_joins_once_there_is_room(l
         until(lambda: execute(fourth, LOG_MADE))  # the learner has allocated its log
         faults.fill(fourth, DATA)
     done = drive.finish(adding)
-    assert done.code == 1, done
+    assert done.code == exit_codes.FAILED, done
     drive.assert_line(done, f"the disk {DATA} on n4 is full")
 
     faults.free(fourth, DATA)
@@ -56,7 +57,7 @@ def test_a_host_without_room_for_the_database_is_not_added(lab_factory, tmp_path
 
     for words in ("add-node", "replace-node --name n3 --with n4"):
         done = drive.run(lab, *words.split(), "-y")
-        assert done.code == 4, done  # exit 4: refused
+        assert done.code == exit_codes.REFUSED, done
         drive.assert_line(done, "n4:", f"free on {disk}, but a new member needs")
     assert execute(first, "etcdctl.sh member list").count("started") == 3
 

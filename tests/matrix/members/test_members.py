@@ -20,6 +20,7 @@ from cryptography import x509
 from etcdctl_remote.lab import nodes as labs
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, LabNode
+from tests import exit_codes
 from tests.cluster import clients, drive, invariants
 from tests.cluster.client_access import members_accept
 from tests.cluster.killing import CUT, KILLED
@@ -110,7 +111,7 @@ def test_cluster_grows_to_five_and_shrinks_to_three_without_lost_writes(
     write_inventory(lab, "n1")
     drive.deploy(lab)
     done = drive.run(lab, "remove-node", "-y", "--name", "n1", "--confirm", lab.name)
-    assert done.code == 2, done  # exit 2: wrong usage
+    assert done.code == exit_codes.USAGE, done
     drive.assert_line(done, "n1 is the only node")
     clients.equip(lab, tmp_path)
     first = drive.pids(lab)["n1"]

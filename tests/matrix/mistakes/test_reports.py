@@ -9,6 +9,7 @@ from dataclasses import replace
 import pytest
 
 from etcdctl_remote.lab.hosts import execute
+from tests import exit_codes
 from tests.cluster import adopting, attached, drive, slowness
 from tests.cluster.follow_advice import run_and_confirm
 from tests.lab.fixture_types import NEWEST
@@ -97,7 +98,7 @@ def test_leaked_connections_fail_health_and_status_names_the_limit_and_their_sou
     until(lambda: list(oracle.ask(cluster).unusable) == ["n2"], "n2 without room for a connection")
 
     health = drive.run(cluster.lab, "health")
-    assert health.code == 1, str(health)
+    assert health.code == exit_codes.FAILED, str(health)
     failures = [line for line in f"{health.out}{health.err}".splitlines() if "successfully" not in line]
     assert_named(failures, url)
     assert_named(advice(cluster), "n2", "LimitNOFILE", cluster.client.address)
@@ -125,7 +126,7 @@ def test_replace_node_refuses_a_host_with_a_new_ca_before_it_changes_the_members
     before = oracle.etcdctl(rebuilt, "member", "list")
     done = run_and_confirm(rebuilt.lab, "replace-node", "--name", "n3")
     assert oracle.etcdctl(rebuilt, "member", "list") == before, str(done)
-    assert done.code == 4, str(done)  # exit 4: refused
+    assert done.code == exit_codes.REFUSED, str(done)
     assert_named([done.err], CA)
 
 
@@ -210,4 +211,4 @@ def test_check_tells_a_broken_attached_cluster_from_a_healthy_one_and_changes_no
 
     restart_broken(cluster, listening_on_loopback(cluster))
     broken = check()
-    assert broken.code == 1, str(broken)
+    assert broken.code == exit_codes.FAILED, str(broken)

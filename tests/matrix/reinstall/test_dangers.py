@@ -7,6 +7,7 @@ import pytest
 from etcdctl_remote.lab import access
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import each
+from tests import exit_codes
 from tests.cluster import attached, drive, terminal
 from tests.lab.fixture_types import NEWEST
 from tests.matrix.mistakes.setups import DATA, LOOPBACK
@@ -79,7 +80,7 @@ def test_a_key_that_arrives_during_the_question_brings_the_old_units_back(cluste
         return lab.name
 
     done = terminal.run(lab, "deploy", "--replace", answers=[("Type the name", write_then_confirm)])
-    assert done.code == 4, done  # exit 4: refused
+    assert done.code == exit_codes.REFUSED, done
     assert "/late" in done.out
     for node in lab.nodes:
         execute(node, 'systemctl is-enabled -q etcd && [ "$(systemctl is-active etcd)" != inactive ]')

@@ -9,6 +9,7 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, LabNode
+from tests import exit_codes
 from tests.cluster import clients, drive, invariants
 from tests.cluster.killing import CUT, KILLED
 from tests.cluster.load_settings import CPU_SHARE, DATA_IN_MEMORY
@@ -123,7 +124,7 @@ def test_failed_upgrade_is_rolled_back_and_can_be_finished(
         assert_refused(lab, 4, "n2: etcd 3.6.18 would not start", *words)
         execute(lab.nodes[1], f"{REPAIR}; {FAIL_ON_REAL_DATA}")
         done = drive.run(lab, *words, "-y")
-        assert done.code == 1, done
+        assert done.code == exit_codes.FAILED, done
         assert (
             "n2 was rolled back to 3.5.37 and is healthy. It did not come back with etcd 3.6.18" in done.err
         ), done
@@ -153,7 +154,7 @@ def test_failed_member_is_replaced_in_upgrade_rolled_back_in_downgrade(
         drive.must(lab, *up, "--pause", "-y")
         node = break_next_restart(lab, "3.6.18", *up)
         done = drive.run(lab, *up, "-y")
-        assert done.code == 4, done
+        assert done.code == exit_codes.REFUSED, done
         assert f"`replace-node --name {node.name}`" in done.err, done
         drive.must(lab, "replace-node", "--name", node.name, "-y")
         execute(node, REPAIR)
@@ -162,10 +163,10 @@ def test_failed_member_is_replaced_in_upgrade_rolled_back_in_downgrade(
 
         node = break_next_restart(lab, "3.5.37", *down)
         done = drive.run(lab, "replace-node", "--name", node.name, "-y")
-        assert done.code == 4, done
+        assert done.code == exit_codes.REFUSED, done
         assert "etcd 3.6.18 cannot join while a downgrade to 3.5 is in progress" in done.err, done
         done = drive.run(lab, *down, "-y")
-        assert done.code == 1, done
+        assert done.code == exit_codes.FAILED, done
         assert (
             "was rolled back to 3.6.18 and is healthy. It did not come back with etcd 3.5.37" in done.err
         ), done

@@ -19,6 +19,7 @@ from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab
 from etcdctl_remote.plan.journal import operator
 from etcdctl_remote.plan.journal_entries import beside
+from tests import exit_codes
 from tests.cluster import drive, saved_cluster, terminal
 
 pytestmark = pytest.mark.cluster
@@ -61,7 +62,7 @@ def test_etcdctl_passes_everything_on(lab3: Lab) -> None:
     assert watch.stdout
     assert [watch.stdout.readline() for _ in range(2)] == ["PUT\n", "k\n"]
     assert is_watching(lab3)
-    assert drive.interrupt(watch).code == 130  # the exit code after Ctrl-C
+    assert drive.interrupt(watch).code == exit_codes.INTERRUPTED  # the exit code after Ctrl-C
     deadline = time.monotonic() + 5
     while is_watching(lab3):
         assert time.monotonic() < deadline
@@ -89,7 +90,7 @@ def test_logs_of_all_nodes_are_merged_in_time_order(lab3: Lab) -> None:
     n2_lines = drive.must(lab3, "logs", "--node", "n2", "--lines", "5").out.splitlines()
     assert len(n2_lines) == 5
     assert all(" n2 | " in line for line in n2_lines)
-    assert drive.run(lab3, "logs", "--node", "n9").code == 2
+    assert drive.run(lab3, "logs", "--node", "n9").code == exit_codes.USAGE
 
     follow = drive.start(lab3, "logs", "--follow", "--lines", "1", program=drive.HIGH_PRIORITY)
     assert follow.stdout
@@ -104,7 +105,7 @@ def test_logs_of_all_nodes_are_merged_in_time_order(lab3: Lab) -> None:
         assert follow.poll() is None
     assert " n2 | " in line
     done = drive.interrupt(follow)
-    assert done.code == 130
+    assert done.code == exit_codes.INTERRUPTED
     assert done.seconds < 1
 
 
@@ -119,7 +120,7 @@ def test_second_run_is_refused_with_the_holder_of_the_lock(lab3: Lab) -> None:
     paused_at = datetime.now(UTC)
     try:
         second = drive.run(lab3, "deploy", "-y", "-o", "json")
-        assert second.code == 4, second  # exit 4: refused
+        assert second.code == exit_codes.REFUSED, second
         assert second.json().keys() == drive.ERROR
         match = re.search(
             r"locked: (\S+) has been running (\w+) since ([0-9T:+-]+)", json.dumps(second.json())
@@ -127,9 +128,9 @@ def test_second_run_is_refused_with_the_holder_of_the_lock(lab3: Lab) -> None:
         assert match, second
         assert (match[1], match[2]) == (operator(), "deploy")
         assert began <= datetime.fromisoformat(match[3]) <= paused_at
-        assert drive.run(lab3, "stop", "--confirm", lab3.name).code == 4
+        assert drive.run(lab3, "stop", "--confirm", lab3.name).code == exit_codes.REFUSED
         # Exit 5 means that there are changes to make.
-        assert drive.run(lab3, "plan").code == 5, "who only looks needs no lock"
+        assert drive.run(lab3, "plan").code == exit_codes.CHANGES, "who only looks needs no lock"
     finally:
         first.send_signal(signal.SIGKILL)
         first.wait()
@@ -162,7 +163,7 @@ def test_audit_lists_each_changing_run_with_operator_and_outcome(lab3: Lab) -> N
     drive.must(lab3, "health")
     drive.must(lab3, "stop", "--confirm", lab3.name)
     refused = drive.run(lab3, "destroy", "-y")
-    assert refused.code == 2
+    assert refused.code == exit_codes.USAGE
 
     runs = drive.document(lab3, "audit")["runs"]
     assert [(run["task"], run["outcome"]) for run in runs] == [
@@ -183,7 +184,7 @@ def test_audit_lists_each_changing_run_with_operator_and_outcome(lab3: Lab) -> N
     assert events.count("step") == events.count("done") == details["steps"] > 0
     assert "start etcd" in drive.must(lab3, "audit", "--run", runs[1]["id"]).out
     unknown = drive.run(lab3, "audit", "--run", "no-such-run", "-o", "json")
-    assert unknown.code == 2
+    assert unknown.code == exit_codes.USAGE
     assert unknown.json().keys() == drive.ERROR
     journal = (lab3.state / "inventory.journal.jsonl").read_text(encoding="utf-8")
     assert "PRIVATE KEY" not in journal
@@ -242,9 +243,9 @@ def test_an_installed_package_is_complete(lab3: Lab, tmp_path_factory: pytest.Te
     assert written.returncode == 0, written
     assert (folder / "inventory.yaml").exists()
     again = run("init", "--cluster", "demo", "--node", "n1=10.0.0.11")
-    assert again.returncode == 2
+    assert again.returncode == exit_codes.USAGE
     assert json.loads(run("init", "--schema").stdout)["type"] == "object"
     planned = run("plan", "-i", str(lab3.inventory))
-    assert planned.returncode == 5, planned
+    assert planned.returncode == exit_codes.CHANGES, planned
     assert "+ExecStart=/usr/local/bin/etcd" in planned.stdout
-    assert run("deploy", "--frobnicate").returncode == 2
+    assert run("deploy", "--frobnicate").returncode == exit_codes.USAGE

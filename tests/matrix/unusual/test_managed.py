@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from etcdctl_remote.lab.hosts import execute
+from tests import exit_codes
 from tests.cluster import drive, saved_cluster
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
@@ -22,5 +23,5 @@ def test_check_accepts_a_firewall_that_admits_only_etcds_user(lab3, target):
     # Now block new connections for every user, also for etcd's.
     execute(n2, f"iptables -w -A OUTPUT -p tcp --dport 2380 --syn -j {target}")
     blocked = drive.run(lab3, "check")
-    assert blocked.code == 1, blocked
+    assert blocked.code == exit_codes.FAILED, blocked
     assert "port 2380 of n1" in " ".join(blocked.out.split())

@@ -7,6 +7,7 @@ import pytest
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import each
 from etcdctl_remote.plan.journal_entries import beside
+from tests import exit_codes
 from tests.cluster import clients, drive, saved_cluster
 from tests.waiting import until
 
@@ -70,7 +71,7 @@ def test_a_failed_command_or_a_lost_host_stops_the_run(lab3):
     before = boot_times(lab3)
     pids = drive.pids(lab3)
     done = drive.run(lab3, "reboot", "--run", "echo broken >&2; exit 3", "-y")
-    assert done.code == 1, done
+    assert done.code == exit_codes.FAILED, done
     drive.assert_line(done, "| broken")
     until(lambda: drive.run(lab3, "health").code == 0)
     assert rebooted_hosts(lab3, before) == []
@@ -79,7 +80,7 @@ def test_a_failed_command_or_a_lost_host_stops_the_run(lab3):
 
     pids = drive.pids(lab3)
     done = drive.run(lab3, "reboot", "--run", "touch /etc/ssh/sshd_not_to_be_run", "--within", "1m", "-y")
-    assert done.code == 3, str(done)  # exit 3: no access
+    assert done.code == exit_codes.UNREACHABLE, str(done)
     (lost,) = rebooted_hosts(lab3, before)
     execute(lab3.node(lost), "rm /etc/ssh/sshd_not_to_be_run; systemctl start ssh")
     drive.assert_line(done, f"{lost} is not back 60 s after its reboot")
@@ -115,7 +116,7 @@ def test_no_host_reboots_while_another_member_is_down(lab3):
     saved_cluster.restore(lab3)
     execute(lab3.node("n3"), "systemctl stop etcd")
     before = boot_times(lab3)
-    assert drive.run(lab3, "reboot", "--node", "n1", "--confirm", lab3.name).code == 4  # exit 4: refused
+    assert drive.run(lab3, "reboot", "--node", "n1", "--confirm", lab3.name).code == exit_codes.REFUSED
     assert rebooted_hosts(lab3, before) == []
 
 

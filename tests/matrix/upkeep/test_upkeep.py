@@ -20,6 +20,7 @@ from etcdctl_remote.lab import nodes as labs
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, each
 from etcdctl_remote.lab.releases import BUILT_WITH_GO, FOR_TESTS
+from tests import exit_codes
 from tests.cluster import database_load, drive, full_database, invariants
 from tests.cluster.database_load import GatewayClient
 from tests.cluster.killing import CUT, KILLED, last_run
@@ -116,7 +117,7 @@ def test_defrag_shrinks_files_within_the_estimated_downtime(
 def test_defrag_through_the_etcdctl_task_is_refused(upkeep: UpkeepCluster) -> None:
     for words in ("defrag", "defrag --cluster"):
         done = drive.run(upkeep.lab, "etcdctl", "-c", words)
-        assert done.code == 2  # exit 2: wrong usage
+        assert done.code == exit_codes.USAGE
         drive.assert_line(done, "`defrag` would bypass the safety check and the lock; nothing was sent")
 
 
@@ -148,7 +149,7 @@ def test_member_with_corrupt_data_is_found_and_replaced(upkeep: UpkeepCluster) -
         # Make the alarm look like one of an older release, so that the task must find the member itself.
         _anonymise_alarm(upkeep.ask(), str(int(alarms[0]["id"], 16)))
     done = drive.run(lab, "alarms.resolve", "-y")
-    assert done.code == 4, done  # exit 4: refused
+    assert done.code == exit_codes.REFUSED, done
     drive.assert_line(done, "`replace-node --name n3`")
     assert alarms[0] in drive.document(lab, "alarms")["alarms"]
     drive.must(lab, "replace-node", "-y", "--name", "n3", "--confirm", lab.name)

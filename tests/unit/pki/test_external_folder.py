@@ -15,6 +15,7 @@ from etcdctl_remote.pki.clients.applications import IssueOptions
 from etcdctl_remote.pki.generation import Due
 from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.pki.store import Store
+from tests import exit_codes
 
 from . import openssl
 from .external_ca import assert_mutual_trust, deploy, deploy_error, planned_generation, sign_requests
@@ -28,7 +29,7 @@ def test_first_run_writes_requests_and_second_run_takes_the_certificates(
     root = Store.beside(folder_cluster).root
     assert not root.exists()
     problem = deploy_error(folder_cluster, Refused)
-    assert problem.exit_code == 4
+    assert problem.exit_code == exit_codes.REFUSED
     assert "9 of 9 certificates must be signed by the external CA" in problem.message
     assert (
         problem.hosts["n1-peer.csr"]
@@ -107,7 +108,7 @@ def test_all_wrong_certificates_are_reported_together(
     requests = Store.beside(folder_cluster).root / "requests"
     (requests / "n3-client.crt").write_text("junk")
     problem = deploy_error(folder_cluster, UsageError)
-    assert problem.exit_code == 2
+    assert problem.exit_code == exit_codes.USAGE
     assert len(problem.hosts) == 9
     assert problem.hosts["n1-peer.crt"].startswith("does not chain to 'peer-root': it was signed by")
     assert problem.hosts["n3-client.crt"].startswith("contains no certificate in PEM, DER or PKCS#7 format")

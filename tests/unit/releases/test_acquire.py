@@ -22,6 +22,7 @@ from etcdctl_remote.errors import Failed, Problem, UsageError
 from etcdctl_remote.releases import acquire as module
 from etcdctl_remote.releases import download
 from etcdctl_remote.releases.acquire import Archive, acquire
+from tests import exit_codes
 from tests.unit.mirror import Mirror, serve
 from tests.unit.release_archive import CONTENT, NAME, SUM, VERSION
 from tests.waiting import PATIENCE
@@ -280,7 +281,7 @@ def test_http_error_is_reported_and_only_server_errors_are_retried(
     with pytest.raises(Problem, match=f"the server answered {status}") as caught:
         get(pinned_release(mirror))
     assert caught.value.exit_code == code
-    assert ("nothing was changed" in caught.value.message) == (code == 2)
+    assert ("nothing was changed" in caught.value.message) == (code == exit_codes.USAGE)
     assert len(mirror.asked) == (5 if status >= 500 else 1)  # four retries
     assert download.BY_HAND in caught.value.hint
 

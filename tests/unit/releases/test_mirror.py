@@ -11,6 +11,7 @@ import pytest
 from etcdctl_remote.desired.inventory.model import ReleaseSpec, Version
 from etcdctl_remote.errors import Problem, UsageError
 from etcdctl_remote.releases.acquire import acquire, check_availability
+from tests import exit_codes
 from tests.debug_log import ends, watch_debug_log
 from tests.unit.mirror import Mirror, serve
 
@@ -159,7 +160,7 @@ def test_bad_mirror_login_is_a_usage_error_without_the_password(
         )
     assert expected in str(caught.value)
     assert "wrong" not in str(caught.value)
-    assert caught.value.exit_code == 2
+    assert caught.value.exit_code == exit_codes.USAGE
 
 
 def test_the_debug_log_names_only_the_mirror(

@@ -23,6 +23,7 @@ from etcdctl_remote.pki.clients.issued import read_register
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.tasks.certificate_store import certs_init
 from etcdctl_remote.tasks.certificates import certs_export, certs_issue, certs_revoke
+from tests import exit_codes
 from tests.unit.program import PROGRAM, environment, run
 
 INVENTORY = """
@@ -83,7 +84,7 @@ def test_export_prints_an_etcdctl_command(path: Path, capsys: pytest.CaptureFixt
 def test_bad_input_ends_with_2(path: Path, name: str, capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(Exit) as caught:
         certs_issue(Context(), name=name, inventory=str(path))
-    assert caught.value.code == 2
+    assert caught.value.code == exit_codes.USAGE
     assert "--name" in capsys.readouterr().err
     assert read_register(path.parent / "certs" / "demo") == ()
     assert journal(path)[-1]["exit"] == 2
@@ -97,7 +98,7 @@ def test_a_bad_revocation_ends_before_any_host_is_asked(
 ) -> None:
     with pytest.raises(Exit) as caught:
         certs_revoke(Context(), inventory=str(path), yes=True, **flags)
-    assert caught.value.code == 2
+    assert caught.value.code == exit_codes.USAGE
     assert capsys.readouterr().err.startswith("error: ")
 
 
@@ -146,7 +147,7 @@ def test_passphrase_is_taken_from_environment_or_file_descriptor(
     words = ("certs.issue", "--name", "app", "--out", "out")
     for env in ({"CA_PHRASE": "wrong"}, {}):
         wrong = run(*words, folder=tmp_path, env=env)
-        assert wrong.returncode == 2, wrong
+        assert wrong.returncode == exit_codes.USAGE, wrong
     assert "in $CA_PHRASE, which is not set" in wrong.stderr
     assert not (tmp_path / "out").exists()
     assert read_register(tmp_path / "certs" / "demo") == ()

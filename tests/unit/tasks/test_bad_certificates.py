@@ -12,6 +12,7 @@ from pathlib import Path
 
 import pytest
 
+from tests import exit_codes
 from tests.unit.pki import openssl
 from tests.unit.pki.stores import contents
 from tests.unit.program import run
@@ -136,7 +137,7 @@ def assert_refused(folder: Path, words: tuple[str, ...], *messages: str) -> None
     """Assert exit code 2, these texts on standard error, and that no file has changed."""
     before = files_without_journal(folder)
     process = run(*words, folder=folder, env={"PHRASE": "hunter2"})
-    assert process.returncode == 2, process
+    assert process.returncode == exit_codes.USAGE, process
     assert not [text for text in messages if text not in process.stderr], process.stderr
     assert process.stdout == ""
     error, hint = (line for line in process.stderr.splitlines() if line.startswith(("error: ", "  → ")))

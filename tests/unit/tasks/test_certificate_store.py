@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from tests import exit_codes
 from tests.cluster import secrets, terminal
 from tests.unit.pki import openssl
 from tests.unit.program import LOADED, run
@@ -38,7 +39,7 @@ def test_init_creates_or_imports_the_cas(folder: Path) -> None:
     assert (again.returncode, again.stdout) == (0, "nothing to do\n")
     other = openssl.root(folder, "other")
     refused = run("certs.init", "--import", f"{other.certificate},{other.key}", folder=folder)
-    assert refused.returncode == 4
+    assert refused.returncode == exit_codes.REFUSED
     assert "rotate-certs --ca" in refused.stderr
 
 
@@ -60,14 +61,16 @@ def test_wrong_input_is_exit_2_and_changes_nothing(
     folder: Path, words: tuple[str, ...], message: str
 ) -> None:
     process = run(*words, folder=folder)
-    assert process.returncode == 2, process
+    assert process.returncode == exit_codes.USAGE, process
     assert message in process.stderr
     assert "hunter2" not in process.stdout + process.stderr
     assert not (folder / "certs").exists()
 
 
 def test_lost_store_is_restored_from_its_backup(folder: Path) -> None:
-    assert run("certs.backup", folder=folder).returncode == 4  # refused: there is no store yet
+    assert (
+        run("certs.backup", folder=folder).returncode == exit_codes.REFUSED
+    )  # refused: there is no store yet
     assert run("certs.init", folder=folder).returncode == 0
     key = folder / "id"
     subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", str(key)], check=True)
@@ -76,9 +79,14 @@ def test_lost_store_is_restored_from_its_backup(folder: Path) -> None:
     assert saved.returncode == 0, saved.stderr
     assert "encrypted for 1 recipient" in saved.stdout
     # The file exists now, and is not overwritten.
-    assert run("certs.backup", "--out", "store.age", "--recipient", public, folder=folder).returncode == 2
+    assert (
+        run("certs.backup", "--out", "store.age", "--recipient", public, folder=folder).returncode
+        == exit_codes.USAGE
+    )
     (folder / "certs/demo").rename(folder / "lost")
-    assert run("certs.restore", "--from", "store.age", folder=folder).returncode == 2  # no identity
+    assert (
+        run("certs.restore", "--from", "store.age", folder=folder).returncode == exit_codes.USAGE
+    )  # no identity
     restored = run("certs.restore", "--from", "store.age", "--identity", "id", folder=folder)
     assert restored.returncode == 0, restored.stderr
     again = run("certs.restore", "--from", "store.age", "--identity", "id", folder=folder)

@@ -13,6 +13,7 @@ from invoke.exceptions import Exit
 from etcdctl_remote.observed.certificates.report_model import CertReport, Survey
 from etcdctl_remote.observed.certificates.report_rows import judge
 from etcdctl_remote.tasks import certificates
+from tests import exit_codes
 from tests.unit.observed.certificates.certificate_states import healthy_certificates, with_files
 from tests.unit.program import run
 
@@ -76,7 +77,7 @@ def test_all_invalid_flags_are_reported_together(
     monkeypatch.setattr(certificates, "look", lambda *_: pytest.fail("it looked"))
     with pytest.raises(Exit) as caught:
         certificates.certs_list(Context(), within="x", fail_within="3", metrics=str(tmp_path))
-    assert caught.value.code == 2
+    assert caught.value.code == exit_codes.USAGE
     stderr = capsys.readouterr().err
     for mistake in ("--within 'x'", "--fail-within '3'", f"--metrics {tmp_path}: it is a directory"):
         assert mistake in stderr
@@ -85,12 +86,12 @@ def test_all_invalid_flags_are_reported_together(
 @pytest.mark.parametrize(("flag", "value"), [("--within", ""), ("--fail-within", ""), ("--within", "-5d")])
 def test_empty_or_negative_duration_is_a_usage_error(flag: str, value: str, tmp_path: Path) -> None:
     process = run("certs", flag, value, "-o", "json", folder=tmp_path)
-    assert process.returncode == 2
+    assert process.returncode == exit_codes.USAGE
     assert f"{flag} {value!r} is not a duration" in json.loads(process.stdout)["error"]
 
 
 @pytest.mark.parametrize("name", ["certs", "certs.list"])
 def test_certs_and_certs_list_take_the_same_flags(name: str, tmp_path: Path) -> None:
     process = run(name, "--fail-within", "soon", "-o", "json", folder=tmp_path)
-    assert process.returncode == 2
+    assert process.returncode == exit_codes.USAGE
     assert "'soon' is not a duration" in json.loads(process.stdout)["error"]

@@ -23,6 +23,7 @@ from etcdctl_remote.remote.units import journal
 from etcdctl_remote.tasks.lab import lab_up
 from etcdctl_remote.tasks.runner.flags import HELP, SHORT
 from etcdctl_remote.tasks.runner.running import consent_on
+from tests import exit_codes
 from tests.simulation.fake_hosts import CannedHost, fake_session
 from tests.unit.console.streams import files, terminals
 from tests.unit.tasks.all_tasks import TASKS
@@ -143,7 +144,7 @@ def test_lab_up_refuses_an_unwritable_state_folder(
     monkeypatch.setattr("os.access", lambda path, mode: path != (state if folder_exists else tmp_path))
     with pytest.raises(Exit) as caught:
         lab_up(Context())
-    assert caught.value.code == 2
+    assert caught.value.code == exit_codes.USAGE
     stderr = capsys.readouterr().err
     assert f"cannot store the lab's files in {state}:" in stderr
     assert "Traceback" not in stderr
@@ -175,7 +176,7 @@ def test_logs_warns_about_unreachable_nodes_and_exits_3(
     (tmp_path / "i.yaml").touch()
     with pytest.raises(Exit) as caught:
         TASKS["logs"](Context(), inventory=str(tmp_path / "i.yaml"))
-    assert caught.value.code == 3
+    assert caught.value.code == exit_codes.UNREACHABLE
     assert "warning: n2: no route to host" in capsys.readouterr().err
     TASKS["logs"](Context(), inventory=str(tmp_path / "i.yaml"), node="n1")
 
@@ -183,7 +184,7 @@ def test_logs_warns_about_unreachable_nodes_and_exits_3(
 def test_logs_refuses_follow_with_json_output(capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(Exit) as caught:
         TASKS["logs"](Context(), follow=True, output="json")
-    assert caught.value.code == 2
+    assert caught.value.code == exit_codes.USAGE
     assert "--follow cannot be used with --output json" in capsys.readouterr().err
 
 

@@ -9,6 +9,7 @@ import pytest
 from invoke.context import Context
 from invoke.exceptions import Exit
 
+from tests import exit_codes
 from tests.unit.tasks.all_tasks import TASKS
 
 TEXT = 'cluster: demo\nversion: "3.6.14"\nnodes:\n  n1: 10.0.0.1\n  n2: 10.0.0.2\n  n3: 10.0.0.3\n'
@@ -78,7 +79,7 @@ def test_the_only_node_is_not_removed(folder: Path, capsys: Capture) -> None:
     (folder / "i.yaml").write_text(ALONE)
     with pytest.raises(Exit) as caught:
         TASKS["remove-node"](Context(), inventory=str(folder / "i.yaml"), name="n1")
-    assert caught.value.code == 2
+    assert caught.value.code == exit_codes.USAGE
     assert "n1 is the only node of i.yaml" in capsys.readouterr().err
 
 
@@ -102,5 +103,5 @@ def test_request_that_the_inventory_cannot_rule_out_goes_to_the_hosts(
 ) -> None:
     with pytest.raises(Exit) as caught:
         TASKS[task](Context(), inventory=str(folder / "i.yaml"), **words)
-    assert caught.value.code == 1  # `Dialled` is reported as a bug
+    assert caught.value.code == exit_codes.FAILED  # `Dialled` is reported as a bug
     assert "Dialled" in capsys.readouterr().err

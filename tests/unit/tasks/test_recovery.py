@@ -18,6 +18,7 @@ from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.operations.backups.save import seal_pki
 from etcdctl_remote.pki.store import Store
+from tests import exit_codes
 from tests.unit.backups.manifests import NOW, manifest
 from tests.unit.operations.backups.backup_files import put_backup, with_checksums
 from tests.unit.program import run
@@ -93,7 +94,7 @@ def test_unverified_certificate_backup_needs_the_cluster_name(tmp_path: Path) ->
         process = run("restore", "--from", "latest", *words, folder=tmp_path)
         assert (process.returncode, message in process.stderr) == (code, True), process.stderr
         assert not (tmp_path / "certs").exists()
-        assert (unproven in process.stderr) is (code == 2)
+        assert (unproven in process.stderr) is (code == exit_codes.USAGE)
     process = run("restore", "--from", "latest", "--confirm", "demo", folder=tmp_path)
     assert unproven in process.stderr
     assert "certs/demo restored" in process.stderr
@@ -118,7 +119,7 @@ def test_backup_that_fills_the_quota_is_refused(tmp_path: Path, settings: str, r
     (tmp_path / "inventory.yaml").write_text(f"{HEAD}settings: {{{settings}}}\n")
     backup = put_backup(Folder(tmp_path / "backups"), manifest())
     process = run("restore", "--from", backup.name, "--confirm", "demo", folder=tmp_path)
-    assert (process.returncode == 4) == refused, process.stderr
+    assert (process.returncode == exit_codes.REFUSED) == refused, process.stderr
     assert (f"the database of {backup.name} is " in process.stderr) == refused
     assert ("members with a `quota-backend-bytes` of 1.5 MiB would reject" in process.stderr) == refused
 
@@ -128,7 +129,7 @@ def test_backup_of_another_cluster_needs_the_foreign_flag(tmp_path: Path) -> Non
     backup = put_backup(Folder(tmp_path / "there"), manifest(cluster="other"))
     words = ("restore", "--from", f"there/{backup.name}", "--confirm", "demo")
     refused = run(*words, folder=tmp_path)
-    assert refused.returncode == 4
+    assert refused.returncode == exit_codes.REFUSED
     assert "is a backup of other" in refused.stderr
     assert "Add `--foreign`" in refused.stderr
     assert "127.0.0.1" in run(*words, "--foreign", folder=tmp_path).stderr, "it goes on to the hosts"
@@ -152,7 +153,7 @@ def test_invalid_restore_flags_are_refused_before_connecting(
     tmp_path: Path, words: tuple[str, ...], message: str
 ) -> None:
     process = run("restore", *words, folder=tmp_path)
-    assert process.returncode == 2
+    assert process.returncode == exit_codes.USAGE
     assert message in process.stderr
 
 
@@ -161,10 +162,10 @@ def test_unreachable_host_gets_a_hint_to_replace_the_host(tmp_path: Path) -> Non
     (tmp_path / "inventory.yaml").write_text(HEAD.replace("n1: 127.0.0.1", nodes))
     advice = "if {} is lost for good, put a blank host at its address or remove it from the inventory"
     process = run("recover", "--confirm", "demo", folder=tmp_path)
-    assert process.returncode == 3
+    assert process.returncode == exit_codes.UNREACHABLE
     assert "n2: cannot connect" in process.stderr
     assert f"→ {advice.format('a host')}" in process.stderr
     dry_run = run("recover", "--dry-run", folder=tmp_path)
-    assert dry_run.returncode == 1
+    assert dry_run.returncode == exit_codes.FAILED
     assert f"n2 is unreachable; {advice.format('it')}" in dry_run.stdout
     assert "nothing to do" not in dry_run.stdout

@@ -20,6 +20,7 @@ from etcdctl_remote.pki.rotation import BOTH
 from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.plan.steps.node import StartEtcd
 from etcdctl_remote.tasks.rotate import rotate_certs
+from tests import exit_codes
 from tests.simulation.fake_hosts import fake_session
 
 Capture = pytest.CaptureFixture[str]
@@ -167,7 +168,7 @@ def test_wrong_flags_are_wrong_usage(
 ) -> None:
     with pytest.raises(Exit) as caught:
         run_task(**flags)
-    assert caught.value.code == 2
+    assert caught.value.code == exit_codes.USAGE
     stderr = " ".join(capsys.readouterr().err.split())
     for words in messages:
         assert words in stderr
@@ -179,7 +180,7 @@ def test_conflicting_and_invalid_flags_are_reported_together(
 ) -> None:
     with pytest.raises(Exit) as caught:
         run_task(within="x", only="leaf", back=True, ca=True, ca_only="server")
-    assert caught.value.code == 2
+    assert caught.value.code == exit_codes.USAGE
     stderr = " ".join(capsys.readouterr().err.split())
     for words in (
         "--within 'x'",
@@ -205,7 +206,7 @@ def test_if_needed_exits_1_when_a_node_was_left_out(call: Call, run_task: RunTas
     )
     with pytest.raises(Exit) as caught:
         run_task(if_needed=True)
-    assert caught.value.code == 1
+    assert caught.value.code == exit_codes.FAILED
     assert "n2 is left out" in capsys.readouterr().err
 
 
@@ -228,7 +229,7 @@ def test_no_inventory_is_wrong_usage(
 ) -> None:
     with pytest.raises(Exit) as caught:
         rotate_certs(Context(), inventory=str(tmp_path / "none.yaml"), **flags)
-    assert caught.value.code == 2
+    assert caught.value.code == exit_codes.USAGE
     assert "no such file" in capsys.readouterr().err
     assert call.opened == 0
 

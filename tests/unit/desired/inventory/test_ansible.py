@@ -10,6 +10,7 @@ import pytest
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.errors import UsageError
+from tests import exit_codes
 from tests.unit.program import run
 
 KUBESPRAY_INI = """\
@@ -113,7 +114,7 @@ def test_advised_command_depends_on_the_typed_task(typed: str, printed: str) -> 
     process = run(*typed.split(), "-i", "hosts.yaml", folder=Path.cwd())
     login = "--user ops --key '~/my keys/id'"
     hosts = "--host 203.0.113.1 --host 10.0.0.2:2222"
-    assert process.returncode == 2
+    assert process.returncode == exit_codes.USAGE
     assert process.stderr.split("`")[1] == f"{printed} {login} {hosts} --inventory inventory.yaml"
 
 

@@ -12,6 +12,7 @@ from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.plan.steps.node import StopEtcd
 from etcdctl_remote.values.codes import Coded
+from tests import exit_codes
 from tests.simulation.consent import Person, unattended_consent
 
 PLAN = Plan("stop demo", (Stage("stop", (StopEtcd("n1"), StopEtcd("n2"))),))
@@ -48,7 +49,7 @@ def test_plan_is_shown_and_then_confirmed_with_one_question() -> None:
 def test_answering_no_exits_4() -> None:
     with pytest.raises(Declined, match="nothing was changed") as caught:
         consent(RecordingAsker(answer=False), []).obtain(PLAN)
-    assert caught.value.exit_code == 4
+    assert caught.value.exit_code == exit_codes.REFUSED
 
 
 def test_yes_shows_the_plan_without_asking() -> None:

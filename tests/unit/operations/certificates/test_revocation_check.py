@@ -15,6 +15,7 @@ from etcdctl_remote.operations.certificates import revocation_check
 from etcdctl_remote.operations.certificates.revocation_targets import RevokeOptions
 from etcdctl_remote.pki.authority import Credential
 from etcdctl_remote.pki.inspect import read_leaf
+from tests import exit_codes
 from tests.simulation.fake_hosts import CannedHost, fake_session
 
 from .revocations import desired_with_store, issue_client, revocation_targets, without_ca_key
@@ -85,7 +86,7 @@ def test_check_fails_if_any_member_gives_the_wrong_answer(
     with pytest.raises(Failed, match=message) as caught:
         verify(desired, RevokeOptions("app"))
     assert list(caught.value.by_host) == ["n2"]
-    assert caught.value.exit_code == 1
+    assert caught.value.exit_code == exit_codes.FAILED
 
 
 def test_check_presents_the_revoked_certificate_if_its_key_is_stored(

@@ -7,6 +7,7 @@ from dataclasses import dataclass, replace
 import pytest
 
 from etcdctl_remote.desired.inventory import reader
+from tests import exit_codes
 from tests.simulation.absences import assert_ends_well_without
 from tests.simulation.attached import AttachedWorld
 from tests.simulation.attached_site import AttachedSiteWorld, attached_site
@@ -133,7 +134,7 @@ def test_start_ends_a_recovery_that_has_not_reached_an_emptied_host_and_leaves_i
     terminal.return_to(
         next(each for each in terminal.kill_points("recover") if "after n2: move" in each.title)
     )
-    assert terminal.run("start").code == 1
+    assert terminal.run("start").code == exit_codes.FAILED
     assert terminal.world.holds() == [["first", "second"], ["first", "second"], None]
     assert commands_in(advice_of_status(terminal)) == ["replace-node --name n3"]
 

@@ -11,6 +11,7 @@ import pytest
 
 from etcdctl_remote.desired.host.identity import cluster_id, member_id
 from etcdctl_remote.operations.clients.deliver import GRANT, UNREAD_USERS
+from tests import exit_codes
 from tests.simulation.absences import assert_ends_well_without
 from tests.simulation.addresses import AddressWorld
 from tests.simulation.endings import (
@@ -209,7 +210,7 @@ def test_a_host_that_missed_the_end_of_an_undo_is_one_member_to_replace(terminal
 def test_a_restore_without_the_host_of_a_client_is_finished_and_can_be_run_again(terminal):
     terminal.world.take_away("app1")
     first = terminal.run(restore_old_passwords(terminal))
-    assert first.code == 1
+    assert first.code == exit_codes.FAILED
     assert "run `deploy" in first.err
     assert "a second restore would lose the writes since" in first.err
     assert terminal.must("status -o json").json()["advice_codes"] == []
@@ -239,6 +240,6 @@ def test_an_outdated_folder_is_told_to_catch_up_before_it_ends_a_restore(termina
     status = terminal.must("status -o json").json()
     assert code in status["advice_codes"]
     started = terminal.run("start")
-    assert started.code == 1
+    assert started.code == exit_codes.FAILED
     for message in (status["advice"][0], started.err):
         assert message.index("`certs.restore --from-hosts") < message.index("`start")

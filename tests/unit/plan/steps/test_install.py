@@ -20,6 +20,7 @@ from etcdctl_remote.plan.steps.install import InstallRelease
 from etcdctl_remote.releases.acquire import acquire_for_hosts, check_availability
 from etcdctl_remote.remote import files
 from etcdctl_remote.values.secret import Login, Secret
+from tests import exit_codes
 from tests.shells import runs
 from tests.simulation.fake_hosts import CannedHost, LocalHost
 from tests.unit.mirror import Mirror, serve
@@ -142,7 +143,7 @@ def test_a_release_that_nobody_can_download_fails_without_claiming_that_nothing_
     mirrors[0].files.clear()
     with pytest.raises(Failed, match=r"the server answered 404 Not Found\n") as caught:
         install_release(tmp_path, host_with(tmp_path, "curl"), mirrors[0].url)
-    assert caught.value.exit_code == 1
+    assert caught.value.exit_code == exit_codes.FAILED
 
 
 def test_a_login_is_not_sent_through_a_sudo_that_records_it() -> None:

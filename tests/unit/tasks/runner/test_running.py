@@ -10,6 +10,7 @@ from invoke.exceptions import Exit
 from etcdctl_remote.console.terminal.output import Output
 from etcdctl_remote.plan.step import Fact, Plan
 from etcdctl_remote.tasks.runner.running import finish, show_plan
+from tests import exit_codes
 
 NOTE = "n2 is not started: /var/lib/etcd is absent"
 
@@ -17,7 +18,7 @@ NOTE = "n2 is not started: /var/lib/etcd is absent"
 def test_a_member_that_was_left_out_is_a_failure(capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(Exit) as caught:
         finish(Output("text"), Plan("start demo", (), (NOTE,), ("n2",), incomplete=True), "all serve")
-    assert caught.value.code == 1
+    assert caught.value.code == exit_codes.FAILED
     printed = capsys.readouterr()
     assert printed.out == "start demo: nothing was started; left out: n2\n"
     assert NOTE in printed.err
@@ -31,7 +32,7 @@ def test_incomplete_plan_exits_1_even_with_nothing_to_do(capsys: pytest.CaptureF
     ):
         with pytest.raises(Exit) as caught:
             show_plan(Output(form), silent)  # type: ignore[arg-type]
-        assert caught.value.code == 1
+        assert caught.value.code == exit_codes.FAILED
         assert expected in capsys.readouterr().out
     show_plan(Output("text"), Plan("deploy demo", if_empty="every host matches the inventory"))
     assert "every host matches the inventory" in capsys.readouterr().out

@@ -24,6 +24,7 @@ from etcdctl_remote.tasks.collection import all_tasks
 from etcdctl_remote.tasks.runner.flags import ShortFlagTask
 from etcdctl_remote.tasks.runner.inventory_choice import ENVIRONMENT, FORMER_ENVIRONMENT
 from etcdctl_remote.tasks.whole_line.calls import task_of
+from tests import exit_codes
 from tests.cluster.screen import screen
 from tests.unit.program import CHECKOUT, LOADED, run
 
@@ -190,7 +191,7 @@ def test_words_after_two_dashes_exit_2(folder, program):
 
 
 def test_words_after_two_dashes_exit_2_without_a_task_too(folder):
-    assert run_line("-- restart").code == 2
+    assert run_line("-- restart").code == exit_codes.USAGE
 
 
 @pytest.mark.slow

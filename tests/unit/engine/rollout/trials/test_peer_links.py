@@ -25,6 +25,7 @@ from etcdctl_remote.plan.steps.adoption import GiveBack, TakeOver
 from etcdctl_remote.plan.steps.node import RestartEtcd, StopEtcd
 from etcdctl_remote.plan.steps.reboot import StopForReboot
 from etcdctl_remote.values.codes import Coded
+from tests import exit_codes
 from tests.simulation.fake_hosts import CannedHost, fake_session
 
 CLOSED = {
@@ -54,7 +55,7 @@ def test_partitioned_member_is_refused_with_the_blocked_ports(active: str) -> No
     # The state before the test of the ports, the closed ports, and the state afterwards.
     refusal = closed_port_refusal(cluster(silent_host(active)), CLOSED, cluster(silent_host(active)))
     assert refusal is not None
-    assert refusal.exit_code == 4
+    assert refusal.exit_code == exit_codes.REFUSED
     assert refusal.message.startswith("n1 is running but disconnected from its peers")
     assert refusal.hosts == CLOSED
 
