@@ -2,7 +2,7 @@
 
 FAILED = 1
 USAGE = 2
-"""The command line or the inventory is wrong, or the plan was not confirmed."""
+"""The command line or the inventory is wrong, or a plan needs a confirmation that nobody can give."""
 UNREACHABLE = 3
 REFUSED = 4
 CHANGES = 5

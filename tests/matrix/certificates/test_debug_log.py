@@ -6,7 +6,6 @@ import re
 
 import pytest
 
-from tests import exit_codes
 from tests.cluster import declared_clients as clients
 from tests.cluster import drive, secrets
 from tests.reporting import SUMMARY_LINE
@@ -55,7 +54,7 @@ def test_debug_log_from_deploy_to_destroy_has_no_secret(lab_factory, tmp_path, r
     recorder.run("etcdctl", "-c", f"--user web:{passwords[0]} put /app/a {VALUE}")
     assert VALUE in recorder.run("etcdctl", "-c", "get /app/a").out
     recorder.run("etcdctl", "-c", f"user add theirs:{TYPED_PASSWORD}")
-    denied = recorder.run("etcdctl", "-c", f"--user web:{TYPED_PASSWORD} get /app/a", code=exit_codes.USAGE)
+    denied = recorder.run("etcdctl", "-c", f"--user web:{TYPED_PASSWORD} get /app/a", code=2)
     assert "authentication failed" in denied.err
     recorder.run("certs.issue", "--name", "app", "--out", str(tmp_path / "app"))
     recorder.run("backup")

@@ -116,9 +116,7 @@ def test_login_missing_from_sudoers_is_reported_and_the_advice_works(lab3: Lab, 
     assert "rejected" not in done.out
     (command,) = set(re.findall(r"`(echo [^`]+)`", done.out))
     each(lab3.nodes, lambda node: execute(node, f"{command} && visudo -c"))
-    assert (
-        drive.run(lab3, "plan").code == exit_codes.CHANGES
-    )  # the login works: 5 means that there are changes to make
+    assert drive.run(lab3, "plan").code == exit_codes.CHANGES  # so the login works
 
 
 def test_root_login_works_with_an_encrypted_key_in_an_agent(lab3: Lab, tmp_path: Path) -> None:
