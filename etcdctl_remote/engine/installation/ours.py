@@ -28,7 +28,7 @@ from ..rollout.trials.new_settings import trial_starts
 from ..session.session import Session, require_addresses
 from .interface import Installation, MemberSettings
 
-_HARMLESS = (CreateUser, InstallRelease, UnpackPackage)
+_HARMLESS_STEPS = (CreateUser, InstallRelease, UnpackPackage)
 """The steps of an installation that may run while the old member serves."""
 
 
@@ -66,8 +66,8 @@ class OurInstallation(Installation):
         return replace(self, prepared=apply.with_archives(self.session, self.desired, state, dry_run=dry_run))
 
     def tool_steps(self, state: ClusterState, node: str) -> Iterator[Step]:
-        steps = self._install_steps(state, node, b"")
-        yield from (step for step in steps if isinstance(step, _HARMLESS))
+        steps = self._install_steps(state, node, identity=b"")
+        yield from (step for step in steps if isinstance(step, _HARMLESS_STEPS))
         if any(isinstance(step, InstallUnit) for step in steps):
             # The old members are about to stop, so the trial of the new unit does not connect to them.
             yield from (replace(trial, peers=()) for trial in trial_starts(self.desired, state, [node]))
@@ -90,7 +90,7 @@ class OurInstallation(Installation):
 
     def setup_steps(self, state: ClusterState, node: str, identity: bytes) -> list[Step]:
         steps = self._install_steps(state, node, identity)
-        return [step for step in steps if not isinstance(step, _HARMLESS)]
+        return [step for step in steps if not isinstance(step, _HARMLESS_STEPS)]
 
     def with_certificates(self) -> Self:
         generation = self.session.certs.issue(self.desired.generation)
@@ -154,7 +154,7 @@ def _certificate_notes(session: Session, desired: DesiredState) -> Iterator[str]
             "confirm: run `certs.restore --from FILE` first"
         )
     try:
-        if stored and not session.access.proven:  # `proven`: a host's files tie it to these certificates
+        if stored and not session.access.proven:
             refuse_other_nodes(stored, desired.cluster)
     except Refused:
         yield LossNote(

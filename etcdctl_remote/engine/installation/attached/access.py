@@ -49,7 +49,6 @@ class Access:
     """The certificates by which the member is recognised."""
     client: Credential | None = None
     lacking: str = ""
-    """Why no connection is possible."""
     client_files: BorrowedFiles | None = None
     trusted: bytes = b""
     """The CAs whose clients the member accepts."""
@@ -69,19 +68,20 @@ def borrow(host: Host, member: Located, attach: AttachSpec) -> Access:
     ca_path = flags.get("trusted-ca-file", "")
     pairs = {attach.cert: attach.key} if attach.cert and attach.key else key_paths(flags)
     reader = ROOT if attach.cert else member.etcd.reader
-    files = _read(host, reader, [server_path, ca_path, *pairs])
+    files = _read_certificates(host, reader, [server_path, ca_path, *pairs])
     if attach.cert and (unread := [path for path in (server_path, ca_path) if path and not files[path].pem]):
-        files |= _read(host, member.etcd.reader, unread)  # its unit may mount them
+        files |= _read_certificates(host, member.etcd.reader, unread)  # its unit may mount them
     ca = files[ca_path]
     server = files[server_path].pem + ca.pem
     if not server or (ca_path and not ca.pem):
         return Access(lacking=f"{ca_path or server_path} cannot be read, or has no certificate")
-    if not (ca_path or flags.get("client-cert-auth") == "true"):
+    needs_client_certificate = ca_path or flags.get("client-cert-auth") == "true"
+    if not needs_client_certificate:
         return Access(server)
     candidates = {
         BorrowedFiles(path, key, reader.user): files[path]
         for path, key in pairs.items()
-        if _may_fit(files[path], ca)
+        if _may_be_accepted(files[path], ca)
     }
     accesses = _with_keys(host, reader, Access(server, trusted=ca.pem), candidates)
     # `leaves` is empty if we cannot parse a file. Then, or with restrictions, only a connection shows what is accepted.
@@ -93,7 +93,7 @@ def borrow(host: Host, member: Located, attach: AttachSpec) -> Access:
     return chosen or Access(lacking=_describe_lack(member, attach))
 
 
-def _read(host: Host, reader: Reader, paths: Sequence[str]) -> dict[str, CertificateFile]:
+def _read_certificates(host: Host, reader: Reader, paths: Sequence[str]) -> dict[str, CertificateFile]:
     contents = read_files(host, reader, "certificates", paths)
     return {path: read_certificate_file(contents.get(path)) for path in paths}
 
@@ -102,9 +102,8 @@ def key_paths(flags: Mapping[str, str]) -> dict[str, str]:
     """Map the path of each certificate that may be borrowed to that of its key. Client certificates come first."""
     folder = posixpath.dirname(flags.get("trusted-ca-file", ""))
     clients = {f"{folder}/{stem}.crt": f"{folder}/{stem}.key" for stem in _CLIENT_FILE_STEMS}
-    from_flags = (
-        (flags.get(f"{kind}cert-file"), flags.get(f"{kind}key-file")) for kind in ("client-", "", "peer-")
-    )
+    prefixes = ("client-", "", "peer-")
+    from_flags = ((flags.get(f"{prefix}cert-file"), flags.get(f"{prefix}key-file")) for prefix in prefixes)
     return clients | {certificate: key for certificate, key in from_flags if certificate and key}
 
 
@@ -116,12 +115,13 @@ def is_for_clients(file: Sequence[Leaf], trusted: Sequence[Leaf]) -> bool:
     return not trusted or bool(anchors(file, trusted))
 
 
-def _may_fit(file: CertificateFile, ca: CertificateFile) -> bool:
+def _may_be_accepted(file: CertificateFile, ca: CertificateFile) -> bool:
     """Whether the member may accept a certificate. Others are not tried: a rejection leaves a warning in etcd's log."""
-    if any(leaf.not_after <= datetime.now(UTC) for leaf in file.dated[:1]):
+    leaf = file.dated[0] if file.dated else None
+    if leaf is not None and leaf.not_after <= datetime.now(UTC):
         return False
     if file.is_unknown:  # a self-signed certificate may be a CA
-        return all(leaf.subject != leaf.issuer for leaf in file.dated[:1])
+        return leaf is None or leaf.subject != leaf.issuer
     return bool(file.leaves) and is_for_clients(file.leaves, ca.leaves)
 
 

@@ -27,19 +27,19 @@ from ..discovery.certificate_files import key_names
 from ..discovery.found import FoundEtcd
 from .access import is_for_clients, key_paths
 
-MEMBER_FILES = {
+MEMBER_FILES = {  # the flag that names the file of each role
     CLIENT_CA: "trusted-ca-file",
     PEER_CA: "peer-trusted-ca-file",
     "server": "cert-file",
     "peer": "peer-cert-file",
 }
-_SERVED_AT = {"cert-file": CLIENT_URLS, "peer-cert-file": PEER_URLS}
+_URLS_FLAG_OF = {"cert-file": CLIENT_URLS, "peer-cert-file": PEER_URLS}
 _NAME_KINDS: Mapping[type, str] = {
     x509.DNSName: "DNS",
     x509.IPAddress: "IP",
     x509.UniformResourceIdentifier: "URI",
 }
-_KUBEADM = {
+_KUBEADM_NAMES = {
     "server": "etcd-server",
     "peer": "etcd-peer",
     "client": "etcd-healthcheck-client",
@@ -59,7 +59,7 @@ def read_certificates(host: Host, etcd: FoundEtcd) -> tuple[OwnersCertificate, .
     paths = {role: path for role, path in paths.items() if not path.startswith(UNREACHABLE)}
     files = read_files(host, etcd.reader, "certificates", list(paths.values()))
     cas = [paths[role] for role in (CLIENT_CA, PEER_CA) if role in paths]
-    keys = read_files(host, etcd.reader, "exists", key_names(cas))
+    existing_keys = read_files(host, etcd.reader, "exists", key_names(cas))
 
     def describe(role: str, path: str) -> OwnersCertificate:
         file = read_certificate_file(files.get(path))
@@ -68,20 +68,23 @@ def read_certificates(host: Host, etcd: FoundEtcd) -> tuple[OwnersCertificate, .
         leaf = max(candidates, key=lambda candidate: candidate.not_after, default=None)
         side = Port.PEER if role in ("peer", PEER_CA) else Port.CLIENT
         is_used = uses_tls_files(etcd.flags, side)
-        plain = OwnersCertificate(
+        certificate = OwnersCertificate(
             role, path, leaf, bundle=file.leaves, is_unknown=file.is_unknown, is_used=is_used
         )
-        return plain if is_authority or not file.leaves else with_commands(plain, file.leaves)
+        return certificate if is_authority or not file.leaves else with_commands(certificate, file.leaves)
 
     def with_commands(file: OwnersCertificate, leaves: tuple[Leaf, ...]) -> OwnersCertificate:
         issuer = next((ca for ca in cas if _is_directly_issued(leaves, parse_bundle(files.get(ca)))), "")
-        signing_key = next((name for name in key_names([issuer]) if name in keys), "")
+        signing_key = next((name for name in key_names([issuer]) if name in existing_keys), "")
         signing = _Signing(file.path, key_paths(etcd.flags).get(file.path, ""), issuer, signing_key)
         lacks = _uncertified_addresses(etcd, file.path, leaves[0])
         extend = signing.extend_command(lacks, leaves[0]) if lacks else ""  # kubeadm's renewal adds no name
-        renew = f"sudo kubeadm certs renew {_KUBEADM[file.role]}" if kubeadm else signing.renew_command()
         if etcd.platform and etcd.platform.renew:
             renew = etcd.platform.fill_in(etcd.platform.renew, etcd.data)
+        elif kubeadm:
+            renew = f"sudo kubeadm certs renew {_KUBEADM_NAMES[file.role]}"
+        else:
+            renew = signing.renew_command()
         return replace(file, renew=renew, lacks=lacks, extend=extend)
 
     return tuple(describe(role, path) for role, path in paths.items())
@@ -123,7 +126,7 @@ def _is_directly_issued(file: tuple[Leaf, ...], ca: tuple[Leaf, ...]) -> bool:
 
 def _uncertified_addresses(etcd: FoundEtcd, path: str, leaf: Leaf) -> tuple[str, ...]:
     """List the addresses at which the member serves this certificate, but which the certificate does not name."""
-    settings = [urls for flag, urls in _SERVED_AT.items() if etcd.flags.get(flag) == path]
+    settings = [urls for flag, urls in _URLS_FLAG_OF.items() if etcd.flags.get(flag) == path]
     addresses = {
         address for urls in settings for address in etcd.addresses.missing_from_certificate(urls, leaf.names)
     }
@@ -151,12 +154,12 @@ class _Signing:
             return ""
         days = max(365, leaf.days_left(datetime.now(UTC)) + 1)
         write_names = f'echo "subjectAltName={",".join(names)}" >{self.path}.names && '
-        return self._command(f"-days {days} -extfile {self.path}.names", first=write_names)
+        return self._command(f"-days {days} -extfile {self.path}.names", before=write_names)
 
-    def _command(self, options: str, first: str = "") -> str:
+    def _command(self, options: str, before: str = "") -> str:
         path = self.path
         if path == self.key or any(shlex.quote(word) != word for word in astuple(self)):
             return ""
         request = f"openssl x509 -x509toreq -in {path} -signkey {self.key} -copy_extensions copy"
         sign = f"openssl x509 -req -CA {self.ca} -CAkey {self.ca_key} -copy_extensions copy {options} -out {path}.new"
-        return f"sudo sh -c '{first}{request} | {sign} && cp -p {path} {path}.old && cat {path}.new >{path}'"
+        return f"sudo sh -c '{before}{request} | {sign} && cp -p {path} {path}.old && cat {path}.new >{path}'"

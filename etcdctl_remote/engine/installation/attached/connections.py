@@ -35,7 +35,6 @@ class AttachedMember(Located):
 
     @property
     def place(self) -> tuple[str, int]:
-        """The address and port of its endpoint."""
         return self.endpoint.hostname or "", self.endpoint.port or 0
 
     @property

@@ -26,7 +26,7 @@ class KeepsFirstIdentity(NotOurs):
 def examine_identity(host: Host, member: AttachedMember) -> FirstIdentity | None:
     """Count the keys of an etcd that has `started_alone`; None if it has other members by now."""
     count = None
-    connections = AttachedConnections({host.name: member}, None)
+    connections = AttachedConnections({host.name: member}, root=None)
     with suppress(*ERRORS), closing(connections.open(host, answers.TIMEOUT)) as etcd:
         if len(answers.ask_status_and_members(etcd, quorum=False).members or ()) > 1:
             return None

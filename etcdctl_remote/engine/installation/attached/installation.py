@@ -30,7 +30,7 @@ from .observer import AttachedObserver
 from .owners_only import refuse_owners_restart, refuse_owners_restore
 from .record import RestoreRun, Restores
 
-BACK_OFF = 45.0
+KUBELET_BACK_OFF = 45.0
 """Seconds to wait for a pod that an interrupted restart has ended. kubelet pauses for 10, then 20, then 40."""
 Check = Callable[[Located, HostState, Mapping[str, str]], Iterator[str]]
 
@@ -110,14 +110,15 @@ class AttachedInstallation(Installation):
 
     def start_stages(self, start: Stage, *, after_outage: bool) -> Iterator[Stage]:
         """Start the API servers after the members. They wait only for a quorum, so one failed member cannot block them."""
-        stopped = [
+        servers_to_start = [
             name
             for name, manifest in self._api_servers.items()
             if after_outage or manifest == API_SERVER.stopped_manifest
         ]
-        if stopped:
+        if servers_to_start:
             yield replace(start, until=_has_quorum)
-            yield Stage("Start the API servers", tuple(map(StartApiServer, stopped)), until=start.until)
+            steps = tuple(map(StartApiServer, servers_to_start))
+            yield Stage("Start the API servers", steps, until=start.until)
         elif start.steps:
             yield start
 
@@ -126,7 +127,10 @@ class AttachedInstallation(Installation):
             refuse_owners_restart(name, member)
         links = AllLinks(self.session.fleet.hosts)
         state = look_again(
-            lambda: observe_stable(self.session, dials=links), _awaited_pods, self.session.ui.tell, BACK_OFF
+            lambda: observe_stable(self.session, dials=links),
+            _describe_awaited_pods,
+            self.session.ui.tell,
+            within=KUBELET_BACK_OFF,
         )
         return self, self.observer.examine(state)
 
@@ -206,7 +210,8 @@ class AttachedInstallation(Installation):
                 has_unknown_id = marker is not None and marker.cluster_id not in restored_ids
                 started_empty = between_renames and has_unknown_id
                 had_data = old.data is Data.MEMBER or (old.data is Data.NO_LOG and note.source == SALVAGED)
-                moved[name] = MovedAside(had_data, old.marker.cluster_id if old.marker else 0, started_empty)
+                old_cluster_id = old.marker.cluster_id if old.marker else 0
+                moved[name] = MovedAside(had_data, old_cluster_id, started_empty)
         return moved
 
     def _refuse(self, message: str, check: Check, state: ClusterState, nodes: Collection[str]) -> None:
@@ -248,7 +253,7 @@ class AttachedInstallation(Installation):
         }
 
 
-def _awaited_pods(state: ClusterState) -> str:
+def _describe_awaited_pods(state: ClusterState) -> str:
     runners = {name: require_runner(host) for name, host in state.hosts.items() if not host.unit.running}
     names = [name for name, runner in runners.items() if isinstance(runner, StaticPod) and not runner.stopped]
     return f"kubelet has not started etcd on {', '.join(names)} yet" if names else ""

@@ -25,7 +25,7 @@ def update_command(host: Host, connections: AttachedConnections, member_id: int,
         return as_user(client_user(member), [etcdctl or "etcdctl", *options, *request])
     body = json.dumps({"ID": str(member_id), "peerURLs": urls}, separators=(",", ":"))
     url = f"{_endpoint(member)}/v3/cluster/member/update"
-    curl = ["curl", "-fsS", *_tls_options(member, url, "--insecure"), "-d", body, url]
+    curl = ["curl", "-fsS", *_tls_options(member, url, unverified="--insecure"), "-d", body, url]
     return as_user(client_user(member), curl)
 
 
@@ -40,14 +40,15 @@ def etcdctl_command(host: Host, connections: AttachedConnections, words: Sequenc
 
 def etcdctl_options(connections: AttachedConnections, node: str, url: str) -> list[str]:
     """List the options with which etcdctl on this node reaches the member at `url`."""
-    tls = _tls_options(connections.members[node], url, "--insecure-skip-tls-verify")
+    tls = _tls_options(connections.members[node], url, unverified="--insecure-skip-tls-verify")
     login = ["--user", "root"] if connections.logs_in else []
     return ["--endpoints", url, *tls, *login]
 
 
 def find_etcdctl(host: Host, member: AttachedMember) -> str:
     """Return the path of the host's etcdctl; empty if it has none."""
-    return _etcdctl_in(host, posixpath.dirname(member.etcd.program) if member.etcd.mounts is None else "")
+    in_container = member.etcd.mounts is not None
+    return _etcdctl_in(host, folder="" if in_container else posixpath.dirname(member.etcd.program))
 
 
 def _etcdctl_in(host: Host, folder: str) -> str:

@@ -47,7 +47,7 @@ class AddressCheck:
             *self._in_inventory(host.name, etcd, former),
         ]
 
-    def _listed(self, name: str) -> Member | None:
+    def _listed_member(self, name: str) -> Member | None:
         member_id = self.state.hosts[name].data_member_id
         return next((member for member in self.state.last_members if member.id == member_id), None)
 
@@ -59,7 +59,7 @@ class AddressCheck:
         if etcd.addresses.unbindable or not self.state.hosts[host.name].unit.running:
             return etcd.addresses.unbindable
         node = self.cluster.node(host.name)
-        member = self._listed(host.name)
+        member = self._listed_member(host.name)
         known_by = {node.advertised, *addresses_in(member.peer_urls if member else ())}
         doubtful = etcd.addresses.doubtful(known_by) - {node.host}
         # Test from another host: some NAT devices do not forward a host's connection to itself.
@@ -67,15 +67,16 @@ class AddressCheck:
         return {address for address in doubtful if _is_silent(source, address, self.cluster.ports.peer)}
 
     def _in_certificates(self, name: str, etcd: FoundEtcd) -> Iterator[AddressFault]:
-        owners = self.certificates[name].owners if name in self.certificates else ()
-        for file in {file.path: file for file in owners if file.lacks}.values():
+        files = self.certificates[name].owners if name in self.certificates else ()
+        lacking_addresses = {file.path: file for file in files if file.lacks}  # two roles may share a file
+        for file in lacking_addresses.values():
             flaw = wrong_names(name, file)
             advice = Coded("wrong-certificate", f"{name}: {file.path}: {flaw.symptom}").with_fix(flaw.fix)
             for_clients = file.path == etcd.flags.get("cert-file")
-            yield AddressFault(name, advice, _client_url(etcd, file.lacks) if for_clients else "")
+            yield AddressFault(name, advice, failing_url=_client_url(etcd, file.lacks) if for_clients else "")
 
     def _in_member_list(self, name: str, etcd: FoundEtcd, former: set[str]) -> Iterator[AddressFault]:
-        member = self._listed(name)
+        member = self._listed_member(name)
         new_urls = etcd.addresses.urls(PEER_URLS)
         if not (member and new_urls and former & addresses_in(member.peer_urls)):
             return
@@ -124,7 +125,7 @@ def _fault_in_settings(host: Host, etcd: FoundEtcd, old: str) -> AddressFault:
         f"{host.name} does not have the address {old}, but etcd is set to it: {places}. Give the host that address "
         f"back, or {fix}. Then `status` checks the certificates and the stored peer URL"
     )
-    return AddressFault(host.name, Coded("new-address", message), _client_url(etcd, [old]))
+    return AddressFault(host.name, Coded("new-address", message), failing_url=_client_url(etcd, [old]))
 
 
 def _files_of_settings(host: Host, etcd: FoundEtcd) -> dict[str, str]:

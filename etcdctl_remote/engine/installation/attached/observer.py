@@ -46,7 +46,7 @@ from .new_address import AddressCheck
 from .next_start import bad_certificates, overrides
 from .owners_only import owners_only
 
-_NOT_ASKED = (Problem, SSLError, EOFError, Closing, ConnectionResetError)
+_CONNECTION_ERRORS = (Problem, SSLError, EOFError, Closing, ConnectionResetError)
 """The errors of our own connection. Any other error is an answer from etcd."""
 Opened = tuple[HostState, MemberApi | None]
 """A host's state, and a connection to its member if the member has answered."""
@@ -91,7 +91,7 @@ class AttachedObserver(Observer):
         hints = {name: _advise(problem, ClusterState(hosts)) for name, problem in problems.items()}
         not_ours = frozenset(name for name, problem in problems.items() if isinstance(problem, NotOurs))
         state = case_matched(self.cluster, ClusterState(hosts, unreachable, began, hints, not_ours))
-        return self._test_links(None, without_split(state))
+        return self._test_links(generation=None, state=without_split(state))
 
     def _alone_without_v3_keys(self, hosts: Mapping[str, HostState]) -> dict[str, Problem]:
         """Find the members without v3 keys that keep the identity of their first start.
@@ -106,7 +106,7 @@ class AttachedObserver(Observer):
             for name, host in hosts.items()
             if host.endpoint and started_alone(host) and not host.shows_keys
         )
-        return {identity.node: KeepsFirstIdentity(identity, "") for identity in identities}
+        return {identity.node: KeepsFirstIdentity(identity, hint="") for identity in identities}
 
     def refresh(self, earlier: ClusterState) -> ClusterState | None:
         """Return None, so that the hosts are read again: the owner's tools do not respect our lock."""
@@ -242,7 +242,7 @@ class AttachedObserver(Observer):
                 return replace(observed, endpoint_error=NO_LEADER), None
             return replace(silence, unasked=observed.health.uncertain and _is_blocked(host, member)), None
         except ERRORS as error:
-            unasked = isinstance(error, _NOT_ASKED)
+            unasked = isinstance(error, _CONNECTION_ERRORS)
             return replace(observed, endpoint_error=error_text(host.name, error), unasked=unasked), None
         _refuse_other_cluster(self.cluster, host, answer.endpoint.cluster_id)
         if member.etcd.config_file:
@@ -265,7 +265,8 @@ class AttachedObserver(Observer):
         """Find a member again after a start, if that may have changed its address or revealed its settings."""
         members = self.connections.members
         former = members[host.name].etcd
-        if pid not in (0, former.pid) and (former.own_network or former.remembered):
+        has_new_process = pid not in (0, former.pid)
+        if has_new_process and (former.own_network or former.remembered):
             place = MemberPlace(former.runner.key, former.data)
             pinned = replace(self.cluster, attach=replace(self.cluster.attach, members={host.name: place}))
             present = locate(pinned, host)
@@ -300,7 +301,8 @@ class AttachedObserver(Observer):
         if observed.node in dials:
             place = self.fleet.hosts[observed.node], *self.connections.members[observed.node].place
             metrics = result_within(LINK_SECONDS, start_in_background(self.connections.metrics, *place))
-            observed = replace(observed, wire=Wire(Served(), Served(), active_peers(metrics or "")))
+            links = active_peers(metrics or "")
+            observed = replace(observed, wire=Wire(client=Served(), peer=Served(), links=links))
         try:
             return asking.result().of(observed)
         except ERRORS as error:

@@ -31,7 +31,7 @@ def owners_only(node: str, etcd: FoundEtcd) -> OwnersOnly | None:
         return OwnersOnly(f"etcd is a part of {platform.name}", platform.fill_in(platform.restore, etcd.data))
     if not isinstance(etcd.runner, Stoppable):
         return OwnersOnly("nothing on the host would start etcd", f"first {etcd.runner.advise_start(node)}")
-    if not (etcd.has_volume or etcd.unread):  # `unread`: its settings, and so its volumes, are unknown
+    if not (etcd.has_volume or etcd.unread):  # without its settings, its volumes are unknown too
         return OwnersOnly(_NO_VOLUME, _GIVE_VOLUME)
     if etcd.unsafe_stop:
         return OwnersOnly(etcd.unsafe_stop, "run `backup`, change that, and run the task again")

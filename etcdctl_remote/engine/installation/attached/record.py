@@ -71,7 +71,8 @@ class Restores:
         """A sort key by which the host that has come furthest is last."""
         if self.unfinished is None:
             return len(self.ids), RunPhase.DONE
-        return len(self.ids), RunPhase.SERVING if self.unfinished.serving else RunPhase.SWITCHING
+        phase = RunPhase.SERVING if self.unfinished.serving else RunPhase.SWITCHING
+        return len(self.ids), phase
 
     @property
     def ids(self) -> tuple[int, ...]:
@@ -81,7 +82,7 @@ class Restores:
     def note(self, hosts: Collection[str]) -> RestoreNote | None:
         """Return the run that is unfinished or can be undone."""
         run = self.unfinished or self.last
-        if run is None or (run.undoes and not self.unfinished):
+        if run is None or (run.undoes and not self.unfinished):  # a finished undo leaves nothing to undo
             return None
         note = RestoreNote(
             run.undoes or run.stamp,

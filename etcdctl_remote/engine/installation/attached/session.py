@@ -28,8 +28,8 @@ from .observer import AttachedObserver, OtherCluster, Outsider, read_host
 from .owners_only import refuse_shared_hosts, volume_warning
 from .record import RestoreRun, read_restores
 
-_NUMBERS = ("election-timeout", "heartbeat-interval", "quota-backend-bytes")
-_TEXTS = ("logger", "log-outputs", "enable-v2")
+_NUMBER_SETTINGS = ("election-timeout", "heartbeat-interval", "quota-backend-bytes")
+_TEXT_SETTINGS = ("logger", "log-outputs", "enable-v2")
 """The settings that tasks read from a node."""
 
 
@@ -55,14 +55,15 @@ def _ids_of_empty_members(session: Session, unfinished: RestoreRun | None) -> se
         return set()
     any_cluster = replace(session.cluster, cluster_id=None)
 
-    def id_in_place(host: Host) -> int:
+    def id_of_empty_member(host: Host) -> int:
         member = locate(any_cluster, host)
         prepared = read_host(any_cluster, member.with_data_in(PREPARED), host)
         moved_aside = read_host(any_cluster, member.with_data_in(f"{ASIDE}.{unfinished.stamp}"), host)
         marker = read_host(any_cluster, member, host).marker
-        return marker.cluster_id if marker and prepared.marker and moved_aside.marker else 0
+        between_renames = prepared.marker and moved_aside.marker
+        return marker.cluster_id if marker and between_renames else 0
 
-    ids, _ = split_answers(session.fleet.spread(session.fleet.hosts, id_in_place), "observe")
+    ids, _ = split_answers(session.fleet.spread(session.fleet.hosts, id_of_empty_member), "observe")
     return set(ids.values()) - {0}
 
 
@@ -156,7 +157,7 @@ def _with_owners_settings(cluster: ClusterSpec, members: Mapping[str, AttachedMe
         settings = {
             name: value
             for name, value in flags.items()
-            if name in _TEXTS or (name in _NUMBERS and value.isdecimal())
+            if name in _TEXT_SETTINGS or (name in _NUMBER_SETTINGS and value.isdecimal())
         }
         return replace(node, address=node.address or node.dns_name or node.host, settings=settings)
 

@@ -1,4 +1,4 @@
-"""Refuse attached members that cannot safely be stopped, given other data, and started again."""
+"""Refuse attached members that cannot safely stop, get other data and start again. `read_surroundings` gives `facts`."""
 
 from __future__ import annotations
 
@@ -57,7 +57,8 @@ def refuse_ambiguous(members: Sequence[MemberSettings]) -> None:
     """Refuse settings from which no member list can be made."""
     urls = [url for member in members for url in member.peer_urls]
     names = {member.name for member in members}
-    if len(set(filter(None, urls))) < len(urls) or len(names) < len(members):
+    has_empty_or_repeated_url = len(set(filter(None, urls))) < len(urls)
+    if has_empty_or_repeated_url or len(names) < len(members):
         listed = " ".join(f"{member.name}={','.join(member.peer_urls)}" for member in members)
         message = f"each member needs its own name and peer URL, but they have {listed}"
         hint = "correct name and initial-advertise-peer-urls in the members' settings"

@@ -34,12 +34,12 @@ class HostScan:
         self._sections = sections(output)
         self.network = read_network(self._sections.get("network", []))
         self.processes = etcd_processes(output)
-        services = (FoundService(name, facts) for name, facts in self._of_kind("unit"))
+        services = (FoundService(name, facts) for name, facts in self._sections_of_kind("unit"))
         self.services = [service for service in services if service.is_valid]
 
     def candidates(self) -> Iterator[FoundEtcd]:
         """List static pods, then units, then containers without a unit. The etcd of a platform is left to `on_platforms`."""
-        for path, facts in self._of_kind("pod"):
+        for path, facts in self._sections_of_kind("pod"):
             with suppress(*UNREADABLE):
                 yield read_pod(MANIFESTS[path], facts["manifest"], self.processes)
         containers = list(self._containers())
@@ -62,14 +62,13 @@ class HostScan:
             return None
         if unit := self._container_service(service):
             return unit.without_settings()
-        return FoundEtcd(Unit(name), {}, differs_from_unit=("data-dir",), platform=service.platform)
+        return FoundEtcd(Unit(name), flags={}, differs_from_unit=("data-dir",), platform=service.platform)
 
     def unsupported(self) -> str:
         """Name the place of an etcd that we recognise but cannot attach to; empty if there is none."""
-        cgroups = [
-            process.facts.get("cgroup", "") for process in self.processes if "contained" in process.facts
-        ]
-        inspected = "".join(facts.get("inspect", "") for _, facts in self._of_kind("container"))
+        in_containers = (process for process in self.processes if "contained" in process.facts)
+        cgroups = [process.facts.get("cgroup", "") for process in in_containers]
+        inspected = "".join(facts.get("inspect", "") for _, facts in self._sections_of_kind("container"))
         if f"pod {OPENSHIFT_MANIFEST}" in self._sections:
             return "OpenShift"
         is_in_pod = any("kubepods" in cgroup for cgroup in cgroups)
@@ -112,7 +111,7 @@ class HostScan:
 
     def _containers(self) -> Iterator[FoundContainer]:
         for engine in ENGINES:
-            for _, facts in self._of_kind(f"container {engine}"):
+            for _, facts in self._sections_of_kind(f"container {engine}"):
                 with suppress(*UNREADABLE):
                     volumes = self._volumes(engine)
                     if container := read_container(engine, facts["inspect"], volumes, self.processes):
@@ -121,7 +120,7 @@ class HostScan:
     def _volumes(self, engine: str) -> dict[str, str]:
         return dict(read_volumes(self._sections.get(f"volumes {engine}", ())))
 
-    def _of_kind(self, kind: str) -> Iterator[tuple[str, Facts]]:
+    def _sections_of_kind(self, kind: str) -> Iterator[tuple[str, Facts]]:
         for heading, lines in self._sections.items():
             if heading.startswith(f"{kind} "):
                 yield heading.removeprefix(f"{kind} "), read_encoded_values(lines)

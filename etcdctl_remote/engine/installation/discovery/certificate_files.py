@@ -19,7 +19,7 @@ from .config import Flags
 
 IMPORT = "save a snapshot with its own etcdctl, and run `restore --from FILE --foreign` on other hosts"
 """The way out for a cluster that cannot be adopted."""
-PREFIXES: Mapping[Port, str] = {"client": "", "peer": "peer-"}
+FLAG_PREFIXES: Mapping[Port, str] = {"client": "", "peer": "peer-"}
 PORTS: Mapping[Port, Kind] = {"client": Kind.SERVER, "peer": Kind.PEER}
 
 
@@ -61,7 +61,7 @@ def read_certificate_files(flags: Flags, read: Callable[[Sequence[str]], list[by
     leaves = {}
     trusted = {}
     ca_paths = {}
-    for port, prefix in PREFIXES.items():
+    for port, prefix in FLAG_PREFIXES.items():
         if "https://" not in flags.get(f"listen-{port}-urls", ""):
             continue
         cert_path = flags.get(f"{prefix}cert-file", "")

@@ -32,12 +32,13 @@ def choose(cluster: ClusterSpec, node: str, candidates: Sequence[FoundEtcd]) -> 
 def fellow_members(etcd: FoundEtcd, candidates: Sequence[FoundEtcd]) -> Iterator[FoundEtcd]:
     """Find the candidates that are other members of the same cluster as `etcd`."""
     for other in candidates:
-        if other.flags["name"] != etcd.flags["name"] and (_lists(etcd, other) or _lists(other, etcd)):
+        if other.flags["name"] == etcd.flags["name"]:
+            continue
+        if _has_in_initial_cluster(etcd, other) or _has_in_initial_cluster(other, etcd):
             yield other
 
 
-def _lists(etcd: FoundEtcd, other: FoundEtcd) -> bool:
-    """Whether the `initial-cluster` of `etcd` names `other`."""
+def _has_in_initial_cluster(etcd: FoundEtcd, other: FoundEtcd) -> bool:
     peer_url = other.flags.get("initial-advertise-peer-urls", "").partition(",")[0]
     return f"{other.flags['name']}={peer_url}" in etcd.flags.get("initial-cluster", "").split(",")
 

@@ -19,9 +19,9 @@ from ....values import untrusted
 
 Flags = Mapping[str, str]
 
-_SECURITY = {"client-transport-security": "", "peer-transport-security": "peer-"}
+_TLS_SECTIONS = {"client-transport-security": "", "peer-transport-security": "peer-"}
 """The sections of a config file, and the prefix that their keys have as flags."""
-_IN_SECURITY = (
+_TLS_KEYS = (
     "cert-file",
     "key-file",
     "client-cert-file",
@@ -30,7 +30,7 @@ _IN_SECURITY = (
     "trusted-ca-file",
     "auto-tls",
 )
-_ALLOWED = {  # the flag for each key of those sections that has another name than its flag
+_FLAG_OF_KEY = {  # the flag for each key of those sections that has another name than its flag
     "allowed-hostname": "client-cert-allowed-hostname",
     "peer-allowed-hostname": "peer-cert-allowed-hostname",
     "peer-allowed-cn": "peer-cert-allowed-cn",
@@ -55,8 +55,8 @@ def from_process(words: Sequence[str], environment: Sequence[str], *, strict: bo
     Unless `strict`, an unknown flag is skipped: it may be the reason why a member does not start.
     """
     pairs = (entry.partition("=") for entry in environment if entry.startswith("ETCD_"))
-    # `name[5:]` drops the prefix ETCD_.
-    variables = {name[5:].lower().replace("_", "-"): value for name, _, value in pairs if name.isupper()}
+    unprefixed = ((name.removeprefix("ETCD_"), value) for name, _, value in pairs if name.isupper())
+    variables = {name.lower().replace("_", "-"): value for name, value in unprefixed}
     known_variables = {name: value for name, value in variables.items() if name in settings.flags()}
     return _normalize(known_variables | dict(_parse_flags(list(words), strict=strict)))
 
@@ -100,13 +100,14 @@ def from_file(text: str) -> dict[str, str]:
         raise ValueError("its config file is not valid YAML") from None
     if not isinstance(data, dict):
         raise ValueError("its config file is not a map of settings")
-    nested = {prefix + key for prefix in _SECURITY.values() for key in _IN_SECURITY} | {*_ALLOWED.values()}
+    nested = {prefix + key for prefix in _TLS_SECTIONS.values() for key in _TLS_KEYS}
+    nested.update(_FLAG_OF_KEY.values())
     values = {name: value for name, value in data.items() if name in settings.flags() and name not in nested}
-    for section, prefix in _SECURITY.items():
+    for section, prefix in _TLS_SECTIONS.items():
         if not isinstance(data.get(section), dict):
             continue
         for key, value in data[section].items():
-            name = _ALLOWED.get(f"{prefix}{key}", f"{prefix}{key}")
+            name = _FLAG_OF_KEY.get(f"{prefix}{key}", f"{prefix}{key}")
             if name in nested:
                 values[name] = value
     return _normalize({name: _as_text(name, value) for name, value in values.items() if value is not None})
@@ -114,9 +115,9 @@ def from_file(text: str) -> dict[str, str]:
 
 def key_in_file(flag: str) -> str:
     """Return the key that sets a flag in a config file."""
-    name = next((key for key, its_flag in _ALLOWED.items() if its_flag == flag), flag)
+    name = next((key for key, its_flag in _FLAG_OF_KEY.items() if its_flag == flag), flag)
     key = name.removeprefix("peer-")
-    if name not in _ALLOWED and key not in _IN_SECURITY:
+    if name not in _FLAG_OF_KEY and key not in _TLS_KEYS:
         return flag
     return f"{'client' if key == name else 'peer'}-transport-security.{key}"
 

@@ -17,7 +17,7 @@ from .found import FoundEtcd
 from .platforms import platform_of_container
 from .services import FoundService
 
-_PROJECT = "com.docker.compose.project.working_dir"
+_PROJECT_FOLDER_LABEL = "com.docker.compose.project.working_dir"
 _DELETES_VOLUMES = re.compile(r" down\b[^;\n]* (-v|--volumes)\b| volume (rm|prune)\b")
 
 
@@ -52,7 +52,7 @@ class ContainerService:
         if self.service.shown("MainPID") == "0" or container.runner.engine != command.engine:
             return False
         if command.verb == "up":
-            return _PROJECT in container.labels and self._project_folder == "/"
+            return _PROJECT_FOLDER_LABEL in container.labels and self._project_folder == "/"
         is_named = command.value("--name") or command.image
         return self._has_variables and not is_named
 
@@ -109,7 +109,7 @@ class ContainerService:
         """Return an etcd that this unit runs, with no flags and no volumes because they are unknown."""
         return FoundEtcd(
             self._runner,
-            {},
+            flags={},
             mounts={},
             platform=platform_of_container(self.command.image),
             unsafe_stop=self._unsafe_stop,
@@ -126,9 +126,9 @@ class ContainerService:
 
     @property
     def _unsafe_stop(self) -> str:
-        deletes = _DELETES_VOLUMES.search(
-            f"{self.service.facts['show']};{self.service.properties};{self.service.facts.get('script', '')}"
-        )
+        service = self.service
+        commands = f"{service.facts['show']};{service.properties};{service.facts.get('script', '')}"
+        deletes = _DELETES_VOLUMES.search(commands)
         return "its unit deletes volumes when it stops or starts" if deletes else ""
 
     def _starts(self, container: FoundContainer) -> bool:
@@ -139,7 +139,7 @@ class ContainerService:
             return container.runner.name in command.options
         if command.verb == "up":
             in_foreground = {"-d", "--detach", "--wait"}.isdisjoint(command.options)
-            return in_foreground and container.labels.get(_PROJECT) == self._project_folder
+            return in_foreground and container.labels.get(_PROJECT_FOLDER_LABEL) == self._project_folder
         if name := command.value("--name"):
             return name == container.runner.name
         has_its_mounts = dict(self._mounts()).items() <= (container.etcd.mounts or {}).items()

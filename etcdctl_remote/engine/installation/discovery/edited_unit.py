@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from ....observed.diagnosis.start_sources import SourceKind, StartSource, option
 
 _COMMANDS = ("ExecStartPre", "ExecStart", "ExecStop", "ExecStopPost")
-_PLAIN = (
+_SHOWN_UNCHANGED = (
     "User",
     "Group",
     "SupplementaryGroups",
@@ -16,7 +16,7 @@ _PLAIN = (
     "ConfigurationDirectory",
     "Environment",
 )
-_FROM_FILES = (*_COMMANDS, *_PLAIN, "EnvironmentFiles")
+_FROM_FILES = (*_COMMANDS, *_SHOWN_UNCHANGED, "EnvironmentFiles")
 
 
 def after_reload(shown: str, settings: str) -> str:
@@ -33,7 +33,7 @@ def after_reload(shown: str, settings: str) -> str:
 
 
 def _as_shown(files: list[StartSource]) -> Iterator[str]:
-    for key in _PLAIN:
+    for key in _SHOWN_UNCHANGED:
         yield from (f"{key}={line.value}" for line in option(files, key))
     for line in option(files, "EnvironmentFile"):
         yield f"EnvironmentFiles={line.value.removeprefix('-')} (ignore_errors=no)"

@@ -13,11 +13,10 @@ from dataclasses import dataclass
 from itertools import pairwise
 
 _ENGINE = re.compile(r"(?:.*/)?(docker|podman)(?:-compose)?")
-_SWITCH = re.compile(
+_OPTION_WITHOUT_VALUE = re.compile(
     r"-[aditPq]+|--(attach|detach|env-host|init|interactive|no-\w+|oom-kill-disable|privileged|publish-all|quiet"
     r"|read-only|read-only-tmpfs|replace|rm|rmi|sig-proxy|tty)"
 )
-"""The options that take no value."""
 ETCD = re.compile(r"etcd(?!ctl|utl)")
 
 
@@ -76,7 +75,7 @@ def _read_run(engine: str, words: tuple[str, ...]) -> EngineCommand:
         if is_value:
             is_value = False
         elif word.startswith("-"):
-            is_value = "=" not in word and not _SWITCH.fullmatch(word)
+            is_value = "=" not in word and not _OPTION_WITHOUT_VALUE.fullmatch(word)
         elif ETCD.search(word):
             return EngineCommand(engine, "run", words[:index], word, words[index + 1 :])
     return EngineCommand(engine, "run", words)

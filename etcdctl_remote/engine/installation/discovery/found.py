@@ -31,7 +31,7 @@ class FoundEtcd:
     """The address of its container, if that has a network of its own."""
     program: str = ""
     """The path in its unit, or the name of its image."""
-    ours: bool = False  # whether etcdctl-remote manages it
+    ours: bool = False
     differs_from_unit: tuple[str, ...] = ()
     """The flags that decide which data it uses, if its unit sets them to other values or hides them in a script."""
     config_file: str = ""
@@ -56,17 +56,13 @@ class FoundEtcd:
     published_ports: tuple[int, ...] = ()
     platform: KnownPlatform | None = None
     unsafe_stop: str = ""
-    """Why a task must not stop its container, as a sentence."""
     stops_others: bool = False
-    """Whether its unit runs a whole Compose project."""
     fellow_members: tuple[str, ...] = ()
     """The names of the other members of its cluster on the same host."""
     former_data: str = ""
     """The inventory's data directory, if this etcd is stopped and its settings name another directory."""
     remembered: bool = False
-    """Whether only the inventory says where its data is."""
-    unread: str = ""
-    """Why its settings are unknown. Only set for a stopped etcd."""
+    unread: str = ""  # only set for a stopped etcd
 
     @property
     def data(self) -> str:
@@ -126,10 +122,10 @@ class FoundEtcd:
         unit = self.unit_files[0] if len(self.unit_files) == 1 else str(self.runner)
         if flag in self.shadowed:
             return f"--{flag} in {unit}, which is also set as {variable} in {self.shadowed[flag] or unit},"
-        model_flag = flag if flag in self.flags else "name"
-        if model_flag not in self.variables:
+        placed_like = flag if flag in self.flags else "name"
+        if placed_like not in self.variables:
             return f"--{flag} in {unit}"
-        return f"{self.variables.get(flag, variable)} in {self.environment_files.get(model_flag, unit)}"
+        return f"{self.variables.get(flag, variable)} in {self.environment_files.get(placed_like, unit)}"
 
     def on_host(self, path: str) -> str:
         """Translate a path that etcd sees into a path on the host.

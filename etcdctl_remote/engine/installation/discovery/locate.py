@@ -83,9 +83,10 @@ def _find(cluster: ClusterSpec, host: Host) -> FoundEtcd:
         if not place.data_dir:
             raise _not_found(host.name, scan, place, candidates)
         run_by = place.run_by or ""
-        etcd = scan.unit_without_settings(run_by) or FoundEtcd(MissingRunner(run_by, place.data_dir), {})
+        without_runner = FoundEtcd(MissingRunner(run_by, place.data_dir), flags={})
+        etcd = scan.unit_without_settings(run_by) or without_runner
         etcd = _fill_from_inventory(cluster, host.name, etcd, place.data_dir)
-    elif place.data_dir and _may_use(etcd, place.data_dir):
+    elif place.data_dir and _may_hide_data_in(etcd, place.data_dir):
         etcd = _fill_from_inventory(cluster, host.name, etcd, place.data_dir)
     elif not etcd.pid and place.data_dir and place.data_dir != etcd.data:
         etcd = replace(etcd, former_data=place.data_dir)
@@ -95,19 +96,19 @@ def _find(cluster: ClusterSpec, host: Host) -> FoundEtcd:
 
 def _read_candidates(host: Host, scan: HostScan, place: MemberPlace) -> list[FoundEtcd]:
     """Read the settings of every etcd. A stopped one with a broken config file counts only if it may be the member."""
-    unread = [*scan.candidates(), *find_on_platforms(host, scan)]
+    found = [*scan.candidates(), *find_on_platforms(host, scan)]
     candidates = []
-    for etcd in unread:
+    for etcd in found:
         try:
             candidates.append(read_settings(host, etcd))
         except Failed:
-            is_member = etcd.is_run_by(place.run_by) if place.run_by else etcd is unread[0]
+            is_member = etcd.is_run_by(place.run_by) if place.run_by else etcd is found[0]
             if etcd.pid or is_member:
                 raise
     return candidates
 
 
-def _may_use(etcd: FoundEtcd, data: str) -> bool:
+def _may_hide_data_in(etcd: FoundEtcd, data: str) -> bool:
     """Whether a stopped container hides its data directory, and `data` may be in one of its volumes."""
     if etcd.pid or etcd.has_volume:
         return False

@@ -28,7 +28,7 @@ def read_pod(pod: StaticPod, manifest: str, processes: Sequence[EtcdProcess]) ->
     environment = [f"{entry['name']}={entry.get('value', '')}" for entry in container.get("env", ())]
     flags = config.from_command([*container.get("command", ()), *container.get("args", ())], environment)
     return FoundEtcd(
-        replace(pod, patience=_patience(container), probes=tuple(_probes(container))),
+        replace(pod, patience=_seconds_until_killed(container), probes=tuple(_probes(container))),
         flags,
         pid=next((process.pid for process in processes if process.flags == flags), 0),
         mounts=dict(mounts_of(spec, container)),
@@ -48,7 +48,7 @@ def mounts_of(spec: Mapping[str, Any], container: Mapping[str, Any]) -> Iterator
             yield untrusted.clean(mount["mountPath"]), untrusted.clean(source)
 
 
-def _patience(container: Mapping[str, Any]) -> float | None:
+def _seconds_until_killed(container: Mapping[str, Any]) -> float | None:
     """Return the seconds without an answer after which kubelet may kill the container; None without a liveness probe."""
     probe = container.get("livenessProbe")
     if not probe:

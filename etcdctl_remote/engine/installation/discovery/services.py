@@ -107,8 +107,8 @@ def read_service(service: FoundService, processes: Sequence[EtcdProcess]) -> Fou
     """Return the etcd that a unit runs or would start."""
     declared = _declared_etcd(service)
     process = next(filter(service.runs, processes), None)
-    has_other_name = process is not None and service.start.words[:1] == (process.program,)
-    next_flags = declared.flags if service.start.runs_etcd or has_other_name else {}
+    is_renamed_etcd = process is not None and service.start.words[:1] == (process.program,)
+    next_flags = declared.flags if service.start.runs_etcd or is_renamed_etcd else {}
     if process is None:
         return declared if next_flags else None
     return replace(
@@ -142,7 +142,7 @@ def _declared_etcd(service: FoundService) -> FoundEtcd:
     has_unknown_engine = any(word.rpartition("/")[2] in _OTHER_ENGINES for word in service.start.words)
     return FoundEtcd(
         service.unit,
-        config.from_process(words, (), strict=False),
+        config.from_process(words, environment=(), strict=False),
         user=untrusted.clean(service.shown("User") or "0"),
         groups=service.groups,
         cwd=service.cwd,
