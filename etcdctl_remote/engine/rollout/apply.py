@@ -117,8 +117,8 @@ def _refuse_unready(session: Session, desired: DesiredState, state: ClusterState
     with_new_unit = {step.host for step in plan.steps if isinstance(step, InstallUnit)}
     members_move = bool(moving_voters(desired, state))
     scope = checks.Scope(
-        not state.formed or members_move,
-        members_move,
+        network=not state.formed or members_move,
+        moving=members_move,
         units=unit.customised_nodes(desired.cluster, with_new_unit),
     )
     checks.refuse_failing(desired.cluster, desired.generation, session.fleet, scope)
@@ -173,7 +173,7 @@ def acquire_archives(
     """Get the release archive for the architecture of each host that lacks it, or ask the hosts for their packages."""
     release = session.cluster.release
     if release.distribution:
-        builds = {
+        builds = {  # None if the host lacks the version
             name: host.builds.get(str(version), "") if str(version) in host.releases else None
             for name, host in state.hosts.items()
         }

@@ -54,7 +54,7 @@ LEASE_NOT_FOUND = "requested lease not found"
 """etcd's errors for a repeated grant and revoke. We repeat a request if its first answer is late."""
 EXPIRED = "the lease of the test keys expired, perhaps because this computer was asleep"
 
-Role = Literal["write", "read", "look"]  # `look` asks for the member's status
+Role = Literal["write", "read", "status"]
 
 
 class MemberClient:
@@ -72,7 +72,6 @@ class MemberClient:
                 self._open[role] = self._connect()
 
     def open(self, role: Role) -> bool:
-        """Whether the role has an open connection to the member."""
         return role in self._open
 
     def ask(self, role: Role, path: str, body: Mapping[str, object]) -> dict[str, Any]:
@@ -117,7 +116,7 @@ class Canary:
         self._lease_renewed_at = 0.0
         self._lost_writes: int | None = None
         self._why_unchecked = ""
-        self._expired = False
+        self._lease_expired = False
         self._writer: threading.Thread | None = None
         self.report: CanaryReport | None = None
         """The result after `stop`; None if the canary never ran."""
@@ -159,7 +158,7 @@ class Canary:
         if not self._tally.acknowledged:
             why = self.trouble or "no write was acknowledged"
         report = self._tally.report(self._lost_writes, self._session.cluster.election_timeout, why)
-        self.report = replace(report, stale=0) if self._expired else report
+        self.report = replace(report, stale=0) if self._lease_expired else report
 
     # -- threads -------------------------------------------------------------------------------
 
@@ -181,7 +180,7 @@ class Canary:
                     break
                 if LEASE_NOT_FOUND in str(error):
                     self._why_unchecked = EXPIRED
-                    self._expired = True
+                    self._lease_expired = True
                     return
                 self._tally.record_failed_write()
                 self._plan_ended.wait(PAUSE / 5)
@@ -214,8 +213,8 @@ class Canary:
         pause = STATUS_PAUSE * max(2, len(self._members))
         while not self._stopped.is_set():
             try:
-                member.reconnect("look")
-                reply = member.ask("look", STATUS, {})
+                member.reconnect("status")
+                reply = member.ask("status", STATUS, {})
                 term = int(reply.get("raftTerm", 0))
                 self._tally.record_answer(member.name, term, int(reply.get("leader", 0)))
                 member.reconnect("write", "read")
@@ -280,14 +279,14 @@ class Canary:
         if self._lost_writes and clock() - self._lease_renewed_at > TTL / 2:  # the lease may have expired
             self._lost_writes = None
             self._why_unchecked = EXPIRED
-            self._expired = True
+            self._lease_expired = True
 
     def _read_back(self, written: int) -> set[int]:
         """Read all keys of this run by linearizable reads; return the numbers of those with the right value."""
         numbers: set[int] = set()
         request: dict[str, object] = {
             "key": to_base64(self._prefix),
-            "range_end": to_base64(self._prefix[:-1] + chr(ord("/") + 1)),
+            "range_end": to_base64(self._prefix[:-1] + chr(ord("/") + 1)),  # just past the prefix
         }
         while True:
             reply = self._ask_any_member("write", "/v3/kv/range", {**request, "limit": PAGE})
@@ -297,7 +296,8 @@ class Canary:
             numbers |= {int(value) for value in intact if 0 < int(value) <= written}
             if not reply.get("more"):
                 return numbers
-            request["key"] = to_base64(pairs[-1][0] + "\0")
+            last_key, _ = pairs[-1]
+            request["key"] = to_base64(last_key + "\0")
 
 
 def connect(session: Session, name: str) -> MemberApi:

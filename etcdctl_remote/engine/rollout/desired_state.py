@@ -36,8 +36,8 @@ class DesiredState:
 
     def spec(self, node: NodeSpec, host: HostState, *, formed: bool) -> HostSpec:
         """Return the host's desired state. It differs before and after the first start of its member."""
-        new = not formed or self._keeps_founding_unit(host)
-        membership = self.membership(node, "new" if new else "existing")
+        is_founding = not formed or self._keeps_founding_unit(host)
+        membership = self.membership(node, "new" if is_founding else "existing")
         return self.spec_as(node, host, replace(membership, identity=self._marker(node, host)))
 
     def membership(self, node: NodeSpec, state: Literal["new", "existing"] = "existing") -> Membership:

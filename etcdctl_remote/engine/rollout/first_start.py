@@ -48,7 +48,9 @@ def bootstrap(desired: DesiredState, state: ClusterState) -> Plan:
         for name, spec in specs.items()
         if starts[name] and _needs_trial(desired, spec)
     ]
-    start = [step for name, steps in starts.items() for step in steps or [StartEtcd(name, wait=True)]]
+    start: list[Step] = []
+    for name, steps in starts.items():
+        start += steps or [StartEtcd(name, wait=True)]
     ship_binaries_certificates_and_units = Stage("Install on all hosts", tuple(install))
     start_together = Stage(
         "Start all members together",
@@ -93,8 +95,8 @@ def _start_gate(desired: DesiredState, state: ClusterState, start: Iterable[Step
 def _is_harmless_start(desired: DesiredState, step: Step, later: ClusterState) -> bool:
     """Whether a step is harmless once the members have a leader. A restart never is: it needs its own gate."""
     host = later.hosts[step.host]
-    begun = host.data is Data.MEMBER or host.unit.running
-    return isinstance(step, StartEtcd) and (begun or awaits_first_start(desired, later, step.host))
+    has_started = host.data is Data.MEMBER or host.unit.running
+    return isinstance(step, StartEtcd) and (has_started or awaits_first_start(desired, later, step.host))
 
 
 def awaits_first_start(desired: DesiredState, state: ClusterState, name: str) -> bool:

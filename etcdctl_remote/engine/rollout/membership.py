@@ -86,7 +86,8 @@ def why_unconfirmed(
     for name, members in sorted(lists.items()):
         if reason := check(members):
             return f"according to {name}, {reason}"
-    voters = max((sum(not member.learner for member in members) for members in lists.values()), default=0)
+    voter_counts = (sum(not member.learner for member in members) for members in lists.values())
+    voters = max(voter_counts, default=0)
     if not lists or len(lists) < quorum(voters):
         return f"only {len(lists)} of {voters} voters report the member list"
     return None
@@ -130,7 +131,7 @@ def not_leading(name: str, member: int | None) -> Gate:
     """Require that the members report a leader other than `member`, whose own host may be unreachable."""
 
     def gate(state: ClusterState) -> str | None:
-        leaders = {endpoint.leader for endpoint in state.endpoints.values()} - {0}
+        leaders = {endpoint.leader for endpoint in state.endpoints.values()} - {0}  # 0: no leader
         if not leaders:
             return "no member reports a leader"
         return f"{name} is still the leader" if member in leaders else None
@@ -141,6 +142,7 @@ def not_leading(name: str, member: int | None) -> Gate:
 def choose_voter(state: ClusterState, but: Collection[str] = ()) -> tuple[str, tuple[str, ...]]:
     """Choose the voter that gets a request, the leader if possible. Return its node and its etcdctl call."""
     candidates = [name for name, host in sorted(state.serving.items()) if host.installed and name not in but]
+    # Hosts with all their files come first, because etcdctl needs them. Among those, the leader.
     candidates.sort(key=lambda name: (bool(state.hosts[name].missing), name != state.leader))
     config = state.hosts[candidates[0]].installed if candidates else None
     if config is None:

@@ -38,7 +38,7 @@ class Task(StrEnum):
 
 
 # A line is `TASK NAME MEMBER_ID`, with the ID in hex.
-_NOTE = re.compile(rf"({'|'.join(Task)}) ({untrusted.MEMBER.pattern}) ({untrusted.HEX.pattern})\n")
+_NOTE_LINE = re.compile(rf"({'|'.join(Task)}) ({untrusted.MEMBER.pattern}) ({untrusted.HEX.pattern})\n")
 
 
 @dataclass(frozen=True)
@@ -116,9 +116,10 @@ def read(state: ClusterState) -> Iterator[PendingChange]:
     for node, host in sorted(state.hosts.items()):
         file = host.paths.get(Layout.PENDING_CHANGE)
         lines = (file.text or "").splitlines(keepends=True) if file else []
-        notes = [note for line in lines if (note := _NOTE.fullmatch(line))]
-        if len(notes) == len(lines):
-            yield from (PendingChange(node, Task(note[1]), note[2], int(note[3], 16)) for note in notes)
+        parsed = [match.groups() for match in map(_NOTE_LINE.fullmatch, lines) if match]
+        if len(parsed) == len(lines):
+            for task, name, member_id in parsed:
+                yield PendingChange(node, Task(task), name, int(member_id, 16))
 
 
 def record_stage(change: PendingChange, state: ClusterState) -> Stage:
@@ -160,7 +161,7 @@ def _write_step(host: str, notes: Sequence[PendingChange]) -> Step:
         return delete_step(host)
     path = Layout.PENDING_CHANGE
     text = "".join(f"{note.task} {note.name} {note.member_id:x}\n" for note in notes)
-    file = FileSpec(path, text.encode(), 0o600)
+    file = FileSpec(path, text.encode(), mode=0o600)
     return WriteFiles(host, f"write {path}, until the task is done", (file,), (DirSpec(Layout.OWN, 0o700),))
 
 

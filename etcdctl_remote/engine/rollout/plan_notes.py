@@ -75,14 +75,14 @@ def with_stalled(desired: DesiredState, plan: Plan, state: ClusterState) -> Plan
     A member that only lacks files gets no note, because the plan puts them back. A member with an obstacle that a
     deploy cannot remove always gets one.
     """
-    touched = {
+    repaired = {
         step.host
         for stage in plan.stages
         for step in stage.steps
         if stage.until or state.hosts[step.host].missing  # a stage with `until` waits for its members
     }
     reasons = unhealthy_notes(desired.cluster, state)
-    unhealthy = {name: why for name, why in reasons.items() if name not in touched}
+    unhealthy = {name: why for name, why in reasons.items() if name not in repaired}
     blocked = []
     for name in state.hosts:
         if name in unhealthy:

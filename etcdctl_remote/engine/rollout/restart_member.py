@@ -84,7 +84,8 @@ def restart_stages(
     Raises Refused if the member has an obstacle that `prepare` does not remove.
     """
     prepare = tuple(prepare)
-    refuse_obstacles(state, [name] if state.hosts[name].health.ok else [], rewritten=bool(prepare))
+    if state.hosts[name].health.ok:
+        refuse_obstacles(state, [name], rewritten=bool(prepare))
     restart = Intent(Act.RESTART, name)
     gate = planned_permit(restart, state=state, repaired=repaired, also=stayed)
     transfer = move_leader_steps(name, state)
@@ -171,8 +172,9 @@ def once_handed_over(name: str, state: ClusterState) -> ClusterState:
     """
     if state.leader != name or not (transfer := move_leader_steps(name, state)):
         return state
+    new_leader = transfer[0].member_id
     hosts = {
-        node: replace(state.hosts[node], endpoint=replace(endpoint, leader=transfer[0].member_id))
+        node: replace(state.hosts[node], endpoint=replace(endpoint, leader=new_leader))
         for node, endpoint in state.endpoints.items()
     }
     return replace(state, hosts={**state.hosts, **hosts})
@@ -196,7 +198,7 @@ def peer_url_stages(step: MoveMember, state: ClusterState, repaired: Collection[
     Until that restart the others cannot reach it.
     """
     name = step.target
-    yield from hand_over_stages(name, state, "moves")
+    yield from hand_over_stages(name, state, happens="moves")
     yield Stage(
         f"Update the peer URL of {name} in the member list",
         (step,),

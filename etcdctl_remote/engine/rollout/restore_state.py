@@ -74,7 +74,7 @@ class RestoreNote:
     cluster_id: int = 0
     """The id of the cluster that is built from `source`; 0 if unknown."""
     renaming_back: bool = False
-    """Whether an undo by renames has begun. It builds no new cluster, so `undone` stays 0."""
+    """Whether an undo by renames has begun. It builds no new cluster, so `undo_cluster_id` stays 0."""
     serving: bool = False
     """Whether the run, or its undo, has put its data in place, so that only its ending remains."""
     backup: str = ""
@@ -115,7 +115,7 @@ class RestoreNote:
         if self.source:
             words.append(f"from={self.source}:{self.cluster_id:x}")
         if self.backup:
-            words.append(f"backup={quote(untrusted.line(self.backup, 100))}")
+            words.append(f"backup={quote(untrusted.line(self.backup, most=100))}")
         if self.done:
             words.append("done")
         if self.undone:
@@ -193,7 +193,7 @@ def _merge_notes(notes: Mapping[str, HostNote]) -> RestoreNote | None:
         source=origin["source"] if origin else "",
         cluster_id=int(origin["id"], 16) if origin else 0,
         serving=phase is RunPhase.SERVING,
-        backup=untrusted.line(unquote(backup[1]), 100) if backup else "",
+        backup=untrusted.line(unquote(backup[1]), most=100) if backup else "",
         next_run_began=_NEXT_RUN in words,
     )
 
@@ -206,7 +206,6 @@ class MovedAside:
     """What a restore moved aside on one host."""
 
     member: bool
-    """Whether the host had data."""
     cluster_id: int
     """The cluster id of the member that the host had; 0 if it had none."""
     started_empty: bool = False

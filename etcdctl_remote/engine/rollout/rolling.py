@@ -103,8 +103,9 @@ def _rolling_restart_stages(
         )
         yield prepare
         if name in movers:
-            step = _move_step(desired, state, movers[name], restart_order[:number])
-            yield from _update_peer_url(step, state, movers, restart_order[:number], repaired)
+            restarted = restart_order[:number]  # including this member
+            step = _move_step(desired, state, movers[name], restarted)
+            yield from _update_peer_url(step, state, movers, already_moved=restarted, repaired=repaired)
         yield restarting
 
 
@@ -129,7 +130,7 @@ def _peer_urls_first(desired: DesiredState, state: ClusterState, names: Collecti
     movers = moving_voters(desired, state)
     first = [name for name in movers if name in names]
     for number, name in enumerate(first, 1):
-        step = _move_step(desired, state, movers[name], [name])
+        step = _move_step(desired, state, movers[name], restarted=[name])
         yield from _update_peer_url(step, state, movers, already_moved=first[:number], repaired=movers)
 
 
@@ -157,11 +158,11 @@ def _move_step(
     The request goes to a member that has not restarted yet, or else to the first that has, at its new address.
     """
     name = restarted[-1]
-    nodes = desired.cluster.nodes
-    if any(other not in restarted for other in state.serving) or len(nodes) == 1:
-        via, etcdctl = membership.choose_voter(state, but=restarted if len(nodes) > 1 else ())
+    is_only_node = len(desired.cluster.nodes) == 1
+    if is_only_node or any(other not in restarted for other in state.serving):
+        via, etcdctl = membership.choose_voter(state, but=() if is_only_node else restarted)
     else:
         via = restarted[0]
-        etcdctl = argv(desired.cluster, desired.cluster.node(restarted[0]))
+        etcdctl = argv(desired.cluster, desired.cluster.node(via))
     url = desired.cluster.peer_url(desired.cluster.node(name))
     return MoveMember(via, name, member.id, url, etcdctl)

@@ -50,10 +50,8 @@ def split_off_pki(desired: DesiredState, spec: HostSpec) -> tuple[HostSpec, Host
 def write_steps(desired: DesiredState, spec: HostSpec, host: HostState) -> tuple[WriteFiles, ...]:
     """Return the step that brings a host's certificates to what is wanted; none if nothing differs."""
     certificates, _ = split_off_pki(desired, spec)
-    steps = files(certificates, host)
-    return tuple(
-        replace(step, title=_title(desired, spec, host)) for step in steps if isinstance(step, WriteFiles)
-    )
+    writes = [step for step in files(certificates, host) if isinstance(step, WriteFiles)]
+    return tuple(replace(step, title=_title(desired, spec, host)) for step in writes)
 
 
 def switch(
@@ -73,32 +71,25 @@ def switch(
 
 def titled_for_lists(plan: Plan) -> Plan:
     """Retitle the stages of a plan that changes only the revocation lists."""
-    return replace(
-        plan,
-        stages=tuple(
-            replace(stage, title=f"Switch {stage.hosts[0]} to its new list of revoked certificates")
-            if stage.kind is StageKind.SWITCH_CERTIFICATES
-            else stage
-            for stage in plan.stages
-        ),
-    )
+
+    def retitle(stage: Stage) -> Stage:
+        if stage.kind is not StageKind.SWITCH_CERTIFICATES:
+            return stage
+        return replace(stage, title=f"Switch {stage.hosts[0]} to its new list of revoked certificates")
+
+    return replace(plan, stages=tuple(map(retitle, plan.stages)))
 
 
 def switched_members(plan: Plan) -> tuple[str, ...]:
     """Name the members whose leaves a plan changes while they run."""
-    return tuple(
-        host for stage in plan.stages if stage.kind is StageKind.SWITCH_CERTIFICATES for host in stage.hosts
-    )
+    switches = (stage for stage in plan.stages if stage.kind is StageKind.SWITCH_CERTIFICATES)
+    return tuple(host for stage in switches for host in stage.hosts)
 
 
 def restarted_members(plan: Plan) -> tuple[str, ...]:
     """Name the members that a plan restarts one by one. A new connection verifies their certificates."""
-    return tuple(
-        name
-        for stage in plan.stages
-        if stage.kind is not StageKind.SWITCH_CERTIFICATES
-        for name in stage.dials
-    )
+    other_stages = (stage for stage in plan.stages if stage.kind is not StageKind.SWITCH_CERTIFICATES)
+    return tuple(name for stage in other_stages for name in stage.dials)
 
 
 def shows(desired: DesiredState, node: str) -> Gate:
@@ -196,11 +187,8 @@ def lists_in_use(state: ClusterState) -> dict[str, list[str]]:
 
 
 def _lists_in(flags: Collection[str]) -> list[str]:
-    return [
-        file
-        for name, file in REVOCATION_LISTS.items()
-        if any(flag.startswith(f"--{name}=") for flag in flags)
-    ]
+    with_value = {flag.partition("=")[0] for flag in flags if "=" in flag}
+    return [file for name, file in REVOCATION_LISTS.items() if f"--{name}" in with_value]
 
 
 def refuse_lost_revocations(desired: DesiredState, state: ClusterState) -> None:
@@ -238,9 +226,8 @@ def refuse_other_secrets(desired: DesiredState, state: ClusterState) -> None:
 
 def other_secrets(cluster: ClusterSpec, generation: Generation, state: ClusterState) -> dict[str, str]:
     """Name the members that have a shared secret which the store lacks. A single damaged copy does not count."""
-    sums_in_store = {
-        FileSpec("", content).sha256 for _, content in (*generation.shared.items(), *generation.former_shared)
-    }
+    present_and_former = (*generation.shared.items(), *generation.former_shared)
+    sums_in_store = {FileSpec("", content).sha256 for _, content in present_and_former}
     for name, title in shared_secrets.TITLES.items():
         copies = {
             node: host.paths.get(f"{cluster.paths.certificates}/{name}") for node, host in state.hosts.items()

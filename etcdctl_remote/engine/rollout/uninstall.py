@@ -49,11 +49,10 @@ def uninstall_steps(
     """
     steps: list[Step] = [*unschedule_steps(cluster, host)]
     for path, data in data_paths(cluster, host):
-        if data in OURS:
-            step = (
-                _delete_step(cluster, host, path) if delete_data else move_aside(cluster, host, path, stamp)
-            )
-            steps.append(step)
+        if data in OURS and delete_data:
+            steps.append(_delete_step(cluster, host, path))
+        elif data in OURS:
+            steps.append(move_aside(cluster, host, path, stamp))
     releases = tuple(map(Layout.release, sorted(host.releases)))
     handled_separately = (Layout.UNIT, *schedule.file_paths(cluster), *_directories(cluster))
     files = tuple(

@@ -47,10 +47,10 @@ def _describe_change(
                 f"{name}: its first start was interrupted again; the next run moves the leftover files aside"
             )
         was_unused = old.blank or old is Data.NO_LOG
-        expected = new.blank or new is Data.NO_LOG or (new is Data.MEMBER and started_by_our_unit)
+        fits_first_start = new.blank or new is Data.NO_LOG or (new is Data.MEMBER and started_by_our_unit)
         # A log directory inside the data directory also shows as other files.
         got_foreign_files = new is Data.OTHER and old in (Data.ABSENT, Data.EMPTY) and not wal_in_data_dir
-        harmless = was_unused and expected and not got_foreign_files
+        harmless = was_unused and fits_first_start and not got_foreign_files
         if not (old is new or harmless):
             return f'{name}: the state of its data directory changed from "{old}" to "{new}"'
     return None

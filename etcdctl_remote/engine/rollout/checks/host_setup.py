@@ -95,7 +95,7 @@ def unguarded_starts(state: ClusterState) -> dict[str, str]:
     """Find the drop-ins that would let a member start without its data."""
     reasons = {}
     for name, host in state.hosts.items():
-        if cleared := [line for line in host.emptied if _guards(line.key, host)]:
+        if cleared := [line for line in host.emptied if _checks_marker(line.key, host)]:
             reasons[name] = (
                 "a drop-in disables the check that keeps a member from starting without its data: "
                 f"{_advise_removal(cleared)}"
@@ -116,8 +116,7 @@ def first_start_cleared(desired: DesiredState, state: ClusterState) -> dict[str,
     return reasons
 
 
-def _guards(key: str, host: HostState) -> bool:
-    """Whether this key of the unit is one that checks the marker on this host."""
+def _checks_marker(key: str, host: HostState) -> bool:
     if key == "ExecStartPre":
         return guards_by_command(host.systemd, selinux=host.selinux)
     return key not in FIRST_START_KEYS

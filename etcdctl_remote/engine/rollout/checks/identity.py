@@ -115,7 +115,8 @@ def _describe_foreign_data(desired: DesiredState, state: ClusterState, name: str
     host = state.hosts[name]
     peer = desired.cluster.peer_url(desired.cluster.node(name))
     listed = member_at_url(state.members, peer)
-    if not listed or host.data is not Data.MEMBER or host.installed or host.marker or host.foreign:
+    has_only_data = host.data is Data.MEMBER and not (host.installed or host.marker or host.foreign)
+    if not (listed and has_only_data):
         return ownership.foreign_data_reason(desired.cluster, host, desired.generation.token)
     paths = desired.cluster.paths
     old_files = {paths.data: "member"}

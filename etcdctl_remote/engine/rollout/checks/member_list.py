@@ -136,7 +136,8 @@ def _removed_member_id(state: ClusterState, host: HostState) -> int | None:
         log_cluster_id, _ = host.written_by
         if log_cluster_id not in state.cluster_ids:
             return None
-    return host.data_member_id if all(member.id != host.data_member_id for member in state.members) else None
+    is_listed = any(member.id == host.data_member_id for member in state.members)
+    return None if is_listed else host.data_member_id
 
 
 def _why_no_first_start(desired: DesiredState, state: ClusterState, name: str, member: Member) -> str:

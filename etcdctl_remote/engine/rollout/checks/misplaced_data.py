@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from dataclasses import replace
 
 from ....desired.inventory.model import ClusterSpec
@@ -79,7 +79,8 @@ def _why_misplaced(cluster: ClusterSpec, state: ClusterState, name: str) -> str 
 
 def _advise_replacement(cluster: ClusterSpec, state: ClusterState, host: HostState) -> str:
     """Advise replacing a member that has run with its data in another directory; empty for any other member."""
-    if Data.MEMBER not in (host.data, host.wal) or (host.wrong_dir and host.wrong_dir.by):
+    misled_by_dropin = host.wrong_dir and host.wrong_dir.by
+    if Data.MEMBER not in (host.data, host.wal) or misled_by_dropin:
         return ""
     if host.health.serves_reads and (place := other_data_dir(host)):
         return _advise_outdated_data(host, place)
@@ -118,28 +119,24 @@ def in_place(cluster: ClusterSpec, host: HostState) -> bool:
 
 def describe_changed_paths(cluster: ClusterSpec, host: HostState, *, links: bool = False) -> str | None:
     """Say which paths of the installed etcd differ from the inventory; with `links`, `paths.bin` too."""
-    differences = list(_differences(cluster, host, links=links))
-    return f"{', '.join(differences)}: {REVERT_ADVICE}" if differences else None
-
-
-def _differences(cluster: ClusterSpec, host: HostState, *, links: bool) -> Iterator[str]:
     if host.installed is None:
-        return
+        return None
     paths = cluster.paths
     installed = host.installed
-    differences = [
+    compared = [
         ("paths.data", installed.data, paths.data),
         ("paths.wal", installed.wal, paths.wal or ""),
         ("paths.config", installed.config, paths.config),
         ("user", _effective_user(cluster, host, installed.data), cluster.user),
     ]
     if links:
-        differences.append(("paths.bin", installed.paths.bin, paths.bin))
-    yield from (
+        compared.append(("paths.bin", installed.paths.bin, paths.bin))
+    differences = [
         f"{key} is {on_host or 'not set'} on the host"
-        for key, on_host, in_inventory in differences
+        for key, on_host, in_inventory in compared
         if on_host != in_inventory
-    )
+    ]
+    return f"{', '.join(differences)}: {REVERT_ADVICE}" if differences else None
 
 
 def _effective_user(cluster: ClusterSpec, host: HostState, data: str) -> str:

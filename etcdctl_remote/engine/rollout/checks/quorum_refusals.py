@@ -63,9 +63,8 @@ def lost_quorum(desired: DesiredState, state: ClusterState) -> Refused:
     hint = "run `start`" if majority_has_data else advise_recovery(state)
     needs_install = any(host.data is Data.MEMBER and host.installed is None for host in state.hosts.values())
     if majority_has_data and needs_install:
-        without_data = " ".join(
-            sorted(name for name, host in state.hosts.items() if host.data is not Data.MEMBER)
-        )
+        names = sorted(name for name, host in state.hosts.items() if host.data is not Data.MEMBER)
+        without_data = " ".join(names)
         hint = (
             f"put back the data of {without_data}, then run `deploy`. If the data is lost, remove {without_data} "
             f"from the inventory for one deploy, which installs and starts the other members. Then replace {without_data}"

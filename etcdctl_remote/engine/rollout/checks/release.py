@@ -49,7 +49,7 @@ def unknown_release(desired: DesiredState, state: ClusterState) -> dict[str, str
         "creates a link in its place"
     )
     members = (host for host in state.hosts.values() if host.data is Data.MEMBER)
-    return {host.node: advice for host in members if release_of(link, host) == ""}
+    return {host.node: advice for host in members if release_of(link, host) == ""}  # not our link
 
 
 @reports("other-version")
@@ -86,7 +86,7 @@ def _accepted_versions(cluster: ClusterSpec, state: ClusterState, names: Collect
     if version_conditions.downgrade_target(state):
         return []
     in_use = _versions_of_others(cluster, state, names)
-    return [version for version in in_use if version.line == in_use[0].line]
+    return [version for version in in_use if version.line == in_use[0].line]  # sorted, the oldest first
 
 
 def _versions_of_others(cluster: ClusterSpec, state: ClusterState, names: Collection[str]) -> list[Version]:
@@ -104,7 +104,7 @@ def during_downgrade(names: Collection[str], desired: DesiredState, state: Clust
     if not line:
         return {}
     version = desired.cluster.version
-    newest = max(_versions_of_others(desired.cluster, state, ()), default=version)
+    newest = max(_versions_of_others(desired.cluster, state, names=()), default=version)
     cause = f"etcd {version} cannot join while a downgrade to {line} is in progress"
     ending = f"the downgrade with `downgrade --to {line}`, or cancel it with `upgrade --to {newest}`"
 

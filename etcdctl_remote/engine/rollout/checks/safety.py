@@ -110,16 +110,10 @@ def refuse_unrestorable(desired: DesiredState, state: ClusterState) -> None:
     """
     refuse_unreachable(state)
     lost_certificates.refuse_lost(desired, state)
-    checks = (
-        foreign_process,
-        foreign_to_restore,
-        misplaced_data,
-        *host_setup.SETUP,
-        unreleased_versions,
-        unknown_release,
-    )
+    host_checks = (foreign_process, foreign_to_restore, misplaced_data, *host_setup.SETUP)
+    version_checks = (unreleased_versions, unknown_release)
     title = f"{desired.cluster.name} cannot be restored onto these hosts"
-    _refuse_failing(title, (*checks, loses_tls), desired, state)
+    _refuse_failing(title, (*host_checks, *version_checks, loses_tls), desired, state)
 
 
 def _check_only(
@@ -139,11 +133,10 @@ def _refuse_failing(
             if reason:
                 reasons.setdefault(host, []).append(reason)
     if reasons:
-        hosts = {
-            host: Coded("cloned-host", describe_clone(state, host))
-            or with_code_of(lines[0], "; ".join(lines))
-            for host, lines in sorted(reasons.items())
-        }
+        hosts: dict[str, str] = {}
+        for host, lines in sorted(reasons.items()):
+            clone = Coded("cloned-host", describe_clone(state, host))  # empty unless it is one
+            hosts[host] = clone or with_code_of(lines[0], "; ".join(lines))
         raise mark_unchanged(Refused(message, "follow the advice for each host", hosts))
 
 

@@ -13,7 +13,7 @@ from ....observed.state import ClusterState, HostState
 from ....values.codes import reports
 from ..desired_state import DesiredState
 
-TWO_SCHEMES = {"3.4": Version(3, 4, 25), "3.5": Version(3, 5, 8)}
+FIRST_WITH_TWO_SCHEMES = {"3.4": Version(3, 4, 25), "3.5": Version(3, 5, 8)}
 """The first patches that start reliably with http and https on one port."""
 
 
@@ -65,8 +65,8 @@ def loses_tls(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     reasons = {}
     for name, config in state.installed.items():
         present = state.hosts[name].unit.tls or TlsSpec(
-            "both" if config.endpoint.startswith("https:") else "off",
-            "on" if any("=https:" in entry for entry in config.listed) else "off",
+            clients="both" if config.endpoint.startswith("https:") else "off",
+            peers="on" if any("=https:" in entry for entry in config.listed) else "off",
         )
         clients_lose = order.index(present.clients) > order.index(desired_tls.clients)
         peers_lose = desired_tls.plain_peers and not present.plain_peers
@@ -83,7 +83,7 @@ def loses_tls(desired: DesiredState, state: ClusterState) -> dict[str, str]:
 def two_schemes(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     version = desired.cluster.version
     clients = desired.cluster.tls.clients
-    broken = clients in ("both", "preferred") and version < TWO_SCHEMES.get(version.line, version)
+    broken = clients in ("both", "preferred") and version < FIRST_WITH_TWO_SCHEMES.get(version.line, version)
     reason = (
         f"etcd {version} can fail to start with http and https on one port: set `tls.clients: off` again, run "
         f"`upgrade --to {versions.newest(version.line)}`, then set `tls.clients: {clients}`"

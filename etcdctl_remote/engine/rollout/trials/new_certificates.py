@@ -132,7 +132,7 @@ def _try_certificates(
         new = desired.generation.credential(host.name, kind)
         old = stored.credentials.get((host.name, kind)) if stored else None
         if old not in (None, new) and not _connect(host, address, port, old).accepted:
-            continue
+            continue  # the present certificate is rejected too
         faults.append(f"{receiver} rejects the new {kind.value} certificate: {served.error}")
     return faults
 

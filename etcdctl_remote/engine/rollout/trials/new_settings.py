@@ -108,7 +108,7 @@ def _trial_step(desired: DesiredState, state: ClusterState, spec: HostSpec, plac
         trial_node.name,
         str(cluster.version),
         cluster.user,
-        unit=_unit(spec, missing_dirs),
+        unit=_unit_with_optional(spec, missing_dirs),
         release=Layout.release(cluster.version),
         name=spec.node,
         address=f"[{trial_node.bind}]" if ":" in trial_node.bind else trial_node.bind,
@@ -135,15 +135,16 @@ def dirs_to_chown(spec: HostSpec, host: HostState) -> set[str]:
     return paths
 
 
-def _unit(spec: HostSpec, missing: Collection[str] | None) -> str:
+def _unit_with_optional(spec: HostSpec, missing: Collection[str] | None) -> str:
     """Return the unit's text with the `missing` directories made optional. None means all of them."""
 
+    def may_be_missing(path: str) -> bool:
+        return path.startswith("/") and (missing is None or path in missing)
+
     def with_optional_paths(match: re.Match[str]) -> str:
-        paths = (
-            f"-{path}" if path.startswith("/") and (missing is None or path in missing) else path
-            for path in match[2].split(" ")
-        )
-        return f"{match[1]}={' '.join(paths)}"
+        key, value = match.groups()
+        paths = (f"-{path}" if may_be_missing(path) else path for path in value.split(" "))
+        return f"{key}={' '.join(paths)}"
 
     text = next(file.data.decode() for file in spec.files if file.path == Layout.UNIT)
     return re.sub(r"(?m)^(Read(?:Write|Only)Paths)=(.*)$", with_optional_paths, text)
@@ -154,7 +155,7 @@ def _trial_flags(flags: Mapping[str, str], place: NodeSpec) -> Iterator[str]:
     overrides = {
         "data-dir": "data",
         "wal-dir": "wal",
-        "listen-metrics-urls": url(place.bind, 0),
+        "listen-metrics-urls": url(place.bind, port=0),
         "log-output": "stderr",
         "log-outputs": "stderr",
         "initial-cluster-token": "rehearsal",
@@ -184,7 +185,7 @@ def _missing_certificates(desired: DesiredState, name: str, host: HostState) -> 
     if link and link.target == build_host_spec.generation(files) and not gone:
         return ()
     return tuple(
-        FileSpec(f"{PKI}/{file}", _add_trust(desired, file, content), 0o640, group=desired.cluster.user)
+        FileSpec(f"{PKI}/{file}", _add_trust(desired, file, content), mode=0o640, group=desired.cluster.user)
         for file, content in files.items()
     )
 

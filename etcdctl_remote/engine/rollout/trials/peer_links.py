@@ -59,10 +59,8 @@ def refuse_unreachable_peers(
             session.ui.warn(f"{name} may not start again: {doubt}")
     if len(serving) == 1:
         return
-    writes = [step for step in plan.steps if isinstance(step, WriteFiles)]
-    keeps_certificates = not any(
-        path.startswith(session.cluster.paths.pki) for step in writes for path in _paths(step)
-    )
+    written = (path for step in plan.steps if isinstance(step, WriteFiles) for path in _written_paths(step))
+    keeps_certificates = not any(path.startswith(session.cluster.paths.pki) for path in written)
     healthy = replace(state, hosts=serving)
     if reasons := broken_connections(session, healthy, restarting, tls=keeps_certificates, tell=dry_run):
         message = (
@@ -99,7 +97,7 @@ def broken_connections(
     return reasons
 
 
-def _paths(step: WriteFiles) -> list[str]:
+def _written_paths(step: WriteFiles) -> list[str]:
     return [file.path for file in step.files] + [link.path for link in step.links]
 
 
@@ -124,5 +122,4 @@ def closed_port_refusal(
 
 
 def _stalled_pids(state: ClusterState) -> Mapping[str, int]:
-    """Return the process id of each member that is running but unhealthy."""
     return {name: state.hosts[name].unit.pid for name in state.stalled}
