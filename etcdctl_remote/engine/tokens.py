@@ -44,7 +44,7 @@ def rebuild_notes(session: Session, *, in_backup: bool | None = None) -> Iterato
     desired_auth = session.cluster.auth
     if desired_auth is not None:
         users = "The inventory's clients keep today's passwords. Users that you made by hand come from the restored data"
-        yield (f"afterwards etcd's auth is on. {users}" if desired_auth else "afterwards etcd's auth is off")
+        yield f"afterwards etcd's auth is on. {users}" if desired_auth else "afterwards etcd's auth is off"
     elif in_backup:
         yield "etcd auth is enabled in the backup: users and passwords go back to the time of the backup"
     elif on_now and in_backup is False:

@@ -47,7 +47,6 @@ class Consent:
     confirm: str = ""
     """What was given as --confirm."""
     unedited: Callable[[], None] = lambda: None
-    """Raises if the inventory was edited after the plan was made."""
     clock: Callable[[], float] = clock
     """Also counts the time that the laptop sleeps."""
     extend: Callable[[Plan], Plan] = lambda plan: plan

@@ -33,7 +33,5 @@ def removed_recipient_has_access(session: Session) -> bool:
     """Whether members trust an exposed CA. False with an outdated store, which does not show the trusted CAs."""
     generation = session.certs.readable()
     record = session.records.last
-    # `behind` lists the parts of our store that another operator's folder has changed since.
-    return bool(
-        generation and record and not session.access.outdated_parts and trusts_exposed_ca(generation, record)
-    )
+    is_current = not session.access.outdated_parts
+    return bool(generation and record and is_current and trusts_exposed_ca(generation, record))

@@ -148,11 +148,7 @@ class Observer:
     def examine(self, state: ClusterState) -> ClusterState:
         """Diagnose the unhealthy members with `diagnosis/examine.py`, except those that were stopped cleanly."""
         unhealthy = (host for host in state.hosts.values() if host.installed and not host.health.ok)
-        names = [
-            host.node
-            for host in unhealthy
-            if host.unit.active != "inactive" or host.unit.result == "exit-code"
-        ]
+        names = [host.node for host in unhealthy if not _was_stopped_cleanly(host)]
         if not names:
             return state
         generation = self.certs.readable()
@@ -276,7 +272,8 @@ class Observer:
             return host_state
         installed = host_state.installed
         at_expected_endpoint = installed is not None and installed.endpoint == running.endpoint(address)
-        usable = at_expected_endpoint and not any(Layout.CURRENT in path for path in host_state.missing)
+        lacks_certificates = any(Layout.CURRENT in path for path in host_state.missing)
+        usable = at_expected_endpoint and not lacks_certificates
         if usable and (answer := result_within(0 if by_etcdctl else SECONDS, answers)):
             connections.given_up.discard(host.name)
             return answer.of(host_state)
@@ -324,3 +321,7 @@ class Observer:
                 host_state = replace(host_state, wire=replace(host_state.wire, links=peers))
         answer = result_within(TIMEOUT, answers)
         return answer.of(host_state) if answer and answer.endpoint.member_id == host_state.member_id else None
+
+
+def _was_stopped_cleanly(host: HostState) -> bool:
+    return host.unit.active == "inactive" and host.unit.result != "exit-code"

@@ -173,7 +173,7 @@ def wrong_identity_reason(
             "write it again with the ids that `status` shows"
         )
     if marker and marker.cluster != cluster.name:
-        return other_cluster_reason(cluster, host, None)
+        return other_cluster_reason(cluster, host, token=None)
     if marker and marker.name != name:
         return f"is member {marker.name}, not {name}: {advise_name(cluster, name, marker.name)}"
     if marker and host.cluster_id != marker.cluster_id and not _cluster_id_confirmed(generation, state, name):
@@ -197,11 +197,9 @@ def _cluster_id_confirmed(generation: Generation, state: ClusterState, name: str
     ids_in_other_markers = {
         host.marker.cluster_id for other, host in state.hosts.items() if host.marker and other != name
     }
-    return (
-        list(state.cluster_ids) != [cluster_id]
-        or (formed is not None and formed.cluster_id == cluster_id)
-        or ids_in_other_markers == {cluster_id}
-    )
+    is_only_reported_id = list(state.cluster_ids) == [cluster_id]
+    is_in_store = formed is not None and formed.cluster_id == cluster_id
+    return not is_only_reported_id or is_in_store or ids_in_other_markers == {cluster_id}
 
 
 def with_lost_markers(

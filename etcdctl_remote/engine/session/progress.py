@@ -51,4 +51,4 @@ def single_stage(
     session: Session, what: str, size: int = 0, where: str = LAPTOP
 ) -> AbstractContextManager[Callable[[int], None]]:
     """Report a block as the only stage of its work."""
-    return StageReporter(session, 1).stage(what, where, size)
+    return StageReporter(session, total=1).stage(what, where, size)

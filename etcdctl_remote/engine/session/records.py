@@ -16,7 +16,6 @@ class Records:
 
     hosts: Mapping[str, HostRecord] = field(default_factory=dict)
     silent: int = 0
-    """How many hosts could not be asked."""
     backup: Mapping[str, HostRecord] = field(default_factory=dict)
     """The record in a backup's manifest, by the backup's name. It gets a vote if most hosts are blank."""
 

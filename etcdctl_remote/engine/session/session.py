@@ -48,7 +48,6 @@ class Guards:
     before_stage: Callable[[Stage], None] = lambda stage: None
     """Called before each stage and its gate. It may wait, or stop the run."""
     unedited: Callable[[], None] = lambda: None
-    """Raises if the inventory was edited after this session read it."""
     record_change: Callable[[], None] = lambda: None
     """Leaves the record of this run on the hosts. Raises if they would get a CA whose key is not shared."""
     before_new_ca: Callable[[], None] = lambda: None
