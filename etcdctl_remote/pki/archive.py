@@ -20,9 +20,8 @@ from ..local.disk import PARTIAL
 from ..values.secret import Secret
 
 MAX_BYTES = 256 << 20
-"""Bytes; a store of 250 nodes has about twenty million."""
 MAX_FILES = 100_000
-"""Files; a store of 250 nodes has about six thousand."""
+"""Far above real sizes: a store of 250 nodes has about 20 MB in about 6000 files."""
 _LINK = "current"
 _LOCK = ".lock"
 _FINDER_FILE = ".DS_Store"
@@ -41,7 +40,6 @@ class StoreArchive:
 
     @property
     def bytes(self) -> int:
-        """The total size of the content."""
         return sum(len(content) for content in self.tree.values())
 
 

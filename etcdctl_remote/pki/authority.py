@@ -21,6 +21,7 @@ from .profiles import Profile, Usage
 
 PrivateKey = ec.EllipticCurvePrivateKey | rsa.RSAPrivateKey
 PublicKey = ec.EllipticCurvePublicKey | rsa.RSAPublicKey | ed25519.Ed25519PublicKey
+Critical = bool  # the flag of an X.509 extension
 
 BACKDATE = timedelta(minutes=5)
 """How far a node's clock may lag behind the laptop's before a new certificate is refused there."""
@@ -46,7 +47,6 @@ class Credential:
 
     @property
     def carried(self) -> tuple[x509.Certificate, ...]:
-        """The intermediates that follow the leaf."""
         return chain.load(self.certificate_pem)[1:]
 
 
@@ -113,10 +113,9 @@ class Authority:
         return self.until("stand-in", "ecdsa-p256", now, self.not_after)
 
     def sign_list(self, builder: x509.CertificateRevocationListBuilder) -> x509.CertificateRevocationList:
-        """Sign a list of revoked certificates."""
         return builder.sign(self._signer, digest_for(self._signer))
 
-    def _leaf_extensions(self, profile: Profile, key: PublicKey) -> list[tuple[x509.ExtensionType, bool]]:
+    def _leaf_extensions(self, profile: Profile, key: PublicKey) -> list[tuple[x509.ExtensionType, Critical]]:
         return [
             *requested_extensions(profile, key),
             (x509.SubjectKeyIdentifier.from_public_key(key), False),
@@ -127,7 +126,8 @@ class Authority:
         """Refuse to sign while this CA, or one above it, is not valid yet or has expired."""
         for ca in self.chain:
             # An external CA may have several roots, and counts as expired only when the last of them has expired.
-            if now >= ca.not_valid_after_utc and (not self.outside or self.not_after <= now):
+            has_valid_root = self.outside and now < self.not_after
+            if now >= ca.not_valid_after_utc and not has_valid_root:
                 raise Refused(
                     f"the CA {plain_name(ca.subject)!r} expired on {ca.not_valid_after_utc:%Y-%m-%d %H:%M} UTC",
                     "an expired CA cannot sign certificates: replace it with `rotate-certs --ca`",
@@ -236,13 +236,12 @@ class Authority:
         return load_key(self.opened)
 
 
-def requested_extensions(profile: Profile, key: PublicKey) -> list[tuple[x509.ExtensionType, bool]]:
-    """Return the extensions of a leaf, each with its critical flag."""
-    rsa_key = isinstance(key, rsa.RSAPublicKey)
+def requested_extensions(profile: Profile, key: PublicKey) -> list[tuple[x509.ExtensionType, Critical]]:
+    is_rsa = isinstance(key, rsa.RSAPublicKey)
     names_are_critical = not profile.common_name  # RFC 5280, 4.2.1.6
     return [
         (x509.BasicConstraints(ca=False, path_length=None), True),
-        (_key_usage(key_encipherment=rsa_key), True),
+        (_key_usage(key_encipherment=is_rsa), True),
         (x509.ExtendedKeyUsage([USAGES[usage] for usage in profile.usages]), False),
         (x509.SubjectAlternativeName(alternative_names(profile)), names_are_critical),
     ]
@@ -280,7 +279,7 @@ def new_key(kind: KeyType) -> PrivateKey:
         return ec.generate_private_key(ec.SECP256R1())
     if kind == "ecdsa-p384":
         return ec.generate_private_key(ec.SECP384R1())
-    return rsa.generate_private_key(65537, int(kind.removeprefix("rsa-")))
+    return rsa.generate_private_key(public_exponent=65537, key_size=int(kind.removeprefix("rsa-")))
 
 
 def key_pem(key: PrivateKey) -> Secret:
@@ -296,7 +295,7 @@ def load_key(pem: Secret) -> PrivateKey:
     OpenSSL's primality checks on RSA keys are skipped because they cost tens of milliseconds. A swapped
     or truncated file is detected when the key is checked against its certificate.
     """
-    key = serialization.load_pem_private_key(pem.reveal, None, unsafe_skip_rsa_key_validation=True)
+    key = serialization.load_pem_private_key(pem.reveal, password=None, unsafe_skip_rsa_key_validation=True)
     if not isinstance(key, ec.EllipticCurvePrivateKey | rsa.RSAPrivateKey):
         raise ValueError(f"neither an ECDSA nor an RSA key: {type(key).__name__}")
     return key

@@ -56,7 +56,7 @@ def read(root: Path) -> Signer:
     try:
         content = path.read_bytes()
         refuse_accessible_key(path, root)
-        keys = [load_pem_private_key(block, None) for block in _PEM.findall(content)]
+        keys = [load_pem_private_key(block, password=None) for block in _PEM.findall(content)]
     except FileNotFoundError:
         return Signer()
     except (OSError, ValueError, TypeError, UnsupportedAlgorithm) as error:

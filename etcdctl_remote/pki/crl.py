@@ -101,7 +101,8 @@ class Revocations:
         higher number may come from a store that lacks a revocation.
         """
         in_our_list = parse_serials(self.files[FILES[port]]) if FILES[port] in self.files else frozenset()
-        return on_node - in_our_list - {entry.serial for entry in self.entries if port in entry.ports}
+        ever_revoked_here = {entry.serial for entry in self.entries if port in entry.ports}
+        return on_node - in_our_list - ever_revoked_here
 
 
 def revoke(
@@ -230,9 +231,9 @@ def _entry(fields: Mapping[str, Any]) -> Revoked:
     until = fields["until"]
     ports: list[Port] = [port for port in FILES if port in fields["ports"]]
     return Revoked(
-        f"{int(fields['serial'], 16):x}",
-        str(fields["name"]),
-        datetime.fromisoformat(fields["when"]),
-        until and datetime.fromisoformat(until),
-        tuple(ports),
+        serial=f"{int(fields['serial'], 16):x}",
+        name=str(fields["name"]),
+        when=datetime.fromisoformat(fields["when"]),
+        until=until and datetime.fromisoformat(until),
+        ports=tuple(ports),
     )

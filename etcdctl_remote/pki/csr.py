@@ -35,7 +35,6 @@ class KeyedCsr:
 
     @classmethod
     def make(cls, profile: Profile) -> KeyedCsr:
-        """Make a new key, and the request for it."""
         key = new_key(profile.key)
         builder = x509.CertificateSigningRequestBuilder(x509_name(profile.common_name))
         for extension, critical in requested_extensions(profile, key.public_key()):

@@ -34,12 +34,10 @@ def _read_roots(path: Path) -> Authority:
     certificates = formats.read(path)
     roots = [ca for ca in certificates if chain.is_root(ca) and is_ca(ca)]
     not_roots = [ca for ca in certificates if ca not in roots]
-    unrelated = [
-        plain_name(ca.subject) for ca in not_roots if not (is_ca(ca) and chain.leads_to(ca, not_roots, roots))
-    ]
-    if unrelated:
+    intermediates = [ca for ca in not_roots if is_ca(ca) and chain.leads_to(ca, not_roots, roots)]
+    if unrelated := [plain_name(ca.subject) for ca in not_roots if ca not in intermediates]:
         raise ValueError(
             f"{', '.join(map(repr, unrelated))} is not a root (a self-signed CA); "
             "intermediate CAs belong with the signed certificates"
         )
-    return Authority(chain.pem(roots), None, outside=True)
+    return Authority(chain.pem(roots), key=None, outside=True)

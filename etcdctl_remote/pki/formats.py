@@ -18,7 +18,7 @@ from cryptography.hazmat.primitives.serialization import pkcs7
 from ..desired.inventory.encoding import as_ascii, read_bounded
 
 _BLOCK = re.compile(
-    rb"-----BEGIN (CERTIFICATE|X509 CERTIFICATE|PKCS7|CMS)-----(.+?)-----END \1-----", re.DOTALL
+    rb"-----BEGIN (CERTIFICATE|X509 CERTIFICATE|PKCS7|CMS)-----(?P<base64>.+?)-----END \1-----", re.DOTALL
 )
 _NO_CERTIFICATE = (
     "contains no certificate in PEM, DER or PKCS#7 format (for a .p12 or .pfx file, extract the certificates "
@@ -56,7 +56,7 @@ def _der_blocks(content: bytes) -> Iterator[bytes]:
             yield content[:size]
             content = content[size:]
         elif block := _BLOCK.search(content):
-            yield base64.b64decode(block[2])
+            yield base64.b64decode(block["base64"])
             content = content[block.end() :]
         else:
             return

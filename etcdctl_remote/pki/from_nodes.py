@@ -9,7 +9,6 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sized
 from dataclasses import replace
-from datetime import datetime
 
 from cryptography import x509
 
@@ -50,7 +49,8 @@ def rebuild_generation(cluster: ClusterSpec, token: str, nodes: Mapping[str, Fil
 
 def with_keys_of(old: Generation, on_nodes: Generation) -> Generation | None:
     """Update the outdated store `old` from the nodes, keeping its CA keys; None if the CAs differ or are being replaced."""
-    if old.rotation or (old.ca_bundle, old.peer_ca_bundle) != (on_nodes.ca_bundle, on_nodes.peer_ca_bundle):
+    same_cas = old.ca_bundle == on_nodes.ca_bundle and old.peer_ca_bundle == on_nodes.peer_ca_bundle
+    if old.rotation or not same_cas:
         return None
     return replace(on_nodes, authorities=old.authorities, state_when_read=old.state_when_read)
 
@@ -149,7 +149,7 @@ def _authorities(
     client_leaves = [leaf for (_, kind), leaf in leaves.items() if kind is not Kind.PEER]
     client = authority_of(client_leaves, client_bundle)
     if set(chain.load(client_bundle)) == set(chain.load(peer_bundle)):
-        return Authorities(client, None)
+        return Authorities(client, own_peer=None)
     peer_leaves = [leaf for (_, kind), leaf in leaves.items() if kind is Kind.PEER]
     return Authorities(client, authority_of(peer_leaves, peer_bundle))
 
@@ -161,7 +161,7 @@ def authority_of(leaves: Iterable[Leaf], bundle: bytes) -> Authority:
     signers = [ca for path in paths if path[-1] in roots for ca in path[1:]]
     if not signers:
         raise ValueError("they were not signed by a CA that these nodes trust")
-    return Authority(chain.pem(dict.fromkeys((*signers, *roots))), None)
+    return Authority(chain.pem(dict.fromkeys((*signers, *roots))), key=None)
 
 
 def _revocations(nodes: Iterable[Files]) -> Revocations:
@@ -171,14 +171,12 @@ def _revocations(nodes: Iterable[Files]) -> Revocations:
         for name in crl.FILES.values():
             if name in node_files and len(node_files[name]) > len(files.get(name, b"")):
                 files[name] = node_files[name]
-    listed: dict[str, tuple[datetime, tuple[Port, ...]]] = {}
+    listed: dict[str, Revoked] = {}
     for port, name in crl.FILES.items():
         if name not in files:
             continue
         for entry in x509.load_der_x509_crl(files[name]):
             serial = f"{entry.serial_number:x}"
-            _, ports = listed.get(serial, (None, ()))
-            listed[serial] = entry.revocation_date_utc, (*ports, port)
-    return Revocations(
-        tuple(Revoked(serial, "", when, None, ports) for serial, (when, ports) in listed.items()), files
-    )
+            ports: tuple[Port, ...] = (*listed[serial].ports, port) if serial in listed else (port,)
+            listed[serial] = Revoked(serial, name="", when=entry.revocation_date_utc, until=None, ports=ports)
+    return Revocations(tuple(listed.values()), files)

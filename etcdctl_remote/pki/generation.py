@@ -116,7 +116,7 @@ class Generation:
     credentials: Mapping[Slot, Credential]
     leaves: Mapping[Slot, Leaf]
     issued: tuple[Change, ...] = ()
-    """The changes that are not saved yet, each with its reason; empty: nothing to save."""
+    """What differs from the generation on disk, with the reasons. If it is empty, `Store.save` writes no generation."""
     new_authorities: bool = False
     """Whether these CAs were made for an empty store: no member trusts them."""
     rotation: Rotation | None = None
@@ -126,9 +126,9 @@ class Generation:
     state_when_read: tuple[str, ...] = ()
     """The store's state when this was read; `save` refuses if it has changed since."""
     pending: Mapping[Slot, Request] = field(default_factory=dict)
-    """Leaves that are placeholders. `Store.sign_pending` replaces them before anything is saved."""
+    """A request for each slot whose leaf is only a placeholder for the plan. `Store.sign_pending` has them signed."""
     present: Mapping[Slot, Credential] = field(default_factory=dict)
-    """The leaves that the placeholders will replace. Running members accept only these until then."""
+    """For slots with a placeholder: the real certificate and key, if any. Members accept these, but no placeholder."""
     replaced: tuple[Leaf, ...] = field(default=(), compare=False)
     """The leaves that were renewed in memory. Running members still show them."""
     placeholder_trust: bytes = b""
@@ -152,7 +152,6 @@ class Generation:
 
     @property
     def news(self) -> tuple[str, ...]:
-        """The unsaved changes, one line each for the operator."""
         return tuple(map(str, self.issued))
 
     def credential(self, node: str, kind: Kind) -> Credential:
@@ -167,7 +166,7 @@ class Generation:
 
     def leaf(self, node: str, kind: Kind) -> Leaf:
         """The facts of a node's certificate; Refused if it was never issued."""
-        self.credential(node, kind)
+        self.credential(node, kind)  # only for its refusal
         return self.leaves[node, kind]
 
     def client(self, node: str) -> Credential:
@@ -195,7 +194,6 @@ class Generation:
         would pass for a member of the new cluster. The leaves are dropped because they tie the store to its
         nodes, and the next cluster may have other nodes.
         """
-        issued = (*self.issued, "cluster token (new)")
         return replace(
             self,
             token=_new_token(),
@@ -204,7 +202,7 @@ class Generation:
             leaves={},
             shared={},
             former_shared=(),
-            issued=issued,
+            issued=(*self.issued, "cluster token (new)"),
         )
 
 

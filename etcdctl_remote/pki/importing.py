@@ -31,7 +31,7 @@ ACCEPTED = "use RSA with at least 2048 bits, ECDSA P-256 or P-384"
 
 @dataclass
 class Candidate:
-    """A CA to import: what was read, and its problems."""
+    """A CA to import. It has an `authority` only if there are no problems."""
 
     authority: Authority | None = None
     wrong: list[str] = field(default_factory=list)
@@ -111,7 +111,7 @@ def _load_key(content: Secret, path: Path, passphrase: Ask) -> object:
     is_pem = b"-----BEGIN" in content.reveal
     load = serialization.load_pem_private_key if is_pem else serialization.load_der_private_key
     try:
-        return load(content.reveal, None)
+        return load(content.reveal, password=None)
     except TypeError:  # the key is encrypted
         phrase = passphrase(f"of {path}")
     except ValueError:

@@ -89,7 +89,7 @@ def without_extensions(certificate: x509.Certificate) -> Leaf:
 
 
 def is_adopted_leaf(leaf: Leaf, profile: Profile) -> bool:
-    """Whether a member's leaf comes from another installer. Such a leaf needs only the names in `Profile.needs`."""
+    """Whether a member's leaf comes from another installer. Such a leaf needs only the profile's required names."""
     return profile.needs is not None and leaf.subject != profile.common_name
 
 

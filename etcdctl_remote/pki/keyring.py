@@ -74,7 +74,7 @@ class Passphrase:
 
     source: str = "ask"
     ask: Ask | None = None
-    known: Secret | None = None
+    known: Secret | None = None  # the passphrase, once it has been read
     by: str = _INVENTORY_KEY
     """The inventory key or flag that sets the source; for messages."""
     noun: str = "passphrase"
@@ -159,7 +159,7 @@ class Keyring:
 
     spec: CaKeySpec = field(default_factory=CaKeySpec)
     ask: Ask | None = None
-    opened: dict[bytes, Secret] = field(default_factory=dict)
+    opened: dict[bytes, Secret] = field(default_factory=dict)  # decrypted keys, by the encrypted content
     passphrase: Passphrase = field(init=False)
 
     def __post_init__(self) -> None:
@@ -302,7 +302,7 @@ def _unlock_ssh_key(content: bytes, path: Path, ask: Ask) -> bytes:
     """Decrypt an SSH private key that has a passphrase, because age's library cannot read such a key."""
     try:
         with suppress(ValueError, UnsupportedAlgorithm):  # age's library says what is wrong with it
-            keys.load_ssh_private_key(content, None)
+            keys.load_ssh_private_key(content, password=None)
         return content
     except TypeError:  # the key is encrypted
         phrase = ask(f"Passphrase of {path}")

@@ -52,7 +52,7 @@ class Profile:
     key: KeyType = "ecdsa-p256"
     uris: tuple[str, ...] = ()
     needs: frozenset[str] | None = None
-    """The names that a member's leaf must have. An adopted leaf is checked only for these."""
+    """An adopted leaf is checked only for these names. None: no leaf counts as adopted."""
 
     @property
     def names(self) -> frozenset[str]:

@@ -33,9 +33,8 @@ RESERVED = frozenset({META, "ca.crt", "peer-ca.crt", *crl.FILES.values()})
 """The files of a generation, other than the nodes' directories."""
 
 OUTSIDE = "external"
-"""The suffix of the file that marks a CA as external."""
 SEALED = "key.age"
-"""The suffix of a key that is encrypted."""
+"""File suffixes: of the marker of an external CA, and of an encrypted key."""
 
 
 def root_of(cluster: ClusterSpec) -> Path:
@@ -250,8 +249,9 @@ def _read_formed(path: Path) -> Formed | None:
 
 def _read_bundle(path: Path, signer: Authority) -> bytes:
     bundle = read_required(path)
-    if missing := [root for root in chain.roots(signer.chain) if chain.pem([root]).strip() not in bundle]:
-        raise UsageError(f"{path} lacks the signing CA {plain_name(missing[0].subject)}", RESTORE)
+    for root in chain.roots(signer.chain):
+        if chain.pem([root]).strip() not in bundle:
+            raise UsageError(f"{path} lacks the signing CA {plain_name(root.subject)}", RESTORE)
     return bundle
 
 
@@ -267,7 +267,8 @@ def authorities(directory: Path, opener: Opener) -> Authorities:
 def read_authority(path: Path, opener: Opener) -> Authority:
     """Read one CA. An unencrypted key is checked against the certificate now, an encrypted one on decryption."""
     key, key_file = _ca_key(path, opener)
-    ca = Authority(read_required(path), key, str(key_file), path.with_suffix(f".{OUTSIDE}").exists())
+    external_marker = path.with_suffix(f".{OUTSIDE}")
+    ca = Authority(read_required(path), key, str(key_file), outside=external_marker.exists())
     try:
         may_sign = is_ca(ca.parsed)
         matches = not isinstance(key, Secret) or key_matches(ca.parsed, key)
@@ -284,7 +285,7 @@ def read_authority(path: Path, opener: Opener) -> Authority:
 
 def _ca_key(path: Path, opener: Opener) -> tuple[Secret | Sealed | None, Path]:
     """Return a CA's key as stored, and its path. If a killed `certs.init` left two, use the unencrypted one."""
-    store = path.parents[2]
+    store = path.parents[2]  # `path` is STORE/ca/NUMBER/ca.crt
     plain = path.with_suffix(".key")
     sealed = path.with_suffix(f".{SEALED}")
     if (key := read_private_key(plain, store)) is not None:
@@ -308,7 +309,7 @@ def _read_pair(path: Path) -> tuple[Credential, Leaf] | None:
     """Read a leaf with its key and CSR. None if both leaf and key are missing: a new leaf can then be issued."""
     key_file = path.with_suffix(".key")
     pem = _read(path)
-    key = read_private_key(key_file, store=path.parents[3])
+    key = read_private_key(key_file, store=path.parents[3])  # STORE/generations/NUMBER/NODE/peer.crt
     if pem is None and key is None:
         return None
     if pem is None or key is None:

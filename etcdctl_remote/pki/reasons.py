@@ -90,12 +90,17 @@ def why_renew(
     common name or lifetime is no reason, because a new default would then renew every user's certificates.
     """
     is_adopted = is_adopted_leaf(leaf, profile) and not ca.outside
-    names = leaf.names | {*lacking_names(leaf, profile)} if is_adopted else profile.names
-    signed = ca.has_signed(leaf.certificate) if is_adopted else _has_complete_chain(leaf, ca)
+    if is_adopted:  # it may keep its extra names, and need not include the intermediates
+        desired_names = leaf.names.union(lacking_names(leaf, profile))
+        signed = ca.has_signed(leaf.certificate)
+    else:
+        desired_names = profile.names
+        signed = _has_complete_chain(leaf, ca)
+    leaf_names = leaf.names & desired_names if ca.outside else leaf.names  # an external CA may add names
     texts = {Trigger.EXPIRED: _describe_expired(leaf, now)}
     if not texts[Trigger.EXPIRED]:
         texts[Trigger.EXPIRING] = _describe_expiring(leaf, ca, now, within)
-    texts[Trigger.NAMES] = _describe_difference("names", _names_to_compare(leaf.names, names, ca), names)
+    texts[Trigger.NAMES] = _describe_difference("names", leaf_names, desired_names)
     if not is_adopted:
         texts[Trigger.USAGES] = _describe_difference("usages", set(leaf.usages), set(profile.usages))
     if not signed:
@@ -105,11 +110,6 @@ def why_renew(
     if leaf.key_matches is False:
         texts[Trigger.KEY_MISMATCH] = "its key belongs to another certificate"
     return [Reason(cause, text) for cause, text in texts.items() if text]
-
-
-def _names_to_compare(present: frozenset[str], desired: frozenset[str], ca: Authority) -> frozenset[str]:
-    """Return the leaf's names that count. An external CA may add names of its own, so those are left out."""
-    return present & desired if ca.outside else present
 
 
 def _has_complete_chain(leaf: Leaf, ca: Authority) -> bool:

@@ -39,7 +39,7 @@ def new_authorities(cluster: ClusterSpec, now: datetime) -> Authorities:
         return Authorities(*external_roots.read(pki.external))
     client = Authority.create(f"{cluster.name} etcd CA", pki.key, pki.ca_days, now)
     if pki.peer_ca == "same":
-        return Authorities(client, None)
+        return Authorities(client, own_peer=None)
     return Authorities(client, Authority.create(f"{cluster.name} etcd peer CA", pki.key, pki.ca_days, now))
 
 
@@ -64,7 +64,7 @@ def renew_leaves(
         owner, kind = slot
         signer = generation.authorities.signer(kind)
         if slot in pending and pending[slot].authority == signer:
-            continue
+            continue  # it has a placeholder for this CA already
         leaf = generation.leaves.get(slot)
         reasons = why_renew(leaf, profile, signer, now, due.within) if leaf else [_NEW]
         if not (reasons or due.force):
@@ -122,9 +122,9 @@ def _remark(leaf: Leaf, signer: Authority, profile: Profile, now: datetime) -> s
     """Say what is unusual about a new leaf: an external CA signs it, or the end of its CA has cut its lifetime short."""
     if signer.outside:
         return "to be signed by the external CA"
-    if leaf.not_after < signer.not_after or now + timedelta(days=profile.days) <= signer.not_after:
-        return ""
-    return f"valid only until {leaf.not_after:%Y-%m-%d}, when its CA expires"
+    requested_end = now + timedelta(days=profile.days)
+    is_cut_short = leaf.not_after >= signer.not_after and requested_end > signer.not_after
+    return f"valid only until {leaf.not_after:%Y-%m-%d}, when its CA expires" if is_cut_short else ""
 
 
 def _refuse_other_peer_ca(ca_sets: Collection[Authorities], cluster: ClusterSpec) -> None:
@@ -148,7 +148,8 @@ def refuse_other_signer(generation: Generation, cluster: ClusterSpec) -> None:
     if generation.rotation:
         ca_sets.append(generation.rotation.other)
     _refuse_other_peer_ca(ca_sets, cluster)
-    if all(ca_set.client.outside != bool(spec) for ca_set in ca_sets):
+    wants_external = spec is not None
+    if not any(ca_set.client.outside == wants_external for ca_set in ca_sets):
         asks = "asks" if spec else "does not ask"
         uses = "does not use" if spec else "uses"
         raise Refused(

@@ -97,7 +97,7 @@ def next_ca_state(generation: Generation) -> Generation:
         lines = [f"{_describe(ca)} (signs from now on)" for ca in _added_cas(old, new)]
         later = replace(generation, authorities=new, rotation=Rotation(State.NEW_LEAVES, old))
     elif state is State.NEW_LEAVES:
-        lines = [f"{_describe(ca)} (no longer trusted)" for ca in _added_cas(new, old)]
+        lines = [f"{_describe(ca)} (no longer trusted)" for ca in _added_cas(before=new, after=old)]
         later = replace(_with_trust(generation, new), rotation=Rotation(State.TRUST_NEW, old))
     else:
         lines = ["the replacement of the CA is done"]
@@ -128,14 +128,14 @@ def replace_at_once(generation: Generation, cluster: ClusterSpec, now: datetime)
 
 
 def expired_ports(authorities: Authorities, now: datetime) -> frozenset[Which]:
-    """Name the CAs that have expired."""
     return frozenset(which for which, ca in authorities.by_port.items() if ca.not_after <= now)
 
 
 def ports_being_replaced(generation: Generation) -> frozenset[Which]:
-    """Name the CAs that are being replaced; nothing outside of a rotation."""
+    if generation.rotation is None:
+        return frozenset()
     signing = generation.authorities.by_port
-    other = (generation.rotation.other if generation.rotation else generation.authorities).by_port
+    other = generation.rotation.other.by_port
     return frozenset(which for which in BOTH if signing[which].certificate != other[which].certificate)
 
 
@@ -166,7 +166,6 @@ def _create_successors(
 
 
 def _added_cas(before: Authorities, after: Authorities) -> tuple[Authority, ...]:
-    """List the CAs that are in `after` but not in `before`."""
     old_certificates = {ca.certificate for ca in before.distinct.values()}
     return tuple(ca for ca in after.distinct.values() if ca.certificate not in old_certificates)
 

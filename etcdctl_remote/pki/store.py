@@ -160,10 +160,10 @@ class Store:
         """
         pending = generation.pending
         for_external_ca = {slot: request for slot, request in pending.items() if request.authority.outside}
-        for_own_ca = {slot: request for slot, request in pending.items() if not request.authority.outside}
         credentials = {
             slot: new_credential(request.authority, request.profile, now)
-            for slot, request in for_own_ca.items()
+            for slot, request in pending.items()
+            if slot not in for_external_ca
         }
         if for_external_ca:
             answers = self.request_signatures(cluster, list(for_external_ca.values()), now)

@@ -32,16 +32,15 @@ class AppKind:
     stem: str = ""
     """The file name without its suffix; empty: the value of `--name`."""
     named: bool = True
-    """Whether its certificate may have host names and addresses of its own."""
     nameless: bool = False
-    """Whether it has no common name. After `auth enable`, etcd's JSON gateway refuses certificates with one."""
+    """After `auth enable`, etcd's JSON gateway refuses certificates with a common name."""
     user: str = ""
     """The Unix user that the application usually runs as; empty if unknown."""
 
 
 KINDS: dict[str, AppKind] = {
     "": AppKind(),
-    "apiserver": AppKind("kube-apiserver-etcd-client", "apiserver-etcd-client", user="root"),
+    "apiserver": AppKind(common_name="kube-apiserver-etcd-client", stem="apiserver-etcd-client", user="root"),
     # On an https metrics port etcd checks the client's address against the addresses in its certificate
     # (`checkCertSAN` in client/pkg/transport), so a scraper's certificate has none.
     "prometheus": AppKind(named=False, user="prometheus"),
@@ -122,7 +121,7 @@ def parse_application(cluster: ClusterSpec, options: IssueOptions) -> Applicatio
     common_name = "" if KINDS[kind].nameless else KINDS[kind].common_name or name
     days = min(options.days or cluster.pki.leaf_days, MAX_DAYS)
     profile = Profile(common_name, dns, addresses, usages, days=days, key=cluster.pki.key, uris=uris)
-    return Application(name, kind, profile, min(options.days, MAX_DAYS))
+    return Application(name, kind, profile, days=min(options.days, MAX_DAYS))
 
 
 def _node_of(cluster: ClusterSpec, name: str) -> str:

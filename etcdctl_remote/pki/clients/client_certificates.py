@@ -19,7 +19,7 @@ from .issued import Issued
 
 
 def newest(store: Store) -> dict[str, Issued]:
-    """Return the newest certificate of each client that was ever in the inventory. Such certificates are `declared`."""
+    """Return the newest certificate of each client that was ever in the inventory."""
     return {
         entry.name: entry
         for entry in issued.read_register(store.root)

@@ -54,7 +54,6 @@ class Issued:
         return None if self.key_pem is None else Credential(self.certificate_pem, self.key_pem)
 
     def valid(self, now: datetime) -> bool:
-        """Whether it has not expired."""
         return now < self.leaf.not_after
 
     def accepted(self, generation: Generation, now: datetime) -> bool:
@@ -131,6 +130,7 @@ def entry_files(entry: Issued) -> Mapping[str, bytes]:
 def for_listing(root: Path, revoked: Collection[str], now: datetime) -> tuple[Issued, ...]:
     """Return each application's newest unrevoked certificate, and revoked ones until they expire; by name."""
     register = read_register(root)
+    # The inventory's clients never get a certificate that was carried over.
     in_use = [entry for entry in register if not (entry.declared and entry.carried_over)]
     newest = {entry.name: entry for entry in in_use if entry.leaf.serial not in revoked}
     revoked_entries = [entry for entry in register if entry.leaf.serial in revoked and entry.valid(now)]
@@ -160,7 +160,7 @@ def _read_entry(folder: Path) -> Issued:
         )
     path = folder / f"{name}.crt"
     pem = reading.read_required(path)
-    key = reading.read_private_key(folder / f"{name}.key", folder.parents[1])
+    key = reading.read_private_key(folder / f"{name}.key", store=folder.parents[1])
     try:
         leaf = read_leaf(pem, key)
     except ValueError as error:
