@@ -33,8 +33,8 @@ from ...values.codes import Coded
 from ...values.secret import Login
 from .changes import Change
 
-SECONDS = 10.0
-"""The timeout of one request. A request goes through etcd's log, and a new password is hashed first."""
+REQUEST_SECONDS = 10.0
+"""A request goes through etcd's log, and a new password is hashed first."""
 
 
 class NoRootAccess(Refused):
@@ -69,7 +69,7 @@ def connect_as_node(session: Session, node: str, limit: int) -> MemberApi:
     """Connect by gRPC as that node's etcdctl would, for answers of up to `limit` bytes."""
     host = session.contact.listening.get(node)
     if host and host.installed and host.installed.connect:  # an attached member has its own way
-        return host.installed.connect(session.fleet.hosts[node], SECONDS)
+        return host.installed.connect(session.fleet.hosts[node], REQUEST_SECONDS)
     if session.access.still_connects:  # the store is outdated, but the members accept its certificates
         session = replace(session, access=replace(session.access, ignored=False))
     return connect(session, node, _node_caller(require_certificates(session), node), limit=limit)
@@ -99,8 +99,8 @@ def connect(
     token = Token(caller.login) if caller.login else None
     with close_on_failure(open_tunnel(session.fleet.hosts[node], address, cluster.ports.client)) as tunnel:
         if gateway:
-            return Gateway(tunnel, context, address, SECONDS)
-        return Grpc(tunnel, context, address, wait=SECONDS, token=token, limit=limit)
+            return Gateway(tunnel, context, address, REQUEST_SECONDS)
+        return Grpc(tunnel, context, address, wait=REQUEST_SECONDS, token=token, limit=limit)
 
 
 def answering_nodes(state: ClusterState) -> list[str]:
@@ -168,7 +168,7 @@ def _callers(session: Session, node: str, root: Login | None) -> Iterator[Caller
         for former in former_logins(session.certs.store().root)
         if former != generation.login
     )
-    if generation.login and session.ui.password and not root:
+    if generation.login and session.ui.password and not root:  # ask the operator, if there is a terminal
         yield replace(node_caller, login=Login("root", session.ui.password("password of etcd's root user")))
 
 

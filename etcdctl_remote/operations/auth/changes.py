@@ -53,7 +53,7 @@ def plan_grants(desired: Iterable[Account], in_etcd: Accounts) -> Iterator[Chang
             login_method = "with a password" if account.password else "for login by certificate only"
             title = f"create the user {account.user} {login_method}, with the role {account.role}"
             yield Change(title, (*create_mark, *_new_user(account)))
-            create_mark = []
+            create_mark = []  # only the first new user needs it
         else:
             yield from _corrections(account, in_etcd)
 
@@ -118,7 +118,7 @@ def _corrections(account: Account, in_etcd: Accounts) -> Iterator[Change]:
             f"give the user {user} the role {account.role}",
             (("user/grant", {"user": user, "role": account.role}),),
         )
-    if MARK in roles:
+    if MARK in roles:  # etcdctl-remote created this user
         for role in sorted(roles - {MARK, account.role}):
             title = f"take the role {untrusted.clean(role)} from the user {user}"
             yield Change(title, (("user/revoke", {"name": user, "role": role}),))

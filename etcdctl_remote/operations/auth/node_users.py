@@ -32,10 +32,9 @@ def accounts(generation: Generation | None, nodes: Collection[str]) -> list[Acco
     """Return the accounts that these nodes need. An adopted certificate gets none."""
     if generation and generation.login:  # our tasks log in with one password, not by the nodes' certificates
         return [Account(generation.login.user, password=generation.login.password)]
-    leaves = {
-        auth.user(node): generation.leaves.get((node, Kind.CLIENT)) if generation else None for node in nodes
-    }
-    return [Account(user) for user, leaf in leaves.items() if leaf is None or leaf.subject == user]
+    leaves = generation.leaves if generation else {}
+    leaf_by_user = {auth.user(node): leaves.get((node, Kind.CLIENT)) for node in nodes}
+    return [Account(user) for user, leaf in leaf_by_user.items() if leaf is None or leaf.subject == user]
 
 
 def plan_missing(

@@ -24,13 +24,12 @@ from ...pki.clients.issued import read_register
 from ...pki.generation import Generation, State
 from ...values.codes import Coded
 
-READS = {
+RELOAD_HINTS = {
     "apiserver": "kube-apiserver reads ca.crt only at startup, so restart one instance at a time",
     "patroni": "Patroni reads these files again for each connection",
     "prometheus": "Prometheus reads these files again when they change",
 }
-"""How each kind of application picks up replaced files."""
-OTHERS = "restart applications that read their files only at startup"
+DEFAULT_HINT = "restart applications that read their files only at startup"
 NOT_FOR_COLLEAGUE = (
     "if a certificate belongs to the former colleague, or nobody knows its owner, give it no new files: "
     "revoke it with `certs.revoke --name NAME`"
@@ -74,7 +73,6 @@ class Transition:
     left_behind: tuple[Coded, ...]
     """A danger for each application that the run cuts off. The operator must confirm with the cluster's name."""
     notes: tuple[str, ...]
-    """The other notes for the plan."""
 
 
 @dataclass(frozen=True)
@@ -107,14 +105,14 @@ class Applications:
             if lockout := self.cutoff(current):
                 left_behind += lockout.dangers
             states.append(following)
-        waits = len(states) < len(requested)
+        stops_early = len(states) < len(requested)
         notes = list(self._notes(requested[0]))
-        if waits:
+        if stops_early:
             notes.append(
                 f"to protect your applications, this run stops with exit code 4 after "
                 f"{rotation.ca_state_title(states[-1])}. It then shows how to update them"
             )
-        return Transition(tuple(states), waits, tuple(dict.fromkeys(left_behind)), tuple(notes))
+        return Transition(tuple(states), stops_early, tuple(dict.fromkeys(left_behind)), tuple(notes))
 
     def cutoff(self, current: Generation) -> Lockout | None:
         """Say which applications the state after `current` would cut off; None if none, as when only the peer CA changes."""
@@ -153,7 +151,9 @@ class Applications:
     def obstacle(self, current: Generation) -> Lockout | None:
         """Return the lockout that keeps the replacement in the state `current`; None if it may go on."""
         lockout = None if self.overruled else self.cutoff(current)
-        return lockout if lockout and not set(lockout.applications) <= set(self.accepted) else None
+        if lockout is None or set(self.accepted).issuperset(lockout.applications):
+            return None
+        return lockout
 
     def _notes(self, first: Generation) -> Iterator[str]:
         """Say what clients need, and by when: the register may not know all of them."""
@@ -192,7 +192,7 @@ class Applications:
             return Lockout(
                 (f"every application that does not trust the CA {new!r}",),
                 f"{lost} replace the CA file of every application outside `clients` with {self.store / 'current' / CA} "
-                f"({'; '.join(READS.values())})",
+                f"({'; '.join(RELOAD_HINTS.values())})",
             )
         return Lockout(
             (f"every application with a certificate from {old!r}",),
@@ -208,7 +208,7 @@ def _old_and_new_client_ca(generation: Generation) -> tuple[Authority, Authority
 def _advice(affected: Sequence[Holder], state: State) -> str:
     """Name the commands that give applications what the next state needs, and what their owners do."""
     commands = dict.fromkeys(f"`{_command(holder, state)}`" for holder in affected)
-    reload_hints = dict.fromkeys(READS.get(holder.entry.kind, OTHERS) for holder in affected)
+    reload_hints = dict.fromkeys(RELOAD_HINTS.get(holder.entry.kind, DEFAULT_HINT) for holder in affected)
     copy_advice = (
         f"If the application reads its files from another place, copy them there ({'; '.join(reload_hints)})"
     )

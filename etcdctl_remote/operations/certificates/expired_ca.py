@@ -81,8 +81,8 @@ def was_interrupted(desired: DesiredState, state: ClusterState) -> bool:
 
     In that case the store trusts only the new CA, members still run with the old one, and there is no quorum.
     """
-    under_way = desired.generation.rotation
-    in_last_state = under_way is not None and under_way.state is State.TRUST_NEW
+    replacement = desired.generation.rotation
+    in_last_state = replacement is not None and replacement.state is State.TRUST_NEW
     return in_last_state and not state.has_quorum and bool(running_with_other_cas(desired, state))
 
 

@@ -72,9 +72,8 @@ def restore_from_hosts(session: Session, now: datetime) -> RecoveredStore:
             _update_copy(session, restored, generation, now)
         else:
             # The CAs may have been replaced because the store had leaked. Its key for backups is then dropped too.
-            backup_key = (
-                {} if history.AUTHORITIES in session.access.outdated_parts else signing_key_file(store.root)
-            )
+            cas_were_replaced = history.AUTHORITIES in session.access.outdated_parts
+            backup_key = {} if cas_were_replaced else signing_key_file(store.root)
             write(StoreArchive(cluster.name, backup_key), restored.root)
             restored.save(generation)
         record = session.records.last
@@ -96,11 +95,12 @@ def _update_copy(session: Session, copy: Store, generation: Generation, now: dat
     issued, and the passwords are dropped so that the next deploy creates new ones.
     """
     cluster = session.cluster
-    behind = session.access.outdated_parts
-    if history.CLIENTS in behind or None in behind.values():  # None: no record says what else has changed
+    authors_by_part = session.access.outdated_parts
+    has_unrecorded_change = None in authors_by_part.values()  # then no record says what else has changed
+    if history.CLIENTS in authors_by_part or has_unrecorded_change:
         # Issue in the real store, not in the copy: requests to an external CA must outlast this run.
         client_certificates.issue(session.certs.store(), cluster, generation, cluster.clients, now)
-    stale = (passwords.FILE, passwords.SEALED) if history.PASSWORDS in behind else ()
+    stale = (passwords.FILE, passwords.SEALED) if history.PASSWORDS in authors_by_part else ()
     files = {
         name: content
         for name, content in tree(session.certs.store().root).items()

@@ -23,7 +23,7 @@ from ...pki.authority import Authority
 from ...pki.crl import Port
 from ...pki.generation import Authorities, Generation, from_cas
 from ...pki.keyring import Passphrase
-from ...pki.profiles import Profile, node_profiles
+from ...pki.profiles import Kind, Profile, node_profiles
 from ...pki.reading import change_marker
 from ...pki.renewal import new_authorities
 from ...pki.resealing import PROTECTION, plain_copies, reseal, wrongly_protected
@@ -145,14 +145,15 @@ def read_imports(
 
 
 def _profiles(cluster: ClusterSpec, port: str) -> list[Profile]:
-    """List the profiles that this CA will sign. Addresses that only a host knows are left out."""
+    """List the profiles that this CA will sign. An address that only a host knows becomes 0.0.0.0, which they omit."""
     shared_ca = cluster.pki.peer_ca == "same"
+    for_peers = port == "peer"
     nodes = (node if node.address else replace(node, address="0.0.0.0") for node in cluster.nodes)  # noqa: S104
     return [
         profile
         for node in nodes
         for kind, profile in node_profiles(cluster, node).items()
-        if shared_ca or (kind.value == "peer") == (port == "peer")
+        if shared_ca or (kind is Kind.PEER) == for_peers
     ]
 
 
@@ -160,12 +161,12 @@ def _refuse_different_cas(
     cluster: ClusterSpec, generation: Generation, imported: Mapping[Port, Authority]
 ) -> None:
     stored = generation.authorities.by_port
-    differing = [stored[port] for port, ca in imported.items() if stored[port].certificate != ca.certificate]
-    if differing:
-        raise Refused(
-            f"certs/{cluster.name} already has the CA {differing[0].common_name!r}; nothing was changed",
-            "to replace the CA, run `rotate-certs --ca`; for a different cluster, use another name",
-        )
+    for port, ca in imported.items():
+        if stored[port].certificate != ca.certificate:
+            raise Refused(
+                f"certs/{cluster.name} already has the CA {stored[port].common_name!r}; nothing was changed",
+                "to replace the CA, run `rotate-certs --ca`; for a different cluster, use another name",
+            )
 
 
 def _reseal_keys(cluster: ClusterSpec, store: Store, *, dry_run: bool) -> list[str]:

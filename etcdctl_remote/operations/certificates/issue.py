@@ -56,15 +56,15 @@ def issue(
     app = parse_application(cluster, options)
     out = options.out
     csr = options.csr
-    key = incoming_csr.requested_key(_read_csr(csr), csr, app.profile.usages) if csr else None
+    csr_key = incoming_csr.requested_key(_read_csr(csr), csr, app.profile.usages) if csr else None
     generation = load_existing(cluster, keys)
     store = Store.beside(cluster, keys)
     refuse_other_signer(generation, cluster)
     signer = generation.authorities.client
-    if key and signer.outside:
+    if csr_key and signer.outside:
         _refuse_csr_for_external_ca(app, signer, csr)
-    destination = prepare_bundle(out, store.root, app, with_key=key is None) if out else None
-    signed = signer.certify(app.profile, key, now) if key else _sign(store, cluster, app, signer, now)
+    destination = prepare_bundle(out, store.root, app, with_key=csr_key is None) if out else None
+    signed = signer.certify(app.profile, csr_key, now) if csr_key else _sign(store, cluster, app, signer, now)
     entry = _entry(app, generation, signed)
     number = store.append(issued.entry_files(entry))
     if entry.credential:

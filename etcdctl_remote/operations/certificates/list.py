@@ -95,7 +95,7 @@ def _read_register(session: Session, generation: Generation | None) -> tuple[tup
         revoked = generation.revocations.serials if generation else ()
         return for_listing(session.certs.store().root, revoked, datetime.now(UTC)), ""
     except Problem as problem:
-        return (), f"{problem.message}: {problem.hint}" if problem.hint else problem.message
+        return (), (f"{problem.message}: {problem.hint}" if problem.hint else problem.message)
 
 
 def _read_store(session: Session) -> tuple[Generation | None, str]:
@@ -103,7 +103,7 @@ def _read_store(session: Session) -> tuple[Generation | None, str]:
     try:
         return session.certs.load(), ""
     except Problem as problem:
-        return None, f"{problem.message}: {problem.hint}" if problem.hint else problem.message
+        return None, (f"{problem.message}: {problem.hint}" if problem.hint else problem.message)
 
 
 def _notes(

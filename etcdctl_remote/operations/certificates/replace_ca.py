@@ -59,8 +59,6 @@ ONLY_FINISHED = (
 
 @dataclass(frozen=True)
 class CaRequest:
-    """Which CAs to replace, and where to pause."""
-
     which: Collection[Which] = rotation.BOTH
     pause: Pause = ""
     fresh: bool = False
@@ -94,7 +92,7 @@ def replace_ca(session: Session, consent: Consent, task: CaRequest) -> Plan:
     requested = _cut_at_pause(task.pause, _remaining_states(desired, task.which, now))
     first = requested[0]
     new_login = first.login != stored.login
-    user_plan = node_users.plan_missing(session, state, first, ()) if new_login else Plan("")
+    user_plan = node_users.plan_missing(session, state, first, nodes=()) if new_login else Plan("")
     applications, route, plan = _plan_route(cluster, state, applications, requested, user_plan)
     if first.shared != stored.shared:
         plan = plan.with_notes(
@@ -138,7 +136,8 @@ def _plan_route(
     """
     route = applications.route(requested)
     plan = _plan_all_states(cluster, route, state)
-    if route.waits and not (plan or user_plan) and (lockout := applications.obstacle(route.states[-1])):
+    only_lockout_left = route.waits and not (plan or user_plan)
+    if only_lockout_left and (lockout := applications.obstacle(route.states[-1])):
         hint = f"{lockout.advice}. Then continue with `rotate-certs --ca`"
         objection = Refused(lockout.message(route.states[-1]), hint)
         applications = applications.accepting(lockout)
@@ -165,7 +164,8 @@ def _refuse_bad_ca_only(cluster: ClusterSpec, generation: Generation, which: Col
     """Refuse `--ca-only` if there is only one CA, or if a replacement of other CAs is unfinished."""
     rotation.refuse_ca_only_if_shared(cluster, which)
     in_progress = rotation.ports_being_replaced(generation)
-    if in_progress and set(which) not in (rotation.BOTH, in_progress):
+    continues_it = set(which) in (rotation.BOTH, in_progress)
+    if in_progress and not continues_it:
         raise Refused(
             f"--ca-only {' '.join(sorted(which))}: "
             f"a replacement of the {' and '.join(sorted(in_progress))} CA is in progress; "

@@ -17,8 +17,8 @@ from ...desired.inventory.model import ClusterSpec
 from ...errors import UsageError
 from ...local import disk, durable, gitignore
 from ...local.disk import PARTIAL, explain_write_errors, hold_lock
+from ...pki import backup_key
 from ...pki.archive import MAX_BYTES, Tree, tree, unpack, write
-from ...pki.backup_key import FILE
 from ...pki.clients.carry_over import carry_over
 from ...pki.keyring import Keyring
 from ...pki.renewal import refuse_other_nodes
@@ -70,9 +70,9 @@ def signing_key_file(root: Path) -> Tree:
 
     Stores that were moved aside are searched too: a killed run may have left nothing at `root`.
     """
-    places = (root, *moved_aside(root))
-    key = next((place / FILE for place in places if (place / FILE).is_file()), None)
-    return {FILE: key.read_bytes()} if key else {}
+    candidates = (store / backup_key.FILE for store in (root, *moved_aside(root)))
+    key = next(filter(Path.is_file, candidates), None)
+    return {backup_key.FILE: key.read_bytes()} if key else {}
 
 
 def _read_backup(source: Path) -> bytes:

@@ -17,7 +17,6 @@ from ...pki.profiles import Kind, Profile
 from ...remote.host import Host
 
 PROTOCOLS: Mapping[Port, tuple[Protocol, ...]] = {"client": ("h2", "http/1.1"), "peer": ("http/1.1",)}
-"""The protocols that each port speaks."""
 _PROTOCOL_NAMES: Mapping[Protocol, str] = {"h2": "gRPC", "http/1.1": "HTTP"}
 
 
@@ -116,5 +115,5 @@ def _sign_with_serial(signer: Authority, serial: str) -> Credential:
     profile = Profile(
         "revoked", dns=(), addresses=(), usages=("client",), days=1, uris=("urn:etcdctl-remote:revoked",)
     )
-    certificate = signer.certify(profile, key.public_key(), datetime.now(UTC), int(serial, 16))
+    certificate = signer.certify(profile, key.public_key(), datetime.now(UTC), serial=int(serial, 16))
     return Credential(certificate, key_pem(key))

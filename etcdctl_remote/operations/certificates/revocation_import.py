@@ -84,7 +84,7 @@ def _omissions(
         lacking = [port for port in target.revoked.ports if serial not in serials_by_port.get(port, ())]
         if not any(serial in listed for listed in serials_by_port.values()):
             yield f"{target} is not in the list"
-        elif target.revoked.name and lacking:
+        elif target.revoked.name and lacking:  # without a name, its ports are only a guess
             yield f"{target} would still be accepted on the {' and '.join(lacking)} port"
     for port, serials in serials_by_port.items():
         for serial in generation.revocations.listed(port, now):

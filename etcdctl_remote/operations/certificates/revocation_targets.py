@@ -162,7 +162,7 @@ def _find_by_serial(
         return ToRevoke(unknown, credential=None, in_register=False, known=False)
     (node, kind), credential, leaf = former
     name = f"the former {kind.value} certificate of {node}"
-    revoked = Revoked(serial, name, now, leaf.not_after, _ports(kind, generation))
+    revoked = Revoked(serial, name, when=now, until=leaf.not_after, ports=_ports(kind, generation))
     return ToRevoke(revoked, credential, in_register=False)
 
 
@@ -173,7 +173,7 @@ def _target_of(entry: Issued, generation: Generation, now: datetime) -> ToRevoke
     """
     credential = entry.credential if "client" in entry.leaf.usages else None
     ports = _ports(Kind.CLIENT, generation)
-    revoked = Revoked(entry.leaf.serial, entry.name, now, entry.leaf.not_after, ports)
+    revoked = Revoked(entry.leaf.serial, entry.name, when=now, until=entry.leaf.not_after, ports=ports)
     return ToRevoke(revoked, credential)
 
 

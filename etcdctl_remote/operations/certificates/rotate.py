@@ -103,6 +103,7 @@ def plan(desired: DesiredState, state: ClusterState, now: datetime) -> Plan:
     _refuse_unrelated_failure(desired, state, not_awaited, writes)
 
     crashed = _crashed_members(state, writes)
+    # With a quorum, a crashed member is only mentioned in a note.
     to_repair = unhealthy_to_update if state.has_quorum else [*unhealthy_to_update, *crashed]
     leader_last = sorted(serving, key=lambda name: (name == state.leader, name))
     stages = list(_repair_stages(desired, state, {name: writes.get(name, ()) for name in to_repair}))
@@ -222,12 +223,13 @@ def _notes(desired: DesiredState, state: ClusterState, unhealthy: list[str], now
     """Say why each certificate is renewed or repaired, and what differs from a normal run."""
     yield from map(Fact, desired.generation.news)
     rolls_back = any(isinstance(change, Reversal) for change in desired.generation.issued)
+    renewed_nodes = {renewal.node for renewal in renewals(desired.generation.issued)}
     for name, host in state.hosts.items():
         spec = desired.spec(desired.cluster.node(name), host, formed=True)
-        issued = rolls_back or any(renewal.node == name for renewal in renewals(desired.generation.issued))
+        gets_new_leaves = rolls_back or name in renewed_nodes
         if damaged := list(switch_certificates.file_faults(desired, spec, host)):
             yield f"{name}: {', '.join(damaged)}"
-        elif not issued and not switch_certificates.linked_to(desired, spec, host):
+        elif not gets_new_leaves and not switch_certificates.linked_to(desired, spec, host):
             yield (
                 f"the certificates on {name} differ from the certificate store: "
                 "an earlier run was interrupted, or they were changed on the host"
