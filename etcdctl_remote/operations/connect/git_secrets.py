@@ -59,16 +59,15 @@ def _folders(cluster: ClusterSpec) -> Iterator[SecretFolder]:
     passwords = " and `rotate-certs --passwords`" if cluster.auth else ""
     for store in (root, *root.parent.glob(f"{root.name}.moved-aside.*")):
         remedy = f"run `rotate-certs --ca`{passwords}, and delete backups.key in the certificate store"
-        yield SecretFolder(store, gitignore.EVERYTHING, ("*.key",), remedy)
-    inventory_folder = root.parents[1]
-    yield SecretFolder(
-        inventory_folder / "snapshots" / cluster.name, gitignore.EVERYTHING, ("*.db",), _DATA_REMEDY
-    )
+        yield SecretFolder(store, gitignore.EVERYTHING, secrets=("*.key",), remedy=remedy)
+    inventory_folder = root.parents[1]  # `root` is FOLDER/certs/CLUSTER
+    snapshots = inventory_folder / "snapshots" / cluster.name
+    yield SecretFolder(snapshots, gitignore.EVERYTHING, secrets=("*.db",), remedy=_DATA_REMEDY)
     for place in cluster.backup.to:
         if not is_address(place):
             yield SecretFolder(inventory_folder / place, gitignore.BACKUPS, ("*Z.db",), _DATA_REMEDY)
     for client in cluster.clients:
-        if client.hosts:
+        if client.hosts:  # its files are not on this computer
             continue
         remedy = f"run `certs.revoke --name {client.name}`, then `rotate-certs`{passwords}"
         yield SecretFolder(
@@ -98,5 +97,5 @@ def _tracked_secrets(folder: SecretFolder) -> list[str]:
             git = ["git", "-C", str(place), "-c", "core.fsmonitor="]  # run no repository's fsmonitor hook
             argv = [*git, "ls-files", "-z", "--", *folder.secrets]
             process = subprocess.run(argv, capture_output=True, timeout=SECONDS, check=False)  # noqa: S603 (no shell)
-            return os.fsdecode(process.stdout).split("\0")[:-1]
+            return os.fsdecode(process.stdout).split("\0")[:-1]  # a NUL follows each name
     return []

@@ -15,13 +15,12 @@ from ...remote.host import Command, Host
 
 _TRANSIENT = frozenset({"secondary", "deprecated", "temporary", "dadfailed"})
 """Flags of an address that may disappear, or that another tool may move."""
-DOING = "read interface addresses"
 
 
 def read(cluster: ClusterSpec, fleet: Fleet) -> tuple[dict[str, str], dict[str, Problem]]:
     """Return the addresses that the connected hosts report, and a problem for each host without one."""
     hosts = {name: host for name, host in fleet.hosts.items() if cluster.node(name).interface}
-    return split_answers(fleet.spread(hosts, partial(_read_address, cluster)), DOING)
+    return split_answers(fleet.spread(hosts, partial(_read_address, cluster)), "read interface addresses")
 
 
 def _read_address(cluster: ClusterSpec, host: Host) -> str:
@@ -62,14 +61,15 @@ def candidates(output: str) -> list[str]:
     for line in output.split("\n"):
         # A line is `2: eth0 inet 10.0.0.5/24 scope global FLAGS eth0\ LIFETIMES`.
         fields = line.partition("\\")[0].split()
-        if len(fields) > 3 and fields[2] in by_family and not _TRANSIENT & set(fields):
-            text, _, prefix = fields[3].partition("/")
-            has_network = prefix not in ("", "32", "128")
-            with suppress(ValueError):
-                by_family[fields[2]].append((value_checks.check_address(text), has_network))
-    family = by_family["inet"] or by_family["inet6"]
-    networked = [address for address, has_network in family if has_network]
-    return networked or [address for address, _ in family]
+        match fields:
+            case [_, _, family, cidr, *_] if family in by_family and _TRANSIENT.isdisjoint(fields):
+                text, _, prefix = cidr.partition("/")
+                has_network = prefix not in ("", "32", "128")
+                with suppress(ValueError):
+                    by_family[family].append((value_checks.check_address(text), has_network))
+    preferred = by_family["inet"] or by_family["inet6"]
+    networked = [address for address, has_network in preferred if has_network]
+    return networked or [address for address, _ in preferred]
 
 
 def _no_single_address(node: str, interface: str, addresses: list[str]) -> UsageError:

@@ -26,9 +26,9 @@ def certified_addresses(session: Session) -> dict[str, str]:
     by_node = {}
     for node in nodes:
         leaf = generation.leaves.get((node.name, Kind.PEER)) if generation else None
-        _, extra = split_names((node.advertised, *node.names, *session.cluster.pki.names))
+        _, configured_addresses = split_names((node.advertised, *node.names, *session.cluster.pki.names))
         in_certificate = addresses(leaf.names if leaf else ())
-        addresses_of_node = (in_certificate - set(extra)) or in_certificate
+        addresses_of_node = (in_certificate - set(configured_addresses)) or in_certificate
         if len(addresses_of_node) == 1:
             by_node[node.name] = str(*addresses_of_node)
     return by_node
@@ -59,7 +59,7 @@ def _find_address(session: Session, former: Mapping[str, str], host: Host) -> st
     if len(usable) == 1:
         return usable[0]
     problem = _no_single_address(host.name, name, resolved, on_host)
-    if usable or former_address not in on_host:
+    if usable or former_address not in on_host:  # several addresses, or none to fall back on
         raise problem
     session.ui.tell(f"{problem.message}; using {former_address}, the address in its certificate")
     return former_address
@@ -81,12 +81,11 @@ def _parse_addresses(lines: Iterable[str]) -> set[str]:
 
 
 def _no_single_address(node: str, name: str, resolved: set[str], on_host: set[str]) -> UsageError:
-    example = min(
-        resolved & on_host or on_host, key=lambda address: (":" in address, address), default="ADDRESS"
-    )
+    usable = resolved & on_host
+    example = min(usable or on_host, key=lambda ip: (":" in ip, ip), default="ADDRESS")  # prefer IPv4
     by_hand = f"write the node as `{node}: {{address: {example}, advertise: {name}, host: {name}}}`"
-    if resolved & on_host:
-        several = ", ".join(sorted(resolved & on_host))
+    if usable:
+        several = ", ".join(sorted(usable))
         return UsageError(
             f"{node}: {name} resolves to several of its addresses: {several}", f"choose one: {by_hand}"
         )

@@ -46,11 +46,11 @@ def keep_own_hosts(session: Session, policy: TaskPolicy, token: str | None, *, t
     hosts = _observe_hosts(session, timeout)
     if has_traces(cluster, ClusterState(hosts)):
         session = replace(session, found_unfinished=True)
+    expects_other_installation = policy.adopts or policy.replaces_other
     other_installations = {
         name: reason
         for name, host in hosts.items()
-        if not (policy.adopts or policy.replaces_other)
-        and (reason := ownership.other_installation_reason(cluster, host))
+        if not expects_other_installation and (reason := ownership.other_installation_reason(cluster, host))
     }
     _refuse_open_adoption(cluster, policy, hosts, has_other_installation=bool(other_installations))
     reasons = {name: ownership.other_cluster_reason(cluster, host, token) for name, host in hosts.items()}
@@ -73,12 +73,11 @@ def keep_own_hosts(session: Session, policy: TaskPolicy, token: str | None, *, t
         )
     is_half_adopted = describe_adoption(hosts) and foreign.keys() == other_installations.keys()
     may_replace = policy.task == "deploy" and not any(host.marker for host in hosts.values())
-    hint = (
-        CONTINUE
-        if is_half_adopted
-        else _advise(cluster, foreign, other_installations, may_replace=may_replace)
-    )
-    if not policy.needs_all_hosts and foreign.keys() != hosts.keys():
+    hint = CONTINUE
+    if not is_half_adopted:
+        hint = _advise(cluster, foreign, other_installations, may_replace=may_replace)
+    some_are_ours = foreign.keys() != hosts.keys()
+    if some_are_ours and not policy.needs_all_hosts:
         return session.without({name: NotOurs(f"{name}: {reason}", hint) for name, reason in foreign.items()})
     foreign_data = {
         name: reason

@@ -42,7 +42,9 @@ def _all_ours(session: Session, token: str) -> bool:
     cluster = session.cluster
     traces = (Layout.PENDING_CHANGE, cluster.paths.restore_note, Layout.release(cluster.version))
     arguments = (*cluster.paths.arguments, *traces)
-    command = Command(scripts.load("observe/owner"), arguments, "observe", writes=False, timeout=SECONDS)
+    command = Command(
+        scripts.load("observe/owner"), arguments, about="observe", writes=False, timeout=SECONDS
+    )
 
     def is_ours(host: Host) -> bool:
         return shows_owner(host.run(command).text, cluster.name, token)

@@ -36,7 +36,7 @@ def run_with_parts(session: Session, consent: Consent, policy: TaskPolicy, opera
     refuse_task(cluster, note, policy)
     policy = with_ending(session, policy, note)
     unfinished = note if note and not note.done and policy.ends_rebuild else None
-    new_data = policy.rebuilds or unfinished is not None
+    is_rebuild = policy.rebuilds or unfinished is not None
     reverts = inventory_check.reverted_by_task(policy, inventory_check.unseen_changes(session))
 
     def parts() -> Iterator[Part]:
@@ -51,15 +51,15 @@ def run_with_parts(session: Session, consent: Consent, policy: TaskPolicy, opera
             yield SchedulePart(session)
         if managed:
             yield WarningsPart(session, policy, reverts)
-        if not managed and (new_data or cluster.cluster_id is None):
+        if not managed and (is_rebuild or cluster.cluster_id is None):
             yield ClusterIdPart()
-        yield PatroniPart(session, revives=new_data or policy.task == "start")
+        yield PatroniPart(session, revives=is_rebuild or policy.task == "start")
         if policy.ends_rebuild:
             catching_up = advise_catching_up(session) if unfinished and not policy.clients else ""
             yield ClosingPart(session, unfinished, catching_up)
         if policy.changes_members:
             yield MemberNotesPart()
-        if not new_data:  # a rebuild compares the members' hashes
+        if not is_rebuild:  # a rebuild compares the members' hashes
             yield RevisionsPart(policy.repairs_data)
 
     change = ChangeRun(session, consent, list(parts()))

@@ -65,7 +65,8 @@ def newer_parts(stored: Generation, node: str, files: Files) -> set[str]:
     pairs = list(_leaves(stored, node, files))
     newer = any(on_host.not_before > in_store.not_before for in_store, on_host in pairs)
     older = any(on_host.not_before < in_store.not_before for in_store, on_host in pairs)
-    if not (pairs and directory(stored, node)) or (older and not newer):
+    comparable = bool(pairs and directory(stored, node))
+    if not comparable or (older and not newer):
         return {REVOCATIONS} if lost_revocations(stored, files) else set()
     stored_files = stored.node_files(node)
     differing = {

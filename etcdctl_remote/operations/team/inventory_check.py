@@ -35,7 +35,7 @@ class Revert:
     by: Author
 
     def __str__(self) -> str:
-        if self.key.startswith(RECIPIENT) and self.ours:
+        if self.readmits_recipient:
             change = "removed"
             here = "still has that key, whose owner would get ALL FUTURE SECRETS"
         elif not self.applied:
@@ -50,6 +50,10 @@ class Revert:
         return f"`{self.key}` was {change} by {self.by}, but this inventory {here}"
 
     @property
+    def readmits_recipient(self) -> bool:
+        return self.key.startswith(RECIPIENT) and bool(self.ours)
+
+    @property
     def changes_access(self) -> bool:
         """Whether the revert takes away TLS, auth or some access, or gives access back to someone who was removed."""
         section = self.key.partition(".")[0]
@@ -58,7 +62,8 @@ class Revert:
             stricter = order[order.index(self.ours) + 1 :]
             return self.applied in stricter
         if section == "clients":  # the value has a hash for each right of the client, separated by spaces
-            return not self.applied or not set(self.applied.split()) <= set(self.ours.split())
+            lost_rights = set(self.applied.split()) - set(self.ours.split())
+            return not self.applied or bool(lost_rights)  # no applied value: the client was removed
         return (self.key, self.applied) == ("auth", "true") or self.key.startswith(RECIPIENT)
 
 
@@ -79,13 +84,13 @@ def unseen_changes(session: Session) -> list[Revert]:
     reverts = unseen_keys(session)
     applied = {revert.key: revert.applied for revert in reverts}
     try:
-        values = summary(at_release(session.cluster, parse_known(applied["version"])))
-    except (KeyError, ValueError):
+        at_applied_version = summary(at_release(session.cluster, parse_known(applied["version"])))
+    except (KeyError, ValueError):  # no other version was applied, or one that is unknown here
         return reverts
     return [
         revert
         for revert in reverts
-        if not revert.key.startswith("settings.") or revert.applied != values.get(revert.key, "")
+        if not revert.key.startswith("settings.") or revert.applied != at_applied_version.get(revert.key, "")
     ]
 
 
@@ -108,11 +113,7 @@ def unseen_keys(session: Session) -> list[Revert]:
     known_runs = set[str]()
     for past in session.past_entries():
         known_runs |= {past["run"], *map(str, past.get("runs") or ())}
-    return [
-        revert
-        for revert in reverts
-        if revert.by.run not in known_runs or (revert.key.startswith(RECIPIENT) and revert.ours)
-    ]
+    return [revert for revert in reverts if revert.by.run not in known_runs or revert.readmits_recipient]
 
 
 def reverted_by_task(policy: TaskPolicy, reverts: Sequence[Revert]) -> list[Revert]:
@@ -124,7 +125,9 @@ def reverted_by_task(policy: TaskPolicy, reverts: Sequence[Revert]) -> list[Reve
 
     def misses_client(revert: Revert) -> bool:
         delivers = policy.clients is not None and revert.key.startswith("clients.")
-        return delivers and (not revert.applied or (policy.writes_units and not revert.ours))
+        removed_elsewhere = not revert.applied
+        missing_here = not revert.ours
+        return delivers and (removed_elsewhere or (missing_here and policy.writes_units))
 
     return [revert for revert in reverts if applies(policy, revert.key) or misses_client(revert)]
 

@@ -53,15 +53,15 @@ class Recorder:
         self._shares = session.cluster.pki.shared is not None and policy.installs
         self._share_failure = ""
         self._checked_cas: tuple[str, ...] = ()
-        self._started = False
+        self._started = False  # whether a confirmed plan has begun
         self._summary = summary(session.cluster)
         self._unseen_keys = {revert.key for revert in inventory_check.unseen_keys(session)}
         generation = session.certs.readable()
         root = session.certs.store().root
-        self._first_parts = history.parts(root, generation) if generation and policy.installs else {}
-        self._first_generation = generation
-        self._first_content = content_of(root) if self._shares and generation else ""
-        if (state := self._record.store) and state.digests == self._first_parts:
+        self._parts_at_start = history.parts(root, generation) if generation and policy.installs else {}
+        self._generation_at_start = generation
+        self._content_at_start = content_of(root) if self._shares and generation else ""
+        if (state := self._record.store) and state.digests == self._parts_at_start:
             self._remember(state.stamp)
 
     def recording_session(self) -> Session:
@@ -93,7 +93,8 @@ class Recorder:
         before = self._record
         if self._started:
             self._follow_own_edits()
-        if self._started or (self._policy.installs and (last or self._shares)):
+        may_complete_record = self._policy.installs and (last or self._shares)
+        if self._started or may_complete_record:
             self._update()
         if self._started or self._record != before:
             self._write(self._session.fleet.hosts)
@@ -106,7 +107,7 @@ class Recorder:
             self._session.ui.warn(ca_keys.NOT_LOCKED_OUT)
         for part in (
             self._report_unshared(),
-            ca_keys.exposed_by_replacement(self._first_generation, generation, self._record),
+            ca_keys.exposed_by_replacement(self._generation_at_start, generation, self._record),
         ):
             if part.incomplete:
                 self._session.ui.undone.append(part)
@@ -126,11 +127,12 @@ class Recorder:
     def _report_unshared(self) -> Plan:
         """Report what the shared location lacks at the end of the run."""
         certs = self._session.certs
-        if not (self._shares and certs.readable()) or is_shared(self._session, self._record):
+        has_store_to_share = self._shares and certs.readable()
+        if not has_store_to_share or is_shared(self._session, self._record):
             return Plan("")
         if self._share_failure:
             return not_shared(self._share_failure)
-        if content_of(certs.store().root) != self._first_content:
+        if content_of(certs.store().root) != self._content_at_start:
             return not_shared("this folder could not take the newer shared store first")
         return Plan("")
 
@@ -147,13 +149,12 @@ class Recorder:
         """Bring the record in memory up to date, and share the store. `again` is passed on to `publish`."""
         former_recipients = self._record.recipients
         self._record = replace(self._record, inventory=self._inventory_entries())
-        if self._first_generation and former_recipients - self._record.recipients:
+        if self._generation_at_start and former_recipients - self._record.recipients:
             # A recipient was removed, and still has the CAs from before this run.
-            exposed = exposed_cas.hashes(exposed_cas.trusted_cas(self._first_generation))
+            exposed = exposed_cas.hashes(exposed_cas.trusted_cas(self._generation_at_start))
             self._record = replace(self._record, exposed=exposed)
-        if not (self._policy.installs and (self._started or self._shares)):
-            return
-        if generation := self._session.certs.readable():
+        records_store = self._policy.installs and (self._started or self._shares)
+        if records_store and (generation := self._session.certs.readable()):
             state = self._record_store_state(generation)
             self._record = replace(self._record, token=token_of(generation), store=state)
             self._record = replace(self._record, shared=self._share(state, again=again))
@@ -187,18 +188,18 @@ class Recorder:
             if before and before.digests.get(name) == value:
                 return before.parts[name]
             # In the first record, the author of a part that this run has not changed is unknown.
-            author_known = before or self._first_parts.get(name) != value
+            author_known = before or self._parts_at_start.get(name) != value
             return Entry(value, self._author if author_known else None)
 
         directories = {
             node: by_certificates.directory(generation, node) for node, _ in generation.credentials
         }
         state = StoreState(
-            max(history.read(root).number, before.number if before else 0) + 1,
-            {name: entry(name, value) for name, value in parts.items()},
-            {node: name for node, name in directories.items() if name},
+            number=max(history.read(root).number, before.number if before else 0) + 1,
+            parts={name: entry(name, value) for name, value in parts.items()},
+            directories={node: name for node, name in directories.items() if name},
         )
-        self._remember(Stamp.of(0, self._first_parts), state.stamp)
+        self._remember(Stamp.of(number=0, parts=self._parts_at_start), state.stamp)
         return state
 
     def _remember(self, *states: Stamp) -> None:

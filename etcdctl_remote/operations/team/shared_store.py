@@ -232,7 +232,7 @@ def _missing_from_newer(store: Store, newer: Store) -> Iterator[str]:
     newer_generation = newer.load()
     if generation is None:
         return
-    our_content = Stamp.of(0, history.parts(store.root, generation)).content
+    our_content = Stamp.of(number=0, parts=history.parts(store.root, generation)).content
     # After a destroy, a store has a state of its own, but no host depends on that.
     if generation.leaves and our_content not in {state.content for state in history.read(newer.root).states}:
         yield "its present certificates and passwords"

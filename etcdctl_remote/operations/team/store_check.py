@@ -42,8 +42,9 @@ def read_records(session: Session, policy: TaskPolicy) -> Records:
     hosts, failed = split_answers(answers, "read the record of the last change")
     if policy.installs and failed and len(failed) >= len(hosts):
         raise gather(failed, "read the record of the last change")
-    records = Records(hosts, len(cluster.nodes) - len(hosts))
-    backup = policy.backup if len(records.voters) < quorum(len(cluster.nodes)) else None
+    records = Records(hosts, silent=len(cluster.nodes) - len(hosts))
+    most_are_blank = len(records.voters) < quorum(len(cluster.nodes))
+    backup = policy.backup if most_are_blank else None
     if backup and (record := change_record.decode(backup.text, cluster.name)):
         if record.store and record.store.number < history.read(session.certs.store().root).number:
             # The store is newer than the backup, but the inventory may not be.
@@ -67,9 +68,7 @@ def check_store(session: Session, policy: TaskPolicy, records: Records) -> Sessi
         if policy.installs:
             raise
         session.ui.warn(damage.message)  # a damaged store then counts as one with outdated node certificates
-        return replace(
-            session, access=replace(session.access, outdated_parts=dict.fromkeys((history.NODES,)))
-        )
+        return replace(session, access=replace(session.access, outdated_parts={history.NODES: None}))
     if _forbids(policy, session.access.outdated_parts) and not policy.outdated:  # no `--outdated` was given
         raise mark_unchanged(Refused(describe(session), advise(session, policy)))
     if session.access.outdated_parts and policy.store is StoreUse.OPTIONAL:
@@ -142,11 +141,12 @@ def _find_outdated_parts(session: Session, generation: Generation, records: Reco
     votes = {
         name: _changes(parts, state) for name, state in states.items() if state.stamp not in known_states
     }
+    without_state = voters.keys() - states.keys()
     with_unknown_files = {
         name: host
         for name, host in session.fleet.hosts.items()
         if session.access.proven
-        and name in voters.keys() - states.keys()
+        and name in without_state
         and voters[name].directory not in by_certificates.own_directories(store, generation, name)
     }
     answers = session.fleet.spread(
@@ -162,7 +162,8 @@ def _find_outdated_parts(session: Session, generation: Generation, records: Reco
     renewal_proven = any(
         by_certificates.proves_renewal(generation, name, host_files) for name, host_files in files.items()
     )
-    if objecting and records.majority(len(voters) - len(objecting)) and not renewal_proven:
+    is_outvoted = objecting and records.majority(len(voters) - len(objecting))
+    if is_outvoted and not renewal_proven:
         session.ui.warn(
             f"{', '.join(objecting)}: its certificates are from an unknown state of certs/{session.cluster.name}. The "
             "other hosts agree with this folder, and outvote it"
@@ -173,9 +174,8 @@ def _find_outdated_parts(session: Session, generation: Generation, records: Reco
 
 
 def _changes(parts: Mapping[str, str], state: StoreState) -> Behind:
-    return {
-        name: entry.by for name, entry in state.parts.items() if parts.get(name, entry.value) != entry.value
-    }
+    known_parts = {name: entry for name, entry in state.parts.items() if name in parts}
+    return {name: entry.by for name, entry in known_parts.items() if parts[name] != entry.value}
 
 
 def describe(session: Session) -> Coded:
