@@ -184,7 +184,7 @@ def backup_prune(
         to_delete = BackupsView(report, only_to_delete=True)
         if dry_run:
             out.show(to_delete)
-            result = PruneResult((), tuple(report.silent.values()))
+            result = PruneResult(deleted=(), problems=tuple(report.silent.values()))
         else:
             out.inform(to_delete)
             result = prune(

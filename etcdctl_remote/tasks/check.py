@@ -47,9 +47,8 @@ def _check_hosts(inventory: str, output: str) -> bool:
     with progress(out) as listen:
         ui = user_interface(out, listen)
         with open_session(choose_inventory(inventory), read_policy("check", "command"), ui=ui) as session:
-            on_hosts = (
-                check_managed(session) if allows(session.cluster, "deploy") else check_attached(session)
-            )
+            check_nodes = check_managed if allows(session.cluster, "deploy") else check_attached
+            on_hosts = check_nodes(session)
             for_clients, needs = check_clients(session)
             findings = (*on_hosts, *for_clients)
             fails = any(finding.result is Grade.FAIL for finding in findings)

@@ -105,7 +105,8 @@ def _values(task: str, flag: str, inventory: str, last: str) -> Iterable[str]:
         return _CHOICES[flag].split()
     takes_backup = (task, flag) in (("restore", "from"), ("backup.verify", "name"))
     # A backup is completed by its name, until a slash shows that a path is being typed.
-    if flag in _PATHS and not (takes_backup and "/" not in last):
+    wants_backup_name = takes_backup and "/" not in last
+    if flag in _PATHS and not wants_backup_name:
         return [FILES]
     cluster = load(choose_inventory(inventory))
     if takes_backup:
@@ -119,9 +120,8 @@ def _values(task: str, flag: str, inventory: str, last: str) -> Iterable[str]:
         if task == "upgrade":
             return [str(patch) for patch in patches if patch > cluster.version]
         return [str(patch) for patch in patches if patch < cluster.version]
-    takes_node = flag in ("node", "with", "to") or (
-        flag == "name" and not task.startswith(("certs.", "lab."))
-    )
+    name_means_node = not task.startswith(("certs.", "lab."))
+    takes_node = flag in ("node", "with", "to") or (flag == "name" and name_means_node)
     return [node.name for node in cluster.nodes] if takes_node else []
 
 

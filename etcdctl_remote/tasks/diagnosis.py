@@ -90,7 +90,8 @@ def usage(
             title, path, wal = _take_snapshot(choose_inventory(inventory), out, node, folder)
         report = replace(operation(path, typed_key(prefix), min(depth, MAX_DEPTH)), wal=wal)
     wording = OURS if from_ else wording_of(load(choose_inventory(inventory)))
-    out.result(UsageView(title, report, not from_, wording), {"source": title, **document(report)})
+    view = UsageView(title, report, live=not from_, wording=wording)
+    out.result(view, {"source": title, **document(report)})
 
 
 def _fetch_backup(inventory: str, out: Output, source: str, folder: Path) -> FetchedBackup:

@@ -38,7 +38,6 @@ GROUPS = {
 }  # fmt: skip
 """Every task once, in the order of the manual."""
 
-
 VALUE_NAMES = {
     "FILE": "inventory file metrics csr crl identity key known_hosts backup",
     "NAME": "node name cluster confirm user with topic",
@@ -73,25 +72,24 @@ To learn more:
 
 def print_tasks(program: str) -> None:
     """Print what each task does. The first steps come last, where they stay on the screen."""
-
     print(f"Usage: {program} TASK [FLAGS]")
     for title, names in GROUPS.items():
         print(f"\n{title}:")
         for name in names:
-            print(_wrap(f"  {name:<17}", str(inspect.getdoc(all_tasks()[name])).splitlines()[0], 80))
+            summary = str(inspect.getdoc(all_tasks()[name])).splitlines()[0]
+            print(_wrap(f"  {name:<17}", summary, width=80))
     print(FIRST_STEPS.format(program=program))
 
 
 def print_task(program: str, name: str) -> None:
     """Print what one task does, and its flags."""
-
     task = all_tasks()[name]
     width = min(100, shutil.get_terminal_size().columns)
     flags = {_format_flag(name, flag): flag.help or "" for flag in task.get_arguments()}
     column = max(map(len, flags)) + 2
     print(f"Usage: {program} {name} [FLAGS]\n\n{inspect.getdoc(task)}\n\nFlags:")
-    for flag, text in sorted(flags.items(), key=lambda pair: pair[0].rpartition("--")[2]):
-        print(_wrap(f"  {flag:<{column}}", text, width))
+    for flag in sorted(flags, key=lambda flag: flag.split("--")[-1]):  # by the long name
+        print(_wrap(f"  {flag:<{column}}", flags[flag], width))
 
 
 def _format_flag(task: str, flag: Argument) -> str:
@@ -187,9 +185,9 @@ def look_up(words: list[str]) -> tuple[str, str] | None:
 
 
 def print_topics() -> None:
-    """Print the name and the title of each page."""
     for name, path in topics().items():
-        print(_wrap(f"{name:<16} ", path.read_text("utf-8").partition("\n")[0].lstrip("# "), 80))
+        title = path.read_text("utf-8").partition("\n")[0].lstrip("# ")
+        print(_wrap(f"{name:<16} ", title, width=80))
     print("\nName a page, as in `help backups`, or a word of a heading, as in `help auth`.")
 
 

@@ -38,7 +38,6 @@ def lab_up(
     Example: `etcdctl-remote lab.up --name demo`
     """
     lab = _import_lab()
-
     out = screen(output)
     existing = lab.find(name)
     if existing is None:
@@ -60,7 +59,6 @@ def lab_list(context: Context, output: str = "text") -> None:
     Example: `etcdctl-remote lab.list`
     """
     nodes = _import_lab()
-
     out = screen(output)
     labs, others = _by_folder(nodes)
     rows = (f"{lab.name}  {node.name}  {node.address}" for lab in labs for node in lab.nodes)
@@ -80,7 +78,6 @@ def lab_down(context: Context, name: str = "lab", output: str = "text") -> None:
     Example: `etcdctl-remote lab.down --name demo`
     """
     lab = _import_lab()
-
     out = screen(output)
     was_removed = lab.down(name, say=out.note)
     if not was_removed:

@@ -161,12 +161,10 @@ def _restore_keys(
             chosen = choose_backup(flags.inventory, screen(flags.output), source, folder, foreign=foreign)
 
         def put_back(session: Session, consent: Consent) -> Plan:
-            origin = (
-                chosen
-                if isinstance(chosen, int)
-                else local_snapshot(session, chosen, dry_run=consent.dry_run)
-            )
-            return restore_keys(session, consent, KeyRequest(keys, origin, overwrite))
+            if isinstance(chosen, int):
+                return restore_keys(session, consent, KeyRequest(keys, chosen, overwrite))
+            snapshot = local_snapshot(session, chosen, dry_run=consent.dry_run)
+            return restore_keys(session, consent, KeyRequest(keys, snapshot, overwrite))
 
         name = f"revision {chosen}" if isinstance(chosen, int) else chosen.name
         journal_flags = {"from": name, "overwrite": overwrite}

@@ -136,7 +136,7 @@ def _due(only: str, nodes: list[str], within: str | None, *, force: bool) -> Due
     words = _split_kinds(only)
     kinds = tuple(kind for kind in Kind if not words or kind.value in words)
     window = parse_duration(within, "--within") if within is not None else None
-    return Due(window, kinds, nodes or None, force)
+    return Due(within=window, kinds=kinds, only=nodes or None, force=force)
 
 
 def _ca_request(ca_only: str, *, before_leaves: bool, before_drop: bool) -> CaRequest:

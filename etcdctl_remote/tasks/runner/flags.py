@@ -125,7 +125,7 @@ def refuse_flags(arguments: dict[str, object]) -> None:
     for name, value in arguments.items():
         if isinstance(value, NoNumber):
             raise UsageError(f"--{name.replace('_', '-')} {value}: must be a whole number, 1 or more")
-        if name in DURATION_FLAGS and isinstance(value, str) and value[1:2].isdecimal():
+        if name in DURATION_FLAGS and isinstance(value, str) and value[1:2].isdecimal():  # such as -5d
             continue
         values = value if isinstance(value, list) else [value]
         flags = [word for word in values if isinstance(word, str) and word.startswith("-") and len(word) > 1]

@@ -48,9 +48,9 @@ def open_session(
     refuse_attached(cluster, policy.task)
     with ExitStack() as stack:
         read_only = policy.mode == "read"
-        journal = (
-            None if read_only else stack.enter_context(_record_run(cluster, policy.task, arguments or {}, ui))
-        )
+        journal = None
+        if not read_only:
+            journal = stack.enter_context(_record_run(cluster, policy.task, arguments or {}, ui))
         # Before any connection is opened: a connection could reuse the number of a passphrase's file descriptor.
         keys = Keyring(cluster.pki.ca_key, ui.password)
         password_source = cluster.attach.root_password
@@ -163,6 +163,6 @@ def fill_in_addresses(cluster: ClusterSpec, path: Path, ui: UserInterface) -> Cl
     """Fill in the addresses that only the hosts know. Contacts no host if all are known."""
     if all(node.address or node.dns_name for node in cluster.nodes):
         return cluster
-    policy = TaskPolicy("read addresses", "read", store=StoreUse.UNCHECKED)
+    policy = TaskPolicy("read addresses", mode="read", store=StoreUse.UNCHECKED)
     with open_session(path, policy, ui=ui) as session:
         return session.cluster

@@ -178,7 +178,8 @@ def run_and_report(
                 session.journal.exit = 1
     for part in ui.undone:  # work that the session had to leave out, such as updating the shared store
         plan = plan.then(part)
-    if quiet and not plan and not plan.incomplete and flags.output != "json":
+    nothing_to_do = not plan and not plan.incomplete
+    if quiet and nothing_to_do and flags.output != "json":
         return
     if flags.dry_run:
         show_dry_run(out, plan, flags)
@@ -315,7 +316,8 @@ def consent_on(
 def show_dry_run(out: Output, plan: Plan, flags: ChangeFlags) -> None:
     """Show the plan of a dry run. A pipe gets the diffs too, unless a stage is outlined (shown by its title only)."""
     is_outlined = any(stage.outlined for stage in plan.stages)
-    diffs = flags.diff or not (out.width or is_outlined)
+    is_pipe = not out.width
+    diffs = flags.diff or (is_pipe and not is_outlined)
     show_plan(out, plan, diffs=diffs, confirmed=bool(flags.confirm))
 
 

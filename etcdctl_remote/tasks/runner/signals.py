@@ -44,7 +44,8 @@ def interrupt_on_sigterm() -> Iterator[None]:
             return
         signal_times.append(now)
         on_interrupt = signal.getsignal(signal.SIGINT)
-        (on_interrupt if callable(on_interrupt) else signal.default_int_handler)(number, frame)
+        handler = on_interrupt if callable(on_interrupt) else signal.default_int_handler
+        handler(number, frame)
 
     def resend_interrupt() -> None:
         if ended.wait(RESEND_SECONDS):
