@@ -131,9 +131,8 @@ class Gateway:
         """Fetch a page such as /metrics; raises `ERRORS`."""
         with logged(self._tunnel, f"{method} {_without_key(path)}") as outcome:
             self._stream.begin()
-            self._stream.send(
-                f"{method} {path} HTTP/1.1\r\nHost: etcd\r\nAccept-Encoding: gzip\r\n\r\n".encode()
-            )
+            head = f"{method} {path} HTTP/1.1\r\nHost: etcd\r\nAccept-Encoding: gzip\r\n\r\n"
+            self._stream.send(head.encode())
             return body_of(self._stream, outcome)
 
     def close(self) -> None:

@@ -178,9 +178,8 @@ class Grpc:
                         return response_headers, bytes(data)
                     case h2.events.ConnectionTerminated() | h2.events.StreamReset():
                         raise Closing(CLOSED)
-            allowed_seconds = (
-                max(self._patience, DEADLINE_FACTOR * DIAL_SECONDS) + transferred / MIN_BYTES_PER_SECOND
-            )
+            base_seconds = max(self._patience, DEADLINE_FACTOR * DIAL_SECONDS)
+            allowed_seconds = base_seconds + transferred / MIN_BYTES_PER_SECOND
             if time.monotonic() - began > allowed_seconds:
                 raise TimeoutError(
                     f"not finished after {allowed_seconds:.0f} s: it sends less than {MIN_BYTES_PER_SECOND} bytes a second"

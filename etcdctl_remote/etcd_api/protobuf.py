@@ -1,11 +1,14 @@
 """Protobuf's wire format, as far as etcd's messages use it: numbers and bytes. Pure.
 
-A field begins with a tag. `tag >> 3` is the field's number, and `tag & 7` is its type: 0 for a number, 2 for bytes.
+A field begins with a tag. `tag >> 3` is the field's number, and `tag & 7` is its type.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+
+_NUMBER = 0
+_BYTES = 2
 
 
 def fields(message: bytes) -> Iterator[tuple[int, int | bytes]]:
@@ -14,13 +17,17 @@ def fields(message: bytes) -> Iterator[tuple[int, int | bytes]]:
     while offset < len(message):
         tag, offset = _read_varint(message, offset)
         value, offset = _read_varint(message, offset)
-        if tag & 7 == 2:
+        if tag & 7 == _BYTES:
             yield tag >> 3, message[offset : offset + value]
             offset += value
-        elif tag & 7 == 0:
+        elif tag & 7 == _NUMBER:
             yield tag >> 3, value
         else:
             return
+
+
+def by_number(message: bytes) -> dict[int, int | bytes]:
+    return dict(fields(message))
 
 
 def parse_whole(message: bytes) -> dict[int, int | bytes]:
@@ -30,9 +37,9 @@ def parse_whole(message: bytes) -> dict[int, int | bytes]:
     while offset + 1 < len(message):
         tag, offset = _read_varint(message, offset)
         value, offset = _read_varint(message, offset)
-        if tag >> 3 == 0 or tag & 7 not in (0, 2):
+        if tag >> 3 == 0 or tag & 7 not in (_NUMBER, _BYTES):
             raise ValueError("a field is neither a number nor bytes")
-        if tag & 7 == 2:
+        if tag & 7 == _BYTES:
             values[tag >> 3] = message[offset : offset + value]
             offset += value
         else:
@@ -62,7 +69,7 @@ def message(values: Mapping[int, int | bytes]) -> bytes:
 def _field(number: int, value: int | bytes) -> bytes:
     if isinstance(value, int):
         return varint(number << 3) + varint(value)
-    return varint(number << 3 | 2) + varint(len(value)) + value
+    return varint(number << 3 | _BYTES) + varint(len(value)) + value
 
 
 def _read_varint(data: bytes, offset: int) -> tuple[int, int]:

@@ -30,7 +30,8 @@ class Stream:
         self._plain = PlainStream(tunnel, timeout)
         self._in = ssl.MemoryBIO()
         self._out = ssl.MemoryBIO()
-        name = PROBE_NAME if host and is_ip_address(host) and not context.check_hostname else host
+        is_unchecked_address = host and is_ip_address(host) and not context.check_hostname
+        name = PROBE_NAME if is_unchecked_address else host
         self._tls = context.wrap_bio(self._in, self._out, server_side=host is None, server_hostname=name)
 
     def begin(self, at_least: float = 0.0) -> None:

@@ -103,7 +103,7 @@ class Database:
 
     def buckets(self) -> Iterator[tuple[bytes, Iterator[Entry]]]:
         """List the buckets by name, each with its entries in the order of their keys."""
-        for name, value, _ in self.tree(self.state.root, BUCKET):
+        for name, value, _ in self.tree(self.state.root, flags=BUCKET):
             if len(value) < BUCKET_HEAD.size:
                 raise Malformed("a bucket has no header")
             (root,) = BUCKET_HEAD.unpack_from(value)
@@ -115,7 +115,7 @@ class Database:
     def tree(self, root: int, flags: int = 0) -> Iterator[Entry]:
         for _, page in self.pages(root):
             if not is_branch(page):
-                yield from entries(page, flags, len(page))
+                yield from entries(page, flags, room=len(page))
 
     def pages(self, root: int) -> Iterator[tuple[int, bytes]]:
         """List the pages of a tree with their numbers, each branch before its children."""

@@ -21,8 +21,9 @@ def write_database(path: Path, buckets: Mapping[bytes, Iterable[Pair]]) -> Datab
     """Write a database with these buckets. The entries of each bucket must come in the order of their keys."""
     with path.open("wb") as file:
         file.seek(2 * _PAGE_SIZE)  # leave room for the two meta pages
-        heads = [(name, BUCKET_HEAD.pack(_write_tree(file, buckets[name], 0))) for name in sorted(buckets)]
-        root = _write_tree(file, heads, BUCKET)
+        roots = {name: _write_tree(file, buckets[name], flags=0) for name in sorted(buckets)}
+        heads = [(name, BUCKET_HEAD.pack(page)) for name, page in roots.items()]
+        root = _write_tree(file, heads, flags=BUCKET)
         state = DatabaseState(transaction=1, page_size=_PAGE_SIZE, root=root, pages=file.tell() // _PAGE_SIZE)
         file.seek(0)
         file.write(state.meta_pages())

@@ -144,7 +144,7 @@ class _History:
             if len(name) == _PUT_NAME and _is_plain_put(message, revision):
                 self.last_put = message
             elif message:  # a restore raises the revision by an empty entry
-                key_of(name, message)
+                key_of(name, message)  # raises Malformed
                 if not is_deletion(name):
                     self.last_put = message
 
@@ -180,7 +180,7 @@ class _CheckedDatabase(Database):
                     first_keys |= children
                     first_key = next(iter(children.values()))
                 else:
-                    leaf = list(entries(page, flags, 0))
+                    leaf = list(entries(page, flags, room=0))
                     first_key, _, _ = leaf[0] if leaf else (b"", b"", 0)
                     zeros.note_leaf(number, page, leaf)
                     yield from leaf

@@ -6,12 +6,11 @@ import re
 from collections.abc import Iterator
 
 from ..etcd_api import protobuf
-from ..etcd_api.protobuf import bytes_at
+from ..etcd_api.protobuf import by_number, bytes_at
 
 _V2 = 2  # these numbers are fields of `InternalRaftRequest`
 _FIRST_ABOUT_MEMBERS = 1300
-_WRITES = (4, 5)
-"""The fields of a put and a deletion."""
+_PUT_OR_DELETE = (4, 5)
 _TRANSACTION = 6
 _LEASE_REVOCATION = 9
 _NEW_USER = 1100
@@ -48,7 +47,7 @@ def writes_v2_key(request: bytes) -> bool:
 def written_keys(request: bytes) -> Iterator[bytes]:
     """List the keys that a request may put or delete. A range is named by its first key."""
     for number, message in _messages(request):
-        if number in _WRITES:
+        if number in _PUT_OR_DELETE:
             yield _key(message)
         elif number == _TRANSACTION:
             yield from _in_transaction(message, depth=1)
@@ -69,4 +68,4 @@ def _messages(message: bytes) -> Iterator[tuple[int, bytes]]:
 
 
 def _key(write: bytes) -> bytes:
-    return bytes_at(dict(protobuf.fields(write)), 1)
+    return bytes_at(by_number(write), field=1)

@@ -22,10 +22,10 @@ _VALUE = 5
 _LEASE = 6
 _LEASE_BYTES = 11
 """The greatest length of the lease's field: its tag, and a number."""
-_ANOTHER = "choose another backup from `backup.list`"
+_CHOOSE_ANOTHER = "choose another backup from `backup.list`"
 _COMPACTED = (b"meta", b"scheduledCompactRev")
 """The bucket and the entry with the revision of the last compaction."""
-_NAME = 17
+_NAME_BYTES = 17
 """Bytes of an entry's name without the `t`."""
 
 
@@ -44,16 +44,15 @@ class Revision(NamedTuple):
         """Whether the key has a lease. The lease is the last field, so most messages need no parsing."""
         if _LEASE << 3 not in self.encoded[-_LEASE_BYTES:]:  # the field's tag
             return False
-        return bool(dict(protobuf.fields(self.encoded)).get(_LEASE))
+        return bool(protobuf.by_number(self.encoded).get(_LEASE))
 
     def content(self) -> tuple[bytes, bool]:
         """Return the key's value, and whether it has a lease. Raise Damaged unless etcd would have written these bytes."""
-        fields = dict(protobuf.fields(self.encoded))
+        fields = protobuf.by_number(self.encoded)
         value = fields.get(_VALUE, b"")
         if not isinstance(value, bytes) or protobuf.message(fields) != self.encoded:
-            raise mark_unchanged(
-                Damaged(f"the backup's entry for {untrusted.key(self.key)} is damaged", _ANOTHER)
-            )
+            message = f"the backup's entry for {untrusted.key(self.key)} is damaged"
+            raise mark_unchanged(Damaged(message, _CHOOSE_ANOTHER))
         return value, bool(fields.get(_LEASE))
 
 
@@ -100,7 +99,7 @@ class Revisions:
                 yield from self._read(Database(file))
         except Malformed as error:
             message = f"{self._path.name} is not a sound database of etcd: {error}"
-            raise mark_unchanged(Damaged(message, _ANOTHER)) from error
+            raise mark_unchanged(Damaged(message, _CHOOSE_ANOTHER)) from error
 
     def count_keys(self) -> int:
         """Read all revisions, and count the keys that exist at the last."""
@@ -132,10 +131,10 @@ class Revisions:
 def _revision(entry: Entry, previous_name: bytes) -> Revision:
     name, message, size = entry
     first_field, key = next(protobuf.fields(message), (0, b""))
-    is_revision_name = name[8:9] == b"_" and len(name) >= _NAME and name[_NAME:] in (b"", b"t")
+    is_revision_name = name[8:9] == b"_" and len(name) >= _NAME_BYTES and name[_NAME_BYTES:] in (b"", b"t")
     if name <= previous_name or not is_revision_name:
         raise Malformed("a revision is out of order")
     if first_field != _KEY or not isinstance(key, bytes):
         raise Malformed("a revision has no key")
-    deleted = len(name) > _NAME
-    return Revision(key, deleted, size, int.from_bytes(name[:8]), message)
+    deleted = len(name) > _NAME_BYTES
+    return Revision(key, deleted, size, number=int.from_bytes(name[:8]), encoded=message)

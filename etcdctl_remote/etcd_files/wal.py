@@ -17,7 +17,7 @@ from dataclasses import dataclass, field, replace
 import google_crc32c
 
 from ..etcd_api import protobuf
-from ..etcd_api.protobuf import bytes_at, number_at
+from ..etcd_api.protobuf import by_number, bytes_at, number_at
 
 METADATA = 1  # this and the next four are the types of a record
 ENTRY = 2
@@ -26,6 +26,9 @@ CRC = 4
 SNAPSHOT = 5
 RESTORED = 1
 """The term of a log that comes from a snapshot. The first election starts the next term."""
+RECORD_TYPE = 1  # this and the next two are the fields of a record
+RECORD_CHECKSUM = 2
+RECORD_DATA = 3
 _FRAME = 8
 _SIZE_BITS = (1 << 56) - 1
 """The bits of a frame's length that are the size of its record. The top byte holds the size of any padding."""
@@ -34,10 +37,7 @@ _TYPE_BYTE = 1
 _SECTOR = 512
 MAX_FILE_BYTES = 1 << 28
 """The most bytes to read of one file. etcd starts a new one after 64 MiB, so a much longer file is not valid."""
-
-
 FILE_NAME = re.compile(r"[0-9a-f-]{1,40}\.wal")
-"""The name of a log file."""
 
 
 @dataclass(frozen=True)
@@ -116,8 +116,7 @@ class Reading:
         while offset + _FRAME <= len(self._unread):
             (length,) = struct.unpack_from("<q", self._unread, offset)
             size = length & _SIZE_BITS
-            padding = length >> 56 & 7 if length < 0 else 0
-            frame_size = _FRAME + size + padding
+            frame_size = _FRAME + size + _padding(length)
             if self._ends + frame_size > MAX_FILE_BYTES:
                 self.ended = True
                 break
@@ -179,22 +178,24 @@ def read_ids(head: bytes) -> tuple[int, int] | None:
     while offset + _FRAME <= len(head):
         (length,) = struct.unpack_from("<q", head, offset)
         end = offset + _FRAME + (length & _SIZE_BITS)
-        record = dict(protobuf.fields(head[offset + _FRAME : end]))
-        if record.get(1) == METADATA and isinstance(data := record.get(3), bytes):  # 1: type, 3: data
-            metadata = dict(protobuf.fields(data))
+        record = by_number(head[offset + _FRAME : end])
+        if record.get(RECORD_TYPE) == METADATA and isinstance(data := record.get(RECORD_DATA), bytes):
+            metadata = by_number(data)
             member_id = number_at(metadata, 1)
             cluster_id = number_at(metadata, 2)
             return cluster_id, member_id
-        padding = length >> 56 & 7 if length < 0 else 0
-        offset = end + padding
+        offset = end + _padding(length)
     return None
+
+
+def _padding(frame_length: int) -> int:
+    return frame_length >> 56 & 7 if frame_length < 0 else 0
 
 
 def _has_zero_sector(record: bytes, offset: int) -> bool:
     """Whether a sector of a record is all zeros, as after a power failure during the write."""
-    return any(
-        not any(record[begin : begin + _SECTOR]) for begin in range(-offset % _SECTOR, len(record), _SECTOR)
-    )
+    sector_starts = range(-offset % _SECTOR, len(record), _SECTOR)
+    return any(not any(record[start : start + _SECTOR]) for start in sector_starts)
 
 
 def _follows(record: bytes, before: bytes) -> bool:
@@ -203,21 +204,21 @@ def _follows(record: bytes, before: bytes) -> bool:
 
 
 def _checksum(record: bytes) -> int:
-    return number_at(dict(protobuf.fields(record)), 2)
+    return number_at(by_number(record), RECORD_CHECKSUM)
 
 
 def _data(record: bytes) -> bytes:
-    return bytes_at(dict(protobuf.fields(record)), 3)
+    return bytes_at(by_number(record), RECORD_DATA)
 
 
 def _data_fields(record: bytes) -> dict[int, int | bytes]:
-    return dict(protobuf.fields(_data(record)))
+    return by_number(_data(record))
 
 
 def encode_record(kind: int, data: bytes, before: int) -> tuple[bytes, int]:
     """Encode the record that follows the checksum `before`; return it with its own checksum."""
     checksum = crc32c(data, before)
-    record = protobuf.message({1: kind, 2: checksum, 3: data})
+    record = protobuf.message({RECORD_TYPE: kind, RECORD_CHECKSUM: checksum, RECORD_DATA: data})
     padding = -len(record) % 8  # the length's top byte has the padding, and a set top bit if there is any
     length = len(record) | ((0x80 | padding) << 56 if padding else 0)
     return struct.pack("<Q", length) + record + bytes(padding), checksum

@@ -10,8 +10,7 @@ from dataclasses import dataclass
 from itertools import groupby
 from pathlib import Path
 
-from ..etcd_api import protobuf
-from ..etcd_api.protobuf import bytes_at, number_at
+from ..etcd_api.protobuf import by_number, bytes_at, number_at
 from .requests import changes_data, writes_v2_key
 from .wal import CRC, ENTRY, METADATA, SNAPSHOT, STATE
 from .wal_records import DAMAGE, LogRecord, has_unused_end, read_data, read_records
@@ -115,7 +114,7 @@ class MemberLog:
         for number, in_file in groupby(places, self._file_numbers.__getitem__):
             with self.files[number].open("rb") as file:
                 for place in in_file:
-                    entry = dict(protobuf.fields(read_data(file, self._offsets[place])))
+                    entry = by_number(read_data(file, self._offsets[place]))
                     if not number_at(entry, _ENTRY_TYPE) and changes_data(bytes_at(entry, _ENTRY_DATA)):
                         yield bytes_at(entry, _ENTRY_DATA)
 
@@ -132,15 +131,15 @@ class MemberLog:
         """List the JSON that each change of this member has, oldest first."""
         for index, (_, changed) in sorted(self.member_changes.items()):
             if changed == member:
-                entry = dict(protobuf.fields(self.entry_at(index)))
-                yield bytes_at(dict(protobuf.fields(bytes_at(entry, _ENTRY_DATA))), _CHANGE_CONTEXT)
+                change = bytes_at(by_number(self.entry_at(index)), _ENTRY_DATA)
+                yield bytes_at(by_number(change), _CHANGE_CONTEXT)
 
     @property
     def had_leader(self) -> bool:
         return bool(self._terms) and self._terms[-1] > _FIRST_TERM
 
     def _take(self, record: LogRecord, file_number: int) -> None:
-        fields = dict(protobuf.fields(record.data))
+        fields = by_number(record.data)
         if record.kind == DAMAGE:
             self.first_damaged = self.first_damaged or self.files[file_number]
             self._note_gap()
@@ -186,7 +185,7 @@ class MemberLog:
         self._offsets.append(offset)
         request = bytes_at(entry, _ENTRY_DATA)
         if number_at(entry, _ENTRY_TYPE):
-            change = dict(protobuf.fields(request))
+            change = by_number(request)
             self.member_changes[index] = number_at(change, _CHANGE_KIND), number_at(change, _CHANGE_MEMBER)
         elif writes_v2_key(request):
             self.last_v2_write = index

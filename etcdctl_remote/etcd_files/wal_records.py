@@ -12,9 +12,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import BinaryIO, NamedTuple
 
-from ..etcd_api import protobuf
-from ..etcd_api.protobuf import bytes_at, number_at
-from .wal import CRC, MAX_FILE_BYTES, crc32c
+from ..etcd_api.protobuf import by_number, bytes_at, number_at
+from .wal import CRC, MAX_FILE_BYTES, RECORD_CHECKSUM, RECORD_DATA, crc32c
 
 DAMAGE = 0
 """The kind of a record that stands for bytes which cannot be read."""
@@ -54,7 +53,7 @@ def read_data(file: BinaryIO, offset: int) -> bytes:
     """Read the data of a record that `read_records` has listed."""
     file.seek(offset)
     size = int.from_bytes(file.read(_FRAME)[:7], "little")  # the eighth byte is about the padding
-    return bytes_at(dict(protobuf.fields(file.read(min(size, MAX_FILE_BYTES)))), 3)
+    return bytes_at(by_number(file.read(min(size, MAX_FILE_BYTES))), RECORD_DATA)
 
 
 def has_unused_end(path: Path) -> bool:
@@ -85,7 +84,7 @@ def _record_at(content: bytes, offset: int) -> tuple[LogRecord | None, int]:
     data_size = sum((byte & 0x7F) << 7 * place for place, byte in enumerate(head[1] or b""))  # a varint
     if head.end() + data_size != end:
         return None, offset
-    checksum = number_at(dict(protobuf.fields(head[0])), 2) & 0xFFFFFFFF
+    checksum = number_at(by_number(head[0]), RECORD_CHECKSUM) & 0xFFFFFFFF
     kind = content[start + 1]
     padding = -size % _FRAME
     return LogRecord(kind, offset, content[head.end() : end], checksum), end + padding
