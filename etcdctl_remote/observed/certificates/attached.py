@@ -24,9 +24,8 @@ def rows(survey: Survey) -> Iterator[Row]:
             left = file.leaf.not_after - survey.now if file.leaf else None
             flaws = [*_file_flaws(survey, node, file), *_issuer_flaws(survey, node, file)]
             if file.is_unknown and not file.leaf:
-                flaws.append(
-                    Flaw(Validity.NOT_SEEN, "this program cannot parse it", "see its dates with openssl")
-                )
+                problem = "this program cannot parse it"
+                flaws.append(Flaw(Validity.NOT_SEEN, problem, "see its dates with openssl"))
             if file.lacks:
                 flaws.append(wrong_names(node, file))
             yield Row(
@@ -62,18 +61,18 @@ def wrong_names(node: str, file: OwnersCertificate) -> Flaw:
 
 def _issuer_flaws(survey: Survey, node: str, file: OwnersCertificate) -> Iterator[Flaw]:
     """Compare a member's peer certificate, or one of its CA files, with the CAs that most members trust."""
-    role = {"peer": PEER_CA, PEER_CA: PEER_CA, CLIENT_CA: CLIENT_CA}.get(file.role)
-    owners = (other for on_node in survey.nodes.values() for other in on_node.owners)
-    usual = usual_bundle(other.bundle for other in owners if other.role == role)
+    ca_role = {"peer": PEER_CA, PEER_CA: PEER_CA, CLIENT_CA: CLIENT_CA}.get(file.role)
+    is_ca_file = file.role == ca_role
+    all_files = (other for on_node in survey.nodes.values() for other in on_node.owners)
+    usual = usual_bundle(other.bundle for other in all_files if other.role == ca_role)
     if not (usual and file.bundle):
         return
-    if file.role == role and not any(anchors([ca], file.bundle) for ca in usual):  # a CA file
+    if is_ca_file and not any(anchors([ca], file.bundle) for ca in usual):
         other_key = ", with the same name but another key" if has_namesake(usual, file.bundle) else ""
         problem = f"{file.path} holds another CA than most members trust{other_key}"
-        yield Flaw(
-            Validity.WRONG_ISSUER, problem, f"copy that file from another member to {node}, and restart etcd"
-        )
-    elif file.role != role and not anchors(file.bundle, usual):  # a peer certificate
+        fix = f"copy that file from another member to {node}, and restart etcd"
+        yield Flaw(Validity.WRONG_ISSUER, problem, fix)
+    elif not is_ca_file and not anchors(file.bundle, usual):  # a peer certificate
         problem = f"{file.path} is not signed by the CA that most members trust, so they reject it"
         yield Flaw(Validity.WRONG_ISSUER, problem, "replace it by a certificate from that CA")
 

@@ -48,7 +48,8 @@ def uncertified_addresses(
     cluster: ClusterSpec, state: ClusterState, on_disk: Mapping[str, NodeCertificates]
 ) -> Iterator[tuple[str, Coded]]:
     """Find the members that run at an address which their certificate lacks, as after an edit of their unit."""
-    for name in sorted(on_disk.keys() & state.installed.keys() & set(state.stalled)):
+    stalled_with_files = on_disk.keys() & state.installed.keys() & set(state.stalled)
+    for name in sorted(stalled_with_files):
         endpoint = state.installed[name].endpoint
         leaves = parse_bundle(on_disk[name].pem("server.crt"))
         if not (leaves and endpoint.startswith("https://")):

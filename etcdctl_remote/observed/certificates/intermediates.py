@@ -40,13 +40,10 @@ def intermediates(survey: Survey) -> Iterator[Row]:
 
 
 def _row(survey: Survey, node: str, kind: Kind, place: str, leaf: Leaf) -> Row:
-    outside = (
-        survey.generation.authorities.signer(kind).outside
-        if survey.generation
-        else survey.cluster.pki.external
-    )
+    store = survey.generation
+    is_external = store.authorities.signer(kind).outside if store else survey.cluster.pki.external
     role = PEER_INTERMEDIATE if kind is Kind.PEER else CLIENT_INTERMEDIATE
-    return Row(node, role, place, leaf, renew_by=_RENEW if outside else "")
+    return Row(node, role, place, leaf, renew_by=_RENEW if is_external else "")
 
 
 def _on_laptop(survey: Survey, kinds: Sequence[Kind]) -> Iterable[Leaf]:

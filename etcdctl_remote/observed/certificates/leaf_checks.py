@@ -15,7 +15,7 @@ from .report_model import CLIENT_CA, CLIENT_INTERMEDIATE, PEER_CA, Flaw, Survey,
 
 ROTATE_CA = "`rotate-certs --ca`"
 BUNDLES = {CLIENT_CA: "ca.crt", PEER_CA: "peer-ca.crt"}
-SLACK = timedelta(seconds=2)
+CLOCK_TOLERANCE = timedelta(seconds=2)
 """The tolerance for the clocks of two healthy hosts, including the round trip."""
 
 
@@ -66,9 +66,8 @@ def leaf_flaws(
         yield Flaw(Validity.WRONG_NAMES, f"it lacks {', '.join(missing_names)}", fix)
     needed_usages = profile.usages if profile and not is_adopted_leaf(leaf, profile) else ()
     if missing_usages := [usage for usage in needed_usages if usage not in leaf.usages]:
-        yield Flaw(
-            Validity.WRONG_USAGES, f"it cannot be used as a {' and '.join(missing_usages)} certificate", fix
-        )
+        problem = f"it cannot be used as a {' and '.join(missing_usages)} certificate"
+        yield Flaw(Validity.WRONG_USAGES, problem, fix)
 
 
 def _advise_renewal(survey: Survey, kind: Kind, leaf: Leaf) -> str:
@@ -89,14 +88,11 @@ def date_flaws(
         yield Flaw(Validity.EXPIRED, f"expired on {leaf.not_after:%Y-%m-%d %H:%M} UTC", fix)
     elif leaf.not_after <= host_time:
         yield Flaw(Validity.EXPIRED, f"expired {clock}", f"correct the clock of {node}")
-    elif host_time + SLACK < leaf.not_before:
+    elif host_time + CLOCK_TOLERANCE < leaf.not_before:
         begins = f"valid from {leaf.not_before:%Y-%m-%d %H:%M} UTC"
         if leaf.not_before <= survey.now:
-            yield Flaw(
-                Validity.NOT_YET_VALID,
-                f"{begins}, still in the future {clock}",
-                f"correct the clock of {node}",
-            )
+            problem = f"{begins}, still in the future {clock}"
+            yield Flaw(Validity.NOT_YET_VALID, problem, f"correct the clock of {node}")
         else:
             yield Flaw(Validity.NOT_YET_VALID, begins, f"check the clocks; {fix}")
     elif leaf.not_after - survey.now <= window:
@@ -120,11 +116,11 @@ def _issuer_flaws(survey: Survey, node: str, kind: Kind, leaf: Leaf, fix: str) -
     ]
     if without_issuer:
         yield Flaw(Validity.WRONG_ISSUER, f"{leaf.issuer} is not in {' or in '.join(without_issuer)}", fix)
-    elif survey.generation and not survey.generation.authorities.signer(kind).has_signed(
-        leaf.certificate, intermediates
-    ):
-        current_ca = survey.generation.authorities.signer(kind).common_name
-        yield Flaw(Validity.WRONG_ISSUER, f"signed by {leaf.issuer}, but the current CA is {current_ca}", fix)
+    elif survey.generation:
+        signer = survey.generation.authorities.signer(kind)
+        if not signer.has_signed(leaf.certificate, intermediates):
+            problem = f"signed by {leaf.issuer}, but the current CA is {signer.common_name}"
+            yield Flaw(Validity.WRONG_ISSUER, problem, fix)
 
 
 def _intermediates(survey: Survey, node: str, kind: Kind) -> tuple[Leaf, ...]:

@@ -109,15 +109,14 @@ def read(cluster: ClusterSpec, host: Host) -> NodeCertificates:
             f"{host.name}: read certificates: the output stopped after {len(result.stdout)} bytes",
             "run the task again; if it fails again, check that `sh -c true` works on that host",
         )
-    return parse(host.name, result.text, (sent_at + time.time()) / 2)
+    return parse(host.name, result.text, asked_at=(sent_at + time.time()) / 2)
 
 
 def parse(node: str, output: str, asked_at: float) -> NodeCertificates:
     """Turn the script's sections into facts. Never raises: anything unreadable counts as absent."""
     by_section = sections(output)
-    facts = dict(
-        line.split("=", 1) for line in map(untrusted.clean, by_section.get("facts", [])) if "=" in line
-    )
+    lines = map(untrusted.clean, by_section.get("facts", []))
+    facts = dict(line.split("=", 1) for line in lines if "=" in line)
     clock = untrusted.seconds(facts.get("clock", ""))
     started_config = facts.get("started", "")  # digests of the configuration: in the process, and in the unit
     unit_config = facts.get("wanted", "")

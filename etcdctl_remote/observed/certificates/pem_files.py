@@ -60,9 +60,8 @@ class CertificateFile:
         return not self.dated or key.public_key() == self.dated[0].certificate.public_key()
 
     def with_key(self, key: PrivateKeyTypes) -> Credential:
-        return Credential(
-            self.pem, Secret(key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption()))
-        )
+        key_pem = key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
+        return Credential(self.pem, Secret(key_pem))
 
 
 def read_certificate_file(content: bytes | None) -> CertificateFile:
@@ -81,7 +80,7 @@ def read_key(content: Secret) -> PrivateKeyTypes | None:
     """Read a file's first unencrypted key, whatever its type and PEM label; None if there is none."""
     for der in _blocks(content.reveal, b"PRIVATE KEY"):
         with suppress(ValueError, TypeError, UnsupportedAlgorithm):
-            return load_der_private_key(der, None, unsafe_skip_rsa_key_validation=True)
+            return load_der_private_key(der, password=None, unsafe_skip_rsa_key_validation=True)
     return None
 
 

@@ -96,9 +96,8 @@ def _missing_cas(survey: Survey, template: Row, fingerprints: set[str]) -> Itera
     for leaf in stored_cas(survey, template.role):
         if leaf.fingerprint not in fingerprints:
             problem = f"{BUNDLES[template.role]} lacks this CA, which is in the certificate store"
-            yield _with_flaws(
-                survey, replace(template, leaf=leaf), (Flaw(Validity.MISSING, problem, DEPLOY),)
-            )
+            missing = Flaw(Validity.MISSING, problem, DEPLOY)
+            yield _with_flaws(survey, replace(template, leaf=leaf), (missing,))
 
 
 def _ca_row(survey: Survey, row: Row, *other_flaws: Flaw) -> Row:
@@ -129,9 +128,8 @@ def _trust_flaws(survey: Survey, on_node: NodeCertificates, role: str, leaf: Lea
         yield Flaw(Validity.DIFFERS_FROM_LAPTOP, problem, advice, store_is_behind=True)
     if on_node.running and on_node.stale:
         stale = "etcd has not restarted since its configuration changed, so it may still use other CAs"
-        yield Flaw(
-            Validity.NOT_LOADED, stale, "`plan` shows which members must restart, and `deploy` restarts them"
-        )
+        advice = "`plan` shows which members must restart, and `deploy` restarts them"
+        yield Flaw(Validity.NOT_LOADED, stale, advice)
 
 
 # -- leaves ----------------------------------------------------------------------------------
@@ -143,7 +141,8 @@ def _leaf_rows(survey: Survey, node: str, kind: Kind) -> Iterator[Row]:
         yield _laptop_row(survey, node, kind)
     yield _disk_row(survey, node, kind)
     on_node = survey.nodes.get(node)
-    if kind is not Kind.CLIENT and not (on_node and on_node.served(kind).plain):
+    serves_http = on_node and on_node.served(kind).plain
+    if kind is not Kind.CLIENT and not serves_http:
         yield _wire_row(survey, node, kind)
 
 
@@ -183,15 +182,14 @@ def _disk_row(survey: Survey, node: str, kind: Kind) -> Row:
     row = Row(node, kind.value, DISK, file=key)
     certificates = parse_bundle(file.pem)
     if not certificates:
-        fix = leaf_checks.remedy(survey, node, kind, None)
+        fix = leaf_checks.remedy(survey, node, kind, leaf=None)
         return _with_flaws(survey, row, (Flaw(Validity.UNREADABLE, f"{name} contains no certificate", fix),))
     leaf = certificates[0]
+    fix = leaf_checks.remedy(survey, node, kind, leaf)
     return _with_flaws(
         survey,
         replace(row, leaf=leaf),
-        leaf_checks.leaf_flaws(
-            survey, node, kind, leaf, fix=leaf_checks.remedy(survey, node, kind, leaf), ahead=on_node.ahead
-        ),
+        leaf_checks.leaf_flaws(survey, node, kind, leaf, fix, ahead=on_node.ahead),
         _key_flaws(survey, node, kind, leaf, key),
         _compare_with_store(survey, node, kind, leaf),
     )
@@ -201,7 +199,8 @@ def _key_flaws(survey: Survey, node: str, kind: Kind, leaf: Leaf, key: File | No
     """Check the key on disk. We know only its digest, so we can compare it only if the store has the same leaf."""
     name = f"{kind.stem}.key"
     if key is None:
-        yield Flaw(Validity.MISSING, f"{name} does not exist", leaf_checks.remedy(survey, node, kind, None))
+        fix = leaf_checks.remedy(survey, node, kind, leaf=None)
+        yield Flaw(Validity.MISSING, f"{name} does not exist", fix)
         return
     stored = leaf_checks.stored_leaf(survey, node, kind)
     if survey.generation and stored and stored.fingerprint == leaf.fingerprint:
@@ -210,9 +209,8 @@ def _key_flaws(survey: Survey, node: str, kind: Kind, leaf: Leaf, key: File | No
             yield Flaw(Validity.WRONG_KEY, f"{name} is not the key of this certificate", DEPLOY)
     if key.mode & _OPEN_TO_OTHERS:
         problem = f"{name} has mode {key.mode:04o}, so any user on {node} could read it"
-        yield Flaw(
-            Validity.OPEN_KEY, problem, "`deploy`, then `rotate-certs --force` if the key may have been read"
-        )
+        advice = "`deploy`, then `rotate-certs --force` if the key may have been read"
+        yield Flaw(Validity.OPEN_KEY, problem, advice)
 
 
 def _compare_with_store(survey: Survey, node: str, kind: Kind, leaf: Leaf) -> Iterator[Flaw]:
@@ -234,12 +232,11 @@ def _wire_row(survey: Survey, node: str, kind: Kind) -> Row:
     if not certificates:
         return _with_flaws(survey, row, (_not_served_flaw(on_node, served, _disk_row(survey, node, kind)),))
     leaf = certificates[0]
+    fix = leaf_checks.remedy(survey, node, kind, leaf)
     return _with_flaws(
         survey,
         replace(row, leaf=leaf),
-        leaf_checks.leaf_flaws(
-            survey, node, kind, leaf, fix=leaf_checks.remedy(survey, node, kind, leaf), ahead=on_node.ahead
-        ),
+        leaf_checks.leaf_flaws(survey, node, kind, leaf, fix, ahead=on_node.ahead),
         _compare_with_disk(on_node, kind, leaf),
         _compare_with_store(survey, node, kind, leaf),
     )
@@ -259,9 +256,8 @@ def _not_served_flaw(on_node: NodeCertificates, served: Served, disk: Row) -> Fl
             return Flaw(Validity.NOT_SEEN, f"etcd is not installed on {on_node.node}", "`deploy`")
         return Flaw(Validity.NOT_SEEN, "etcd is not running", f"`logs --node {on_node.node}`, then `start`")
     error = served.error or "etcd sent no certificate"
-    return Flaw(
-        Validity.NOT_SEEN, error, disk.faults[0].fix if disk.faults else f"`logs --node {on_node.node}`"
-    )
+    fix = disk.faults[0].fix if disk.faults else f"`logs --node {on_node.node}`"
+    return Flaw(Validity.NOT_SEEN, error, fix)
 
 
 def _missing_file_flaw(survey: Survey, node: str, name: str) -> Flaw:
@@ -287,11 +283,10 @@ def _application_row(survey: Survey, entry: Issued) -> Row:
     leaf = entry.leaf
     row = Row(entry.name, APPLICATION, LAPTOP, leaf, renew_by=entry.reissue_command())
     if survey.generation and leaf.serial in survey.generation.revocations.serials:
-        return _with_flaws(survey, row, (Flaw(Validity.REVOKED, f"issued by {leaf.issuer}", ""),))
+        return _with_flaws(survey, row, (Flaw(Validity.REVOKED, f"issued by {leaf.issuer}", fix=""),))
     fix = f"`{entry.reissue_command()}`"
     if survey.generation and not leaf.trusted_by(survey.generation.ca_bundle):
         return _with_flaws(survey, row, (Flaw(Validity.RETIRED, f"{leaf.issuer} was replaced", fix),))
     window = survey.within or leaf.last_third
-    return _with_flaws(
-        survey, row, leaf_checks.date_flaws(survey, entry.name, leaf, ahead=None, window=window, fix=fix)
-    )
+    date_flaws = leaf_checks.date_flaws(survey, entry.name, leaf, ahead=None, window=window, fix=fix)
+    return _with_flaws(survey, row, date_flaws)

@@ -165,7 +165,7 @@ def _load_credential(context: ssl.SSLContext, own: Credential) -> None:
             context.load_cert_chain(f"/proc/self/fd/{stream.fileno()}", password=b"")  # or OpenSSL asks
         return
     password = secrets.token_hex().encode()
-    key = load_pem_private_key(own.key_pem.reveal, None)
+    key = load_pem_private_key(own.key_pem.reveal, password=None)
     encrypted = key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, BestAvailableEncryption(password))
     with tempfile.TemporaryDirectory(prefix="etcdctl-remote-") as private:
         pair = Path(private, "pair.pem")
@@ -176,7 +176,7 @@ def _load_credential(context: ssl.SSLContext, own: Credential) -> None:
 
 def answer(tunnel: Tunnel, context: ssl.SSLContext, timeout: float) -> None:
     """Act as the server of one connection: do the handshake, read the request, and answer it."""
-    stream = Stream(tunnel, context, None, timeout)
+    stream = Stream(tunnel, context, host=None, timeout=timeout)
     with suppress(OSError, EOFError):  # the client sees the same error and reports it
         stream.handshake()
         if stream.receive():

@@ -21,14 +21,12 @@ def with_unusable(
 
     The observation itself does not read these files, so that it stays small enough for the safety check.
     """
-    hosts = {
-        name: replace(
-            host, next_start=replace(host.next_start, unusable=tuple(_unusable(generation, on_disk[name])))
-        )
-        for name, host in state.hosts.items()
-        if name in on_disk and host.installed and not host.missing
-    }
-    return replace(state, hosts={**state.hosts, **hosts})
+    hosts = dict(state.hosts)
+    for name, host in state.hosts.items():
+        if name in on_disk and host.installed and not host.missing:
+            next_start = replace(host.next_start, unusable=tuple(_unusable(generation, on_disk[name])))
+            hosts[name] = replace(host, next_start=next_start)
+    return replace(state, hosts=hosts)
 
 
 def _unusable(generation: Generation | None, on_node: NodeCertificates) -> Iterator[str]:

@@ -57,6 +57,5 @@ def usual_bundle(bundles: Iterable[Bundle]) -> Bundle:
 
 
 def _identity(ca: Leaf) -> tuple[str, bytes]:
-    return ca.subject, ca.certificate.public_key().public_bytes(
-        Encoding.DER, PublicFormat.SubjectPublicKeyInfo
-    )
+    key = ca.certificate.public_key()
+    return ca.subject, key.public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo)
