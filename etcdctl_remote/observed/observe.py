@@ -23,8 +23,6 @@ from .state import HostState, clock
 ETCDCTL_TIMEOUT = 1.0
 """Seconds for one etcdctl call. A local read takes milliseconds. A hung call must not make the observation too old for
 a gate, even on a busy host. So it gets half of the age that a gate accepts (`MAX_ANSWER_AGE` in `state.py`)."""
-
-
 END = "\n@@end\n"
 """The last line of a whole answer."""
 

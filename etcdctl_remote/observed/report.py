@@ -61,7 +61,6 @@ class Status:
     """The copies of the data; looked for only if the data is in doubt."""
     links: Mapping[tuple[str, str], str] = field(default_factory=dict)
     """How far a new connection gets from each member to each other one; empty unless one fails."""
-
     not_starting: tuple[str, ...] = ()
     """The members whose last start has failed."""
 
@@ -135,9 +134,8 @@ def _is_ejected(state: ClusterState, row: StatusRow) -> bool:
         return False
     host = state.hosts.get(row.node)
     marked = host and host.marker and host.marker.name == row.node
-    entries = (
-        entry for other in state.serving.values() if other.installed for entry in other.installed.listed
-    )
+    units = (other.installed for other in state.serving.values() if other.installed)
+    entries = (entry for unit in units for entry in unit.listed)
     return bool(marked) or any(entry.startswith(f"{row.node}=") for entry in entries)  # NAME=URL
 
 

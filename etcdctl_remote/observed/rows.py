@@ -24,15 +24,10 @@ def rows(
     node_rows = [_row(cluster, node, state, alarms, cert_days.get(node.name)) for node in cluster.nodes]
     shown = {row.id for row in node_rows}
     if not state.members:  # without a quorum, a node whose host tells no id is known by its address
-        shown |= {
-            member.id
-            for node in cluster.nodes
-            if (member := member_at_url(state.last_members, peer_url(cluster, node)))
-        }
-    return (
-        *node_rows,
-        *(_nodeless_row(member, alarms) for member in state.last_members if member.id not in shown),
-    )
+        at_nodes = (member_at_url(state.last_members, peer_url(cluster, node)) for node in cluster.nodes)
+        shown |= {member.id for member in at_nodes if member}
+    nodeless_rows = [_nodeless_row(member, alarms) for member in state.last_members if member.id not in shown]
+    return (*node_rows, *nodeless_rows)
 
 
 def alarms_by_member(state: ClusterState) -> dict[int, tuple[str, ...]]:
@@ -144,9 +139,9 @@ def _nodeless_row(member: Member, alarms: Mapping[int, tuple[str, ...]]) -> Stat
         f"{member.name or 'a member without a name'} at {' '.join(member.peer_urls)} is not in the inventory"
     )
     return StatusRow(
-        None,
-        member.id,
-        role if member.started else "unstarted",
+        node=None,
+        id=member.id,
+        role=role if member.started else "unstarted",
         alarms=alarms.get(member.id, ()),
         error=Coded("not-in-inventory", error),
     )

@@ -42,7 +42,7 @@ class Delivered:
         present = self.files.get(file.path.rpartition("/")[2])
         if present is None or present.sha256 != file.sha256:
             return False
-        if not present.owner:
+        if not present.owner:  # a file on this computer
             return True
         return (present.mode, present.owner, present.group) == (file.mode, file.owner, file.group)
 
@@ -51,9 +51,8 @@ def observe_on_host(host: Host, client: ClientSpec) -> Delivered:
     """Look at a client's directory; Refused if its files could not be put there."""
     words = (client.to, client.group or "root")
     about = f"look at {client.to}"
-    answer = sections(
-        host.run(Command(scripts.load("clients/observe"), words, about=about, writes=False)).text
-    )
+    command = Command(scripts.load("clients/observe"), words, about=about, writes=False)
+    answer = sections(host.run(command).text)
     if "end" not in answer:
         raise Failed(f"{host.name}: {about}: the output ended early", "run the task again")
     if place := untrusted.line("".join(answer.get("open", ())), 200):
@@ -79,11 +78,11 @@ def read(answer: Mapping[str, list[str]]) -> Delivered:
     texts = {name: untrusted.from_base64(text(name)) or b"" for name in _TEXTS}
     addresses = frozenset(re.findall(r" inet6? ([0-9a-f.:]{2,45})", text("addresses")))
     return Delivered(
-        untrusted.line(text(CURRENT), 64),
-        untrusted.line(text(LOADED), 64),
-        files,
-        texts,
-        addresses,
+        current=untrusted.line(text(CURRENT), 64),
+        loaded=untrusted.line(text(LOADED), 64),
+        files=files,
+        texts=texts,
+        addresses=addresses,
         outdated_mount=bool(text("outdated_mount")),
         deleted_mount=bool(text("deleted_mount")),
     )

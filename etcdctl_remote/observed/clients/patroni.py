@@ -131,7 +131,7 @@ def prefixes(all_keys: Iterable[bytes], names: Iterable[bytes] = (INITIALIZE, LE
 
 def selection(prefix: bytes) -> Selection:
     """Select the keys that Patroni would have below this prefix."""
-    return Selection((prefix + MEMBERS,), tuple(prefix + name for name in NAMES))
+    return Selection(prefixes=(prefix + MEMBERS,), keys=tuple(prefix + name for name in NAMES))
 
 
 def scopes(pairs: Iterable[KeyValue]) -> Scopes:

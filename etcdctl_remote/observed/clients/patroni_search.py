@@ -33,7 +33,8 @@ def find_scopes(etcd: MemberApi, searches: dict[int, Search]) -> patroni.Scopes:
     search = searches.get(cluster_id, Search())
     if revision < search.revision:  # the cluster has older data now
         search = Search()
-    if not 0 < revision == search.revision:  # search on, unless nothing was written since the last search
+    is_up_to_date = revision > 0 and revision == search.revision
+    if not is_up_to_date:
         search = searches[cluster_id] = _continue_search(etcd, search, revision)
     return patroni.read(etcd, patroni.prefixes(search.signs))
 

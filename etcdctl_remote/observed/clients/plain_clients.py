@@ -44,7 +44,8 @@ def read(output: str, port: int, pid: int, http_addresses: Collection[str] = ())
         if len(words) == 3 and (ends := read_sockets(words[1:])):
             (server_address, _), client = ends
             if server_address not in http_addresses:
-                kinds[client] = "tls" if "tls" in (words[0], kinds.get(client)) else "plain"
+                has_used_tls = words[0] == "tls" or kinds.get(client) == "tls"
+                kinds[client] = "tls" if has_used_tls else "plain"
     return {
         (address, kind)
         for (address, client_port), kind in kinds.items()

@@ -20,6 +20,7 @@ AFTER_LOSS = "anew"
 ENDED = "ended"
 """The `side` of copies from before a fall of the revision that the operator has accepted."""
 _CLOCK_TOLERANCE = timedelta(minutes=5)
+_NO_LOG = (0, 0)
 
 
 class CopyKind(StrEnum):
@@ -46,7 +47,7 @@ class DataCopy:
     """The highest revision that it can give; None if unknown. An upper bound: a write in a log may have changed nothing."""
     proven_revision: int = 0
     """A revision that it surely has."""
-    position: tuple[int, int] = (0, 0)
+    position: tuple[int, int] = _NO_LOG
     """The term and the index of the last log entry that it can give."""
     committed: int = 0
     """The last entry that it knows to be committed."""
@@ -83,6 +84,10 @@ class CopyHistory:
         return self.copies[0] if self.copies[0].usable else None
 
     @property
+    def cluster_id(self) -> int:
+        return self.copies[0].cluster_id
+
+    @property
     def usable_members(self) -> tuple[DataCopy, ...]:
         """The members' copies, the best first."""
         return members_by_log(copy for copy in self.copies if copy.usable)
@@ -117,8 +122,8 @@ def rank(copies: Sequence[DataCopy], last_id: int = 0) -> CopyRanking:
     histories = [CopyHistory(_best_first(group)) for group in _group(_with_ended_sides(copies))]
     usable = [history for history in histories if history.best and history.best.side != ENDED]
     current_ids = _current_ids(usable, last_id)
-    candidates = [history for history in usable if history.copies[0].cluster_id in current_ids] or usable
-    if len({history.copies[0].cluster_id for history in candidates}) > 1:
+    candidates = [history for history in usable if history.cluster_id in current_ids] or usable
+    if len({history.cluster_id for history in candidates}) > 1:
         candidates.sort(key=_last_written, reverse=True)
     others = [history for history in histories if history not in candidates]
     return CopyRanking((*candidates, *sorted(others, key=_last_written, reverse=True)), tuple(candidates))
@@ -141,23 +146,24 @@ def _current_ids(histories: Sequence[CopyHistory], last_id: int) -> set[int]:
         copy for history in histories for copy in history.copies if copy.kind is not CopyKind.MOVED_ASIDE
     )
     later_ids = (copy.cluster_id for copy in backups if written_at(copy) > members_ended)
-    return {last_id, *(history.copies[0].cluster_id for history in with_members), *later_ids}
+    return {last_id, *(history.cluster_id for history in with_members), *later_ids}
 
 
 def is_provably_newer(copy: DataCopy, other: DataCopy) -> bool:
     """Whether a copy has an acknowledged write that another copy of its history lacks."""
-    _, last_index = other.position
-    has_more_entries = bool(last_index) and min(copy.committed, copy.position[1]) > last_index
+    _, own_index = copy.position
+    _, other_index = other.position
+    has_more_entries = bool(other_index) and min(copy.committed, own_index) > other_index
     return has_more_entries or (other.revision is not None and copy.proven_revision > other.revision)
 
 
 def _with_ended_sides(copies: Sequence[DataCopy]) -> Iterator[DataCopy]:
     """Mark a copy as `ENDED` if a later backup with a quorum has a lower revision: the operator accepted that loss."""
     stored = (copy for copy in copies if copy.kind is CopyKind.BACKUP and copy.usable and copy.revision)
-    counting = [copy for copy in stored if not copy.unconfirmed and copy.side != AFTER_LOSS]
+    with_quorum = [copy for copy in stored if not copy.unconfirmed and copy.side != AFTER_LOSS]
     for copy in copies:
         tolerance = 0 if copy.kind is CopyKind.BACKUP else _CLOCK_TOLERANCE.total_seconds()
-        later = (backup for backup in counting if written_at(backup) > written_at(copy) + tolerance)
+        later = (backup for backup in with_quorum if written_at(backup) > written_at(copy) + tolerance)
         has_ended = not copy.is_member and any(
             backup.cluster_id == copy.cluster_id and is_provably_newer(copy, backup) for backup in later
         )
@@ -181,14 +187,14 @@ def _are_apart(one: DataCopy, other: DataCopy) -> bool:
     if (one.cluster_id, one.side) != (other.cluster_id, other.side):
         return True
     earlier, later = sorted((one, other), key=lambda copy: copy.position)
-    return (0, 0) < earlier.position < later.position and is_provably_newer(earlier, later)  # (0, 0): no log
+    return _NO_LOG < earlier.position < later.position and is_provably_newer(earlier, later)
 
 
 def _best_first(copies: Sequence[DataCopy]) -> tuple[DataCopy, ...]:
     by_revision = sorted(copies, key=_revision_order, reverse=True)
     best = max((copy for copy in by_revision if copy.usable), key=_log_order, default=None)
     for copy in by_revision:
-        if best and copy.usable and copy.position == (0, 0) and is_provably_newer(copy, best):  # no log
+        if best and copy.usable and copy.position == _NO_LOG and is_provably_newer(copy, best):
             best = copy
     return tuple(sorted(by_revision, key=lambda copy: copy is not best))
 

@@ -60,7 +60,7 @@ Keys = Mapping[bytes, KeyValue]
 
 def read(etcd: MemberApi, selection: Selection, revision: int = 0) -> Iterator[KeyValue]:
     """List the selected keys as they are now, or were at a revision. Raises `gateway.ERRORS`."""
-    return _fetch_pages(etcd, selection.ranges, {"limit": FIRST_PAGE, "revision": revision}, PAGE)
+    return _fetch_pages(etcd, selection.ranges, {"limit": FIRST_PAGE, "revision": revision}, most=PAGE)
 
 
 def names(etcd: MemberApi, selection: Selection, revision: int = 0) -> Iterator[bytes]:
@@ -85,7 +85,7 @@ def present_revision(etcd: MemberApi) -> tuple[int, int]:
 
 def _fetch_names(etcd: MemberApi, ranges: Iterable[Range], filters: Mapping[str, int]) -> Iterator[bytes]:
     options = {"limit": NAMES_PAGE, "keys_only": True, **filters}
-    return (pair.key for pair in _fetch_pages(etcd, ranges, options, NAMES_PAGE))
+    return (pair.key for pair in _fetch_pages(etcd, ranges, options, most=NAMES_PAGE))
 
 
 def _fetch_pages(
@@ -96,13 +96,8 @@ def _fetch_pages(
         more = True
         limit = options["limit"]
         while more:
-            request = {
-                "key": to_base64(start or b"\0"),
-                "range_end": to_base64(end),
-                **options,
-                "limit": limit,
-            }
-            answer = etcd.ask("/v3/kv/range", request)
+            bounds = {"key": to_base64(start or b"\0"), "range_end": to_base64(end)}
+            answer = etcd.ask("/v3/kv/range", {**bounds, **options, "limit": limit})
             more = False
             largest = 1
             for pair in answer.get("kvs", ()):
@@ -111,7 +106,8 @@ def _fetch_pages(
                 if key < start or (end != _NO_END and key >= end):
                     raise ValueError("the member returned a key that was not asked for")
                 modified = pair.get("mod_revision", 0)
-                yield KeyValue(key, value, bool(pair.get("lease")), modified, pair.get("create_revision", 0))
+                created = pair.get("create_revision", 0)
+                yield KeyValue(key, value, leased=bool(pair.get("lease")), modified=modified, created=created)
                 start = key + b"\0"  # the smallest key after this one
                 more = answer.get("more", False)
                 largest = max(largest, len(key) + len(value))

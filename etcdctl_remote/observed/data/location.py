@@ -41,9 +41,8 @@ def places(answer: Mapping[str, Sequence[str]]) -> tuple[DataLocation, ...]:
 
 def _place(lines: Sequence[str]) -> DataLocation:
     named = dict(line.split("=", 1) for line in lines[:2] if "=" in line)  # data=PATH and wal=PATH
-    return DataLocation(
-        named.get("data", ""), named.get("wal", ""), read_contents(lines[2:]), log_ids(lines[2:])
-    )
+    facts = lines[2:]
+    return DataLocation(named.get("data", ""), named.get("wal", ""), read_contents(facts), log_ids(facts))
 
 
 def find_real_data(

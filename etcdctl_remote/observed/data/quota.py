@@ -60,17 +60,15 @@ def used_share(node: NodeSpec, host: HostState) -> float:
 def is_full(node: NodeSpec, host: HostState) -> bool:
     """Whether the next write may raise the alarm. etcd checks the size of the file plus that of the write."""
     limit = running_quota(node, host)
-    return (
-        limit is not None and host.endpoint is not None and host.endpoint.db_size + MAX_WRITE_BYTES >= limit
-    )
+    if limit is None or host.endpoint is None:
+        return False
+    return host.endpoint.db_size + MAX_WRITE_BYTES >= limit
 
 
 def is_filled_by_free_pages(node: NodeSpec, host: HostState) -> bool:
     """Whether a database is nearly full, and would not be without its free pages."""
     limit = running_quota(node, host)
     in_use = host.endpoint.db_in_use if host.endpoint else 0
-    return (
-        limit is not None
-        and used_share(node, host) >= NEARLY_FULL_SHARE
-        and in_use < NEARLY_FULL_SHARE * limit
-    )
+    if limit is None:
+        return False
+    return used_share(node, host) >= NEARLY_FULL_SHARE and in_use < NEARLY_FULL_SHARE * limit

@@ -21,6 +21,8 @@ from ..state import ClusterState, HostState
 SNAPSHOT_COUNT = 100
 """The `snapshot-count` that members run with temporarily while `upgrade` takes them off the v2 API."""
 HOLDS_NO_V2 = "holds none of the keys of the v2 API"
+_KEYS = "1"  # this and the next are the top directories of the v2 store
+_ACCOUNTS = "2"
 _MALFORMED = (ValueError, LookupError, TypeError, AttributeError, RecursionError)
 _WRITES = ("sets", "create", "update", "delete", "compareAndSwap", "compareAndDelete")
 
@@ -75,9 +77,9 @@ def read_files(host: Host, data: str, log: str, tries: int = 3) -> V2Files:
     encoded = "".join(answer.get("snapshot", []))
     try:
         directories = _top_directories(untrusted.from_base64(encoded) or b"") if "snapshot" in answer else {}
-        keys = tuple(_keys_in_snapshot(directories.get("1", {})))
-        # An account is /2/users/NAME or /2/roles/NAME.
-        accounts = any(entry.key.count("/") > 2 for entry in _keys_in_snapshot(directories.get("2", {})))
+        keys = tuple(_keys_in_snapshot(directories.get(_KEYS, {})))
+        auth_entries = _keys_in_snapshot(directories.get(_ACCOUNTS, {}))
+        accounts = any(entry.key.count("/") > 2 for entry in auth_entries)  # /2/users/NAME or /2/roles/NAME
     except _MALFORMED:
         if tries > 1:
             return read_files(host, data, log, tries - 1)
@@ -86,26 +88,26 @@ def read_files(host: Host, data: str, log: str, tries: int = 3) -> V2Files:
             f"if that lasts, the file is damaged: run `replace-node --name {host.name}`. If it is the only member, "
             "run `backup`, then `restore --from latest`",
         ) from None
-    return V2Files(keys, "requests" in answer.get("log", []), accounts)
+    return V2Files(keys, logged="requests" in answer.get("log", []), accounts=accounts)
 
 
 def snapshot_has_keys(file: bytes) -> bool | None:
     """Whether a `.snap` file has keys of the v2 API; None if it cannot be read."""
     try:
-        keys = _keys_in_snapshot(_top_directories(file).get("1", {}))
+        keys = _keys_in_snapshot(_top_directories(file).get(_KEYS, {}))
         return any(key.value is not None for key in keys)
     except _MALFORMED:
         return None
 
 
 def _top_directories(file: bytes) -> Any:
-    """Return the top directories of the v2 store in a `.snap` file. /1 has the keys, and /2 the accounts.
+    """Return the top directories of the v2 store in a `.snap` file.
 
     The file's field 2 is raft's snapshot, whose field 1 is the store in JSON.
     """
     content: Any = file
     for number in (2, 1):
-        content = dict(protobuf.fields(content))[number]
+        content = protobuf.by_number(content)[number]
     return json.loads(content)["Root"]["Children"]
 
 
@@ -129,11 +131,8 @@ class V2Api:
 
     def writes(self) -> int:
         """Count the successful writes so far, through any member."""
-        return int(
-            self.ask(
-                "GET", "/v2/stats/store", lambda answer: sum(answer[f"{kind}Success"] for kind in _WRITES)
-            )
-        )
+        counters = [f"{kind}Success" for kind in _WRITES]
+        return int(self.ask("GET", "/v2/stats/store", lambda answer: sum(answer[name] for name in counters)))
 
     def ask(self, method: str, path: str, read: Callable[[Any], Any]) -> Any:
         """Send one request, and `read` its answer. Raises Failed if that is not possible."""

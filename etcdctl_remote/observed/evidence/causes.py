@@ -77,7 +77,9 @@ def _own_network(member: HostEvidence) -> tuple[str, str] | None:
 
 
 def _closed_path(member: HostEvidence) -> tuple[str, str] | None:
-    for state in member.paths if fails_to_start(member.observed) else ():
+    if not fails_to_start(member.observed):
+        return None
+    for state in member.paths:
         option = None if state.read_only_mount else restricting_option(member, state.path)
         if option:
             return _describe_restriction(member, state.path, option)

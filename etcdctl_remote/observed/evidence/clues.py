@@ -15,7 +15,7 @@ from . import unit_options
 from .gather import HostEvidence, NamedPath
 from .unit_options import UnitOption
 
-MOST = 3
+MAX_LINES = 3
 """The most lines of one kind. More would push the others off the screen."""
 _ONLY_AT_FIRST_START = ("initial-cluster", "initial-cluster-state", "initial-cluster-token")
 _OF_OUR_GUARD = ("Environment", "EnvironmentFile", "ExecStartPre", "ExecStartPost")
@@ -24,13 +24,14 @@ _DENIED = "permission denied"
 
 def clues(member: HostEvidence, working: Sequence[HostEvidence]) -> tuple[Clue, ...]:
     """List the evidence. `working` are the members that serve."""
-    odd_names = list(unit_options.differing_names(member.options, [other.options for other in working]))
+    unusual_names = list(unit_options.differing_names(member.options, [each.options for each in working]))
     if is_deployed(member):
-        odd_names = [name for name in odd_names if not _is_only_in_our_units(name, (member, *working))]
-    odd = [option for option in member.options if option.name in odd_names]
-    notable = [option for option in _notable_options(member, compared=bool(working)) if option not in odd]
+        everyone = (member, *working)
+        unusual_names = [name for name in unusual_names if not _is_only_in_our_units(name, everyone)]
+    unusual = [option for option in member.options if option.name in unusual_names]
+    notable = [each for each in _notable_options(member, compared=bool(working)) if each not in unusual]
     differing = (
-        *(_describe_option(member, working, name) for name in odd_names),
+        *(_describe_option(member, working, name) for name in unusual_names),
         *_settings(member, working),
     )
     changed = [f"{', '.join(member.changed)}, since it last served"] if member.changed else []
@@ -46,8 +47,8 @@ def clues(member: HostEvidence, working: Sequence[HostEvidence]) -> tuple[Clue, 
 
 def _first_clues(label: str, texts: Iterable[str]) -> list[Clue]:
     lines = list(texts)
-    if len(lines) > MOST + 1:  # "and 1 more" would save no line
-        lines[MOST:] = [f"and {len(lines) - MOST} more"]
+    if len(lines) > MAX_LINES + 1:  # "and 1 more" would save no line
+        lines[MAX_LINES:] = [f"and {len(lines) - MAX_LINES} more"]
     return [Clue(label, line) for line in lines]
 
 
@@ -60,7 +61,7 @@ def _systemd(member: HostEvidence) -> Iterator[str]:
         yield state if load == "loaded" else f"{load}, {state}"
     if unit.get("NeedDaemonReload") == "yes":
         yield "the unit's files have changed since it was loaded"
-    yield from list(dict.fromkeys((*member.complaints[:2], *member.log.systemd)))[:MOST]
+    yield from list(dict.fromkeys((*member.complaints[:2], *member.log.systemd)))[:MAX_LINES]
 
 
 def _describe_path(member: HostEvidence, state: NamedPath) -> str:
@@ -129,11 +130,12 @@ def _describe_option(member: HostEvidence, working: Sequence[HostEvidence], name
     others = ", ".join(other.node for other in working)
     usual = unit_options.values_of(working[0].options, name)
     own = [option for option in member.options if option.name == name]
-    if added := [option for option in own if option.value in unit_options.values_of(own, name) - usual]:
-        lacking = usual - unit_options.values_of(own, name)
-        there = f"{' '.join(sorted(lacking))} on {others}" if lacking else f"not on {others}"
+    own_values = unit_options.values_of(own, name)
+    lacking = sorted(usual - own_values)
+    if added := [option for option in own if option.value in own_values - usual]:
+        there = f"{' '.join(lacking)} on {others}" if lacking else f"not on {others}"
         return f"{join_words(map(str, added))}   ({added[0].place}; {there})"
-    return f"no {name}={' '.join(sorted(usual - unit_options.values_of(own, name)))}   (set on {others})"
+    return f"no {name}={' '.join(lacking)}   (set on {others})"
 
 
 def _settings(member: HostEvidence, working: Sequence[HostEvidence]) -> Iterator[str]:

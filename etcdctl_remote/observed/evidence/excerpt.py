@@ -39,12 +39,12 @@ def excerpt(journal: Sequence[str], host: HostState) -> Excerpt:
     """Select the messages of the running start, or of the last failed one if no later start has got further."""
     starts = last_starts(journal)
     has_failed = fails_to_start(host)
-    lines = next(filter(has_ended, starts), starts[0]) if has_failed else starts[0]
+    newest = starts[0]
+    lines = next(filter(has_ended, starts), newest) if has_failed else newest
     of_systemd = {format_line(line) for start in starts for line in start if line.by_systemd}
-    is_current = host.failure is not None and (has_failed or not host.failure.ended)
-    decisive = (
-        [text for text in host.failure.lines if text not in of_systemd] if host.failure and is_current else []
-    )
+    decisive = []
+    if host.failure and (has_failed or not host.failure.ended):  # a past exit counts only if starts fail
+        decisive = [text for text in host.failure.lines if text not in of_systemd]
     is_stopped = host.unit.result == "success" and host.unit.stopped and not has_failed
     return Excerpt(
         systemd=tuple(map(format_line, systemd_lines(lines)[: SHOWN + 1])),

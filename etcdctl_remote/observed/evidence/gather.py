@@ -21,7 +21,7 @@ from ..state import HostState
 from .excerpt import Excerpt, excerpt
 from .unit_options import SHOWN, UnitOption, in_force
 
-PATHS = 2
+MAX_PATHS = 2
 """How many of the paths in a log are looked at."""
 _SHOWN = "|".join(SHOWN).replace("*", "[A-Za-z]*")
 _OPTION = re.compile(r"(/[^:]+):([0-9]{1,9}):([A-Za-z]+)=(.*)")  # FILE:LINE:NAME=VALUE
@@ -63,7 +63,6 @@ class HostEvidence:
     """Its files that have changed since the last start in which it served."""
     holders: Mapping[int, str] = field(default_factory=dict)
     """The control group of each process that has its database open."""
-
     flags: tuple[str, ...] = ()
     """The flags in the file of our own unit. A member that is down has no others."""
 
@@ -74,7 +73,7 @@ class HostEvidence:
 
 def read_working(host: Host, observed: HostState, setup: MemberSetup | None) -> HostEvidence:
     # Without a data directory and paths, the script prints only the unit's options and flags.
-    return parse(HostEvidence(observed, setup), _ask(host, observed, "", "").text)
+    return parse(HostEvidence(observed, setup), _ask(host, observed, data="", paths=()).text)
 
 
 def read_failing(host: Host, observed: HostState, setup: MemberSetup | None) -> HostEvidence:
@@ -83,30 +82,27 @@ def read_failing(host: Host, observed: HostState, setup: MemberSetup | None) -> 
     observed = replace(observed, failure=observed.failure or failure_in(observed, journal))
     log = excerpt(journal, observed)
     named = _PATH.findall(_NO_CAUSE.sub("", " ".join((*log.etcd, *log.systemd))))
-    paths = list(dict.fromkeys(path.rstrip(".") for path in named))[:PATHS]
+    paths = list(dict.fromkeys(path.rstrip(".") for path in named))[:MAX_PATHS]
     data = observed.installed.data if observed.installed else "/"
-    answer = _ask(host, observed, data, "\n".join(paths), *_loaded_files(setup))
+    answer = _ask(host, observed, data, paths, files=_loaded_files(setup))
     ready = max((line.at for line in map(parse_line, journal) if line and _READY in line.text), default=0.0)
     return parse(HostEvidence(observed, setup, log=log), answer.text, ready)
 
 
-def _ask(host: Host, observed: HostState, *more: str) -> Result:
-    words = (runner_on(observed).service, _SHOWN, *more)
-    return host.run(
-        Command(scripts.load("observe/evidence"), words, "read etcd's unit", writes=False, timeout=10)
-    )
+def _ask(
+    host: Host, observed: HostState, data: str, paths: Sequence[str], files: Sequence[str] = ()
+) -> Result:
+    words = (runner_on(observed).service, _SHOWN, data, "\n".join(paths), *files)
+    command = Command(scripts.load("observe/evidence"), words, "read etcd's unit", writes=False, timeout=10)
+    return host.run(command)
 
 
 def _loaded_files(setup: MemberSetup | None) -> list[str]:
     if setup is None:
         return []
     manifest = setup.runner.manifest if isinstance(setup.runner, StaticPod) else ""
-    files = (
-        manifest,
-        setup.config_file,
-        *(path for flag, path in setup.flags.items() if flag.endswith("-file")),
-    )
-    return list(dict.fromkeys(filter(None, files)))
+    in_flags = (path for flag, path in setup.flags.items() if flag.endswith("-file"))
+    return list(dict.fromkeys(filter(None, (manifest, setup.config_file, *in_flags))))
 
 
 def parse(member: HostEvidence, output: str, ready: float = 0.0) -> HostEvidence:
@@ -140,12 +136,14 @@ def _options(lines: Sequence[str]) -> Iterator[UnitOption]:
 def _paths(lines: Sequence[str]) -> Iterator[NamedPath]:
     for match in filter(None, map(_PATH_STATE.fullmatch, lines)):
         verdict, owner, mode, mount, entry, path = map(_text, match.groups())
-        yield NamedPath(path, entry, owner, mode, verdict == "closed", mount)
+        yield NamedPath(path, entry, owner, mode, is_closed=verdict == "closed", read_only_mount=mount)
 
 
 def _changed_files(sections: Mapping[str, Sequence[str]], ready: float) -> Iterator[str]:
     ready = untrusted.seconds("".join(sections.get("ready", ()))) or ready
-    for line in sections.get("changed", ()) if ready else ():
+    if not ready:
+        return
+    for line in sections.get("changed", ()):
         changed, path = untrusted.name_and_value(line, " ")  # CTIME PATH
         if (untrusted.seconds(changed) or 0) > ready:
             yield _text(path)

@@ -21,6 +21,7 @@ SHOWN = (
 """The options whose values are shown. The others, such as command lines, may hold secrets, and stay on their host."""
 _NOT_COMPARED = ("Description", "Documentation", "ExecStart", "WantedBy", "Alias")
 """Options that are not compared between units. For `ExecStart`, etcd's settings are compared instead."""
+_LIST_OPTION = re.compile("^(Exec|Environment|Condition|Assert|SystemCall|IPAddress)|(Paths|Groups)$")
 _CONCERNED = {
     "/CHDIR": "WorkingDirectory",
     "/CHROOT": "Root*",
@@ -73,10 +74,8 @@ def in_force(options: Iterable[UnitOption]) -> tuple[UnitOption, ...]:
     """Drop the lines that a later one overrides. Lists add up, until a line without a value empties them."""
     effective: list[UnitOption] = []
     for option in options:
-        is_list = re.search(
-            "^(Exec|Environment|Condition|Assert|SystemCall|IPAddress)|(Paths|Groups)$", option.name
-        )
-        if not (option.value and is_list):
+        adds_to_list = option.value and _LIST_OPTION.search(option.name)
+        if not adds_to_list:
             effective = [earlier for earlier in effective if earlier.name != option.name]
         if option.value:
             effective.append(option)

@@ -15,8 +15,7 @@ from ...values import untrusted
 
 TICKS = 100
 """Ticks a second in /proc/PID/stat (USER_HZ). The same on every machine that etcd is built for."""
-
-
+_MICROSECONDS = 1_000_000
 _ENDINGS = re.compile(r"\b((?:soft-)?reboot|halt|poweroff|kexec|shutdown)\.target\b")
 
 
@@ -50,7 +49,7 @@ def since(lines: Iterable[str], start: str) -> float | None:
     """Return the seconds since `start`, which is in microseconds since the machine's boot; None if unknown."""
     up = next((line.partition("=")[2] for line in lines if line.startswith("uptime=")), "")
     uptime = _seconds(up)
-    began = _seconds(start, 1_000_000)
+    began = _seconds(start, per_second=_MICROSECONDS)
     return uptime - began if uptime is not None and began and began <= uptime else None
 
 
@@ -62,8 +61,8 @@ def _boot_age(facts: Mapping[str, Sequence[str]]) -> float | None:
     """
     up = _seconds(_first(facts, "uptime"))
     fields = _first(facts, "stat").split()  # /proc/1/stat after the name; index 19 is the start time
-    began = _seconds(fields[19], TICKS) if len(fields) > 19 else None
-    userspace = _seconds(_first(facts, "UserspaceTimestampMonotonic"), 1_000_000)
+    began = _seconds(fields[19], per_second=TICKS) if len(fields) > 19 else None
+    userspace = _seconds(_first(facts, "UserspaceTimestampMonotonic"), per_second=_MICROSECONDS)
     starts = [start for start in (began, userspace) if start is not None]
     if up is None or not starts:
         return None
@@ -74,8 +73,8 @@ def _first(facts: Mapping[str, Sequence[str]], key: str) -> str:
     return next(iter(facts.get(key, ())), "")
 
 
-def _seconds(text: str, units: int = 1) -> float | None:
-    return float(text) / units if re.fullmatch(r"\d{1,18}(\.\d{1,9})?", text, re.ASCII) else None
+def _seconds(text: str, per_second: int = 1) -> float | None:
+    return float(text) / per_second if re.fullmatch(r"\d{1,18}(\.\d{1,9})?", text, re.ASCII) else None
 
 
 def _describe_shutdown(facts: Mapping[str, Sequence[str]]) -> str:

@@ -105,7 +105,8 @@ class Addresses:
         urls = [url for url in self.urls(flag) if urlsplit(url).scheme == "https"]
         hosts = {urlsplit(url).hostname for url in urls} - {"localhost", "127.0.0.1", "::1"}
         advertised = addresses_in(urls)
-        if not self.absent(names) or not (hosts | advertised).isdisjoint(names):
+        fits_a_url = not (hosts | advertised).isdisjoint(names)
+        if not self.absent(names) or fits_a_url:
             return ()
         return tuple(sorted(advertised - self.absent(advertised)))
 

@@ -56,6 +56,7 @@ def _with_installation(state: HostState, answer: Mapping[str, list[str]]) -> Hos
     if real_location:
         data, wal = real_location.holds
         state = replace(state, data=data, wal=wal, written_by=real_location.ids, log_id="")
+    dropin_sums = answer.get("dropins", [])  # HASH  PATH
     missing = [untrusted.clean(path) for path in answer.get("missing", [])]
     if wrong_dir:
         missing.append(str(wrong_dir))
@@ -63,11 +64,8 @@ def _with_installation(state: HostState, answer: Mapping[str, list[str]]) -> Hos
         state,
         installed=_unit_config(unit, real_location),
         old_unit=untrusted.matching(untrusted.SERVICE, "".join(answer.get("old unit", []))),
-        dropins_hash=_dropins(answer.get("dropins", [])),
-        dropins=tuple(
-            # Each line is `HASH  PATH`.
-            sorted({untrusted.clean(line.partition("  ")[2]) for line in answer.get("dropins", [])})
-        ),
+        dropins_hash=_hash_of(dropin_sums),
+        dropins=tuple(sorted({untrusted.clean(line.partition("  ")[2]) for line in dropin_sums})),
         emptied=tuple(_cleared_key(line) for line in answer.get("emptied", [])),
         missing=tuple(missing),
         wrong_dir=wrong_dir,
@@ -230,7 +228,7 @@ def _cleared_key(line: str) -> ClearedKey:
     return ClearedKey(path, key.partition("=")[0].strip())
 
 
-def _dropins(lines: Iterable[str]) -> str:
+def _hash_of(lines: Iterable[str]) -> str:
     listing = "\n".join(sorted(set(lines)))
     return hashlib.sha256(listing.encode(errors="replace")).hexdigest() if listing else ""
 

@@ -22,12 +22,12 @@ _LINE = re.compile(r"\S+ +([0-9]{1,15}) +[0-9]+ +([0-9]{1,15}) +[0-9]{1,3}% +(/.
 
 def disk(lines: Sequence[str]) -> Disk | None:
     """Read the disk of the data or of the log, whichever has less free space. None: unknown."""
-    return _fullest(lines, 1 << 10)  # `df` counts in KiB
+    return _fullest(lines, unit=1 << 10)  # `df` counts in KiB
 
 
 def inodes(lines: Sequence[str]) -> Disk | None:
     """Read the inodes of the disk that has the fewest left. None: unknown, or their number is not fixed."""
-    return _fullest(lines, 1)
+    return _fullest(lines, unit=1)
 
 
 def _fullest(lines: Sequence[str], unit: int) -> Disk | None:

@@ -90,6 +90,7 @@ def _from_record(data: str, record: dict[str, list[str]]) -> Foreign:
     first = {key: values[0] for key, values in record.items()}
     ports = frozenset(int(port) for port in record.get("port", ()) if re.fullmatch(r"[0-9]{1,5}", port))
     size_text = first.get("size", "")
+    may_listen = first.get("unit") or "process" in record
     return Foreign(
         data,
         runs="process" in record,
@@ -100,5 +101,5 @@ def _from_record(data: str, record: dict[str, list[str]]) -> Foreign:
         elsewhere="elsewhere" in record,
         pod="pod" in record,
         size=int(size_text) if re.fullmatch(r"[0-9]{1,18}", size_text) else None,
-        ports=ports or (PORTS if first.get("unit") or "process" in record else frozenset()),
+        ports=ports or (PORTS if may_listen else frozenset()),
     )

@@ -28,7 +28,8 @@ class LiveObjects:
             by_folder[place.folder].append(place.key)
         folders = tuple(folder for folder, group in by_folder.items() if len(group) > SINGLE_KEYS)
         singles = tuple(key for group in by_folder.values() if len(group) <= SINGLE_KEYS for key in group)
-        return {each.key: each for each in self._objects(Selection(folders, singles)) if each.key in needed}
+        selection = Selection(prefixes=folders, keys=singles)
+        return {each.key: each for each in self._objects(selection) if each.key in needed}
 
     def get_undeleted(self, keys: Iterable[bytes]) -> Objects:
         """Return the objects that exist at these keys, and are not being deleted."""

@@ -52,10 +52,11 @@ def active_alarms(state: ClusterState, rows: Sequence[StatusRow]) -> Iterator[Al
         yield Alarm(kind, NO_ID, None, "the cluster", fix if kind == CORRUPT else _FIX.get(kind, _UNKNOWN))
     if not state.members:
         return
-    for id in sorted(by_member.keys() - {member.id for member in state.members}):
+    removed_ids = by_member.keys() - {member.id for member in state.members}
+    for id in sorted(removed_ids):
         for kind in by_member[id]:
             fix = (
                 "the member was removed, but its alarm is still active and the cluster rejects writes. Run "
                 "`alarms.resolve`, which disarms the alarm if the other members hold the same data"
             )
-            yield Alarm(kind, id, None, f"member {id:x}", fix)
+            yield Alarm(kind, id, node=None, who=f"member {id:x}", fix=fix)

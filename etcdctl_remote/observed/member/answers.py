@@ -51,15 +51,8 @@ MEMBERS = "/v3/cluster/member/list"
 READ = "/v3/kv/range"
 _NO_LEADER_METRIC = "etcd_server_has_leader 0"
 _IDS = {"ID", "cluster_id", "member_id", "leader"}
-_NUMBERS = _IDS | {
-    "revision",
-    "raft_term",
-    "raftTerm",
-    "raftIndex",
-    "raftAppliedIndex",
-    "dbSize",
-    "dbSizeInUse",
-}
+_POSITIONS = {"revision", "raft_term", "raftTerm", "raftIndex", "raftAppliedIndex"}
+_NUMBERS = _IDS | _POSITIONS | {"dbSize", "dbSizeInUse"}
 """The gateway sends 64-bit numbers as strings."""
 
 
@@ -106,7 +99,8 @@ class MemberConnections:
     @property
     def auth_seen(self) -> bool:
         """Whether there is a sign of etcd's auth: a gateway has refused our certificate, or we have a login."""
-        return not isinstance(self._refused, Disabled | None) or self._login() is not None
+        refused_by_auth = self._refused is not None and not isinstance(self._refused, Disabled)
+        return refused_by_auth or self._login() is not None
 
     def needs_etcdctl(self, node: str) -> bool:
         """Whether to ask by `etcdctl` too, because our last request to this node has failed.
@@ -127,9 +121,8 @@ class MemberConnections:
         login = self._login()
         if not (login or self._refused):  # otherwise only gRPC can work
             try:
-                with close_on_failure(
-                    self._gateway(host, address, port, wait, may_relay=may_relay)
-                ) as gateway:
+                gateway = self._gateway(host, address, port, wait, may_relay=may_relay)
+                with close_on_failure(gateway):
                     gateway.ask(STATUS, {})
                     return gateway
             except Denied as refusal:
@@ -170,11 +163,8 @@ class MemberConnections:
 
     def ask(self, host: Host, address: str, port: int) -> Answers | None:
         """Ask the member now, from any thread. None: use `etcdctl` on the host instead."""
-        return self._for_requests.use(
-            (host.name, address, port),
-            partial(self.connect, host, address, port, TIMEOUT),
-            ask_status_and_members,
-        )
+        connect = partial(self.connect, host, address, port, TIMEOUT)
+        return self._for_requests.use((host.name, address, port), connect, ask_status_and_members)
 
     def passes_through_log(self, host: Host, address: str, port: int) -> bool:
         """Whether the member can list the alarms. Like a write, that request goes through the raft log."""
@@ -206,9 +196,8 @@ def ask_status_and_members(gateway: MemberApi, *, quorum: bool = True) -> Answer
         lists_from_memory = endpoint.version.startswith("3.4.")
         if lists_from_memory and quorum:
             gateway.ask(READ, {"key": to_base64("health")})
-        listed = _with_numbers(
-            gateway.ask(MEMBERS, {"linearizable": True} if quorum and not lists_from_memory else {})
-        )
+        request = {"linearizable": True} if quorum and not lists_from_memory else {}
+        listed = _with_numbers(gateway.ask(MEMBERS, request))
         return Answers(endpoint, etcdctl.members_in(listed), etcdctl.source(listed))
     except (LookupError, TypeError, AttributeError) as error:
         raise ValueError(f"not a valid etcd response: {error}") from error

@@ -43,14 +43,14 @@ def status(status: dict[str, Any]) -> Endpoint:
         cluster_id=_number(header, "cluster_id"),
         member_id=_number(header, "member_id"),
         version=untrusted.matching(untrusted.RELEASE, status.get("version")),
-        leader=_number(status, "leader", 0),
-        raft_term=_number(status, "raftTerm", 0),
-        raft_index=_number(status, "raftIndex", 0),
-        raft_applied=_number(status, "raftAppliedIndex", 0),
-        db_size=_number(status, "dbSize", 0, SIGNED),
-        db_in_use=_number(status, "dbSizeInUse", 0, SIGNED),
+        leader=_number(status, "leader", default=0),
+        raft_term=_number(status, "raftTerm", default=0),
+        raft_index=_number(status, "raftIndex", default=0),
+        raft_applied=_number(status, "raftAppliedIndex", default=0),
+        db_size=_number(status, "dbSize", default=0, most=SIGNED),
+        db_in_use=_number(status, "dbSizeInUse", default=0, most=SIGNED),
         learner=status.get("isLearner") is True,
-        revision=_number(header, "revision", 0, SIGNED),
+        revision=_number(header, "revision", default=0, most=SIGNED),
         errors=tuple(map(untrusted.clean, status.get("errors") or ())),
         storage=untrusted.matching(untrusted.RELEASE, status.get("storageVersion")),
         downgrade=_downgrade(status.get("downgradeInfo") or {}),
@@ -150,8 +150,9 @@ def hashkv(text: str) -> tuple[int, int, int]:
 def hash_of(answer: dict[str, Any]) -> tuple[int, int, int]:
     """Read one member's answer. If it was never compacted, it reports -1 (in gRPC, unsigned), which becomes 0."""
     never_compacted = answer.get("compact_revision") in (-1, untrusted.LARGEST)
-    compacted = 0 if never_compacted else _number(answer, "compact_revision", 0, SIGNED)
-    return _number(answer["header"], "revision", 0, SIGNED), compacted, _number(answer, "hash", 0, HASH)
+    compacted = 0 if never_compacted else _number(answer, "compact_revision", default=0, most=SIGNED)
+    revision = _number(answer["header"], "revision", default=0, most=SIGNED)
+    return revision, compacted, _number(answer, "hash", default=0, most=HASH)
 
 
 @contextmanager

@@ -98,9 +98,9 @@ class LinkProbe:
 
     def _can_try(self, link: PeerLink, generation: Generation | None) -> bool:
         # A link that the metrics report as down is tried with TLS, which needs the member's peer certificate.
-        return link.node in self.fleet.hosts and (
-            link.reported or bool(credential_to_present(generation, (link.node, Kind.PEER)))
-        )
+        if link.node not in self.fleet.hosts:
+            return False
+        return link.reported or bool(credential_to_present(generation, (link.node, Kind.PEER)))
 
     def _is_due(self, link: PeerLink) -> bool:
         """Whether to try it now. A link that is up although the metrics say down is tried every time."""
@@ -128,9 +128,8 @@ def _is_blocked(host: Host, pid: int, url: str) -> bool:
 
     A blocked connection is repeated as etcd's user. So neither a busy host nor a lost packet looks like a firewall.
     """
-    return _try(host, url) in BLOCKED and not opens_for_etcd(
-        host, Reader("nobody", pid=pid), _destination(url)
-    )
+    as_etcd = Reader("nobody", pid=pid)
+    return _try(host, url) in BLOCKED and not opens_for_etcd(host, as_etcd, _destination(url))
 
 
 def _try(host: Host, url: str, request: PortRequest | None = None) -> Reach:

@@ -117,7 +117,7 @@ def read(host: Host, since: int, runner: Runner = OUR_UNIT) -> Log:
     if not isinstance(runner, Unit):
         lines = list(filter(None, map(journal_lines.parse, runner.log(host, LINES, since=since))))
         events = filter(None, (_event_at(line.at, line.text, systemd=False) for line in lines))
-        return Log(tuple(events), lines[0].at if len(lines) == LINES else 0.0)
+        return Log(tuple(events), complete_since=lines[0].at if len(lines) == LINES else 0.0)
     words = (str(since), str(SECONDS), "|".join(_TEXTS), runner.name)
     command = Command(
         scripts.load("diagnose/log"), words, "read etcd's log", writes=False, timeout=SECONDS + 3
@@ -149,7 +149,8 @@ def _event_at(at: float, text: str, *, systemd: bool) -> LogEvent | None:
     if EventKind.GATEWAY_FAILED.value in entry.text:
         return LogEvent(at, EventKind.GATEWAY_FAILED)
     for kind in EventKind:
-        if kind.value in entry.text and (systemd if kind in _OF_SYSTEMD else entry.fields):
+        has_right_author = systemd if kind in _OF_SYSTEMD else bool(entry.fields)  # etcd logs fields
+        if kind.value in entry.text and has_right_author:
             event = LogEvent(at, kind, untrusted.line(entry.text, 200), entry.fields)
             return None if _is_left_out(event) else event
     return None

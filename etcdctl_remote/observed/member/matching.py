@@ -86,12 +86,9 @@ def _by_name(cluster: ClusterSpec, state: ClusterState, node: NodeSpec) -> Membe
 def name_argument(cluster: ClusterSpec, state: ClusterState, id: int) -> str:
     """Return the `--name` for a member that is not in the inventory: its name, or its id if the name is ambiguous."""
     name = next((member.name for member in state.members if member.id == id), "")
-    taken = {
-        "",
-        *(node.name for node in cluster.nodes),
-        *(member.name for member in state.members if member.id != id),
-    }
-    return f"{id:x}" if name in taken else name
+    taken = {node.name for node in cluster.nodes}
+    taken |= {member.name for member in state.members if member.id != id}
+    return name if name and name not in taken else f"{id:x}"
 
 
 def other_port(cluster: ClusterSpec, node: NodeSpec, member: Member) -> bool:

@@ -21,9 +21,8 @@ def total(text: str, name: str, label: str = "") -> float:
 def buckets(text: str, name: str) -> Buckets:
     """Return a histogram, summed over its other labels."""
     counts: dict[float, float] = defaultdict(float)
-    for bound, count in re.findall(
-        rf'\n{name}_bucket\{{[^\n]*le="(\+Inf|[0-9]{{1,9}}(?:\.[0-9]{{1,30}})?)"\}} {_VALUE}', text
-    ):
+    bucket_line = rf'\n{name}_bucket\{{[^\n]*le="(\+Inf|[0-9]{{1,9}}(?:\.[0-9]{{1,30}})?)"\}} {_VALUE}'
+    for bound, count in re.findall(bucket_line, text):
         counts[float(bound)] += float(count)
     return dict(counts)
 

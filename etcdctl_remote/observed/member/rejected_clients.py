@@ -106,13 +106,15 @@ def _connections(cluster: ClusterSpec, node: str, log: Log) -> Iterator[Rejectio
     for event in log.of(EventKind.REJECTED):
         address = as_address(event.get("remote-addr").rpartition(":")[0].strip("[]"))
         names_port = "client endpoint" in event.text  # later versions say which port it was
-        if not address or event.get("server-name") == PROBE_NAME or (address in peers and not names_port):
+        may_be_peer = address in peers and not names_port
+        if not address or event.get("server-name") == PROBE_NAME or may_be_peer:
             continue
         who = f"{'the client' if names_port else 'a client or peer'} at {address}"
         is_own_host = address.is_loopback or address == as_address(own_address)
+        is_own_gateway = _may_be_gateway(event) and (gateway_fails or not names_port)
         if not is_own_host:
             yield Rejection(node, event.at, _reason(event), who, str(address))
-        elif not (_may_be_gateway(event) and (gateway_fails or not names_port)):
+        elif not is_own_gateway:
             yield Rejection(node, event.at, _reason(event), f"{who} (on {node})", own_address)
 
 
