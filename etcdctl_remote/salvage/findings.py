@@ -74,8 +74,10 @@ class Examination:
     def damaged_parts(self) -> list[str]:
         """Name the parts that keep etcd from starting with all the data in these files: the database, the log, or both."""
         base = self.method().base
-        has_sound_database = base.place is not None and base.place[0] == self.files.database
-        parts = [] if has_sound_database and not base.is_previous else ["database"]
+        has_sound_database = base.place is not None and base.place[0] == self.files.database  # its file
+        parts = []
+        if not has_sound_database or base.is_previous:
+            parts.append("database")
         if self.log.first_damaged or self.cut_off or not self.extent.stretches or self.has_unused_entries:
             parts.append("log")
         return parts

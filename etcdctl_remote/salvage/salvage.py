@@ -31,7 +31,8 @@ from .findings import Examination, Sent
 from .method import EMPTY, Outcome, SalvageMethod
 
 Stage = Callable[[str, int], AbstractContextManager[Sent]]
-"""Shows the progress of one stage, by its title and its bytes."""
+"""Shows the progress of one stage, by its title and its bytes, or `_NO_SIZE`."""
+_NO_SIZE = 0
 PARTIAL = "keys may be missing, old, or back from deletion"
 NAMED_KEYS = 20
 
@@ -177,10 +178,10 @@ def salvage(
     else:
         replay.write_base(method.base, folder)
         requests = findings.log.requests(after=method.base.applied.index, last=method.last)
-    with stage("replay the log in a temporary etcd", 0):
+    with stage("replay the log in a temporary etcd", _NO_SIZE):
         replay.write_log(requests, folder)
         etcd.replay(folder)
-    with stage("restore a copy of the result, and test a write", 0):
+    with stage("restore a copy of the result, and test a write", _NO_SIZE):
         proof = etcd.prove(folder / replay.RESULT)
     if method.outcome is Outcome.PARTIAL and not proof.content.keys:
         raise mark_unchanged(NothingTrue("not one key can be read", "restore a backup"))
