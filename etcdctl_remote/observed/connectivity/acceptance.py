@@ -15,7 +15,7 @@ from ...etcd_api.responses import DIAL_SECONDS
 from ...pki.authority import Credential
 from ...remote.host import Host
 from ..certificates.tls import HTTP2, unverified_context
-from .attempt import VERSION, Destination, PortRequest, Reach, try_port
+from .attempt import VERSION_PATH, Destination, PortRequest, Reach, try_port
 
 Protocol = Literal["h2", "http/1.1"]
 """gRPC uses HTTP/2, everything else HTTP/1.1; etcd separates them after the handshake."""
@@ -30,17 +30,17 @@ class Acceptance:
 
 def probe(host: Host, address: str, port: int, own: Credential, protocol: Protocol) -> Acceptance:
     """Connect to a port from `host` and present `own`."""
-    request = PortRequest(
-        unverified_context(own, protocol), None if protocol == HTTP2 else VERSION, DIAL_SECONDS
-    )
+    path = None if protocol == HTTP2 else VERSION_PATH
+    request = PortRequest(unverified_context(own, protocol), path, DIAL_SECONDS)
     reply = try_port(host, Destination(address, port), request)
     if reply.outcome is Reach.OK:
-        return Acceptance(True, "answered")
+        return Acceptance(accepted=True, detail="answered")
     if not reply.connected:
-        return Acceptance(None, f"cannot connect: {reply.detail}")
+        return Acceptance(accepted=None, detail=f"cannot connect: {reply.detail}")
     if reply.outcome is Reach.SILENT:
-        return Acceptance(None, "it did not respond in time")
+        return Acceptance(accepted=None, detail="it did not respond in time")
     if reply.is_garbled:
-        return Acceptance(None, "its response was not understood")
+        return Acceptance(accepted=None, detail="its response was not understood")
     alert = isinstance(reply.error, ssl.SSLError) and "ALERT" in (reply.error.reason or "")
-    return Acceptance(False if alert or reply.certificate else None, reply.detail)
+    is_refused = alert or reply.certificate
+    return Acceptance(accepted=False if is_refused else None, detail=reply.detail)

@@ -27,9 +27,9 @@ from ..certificates.pem_files import parse_bundle
 from ..certificates.tls import HTTP1, HTTP2, unverified_context
 from .setup import Port, Url
 
-VERSION = "/version"
+VERSION_PATH = "/version"
 """Both ports answer this without a quorum."""
-MEMBERS = "/members"
+MEMBERS_PATH = "/members"
 """The peer port answers this from memory, also before the member is ready."""
 
 _GET = "GET {path} HTTP/1.1\r\nHost: etcd\r\nAccept-Encoding: gzip\r\nConnection: close\r\n\r\n"
@@ -83,7 +83,7 @@ class PortRequest:
 
     context: ssl.SSLContext | None
     """None for a port without TLS."""
-    path: str | None = VERSION
+    path: str | None = VERSION_PATH
     """The path to GET. With None, we send the HTTP/2 greeting of a gRPC client instead."""
     seconds: float = DIAL_SECONDS
     server_name: str = ""
@@ -137,7 +137,8 @@ def connect(
         context = unverified_context(own, HTTP1 if is_peer else HTTP2) if url.has_tls else None
     except (ssl.SSLError, ValueError) as error:
         return Reply(Reach.UNTRIED, f"this computer cannot use the certificate: {describe_error(error)}")
-    request = PortRequest(context, MEMBERS if is_peer else None, limits.answer, url.host if own else "")
+    path = MEMBERS_PATH if is_peer else None
+    request = PortRequest(context, path, limits.answer, server_name=url.host if own else "")
     try:
         return try_port(host, Destination(address, url.port, limits.dial), request)
     except (Problem, ValueError) as error:
@@ -170,7 +171,8 @@ def kept_open(host: Host, destination: Destination, request: PortRequest | None)
 
 def open_tunnel(host: Host, address: str, port: int) -> Tunnel:
     """Connect from the host: through its sshd, or through its bash if sshd forbids forwarding."""
-    return _open(host, Destination(address, port))[0]
+    tunnel, _ = _open(host, Destination(address, port))
+    return tunnel
 
 
 def _open(host: Host, destination: Destination) -> tuple[Tunnel, bool]:

@@ -27,7 +27,7 @@ class ConnectionCause:
     fix: str
     basis: Basis
     ours: str = ""
-    """The fix for a cluster that we manage; empty if `fix` applies there too."""
+    """It replaces `fix` on a cluster that we manage, unless it is empty."""
     restart: bool = False
     """Whether etcd notices the fix only at its next start."""
     side: Port = Port.PEER
@@ -38,4 +38,3 @@ class ConnectionCause:
     tls: bool = False
     """Whether other certificates would help."""
     by_restart: bool = False
-    """Whether a restart alone may help."""

@@ -30,7 +30,8 @@ def working_urls(fleet: Fleet, setups: Mapping[str, MemberSetup]) -> set[tuple[s
 
     def works(path: tuple[str, Url]) -> bool:
         name, url = path
-        return _works(fleet.hosts[next_node[name]], setups[next_node[name]], setups[name], url)
+        source = next_node[name]
+        return _works(fleet.hosts[source], setups[source], setups[name], url)
 
     return {paths[key] for key, answer in fleet.spread(paths, works, HOSTS).items() if answer is True}
 

@@ -72,9 +72,9 @@ class PortClient:
         return connect(self.host, Port.CLIENT, self.url, self.address, self.own)
 
     def ask_all(self) -> ClientPort:
-        """Try every API. A port without TLS may serve only HTTP/1, so it is asked even if it garbles the greeting."""
         greeting = self.greet()
-        if not (greeting.outcome is Reach.OK or (greeting.is_garbled and not self.url.has_tls)):
+        may_serve_only_http1 = greeting.is_garbled and not self.url.has_tls
+        if not (greeting.outcome is Reach.OK or may_serve_only_http1):
             return ClientPort(greeting)
         requests = {Api.GRPC: self._ask_grpc, Api.GATEWAY: self._ask_gateway, Api.V2: self._ask_v2}
         pending = {api: start_in_background(self._answer, request) for api, request in requests.items()}

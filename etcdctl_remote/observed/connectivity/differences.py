@@ -21,7 +21,8 @@ def odd_flags(setup: MemberSetup, others: Sequence[MemberSetup]) -> list[str]:
     for flag in flags:
         usual = {_comparable(other, flag) for other in others}
         same_text = all(other.flags.get(flag) == setup.flags.get(flag) for other in others)
-        if len(usual) == 1 and _comparable(setup, flag) not in usual and not same_text:
+        others_agree = len(usual) == 1
+        if others_agree and _comparable(setup, flag) not in usual and not same_text:
             odd.append(flag)
     return odd
 
@@ -50,7 +51,7 @@ def value_of(setup: MemberSetup, flag: str) -> str:
     """Quote a setting. Backticks would make it look like a command of ours."""
     if flag not in setup.flags:
         return "not set"
-    return quote_log(setup.flags[flag], 300) if is_shown(flag) else "set"
+    return quote_log(setup.flags[flag], most=300) if is_shown(flag) else "set"
 
 
 def places(setup: MemberSetup, flags: Iterable[str]) -> str:

@@ -79,12 +79,12 @@ class MemberFacts:
 
     def is_linked_to(self, other: MemberFacts) -> bool:
         """Whether both members are healthy, and neither reports that it has no link to the other."""
-        ends = (self.observed, other.observed)
-        missing = (
-            end.wire and end.wire.links is not None and peer.member_id not in end.wire.links
-            for end, peer in (ends, ends[::-1])
-        )
-        return all(end.health.ok for end in ends) and not any(missing)
+        both_healthy = self.observed.health.ok and other.observed.health.ok
+        return both_healthy and not (self._lacks_link_to(other) or other._lacks_link_to(self))
+
+    def _lacks_link_to(self, other: MemberFacts) -> bool:
+        links = self.observed.wire.links if self.observed.wire else None
+        return links is not None and other.observed.member_id not in links
 
     def is_proven_with(self, other: MemberFacts) -> bool:
         """Whether both members are linked, and have started with their present files. That proves that the files work."""
@@ -202,7 +202,8 @@ class ConnectionEvidence:
 
     def peer_urls(self, source: MemberFacts, target: MemberFacts) -> tuple[Url, ...]:
         """Return the URLs at which `source` knows `target`. `initial-cluster` counts only while `source` has no data."""
-        if not source.has_data and (listed := source.setup.founders.get(target.setup.flags.get("name", ""))):
+        target_name = target.setup.flags.get("name", "")
+        if not source.has_data and (listed := source.setup.founders.get(target_name)):
             return tuple(sorted(listed))
         entry = target.entry_in(source.stored or self.stored)
         return urls_in(*entry.peer_urls) if entry else target.setup.urls(Port.PEER.advertise)

@@ -17,9 +17,9 @@ from .setup import Port
 def firewall_causes(blocked: Sequence[Hop], side: Port) -> Iterator[ConnectionCause]:
     """Yield a cause for each host whose rules may block these connections. If no rule does, blame the target."""
     hops: dict[str, list[Hop]] = {}
-    commands: dict[str, dict[str, None]] = {}
+    commands: dict[str, dict[str, None]] = {}  # by node; the inner dict is an ordered set
     for hop in blocked:
-        openings = list(opening_commands(*_ends(hop), hop.url.port))
+        openings = list(opening_commands(_source_end(hop), _target_end(hop), hop.url.port))
         for node, command in openings:
             commands.setdefault(node, {})[command] = None
         for node in dict.fromkeys(node for node, _ in openings) or [hop.target.node]:
@@ -28,9 +28,9 @@ def firewall_causes(blocked: Sequence[Hop], side: Port) -> Iterator[ConnectionCa
         if node in commands:
             fix = f"on {node}, run `{'; '.join(commands[node])}`; {SAVE}"
         else:
-            sources = [_ends(hop)[0].address for hop in node_hops]
-            _, target = _ends(node_hops[0])
-            fix = advise_without_rule(node, target.rules.services, sources, node_hops[0].url.port)
+            sources = [_source_end(hop).address for hop in node_hops]
+            first = node_hops[0]
+            fix = advise_without_rule(node, _target_end(first).rules.services, sources, first.url.port)
         problem = f"{node}: {_describe(node_hops)}"
         symptom = (
             Coded("no-peer-link", problem) if side is Port.PEER else Coded("client-port-closed", problem)
@@ -40,14 +40,15 @@ def firewall_causes(blocked: Sequence[Hop], side: Port) -> Iterator[ConnectionCa
         )
 
 
-def _ends(hop: Hop) -> tuple[HostRules, HostRules]:
+def _source_end(hop: Hop) -> HostRules:
     route = hop.attempt.route
-    source = (route and route.source) or min(hop.source.host.addresses, key=str, default="")
-    ends = ((hop.source.node, source), (hop.target.node, route.address if route else ""))
-    first, second = (
-        HostRules(node, str(address), hop.evidence.rules.get(node, Rules())) for node, address in ends
-    )
-    return first, second
+    address = (route and route.source) or min(hop.source.host.addresses, key=str, default="")
+    return HostRules(hop.source.node, str(address), hop.evidence.rules.get(hop.source.node, Rules()))
+
+
+def _target_end(hop: Hop) -> HostRules:
+    address = hop.attempt.address or ""
+    return HostRules(hop.target.node, str(address), hop.evidence.rules.get(hop.target.node, Rules()))
 
 
 def _describe(hops: Sequence[Hop]) -> str:

@@ -36,7 +36,7 @@ from .sockets import as_address
 from .tls_files import key_flags, peer_client_flag, tls_flags
 
 LOG_LINES = 400
-TO_UNHEALTHY = TimeLimits(dial=1.2, answer=DIAL_SECONDS)
+LIMITS_IF_UNHEALTHY = TimeLimits(dial=1.2, answer=DIAL_SECONDS)
 """The limits for an unhealthy member, which may never answer. A healthy one gets longer: a timeout blocks its restart."""
 
 
@@ -97,14 +97,14 @@ def _read_member(subject: Subject) -> _Reading:
     bundles |= _read_system_cas(host, setup, bundles)
     facts = MemberFacts(setup, observed, reading_host.result(), bundles, complaints=reading_log.result())
     keys = reading_keys.result()
-    pairs = {
+    files_and_keys = {
         key_flag: (files[paths[flag]], keys[key_flag])
         for flag, key_flag in key_flags(setup).items()
         if paths.get(flag) in bundles and key_flag in keys
     }
-    key_fits = {flag: file.has_key(key) if key else None for flag, (file, key) in pairs.items()}
+    key_fits = {flag: file.has_key(key) if key else None for flag, (file, key) in files_and_keys.items()}
     facts = replace(facts, key_fits=key_fits)
-    peer = _peer_credential(facts, pairs)
+    peer = _peer_credential(facts, files_and_keys)
     stored = observed.members or observed.own_members
     if not (stored or subject.was_asked):
         stored = _ask_own_port(host, facts, peer)
@@ -119,9 +119,8 @@ def _read_certificates(host: Host, setup: MemberSetup, paths: Collection[str]) -
 def _read_system_cas(host: Host, setup: MemberSetup, bundles: Bundles) -> Bundles:
     """Read the system's CAs. They are many, so that is done only if the member's CA file does not cover its certificate."""
     for side in filter(setup.uses_tls_files, Port):
-        own, cas = (
-            bundles.get(setup.flags.get(side.flag(name), ""), ()) for name in ("cert-file", "trusted-ca-file")
-        )
+        own = bundles.get(setup.flags.get(side.flag("cert-file"), ""), ())
+        cas = bundles.get(setup.flags.get(side.flag("trusted-ca-file"), ""), ())
         if own and not anchors(own, cas):
             files = read_files(host, setup.reader, "certificates", SYSTEM_CAS)
             return {path: parse_bundle(content) for path, content in files.items()}
@@ -154,7 +153,8 @@ def _peer_credential(
     flag = peer_client_flag(member.setup)
     if stored := member.setup.stored_peer:  # usable only if the host has this same certificate
         return stored if member.certificates(flag)[:1] == parse_bundle(stored.certificate_pem)[:1] else None
-    file, key = pairs.get(key_flags(member.setup).get(flag, ""), (CertificateFile(), None))
+    key_flag = key_flags(member.setup).get(flag, "")
+    file, key = pairs.get(key_flag, (CertificateFile(), None))
     return file.with_key(key) if key and file.has_key(key) else None
 
 
@@ -177,14 +177,14 @@ def _ask_own_port(host: Host, member: MemberFacts, peer: Credential | None) -> t
 def _try_all(
     fleet: Fleet, evidence: ConnectionEvidence, readings: Mapping[str, _Reading], paths: Sequence[Path]
 ) -> tuple[Attempt, ...]:
-    names: dict[str, set[str]] = {}
+    url_hosts_by_source: dict[str, set[str]] = {}
     for path in paths:
-        names.setdefault(path.source, set()).add(path.url.host)
+        url_hosts_by_source.setdefault(path.source, set()).add(path.url.host)
     looking_up = {
         source: start_in_background(
             routes.ask, fleet.hosts[source], evidence.members[source].setup.reader, sorted(hosts)
         )
-        for source, hosts in names.items()
+        for source, hosts in url_hosts_by_source.items()
     }
 
     def try_one(path: Path) -> Attempt:
@@ -221,7 +221,7 @@ def _try_path(
 
 
 def _limits_for(target: MemberFacts) -> TimeLimits:
-    return TimeLimits() if target.observed.health.ok else TO_UNHEALTHY
+    return TimeLimits() if target.observed.health.ok else LIMITS_IF_UNHEALTHY
 
 
 def _repeat_if_blocked(fleet: Fleet, evidence: ConnectionEvidence, attempt: Attempt) -> Attempt:
@@ -246,9 +246,8 @@ def _leads_to(evidence: ConnectionEvidence, path: Path, route: IpRoute) -> bool:
     target = evidence.members[path.target]
     if route.address.is_loopback or route.address.is_unspecified:
         return path.source == path.target
-    in_inventory = path.url.host in target.setup.addresses or route.address in map(
-        as_address, target.setup.addresses
-    )
+    known = target.setup.addresses
+    in_inventory = path.url.host in known or route.address in map(as_address, known)
     return route.address in target.host.addresses or (in_inventory and not evidence.owner_of(route.address))
 
 
@@ -279,7 +278,8 @@ def _without_exited(
 
     def has_exited(member: MemberFacts) -> bool:
         before = {listener for listener in member.host.listeners or () if listener.is_etcd}
-        return not before.issubset(host_facts.ask(fleet.hosts[member.node], member.setup, ()).listeners or ())
+        now = host_facts.ask(fleet.hosts[member.node], member.setup, paths=()).listeners or ()
+        return not before.issubset(now)
 
     answers = fleet.spread({name: evidence.members[name] for name in refusing}, has_exited, HOSTS)
     exited = Reply(Reach.UNTRIED, "etcd has exited during the test")

@@ -17,7 +17,7 @@ from ..host.addresses import HostNetwork, read_network
 from .setup import MemberSetup
 from .sockets import as_address
 
-# A line of `ss`. The groups are the local address, the port, and the name of the process.
+# A line of `ss`, for its local address, port and process.
 _LISTENER = re.compile(r"LISTEN +\d+ +\d+ +\[?([^\]\s%]+)\S*:(\d{1,5}) +\S+ *(?:users:\(\(\"([^\"]*)\")?")
 _CONNECTIONS = re.compile(r" *(\d{1,9}) (\d{1,5}) \[?([^\]\s]+)\]?")  # COUNT LOCAL_PORT REMOTE_ADDRESS
 _ETCD = ("etcd", "k3s", "exe")
@@ -114,20 +114,21 @@ def parse(output: str, paths: Sequence[str]) -> HostFacts:
 
 def _listeners(lines: Sequence[str]) -> Iterator[ListeningSocket]:
     for match in filter(None, map(_LISTENER.match, lines)):
-        address = as_address(match[1])
+        local, port, process = match.groups(default="")
+        address = as_address(local)
         everywhere = address is None or address.is_unspecified
-        process = untrusted.line(match[3] or "", 40)
         pid = re.search("pid=([0-9]{1,9})", match.string)
         yield ListeningSocket(
-            None if everywhere else address, int(match[2]), process, int(pid[1]) if pid else 0
+            None if everywhere else address, int(port), untrusted.line(process, 40), int(pid[1]) if pid else 0
         )
 
 
 def _connections(lines: Sequence[str]) -> dict[int, Counter[str]]:
     by_port: dict[int, Counter[str]] = {}
     for match in filter(None, map(_CONNECTIONS.fullmatch, lines)):
-        if address := as_address(match[3]):
-            by_port.setdefault(int(match[2]), Counter())[str(address)] += int(match[1])
+        count, local_port, remote = match.groups()
+        if address := as_address(remote):
+            by_port.setdefault(int(local_port), Counter())[str(address)] += int(count)
     return by_port
 
 
@@ -135,7 +136,8 @@ def _files(paths: Sequence[str], lines: Sequence[str]) -> Iterator[tuple[str, Fi
     for path, line in zip(paths, lines, strict=False):
         match line.split():
             case ["readable", changed, *rest]:
-                yield path, FileState("readable", untrusted.seconds(changed) or 0.0, rest == ["unchanged"])
+                changed_at = untrusted.seconds(changed) or 0.0
+                yield path, FileState("readable", changed_at, as_at_start=rest == ["unchanged"])
             case ["denied"]:
                 yield path, FileState("denied")
             case ["missing"]:

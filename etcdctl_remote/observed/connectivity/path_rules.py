@@ -146,7 +146,7 @@ def _address_fault(hop: Hop) -> ConnectionCause | None:
         fix = f"unless NAT or a load balancer forwards that address, {fix}"
     wrong_at_source = hop.side is Port.PEER and hop.url not in target.setup.urls(hop.side.advertise)
     cause = hop.cause(hop.source.node if wrong_at_source else target.node, hop.side.advertise, problem, fix)
-    return replace(cause, restart=hop.side is Port.CLIENT, ours=DEPLOY if hop.side is Port.CLIENT else "")
+    return replace(cause, restart=True, ours=DEPLOY) if hop.side is Port.CLIENT else cause
 
 
 def _addresses(member: MemberFacts) -> str:
@@ -172,13 +172,10 @@ def _listener_fault(hop: Hop) -> ConnectionCause | None:
     target = hop.target
     setup = target.setup
     listeners = target.host.listeners or ()
-    if (
-        hop.attempt.reply.outcome is Reach.UNTRIED
-        or setup.own_network
-        or not any(each.is_etcd for each in listeners)
-    ):
+    has_opened_ports = any(listener.is_etcd for listener in listeners)
+    if hop.attempt.reply.outcome is Reach.UNTRIED or setup.own_network or not has_opened_ports:
         return None
-    listen_urls = [url for url in setup.urls(hop.side.listen) if _covers(url, hop)]
+    listen_urls = [url for url in setup.urls(hop.side.listen) if _listen_url_fits(url, hop)]
     if listen_urls and hop.listener and hop.listener.is_etcd:
         return None
     place = setup.place(hop.side.listen)
@@ -192,11 +189,10 @@ def _listener_fault(hop: Hop) -> ConnectionCause | None:
     return replace(hop.cause(target.node, hop.side.listen, problem, fix), restart=True, ours=DEPLOY)
 
 
-def _covers(listening: Url, hop: Hop) -> bool:
+def _listen_url_fits(listening: Url, hop: Hop) -> bool:
     address = hop.attempt.address
-    same_place = (
-        listening.is_everywhere or as_address(listening.host) == address or listening.host == hop.url.host
-    ) or (hop.is_translated and not listening.is_local)
+    names_it = as_address(listening.host) == address or listening.host == hop.url.host
+    same_place = listening.is_everywhere or names_it or (hop.is_translated and not listening.is_local)
     return same_place and (listening.scheme, listening.port) == (hop.url.scheme, hop.url.port)
 
 
@@ -214,15 +210,15 @@ def _answer_fault(hop: Hop) -> ConnectionCause | None:
     """Explain a connection that reaches etcd, and gets no answer."""
     if hop.attempt.outcome in (Reach.REJECTED, Reach.CLOSED) and hop.url.has_tls:
         return tls_rules.rejection(hop.evidence, hop.attempt)
-    if hop.attempt.reply.outcome is not Reach.SILENT or not hop.target.stored:  # `stored`: its member list
+    answers_locally = bool(hop.target.stored)  # it has told us its member list
+    if hop.attempt.reply.outcome is not Reach.SILENT or not answers_locally:
         return None
-    target = hop.target.node
-    from_own_host = (
-        each for each in hop.evidence.attempts if each.path == replace(hop.attempt.path, source=target)
-    )
     if hop.side is Port.PEER and hop.is_linked:
         return None  # a busy host
-    if hop.side is Port.PEER or any(each.works for each in from_own_host):
+    target = hop.target.node
+    from_own_host = replace(hop.attempt.path, source=target)
+    works_on_own_host = any(each.works for each in hop.evidence.attempts if each.path == from_own_host)
+    if hop.side is Port.PEER or works_on_own_host:
         problem = (
             f"{hop.url} of {target} takes connections from {hop.source.node}, but no answer arrives there, "
             "although etcd answers on its own host"
@@ -239,7 +235,7 @@ def is_blocked(hop: Hop) -> bool:
     """Whether only a firewall can be the cause: the port is open, but the connection does not reach it."""
     if hop.target.host.listeners is None:  # without `ss`, only the settings of the running etcd tell
         return hop.attempt.is_blocked and any(
-            _covers(url, hop) for url in hop.target.setup.urls(hop.side.listen)
+            _listen_url_fits(url, hop) for url in hop.target.setup.urls(hop.side.listen)
         )
     return hop.attempt.is_blocked and hop.listener is not None
 
@@ -270,8 +266,8 @@ def file_limit_fault(member: MemberFacts) -> ConnectionCause | None:
     for port in {url.port for url in member.setup.urls(Port.CLIENT.listen)}:
         holders += host.connections.get(port, Counter())
     room = host.file_limit - RESERVED_FILES
-    # Neither the room for clients nor the whole limit is used up.
-    if min(holders.total(), host.open_files) < room and host.open_files < host.file_limit:
+    has_room_for_clients = min(holders.total(), host.open_files) < room
+    if has_room_for_clients and host.open_files < host.file_limit:
         return None
     limit = host.limits.get("LimitNOFILE")
     source = (

@@ -138,7 +138,6 @@ class MemberSetup:
     """A certificate that its client port should accept."""
     client_cas: bytes = b""
     stored_peer: Credential | None = None
-    """Its peer certificate in our store."""
     from_inventory: bool = False
     """Whether its settings and files come from our inventory and store. Its keys then never leave its host."""
 

@@ -52,8 +52,9 @@ def start_cause(evidence: ConnectionEvidence, member: MemberFacts) -> Connection
 
 def _cause(member: MemberFacts, topic: str, problem: str, fix: str) -> ConnectionCause:
     symptom = Coded("unhealthy", f"{member.node} does not start: {problem}")
+    victims = frozenset({member.node})
     return ConnectionCause(
-        member.node, topic, symptom, fix, Basis.SEEN, DEPLOY, restart=True, victims=frozenset({member.node})
+        member.node, topic, symptom, fix, Basis.SEEN, ours=DEPLOY, restart=True, victims=victims
     )
 
 
@@ -68,7 +69,8 @@ def _moved_data(evidence: ConnectionEvidence, member: MemberFacts) -> Connection
     )
     fix = f"delete nothing, and set {place} to {setup.former_data} again"
     if member.runs:
-        fix = f"{setup.runner.advise_stop(member.node) if isinstance(setup.runner, Stoppable) else 'stop etcd'}, {fix}"
+        stop = setup.runner.advise_stop(member.node) if isinstance(setup.runner, Stoppable) else "stop etcd"
+        fix = f"{stop}, {fix}"
     victims = frozenset({member.node})
     return ConnectionCause(
         member.node, DATA_DIR, Coded("wrong-data", problem), fix, Basis.CERTAIN, restart=True, victims=victims
@@ -87,7 +89,7 @@ def _former_founders(evidence: ConnectionEvidence, member: MemberFacts) -> Conne
         f"the members {join_words(sorted(stored))}"
     )
     symptom = Coded("first-identity", problem)
-    fix = _advise_new_start(member, ())
+    fix = _advise_new_start(member, ours=())
     return ConnectionCause(
         member.node, IDENTITY, symptom, fix, Basis.CERTAIN, victims=frozenset({member.node})
     )
@@ -123,7 +125,8 @@ def _taken_port(member: MemberFacts) -> ConnectionCause | None:
     for flag in (Port.PEER.listen, Port.CLIENT.listen, "listen-metrics-urls"):
         for url in () if setup.own_network else setup.urls(flag):
             for listener in others:
-                if listener.takes(listener.address if url.is_everywhere else as_address(url.host), url.port):
+                wanted_address = listener.address if url.is_everywhere else as_address(url.host)
+                if listener.takes(wanted_address, url.port):
                     process = f"the process {listener.process}" if listener.process else "another process"
                     problem = f"{process} listens on port {url.port} already"
                     return _cause(member, flag, problem, f"stop that process, or correct {setup.place(flag)}")
@@ -145,7 +148,7 @@ def _not_among_founders(member: MemberFacts) -> ConnectionCause | None:
         suspects = ["name"] if any(url.host in own for url in advertised) else [Port.PEER.advertise]
     else:
         suspects = [Port.PEER.advertise, "initial-cluster"] if listed else ["name", "initial-cluster"]
-    values = differences.describe(setup, (), ("name", Port.PEER.advertise, "initial-cluster"))
+    values = differences.describe(setup, others=(), flags=("name", Port.PEER.advertise, "initial-cluster"))
     problem = f"the list of members does not have its name with its peer URL: {values}"
     return _cause(member, " ".join(suspects), problem, f"correct {' or '.join(map(setup.place, suspects))}")
 
@@ -203,21 +206,15 @@ def stalled_cause(evidence: ConnectionEvidence, member: MemberFacts) -> Connecti
     if not member.runs or member.observed.health.ok:
         return None
     for complaint in member.complaints:
-        flags = [flag for flag, words in _PARAPHRASES.items() if re.search(words, complaint.text)]
-        if flags := [flag for flag in flags if flag in member.setup.flags]:
-            values = differences.describe(
-                member.setup, [other.setup for other in evidence.others(member)], flags
-            )
+        paraphrased = [flag for flag, words in _PARAPHRASES.items() if re.search(words, complaint.text)]
+        if flags := [flag for flag in paraphrased if flag in member.setup.flags]:
+            others = [other.setup for other in evidence.others(member)]
+            values = differences.describe(member.setup, others, flags)
             symptom = Coded("unhealthy", f"{member.node} does not serve: etcd logs {complaint}, and {values}")
             fix = f"correct {differences.places(member.setup, flags)}"
+            victims = frozenset({member.node})
             return ConnectionCause(
-                member.node,
-                flags[0],
-                symptom,
-                fix,
-                Basis.SEEN,
-                restart=True,
-                victims=frozenset({member.node}),
+                member.node, flags[0], symptom, fix, Basis.SEEN, restart=True, victims=victims
             )
     return None
 
@@ -227,7 +224,8 @@ def other_clusters(evidence: ConnectionEvidence) -> Iterator[ConnectionCause]:
     clusters: dict[int, list[MemberFacts]] = {}
     for member in (*evidence.members.values(), *evidence.outsiders):
         if member.observed.written_by:
-            clusters.setdefault(member.observed.written_by[0], []).append(member)
+            cluster_id, _ = member.observed.written_by
+            clusters.setdefault(cluster_id, []).append(member)
     # The inventory's cluster is the largest group among the hosts that are not known to be outsiders.
     ours = max(
         clusters.values(), key=lambda group: (group[0].node in evidence.members, len(group)), default=[]
@@ -280,7 +278,7 @@ def advise_after_correction(evidence: ConnectionEvidence) -> Iterator[str]:
     nodes: dict[str, list[MemberFacts]] = {}
     for member in evidence.members.values():
         if member.has_data:
-            nodes.setdefault(_advise_moving(member, ""), []).append(member)
+            nodes.setdefault(_advise_moving(member, hosts=""), []).append(member)
     if nodes:
         yield "That is not enough, because the data keeps the identity of the first start"
     for group in nodes.values():

@@ -65,7 +65,7 @@ def _file_fault(member: MemberFacts, flag: str) -> tuple[str, str] | None:
         return None if path in member.bundles else ("holds no valid certificate", "put the right file back")
     if member.observed.health.ok and member.has_started_with((path, setup.flags.get(certificate, ""))):
         return None  # etcd has loaded this key
-    if member.key_fits.get(flag, True) is None:
+    if flag in member.key_fits and member.key_fits[flag] is None:
         return "holds no key that etcd can use without a password", "put the right file back"
     if member.key_fits.get(flag) is False:
         return (

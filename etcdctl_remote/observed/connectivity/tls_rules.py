@@ -46,11 +46,11 @@ class _Check:
     """The URLs for which it must be valid."""
 
     @property
-    def shown(self) -> Bundle:
+    def chain(self) -> Bundle:
         return self.owner.certificates(self.flag)
 
     @property
-    def who(self) -> str:
+    def audience(self) -> str:
         return "its peers" if self.side is Port.PEER else "clients"
 
     @property
@@ -62,7 +62,7 @@ class _Check:
         path = self.owner.setup.flags[self.flag]
         victims = frozenset({self.owner.node})
         return ConnectionCause(
-            self.owner.node, path, symptom, fix, basis, ROTATE, side=self.side, victims=victims, tls=True
+            self.owner.node, path, symptom, fix, basis, ours=ROTATE, side=self.side, victims=victims, tls=True
         )
 
 
@@ -70,7 +70,7 @@ def certificate_causes(evidence: ConnectionEvidence) -> Iterator[ConnectionCause
     """Verify each certificate as every peer and client that receives it would. Yield the first fault of each check."""
     for member in evidence.members.values():
         yield from _odd_authorities(evidence, member)
-    for check in (check for check in _checks(evidence) if check.shown):
+    for check in (check for check in _checks(evidence) if check.chain):
         cause = _date_fault(check) if check.is_proven else _first_fault(evidence, check)
         if cause:
             yield cause
@@ -98,9 +98,8 @@ def _checks(evidence: ConnectionEvidence) -> Iterator[_Check]:
 
 
 def _asks_for_certificates(member: MemberFacts, side: Port) -> bool:
-    return side.flag("trusted-ca-file") in member.setup.flags or member.setup.is_on(
-        side.flag("client-cert-auth")
-    )
+    has_ca = side.flag("trusted-ca-file") in member.setup.flags
+    return has_ca or member.setup.is_on(side.flag("client-cert-auth"))
 
 
 def _usual_cas(evidence: ConnectionEvidence, side: Port) -> Bundle:
@@ -123,9 +122,8 @@ def _odd_authorities(evidence: ConnectionEvidence, member: MemberFacts) -> Itera
         others = evidence.others(member)
         unproven = (other for other in others if side is Port.CLIENT or not member.is_proven_with(other))
         theirs = [other.certificates(side.flag("cert-file")) for other in unproven]
-        if not _has_odd_ca(evidence, member, side) or all(
-            anchors(shown, member.trusted(side)) for shown in theirs if shown
-        ):
+        accepted = (anchors(chain, member.trusted(side)) for chain in theirs if chain)
+        if not _has_odd_ca(evidence, member, side) or all(accepted):
             continue
         if flag not in member.setup.flags:
             yield _without_ca(member, side)
@@ -161,7 +159,7 @@ def _ca_cause(member: MemberFacts, side: Port, symptom: Coded, fix: str) -> Conn
         symptom,
         fix,
         Basis.CERTAIN,
-        DEPLOY,
+        ours=DEPLOY,
         restart=True,
         side=side,
         victims=frozenset({member.node}),
@@ -183,15 +181,14 @@ def _trust_fault(evidence: ConnectionEvidence, check: _Check) -> ConnectionCause
     side = check.side
     trusted = verifier.trusted(side)
     flag = side.flag("trusted-ca-file")
-    if not trusted or anchors(check.shown, trusted):
+    if not trusted or anchors(check.chain, trusted):
         return None
-    if side is Port.CLIENT and flag in verifier.setup.flags and anchors(check.shown, check.owner.system_cas):
+    if side is Port.CLIENT and flag in verifier.setup.flags and anchors(check.chain, check.owner.system_cas):
         return None  # that file is for the clients' certificates, and their system trusts the server's
-    # The fault is then the CA file of one of the two members, not this certificate.
-    if _has_odd_ca(evidence, verifier, side) or (
-        _has_odd_ca(evidence, check.owner, side) and anchors(check.shown, check.owner.trusted(side))
-    ):
-        return None
+    if _has_odd_ca(evidence, verifier, side):
+        return None  # the fault is the verifier's CA file, not this certificate
+    if _has_odd_ca(evidence, check.owner, side) and anchors(check.chain, check.owner.trusted(side)):
+        return None  # the fault is the owner's CA file
     if flag not in verifier.setup.flags:
         # Clients have CAs of their own. Only a member that asks for their certificates needs one.
         needs_ca = side is Port.PEER or (
@@ -201,15 +198,15 @@ def _trust_fault(evidence: ConnectionEvidence, check: _Check) -> ConnectionCause
     if not any(is_ca(ca.certificate) or ca.subject == ca.issuer for ca in trusted):
         problem = f"{verifier.node}: {verifier.setup.file(flag)} holds no CA, only {name_cas(trusted)}"
         return _ca_cause(verifier, side, Coded("wrong-certificate", problem), "put the cluster's CA there")
-    problem = f"is signed by {quote_subject(check.shown[-1].issuer)}, "
-    if has_namesake(check.shown, trusted):
+    problem = f"is signed by {quote_subject(check.chain[-1].issuer)}, "
+    if has_namesake(check.chain, trusted):
         problem += f"but the CA of that name in {verifier.setup.file(flag)} has another key"
     else:
         problem += f"which is not in {verifier.setup.file(flag)}"
     if side is Port.CLIENT and not check.owner.setup.from_inventory:
         return _other_server_ca(check, problem)
     fix = "replace the certificate by one from that CA. If the CA's file is the wrong one, correct that and restart etcd"
-    return check.cause(Coded("wrong-certificate", f"{problem}, so {check.who} reject it"), fix)
+    return check.cause(Coded("wrong-certificate", f"{problem}, so {check.audience} reject it"), fix)
 
 
 def _admits_clients(evidence: ConnectionEvidence, member: MemberFacts) -> bool:
@@ -222,7 +219,7 @@ def _other_server_ca(check: _Check, problem: str) -> ConnectionCause | None:
 
     The clients may well trust that other CA, and a new certificate would then lock them out.
     """
-    if anchors(check.shown, check.owner.certificates("peer-trusted-ca-file")):
+    if anchors(check.chain, check.owner.certificates("peer-trusted-ca-file")):
         return None  # one CA for the members, and another for the clients
     fix = (
         "change nothing if clients connect: they may trust another CA than the one that signs their own certificates. "
@@ -237,16 +234,15 @@ def _date_fault(check: _Check) -> ConnectionCause | None:
     now = datetime.fromtimestamp(verifier.observed.clock, UTC)
     clock = f"the clock of {verifier.node} shows {now:%Y-%m-%d %H:%M} UTC"
     fix = "renew it. If that time is wrong, set the clock instead"
-    start = check.shown[0].not_before
-    if now < start:
-        problem = f"is valid only from {start:%Y-%m-%d %H:%M} UTC, and {clock}"
+    leaf = check.chain[0]
+    if now < leaf.not_before:
+        problem = f"is valid only from {leaf.not_before:%Y-%m-%d %H:%M} UTC, and {clock}"
         return check.cause(Coded("wrong-certificate", problem), fix)
-    if (end := check.shown[0].not_after) < now:
-        return check.cause(
-            Coded("certificate-expired", f"expired on {end:%Y-%m-%d %H:%M} UTC, and {clock}"), fix
-        )
+    if leaf.not_after < now:
+        problem = f"expired on {leaf.not_after:%Y-%m-%d %H:%M} UTC, and {clock}"
+        return check.cause(Coded("certificate-expired", problem), fix)
     flag = check.side.flag("trusted-ca-file")
-    cas = anchors(check.shown, verifier.certificates(flag))
+    cas = anchors(check.chain, verifier.certificates(flag))
     if cas and (end := max(ca.not_after for ca in cas)) < now:
         problem = (
             f"{verifier.node}: the CA in {verifier.setup.file(flag)} expired on {end:%Y-%m-%d %H:%M} UTC"
@@ -257,26 +253,26 @@ def _date_fault(check: _Check) -> ConnectionCause | None:
 
 def _usage_fault(check: _Check) -> ConnectionCause | None:
     """Blame a certificate that lacks the needed usage, or the host of a URL at which it is served."""
-    leaf = check.shown[0]
+    leaf = check.chain[0]
     if not usable_as(leaf, check.usage):
-        problem = f"may not be used as a {check.usage} certificate, so {check.who} reject it"
+        problem = f"may not be used as a {check.usage} certificate, so {check.audience} reject it"
         usages = "serverAuth and clientAuth" if check.side is Port.PEER else "serverAuth"
         return check.cause(Coded("wrong-certificate", problem), f"issue it again with the usages {usages}")
-    reachable = (url for url in check.urls if _is_at(check.owner, url))
+    reachable = (url for url in check.urls if _url_leads_to(check.owner, url))
     lacking = [url.host for url in reachable if url.has_tls and not valid_for(leaf, url.host)]
     if not lacking:
         return None
     has_other_url = any(valid_for(leaf, url.host) or not url.has_tls for url in check.urls)
     names = untrusted.quotable(join_words(sorted(leaf.names)), 300) or "no address or name"
     there = " there" if has_other_url else ""
-    problem = f"lacks {join_words(lacking)}, so {check.who} reject it{there}. It is valid for {names}"
+    problem = f"lacks {join_words(lacking)}, so {check.audience} reject it{there}. It is valid for {names}"
     basis = Basis.INFERRED if has_other_url else Basis.CERTAIN
     return check.cause(
         Coded("wrong-certificate", problem), "issue it again with its member's own addresses", basis
     )
 
 
-def _is_at(member: MemberFacts, url: Url) -> bool:
+def _url_leads_to(member: MemberFacts, url: Url) -> bool:
     """Whether a URL leads to the member. If it does not, the URL is at fault, not the certificate."""
     own = {*member.setup.addresses, *map(str, member.host.addresses)}
     return url.host in own or not (url.is_local or url.is_address)
@@ -293,7 +289,7 @@ def _explain_rejection(evidence: ConnectionEvidence, attempt: Attempt) -> Connec
     source = evidence.members[path.source]
     target = evidence.members[path.target]
     restrictions = [flag for flag in _RESTRICTIONS[path.side] if flag in target.setup.flags]
-    if cause := _source_address(source, target, attempt):
+    if cause := _source_address_fault(source, target, attempt):
         return cause
     ca_flag = path.side.flag("trusted-ca-file")
     if attempt.outcome is Reach.REJECTED and _changed_since_start(target, ca_flag):
@@ -323,14 +319,16 @@ def _explain_rejection(evidence: ConnectionEvidence, attempt: Attempt) -> Connec
     )
 
 
-def _source_address(source: MemberFacts, target: MemberFacts, attempt: Attempt) -> ConnectionCause | None:
+def _source_address_fault(
+    source: MemberFacts, target: MemberFacts, attempt: Attempt
+) -> ConnectionCause | None:
     """Blame a peer certificate that lacks the connection's source address. etcd closes such a connection."""
     check = _Check(source, peer_client_flag(source.setup), Port.PEER, "client", target)
     address = attempt.route and attempt.route.source
     closed = attempt.path.side is Port.PEER and attempt.reply.outcome is Reach.CLOSED
-    if not (closed and address and check.shown) or any(map(target.setup.is_on, SKIP_SAN)):
+    if not (closed and address and check.chain) or any(map(target.setup.is_on, SKIP_SAN)):
         return None
-    if is_admitted(address, check.shown[0].names):
+    if is_admitted(address, check.chain[0].names):
         if "peer-crl-file" in target.setup.flags:
             return None  # etcd closes the connection of a revoked certificate in the same way
         problem = (

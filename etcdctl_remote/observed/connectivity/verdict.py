@@ -28,8 +28,10 @@ def find_causes(evidence: ConnectionEvidence, explained: Collection[str] = ()) -
     own = [cause for member in members for cause in _own_causes(evidence, member)]
     own += (cause for cause in start_rules.other_clusters(evidence) if cause.node not in explained)
     certificates = list(tls_rules.certificate_causes(evidence))
-    causes = own + _port_causes(evidence, Port.PEER, {*explained, *_nodes(own, Port.PEER)}, certificates)
-    causes += _port_causes(evidence, Port.CLIENT, {*explained, *_nodes(causes, *Port)}, certificates)
+    settled = {*explained, *_nodes(own, Port.PEER)}
+    causes = own + _port_causes(evidence, Port.PEER, settled, certificates)
+    settled |= {cause.node for cause in causes}
+    causes += _port_causes(evidence, Port.CLIENT, settled, certificates)
     victims = {node for cause in causes for node in cause.victims}
     unexplained = (member for member in members if member.node not in victims)
     causes += filter(None, (start_rules.stalled_cause(evidence, member) for member in unexplained))
@@ -43,8 +45,8 @@ def _own_causes(evidence: ConnectionEvidence, member: MemberFacts) -> list[Conne
     return [*files, *filter(None, (path_rules.file_limit_fault(member), start))]
 
 
-def _nodes(causes: Iterable[ConnectionCause], *sides: Port) -> set[str]:
-    return {cause.node for cause in causes if cause.side in sides}
+def _nodes(causes: Iterable[ConnectionCause], side: Port) -> set[str]:
+    return {cause.node for cause in causes if cause.side is side}
 
 
 def _port_causes(

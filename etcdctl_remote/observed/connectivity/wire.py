@@ -154,6 +154,6 @@ def parse_cluster_version(answer: str) -> str:
 def active_peers(metrics: str) -> frozenset[int] | None:
     """Read from a member's metrics which peers it is connected to; None if the metrics are missing."""
     by_peer: Mapping[str, str] = dict(_ACTIVE.findall(metrics))
-    if not metrics or "etcd_server_id" not in metrics:
+    if "etcd_server_id" not in metrics:
         return None
     return frozenset(int(peer, 16) for peer, active in by_peer.items() if active != "0")

@@ -22,9 +22,10 @@ def findings(
     groups: dict[tuple[str, str, str], list[ConnectionCause]] = {}
     for cause in causes:
         groups.setdefault((cause.symptom.code, cause.topic, cause.fix), []).append(cause)
-    first_closed = next((key for key in groups if key[0] == "client-port-closed"), None)
-    for key, group in groups.items():
-        if key == first_closed:  # one summary comes before the findings about closed client ports
+    about_closed_ports = (group for group in groups.values() if group[0].symptom.code == "client-port-closed")
+    first_closed = next(about_closed_ports, None)
+    for group in groups.values():
+        if group is first_closed:  # one summary comes before the findings about closed client ports
             yield StatusFinding(_closed_ports(evidence), layer, Basis.SEEN)
         basis = next((cause.basis for cause in group if cause.basis.is_decisive), Basis.INFERRED)
         nodes = tuple(dict.fromkeys(cause.node for cause in group))
@@ -37,9 +38,8 @@ def sentence(evidence: ConnectionEvidence, group: Sequence[ConnectionCause], wor
     also = f" It is the same on {join_words(cause.node for cause in rest)}." if rest else ""
     fix = _describe_fix(evidence, group, wording)
     doubt = "" if any(cause.basis.is_decisive for cause in group) else f" {UNCONFIRMED}."
-    return first.symptom.with_text(f"{first.symptom}.{also}{doubt}").with_fix(
-        f"{fix[0].upper()}{fix[1:]}", " "
-    )
+    symptom = first.symptom.with_text(f"{first.symptom}.{also}{doubt}")
+    return symptom.with_fix(f"{fix[0].upper()}{fix[1:]}", joint=" ")
 
 
 def _closed_ports(evidence: ConnectionEvidence) -> Coded:
@@ -58,16 +58,17 @@ def _describe_fix(evidence: ConnectionEvidence, group: Sequence[ConnectionCause]
     """Say what to change, and which task makes etcd notice it."""
     first = group[0]
     members = [evidence.members[cause.node] for cause in group if cause.node in evidence.members]
-    if first.ours and any(member.setup.from_inventory for member in members):  # we manage the cluster
+    is_managed = any(member.setup.from_inventory for member in members)
+    if first.ours and is_managed:
         return first.ours
     if not first.restart:
         return first.fix
-    remedy = (
-        Remedy.RESTART if all(member.runs and first.topic != DATA_DIR for member in members) else Remedy.START
-    )
-    if len(group) > 1 and remedy is Remedy.RESTART:
-        remedy = Remedy.RESTART_ALL
-    return f"{first.fix}, then {wording.say(remedy, first.node if len(group) == 1 else '')}"
+    can_restart = all(member.runs and first.topic != DATA_DIR for member in members)
+    if len(group) == 1:
+        then = wording.say(Remedy.RESTART if can_restart else Remedy.START, first.node)
+    else:
+        then = wording.say(Remedy.RESTART_ALL if can_restart else Remedy.START)
+    return f"{first.fix}, then {then}"
 
 
 def without_cause(evidence: ConnectionEvidence, nodes: Collection[str], verb: str = "found") -> Coded:
@@ -103,9 +104,8 @@ def _describe_untested(evidence: ConnectionEvidence) -> Iterator[str]:
         if attempt.reply.outcome is Reach.UNTRIED:
             reasons.setdefault(attempt.reply.detail, []).append(str(attempt.path.url))
     yield from (f"{join_words(urls)}, because {why}" for why, urls in reasons.items())
-    if keyless := [
-        each.path.source for each in evidence.attempts if each.anonymous and each.path.side is Port.PEER
-    ]:
+    anonymous_paths = (attempt.path for attempt in evidence.attempts if attempt.anonymous)
+    if keyless := [path.source for path in anonymous_paths if path.side is Port.PEER]:
         yield f"TLS from {join_words(keyless)} to the peers, because its key was not available"
     for name, member in evidence.members.items():
         if unknown := [path for path, leaves in member.bundles.items() if not leaves]:
