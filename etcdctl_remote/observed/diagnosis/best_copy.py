@@ -51,9 +51,8 @@ def shows_loss(cluster: ClusterSpec, state: ClusterState) -> bool:
     sound = data_loss.with_data(state)
     has_lost_data = any(name not in sound for name in state.installed)
     # In an attached cluster, lost hosts are deleted from `nodes`. Only the data then shows if the rest is a majority.
-    may_be_minority = (
-        not (has_start_guard(cluster) or state.last_members) and len(cluster.nodes) < _USUAL_SIZE
-    )
+    size_is_known = has_start_guard(cluster) or state.last_members
+    may_be_minority = not size_is_known and len(cluster.nodes) < _USUAL_SIZE
     lacks_majority = may_be_minority or not data_loss.quorum_has_data(cluster, state)
     return has_lost_data or lacks_majority or bool(describe_split(state))
 

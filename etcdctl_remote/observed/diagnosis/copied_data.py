@@ -32,16 +32,14 @@ def without_copies(cluster: ClusterSpec, state: ClusterState) -> ClusterState:
 
     def with_own_name(member: Member) -> Member:
         name = owners_by_marker.get(member.id, member.name)
-        return (
-            replace(member, name=name, listed_as=member.name)
-            if member.name in node_names - {name}
-            else member
-        )
+        has_name_of_copy = member.name in node_names and member.name != name
+        return replace(member, name=name, listed_as=member.name) if has_name_of_copy else member
 
     def without_copy(host: HostState) -> HostState:
         owner = owners.get(host.data_member_id or 0, host.node)
-        # A host counts as a copy only if its etcd runs, and its marker shows that it has a member of its own.
-        if owner == host.node or not host.unit.running or host.node not in owners_by_marker.values():
+        has_own_member = host.node in owners_by_marker.values()
+        runs_copy = owner != host.node and host.unit.running and has_own_member
+        if not runs_copy:
             return replace(host, members=host.members and tuple(map(with_own_name, host.members)))
         error = f"it runs a copy of {owner}'s data"
         return replace(host, copy_of=owner, endpoint=None, endpoint_error=error, members=None, listed_by=None)

@@ -22,7 +22,7 @@ _PAGE = page("docs/troubleshooting.md")
 NEVER_START = "Never start it without its data. If its disk is just not mounted, mount it. Otherwise"
 """The start of the advice on lost data. The harmless cause comes first, because operators follow advice in its order."""
 GUIDE = f'{_PAGE}, "A member lost its data"'
-BLANK = (
+ALL_DATA_LOST = (
     "The cluster's data is lost or not mounted. Do not create a new cluster: "
     f'see {_PAGE}, "All hosts lost their data"'
 )
@@ -156,9 +156,8 @@ def describe_damage(host: HostState) -> str:
         return obstacle.symptom
     if obstacles(host):  # on a full disk, etcd reports sound data as damaged
         return ""
-    return (
-        host.failure.symptom if host.failure and just_failed(host) and host.failure.kind is Topic.DATA else ""
-    )
+    failure = host.failure
+    return failure.symptom if failure and just_failed(host) and failure.kind is Topic.DATA else ""
 
 
 def with_data(state: ClusterState) -> tuple[str, ...]:
@@ -210,9 +209,8 @@ def _has_no_vote(state: ClusterState, host: HostState) -> bool:
     """Whether a host's data is that of a learner, or of a member that its cluster has removed."""
     voters = _last_voters(state)
     cluster_ids = {other.marker.cluster_id for other in state.hosts.values() if other.marker}
-    return (
-        bool(voters and host.data_member_id) and len(cluster_ids) == 1 and host.data_member_id not in voters
-    )
+    ids_are_comparable = bool(voters and host.data_member_id) and len(cluster_ids) == 1
+    return ids_are_comparable and host.data_member_id not in voters
 
 
 def _last_voters(state: ClusterState) -> set[int]:
@@ -255,7 +253,8 @@ def majority_readdressed(cluster: ClusterSpec, state: ClusterState) -> bool:
     readdressed = readdressed_nodes(cluster, state)
     size = state.size(len(cluster.nodes))
     having_data = [name for name, host in state.hosts.items() if host.data is Data.MEMBER]
-    return not state.has_quorum and len(having_data) - len(readdressed) < quorum(size) <= len(having_data)
+    at_their_address = len(having_data) - len(readdressed)
+    return not state.has_quorum and at_their_address < quorum(size) <= len(having_data)
 
 
 def advise_start(cluster: ClusterSpec, state: ClusterState, node: str = "") -> str:
@@ -266,13 +265,11 @@ def advise_start(cluster: ClusterSpec, state: ClusterState, node: str = "") -> s
     missing_paths = [
         path for host in state.hosts.values() if not host.health.serves_reads for path in host.missing
     ]
-    if (
-        missing_paths
-        and not state.unreachable
-        and (fix := _advise_missing_files(cluster, state, missing_paths))
-    ):
+    can_write_files = missing_paths and not state.unreachable
+    if can_write_files and (fix := _advise_missing_files(cluster, state, missing_paths)):
         return fix
-    if state.has_quorum or any(by_hand(host) and host.data is Data.UNKNOWN for host in state.hosts.values()):
+    has_unseen_data = any(by_hand(host) and host.data is Data.UNKNOWN for host in state.hosts.values())
+    if state.has_quorum or has_unseen_data:
         return say(Remedy.START if state.unreachable or state.denied else Remedy.REPAIR_OR_START, node)
     if majority_readdressed(cluster, state):
         return _advise_readdress(cluster, state)
@@ -328,10 +325,11 @@ def _may_be_new(cluster: ClusterSpec, state: ClusterState) -> bool:
 
     A first start makes its database before its log. So a database of the size of an empty one, without a log, is no sign.
     """
-    all_blank = all(
-        host.data.blank or (host.data is Data.NO_LOG and host.received <= EMPTY_DATABASE and not host.marker)
-        for host in state.hosts.values()
-    )
+
+    def has_only_new_database(host: HostState) -> bool:
+        return host.data is Data.NO_LOG and host.received <= EMPTY_DATABASE and not host.marker
+
+    all_blank = all(host.data.blank or has_only_new_database(host) for host in state.hosts.values())
     return all_blank and cluster.cluster_id is None and not state.formed
 
 

@@ -53,21 +53,16 @@ def read_failure(observed: HostState, host: Host) -> Failure | None:
 
 def failure_in(observed: HostState, journal: Iterable[str]) -> Failure | None:
     """Find why a member fails, in the end of its journal."""
-    past_startup = observed.unit.running and (
-        observed.unit.active == "active" or (observed.unit.age or 0) >= YOUNG
-    )
-    failure = find_failure(
-        observed.node,
-        journal,
-        observed.clock if past_startup else 0.0,
-        new_data=command_for_lost_data(observed),
-    )
+    unit = observed.unit
+    past_startup = unit.running and (unit.active == "active" or (unit.age or 0) >= YOUNG)
+    running_at = observed.clock if past_startup else 0.0
+    failure = find_failure(observed.node, journal, running_at, new_data=command_for_lost_data(observed))
     if failure is None:
         return None
     fix = failure.fix and wording_on(observed).say(Remedy.FIX_LOGGED, observed.node, fix=failure.fix)
     # Only systemd logs the exit of a process. For any other runner, a missing process shows that etcd has exited.
     in_container = isinstance(runner_on(observed), Container | ContainerUnit) or kubelet_retries(observed)
-    exited = not observed.unit.running and (in_container or by_hand(observed))
+    exited = not unit.running and (in_container or by_hand(observed))
     return replace(failure, fix=fix, ended=failure.ended or exited)
 
 

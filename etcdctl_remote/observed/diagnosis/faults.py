@@ -58,7 +58,7 @@ _AdviceByRow = Iterator[tuple[StatusRow, Coded]]
 
 def diagnose(cluster: ClusterSpec, state: ClusterState) -> tuple[Diagnosis, ...]:
     """List all faults. The faults of one member are in the order in which to fix them."""
-    all_rows = rows(cluster, state, {})
+    all_rows = rows(cluster, state, cert_days={})
     checks = {
         Fault.COPY: _copies,
         Fault.DATA_GONE: _data_gone,
@@ -104,7 +104,7 @@ def _data_gone(cluster: ClusterSpec, state: ClusterState, all_rows: Sequence[Sta
         elif not host.unit.running:
             fix = data_loss.advise_replacement(cluster, state, host.node)
             lost = Coded("data-lost", f"{host.node} has no data: {loss}")
-            yield row, lost.with_fix(f"{data_loss.NEVER_START} {fix}", ". ")
+            yield row, lost.with_fix(f"{data_loss.NEVER_START} {fix}", joint=". ")
 
 
 def _membership(cluster: ClusterSpec, state: ClusterState, all_rows: Sequence[StatusRow]) -> _AdviceByRow:
@@ -189,12 +189,8 @@ def _down(cluster: ClusterSpec, state: ClusterState, all_rows: Sequence[StatusRo
             parts = [f"the state of {row.node} is unknown: {row.error}", hint]
             # In a cluster that we manage, a hint means that the host answers, so it is not advised to give it up.
             host_answers = hint and allows(cluster, "deploy")
-            if (
-                not host_answers
-                and state.has_quorum
-                and row.node not in replaceable
-                and member_of_row(state, row)
-            ):
+            may_be_given_up = not host_answers and state.has_quorum and row.node not in replaceable
+            if may_be_given_up and member_of_row(state, row):
                 fix = wording_of(cluster).say(Remedy.GIVE_UP_MEMBER, row.name)
                 parts.append(f"if it never comes back, {fix}")
             yield row, Coded("unreachable", "; ".join(filter(None, parts)))
@@ -218,9 +214,8 @@ def _why_down(cluster: ClusterSpec, state: ClusterState, row: StatusRow, host: H
         return _coded_cause(cluster, host, f"{name} {describe_problem(host, cause)}").with_fix(cause.fix)
     if host.may_serve_unasked:
         return Coded("unhealthy", f"{name} runs, but could not be asked: {host.endpoint_error}")
-    if name in state.stalled and (
-        state.has_quorum or (row.unresponsive and isinstance(fix, data_loss.NoneToStart))
-    ):
+    all_members_run = isinstance(fix, data_loss.NoneToStart)
+    if name in state.stalled and (state.has_quorum or (row.unresponsive and all_members_run)):
         return Coded("unhealthy", f"{name} {describe_unhealthy(cluster, state, name)}")
     if not row.unresponsive or name in data_loss.unowned_data(state):
         return None
@@ -232,7 +227,7 @@ def _why_down(cluster: ClusterSpec, state: ClusterState, row: StatusRow, host: H
         return message if len(blank) < len(state.hosts) else None  # if all are blank, `status` says so once
     condition = "is running but unhealthy" if name in state.stalled else "is down"
     return Coded("unhealthy", f"{name} {condition}: {row.error}").with_fix(
-        f"See `logs --node {name}`, then {fix}", ". "
+        f"See `logs --node {name}`, then {fix}", joint=". "
     )
 
 
@@ -263,7 +258,8 @@ def _risks(cluster: ClusterSpec, state: ClusterState, all_rows: Sequence[StatusR
                 fix = wording_of(cluster, state).say(Remedy.ENABLE, host.node)
                 yield row, Coded("unit-disabled", f"{message}: {fix}")
             member = member_of_row(state, row)
-            if member and member.listed_as and len(state.serving) == len(state.voters):  # a restart is safe
+            restart_is_safe = len(state.serving) == len(state.voters)
+            if member and member.listed_as and restart_is_safe:
                 message = (
                     f"{host.node} is listed with the name and client URL of its copy on {member.listed_as}"
                 )

@@ -78,14 +78,11 @@ def _without_unsafe_advice(findings: Sequence[StatusFinding]) -> list[StatusFind
 def _without_consequences(findings: Sequence[StatusFinding]) -> list[StatusFinding]:
     not_run = _nodes(finding for finding in findings if finding.layer is Layer.SYSTEMD)
 
-    def follows(finding: StatusFinding) -> bool:
-        return (
-            finding.layer is not Layer.SYSTEMD
-            and finding.advice.code in _SYMPTOMS
-            and _is_about(finding, not_run)
-        )
+    def is_consequence(finding: StatusFinding) -> bool:
+        is_symptom = finding.layer is not Layer.SYSTEMD and finding.advice.code in _SYMPTOMS
+        return is_symptom and _is_about(finding, not_run)
 
-    return [finding for finding in findings if not follows(finding)]
+    return [finding for finding in findings if not is_consequence(finding)]
 
 
 def _concerns_data(finding: StatusFinding) -> bool:

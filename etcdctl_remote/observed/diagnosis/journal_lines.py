@@ -85,7 +85,8 @@ def last_starts(journal: Iterable[str]) -> list[list[Line]]:
     start = ""
     for line in filter(None, map(parse, journal)):
         is_declined = line.by_systemd and _DECLINED.search(line.text)
-        if starts[-1] and (is_declined or (start and line.start not in ("", start))):
+        has_new_id = start and line.start not in ("", start)
+        if starts[-1] and (is_declined or has_new_id):
             starts.append([])
         start = line.start or start
         starts[-1].append(line)
@@ -135,10 +136,10 @@ def _plain_level(message: str, record: Mapping[str, object]) -> str:
 def format_line(line: Line) -> str:
     """Show a line as a person reads it: level, message, and the fields that matter."""
     if not line.fields:
-        return quote_log(_OWN_UNIT.sub("", line.text) if line.by_systemd else line.text, 300)
+        return quote_log(_OWN_UNIT.sub("", line.text) if line.by_systemd else line.text, most=300)
     shown_fields = line.fields.keys() - _USUAL if line.level in FATAL else line.fields.keys() & _PLACES
     extra = "".join(f" {key}={line.fields[key]}" for key in sorted(shown_fields))
-    return quote_log(f"{line.level}: {line.summary}{extra}", 400)
+    return quote_log(f"{line.level}: {line.summary}{extra}", most=400)
 
 
 def quote_log(text: str, most: int) -> str:

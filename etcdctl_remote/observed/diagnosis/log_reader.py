@@ -86,12 +86,10 @@ def find_failure(
             cause, hits = recognised
             values = _values(cause, hits, node)
             values["new_data"] = new_data or f"`replace-node --name {node}`"
-            means = cause.means.format_map(values).rstrip(": ")
-            fix = cause.fix.format_map(values)
             return Failure(
                 lines=tuple(map(format_line, hits[-SHOWN:])),
-                means=means,
-                fix=fix,
+                means=cause.means.format_map(values).rstrip(": "),
+                fix=cause.fix.format_map(values),
                 kind=cause.kind,
                 ended=ended,
                 at=hits[-1].at,
@@ -117,9 +115,8 @@ def complaints(journal: Iterable[str], now: float, *, runs: bool) -> tuple[LogCo
 def frequent_complaints(journal: Iterable[Line], now: float) -> tuple[LogComplaint, ...]:
     alike: dict[str, list[Line]] = {}
     for line in journal:
-        is_trouble = (
-            line.level in (*FATAL, "error", "warn") or _DIED.match(line.text) or "rejected conn" in line.text
-        )
+        has_bad_level = line.level in (*FATAL, "error", "warn")
+        is_trouble = has_bad_level or _DIED.match(line.text) or "rejected conn" in line.text
         if is_trouble and line.at >= now - 5 * RECENT and not NORMAL_STOP_ERRORS.search(line.summary):
             alike.setdefault(without_numbers(line.summary), []).append(line)
     groups = (LogComplaint(format_line(lines[-1]), len(lines)) for lines in alike.values())
@@ -176,5 +173,5 @@ def _values(cause: Cause, hits: Sequence[Line], node: str) -> _Blank:
             if value:
                 values[re.sub(r"\d$", "", name)] = quote_log(value, 200)  # the group `path2` fills `path`
     if peers := dict.fromkeys(match["peers"] for match in matches if "peers" in match.groupdict()):
-        values["peers"] = quote_log(", ".join(peers), 200)
+        values["peers"] = quote_log(", ".join(peers), most=200)
     return values

@@ -25,7 +25,7 @@ from .start_obstacles import current_obstacle, missing_files, obstacles
 
 EARLY_EXITS = 2
 """How often etcd may exit during startup and still come up, for example after a briefly full disk."""
-LARGE = 100 << 20
+LARGE_DATABASE = 100 << 20
 """Bytes of a database that may take seconds to load."""
 
 
@@ -35,28 +35,19 @@ def find_cause(cluster: ClusterSpec, state: ClusterState, name: str) -> Obstacle
     if host.health.ok or "member list" in host.denied:  # it answers, so only its next start can be at risk
         return next(iter(obstacles(host)), missing_files(host) if host.missing else None)
     if copies := [other.node for other in state.hosts.values() if other.copy_of == name]:
-        return Obstacle(
-            f"{copies[0]} has taken its place",
-            f"keep its data, and stop etcd on {copies[0]} first",
-            Basis.CERTAIN,
-        )
+        fix = f"keep its data, and stop etcd on {copies[0]} first"
+        return Obstacle(f"{copies[0]} has taken its place", fix, Basis.CERTAIN)
     if damage := data_loss.describe_damage(host):
-        return Obstacle(
-            damage,
-            f"do not repair or delete it by hand: {data_loss.advise_replacement(cluster, state, name)}",
-            Basis.CERTAIN,
-        )
+        fix = f"do not repair or delete it by hand: {data_loss.advise_replacement(cluster, state, name)}"
+        return Obstacle(damage, fix, Basis.CERTAIN)
     if cause := current_obstacle(host):
         return cause
     bound_address = outdated_binds(cluster, state).get(name)
     outdated = bound_address not in (None, "127.0.0.1", "::1") and allows(cluster, "readdress")
     # Only the bound address is new. A new peer URL gets its own advice.
     if outdated and name not in data_loss.readdressed_nodes(cluster, state):
-        return Obstacle(
-            f"it still binds {bound_address}, not its new address {cluster.node(name).bind}",
-            "run `readdress`",
-            Basis.CERTAIN,
-        )
+        symptom = f"it still binds {bound_address}, not its new address {cluster.node(name).bind}"
+        return Obstacle(symptom, "run `readdress`", Basis.CERTAIN)
     if host.failure and host.failure.ended and not host.failure.means:  # an exit of unknown cause
         start = wording_of(cluster, state).say(Remedy.START, name)
         return Obstacle(host.failure.symptom, f"mend what the log names, then {start}", Basis.SEEN)
@@ -77,10 +68,10 @@ def describe_problem(host: HostState, cause: Obstacle) -> str:
     if cause in host.overrides:
         warning = "is running but must not be restarted" if host.unit.running else "must not be started"
         return f"{warning}: {symptom}"
-    if host.unit.running and host.unit.active == "active" and not obstacles(host):
-        return f"is running, but {symptom}"
     if host.unit.running and host.unit.active == "active":
-        return f"is running but would not start again: {symptom}. Do not restart it"
+        if obstacles(host):
+            return f"is running but would not start again: {symptom}. Do not restart it"
+        return f"is running, but {symptom}"
     if host.unit.active == "activating":
         return f"keeps crashing: {symptom}"
     return f"is down{' and cannot start' if obstacles(host) else ''}: {symptom}"
@@ -107,7 +98,9 @@ def describe_unhealthy(cluster: ClusterSpec, state: ClusterState, name: str) -> 
         return f"is running but unhealthy: {why}. Its log shows that {logged.means}; {logged.fix}. {restart_advice}"
     if unit.active == "activating":
         loading = (
-            f" etcd may be loading a database of {size(host.received)}." if host.received > LARGE else ""
+            f" etcd may be loading a database of {size(host.received)}."
+            if host.received > LARGE_DATABASE
+            else ""
         )
         return f"was started but is not ready: {why}.{loading} Do not restart it. See `logs --node {name}`"
     return f"is running but unhealthy: {why}. See `logs --node {name}`. {restart_advice}"

@@ -19,9 +19,9 @@ def lost_address(host: HostState) -> str:
     """
     flags = dict(untrusted.name_and_value(flag) for flag in host.unit.flags or ())
     first, *others = flags.get("--listen-client-urls", "").split(",")
-    if not host.installed or others[-1:] != [host.installed.endpoint]:
+    if not (host.installed and others and others[-1] == host.installed.endpoint):
         return ""
-    return min(addresses_in([first]) - addresses_in(others[-1:]), default="")
+    return min(addresses_in([first]) - addresses_in([others[-1]]), default="")
 
 
 def describe_lost_address(node: NodeSpec, host: HostState) -> Coded | None:

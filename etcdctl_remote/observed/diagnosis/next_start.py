@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
+from posixpath import basename
 
 from ...values import untrusted
 from ..basis import UNCONFIRMED, Basis
@@ -88,7 +89,8 @@ def read_next_start(lines: Sequence[str]) -> NextStart:
         # `stat` prints UNKNOWN for an id that no account has.
         former = int(owner[f"{kind}_id"]) if owner and owner[kind] == "UNKNOWN" else None
         name = untrusted.matching(untrusted.MEMBER, facts.get(kind))
-        return SystemAccount(name, not name or kind not in facts.get("absent", "").split(), former)
+        is_absent = name and kind in facts.get("absent", "").split()
+        return SystemAccount(name, exists=not is_absent, former_id=former)
 
     return NextStart(
         user=account("user"),
@@ -108,7 +110,7 @@ def _limits(lines: Iterable[str], changed: Mapping[str, str]) -> dict[str, Limit
     """Read the limits in force from lines of `FILE|NAME=VALUE`. The last line for each counts; a percentage is left out."""
     matches = [match for line in lines if (match := _LIMIT.fullmatch(line))]
     # systemd reads the unit first, then the drop-ins in the order of their names.
-    matches.sort(key=lambda match: (match["file"].endswith(".conf"), match["file"].rpartition("/")[2]))
+    matches.sort(key=lambda match: (match["file"].endswith(".conf"), basename(match["file"])))
     settings = (match.groups() for match in matches)
     last = {key.replace("MemoryLimit", "MemoryMax"): (file, key, value) for file, key, value in settings}
     limits = {}

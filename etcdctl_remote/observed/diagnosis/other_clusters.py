@@ -106,11 +106,9 @@ def describe_other_data(state: ClusterState, host: HostState) -> str:
             f"has the data of {owner}, so starting it would run that member twice. Put its own data back, or run "
             f"`replace-node --name {host.node}` to move this data aside and add it as a new member"
         )
-    if len(serving_ids) != 1:
+    if len(serving_ids) != 1 or cluster_id in serving_ids:
         return ""
     serving_nodes = sorted(state.serving)
-    if cluster_id in serving_ids:
-        return ""
     running_ids = " ".join(f"{id:x}" for id in serving_ids if id)
     problem = f"has data of cluster {cluster_id:x}, but cluster {running_ids} is running"
     if len(serving_nodes) < quorum(len(state.hosts) + len(state.unreachable)):

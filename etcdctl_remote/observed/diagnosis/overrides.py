@@ -29,10 +29,10 @@ NEVER = {
     **dict.fromkeys(("discovery", "discovery-srv", "discovery-endpoints"), "would look for another cluster"),
 }
 """The flags that no unit of ours has, each with its effect."""
-PLACES = ("data-dir", "wal-dir")
-FIXED = {
+DIRECTORY_FLAGS = ("data-dir", "wal-dir")
+FIXED_FLAGS = {
     "name": "would give the member another name",
-    **dict.fromkeys(PLACES, "would start the member with other data"),
+    **dict.fromkeys(DIRECTORY_FLAGS, "would start the member with other data"),
     **dict.fromkeys(
         ("initial-advertise-peer-urls", "listen-peer-urls", "advertise-client-urls"),
         "would give the member another address",
@@ -41,12 +41,12 @@ FIXED = {
     "v2-deprecation": "would delete the member's v2 data",
 }
 """The flags that only the inventory may change."""
-FOUNDING = dict.fromkeys(
+FOUNDING_FLAGS = dict.fromkeys(
     ("initial-cluster", "initial-cluster-state", "initial-cluster-token"), "would begin another cluster"
 )
 """The flags that etcd reads only if it has no data."""
 _OFF = ("", "0", "f", "false", "off", "existing", "not-yet", "write-only")
-"""The values with which a flag of `NEVER`, `FIXED` or `FOUNDING` does nothing."""
+"""The values with which any of the flags above does nothing."""
 _RELOAD = "sudo systemctl daemon-reload"
 _MOVED_BY_ADOPTION = tuple(
     f"{place}/etcd.service.d/"
@@ -96,10 +96,12 @@ def _expected_flags(cluster: ClusterSpec, host: HostState, unit: Sequence[StartS
     node = cluster.node(host.node)
     by_inventory = {}
     if node.address:
-        by_inventory = flags(cluster, node, Membership("", "existing", {}, initial_cluster=node.name))
+        membership = Membership(token="", state="existing", pki={}, initial_cluster=node.name)
+        by_inventory = flags(cluster, node, membership)
     if not unit:
         return by_inventory
-    expected = {name: flag.value for name, flag in launch(unit, ()).flags.items() if name not in NEVER}
+    in_unit = launch(unit, sources=()).flags
+    expected = {name: flag.value for name, flag in in_unit.items() if name not in NEVER}
     for name, value in _as_written(host, unit).items():
         # A value in the unit that differs from the inventory's may be an edit by hand.
         if expected.get(name) != by_inventory.get(name):
@@ -115,7 +117,7 @@ def _as_written(host: HostState, unit: Sequence[StartSource]) -> dict[str, str]:
     """
     if host.unit.flags and host.unit.digest and host.unit.digest in unit[0].text:
         running = dict(untrusted.name_and_value(flag.lstrip("-")) for flag in host.unit.flags)
-        written = {name: running.get(name, "") for name in FIXED}
+        written = {name: running.get(name, "") for name in FIXED_FLAGS}
         if host.installed and written["data-dir"] == host.installed.data:
             del written["data-dir"]  # the same directory, though the unit may reach it by a link
     else:
@@ -134,15 +136,15 @@ def _changes(host: HostState, start: Launch, expected: Mapping[str, str]) -> Ite
     if start.command and not start.runs_etcd:
         description = "starts another program than etcd, so the member's settings cannot be checked"
         yield _Change("ExecStart", SourcedValue("", start.command), description)
-    founding = FOUNDING if host.installed and host.data is not Data.MEMBER else {}
-    for name, effect in (NEVER | FIXED | founding).items():
+    founding = FOUNDING_FLAGS if host.installed and host.data is not Data.MEMBER else {}
+    for name, effect in (NEVER | FIXED_FLAGS | founding).items():
         actual = start.flags.get(name) or start.variables.get(name)
         expected_value = expected.get(name, "")
-        if name in PLACES and host.wrong_dir:
+        if name in DIRECTORY_FLAGS and host.wrong_dir:
             continue
         if actual and _effective_entries(actual.value) != _effective_entries(expected_value):
             spelled = f"--{name}" if name in start.flags else actual.variable
-            value = untrusted.line(actual.value, 200).replace("`", "'")
+            value = untrusted.quotable(actual.value, most=200)
             yield _Change(name, actual, f"sets {spelled}={value}, which {effect}")
         elif start.command and _effective_entries(expected_value) and not actual:
             yield _Change(name, SourcedValue("", start.command), f"leaves out --{name}, which {effect}")
@@ -169,7 +171,7 @@ def _replacements(cluster: ClusterSpec, sources: Sequence[StartSource]) -> Itera
                 # A bind onto itself is harmless.
                 replaces = len(set(paths)) == (2 if key == "BindPaths" else 1)
                 if replaces and paths[-1].removesuffix("/member") in cluster.paths.directories:
-                    yield _Change(key, line, f"sets {key} for {paths[-1]}, which {FIXED['data-dir']}")
+                    yield _Change(key, line, f"sets {key} for {paths[-1]}, which {FIXED_FLAGS['data-dir']}")
 
 
 def _override(host: HostState, change: _Change, expected: Mapping[str, str]) -> Obstacle:
@@ -180,10 +182,9 @@ def _override(host: HostState, change: _Change, expected: Mapping[str, str]) -> 
     file = shlex.quote(source.file)
     node = host.node
     edit = "sudo sed -i --follow-symlinks"
+    is_edited_directory = change.setting in DIRECTORY_FLAGS and not change.origin.variable
     match source.kind:
-        case SourceKind.UNIT if (
-            change.setting in PLACES and expected.get(change.setting) and not change.origin.variable
-        ):
+        case SourceKind.UNIT if is_edited_directory and expected.get(change.setting):
             undo_script = shlex.quote(
                 f"s#--{change.setting}=[^ ]*#--{change.setting}={untrusted.line(expected[change.setting])}#"
             )
@@ -203,6 +204,5 @@ def _override(host: HostState, change: _Change, expected: Mapping[str, str]) -> 
             fix = f"remove it there, or rename it with `{edit} 's/{variable} *=/OFF_&/g' {file} && {_RELOAD}` on {node}"
         case _:
             fix = f"correct that file, or disable it with `sudo mv {file} {file}.off && {_RELOAD}` on {node}"
-    return Obstacle(
-        symptom, fix, Basis.CERTAIN, by_deploy=source.kind in (SourceKind.UNIT, SourceKind.LOADED)
-    )
+    is_our_unit = source.kind in (SourceKind.UNIT, SourceKind.LOADED)
+    return Obstacle(symptom, fix, Basis.CERTAIN, by_deploy=is_our_unit)

@@ -74,15 +74,15 @@ def _describe_side(host: HostState) -> str:
 
 def _has_left(host: HostState, other: HostState) -> bool:
     """Whether `host` has left the cluster of `other`. Their leaders must differ: lists also differ in a member change."""
-    if (
-        not (host.members and host.endpoint and other.endpoint)
-        or host.endpoint.leader == other.endpoint.leader
-    ):
+    if not (host.members and host.endpoint and other.endpoint):
+        return False
+    if host.endpoint.leader == other.endpoint.leader:
         return False
     if host.cluster_id != other.cluster_id:
         return True
-    dropped = all(member.id != other.member_id for member in host.members)
-    return dropped and any(member.id == host.member_id for member in other.own_members)
+    has_dropped_other = all(member.id != other.member_id for member in host.members)
+    is_listed_by_other = any(member.id == host.member_id for member in other.own_members)
+    return has_dropped_other and is_listed_by_other
 
 
 def lists_only_itself(host: HostState) -> bool:

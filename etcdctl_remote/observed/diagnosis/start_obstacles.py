@@ -11,6 +11,7 @@ import shlex
 from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import partial
+from posixpath import basename
 
 from ...desired.etcd import settings
 from ...desired.layout import Layout
@@ -45,7 +46,7 @@ NEEDS = {
 RETRY = 5.0
 """Seconds after which a new process has got past the data that its predecessor could not read."""
 
-BACK_OFF = 300.0
+KUBELET_BACK_OFF = 300.0
 """The most seconds that kubelet waits before it tries a pod again."""
 
 
@@ -94,24 +95,14 @@ def current_obstacle(host: HostState) -> Obstacle | None:
     if not (failure and failure.ended and failure.fix) or failure.kind is Topic.PEERS:
         return None
     if failure.kind is Topic.DATA and not just_failed(host):
-        return Obstacle(
-            f"at an earlier start, {failure.symptom}",
-            f"{say(Remedy.START)}, which shows whether that still holds",
-            Basis.SEEN,
-        )
+        fix = f"{say(Remedy.START)}, which shows whether that still holds"
+        return Obstacle(f"at an earlier start, {failure.symptom}", fix, Basis.SEEN)
     if host.unit.needs_reload:
-        return Obstacle(
-            failure.symptom,
-            "its unit or a drop-in has changed since: run `deploy` to load it",
-            Basis.SEEN,
-            by_deploy=True,
-        )
+        fix = "its unit or a drop-in has changed since: run `deploy` to load it"
+        return Obstacle(failure.symptom, fix, Basis.SEEN, by_deploy=True)
     if failure.kind is Topic.MEMORY and limit:
-        return Obstacle(
-            f"{limit.file} sets {limit.setting}, and {failure.symptom}",
-            _advise_raising_limit(host, limit),
-            Basis.SEEN,
-        )
+        symptom = f"{limit.file} sets {limit.setting}, and {failure.symptom}"
+        return Obstacle(symptom, _advise_raising_limit(host, limit), Basis.SEEN)
     if failure.kind is Topic.SETTINGS:
         return Obstacle(failure.symptom, say(Remedy.FIX_SETTING, fix=failure.fix), Basis.SEEN)
     return Obstacle(failure.symptom, failure.fix, Basis.SEEN)
@@ -119,18 +110,18 @@ def current_obstacle(host: HostState) -> Obstacle | None:
 
 def just_failed(host: HostState) -> bool:
     """Whether the logged failure still holds: it is too recent to have been mended, and no later start has got further."""
-    got_further = host.unit.running and (host.unit.age or 0) > RETRY
-    recent = RECENT + BACK_OFF if kubelet_retries(host) else RECENT
-    return bool(
-        host.failure and host.failure.ended and host.clock - host.failure.at < recent and not got_further
-    )
+    recent = RECENT + KUBELET_BACK_OFF if kubelet_retries(host) else RECENT
+    has_just_exited = host.failure and host.failure.ended and host.clock - host.failure.at < recent
+    return bool(has_just_exited) and not _has_survived_start(host)
+
+
+def _has_survived_start(host: HostState) -> bool:
+    return host.unit.running and (host.unit.age or 0) > RETRY
 
 
 def fails_to_start(host: HostState) -> bool:
     """Whether its last start has failed, and no later one has got further."""
-    got_further = host.health.ok or (
-        host.unit.running and (host.unit.age or 0) > RETRY and host.data is Data.MEMBER
-    )
+    got_further = host.health.ok or (_has_survived_start(host) and host.data is Data.MEMBER)
     return host.failure is not None and host.failure.ended and not got_further
 
 
@@ -228,8 +219,9 @@ def missing_account(host: HostState) -> Iterator[Obstacle]:
         "group": f"sudo groupadd -r{gid} {group.name}",
         "user": f"sudo useradd -r{uid} -g {group.name} -s /bin/false {user.name}",
     }
+    names = " and the ".join(f"{kind} {account.name}" for kind, account in reversed(absent))
     yield Obstacle(
-        f"the {' and the '.join(f'{kind} {account.name}' for kind, account in reversed(absent))} cannot be found",
+        f"the {names} cannot be found",
         "if accounts come from a directory service, check that. If not, create what is missing: run "
         f"`{' && '.join(create[kind] for kind, _ in absent)}` on {host.node}",
         Basis.CERTAIN,
@@ -311,7 +303,7 @@ def _advise_disabling(host: HostState, drop_in: str) -> str:
 
 def _files(host: HostState) -> Iterator[Obstacle]:
     """Report missing or unusable files that etcd needs. It needs neither etcdctl nor etcdctl's certificate."""
-    if any(not path.rpartition("/")[2].startswith("etcdctl") for path in host.missing):
+    if any(not basename(path).startswith("etcdctl") for path in host.missing):
         yield missing_files(host)
     if files := host.next_start.unusable:
         yield Obstacle(
@@ -332,11 +324,8 @@ def missing_files(host: HostState) -> Obstacle:
             f"{wrong_dir.by or 'etcd.service'} points etcd to {wrong_dir.sent}, but its data is in {place}"
         )
         if wrong_dir.by:
-            return Obstacle(
-                symptom,
-                f"correct the directories in that file, or {_advise_disabling(host, wrong_dir.by)}",
-                Basis.CERTAIN,
-            )
+            fix = f"correct the directories in that file, or {_advise_disabling(host, wrong_dir.by)}"
+            return Obstacle(symptom, fix, Basis.CERTAIN)
         return Obstacle(symptom, "run `deploy` to fix the unit", Basis.CERTAIN, by_deploy=True)
     more = f" and {len(host.missing) - 2} more" if len(host.missing) > 2 else ""
     verb = "is" if len(host.missing) == 1 else "are"

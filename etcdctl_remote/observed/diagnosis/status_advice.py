@@ -24,12 +24,11 @@ from .other_clusters import advise_other_clusters, several_clusters
 from .split import describe_split
 from .start_obstacles import obstacles
 
-LAG = 1000
+MAX_LAG = 1000
 """How many raft entries a member must be behind to be reported. A cluster under load is always a few hundred
 apart, and etcd itself refuses to promote a learner only below 90 % of the leader's index."""
 
-CERT_DAYS = 30
-"""Advise renewing a certificate this many days before it expires."""
+CERT_DAYS = 30  # a renewal is advised this many days before a certificate expires
 
 
 def advise(
@@ -49,39 +48,46 @@ def advise(
     """
     if split := describe_split(state):
         return tuple(seen_findings(Layer.MEMBER, [Coded("several-clusters", split)]))
-    expired = [row for row in rows if row.cert_days is not None and row.cert_days < 0]
-    cut_off = {*explained, *(row.node for row in expired)} & {*state.stalled}  # silent for a known cause
     members_answer = state.has_quorum or state.denied
-    # If those members have cost the quorum, the other running members are silent only as a consequence.
-    skipped = {*state.stalled} if cut_off and not members_answer else cut_off
-    skipped -= {name for name, host in state.hosts.items() if obstacles(host)}  # obstacles are always shown
     faults = [diagnosis for diagnosis in diagnose(cluster, state) if diagnosis.row.node not in pending]
-    # For an attached cluster, the caller advises on certificates.
-    renewable = rows if has_store(cluster) else ()
+    expired = [row for row in rows if row.cert_days is not None and row.cert_days < 0]
+    renewable = rows if has_store(cluster) else ()  # the caller advises on an attached cluster's certificates
     overdue = [row for row in renewable if row in expired and row.node not in explained]
-    skip_quorum = members_answer or (explained and cut_off) or data_loss.quorum_may_be_unasked(cluster, state)
-    advice = list(coded("certificate-expired", _certificates(overdue)))
+    cut_off = set(state.stalled) & {*explained, *(row.node for row in expired)}  # silent for a known cause
+    caller_explains_outage = bool(explained and cut_off)
+
+    advice = list(coded("certificate-expired", _advise_renewal(overdue)))
     advice += _advice_for(faults, Fault.COPY)
     advice += _advice_for(faults, Fault.DATA_GONE)
-    advice += coded("several-clusters", _clusters(state))
-    if not skip_quorum:
-        advice += _quorum(cluster, state, served)
+    advice += coded("several-clusters", _advise_several_clusters(state))
+    if not (members_answer or caller_explains_outage or data_loss.quorum_may_be_unasked(cluster, state)):
+        advice += _advise_lost_quorum(cluster, state, served)
     advice += coded("not-in-inventory", _unlisted_voters(state, rows))
     advice += coded("auth-denied", _auth_denials(cluster, state))
-    advice += _advice_for([fault for fault in faults if fault.row.node not in skipped], Fault.DOWN)
+    advice += _advise_down_members(state, faults, cut_off)
     if members_answer:
-        advice += _upkeep(cluster, state, rows, faults)
+        advice += _advice_needing_quorum(cluster, state, rows, faults)
     advice += _advice_for(faults, Fault.RISK)
     if members_answer and not pending:
         advice += coded("even-voters", _even_voters(cluster, state))
-    advice += coded("certificate-expiring", _certificates([row for row in renewable if row not in expired]))
+    advice += coded("certificate-expiring", _advise_renewal([row for row in renewable if row not in expired]))
     return tuple(_to_finding(line, faults) for line in advice)
 
 
+def _advise_down_members(
+    state: ClusterState, faults: Sequence[Diagnosis], cut_off: set[str]
+) -> Iterable[Coded]:
+    """Leave out the `cut_off` members. If they have cost the quorum, leave out all that are silent as a consequence."""
+    have_cost_quorum = cut_off and not (state.has_quorum or state.denied)
+    excused = set(state.stalled if have_cost_quorum else cut_off)
+    excused -= {name for name, host in state.hosts.items() if obstacles(host)}  # obstacles are always shown
+    return _advice_for([diagnosis for diagnosis in faults if diagnosis.row.node not in excused], Fault.DOWN)
+
+
 def _to_finding(advice: Coded, faults: Iterable[Diagnosis]) -> StatusFinding:
-    own = [fault for fault in faults if fault.advice == advice]
-    nodes = tuple(fault.row.node for fault in own if fault.row.node)
-    is_doubt = advice.code == "needs-repair" and any(fault.fault is Fault.RISK for fault in own)
+    origins = [diagnosis for diagnosis in faults if diagnosis.advice == advice]
+    nodes = tuple(origin.row.node for origin in origins if origin.row.node)
+    is_doubt = advice.code == "needs-repair" and any(origin.fault is Fault.RISK for origin in origins)
     return StatusFinding(advice, Layer.MEMBER, Basis.INFERRED if is_doubt else Basis.SEEN, nodes)
 
 
@@ -90,10 +96,9 @@ def _advice_for(faults: Sequence[Diagnosis], fault: Fault) -> Iterable[Coded]:
     return dict.fromkeys(diagnosis.advice for diagnosis in faults if diagnosis.fault is fault)
 
 
-def _upkeep(
+def _advice_needing_quorum(
     cluster: ClusterSpec, state: ClusterState, rows: Sequence[StatusRow], faults: Sequence[Diagnosis]
 ) -> Iterator[Coded]:
-    """Yield the advice that needs a quorum to be followed."""
     yield from coded("alarm", map(str, active_alarms(state, rows)))
     if moved := data_loss.readdressed_nodes(cluster, state):
         message = f"the inventory has new addresses for {', '.join(moved)}"
@@ -104,14 +109,14 @@ def _upkeep(
     if not allows(cluster, "promote"):  # an attached cluster
         yield from _advice_for(faults, Fault.LEARNER)
     if allows(cluster, "upgrade"):
-        yield from _releases(cluster, state)
+        yield from _advise_releases(cluster, state)
     if not any(NOSPACE in row.alarms for row in rows):  # the alarm has its own advice
         yield from coded("quota-nearly-full", _nearly_full(cluster, state))
-    yield from coded("behind", _lag(rows))
+    yield from coded("behind", _advise_lag(rows))
 
 
-def _releases(cluster: ClusterSpec, state: ClusterState) -> Iterator[Coded]:
-    yield from coded("mixed-versions", _versions(cluster, state))
+def _advise_releases(cluster: ClusterSpec, state: ClusterState) -> Iterator[Coded]:
+    yield from coded("mixed-versions", _advise_mixed_versions(cluster, state))
     yield from coded("downgrade-unfinished", downgrade_notes(state))
     if leaving := leaving_v2(cluster, state):
         message = f"an upgrade has left the v2 API only in part, and its temporary settings are on {', '.join(leaving)}"
@@ -128,16 +133,16 @@ def _even_voters(cluster: ClusterSpec, state: ClusterState) -> Iterator[str]:
         )
 
 
-def _clusters(state: ClusterState) -> Iterator[str]:
+def _advise_several_clusters(state: ClusterState) -> Iterator[str]:
     if description := several_clusters(state):
         yield f"{description}. Only one of them can be the inventory's cluster"
         yield from (f"{name} {advice}" for name, advice in advise_other_clusters(state).items())
 
 
-def _quorum(cluster: ClusterSpec, state: ClusterState, served: str) -> Iterator[Coded]:
+def _advise_lost_quorum(cluster: ClusterSpec, state: ClusterState, served: str) -> Iterator[Coded]:
     if served:
         message = f"no host shows that it was ever a member, but certs/{cluster.name} records {served}"
-        yield Coded("hosts-blank", f"{message}. {data_loss.BLANK}")
+        yield Coded("hosts-blank", f"{message}. {data_loss.ALL_DATA_LOST}")
     elif unowned := data_loss.unowned_data(state):
         yield Coded(
             "unknown-data",
@@ -153,13 +158,13 @@ def _quorum(cluster: ClusterSpec, state: ClusterState, served: str) -> Iterator[
         if isinstance(fix, data_loss.NoneToStart):
             yield Coded("no-quorum", "no member responds, although all of them run")
         else:
-            yield Coded("no-quorum", "no member responds").with_fix(fix, ": ")
+            yield Coded("no-quorum", "no member responds").with_fix(fix, joint=": ")
     elif not any(endpoint.leader for endpoint in state.endpoints.values()):
         if data_loss.quorum_has_data(cluster, state) and not data_loss.majority_readdressed(cluster, state):
             fix = "a majority of the voters must run and reach each other on the peer port"
         else:
             fix = data_loss.advise_start_or_replace(cluster, state)
-        yield Coded("no-quorum", "there is no leader").with_fix(fix, ": ")
+        yield Coded("no-quorum", "there is no leader").with_fix(fix, joint=": ")
     else:
         message = "no member responds to a linearizable read: writes have stopped until a majority is back"
         yield Coded("no-quorum", message)
@@ -189,7 +194,7 @@ def _auth_denials(cluster: ClusterSpec, state: ClusterState) -> Iterator[str]:
         )
 
 
-def _versions(cluster: ClusterSpec, state: ClusterState) -> Iterator[str]:
+def _advise_mixed_versions(cluster: ClusterSpec, state: ClusterState) -> Iterator[str]:
     nodes_by_version: dict[str, list[str]] = {}
     for node, endpoint in sorted(state.endpoints.items()):
         nodes_by_version.setdefault(endpoint.version, []).append(node)
@@ -197,7 +202,8 @@ def _versions(cluster: ClusterSpec, state: ClusterState) -> Iterator[str]:
         versions = sorted(nodes_by_version, key=version_key)
         listing = ", ".join(f"{version} on {' '.join(nodes_by_version[version])}" for version in versions)
         releases = [Version(*key) for key in map(version_key, versions) if key] or [cluster.version]
-        fix = "" if any(downgrade_notes(state)) else f": {advise_one_version(releases, cluster.version)}"
+        is_downgrading = any(downgrade_notes(state))  # that has its own advice
+        fix = "" if is_downgrading else f": {advise_one_version(releases, cluster.version)}"
         yield f"mixed versions: {listing}. The cluster runs as the lowest version until all members match{fix}"
 
 
@@ -216,9 +222,8 @@ def downgrade_notes(state: ClusterState) -> Iterator[str]:
         line = target.rpartition(".")[0]  # 3.5 of 3.5.0
         newest = max((endpoint.version for endpoint in endpoints), key=version_key)
         begun = any(endpoint.version.startswith(f"{line}.") for endpoint in endpoints)
-        other_origin = (
-            ", or was left over by an interrupted upgrade to 3.7" if line == "3.5" and not begun else ""
-        )
+        may_be_upgrade = line == "3.5" and not begun
+        other_origin = ", or was left over by an interrupted upgrade to 3.7" if may_be_upgrade else ""
         yield (
             f"a downgrade to {line} is in progress{other_origin}: run `upgrade --to {newest}` to cancel it, or "
             f"`downgrade --to {line}` to continue it"
@@ -229,29 +234,31 @@ def _nearly_full(cluster: ClusterSpec, state: ClusterState) -> Iterator[str]:
     for node in cluster.nodes:
         host = state.hosts.get(node.name)
         limit = running_quota(node, host) if host else None
-        if host and host.endpoint and limit and host.endpoint.db_size >= NEARLY_FULL_SHARE * limit:
-            share = 100 * host.endpoint.db_size // limit
-            share_in_use = 100 * host.endpoint.db_in_use // limit
-            fix = (
-                "run `defrag`"
-                if host.endpoint.db_in_use < NEARLY_FULL_SHARE * limit
-                else f"delete keys, or raise the quota. It runs with {size(limit)}: {advise_raising(host)}. "
-                "If `usage` shows that old history fills it, discard that with "
-                f"`compact --revision {host.endpoint.revision}`, then run `defrag`"
-            )
+        if not (host and (endpoint := host.endpoint) and limit):
+            continue
+        if endpoint.db_size >= NEARLY_FULL_SHARE * limit:
+            share = 100 * endpoint.db_size // limit
+            share_in_use = 100 * endpoint.db_in_use // limit
+            fix = "run `defrag`"
+            if endpoint.db_in_use >= NEARLY_FULL_SHARE * limit:
+                fix = (
+                    f"delete keys, or raise the quota. It runs with {size(limit)}: {advise_raising(host)}. "
+                    "If `usage` shows that old history fills it, discard that with "
+                    f"`compact --revision {endpoint.revision}`, then run `defrag`"
+                )
             yield f"the database of {node.name} fills {share} % of its quota ({share_in_use} % in use): {fix}"
 
 
-def _lag(rows: Sequence[StatusRow]) -> Iterator[str]:
+def _advise_lag(rows: Sequence[StatusRow]) -> Iterator[str]:
     for row in rows:
-        if row.applied_lag is not None and row.applied_lag > LAG:
+        if row.applied_lag is not None and row.applied_lag > MAX_LAG:
             yield (
                 f"{row.name} is {row.applied_lag} entries behind: it has just started, or is slow. `diagnose` looks "
                 "for the cause"
             )
 
 
-def _certificates(rows: Sequence[StatusRow]) -> Iterator[str]:
+def _advise_renewal(rows: Sequence[StatusRow]) -> Iterator[str]:
     for row in rows:
         if row.cert_days is None or row.cert_days >= CERT_DAYS:
             continue

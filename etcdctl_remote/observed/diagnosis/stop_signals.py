@@ -77,7 +77,8 @@ def _by_signal(evidence: StopEvidence) -> ToldToStop | None:
         return None
     if evidence.host.unit.running and not _stops_continue(evidence.host, stops):
         return None
-    if any(event.at >= min(stops[-2:]) for event in evidence.log.of(EventKind.TIMED_OUT)):
+    last_but_one = min(stops[-2:])  # the only stop, if there is just one
+    if any(event.at >= last_but_one for event in evidence.log.of(EventKind.TIMED_OUT)):
         return _by_timeout(evidence, stops)
     return ToldToStop(
         f"{_how_often(evidence.host, stops)}, by a signal that did not come from systemctl",

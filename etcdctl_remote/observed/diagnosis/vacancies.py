@@ -20,7 +20,6 @@ class Vacancy:
     lost: str
     """A node that cannot be reached, or a member that no node of the inventory runs, by its name or its id."""
     named: bool
-    """Whether the inventory has the lost member."""
     new: str
 
     @property
@@ -45,7 +44,7 @@ def vacancies(
     """Find the pairs, in the inventory's order; none without a member list."""
     if not (state.members and allows(cluster, "add-node")):
         return ()
-    all_rows = status_rows or rows(cluster, state, {})
+    all_rows = status_rows or rows(cluster, state, cert_days={})
     started_voters = {member.id for member in state.members if member.started and not member.learner}
     lost = [
         (row.node or name_argument(cluster, state, row.id), row.node is not None)
