@@ -278,7 +278,7 @@ def _without_exited(
 
     def has_exited(member: MemberFacts) -> bool:
         before = {listener for listener in member.host.listeners or () if listener.is_etcd}
-        now = host_facts.ask(fleet.hosts[member.node], member.setup, paths=()).listeners or ()
+        now = host_facts.ask(fleet.hosts[member.node], member.setup, ()).listeners or ()  # no files needed
         return not before.issubset(now)
 
     answers = fleet.spread({name: evidence.members[name] for name in refusing}, has_exited, HOSTS)
