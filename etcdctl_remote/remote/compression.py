@@ -72,7 +72,7 @@ def _is_upload_faster_compressed(host: Host, file: BinaryIO, size: int) -> bool:
         sample += file.read(_probe_size(size) // 16)
     file.seek(0)
     began = time.monotonic()
-    if len(zlib.compress(sample, 1)) > MAX_TIME_RATIO * len(sample):
+    if len(zlib.compress(sample, zlib.Z_BEST_SPEED)) > MAX_TIME_RATIO * len(sample):
         return False
     compressing_seconds = time.monotonic() - began
     probe = Command(
@@ -115,7 +115,7 @@ class _Compressed(io.RawIOBase):
         self._sent = sent
         self._waiting = bytearray()
         self._ended = False
-        self._gzip = zlib.compressobj(1, wbits=GZIP)
+        self._gzip = zlib.compressobj(zlib.Z_BEST_SPEED, wbits=GZIP)
 
     def readable(self) -> bool:
         return True

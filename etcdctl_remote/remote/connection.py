@@ -27,6 +27,7 @@ if TYPE_CHECKING:
 
 logging.getLogger("paramiko").addHandler(logging.NullHandler())
 
+PROHIBITED = 1  # the code of a channel that is refused as "administratively prohibited" (RFC 4254)
 SESSION_WAIT = 30.0
 """Seconds to wait while a server is at its limit of open sessions (MaxSessions)."""
 PROHIBITED_WAIT = 2.0
@@ -55,8 +56,7 @@ class Link:
     lost: str = ""
     """Why we gave the connection up; empty until then."""
     forwards: dict[int, Callable[[paramiko.Channel], None]] = field(default_factory=dict)
-    _over: threading.Event = field(default_factory=threading.Event)
-    """Set when the connection is closed, which ends `watch`."""
+    _over: threading.Event = field(default_factory=threading.Event)  # set by `close`; it ends `watch`
     _request_lock: threading.Lock = field(default_factory=threading.Lock)
 
     def __post_init__(self) -> None:
@@ -167,14 +167,15 @@ class Link:
             try:
                 return self.transport.open_session(timeout=timeout)
             except paramiko.ChannelException as error:
-                longest_wait = PROHIBITED_WAIT if error.code == 1 else SESSION_WAIT  # 1: prohibited
+                longest_wait = PROHIBITED_WAIT if error.code == PROHIBITED else SESSION_WAIT
                 if time.monotonic() - began > longest_wait:
                     raise Unreachable(
                         f"{self.host}: {self.server} refuses to open another session: {error.text}",
                         "check MaxSessions in its sshd_config",
                     ) from error
             except (OSError, EOFError, paramiko.SSHException) as error:
-                if str(error) != NO_REASON or not self.alive or time.monotonic() - began > SESSION_WAIT:
+                was_only_refused = str(error) == NO_REASON and self.alive
+                if not was_only_refused or time.monotonic() - began > SESSION_WAIT:
                     raise self.give_up(str(error)) from error
             self.spares.give_up()  # the waiting shells count against the server's limit
             pause(0.05)
@@ -213,7 +214,7 @@ class Link:
             return self._dial_until_answered(address, port, timeout)
         except paramiko.ChannelException as error:
             where = f"to {address} port {port}"
-            if error.code == 1:  # administratively prohibited (RFC 4254)
+            if error.code == PROHIBITED:
                 raise PermissionError(
                     errno.EPERM, f"{where}: sshd forbids forwarding (AllowTcpForwarding or PermitOpen)"
                 ) from error

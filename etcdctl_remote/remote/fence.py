@@ -57,8 +57,7 @@ class Fence:
     holder: str  # the run's line in the lock file, as JSON
 
     def apply_to(self, command: Command, now: datetime, *, ends: bool = True) -> Command:
-        """Put a command under the lock, unless it only reads or does not run as root."""
-        if not (command.writes and command.root):
+        if not _writes_as_root(command):
             return command
         description = _describe_command(command.about, now)
         if ends:
@@ -76,8 +75,8 @@ class Beside:
     whose: str  # such as "a check by USER"; a run that has to wait shows it
 
     def apply_to(self, command: Command, now: datetime, *, ends: bool = True) -> Command:
-        """Make a command exclusive, unless it ends by itself, only reads or does not run as root."""
-        if ends or not (command.writes and command.root):
+        """Make a command exclusive, unless it ends by itself or does not write as root."""
+        if ends or not _writes_as_root(command):
             return command
         guard_args = (self.busy, self.lock, _describe_command(f"{command.about} for {self.whose}", now))
         return command.after(scripts.load("lock/beside"), *guard_args)
@@ -97,10 +96,14 @@ class StartBy:
 
     def apply_to(self, command: Command, now: datetime, *, ends: bool = True) -> Command:
         """Add the deadline to the first command that writes as root. All others stay as they are."""
-        if self.begun or not (command.writes and command.root):
+        if self.begun or not _writes_as_root(command):
             return command
         self.begun = True
         return command.after(scripts.load("lock/due"), f"{self.by:.0f}", "halting" if self.halting else "")
+
+
+def _writes_as_root(command: Command) -> bool:
+    return command.writes and command.root
 
 
 def _describe_command(about: str, now: datetime) -> str:

@@ -192,7 +192,7 @@ class Fleet:
 
 def _exit_at_once(restore_terminal: Callable[[], None]) -> None:
     restore_terminal()
-    os._exit(130)
+    os._exit(128 + signal.SIGINT)
 
 
 def save_terminal_state() -> Callable[[], None]:

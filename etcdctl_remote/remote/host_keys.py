@@ -146,7 +146,7 @@ def verify(server: Server, offered: OfferedKey, host: str) -> None:
             return
         if not server.accept_new:
             raise unknown_key_error(offered, server, host)
-        if server.remembered is None:  # only a read-only run keeps new keys in memory
+        if server.remembered is None:  # not a read-only run
             append(server, offered, host)
         else:
             new_key = KnownKey(

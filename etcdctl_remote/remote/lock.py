@@ -131,7 +131,7 @@ def hold_most(
     The hosts are tried one by one until one is locked, then the rest together. Another
     run's lock on any of them is still Refused.
     """
-    with _new_lock(fleet, who, task, None, path) as lock:
+    with _new_lock(fleet, who, task, now=None, path=path) as lock:
         lock.left_out.update(unreachable)
         node_count = len(unreachable) + len(fleet.hosts)
         waiting = sorted(fleet.hosts)

@@ -28,7 +28,7 @@ from ..desired.inventory.encoding import read_bounded
 from ..errors import LoginFailed, Problem
 from ..local.debug_log import logged
 from ..values.secret import Secret
-from .host_keys import OfferedKey
+from .host_keys import fingerprint
 from .private_key_files import is_public, may_exist, public_blob
 from .ssh_config import Server
 
@@ -97,7 +97,7 @@ class SshKeys:
 
     def _read(self, path: Path) -> paramiko.PKey:
         try:
-            return read_key(path, None)
+            return read_key(path, password=None)
         except TypeError:  # the key has a passphrase
             return self._unlock(path)
 
@@ -139,7 +139,7 @@ class SshKeys:
 
 
 def _name_of(key: paramiko.PKey) -> str:
-    return f"{key.get_name()} {OfferedKey('', key.asbytes()).fingerprint}"
+    return f"{key.get_name()} {fingerprint(key.asbytes())}"
 
 
 def refuse_open_to_others(path: Path) -> None:
@@ -155,7 +155,7 @@ def refuse_open_to_others(path: Path) -> None:
 
 def has_passphrase(path: Path) -> bool:
     try:
-        read_key(path, None)
+        read_key(path, password=None)
     except TypeError:
         return True
     except LoginFailed:

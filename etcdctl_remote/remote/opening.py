@@ -72,7 +72,7 @@ def open_link(
     """Connect and log in; Unreachable, HostKeyRefused or LoginFailed say what was seen.
 
     Any login that works with the operator's own ssh works here: ssh is tried if paramiko is refused or lacks a feature.
-    Only if ssh fails too do we ask for passphrases, except for the key that the inventory names (`server.required`).
+    Only if ssh fails too do we ask for passphrases, except for the key that the inventory names.
     `via` is the link to the last of the jump hosts `hops`.
     """
     login = KeyLogin(server, host, keyring)
@@ -82,7 +82,8 @@ def open_link(
     except Unanswered:  # no server responds, so ssh would fail too
         raise
     except (Unreachable, NoCommonAlgorithm) as error:
-        if server.required and not may_exist(server.required) and public_blob(server.required) is None:
+        key = server.required
+        if key and not may_exist(key) and public_blob(key) is None:
             raise  # the key that the inventory names is missing
         socket_or_error = _fall_back_to_ssh(login, hops, patience, error)
         if not isinstance(socket_or_error, str):
@@ -134,7 +135,8 @@ def _connect_by_ssh(
     """Have ssh log in. Retry if the connection was only dropped, at the host or at a jump host."""
     with _SSH_SLOTS:
         socket_or_error = log_in_with_ssh(server, hops, patience)
-    if runs == 1 or not isinstance(socket_or_error, str) or not DROPPED.search(socket_or_error):
+    was_dropped = isinstance(socket_or_error, str) and DROPPED.search(socket_or_error)
+    if runs == 1 or not was_dropped:
         return socket_or_error
     pause(random.uniform(0.3, 1.0))  # noqa: S311 (jitter, no secret)
     return _connect_by_ssh(server, hops, patience, runs - 1)

@@ -96,7 +96,7 @@ def open_shared_connection(server: Server, patience: Timeouts) -> socket.socket 
     path = server.shared
     if path is None:
         return None
-    names = (server.host, server.by_name[-1]) if server.by_name else (server.host,)
+    names = (server.host, server.name_for_ssh)
     has_host_hash = re.search("[0-9a-f]{40}", path.name)  # ssh's token %C
     if not has_host_hash and not any(name in path.name for name in names):
         return None
@@ -149,7 +149,7 @@ def _open_proxy(path: Path, patience: Timeouts) -> SocketWithCleanup:
     """Ask the ssh behind a control socket to pass packets on."""
     control = _connect_control(path, patience)
     try:
-        control.sendall(struct.pack(">III", 8, PROXY, 0))  # the length, the kind, and a request id
+        _send_request(control, PROXY)
         if _read_answer(control) != PROXIED:
             raise ConnectionError("ssh does not share its connection: OpenSSH 7.6 or newer is needed")
     except BaseException:
@@ -163,7 +163,7 @@ def _connect_control(path: Path, patience: Timeouts) -> SocketWithCleanup:
     try:
         control.settimeout(patience.connect)
         control.connect(str(path))
-        control.sendall(struct.pack(">III", 8, HELLO, VERSION))
+        _send_request(control, HELLO, VERSION)
         if _read_answer(control) != HELLO:
             raise ConnectionError("the program on the control socket is not ssh")
     except BaseException:
@@ -176,8 +176,12 @@ def _terminate(control: socket.socket) -> None:
     """Have ssh hang up at once. Otherwise ssh would wait for the running commands."""
     with control, suppress(OSError):
         control.settimeout(1)
-        control.sendall(struct.pack(">III", 8, TERMINATE, 0))
+        _send_request(control, TERMINATE)
         _read_answer(control)
+
+
+def _send_request(control: socket.socket, kind: int, id_or_version: int = 0) -> None:
+    control.sendall(struct.pack(">III", 8, kind, id_or_version))  # 8: the bytes that follow
 
 
 def _read_answer(control: socket.socket) -> int:

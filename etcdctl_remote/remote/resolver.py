@@ -14,9 +14,7 @@ from ..desired.inventory.value_checks import is_ip_address
 from .host import Command, Host
 
 CACHE_SECONDS = 30.0
-"""Seconds for which a name's addresses are cached."""
-FAILURE_CACHE_SECONDS = 2.0
-"""Seconds for which a failed lookup is cached. It is short, so that a task that retries gets a new answer."""
+FAILURE_CACHE_SECONDS = 2.0  # short, so that a task that retries gets a new answer
 
 
 @dataclass(frozen=True)

@@ -1,7 +1,7 @@
 """Find out how a host is reached: the inventory first, then the operator's own OpenSSH.
 
 We run `ssh -G` instead of parsing ~/.ssh/config: only OpenSSH itself gets Include, Match
-and the defaults right. It costs about 5 ms and opens no connection.
+and the defaults right. It costs about 5 ms and opens no connection. Start reading at `route`.
 """
 
 from __future__ import annotations
@@ -29,6 +29,9 @@ NOWHERE = Path(os.devnull)
 MAX_JUMP_DEPTH = 8
 """The depth of nested jump hosts at which the configuration counts as a loop."""
 
+SshConfig = Mapping[str, Sequence[str]]
+"""The answer of `ssh -G` for one host: the values, by lower-case keyword. Empty if ssh is not installed."""
+
 
 @dataclass(frozen=True)
 class KnownKey:
@@ -55,12 +58,12 @@ class Server:
     identities_only: bool = False
     """Offer no other agent key than those of `identities`."""
     required: Path | None = None
-    """The key the inventory names: it must exist, and is tried first."""
+    """The inventory's `ssh.key`: it must exist, and is tried first."""
     agent: str | None = None
     """The agent's socket; None means no agent."""
     certificates: tuple[Path, ...] = ()
     known_hosts: tuple[Path, ...] = DEFAULT_KNOWN_HOSTS
-    accept_new: bool = False
+    accept_new: bool = False  # whether an unknown host key is accepted
     remembered: list[KnownKey] | None = field(default=None, compare=False, repr=False)
     """Where a read-only run records new keys, instead of in a file."""
     alias: str | None = None
@@ -73,12 +76,18 @@ class Server:
     shared: Path | None = None
     """OpenSSH's ControlPath: the socket of a connection that the operator may have opened already."""
     options: tuple[str, ...] = field(default=(), compare=False)
-    """The inventory's connection settings as ssh options, for the command in `by_hand`."""
+    """The inventory's connection settings as ssh options, for the command that we advise."""
     by_name: tuple[str, ...] = field(default=(), compare=False)
     """The arguments with which we run ssh: the inventory's settings, and last the host's name. ssh_config adds the rest."""
 
     @property
+    def name_for_ssh(self) -> str:
+        """The name that ssh looks up in its configuration, whose `HostName` may turn it into another `host`."""
+        return self.by_name[-1] if self.by_name else self.host
+
+    @property
     def key_name(self) -> str:
+        """The server's name in known_hosts."""
         name = self.alias or self.host.lower()
         return name if self.alias or self.port == 22 else f"[{name}]:{self.port}"
 
@@ -89,10 +98,9 @@ class Server:
 
     @property
     def by_hand(self) -> str:
-        """The ssh command line that uses the same route."""
+        """The command with which the operator can try the same route."""
         alias = ("-o", f"HostKeyAlias={self.alias}") if self.alias else ()
-        name = self.by_name[-1] if self.by_name else self.host
-        words = ("ssh", "-p", str(self.port), *self.options, *alias, f"{self.user}@{name}")
+        words = ("ssh", "-p", str(self.port), *self.options, *alias, f"{self.user}@{self.name_for_ssh}")
         return shlex.join(words)
 
     def __str__(self) -> str:
@@ -117,11 +125,11 @@ def route(spec: SshSpec, host: str) -> Route:
     """Resolve one host: what the inventory says wins over OpenSSH's configuration."""
     config = ask_openssh(host, spec.user, spec.port)
     target = endpoint(spec, host, config)
-    if spec.key is not None:
+    if spec.key is not None:  # the host is offered only this key; a jump host gets the others too
         arguments = ("-o", "IdentitiesOnly=yes", *target.by_name)
         target = replace(target, identities_only=True, identities=(spec.key.expanduser(),), by_name=arguments)
     jump = spec.jump or jump_of(config, host)
-    if jump:
+    if jump:  # jump hosts replace a ProxyCommand
         target = replace(target, proxy_command=None)
     if spec.jump:
         target = replace(target, options=(*target.options, "-J", ",".join(spec.jump)))
@@ -143,27 +151,28 @@ def resolve_hops(spec: SshSpec, jump: Sequence[str], depth: int = 0) -> tuple[Se
         else:
             config = ask_openssh(host, user, port, "-o", "ProxyJump=none")
         hop = endpoint(replace(spec, user=user, port=port), host, config)
-        servers.append(replace(hop, required=None, proxy_command=None if servers else hop.proxy_command))
+        proxy_command = None if servers else hop.proxy_command  # only the first server can have one
+        servers.append(replace(hop, required=None, proxy_command=proxy_command))
     return tuple(servers)
 
 
-def endpoint(spec: SshSpec, name: str, config: Mapping[str, Sequence[str]]) -> Server:
+def endpoint(spec: SshSpec, name: str, config: SshConfig) -> Server:
     """Merge the inventory's settings with OpenSSH's answer for one server."""
-    host = first(config, "hostname") or name
-    port = spec.port or int(first(config, "port") or 22)
-    user = spec.user or first(config, "user") or getpass.getuser()
-    token_values = tokens(name, host, port, user, jump=first(config, "proxyjump") or "")
-    alias = expand_tokens(first(config, "hostkeyalias") or "", token_values) or None
+    host = first_value(config, "hostname") or name
+    port = spec.port or int(first_value(config, "port") or 22)
+    user = spec.user or first_value(config, "user") or getpass.getuser()
+    token_values = token_values_for(name, host, port, user, jump=first_value(config, "proxyjump") or "")
+    alias = expand_tokens(first_value(config, "hostkeyalias") or "", token_values) or None
     token_values["k"] = alias or name  # %k is the HostKeyAlias
-    proxy_command = expand_tokens(first(config, "proxycommand") or "", token_values, environment=False)
-    required = spec.key.expanduser() if spec.key else None
+    proxy_command = expand_tokens(first_value(config, "proxycommand") or "", token_values, environment=False)
+    inventory_key = spec.key.expanduser() if spec.key else None
     identities = []
-    by_hand_options = []
-    arguments = []
-    if required:
-        identities.append(required)
-        by_hand_options += ["-i", str(required)]
-        arguments += ["-o", f"IdentityFile={literal(required)}"]
+    by_hand_options = []  # for the command that we advise
+    arguments = []  # for the ssh that we run ourselves
+    if inventory_key:
+        identities.append(inventory_key)
+        by_hand_options += ["-i", str(inventory_key)]
+        arguments += ["-o", f"IdentityFile={literal(inventory_key)}"]
     if spec.known_hosts:
         known_hosts_option = ["-o", f"UserKnownHostsFile={literal(spec.known_hosts.expanduser())}"]
         by_hand_options += known_hosts_option
@@ -174,17 +183,17 @@ def endpoint(spec: SshSpec, name: str, config: Mapping[str, Sequence[str]]) -> S
         port=port,
         user=user,
         identities=(*identities, *identities_of(config, token_values)),
-        identities_only=first(config, "identitiesonly") == "yes",
-        required=required,
+        identities_only=first_value(config, "identitiesonly") == "yes",
+        required=inventory_key,
         agent=agent_of(config),
-        certificates=paths(config, "certificatefile", token_values),
+        certificates=paths_of(config, "certificatefile", token_values),
         known_hosts=known_hosts_of(spec, config, token_values),
         accept_new=accepts_new(spec, config),
         alias=alias,
         proxy_command=proxy_command or None,
-        source=first(config, "bindaddress"),
-        revocations=first(config, "revokedhostkeys") is not None,
-        shared=next(iter(paths(config, "controlpath", token_values)), None),
+        source=first_value(config, "bindaddress"),
+        revocations=first_value(config, "revokedhostkeys") is not None,
+        shared=next(iter(paths_of(config, "controlpath", token_values)), None),
         options=tuple(by_hand_options),
         by_name=(*arguments, "--", name),
     )
@@ -199,14 +208,14 @@ def _user_and_port(user: str | None, port: int | None) -> list[str]:
     return arguments
 
 
-def accepts_new(spec: SshSpec, config: Mapping[str, Sequence[str]]) -> bool:
+def accepts_new(spec: SshSpec, config: SshConfig) -> bool:
     """Whether an unknown host key is accepted and recorded. A changed key never is."""
     if spec.host_keys is not None:
         return spec.host_keys == "accept-new"
-    return first(config, "stricthostkeychecking") in ("accept-new", "no", "off", "false")
+    return first_value(config, "stricthostkeychecking") in ("accept-new", "no", "off", "false")
 
 
-def tokens(name: str, host: str, port: int, user: str, jump: str) -> dict[str, str]:
+def token_values_for(name: str, host: str, port: int, user: str, jump: str) -> dict[str, str]:
     """Return what `%` and a letter stand for in a configuration: ssh_config(5), TOKENS."""
     local = socket.gethostname()
     connection = hashlib.sha1(f"{local}{host}{port}{user}{jump}".encode()).hexdigest()  # noqa: S324 (as OpenSSH has it)
@@ -228,22 +237,21 @@ def tokens(name: str, host: str, port: int, user: str, jump: str) -> dict[str, s
 
 
 def expand_tokens(value: str, token_values: Mapping[str, str], *, environment: bool = True) -> str:
-    """Expand tokens and variables. Unknown ones stay as they are."""
+    """Expand tokens such as `%h` and, with `environment`, variables such as `${HOME}`. Unknown ones stay as they are."""
 
     def replacement(match: re.Match[str]) -> str:
         letter, variable = match.groups()
-        if not variable:
-            return token_values.get(letter) or match.group()
+        unexpanded = match.group()
+        if letter:
+            return token_values.get(letter) or unexpanded
         if environment:
-            return os.environ.get(variable) or match.group()
-        return match.group()
+            return os.environ.get(variable) or unexpanded
+        return unexpanded
 
     return TOKEN.sub(replacement, value)
 
 
-def paths(
-    config: Mapping[str, Sequence[str]], keyword: str, token_values: Mapping[str, str]
-) -> tuple[Path, ...]:
+def paths_of(config: SshConfig, keyword: str, token_values: Mapping[str, str]) -> tuple[Path, ...]:
     """Return the files that a keyword names, with their paths expanded."""
     values = (value for value in config.get(keyword, ()) if value not in ("none", ""))
     return tuple(expand_home(expand_tokens(value, token_values)) for value in values)
@@ -295,22 +303,22 @@ def parse_answer(text: str) -> dict[str, list[str]]:
     return answer
 
 
-def first(config: Mapping[str, Sequence[str]], keyword: str) -> str | None:
-    """The first value of a keyword; None if it is absent or `none`."""
-    values = config.get(keyword) or ("none",)
-    return None if values[0] in ("none", "") else values[0]
+def first_value(config: SshConfig, keyword: str) -> str | None:
+    """None if the keyword is absent or `none`."""
+    value = next(iter(config.get(keyword, ())), "none")
+    return None if value in ("none", "") else value
 
 
-def jump_of(config: Mapping[str, Sequence[str]], name: str) -> tuple[str, ...]:
+def jump_of(config: SshConfig, name: str) -> tuple[str, ...]:
     """The hops of OpenSSH's own configuration, first hop first."""
     token_values = {
         "%": "%",
         "n": name,
-        "h": first(config, "hostname") or "",
-        "p": first(config, "port") or "",
-        "r": first(config, "user") or "",
+        "h": first_value(config, "hostname") or "",
+        "p": first_value(config, "port") or "",
+        "r": first_value(config, "user") or "",
     }
-    jump = expand_tokens(first(config, "proxyjump") or "", token_values, environment=False)
+    jump = expand_tokens(first_value(config, "proxyjump") or "", token_values, environment=False)
     return tuple(hop.strip() for hop in jump.split(",") if hop.strip())
 
 
@@ -329,27 +337,23 @@ def parse_hop(text: str) -> tuple[str | None, str, int | None]:
     return user or None, host, int(port) if port else None
 
 
-def identities_of(config: Mapping[str, Sequence[str]], token_values: Mapping[str, str]) -> tuple[Path, ...]:
+def identities_of(config: SshConfig, token_values: Mapping[str, str]) -> tuple[Path, ...]:
     """Return the configuration's key files, or OpenSSH's default ones if ssh is not installed."""
     default = tuple(Path.home() / ".ssh" / name for name in DEFAULT_IDENTITIES)
-    return paths(config, "identityfile", token_values) if config else default
+    return paths_of(config, "identityfile", token_values) if config else default
 
 
-def agent_of(config: Mapping[str, Sequence[str]]) -> str | None:
+def agent_of(config: SshConfig) -> str | None:
     """The agent's socket: IdentityAgent, else SSH_AUTH_SOCK."""
-    if "identityagent" not in config:
-        return os.environ.get("SSH_AUTH_SOCK") or None
-    value = first(config, "identityagent") or ""
-    if value == "SSH_AUTH_SOCK":
+    value = first_value(config, "identityagent") or ""
+    if "identityagent" not in config or value == "SSH_AUTH_SOCK":
         return os.environ.get("SSH_AUTH_SOCK") or None
     if value.startswith("$"):
         return os.environ.get(value[1:].strip("{}")) or None
     return str(Path(value).expanduser()) if value else None
 
 
-def known_hosts_of(
-    spec: SshSpec, config: Mapping[str, Sequence[str]], token_values: Mapping[str, str]
-) -> tuple[Path, ...]:
+def known_hosts_of(spec: SshSpec, config: SshConfig, token_values: Mapping[str, str]) -> tuple[Path, ...]:
     """Return the files to look a host key up in; a new key is added to the first."""
     if not config:
         user_file, global_file = DEFAULT_KNOWN_HOSTS
@@ -363,22 +367,20 @@ def known_hosts_of(
     return (*user_files, *global_files) or (NOWHERE,)
 
 
-def paths_in_line(
-    config: Mapping[str, Sequence[str]], keyword: str, token_values: Mapping[str, str]
-) -> tuple[Path, ...]:
+def paths_in_line(config: SshConfig, keyword: str, token_values: Mapping[str, str]) -> tuple[Path, ...]:
     """Return the files that `ssh -G` names in one line.
 
     ssh does not quote a name that has a space in it. So the longest run of words that names an existing file is
-    taken as one name.
+    taken as one name, or else a single word.
     """
     words = " ".join(config.get(keyword, ())).split()
     files = list[Path]()
     while words:
-        ends = range(len(words), 0, -1)
-        longest = next((end for end in ends if _path_of(words[:end], token_values).exists()), 1)
+        longest_first = range(len(words), 0, -1)
+        length = next((count for count in longest_first if _path_of(words[:count], token_values).exists()), 1)
         if words[0] != "none":
-            files.append(_path_of(words[:longest], token_values))
-        del words[:longest]
+            files.append(_path_of(words[:length], token_values))
+        del words[:length]
     return tuple(files)
 
 

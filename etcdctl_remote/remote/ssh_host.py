@@ -53,8 +53,7 @@ class SshHost:
     """Whether root needs sudo here; False for a login as root."""
     _resolver: Resolver = field(default_factory=Resolver)
     _mode: Mode | None = None  # whether sudo needs a password (`password`) or not (`free`); None until known
-    _unrecorded: bool = False
-    """Whether sudo was seen not to record its input."""
+    _unrecorded: bool = False  # whether sudo was seen not to record its input
 
     def run(
         self,
@@ -91,7 +90,7 @@ class SshHost:
             outcome.record_exit(0)
 
     def _lines(self, command: Command) -> Iterator[str]:
-        running = self._begin(command, stream_script(command), None)
+        running = self._begin(command, stream_script(command), limit=None)
         try:
             with suppress(OSError, EOFError):  # the exit code reports the failure
                 running.channel.sendall(END_OF_INPUT)
@@ -127,7 +126,7 @@ class SshHost:
         out: Callable[[bytes], None],
         err: Callable[[bytes], None],
     ) -> int:
-        running = self._begin(command, stream_script(command), None)
+        running = self._begin(command, stream_script(command), limit=None)
         try:
             running.deadline = time.monotonic() + FOREVER
             sender = Feed(running.channel, stdin or io.BytesIO(), piece=piece, last=END_OF_INPUT)
@@ -151,7 +150,7 @@ class SshHost:
             return held
 
     def _hold(self, command: Command, stdin: bytes) -> HeldCommand:
-        running = self._begin(command, script(command), None)
+        running = self._begin(command, script(command), limit=None)
         try:
             with suppress(OSError, EOFError):
                 running.channel.sendall(stdin)
@@ -215,9 +214,9 @@ class SshHost:
             self.refuse_recorded()
         if self._mode == "free":
             return self._start(command, script_text, "free", limit)
-        running = (
-            None if self._mode == "password" else self._start_without_password(command, script_text, limit)
-        )
+        if self._mode == "password":
+            return self._start_with_password(command, script_text, limit)
+        running = self._start_without_password(command, script_text, limit)
         return running or self._start_with_password(command, script_text, limit)
 
     def _start(self, command: Command, script_text: bytes, mode: Mode, limit: float | None) -> RunningCommand:
