@@ -179,7 +179,6 @@ def progress_counter(sent: Sent) -> Callable[[], None]:
 
 def _gather_facts(cluster: ClusterSpec, fleet: Fleet, sent: Sent) -> tuple[dict[str, Facts], list[Finding]]:
     """Collect every host's facts. A host that denies root or does not respond becomes a finding."""
-
     count_host = progress_counter(sent)
 
     def ask(host: Host) -> Facts:
@@ -204,9 +203,5 @@ def _failure(node: str, error: Exception) -> Finding:
         check = "sudo"
     else:
         check = "ssh"
-    return Finding(
-        node,
-        check,
-        Grade.FAIL,
-        message_without_host(node, error) + (f" → {error.hint}" if error.hint else ""),
-    )
+    fix = f" → {error.hint}" if error.hint else ""
+    return Finding(node, check, Grade.FAIL, message_without_host(node, error) + fix)

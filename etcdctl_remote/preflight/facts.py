@@ -54,7 +54,6 @@ class DataDirOverride:
     by: str  # the file that sets it
     path: str
     holds: bool
-    """Whether a member's data is there."""
 
 
 @dataclass(frozen=True)
@@ -99,7 +98,6 @@ class Facts:
     init: str = ""  # the name of process 1
     systemd: int | None = None
     missing: tuple[str, ...] = ()
-    """The required commands that are not installed."""
     optional_commands: frozenset[str] = frozenset()
     """The optional commands that are installed."""
     unit: UnitState = field(default_factory=UnitState)
@@ -116,7 +114,7 @@ class Facts:
     data: Data = Data.ABSENT
     wal: Data = Data.ABSENT
     written_by: int | None = None
-    """The cluster id in the write-ahead log. Only read if no marker has it."""
+    """Only read if no marker has the cluster id."""
     misowned: tuple[str, ...] = ()
     """Paths in the data directories that belong to another user."""
     listening: tuple[Socket, ...] = ()
@@ -133,7 +131,7 @@ class Facts:
     memory: Mapping[str, int] = field(default_factory=dict)
     """Bytes: MemTotal, MemAvailable."""
     files: int | None = None
-    """systemd's own limit of open files, which no service can exceed; None if there is no limit."""
+    """systemd's own limit, which no service can exceed; None if there is no limit."""
     addresses: tuple[tuple[str, str], ...] = ()
     """Pairs of an interface (`-` if unknown) and its address, with the prefix length if known."""
     names: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
@@ -370,17 +368,18 @@ def _file_systems(cluster: ClusterSpec, by_section: Sections) -> dict[str, FileS
         Layout.UNITS,
     )
     # `mounts` has lines `MOUNT TYPE OPTIONS`, `places` those of `df -Pk`, and `inodes` those of `df -Pi`.
-    mounts = {line.split(" ", 2)[0]: line.split(" ", 2) for line in by_section.get("mounts", [])}
+    mount_rows = (line.split(" ", 2) for line in by_section.get("mounts", []))
+    mounts = {row[0]: row for row in mount_rows}
     rows = zip(*(by_section.get(name, []) for name in ("places", "inodes", "types")), strict=False)
     by_path: dict[str, FileSystem] = {}
     for path, (blocks, inodes, type_) in zip(written_paths, rows, strict=False):
-        block_fields = blocks.split()
+        free_kib = blocks.split()[3]
         mount = blocks.partition("% ")[2]  # the mount point follows the percentage, and may have spaces
         _, kind, options = mounts.get(mount, ["", type_, ""])
         by_path[path] = FileSystem(
             path=path,
             mount=mount,
-            free=untrusted.digits(block_fields[3]) * 1024,
+            free=untrusted.digits(free_kib) * 1024,
             inodes=_free_inodes(inodes),
             type=kind,
             options=frozenset(options.partition(" ")[0].split(",")),

@@ -141,7 +141,7 @@ def clock(host: CheckedHost) -> Iterator[Finding]:
             return
     distance = abs(host.offset)
     skew = f"{distance:.1f} s {'ahead of' if host.offset > 0 else 'behind'} the median of the nodes"
-    if distance > SKEW_WARN + host.facts.slack:  # `slack` is the uncertainty of the measurement
+    if distance > SKEW_WARN + host.facts.slack:
         yield host.finding("clock", Grade.FAIL if distance > SKEW_FAIL else Grade.WARN, f"{skew}: {fix}")
     else:
         yield host.finding("clock", Grade.PASS, "in sync with the other nodes" if distance < 0.1 else skew)
@@ -151,7 +151,8 @@ def _laptop_clock_advice(host: CheckedHost) -> str:
     """Blame this computer's clock, which dates the certificates, if the nodes agree with each other but not with it."""
     asked_at = host.facts.asked_at
     nodes_agree = len(host.cluster.nodes) > 1 and abs(host.offset) <= SKEW_FAIL
-    if not (nodes_agree and asked_at and abs(host.facts.clock - asked_at) > SKEW_FAIL):
+    differs_from_laptop = asked_at and abs(host.facts.clock - asked_at) > SKEW_FAIL
+    if not (nodes_agree and differs_from_laptop):
         return ""
     laptop_time = datetime.fromtimestamp(asked_at, UTC)
     return (
@@ -242,7 +243,8 @@ def service(host: CheckedHost) -> Iterator[Finding]:
 
 def packages(host: CheckedHost) -> Iterator[Finding]:
     """Warn of packages that would act on our etcd. If a package's own etcd is running, `service` reports it."""
-    if not host.facts.unit.running or host.facts.runs_our_etcd or host.deployed:
+    runs_foreign_etcd = host.facts.unit.running and not host.facts.runs_our_etcd and not host.deployed
+    if not runs_foreign_etcd:
         for package in host.facts.packages:
             yield host.finding("package", Grade.WARN, f"{package} → {package.fix}")
 

@@ -84,10 +84,9 @@ def open_listeners(host: Host, cluster: ClusterSpec, facts: Facts, contexts: Con
         )
         return listeners
     sockets = {kind: _sockets(cluster, host.name, kind, port) for kind, port in free_ports.items()}
+    can_forward = "systemd-socket-proxyd" in facts.optional_commands
     try:
-        _listen(
-            listeners, host, sockets, contexts if "systemd-socket-proxyd" in facts.optional_commands else None
-        )
+        _listen(listeners, host, sockets, contexts if can_forward else None)
     except Problem as problem:
         listeners.unprobed_reasons |= dict.fromkeys(free_ports, problem.message)
     return listeners
@@ -96,7 +95,8 @@ def open_listeners(host: Host, cluster: ClusterSpec, facts: Facts, contexts: Con
 def _sockets(cluster: ClusterSpec, name: str, kind: str, port: int) -> list[str]:
     """List where etcd will listen for other hosts on this port, each as `ADDRESS:PORT`."""
     node = cluster.node(name)
-    urls = urls_in(*(peer_urls if kind == "peer" else client_urls)(cluster, node))
+    listen_urls = peer_urls if kind == "peer" else client_urls
+    urls = urls_in(*listen_urls(cluster, node))
     on_port = [url for url in urls if url.port == port and url.is_address]
     everywhere = [url.host for url in on_port if url.is_everywhere]
     addresses = everywhere[:1] or [node.bind, *(url.host for url in on_port if not url.is_local)]

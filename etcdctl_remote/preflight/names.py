@@ -47,7 +47,8 @@ def explain_by_address(cluster: ClusterSpec, facts: Mapping[str, Facts], conn: C
     other_addresses = frozenset(address for address in dialled & host_addresses if not address.is_loopback)
     urls = listeners.peer_urls if conn.kind == "peer" else listeners.client_urls
     listening = addresses(urlsplit(url).hostname or "" for url in urls(cluster, node))
-    if not other_addresses or dialled & (listening | addresses([node.bind])):
+    went_to_etcd = dialled & (listening | addresses([node.bind]))
+    if not other_addresses or went_to_etcd:
         return None
     if any(address.is_unspecified for address in listening):
         return None
@@ -69,11 +70,8 @@ def explain_by_name(cluster: ClusterSpec, facts: Mapping[str, Facts], conn: Conn
     """Explain a failed connection by the name that it used; None if the name is not the cause."""
     host_facts = facts.get(conn.source)
     node = cluster.node(conn.target)
-    if (
-        host_facts is None
-        or conn.host.lower() != node.advertised.lower()
-        or node.advertised not in host_facts.names
-    ):
+    used_advertised_name = conn.host.lower() == node.advertised.lower()
+    if host_facts is None or not used_advertised_name or node.advertised not in host_facts.names:
         return None
     by_name = {name: addresses(host_facts.names.get(name, ())) for name in host_names(cluster)}
     resolved = addresses(host_facts.names[node.advertised])

@@ -36,10 +36,8 @@ def network_findings(
         *_untested_findings(cluster, facts, probe),
     ]
     affected = {finding.node for finding in problems}
-    return [
-        *(_pass_finding(name, probe) for name in facts if name not in affected and _has_trials(name, probe)),
-        *problems,
-    ]
+    passed = [name for name in facts if name not in affected and _has_trials(name, probe)]
+    return [*(_pass_finding(name, probe) for name in passed), *problems]
 
 
 def _awaits_signature(generation: Generation, trial: Trial) -> bool:
@@ -79,13 +77,13 @@ def blocked_findings(
 ) -> Iterator[Finding]:
     """Report blocked connections: first those that a wrong address or name explains, then the others, grouped by port."""
     groups: dict[tuple[str, int, str, str], list[Connection]] = {}
-    failed = {
+    explanations = {
         trial: explain_by_address(cluster, facts, trial.conn) or explain_by_name(cluster, facts, trial.conn)
         for trial in trials
         if trial.outcome in ("refused", "lost")
     }
-    yield from dict.fromkeys(filter(None, failed.values()))
-    unexplained = [trial for trial, explanation in failed.items() if not explanation]
+    yield from dict.fromkeys(filter(None, explanations.values()))
+    unexplained = [trial for trial, explanation in explanations.items() if not explanation]
     commands = _firewall_commands(cluster, facts, [trial.conn for trial in unexplained])
     for trial in unexplained:
         key = (trial.conn.target, trial.conn.port, trial.outcome, trial.reason)

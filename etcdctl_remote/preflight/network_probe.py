@@ -35,7 +35,7 @@ from .latency import Trips
 from .listeners import TLS_SECONDS, Listeners, open_listeners
 from .source_addresses import Sources
 
-_OTHER_NAME = (62, 64)
+_NAME_MISMATCH_CODES = (62, 64)
 """OpenSSL's `X509_V_ERR_HOSTNAME_MISMATCH` and `X509_V_ERR_IP_ADDRESS_MISMATCH`."""
 
 
@@ -106,7 +106,7 @@ def probe(
     network = _Network(cluster, fleet, hosts, facts)
     result = network.test(with_tls, tls_contexts, shake_hands)
     if without_tls:
-        result |= network.test(without_tls, {}, connect)
+        result |= network.test(without_tls, tls_contexts={}, attempt=connect)
         if unconfirmed := _missing_from_tables(result):
             confirmed = tuple(trial for trial in result.trials if trial.conn not in unconfirmed)
             result = replace(result, trials=confirmed) | network.test(unconfirmed, tls_contexts, shake_hands)
@@ -134,9 +134,8 @@ class _Network:
         """Open all ports, try these connections, and read the hosts' TCP tables while the connections are open."""
         with ExitStack() as stack:
             listeners = self._open(tls_contexts, stack)
-            trials = attempt(
-                [conn for conn in conns if conn.kind in listeners[conn.target].open], listeners, stack
-            )
+            to_open_ports = [conn for conn in conns if conn.kind in listeners[conn.target].open]
+            trials = attempt(to_open_ports, listeners, stack)
             result = self._read_tables(trials)
             trials = self._retry_as_etcd(trials)
         unprobed = {
@@ -218,7 +217,8 @@ def _run_trial(
     has_tls = listener not in ("plain", "http")
     request = PortRequest(tls_contexts.dial[conn.kind], seconds=TLS_SECONDS) if has_tls else None
     destination = Destination(conn.host, conn.port, DIAL_SECONDS, may_relay=False)
-    return Trial(conn, *_judge(stack.enter_context(kept_open(host, destination, request)), listener))
+    reply = stack.enter_context(kept_open(host, destination, request))
+    return Trial(conn, *_judge(reply, listener))
 
 
 def _judge(reply: Reply, listener: str) -> tuple[str, str]:
@@ -229,12 +229,13 @@ def _judge(reply: Reply, listener: str) -> tuple[str, str]:
     if reply.outcome is Reach.TIMEOUT:
         return "lost", f"no response in {DIAL_SECONDS:g} s"
     if not reply.connected:
-        return "refused" if reply.outcome is Reach.REFUSED else "unknown", reply.detail
+        return ("refused" if reply.outcome is Reach.REFUSED else "unknown"), reply.detail
     if reply.outcome is Reach.SILENT:
-        return "waiting" if listener in ("etcd", "former") else "broken", "the TLS handshake got no response"
+        outcome = "waiting" if listener in ("etcd", "former") else "broken"
+        return outcome, "the TLS handshake got no response"
     if isinstance(error, ssl.SSLCertVerificationError):
         # A member that is about to move does not have its new address in its certificate yet.
-        is_expected = listener == "former" and error.verify_code in _OTHER_NAME
+        is_expected = listener == "former" and error.verify_code in _NAME_MISMATCH_CODES
         return ("tls", "") if is_expected else ("certificate", error.verify_message)
     if isinstance(error, ssl.SSLError):
         return "certificate", error.reason or str(error)

@@ -52,11 +52,9 @@ def read(
 def _drop_stale(table: Collection[Socket], facts: Facts) -> list[Socket]:
     """Drop connections from an address that the host has lost: both kernels list them for minutes."""
     host_addresses = {as_address(text.partition("/")[0]) for _, text in facts.addresses}
-    return [
-        entry
-        for entry in table
-        if not host_addresses or entry.local.address in host_addresses or entry.local.address.is_loopback
-    ]
+    if not host_addresses:  # they are not known
+        return list(table)
+    return [row for row in table if row.local.address in host_addresses or row.local.address.is_loopback]
 
 
 def _target_addresses(conn: Connection, facts: Mapping[str, Facts]) -> set[Address]:

@@ -121,9 +121,8 @@ def access(host: CheckedHost) -> Iterator[Finding]:
         f"the user {cluster.user} cannot pass {', '.join(closed)}, so etcd would not start: run "
         f"`sudo chmod a+x {shlex.join(closed)}` on {facts.node}, then run the task again"
     )
-    # The unit may give etcd a group that can pass.
-    unsure = "SupplementaryGroups" in (*cluster.service, *dict(facts.dropins))
-    yield host.finding("access", Grade.WARN if unsure else Grade.FAIL, text)
+    may_pass_by_group = "SupplementaryGroups" in (*cluster.service, *dict(facts.dropins))
+    yield host.finding("access", Grade.WARN if may_pass_by_group else Grade.FAIL, text)
 
 
 def disk(host: CheckedHost) -> Iterator[Finding]:
@@ -166,9 +165,10 @@ def _check_room(
     host: CheckedHost, path: str, required: int, recommended: int, purpose: str
 ) -> Iterator[Finding]:
     place = host.facts.places.get(path)
+    holds_member = path != Layout.RELEASES and host.has_member
     if place is None:
         yield host.finding("disk", Grade.WARN, f"the free space at {path} cannot be determined")
-    elif place.free < required and path != Layout.RELEASES and host.has_member:
+    elif place.free < required and holds_member:
         # Only a warning: the member already has its log, and a deploy may free the space or start it, as `start` would.
         text = f"only {size(place.free)} free on {place.mount} for {path}: free up space {purpose}"
         yield host.finding("disk", Grade.WARN, text)
@@ -178,7 +178,7 @@ def _check_room(
         )
         yield host.finding("disk", Grade.FAIL, text)
     elif place.inodes is not None and place.inodes < 100:
-        grade = Grade.WARN if path != Layout.RELEASES and host.has_member else Grade.FAIL
+        grade = Grade.WARN if holds_member else Grade.FAIL
         yield host.finding("disk", grade, f"only {place.inodes} inodes free on {place.mount} for {path}")
     elif place.free < recommended:
         text = f"{size(place.free)} free on {place.mount} for {path}: {size(recommended)} are recommended {purpose}"
@@ -213,10 +213,9 @@ def sandbox_findings(host: CheckedHost) -> Iterator[Finding]:
             fix = "choose another directory under `paths`"
             if restriction.option != "PrivateTmp":  # systemd-tmpfiles deletes unused files there
                 fix += f", or change {restriction.option} {by}"
-            is_tried = host.facts.runs_our_etcd and path not in host.cluster.paths.directories
-            yield host.finding(
-                "sandbox", Grade.WARN if is_tried else Grade.FAIL, f"{where}{restriction}; {fix}"
-            )
+            trial_start_decides = host.facts.runs_our_etcd and path not in host.cluster.paths.directories
+            grade = Grade.WARN if trial_start_decides else Grade.FAIL
+            yield host.finding("sandbox", grade, f"{where}{restriction}; {fix}")
     if not restricted:
         yield host.finding("sandbox", Grade.PASS, "the unit lets etcd use its directories")
 
