@@ -50,9 +50,7 @@ def acquire(release: ReleaseSpec, version: Version, arch: str, cache: Path, say:
         return _verify_local(release, version, arch)
     url = names.archive_url(release, version, arch)
     path = _prepare_cache_path(release, version, arch, cache)
-    expected = names.pinned_checksum(release, version, arch) or _get_published_sum(
-        release, version, path, say
-    )
+    expected = _get_expected_sum(release, version, arch, path, say)
     if path.exists():
         archive = _hash_archive(path)
         if archive.sha256 == expected:
@@ -74,9 +72,7 @@ def acquire_for_hosts(release: ReleaseSpec, version: Version, arch: str, cache: 
         expected = archive.sha256
     else:
         path = _prepare_cache_path(release, version, arch, cache)
-        expected = names.pinned_checksum(release, version, arch) or _get_published_sum(
-            release, version, path, say
-        )
+        expected = _get_expected_sum(release, version, arch, path, say)
     pinned = replace(release, sha256={path.name: expected})
     lock = threading.Lock()
 
@@ -99,10 +95,9 @@ def acquire_for_hosts(release: ReleaseSpec, version: Version, arch: str, cache: 
 
 def placeholder_archive(release: ReleaseSpec, version: Version, arch: str) -> Archive:
     """Return a stand-in for a dry run."""
-    origin = Origin(names.archive_url(release, version, arch), None, lambda: None)
-    return Archive(
-        Path(names.archive_name(version, arch)), "", None, origin if release.fetched_by_hosts else None
-    )
+    origin = Origin(names.archive_url(release, version, arch), login=None, acquire=lambda: None)
+    path = Path(names.archive_name(version, arch))
+    return Archive(path, sha256="", size=None, origin=origin if release.fetched_by_hosts else None)
 
 
 def find_cached(release: ReleaseSpec, version: Version, arch: str, cache: Path) -> Archive | None:
@@ -128,9 +123,7 @@ def check_availability(release: ReleaseSpec, version: Version, arch: str, cache:
     if release.archive:
         return f"{_verify_local(release, version, arch).path} exists and has the right checksum"
     path = _prepare_cache_path(release, version, arch, cache)
-    expected = names.pinned_checksum(release, version, arch) or _get_published_sum(
-        release, version, path, say
-    )
+    expected = _get_expected_sum(release, version, arch, path, say)
     if path.exists() and _hash_archive(path).sha256 == expected:
         return f"{path} exists and has the right checksum"
     url = names.archive_url(release, version, arch)
@@ -189,6 +182,10 @@ def _cached_sum(path: Path) -> str | None:
     return names.parse_sums(text).get(path.name)
 
 
+def _get_expected_sum(release: ReleaseSpec, version: Version, arch: str, path: Path, say: Say) -> str:
+    return names.pinned_checksum(release, version, arch) or _get_published_sum(release, version, path, say)
+
+
 def _get_published_sum(release: ReleaseSpec, version: Version, path: Path, say: Say) -> str:
     """Get the checksum from the mirror each time: an attacker who changes a cached archive can change its sums too.
 
@@ -202,7 +199,7 @@ def _get_published_sum(release: ReleaseSpec, version: Version, path: Path, say: 
     if cached_sum is None:
         return _fetch_sum(Download(url, release.login, say), path)
     try:
-        return _fetch_sum(Download(url, release.login, say, QUICK, retry=False), path)
+        return _fetch_sum(Download(url, release.login, say, timeout=QUICK, retry=False), path)
     except Problem as problem:
         if problem.__cause__ is None:  # the mirror did answer
             raise
@@ -213,7 +210,7 @@ def _get_published_sum(release: ReleaseSpec, version: Version, path: Path, say: 
 def _fetch_sum(sums: Download, path: Path) -> str:
     """Fetch SHA256SUMS over https and keep it beside the archive."""
     content = io.BytesIO()
-    sums.into(content, CHUNK)
+    sums.into(content, most=CHUNK)
     if insecure := [url for url in sums.visited if not url.startswith("https://")]:
         raise Failed(
             f"{sums.url}: redirects to {host_of(insecure[0])} without https, where the checksum can be forged",
@@ -247,7 +244,7 @@ def _download(download: Download, path: Path, sha256: str) -> Archive:
         if archive.sha256 != sha256:
             sum_source = "from the inventory or SHA256SUMS"
             hint = WRONG_SUM
-            if not download.measured:  # the server did not mark the end of the file
+            if not download.measured:
                 hint = f"the transfer may have been cut, so run the task again; otherwise {WRONG_SUM}"
             raise Failed(
                 f"{download.url}: wrong checksum\n{_describe_mismatch(sha256, sum_source, archive)}", hint

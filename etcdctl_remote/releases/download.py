@@ -70,13 +70,13 @@ class Download:
     visited: list[str] = field(default_factory=list, init=False)
     """Every URL that was requested, redirects included. They may hold tokens: show only their hosts."""
     measured: bool = field(default=False, init=False)
-    """Whether the server marked the end of the file. Without that, a cut looks like the end."""
+    """Whether the server gave a length, or sent chunks. Without that, a cut looks like the end of the file."""
     _furthest: int = field(default=0, init=False)
     """The most bytes that the file has had in any attempt."""
 
     def probe(self) -> None:
         """Request the file, and close the answer at once."""
-        self._run_with_retries(lambda: self._open(0).close())
+        self._run_with_retries(lambda: self._open(start=0).close())
 
     def into(self, file: IO[bytes], most: float = float("inf")) -> None:
         """Write the content to an empty file. Stop reading after about `most` bytes."""
@@ -106,7 +106,8 @@ class Download:
     def _append(self, file: IO[bytes], max_bytes: float) -> None:
         """Fetch what the file lacks, or all of it from a server that does not resume."""
         with self._open(file.tell()) as answer:
-            if not answer.headers.get("Content-Range", "").startswith(f"bytes {file.tell()}-"):
+            resumes = answer.headers.get("Content-Range", "").startswith(f"bytes {file.tell()}-")
+            if not resumes:
                 file.seek(0)
                 file.truncate()
             total = file.tell() + answer.length if answer.length else answer.length
@@ -131,15 +132,15 @@ class Download:
         except HTTPError as error:
             error.close()
             if start and error.code == http.HTTPStatus.REQUESTED_RANGE_NOT_SATISFIABLE:
-                return self._open(0)
+                return self._open(start=0)
             raise
 
     def _is_temporary(self, error: Exception) -> bool:
         """Whether to retry. A host that was never reached is reported at once: this computer may be offline."""
         if code := _status(error):
             return code in (408, 429) or code >= 500  # 408: request timeout; 429: too many requests
-        lost = isinstance(error, OSError) and self._furthest > 0
-        return lost or isinstance(_cause(error), _CUT_ERRORS)
+        lost_midway = isinstance(error, OSError) and self._furthest > 0
+        return lost_midway or isinstance(_cause(error), _CUT_ERRORS)
 
     def _problem(self, error: Exception) -> Problem:
         """Describe a failure. A missing file or login is a usage error; anything else may be temporary."""
