@@ -2,6 +2,8 @@
 
 A multipart upload becomes an object only with its last part, so a partial object is never visible. A killed run leaves
 parts behind that no listing shows; a lifecycle rule of the bucket ("incomplete multipart uploads") deletes them.
+
+"The library" is obstore. It is an optional extra, so each method imports it.
 """
 
 from __future__ import annotations
@@ -39,13 +41,10 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 PART = 8 << 20
-"""The size of a part, and of the largest file sent in one request. Parts grow if there would be more than `PARTS`."""
-PARTS = 9000
-"""The most parts of one upload. S3 allows ten thousand."""
-AT_A_TIME = 4
-"""Parts uploaded in parallel."""
-PIECE = 16 << 20
-"""Bytes that are fetched in one request."""
+"""The usual size of a part, and that of the largest file that is sent in one request."""
+MAX_PARTS = 9000  # of one upload; S3 allows ten thousand
+PARALLEL_PARTS = 4
+BYTES_PER_DOWNLOAD = 16 << 20
 QUICK_TIMEOUT = timedelta(seconds=20)
 """The timeout of a request without data."""
 TRANSFER_TIMEOUT = timedelta(minutes=5)
@@ -57,13 +56,13 @@ BACKOFF = {"init_backoff": timedelta(milliseconds=200), "max_backoff": timedelta
 
 @dataclass
 class Bucket:
-    """Objects below a prefix; see `BackupStore`. Safe to use from several threads."""
+    """The objects below a prefix, as a `BackupStore`. Safe to use from several threads."""
 
     url: str
     place: StoreAddress
     patience: timedelta = PATIENCE
     newly_created: bool = field(default=False, init=False)
-    summing: bool = field(default=False, init=False)
+    sends_checksums: bool = field(default=False, init=False)
     """Whether uploads carry the SHA-256 of each part. Only set if the store asks for it, because others refuse it."""
 
     def __post_init__(self) -> None:
@@ -82,7 +81,8 @@ class Bucket:
         try:
             self._quick_client = self._new_client(QUICK_TIMEOUT, self.patience / 3)
         except (obstore.exceptions.BaseError, ValueError) as error:
-            raise UsageError(f"{self.url}: {str(error).partition(chr(10))[0]}", CREDENTIALS) from error
+            first_line, _, _ = str(error).partition("\n")
+            raise UsageError(f"{self.url}: {first_line}", CREDENTIALS) from error
 
     def sizes(self) -> dict[str, int]:
         import obstore
@@ -95,9 +95,10 @@ class Bucket:
     def put(self, name: str, source: Path, sent: Sent) -> None:
         with source.open("rb") as file:
             upload = Upload(file, sent, os.fstat(file.fileno()).st_size)
-            just_uploaded = self._head(name) is None and self._try_upload(name, upload)
-            if self._holds(name, upload, just_uploaded=just_uploaded):
-                return
+            is_name_free = self._head(name) is None
+            just_uploaded = self._try_upload(name, upload) if is_name_free else False
+            if self._is_stored_intact(name, upload, just_uploaded=just_uploaded):
+                return  # also if the same file was there before
         if not just_uploaded:
             raise name_taken_error(self.url, name)
         self.remove(name)
@@ -108,12 +109,11 @@ class Bucket:
     def get(self, name: str, into: Path, sent: Sent, check: Check | None = None) -> None:
         size = self._size(name)
         with open_new_file(into) as file:
-            self._read(name, size, piece_writer(file, into, sent, check))
+            self._download(name, size, piece_writer(file, into, sent, check))
 
     def checksum(self, name: str) -> str:
-        """Hash an object while it is downloaded; see `BackupStore.checksum`."""
         checksum = hashlib.sha256()
-        self._read(name, self._size(name), checksum.update)
+        self._download(name, self._size(name), checksum.update)
         return checksum.hexdigest()
 
     def remove(self, name: str) -> None:
@@ -128,88 +128,91 @@ class Bucket:
         metadata = self._head(name)
         return metadata["version"] if metadata else None
 
-    def query(self, words: Mapping[str, str]) -> ElementTree.Element | None:
-        """Send S3 a query that the library lacks; None if the store refuses, fails or is not S3.
+    def query(self, parameters: Mapping[str, str]) -> ElementTree.Element | None:
+        """Send S3 a query that the library lacks, such as `?versions`; None if the store refuses, fails or is not S3.
 
-        The library still signs the request, as it has the credentials. It appends "/" and the object's name to
-        the endpoint: with an empty name, that completes `delimiter=/`.
+        Only the library has the credentials, and it signs only `ENDPOINT/NAME`. So we give it the whole query as its
+        endpoint, and an empty name. The "/" that it appends becomes the value of the last parameter, `delimiter`.
         """
         if self.place.kind != "s3":
             return None
         trust = ssl.create_default_context()
         with suppress(Problem, OSError, ValueError, http.client.HTTPException, ElementTree.ParseError):
-            bucket = self._sign_url(self._options).partition("?")[0]
-            endpoint = f"{bucket}?{urlencode(words, quote_via=quote)}&delimiter="
-            url = self._sign_url(
-                self._options | {S3_ENDPOINT: endpoint, "virtual_hosted_style_request": "true"}
-            )
+            bucket_url, _, _ = self._sign_url(self._options).partition("?")
+            query_url = f"{bucket_url}?{urlencode(parameters, quote_via=quote)}&delimiter="
+            # With the virtual-hosted style, the library does not add the bucket's name to the endpoint.
+            query_as_endpoint = {S3_ENDPOINT: query_url, "virtual_hosted_style_request": "true"}
+            url = self._sign_url(self._options | query_as_endpoint)
             if self._ca_options:
                 trust.load_verify_locations(Path(os.environ["AWS_CA_BUNDLE"]).expanduser())
             with (
                 logged(self.url, "query"),
                 urllib.request.urlopen(url, timeout=QUICK_TIMEOUT.total_seconds(), context=trust) as answer,  # noqa: S310 (a checked endpoint)
             ):
-                return ElementTree.fromstring(answer.read(PIECE))  # noqa: S314 (bounded; expat limits entities)
+                return ElementTree.fromstring(answer.read(BYTES_PER_DOWNLOAD))  # noqa: S314 (bounded; expat limits entities)
         return None
 
     def _sign_url(self, settings: Mapping[str, Any]) -> str:
         """Sign a GET of the bucket's root."""
         from obstore import sign, store
 
-        client: Any = self._ca_options
+        ca_options: Any = self._ca_options
         root = store.S3Store(
-            self.place.host, client_options=client, retry_config={"max_retries": 0}, **settings
+            self.place.host, client_options=ca_options, retry_config={"max_retries": 0}, **settings
         )
         return self._request("sign", "cannot be read", lambda: sign(root, "GET", "", TRANSFER_TIMEOUT))
 
     def _try_upload(self, name: str, upload: Upload) -> bool:
         """Upload a file. False if that failed but the name exists now: maybe only the response was lost."""
-        fleet = Fleet({})
-        upload.over = fleet.stopping
+        fleet = Fleet({})  # without hosts: it only provides the thread, and the event for Ctrl-C
+        upload.interrupted = fleet.stopping
+        send = partial(self._upload_with_checksum_retry, name, upload)
         try:
-            self._request("put", f"{name} cannot be stored", lambda: self._upload(name, upload), fleet)
+            self._request("put", f"{name} cannot be stored", send, fleet)
         except Problem:
             if self._head(name) is None:
                 raise
             return False
         return True
 
-    def _upload(self, name: str, upload: Upload) -> None:
-        """Upload a file; again with checksums if the store requires them."""
+    def _upload_with_checksum_retry(self, name: str, upload: Upload) -> None:
         from obstore.exceptions import BaseError
 
         try:
-            self._send(name, upload)
+            self._upload(name, upload)
         except BaseError as error:
-            if self.summing or self.place.kind != "s3" or not wants_sums(error):
+            if self.sends_checksums or self.place.kind != "s3" or not wants_sums(error):
                 raise
-            self.summing = True
+            self.sends_checksums = True
             self._data_client = self._new_client(TRANSFER_TIMEOUT, self.patience)
-            upload.again()
-            self._send(name, upload)
+            upload.rewind()
+            self._upload(name, upload)
 
-    def _send(self, name: str, upload: Upload) -> None:
+    def _upload(self, name: str, upload: Upload) -> None:
         """Upload a large file in parts, and a small one in a single request that fails if the name is taken."""
         import obstore
         from obstore.exceptions import AlreadyExistsError, BaseError
 
         if upload.size > PART:
-            parts = iter(partial(upload.read, upload.part), b"")
-            obstore.put(self._data_client, name, parts, chunk_size=upload.part, max_concurrency=AT_A_TIME)
+            parts = iter(partial(upload.read, upload.part_size), b"")
+            obstore.put(
+                self._data_client, name, parts, chunk_size=upload.part_size, max_concurrency=PARALLEL_PARTS
+            )
             return
         content = upload.read(PART)
         try:
-            obstore.put(self._new_client(TRANSFER_TIMEOUT, timedelta(0)), name, content, mode="create")
+            client_without_retries = self._new_client(TRANSFER_TIMEOUT, timedelta(0))
+            obstore.put(client_without_retries, name, content, mode="create")
         except AlreadyExistsError:
             raise
         except BaseError as error:
-            # Some stores, such as Backblaze, lack conditional writes; the name was checked before.
             if wants_sums(error):
-                raise
+                raise  # the caller tries again with checksums
+            # Try again, now with retries. Some stores, such as Backblaze, lack "create"; the name was checked before.
             lacks_conditional_writes = "NotImplemented" in str(error)
             obstore.put(self._data_client, name, content, mode=None if lacks_conditional_writes else "create")
 
-    def _holds(self, name: str, upload: Upload, *, just_uploaded: bool) -> bool:
+    def _is_stored_intact(self, name: str, upload: Upload, *, just_uploaded: bool) -> bool:
         """Whether the stored object equals our file.
 
         S3 reports a checksum unless a cloud key encrypts the object; then it is read back. Google and Azure report none:
@@ -219,7 +222,7 @@ class Bucket:
         metadata = self._head(name)
         if metadata is None or metadata["size"] != upload.size:
             return False
-        if size_is_enough or (metadata["e_tag"] or "").strip('"') == upload.tag():
+        if size_is_enough or (metadata["e_tag"] or "").strip('"') == upload.expected_etag():
             return True
         upload.file.seek(0)
         return self.checksum(name) == hashlib.file_digest(upload.file, "sha256").hexdigest()  # type: ignore[arg-type]
@@ -240,22 +243,22 @@ class Bucket:
             raise Failed(f"{self.url}: {name} was not found")
         return int(metadata["size"])
 
-    def _read(self, name: str, size: int, take: Callable[[bytes], object]) -> None:
-        """Read an object in pieces. Each piece is a separate request, so it can be retried."""
+    def _download(self, name: str, size: int, take: Callable[[bytes], object]) -> None:
+        """Pass an object to `take` in pieces. Each piece is a separate request, so it can be retried."""
         import obstore
 
-        for start in range(0, size, PIECE):
-            end = min(size, start + PIECE)
-            piece = partial(obstore.get_range, self._data_client, name, start=start, end=end)
-            take(bytes(self._request("get", f"{name} cannot be fetched", piece)))
+        for start in range(0, size, BYTES_PER_DOWNLOAD):
+            end = min(size, start + BYTES_PER_DOWNLOAD)
+            fetch_piece = partial(obstore.get_range, self._data_client, name, start=start, end=end)
+            take(bytes(self._request("get", f"{name} cannot be fetched", fetch_piece)))
 
-    def _request(self, kind: str, failure: str, send: Callable[[], T], fleet: Fleet | None = None) -> T:
+    def _request(self, verb: str, failure: str, send: Callable[[], T], fleet: Fleet | None = None) -> T:
         """Send a request from a thread, because the library ignores Ctrl-C. An error's message starts with `failure`."""
         from obstore.exceptions import BaseError
 
         fleet = fleet or Fleet({})
-        with logged(self.url, kind):
-            (answer,) = fleet.spread({"": send}, lambda request: request()).values()
+        with logged(self.url, verb):
+            answer = fleet.spread({verb: send}, lambda request: request())[verb]  # the result, or its error
             if isinstance(answer, BaseError | OSError):
                 raise describe(f"{self.url}: {failure}", answer, self.place.kind) from answer
             if isinstance(answer, Exception):
@@ -270,18 +273,18 @@ class Bucket:
         """Create the library's store. It keeps its connections open, and retries interrupted requests."""
         from obstore import store
 
-        kinds = {"s3": store.S3Store, "gs": store.GCSStore, "az": store.AzureStore}
+        store_classes = {"s3": store.S3Store, "gs": store.GCSStore, "az": store.AzureStore}
         client = {"timeout": timeout, "connect_timeout": timedelta(seconds=10), "allow_http": self._uses_http}
         retries = {"max_retries": 20 if patience else 0, "retry_timeout": patience, "backoff": BACKOFF}
         single_deletes = {"disable_bulk_delete": True} if self.place.kind == "s3" else {}
-        sums = {"checksum_algorithm": "SHA256"} if self.summing else {}
-        return kinds[self.place.kind](
+        checksums = {"checksum_algorithm": "SHA256"} if self.sends_checksums else {}
+        return store_classes[self.place.kind](
             self.place.host,
             prefix=self.place.path or None,
             client_options=client | self._ca_options,
             retry_config=retries,
             **single_deletes,
-            **sums,
+            **checksums,
             **self._options,
         )
 
@@ -293,41 +296,39 @@ class Upload:
     file: BinaryIO
     sent: Sent
     size: int
-    sums: list[bytes] = field(default_factory=list)  # the MD5 of each part
-    furthest: int = 0
-    """How many bytes were reported as progress."""
-    over: threading.Event = field(default_factory=threading.Event)
-    """Set when the run is interrupted: then no further part is read."""
+    part_md5s: list[bytes] = field(default_factory=list)
+    reported_bytes: int = 0
+    interrupted: threading.Event = field(default_factory=threading.Event)
 
     @property
-    def part(self) -> int:
-        """The size of a part: `PART`, or as much more as keeps the upload within `PARTS` parts."""
-        return max(PART, -(-self.size // PARTS))  # the division rounds up
+    def part_size(self) -> int:
+        """The size of a part: `PART`, or as much more as keeps the upload within `MAX_PARTS` parts."""
+        return max(PART, -(-self.size // MAX_PARTS))  # the division rounds up
 
     def read(self, size: int = -1) -> bytes:
-        if self.over.is_set():
+        if self.interrupted.is_set():
             raise InterruptedError("the run is being interrupted")
         piece = self.file.read(size)
         if piece:
-            self.sums.append(_md5(piece))
-            new_bytes = self.file.tell() - self.furthest
+            self.part_md5s.append(_md5(piece))
+            new_bytes = self.file.tell() - self.reported_bytes
             if new_bytes > 0:
                 self.sent(new_bytes)
-                self.furthest += new_bytes
+                self.reported_bytes += new_bytes
         return piece
 
-    def again(self) -> None:
+    def rewind(self) -> None:
         """Start again, without reporting the same progress twice."""
         self.file.seek(0)
-        self.sums.clear()
+        self.part_md5s.clear()
 
-    def tag(self) -> str:
+    def expected_etag(self) -> str:
         """Return the ETag that S3 gives the object. Reads the rest of the file."""
-        while self.read(self.part):
+        while self.read(self.part_size):
             pass
         if self.size > PART:
-            return f"{_md5(b''.join(self.sums)).hex()}-{len(self.sums)}"
-        checksum = self.sums[0] if self.sums else _md5(b"")
+            return f"{_md5(b''.join(self.part_md5s)).hex()}-{len(self.part_md5s)}"
+        checksum = self.part_md5s[0] if self.part_md5s else _md5(b"")
         return checksum.hex()
 
 

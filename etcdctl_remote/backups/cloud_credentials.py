@@ -23,23 +23,23 @@ from ..values.untrusted import line
 S3_ENDPOINT = "aws_endpoint_url_s3"
 """The library prefers this option, and the variable of that name, to `endpoint`."""
 # One line for each way to log in: the variable that selects it, then those that it needs.
-_AMAZON = (
+_AMAZON_LOGINS = (
     "AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY",
     "AWS_WEB_IDENTITY_TOKEN_FILE AWS_ROLE_ARN",
     "AWS_SESSION_TOKEN AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY",
 )
-_CONTAINER = (
+_CONTAINER_LOGINS = (
     "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI",
     "AWS_CONTAINER_CREDENTIALS_FULL_URI AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE",
 )
-_GOOGLE = (
+_GOOGLE_LOGINS = (
     "GOOGLE_APPLICATION_CREDENTIALS",
     "GOOGLE_SERVICE_ACCOUNT",
     "GOOGLE_SERVICE_ACCOUNT_PATH",
     "GOOGLE_SERVICE_ACCOUNT_KEY",
     "GOOGLE_BEARER_TOKEN",
 )
-_AZURE = (
+_AZURE_LOGINS = (
     "AZURE_STORAGE_ACCOUNT_KEY",
     "AZURE_STORAGE_ACCESS_KEY",
     "AZURE_STORAGE_SAS_TOKEN",
@@ -84,7 +84,7 @@ def read_store_options(place: StoreAddress, environ: Mapping[str, str] = os.envi
 
 
 def _check_google(place: StoreAddress, environ: Mapping[str, str], home: Path) -> None:
-    file_variable, *other_variables = _GOOGLE
+    file_variable, *other_variables = _GOOGLE_LOGINS
     if _first_set(other_variables, environ):
         return
     file = Path(environ.get(file_variable) or home / _GOOGLE_FILE)
@@ -102,7 +102,7 @@ def _check_google(place: StoreAddress, environ: Mapping[str, str], home: Path) -
 
 def _check_azure(place: StoreAddress, environ: Mapping[str, str]) -> None:
     uses_azure_cli = environ.get("AZURE_USE_AZURE_CLI", "").lower() in ("1", "true", "on", "yes", "y")
-    usable = uses_azure_cli or _check_login_variables(place, _AZURE, environ)
+    usable = uses_azure_cli or _check_login_variables(place, _AZURE_LOGINS, environ)
     if not usable and (unsupported := _first_set(_UNUSABLE_AZURE, environ)):
         raise _refusal(place, f"{unsupported} is not supported")
     if not environ.get("AZURE_STORAGE_ACCOUNT_NAME"):
@@ -151,14 +151,14 @@ def _choose_amazon_keys(
 
     Only a profile's keys are returned, because the library finds the others itself.
     """
-    if _check_login_variables(place, _AMAZON, environ):
+    if _check_login_variables(place, _AMAZON_LOGINS, environ):
         return {}
     if profile.get("aws_access_key_id") and profile.get("aws_secret_access_key"):
         names = ("access_key_id", "secret_access_key", "session_token")
         return {option: profile[f"aws_{option}"] for option in names if profile.get(f"aws_{option}")}
     if unsupported := _first_set(_UNUSABLE_AMAZON, profile):
         raise _refusal(place, f"the profile {name} uses {unsupported}, which is not supported")
-    if not _check_login_variables(place, _CONTAINER, environ):
+    if not _check_login_variables(place, _CONTAINER_LOGINS, environ):
         raise _refusal(place)
     return {}
 
@@ -188,15 +188,15 @@ def _read_profile_endpoint(place: StoreAddress, name: str, profile: Mapping[str,
 
 def _check_login_variables(place: StoreAddress, groups: Sequence[str], environ: Mapping[str, str]) -> bool:
     """Whether all variables of one way to log in are set; UsageError if only some of them are."""
-    lacking = {}
+    missing_by_selector = {}
     for group in groups:
         selector, *needed = group.split()
         if environ.get(selector):
-            lacking[selector] = [name for name in needed if not environ.get(name)]
-    if lacking and all(lacking.values()):
-        selector, missing = next(iter(lacking.items()))
+            missing_by_selector[selector] = [name for name in needed if not environ.get(name)]
+    if missing_by_selector and all(missing_by_selector.values()):
+        selector, missing = next(iter(missing_by_selector.items()))
         raise _refusal(place, f"{selector} cannot be used without {' and '.join(missing)}")
-    return bool(lacking)
+    return bool(missing_by_selector)
 
 
 def _require_url(place: StoreAddress, source: str, text: str) -> str:

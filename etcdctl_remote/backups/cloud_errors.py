@@ -9,15 +9,14 @@ from ..errors import Failed, Problem, Refused, Unreachable, UsageError
 CREDENTIALS = (
     "check the credentials in the environment, or in the configuration files of the cloud provider's tool"
 )
-_BAD_CREDENTIALS = [
+_BAD_CREDENTIALS_CODES = [
     "InvalidAccessKeyId",
     "SignatureDoesNotMatch",
     "ExpiredToken",
     "InvalidToken",
     "AuthenticationFailed",
 ]
-"""The error codes of a store that rejects the credentials."""
-_SUMS = re.compile(r"Content-MD5|x-amz-(?:sdk-)?checksum-", re.I)
+_ASKS_FOR_CHECKSUM = re.compile(r"Content-MD5|x-amz-(?:sdk-)?checksum-", re.I)
 _CERTIFICATE = re.compile(r"InvalidCertificate\(\s*(?:Other\(\s*OtherError\(\s*)?(\w+)")
 _CERTIFICATE_RULES = (
     "the server needs a version 3 certificate that is valid now, has CA:FALSE, "
@@ -32,7 +31,7 @@ class Missing(Failed):
 
 def wants_sums(error: Exception) -> bool:
     """Whether a store requires a checksum of each part, as Amazon does for a bucket with Object Lock."""
-    return _SUMS.search(str(error)) is not None
+    return _ASKS_FOR_CHECKSUM.search(str(error)) is not None
 
 
 def describe(failure: str, error: Exception, kind: str) -> Problem:
@@ -54,7 +53,7 @@ def describe(failure: str, error: Exception, kind: str) -> Problem:
     message = f"{failure}: {_reason(error_text)}"
     if isinstance(error, FileNotFoundError):
         return Missing(message)
-    if isinstance(error, UnauthenticatedError) or any(code in error_text for code in _BAD_CREDENTIALS):
+    if isinstance(error, UnauthenticatedError) or any(code in error_text for code in _BAD_CREDENTIALS_CODES):
         return UsageError(message, CREDENTIALS)
     if isinstance(error, PermissionDeniedError) or "403 Forbidden" in error_text:
         return Refused(

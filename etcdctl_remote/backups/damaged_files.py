@@ -39,8 +39,8 @@ def _relied_on(decisions: Sequence[Decision]) -> list[Manifest]:
     """List the kept backups that justify deleting others; none if nothing is deleted."""
     if all(decision.reasons for decision in decisions):  # a backup with `reasons` is kept
         return []
-    best = (decision.manifest for decision in decisions if RELIED_ON.intersection(decision.reasons))
-    return [backup for backup in best if not backup.failed]
+    relied_on = (decision.manifest for decision in decisions if RELIED_ON.intersection(decision.reasons))
+    return [backup for backup in relied_on if not backup.failed]
 
 
 def _find_damage(store: BackupStore, sizes: Mapping[str, int], backup: Manifest) -> Iterator[str]:

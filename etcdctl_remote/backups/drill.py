@@ -35,13 +35,11 @@ from .spool import spool
 ROOM = 160 << 20
 """Bytes that a member needs besides its database: two log segments, and its own writes."""
 EXIT_UNRESTORABLE = 65
-"""The script's exit code if the snapshot cannot be restored."""
-NO_ROOM = 28
-"""The script's exit code if there is not enough free space."""
+NO_ROOM = 28  # the script's exit code for too little free space
 _ABOUT = "run a test restore of the snapshot"
-_LONGEST = 24 * 3600.0
+_LOCAL_TIMEOUT = 24 * 3600.0
 """Seconds for a test restore on this computer, which has the lowest priority and may sleep meanwhile."""
-_AUTH = "Authentication Status"  # begins a line that the script prints only if auth is on
+_AUTH_LINE_START = "Authentication Status"  # begins a line that the script prints only if auth is on
 
 
 class Unrestorable(Failed):
@@ -76,7 +74,7 @@ def drill_locally(programs: Path, snapshot: Path, place: Path, compact: int = 0)
     """Restore on this computer, in a `place` that all runs share. The caller checks the snapshot's checksum."""
     need = _space_needed(snapshot)
     values = (str(programs.absolute()), temporary_root(), str(need), str(compact), str(snapshot.absolute()))
-    command = Command(scripts.load("local/drill"), values, about=_ABOUT, timeout=_LONGEST)
+    command = Command(scripts.load("local/drill"), values, about=_ABOUT, timeout=_LOCAL_TIMEOUT)
     began = time.monotonic()
     with spool(place) as folder:
         answer = run_guarded(command, folder)
@@ -159,8 +157,8 @@ def _parse_output(text: str, where: str, seconds: float) -> DrillResult:
             f"{where}: unexpected response from etcd when counting its keys: {output}",
             "see `health`, then run the task again",
         ) from error
-    alarms = tuple(untrusted.clean(line) for line in other_lines if not line.startswith(_AUTH))
-    has_auth = any(line.startswith(_AUTH) for line in other_lines)
+    alarms = tuple(untrusted.clean(line) for line in other_lines if not line.startswith(_AUTH_LINE_START))
+    has_auth = any(line.startswith(_AUTH_LINE_START) for line in other_lines)
     return DrillResult(content, alarms, auth=has_auth, where=where, seconds=round(seconds, 3))
 
 

@@ -59,7 +59,7 @@ class Folder:
         """Copy a file in, and read it back from the disk; see `BackupStore.put`."""
         target = self.path / name
         try:
-            self._make()
+            self._create_if_missing()
             sweep(self.path)
             if os.path.lexists(target):
                 return self._require_identical(target, source)
@@ -87,7 +87,7 @@ class Folder:
         """
         target = self.path / source.name
         try:
-            self._make()
+            self._create_if_missing()
             if source.stat().st_dev != self.path.stat().st_dev:
                 return False
             sweep(self.path)
@@ -125,7 +125,7 @@ class Folder:
             (self.path / name).unlink(missing_ok=True)
             durable.sync_folder(self.path)
 
-    def _make(self) -> None:
+    def _create_if_missing(self) -> None:
         if not self.path.is_dir():
             self.path.mkdir(mode=0o700)
             self.newly_created = True

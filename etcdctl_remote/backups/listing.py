@@ -89,11 +89,10 @@ def _refuse_unresponsive(answers: Collection[Manifest | Exception | None]) -> No
     errors = [
         answer for answer in answers if isinstance(answer, Exception) and not isinstance(answer, NoManifest)
     ]
-    fatal = [
-        answer for answer in errors if isinstance(answer, Unreachable) or not isinstance(answer, Problem)
-    ]
-    if fatal:
-        raise fatal[0]
+    for error in errors:
+        is_bug = not isinstance(error, Problem)
+        if is_bug or isinstance(error, Unreachable):
+            raise error
     if errors and len(errors) == len(answers):
         raise errors[0]
 
@@ -124,8 +123,9 @@ def _names_to_try(backup: str, names: Sequence[str], provenance: Provenance) -> 
     """
     if not (provenance.has_key or provenance.journal_checksums):
         return names[-1:]
+    newest = names[-MANIFESTS_TRIED:]
     original = [name for name in names[:-MANIFESTS_TRIED] if name == f"{backup}{SUFFIX}"]
-    return *reversed(names[-MANIFESTS_TRIED:]), *original
+    return *reversed(newest), *original
 
 
 def store_manifest(store: BackupStore, manifest: Manifest) -> None:
@@ -134,7 +134,7 @@ def store_manifest(store: BackupStore, manifest: Manifest) -> None:
     number = _number(older_files[-1]) + 1 if older_files else 1
     numbering = f".{number}" if number > 1 else ""
     name = f"{manifest.name}{numbering}{SUFFIX}"
-    if not manifest_files([name], manifest.name):
+    if not manifest_files([name], manifest.name):  # the number has too many digits to be found again
         raise Refused(
             f"{store.url}: {older_files[-1]} already has the highest possible manifest number",
             "find out where that file came from",

@@ -18,7 +18,6 @@ from .store import Check, Sent
 PIECE = 1 << 20
 """Bytes that are read and written at a time."""
 ABANDONED_AFTER_SECONDS = 86400.0
-"""Seconds after which an unchanged partial file counts as abandoned."""
 FORBIDDEN = (errno.EACCES, errno.EPERM, errno.EROFS)
 _PARTIAL = re.compile(r"\..+-[0-9]{8}T[0-9]{6}Z\.db.*\.part")
 """The name of a partial backup or manifest. Other `.part` files are not ours."""

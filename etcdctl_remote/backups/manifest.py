@@ -44,8 +44,7 @@ PLAIN = 1  # the numbers of the formats above
 WITH_SIGNATURE = 2
 WITH_AGREEMENT = 3
 FORMAT = 4  # the newest format
-MAX_MANIFEST_BYTES = 1 << 20
-"""The most bytes of a manifest. A real one has a few thousand."""
+MAX_MANIFEST_BYTES = 1 << 20  # a real one has a few thousand
 SUFFIX = ".json"
 """Added to the name of a backup to name its manifest."""
 PKI = ".pki.age"

@@ -37,15 +37,14 @@ class OnNode:
     next: datetime | None = None
     result: str = "success"
     """How the last run ended, in systemd's word."""
-    last_line: str = ""
-    """The last line of the last run."""
+    last_line: str = ""  # that the last run has logged
     last_line_at: datetime | None = None
     backups: tuple[Manifest, ...] = ()
     """Oldest first."""
     skipped_manifests: tuple[str, ...] = ()
     """The manifests that cannot be read, or cannot be right, and why."""
     current: bool = True
-    """Whether its script is the one that this release installs."""
+    """Whether this release would install the same script."""
 
     @property
     def invalid(self) -> int:

@@ -52,4 +52,5 @@ def open_backup_file(text: str, inventory: Path, ask: Ask | None = None) -> tupl
     folder, slash, name = path.rpartition("/")
     if not name:
         raise UsageError(f"{text} has no file name", "`backup.list` shows the available backups")
-    return open_backup_store(f"{folder or slash or '.'}{mark}{options}", inventory, ask), name
+    location = folder or slash or "."  # "/NAME" is in the root, and a bare "NAME" in "."
+    return open_backup_store(f"{location}{mark}{options}", inventory, ask), name

@@ -28,14 +28,13 @@ MAX_UNPACKED_BYTES = 16 << 30
 ENTRIES = 10_000
 """The most files and folders in an archive."""
 MAX_NAMES_SHOWN = 5
-"""How many names from an archive a message shows."""
 SPARE = 64 << 20
 """Bytes that stay free on this computer."""
-_GZIP = b"\x1f\x8b"
-_ZIP = (b"PK\3\4", b"PK\5\6")
-_TAR = b"ustar"
-_TAR_AT = 257  # the offset of those bytes in a tar file
-_HEAD = 512  # bytes that are read to recognise a format
+_GZIP_MAGIC = b"\x1f\x8b"
+_ZIP_MAGICS = (b"PK\3\4", b"PK\5\6")
+_TAR_MAGIC = b"ustar"
+_TAR_MAGIC_OFFSET = 257
+_HEAD_BYTES = 512  # bytes that are read to recognise a format
 _UNSUPPORTED = {
     b"\xfd7zXZ\0": "xz",
     b"BZh": "bzip2",
@@ -46,9 +45,8 @@ _UNSUPPORTED = {
     b"7z\xbc\xaf": "7-Zip",
     b"Rar!": "RAR",
 }
-_ENCRYPTED = 1
-"""A flag of an entry in a zip file."""
-_BROKEN = (OSError, EOFError, ValueError, RuntimeError, zlib.error, zipfile.BadZipFile, tarfile.TarError)
+_ZIP_ENCRYPTED_FLAG = 1
+_ERRORS = (OSError, EOFError, ValueError, RuntimeError, zlib.error, zipfile.BadZipFile, tarfile.TarError)
 
 T = TypeVar("T")
 
@@ -64,20 +62,20 @@ def unpack(path: Path, sent: Sent) -> None:
         if _head(path).startswith(magic):
             raise _unreadable(path, f"is packed with {program}, but only gzip, zip and tar are read")
     try:
-        is_gzip = _head(path).startswith(_GZIP)
+        is_gzip = _head(path).startswith(_GZIP_MAGIC)
         if is_gzip:
             with gzip.open(path) as content:
                 _replace_file(path, content, sent)
         head = _head(path)
         if has_magic(head):
             return
-        if head.startswith(_ZIP):
+        if head.startswith(_ZIP_MAGICS):
             _unzip(path, sent)
-        elif head.startswith(_TAR, _TAR_AT):
+        elif head.startswith(_TAR_MAGIC, _TAR_MAGIC_OFFSET):
             _untar(path, sent)
         elif is_gzip:
             raise _unreadable(path, "is packed with gzip, but its content is not a snapshot of etcd")
-    except _BROKEN as error:
+    except _ERRORS as error:
         message = f"{path.name} cannot be unpacked: {line(error, 200)}"
         hint = "the file may be damaged or truncated: copy it again, or choose another backup"
         raise mark_unchanged(Damaged(message, hint)) from error
@@ -86,7 +84,7 @@ def unpack(path: Path, sent: Sent) -> None:
 def _unzip(path: Path, sent: Sent) -> None:
     with zipfile.ZipFile(path) as archive:
         files = _list_within_limit(path, archive.infolist())
-        if any(entry.flag_bits & _ENCRYPTED for entry in files):
+        if any(entry.flag_bits & _ZIP_ENCRYPTED_FLAG for entry in files):
             raise _unreadable(path, "is a zip file with a password")
         # With other methods, Python does not limit the memory of one read.
         if any(entry.compress_type not in (zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED) for entry in files):
@@ -122,7 +120,7 @@ def _take_snapshot(path: Path, files: Sequence[_File], sent: Sent) -> None:
 
 def _is_snapshot(file: _File) -> bool:
     with file.open() as content:
-        return has_magic(content.read(_HEAD))
+        return has_magic(content.read(_HEAD_BYTES))
 
 
 def _replace_file(path: Path, content: IO[bytes] | gzip.GzipFile, sent: Sent) -> None:
@@ -142,7 +140,7 @@ def _replace_file(path: Path, content: IO[bytes] | gzip.GzipFile, sent: Sent) ->
 
 def _head(path: Path) -> bytes:
     with path.open("rb") as file:
-        return file.read(_HEAD)
+        return file.read(_HEAD_BYTES)
 
 
 def _first_names(files: Sequence[_File]) -> str:

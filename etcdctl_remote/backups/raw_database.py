@@ -7,6 +7,7 @@ file copied while etcd ran may have inconsistent pages; only the test restore sh
 from __future__ import annotations
 
 import hashlib
+import os
 import struct
 from pathlib import Path
 
@@ -33,5 +34,5 @@ def append_checksum(path: Path) -> None:
     """Turn a database file into a snapshot, by appending its SHA-256."""
     with path.open("r+b") as file:
         checksum = hashlib.file_digest(file, "sha256").digest()
-        file.seek(0, 2)  # the end of the file
+        file.seek(0, os.SEEK_END)
         file.write(checksum)

@@ -122,9 +122,8 @@ def _policy_passes(
     yield _apply_policy([backup for backup in newest_first if not backup.failed], keep)
     proven = [backup for backup in newest_first if backup.name not in unproven]
     kept_of_proven = _apply_policy(proven, keep)
-    kept_of_proven[CERTIFICATES] = (
-        list(_certificates_down_to_proven(newest_first, unproven)) if unproven else []
-    )
+    with_certificates = _certificates_down_to_proven(newest_first, unproven)
+    kept_of_proven[CERTIFICATES] = list(with_certificates) if unproven else []
     yield kept_of_proven
     yield _apply_policy([backup for backup in proven if not (backup.objection or backup.failed)], keep)
 

@@ -27,7 +27,7 @@ def seal(source: Path, into: Path, recipients: Iterable[str], sent: Sent) -> str
     public_keys = [parse_recipient(text) for text in recipients]
     checksum = hashlib.sha256()
     with source.open("rb", buffering=PIECE) as plain, open_new_file(into) as file:
-        streams = _Streams(plain, file, sent, checksum.update)
+        streams = _Streams(plain, file, sent, on_write=checksum.update)
         try:
             pyrage.encrypt_io(streams, streams, public_keys)
         except pyrage.EncryptError as error:
@@ -66,7 +66,7 @@ class _Streams:
     source: BinaryIO
     file: BufferedIOBase
     sent: Sent
-    check: Check | None = None
+    on_write: Check | None = None
     error: BaseException | None = None
 
     def read(self, size: int = -1) -> bytes:
@@ -80,8 +80,8 @@ class _Streams:
 
     def write(self, data: bytes) -> int:
         try:
-            if self.check:
-                self.check(data)
+            if self.on_write:
+                self.on_write(data)
             return self.file.write(data)
         except BaseException as error:
             self.error = error

@@ -41,7 +41,7 @@ HASH_SECONDS = 600.0
 """Seconds that a server may take to hash a file. After that, the file is read back instead."""
 MAX_HASH_OUTPUT = 1 << 16
 """Bytes of output that are read: a checksum, and whatever the login shell prints before it."""
-_SUM = re.compile(r"^([0-9a-f]{64})\b", re.M)
+_SHA256_IN_OUTPUT = re.compile(r"^([0-9a-f]{64})\b", re.M)
 
 
 @dataclass
@@ -73,7 +73,9 @@ class SftpFolder:
         """Store a file; see `BackupStore.put`. After a lost connection it resumes near where it stopped."""
         with self._explain_errors(f"{name} cannot be stored"), source.open("rb") as file:
             upload = SftpUpload(file, sent)
-            self._run_with_retries(lambda server: self._put(server, name, upload), lambda: upload.furthest)
+            self._run_with_retries(
+                lambda server: self._put(server, name, upload), lambda: upload.hashed_bytes
+            )
 
     def get(self, name: str, into: Path, sent: Sent, check: Check | None = None) -> None:
         """Fetch a file; see `BackupStore.get`. After a lost connection it resumes where it stopped."""
@@ -100,21 +102,21 @@ class SftpFolder:
         path = posixpath.join(self.folder, name)
         partial_path = posixpath.join(self.folder, f".{name}{PART}")
         if server.size(path) is not None:
-            if self._hash_file(server, path) != upload.sum():
+            if self._hash_file(server, path) != upload.sha256():
                 raise name_taken_error(self.url, name)
-            return
-        if not upload.begun:
-            self._make(server)
+            return  # the same file is there already
+        if not upload.owns_partial_file:
+            self._prepare_folder(server)
         position = upload.begin(server.size(partial_path) or 0)
         server.write(partial_path, position, upload.read)
-        if self._hash_file(server, partial_path) != upload.sum():
+        if self._hash_file(server, partial_path) != upload.sha256():
             server.remove(partial_path)
             raise Failed(
                 f"{self.url}: the stored copy of {name} differs from the uploaded file", "run the task again"
             )
         server.rename(partial_path, path)
 
-    def _make(self, server: Sftp) -> None:
+    def _prepare_folder(self, server: Sftp) -> None:
         """Create the folder, and remove partial files that killed runs left in it."""
         if server.size(self.folder) is None:
             server.make(self.folder)
@@ -133,7 +135,7 @@ class SftpFolder:
                 channel.settimeout(HASH_SECONDS)
                 channel.shutdown_write()
                 with channel.makefile("rb") as output:
-                    match = _SUM.search(output.read(MAX_HASH_OUTPUT).decode("utf-8", "replace"))
+                    match = _SHA256_IN_OUTPUT.search(output.read(MAX_HASH_OUTPUT).decode("utf-8", "replace"))
         except (Unreachable, OSError):
             if not self._link.alive:
                 raise
@@ -159,7 +161,8 @@ class SftpFolder:
                     waits = iter(self.pauses)
                     last_progress = progress()
                 wait = next(waits, None)
-                if self._link is None or wait is None:
+                never_connected = self._link is None
+                if never_connected or wait is None:
                     raise
             threading.Event().wait(wait)
 
@@ -186,30 +189,29 @@ class SftpFolder:
 class SftpUpload:
     file: BinaryIO
     sent: Sent
-    begun: bool = False
-    """Whether the partial file on the server is from this upload."""
-    furthest: int = 0  # how many bytes were hashed and reported as progress
-    total: hashlib._Hash = field(default_factory=hashlib.sha256)
+    owns_partial_file: bool = False
+    hashed_bytes: int = 0  # they were also reported as progress
+    digest: hashlib._Hash = field(default_factory=hashlib.sha256)
 
     def begin(self, partial_size: int) -> int:
         """Start, or resume a little before the end of the partial file: its last pieces may have come in any order."""
-        position = max(0, partial_size - RESENT_BYTES) if self.begun else 0
-        self.begun = True
+        position = max(0, partial_size - RESENT_BYTES) if self.owns_partial_file else 0
+        self.owns_partial_file = True
         return self.file.seek(position)
 
     def read(self, size: int) -> bytes:
         """Read the next piece. Hash and report only the bytes that were not read before."""
         piece = self.file.read(size)
-        new_bytes = self.file.tell() - self.furthest
+        new_bytes = self.file.tell() - self.hashed_bytes
         if new_bytes > 0:
-            self.total.update(piece[-new_bytes:])
+            self.digest.update(piece[-new_bytes:])
             self.sent(new_bytes)
-            self.furthest += new_bytes
+            self.hashed_bytes += new_bytes
         return piece
 
-    def sum(self) -> str:
+    def sha256(self) -> str:
         """Return the SHA-256 of the whole file, in hex; reads what was not read yet."""
-        self.file.seek(self.furthest)
+        self.file.seek(self.hashed_bytes)
         while self.read(PIECE):
             pass
-        return self.total.hexdigest()
+        return self.digest.hexdigest()

@@ -16,7 +16,7 @@ from ..values.quantities import size
 PREFIX = "run."
 _FORMER_DRILLS = "drill."
 """The prefix of the folders in which releases up to 0.6.0 ran their test restores. They have the same lock."""
-_HELD = "held"
+_LOCK_FILE = "held"
 
 
 @contextmanager
@@ -36,7 +36,7 @@ def spool(place: Path) -> Iterator[Path]:
         ) from error
     with (folder / "begun").open("w") as lock_file:
         fcntl.flock(lock_file, fcntl.LOCK_EX)
-        (folder / "begun").rename(folder / _HELD)
+        (folder / "begun").rename(folder / _LOCK_FILE)
         try:
             yield folder
         finally:
@@ -47,7 +47,7 @@ def _sweep(place: Path) -> None:
     """Remove the folders whose lock file no run holds any more."""
     for folder in (*place.glob(f"{PREFIX}*"), *place.glob(f"{_FORMER_DRILLS}*")):
         try:
-            with (folder / _HELD).open("r+") as lock_file:
+            with (folder / _LOCK_FILE).open("r+") as lock_file:
                 fcntl.flock(lock_file, fcntl.LOCK_EX | fcntl.LOCK_NB)
                 shutil.rmtree(folder, ignore_errors=True)
         except OSError:  # another run uses this folder, or is just starting

@@ -54,7 +54,8 @@ class TimerFolder:
     def _read(self, name: str, take: Callable[[bytes], None]) -> None:
         command = Command(scripts.load("backups/send"), (self.path, name), f"send {name}", writes=False)
         errors = ErrorTail()
-        if self.host.stream(command, None, take, errors.take):  # it returns the exit status
+        exit_status = self.host.stream(command, None, take, errors.take)
+        if exit_status:
             message = f"{self.url}: {self.path}/{name} cannot be read: {line(errors)}"
             raise mark_unchanged(Failed(message, "`backup.schedule --show` shows the backups of all hosts"))
 

@@ -18,8 +18,7 @@ from .listing import MANIFEST, backup_pattern
 from .manifest import pki_of
 from .store import BackupStore, visible_files
 
-PAGES = 100
-"""How many pages of 1,000 versions are read at most."""
+MAX_PAGES = 100  # of 1,000 versions each
 _VERSION = re.compile(r"[!-~]{1,1024}")
 
 
@@ -110,7 +109,7 @@ def _list_files(store: Bucket, prefix: str) -> dict[str, _File]:
 
 def _fetch_pages(store: Bucket, prefix: str) -> Iterator[Element]:
     page_markers: dict[str, str] = {}
-    for _ in range(PAGES):
+    for _ in range(MAX_PAGES):
         page = store.query({"versions": "", "prefix": _key(store, prefix), **page_markers})
         if page is None or not page.tag.endswith("ListVersionsResult"):
             break
