@@ -50,14 +50,14 @@ class _Streak:
     longest: float = 0.0
     missed: bool = False
 
-    def add_answer(self, now: float, *, always: bool) -> None:
-        """Record an answer. The time since the last one counts if a request was missed in between, or with `always`."""
-        if self.last is not None and (always or self.missed):
+    def add_answer(self, now: float, *, counts_any_gap: bool) -> None:
+        """Record an answer. Without `counts_any_gap`, the time since the last one counts only if a request was missed."""
+        if self.last is not None and (counts_any_gap or self.missed):
             self.longest = max(self.longest, now - self.last)
         self.last = now
         self.missed = False
 
-    def until(self, now: float) -> float:
+    def longest_until(self, now: float) -> float:
         """Return the longest time without an answer, including one that has not ended yet."""
         return max(self.longest, now - self.last) if self.missed and self.last is not None else self.longest
 
@@ -85,7 +85,7 @@ class Tally:
     def count_write(self) -> None:
         with self._lock:
             self.acknowledged += 1
-            self._writes.add_answer(self._clock(), always=True)
+            self._writes.add_answer(self._clock(), counts_any_gap=True)
 
     def record_failed_write(self) -> None:
         """Record that no member accepted a write. The gap continues, and counts even if the run ends in it."""
@@ -100,7 +100,7 @@ class Tally:
         """Count a node's answer, which names the leader of a term. `leader` is 0 if the node knows none."""
         with self._lock:
             self._nodes[node] = self._stopped.pop(node, self._nodes[node])
-            self._nodes[node].add_answer(self._clock(), always=False)
+            self._nodes[node].add_answer(self._clock(), counts_any_gap=False)
             if leader:
                 self._leaders[term] = leader
 
@@ -124,14 +124,14 @@ class Tally:
         with self._lock:
             now = self._clock()
             stops = {
-                node: None if streak.last is None else round(streak.until(now), 3)
+                node: None if streak.last is None else round(streak.longest_until(now), 3)
                 for node, streak in self._nodes.items()
             }
             return CanaryReport(
                 acknowledged=self.acknowledged,
                 lost=lost,
                 stale=self.stale,
-                longest_gap=round(self._writes.until(now), 3),
+                longest_gap=round(self._writes.longest_until(now), 3),
                 election_timeout=election_timeout,
                 leader_changes=max(0, len(self._leaders) - 1),
                 stops=stops,

@@ -64,14 +64,10 @@ def none_runs(nodes: Collection[str]) -> Gate:
     """No etcd process is left on any of `nodes`."""
 
     def gate(state: ClusterState) -> str | None:
-        reasons = [
-            f"{node}: {state.unreachable[node]}" for node in sorted(nodes) if node in state.unreachable
-        ]
-        reasons += [
-            f"{node}: etcd is running"
-            for node in sorted(nodes)
-            if node in state.hosts and state.hosts[node].unit.running
-        ]
+        unreachable = [node for node in sorted(nodes) if node in state.unreachable]
+        running = [node for node in sorted(nodes) if node in state.hosts and state.hosts[node].unit.running]
+        reasons = [f"{node}: {state.unreachable[node]}" for node in unreachable]
+        reasons += [f"{node}: etcd is running" for node in running]
         return "; ".join(reasons) or None
 
     return gate
@@ -121,7 +117,7 @@ def has_all_links(node: str) -> Gate:
 
     Health alone does not show that: a member that cannot reach one peer stays healthy while it reaches another.
     """
-    return lambda state: _with_node(node, _why_unlinked(state, node))
+    return lambda state: _prefix_with_node(node, _why_unlinked(state, node))
 
 
 def _why_unlinked(state: ClusterState, node: str) -> str:
@@ -159,7 +155,7 @@ def shows(node: str, client: str, peer: str) -> Gate:
 
     `client` and `peer` are fingerprints. A certificate that was not observed does not pass.
     """
-    return lambda state: _with_node(node, why_not_shown(state, node, client, peer))
+    return lambda state: _prefix_with_node(node, why_not_shown(state, node, client, peer))
 
 
 def why_not_shown(state: ClusterState, node: str, client: str, peer: str) -> str:
@@ -193,7 +189,7 @@ def all_gates(*gates: Gate) -> Gate:
 
 def name_unhealthy(state: ClusterState, node: str) -> str | None:
     """Name an unhealthy node and say why it is; None if it is healthy."""
-    return _with_node(node, why_unhealthy(state, node))
+    return _prefix_with_node(node, why_unhealthy(state, node))
 
 
 def why_unhealthy(state: ClusterState, node: str) -> str:
@@ -210,5 +206,5 @@ def why_unhealthy(state: ClusterState, node: str) -> str:
     return host.endpoint_error or host.members_error or "etcd does not respond yet"
 
 
-def _with_node(node: str, why: str) -> str | None:
+def _prefix_with_node(node: str, why: str) -> str | None:
     return f"{node}: {why}" if why else None

@@ -97,4 +97,5 @@ class ConfirmedPlan:
 def _action(step: Step) -> Action:
     if intent := disturbance(step):
         return type(step), intent.target
-    return type(step), "" if isinstance(step, _ON_ANY_MEMBER) else step.host
+    node = "" if isinstance(step, _ON_ANY_MEMBER) else step.host
+    return type(step), node

@@ -103,7 +103,8 @@ class Executor:
         state_after_stage = None
         started: dict[str, HostState] = {}  # members that this run started, as seen before their start
         for number, stage in enumerate(plan.stages, 1):
-            permit_follows = number < len(plan.stages) and isinstance(plan.stages[number].gate, Permit)
+            next_gate = plan.stages[number].gate if number < len(plan.stages) else None  # `number` is 1-based
+            permit_follows = isinstance(next_gate, Permit)
             self.still_ours()
             self.before_stage(stage)
             self.tell(StageStarted(number, len(plan.stages), stage.title, stage.hosts, stage.kind))
@@ -175,7 +176,7 @@ class Executor:
         For a permit, the caller must have disturbed no member since that observation. For any other gate, it must have
         run no step since.
         """
-        if stage.gate is None or (isinstance(stage.gate, Permit) and not _has_links(state)):
+        if stage.gate is None or (isinstance(stage.gate, Permit) and not _were_links_observed(state)):
             return False
         return self.clock() - state.taken_at < JUST_NOW and stage.gate(state) is None
 
@@ -184,14 +185,16 @@ class Executor:
 
         If reading the hosts takes long, the members are asked again afterwards.
         """
-        if last and isinstance(gate, Permit) and _has_links(last):
+        if last and isinstance(gate, Permit) and _were_links_observed(last):
             read_at = max((host.read_at for host in last.hosts.values()), default=0.0)
             if self.clock() - read_at < HOSTS_FRESH and (refreshed := self.refresh(last)):
                 return refreshed
         state = self.observe(AllLinks(self.fleet.hosts) if isinstance(gate, Permit) else ())
-        return (self.refresh(state) or state) if self._is_old(state) else state
+        if self._is_too_old(state):
+            return self.refresh(state) or state
+        return state
 
-    def _is_old(self, state: ClusterState) -> bool:
+    def _is_too_old(self, state: ClusterState) -> bool:
         return self.clock() - state.taken_at > MAX_ANSWER_AGE
 
     def _ask_gate(self, gate: Gate, last: ClusterState | None) -> tuple[ClusterState, str | None]:
@@ -201,7 +204,7 @@ class Executor:
         """
         state = self._observe_for(gate, last)
         reason = gate(state)
-        if reason is None and self._is_old(state) and not _confirmed_outage(gate, state):
+        if reason is None and self._is_too_old(state) and not _is_confirmed_outage(gate, state):
             message = (
                 f"the hosts took more than {MAX_ANSWER_AGE:g} s to respond, "
                 "which is too slow for a reliable safety check"
@@ -228,10 +231,8 @@ class Executor:
                 gated = step is steps[0] or bool(self.disturbs(step))
                 remark, state = self._run_step(step, host, stage, state, gated=gated)
             except BaseException as error:
-                why = error_text(step.host, error)
-                self.tell(
-                    StepFailed(step.host, str(step), "interrupted" if self.fleet.stopping.is_set() else why)
-                )
+                why = "interrupted" if self.fleet.stopping.is_set() else error_text(step.host, error)
+                self.tell(StepFailed(step.host, str(step), why))
                 raise
             self.tell(StepDone(step.host, str(step), self.clock() - began))
             if remark:
@@ -244,11 +245,11 @@ class Executor:
         attempts = itertools.count(1)
         while True:
             self.still_ours()
-            if gated and state and self._is_old(state):
+            if gated and state and self._is_too_old(state):
                 state = self._check(stage, state)
             if state and isinstance(step, MoveLeader) and step.needless(state):
                 return None, state
-            needs_deadline = state and self.disturbs(step) and not _confirmed_outage(stage.gate, state)
+            needs_deadline = state and self.disturbs(step) and not _is_confirmed_outage(stage.gate, state)
             step_host = with_start_deadline(host, state) if needs_deadline else host
             try:
                 return step.run(step_host, partial(self._report_transfer, step.host)), state
@@ -279,7 +280,8 @@ class Executor:
         initial_crashes: dict[str, int] = {}
         while True:
             last_try = self.clock() > deadline
-            state = self.observe(AllLinks(self.fleet.hosts, stage.dials) if all_links else stage.dials)
+            to_probe = AllLinks(self.fleet.hosts, stage.dials) if all_links else stage.dials
+            state = self.observe(to_probe)
             if failure := lost_logs(started, state):
                 raise failure
             reason = gate(state)
@@ -287,7 +289,8 @@ class Executor:
                 return state
             awaited = {*stage.hosts, *stage.dials}
             unreachable = {node: why for node, why in state.unreachable.items() if node in awaited}
-            down = {node for node in stage.hosts if (host := state.hosts.get(node)) and _is_down(host, state)}
+            observed = {node: state.hosts[node] for node in stage.hosts if node in state.hosts}
+            down = {node for node, host in observed.items() if _will_not_get_ready(host, state)}
             gone_since = {node: gone_since.get(node, state.taken_at) for node in (*down, *unreachable)}
             stays_gone = any(state.taken_at - since > PATIENCE for since in gone_since.values())
             if stays_gone and unreachable:
@@ -297,11 +300,9 @@ class Executor:
                     unreachable,
                     rerun=True,
                 )
-            crashes = {node: state.hosts[node].unit.crashes for node in stage.hosts if node in state.hosts}
+            crashes = {node: host.unit.crashes for node, host in observed.items()}
             initial_crashes = crashes | initial_crashes  # keep each node's first count
-            crashing = sorted(
-                node for node, count in crashes.items() if count - initial_crashes[node] >= CRASHES
-            )
+            crashing = sorted(node for node in crashes if crashes[node] - initial_crashes[node] >= CRASHES)
             if crashing:
                 raise self.explain(state, f"{stage.title}: etcd keeps crashing on {', '.join(crashing)}")
             if stays_gone or last_try:
@@ -315,20 +316,19 @@ def _may_move_data(stage: Stage, state: ClusterState | None) -> bool:
     return any(name in hosts and not hosts[name].unit.running for name in stage.hosts)
 
 
-def _has_links(state: ClusterState) -> bool:
+def _were_links_observed(state: ClusterState) -> bool:
     return all(host.wire for host in state.hosts.values())
 
 
-def _confirmed_outage(gate: Gate | None, state: ClusterState) -> bool:
+def _is_confirmed_outage(gate: Gate | None, state: ClusterState) -> bool:
     """Whether the operator has agreed that all members go down together. No later fact can make that worse."""
     if not isinstance(gate, Permit) or Risk.OUTAGE not in gate.accepted:
         return False
     return {intent.target for intent in gate.intents}.issuperset(state.hosts)
 
 
-def _is_down(host: HostState, state: ClusterState) -> bool:
-    """Whether etcd will not get ready by itself. A learner that has no room for its snapshot never exits."""
-    if host.unit.running:
+def _will_not_get_ready(host: HostState, state: ClusterState) -> bool:
+    if host.unit.running:  # a learner that has no room for its snapshot stays silent, and never exits
         return host.endpoint is None and full(host) and any(member.learner for member in state.members)
     # kubelet and container engines start etcd with a delay, so it may still come up.
     if host.installed and not host.installed.runner.acts_at_once:

@@ -59,14 +59,8 @@ class Journal:
     def start(self, task: str, cluster: str, arguments: dict[str, Any]) -> None:
         """Record the user and the task. UsageError if the journal cannot be written; the task then does not start."""
         who = operator()
+        fields = {"task": task, "cluster": cluster, "who": who, "pid": os.getpid(), "arguments": arguments}
         try:
-            fields = {
-                "task": task,
-                "cluster": cluster,
-                "who": who,
-                "pid": os.getpid(),
-                "arguments": arguments,
-            }
             self._append("start", **fields, clock=round(clock(), 3), boot=boot())
         except BlockingIOError as error:
             raise Failed(

@@ -39,9 +39,8 @@ _REQUIRED_FIELDS = {
     "backup": ("manifest",),
 }
 """The fields that later runs rely on, besides `run` and `event`."""
-_BEGINS = '{"run": '
-_ENDS = "}"
-"""How each line of a journal begins and ends. A line with this beginning but another end was truncated."""
+_LINE_START = '{"run": '
+_LINE_END = "}"
 SHOWN = 60
 """Characters of a damaged line that are shown, so that the user can find it."""
 BLOCK = 1 << 16
@@ -152,7 +151,7 @@ def entries(lines: Iterable[str], tell: Tell = quiet) -> Iterator[Entry]:
 
 
 def _is_truncated(line: str) -> bool:
-    return line.startswith(_BEGINS) and not line.endswith(_ENDS)
+    return line.startswith(_LINE_START) and not line.endswith(_LINE_END)
 
 
 def entry(line: str) -> Entry | None:

@@ -25,12 +25,10 @@ def files(desired: HostSpec, host: HostState, loads: Iterable[str] = ()) -> list
     other_files = [spec for spec in desired.files if spec.path != Layout.UNIT]
     steps: list[Step] = [*write_steps(desired.node, host, other_files, desired.dirs, desired.links)]
     if changed_units:
-        diff = _diffs(changed_units, (), (), host)
-        return [
-            *steps,
-            InstallUnit(desired.node, changed_units[0], diff, lint=not desired.stock, loads=tuple(loads)),
-        ]
-    if host.unit.needs_reload or host.unit.enabled != "enabled":
+        unit = changed_units[0]
+        diff = _diffs(host, changed_units)
+        steps.append(InstallUnit(desired.node, unit, diff, lint=not desired.stock, loads=tuple(loads)))
+    elif host.unit.needs_reload or host.unit.enabled != "enabled":
         steps.append(LoadUnit(desired.node))
     return steps
 
@@ -52,7 +50,7 @@ def write_steps(
     changed_files = files_to_write(files, host)
     if dirs or changed_files or links:
         paths = [spec.path for group in (changed_files, links, dirs) for spec in group]
-        diff = _diffs(changed_files, links, dirs, host)
+        diff = _diffs(host, changed_files, links, dirs)
         yield WriteFiles(
             node, f"write {summarize_paths(paths)}", files=changed_files, dirs=dirs, links=links, diff=diff
         )
@@ -65,12 +63,12 @@ def files_to_write(files: Iterable[FileSpec], host: HostState) -> tuple[FileSpec
 
 def timer_step(node: str, units: tuple[FileSpec, ...], host: HostState) -> InstallTimer:
     """Return the step that writes a service and its timer, and starts the timer."""
-    return InstallTimer(node, units, _diffs(files_to_write(units, host), (), (), host))
+    return InstallTimer(node, units, _diffs(host, files_to_write(units, host)))
 
 
 def unit_step(node: str, unit: FileSpec, host: HostState) -> InstallUnit:
     """Return the step that writes a unit as it is given, and has systemd read it."""
-    return InstallUnit(node, unit, _diffs((unit,), (), (), host))
+    return InstallUnit(node, unit, _diffs(host, [unit]))
 
 
 def _dir_differs(desired: DirSpec, present: PathState | None) -> bool:
@@ -97,7 +95,8 @@ def _keeps_mode(desired: DirSpec, host: HostState) -> bool:
 
 def _can_stay(desired: DirSpec, present: PathState) -> bool:
     """Whether a directory can stay as it is: root's files are safe in it, and those who need them have access."""
-    return present.holds_files_for("" if desired.mode & 1 else desired.group)  # mode & 1: all may enter
+    all_may_enter = desired.mode & 0o001
+    return present.holds_files_for("" if all_may_enter else desired.group)
 
 
 def _link_differs(desired: LinkSpec, present: PathState | None) -> bool:
@@ -113,7 +112,7 @@ def _file_differs(desired: FileSpec, present: PathState | None) -> bool:
 
 
 def _diffs(
-    files: Iterable[FileSpec], links: Iterable[LinkSpec], dirs: Iterable[DirSpec], host: HostState
+    host: HostState, files: Iterable[FileSpec], links: Iterable[LinkSpec] = (), dirs: Iterable[DirSpec] = ()
 ) -> str:
     parts = [_file_diff(spec, host.paths.get(spec.path)) for spec in files]
     for link in links:

@@ -13,7 +13,6 @@ def agreed_on(line: str, nodes: Collection[str]) -> Gate:
 
     The leader sets it to the lowest minor version of all members, every four seconds, while all are reachable.
     """
-
     return _all_on(reported_cluster_version, "the cluster version", line, nodes)
 
 

@@ -41,9 +41,8 @@ _ALARMS = {1: "NOSPACE", 2: "CORRUPT"}  # by etcd's numbers
 _DEACTIVATE = 2  # etcd's number for the action that disarms an alarm
 _NEVER_TRUE = {"result": 2, "target": 2, "mod_revision": 0}
 """The condition of a transaction that never holds: a key's last revision is less than 0."""
-_BLOB = 3
-"""The field of a snapshot's messages that has its bytes."""
-_KEY = {"key": to_base64("etcdctl-remote")}
+_BLOB_FIELD = 3  # the protobuf field of a snapshot's message that has the bytes
+_KEY = {"key": to_base64("etcdctl-remote")}  # for requests that need some key; it is never written
 
 
 @dataclass(frozen=True)
@@ -61,7 +60,8 @@ class ByApi:
     def count(self, key: str, *, prefix: bool = False, revision: int = 0, wait: int = 5) -> int:
         request = {"key": to_base64(key or "\0"), "limit": 1, "keys_only": True, "revision": revision}
         if prefix:
-            request["range_end"] = to_base64(key[:-1] + chr(ord(key[-1]) + 1) if key else "\0")
+            after_prefix = key[:-1] + chr(ord(key[-1]) + 1) if key else "\0"  # "\0" to "\0" is all keys
+            request["range_end"] = to_base64(after_prefix)
         with self._connect_to_read(wait) as etcd:
             return untrusted.number(etcd.ask(READ, request).get("count", 0), untrusted.SIGNED)
 
@@ -77,7 +77,7 @@ class ByApi:
 
     def snapshot(self, take: Callable[[bytes], None], size: int) -> str:
         def receive(message: bytes) -> None:
-            if isinstance(blob := dict(protobuf.fields(message)).get(_BLOB), bytes):
+            if isinstance(blob := dict(protobuf.fields(message)).get(_BLOB_FIELD), bytes):
                 take(blob)
 
         try:

@@ -80,16 +80,17 @@ class Reload:
 
     def __str__(self) -> str:
         reload = self.client.reload
-        commands = {"update and restart the pod of": MANIFEST} if reload == STATIC_POD else {"run": reload}
-        commands["wait for"] = self.client.ready
-        return ", then ".join(f"{verb} '{command}'" for verb, command in commands.items() if command)
+        by_verb = {"update and restart the pod of": MANIFEST} if reload == STATIC_POD else {"run": reload}
+        by_verb["wait for"] = self.client.ready
+        return ", then ".join(f"{verb} '{command}'" for verb, command in by_verb.items() if command)
 
     def run(self, host: Host, progress: Progress) -> None:
         client = self.client
         key = f"clients.{self.client.name}"
         reload = "" if client.reload == STATIC_POD else client.reload
         loaded = f"{client.to}/{LOADED}"
-        words = (loaded if client.hosts else "", self.files, reload, client.ready, str(READY_SECONDS))
+        link_on_host = loaded if client.hosts else ""
+        words = (link_on_host, self.files, reload, client.ready, str(READY_SECONDS))
         timeout = RELOAD_SECONDS + READY_SECONDS
         try:
             if client.reload == STATIC_POD:

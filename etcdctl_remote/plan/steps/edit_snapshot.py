@@ -50,8 +50,8 @@ class EditSnapshot:
             self.into.symlink_to(self.snapshot.absolute())
             return "no key was found to change"
         size = self.snapshot.stat().st_size
-        # The last value is the free space that the host needs, in KiB.
-        values = (self.data, self.user, self.tool, temporary_root(), str((2 * size + MARGIN) >> 10))
+        needed_kib = (2 * size + MARGIN) // 1024
+        values = (self.data, self.user, self.tool, temporary_root(), str(needed_kib))
         command = Command(
             scripts.load("restore/edit"), values, about=self.title, timeout=restore_timeout(size)
         )

@@ -23,7 +23,6 @@ FORBIDDEN = 77
 SLOW_UPLOAD_SECONDS = 20.0
 """If an upload takes more seconds than this, the operator is told that hosts can download etcd."""
 SPEED_SAMPLE_SECONDS = 3.0
-"""Seconds after which an upload's speed can be judged."""
 WINDOW = 2 << 20
 """Bytes that SSH accepts before it has sent any. They do not count for an upload's speed."""
 
@@ -60,9 +59,8 @@ class InstallRelease:
         if self.origin is None:
             self._upload(host, archive, _with_slow_upload_advice(progress))
         elif why := files.download(host, self.origin.url, self.origin.login, archive, self.sha256):
-            progress(
-                0, 0, f"cannot download {self.origin.url}: {why.rstrip('.')}; sending it from this computer"
-            )
+            remark = f"cannot download {self.origin.url}: {why.rstrip('.')}; sending it from this computer"
+            progress(0, 0, remark)  # no bytes yet, only the remark
             self.origin.acquire()
             self._upload(host, archive, progress)
         about = f"unpack {archive}"

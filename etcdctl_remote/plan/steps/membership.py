@@ -81,7 +81,8 @@ class JoinAsLearner:
         return f"add {self.host} ({self.peer_url}) to the member list as a learner"
 
     def run(self, host: Host, progress: Progress) -> None:
-        entry = AddLearner(self.host, self.host, (self.peer_url,), self.etcdctl).add(host)
+        learner = AddLearner(self.host, target=self.host, peer_urls=(self.peer_url,), client=self.etcdctl)
+        entry = learner.add(host)
         if entry.started:
             raise Refused(
                 f"{self.host}: {self.peer_url} already belongs to member {entry.id:x}, which has run before",
@@ -209,7 +210,8 @@ def _with_hint(error: CommandFailed, hints: dict[str, str]) -> CommandFailed:
     hint = next(
         (hint for phrase, hint in hints.items() if phrase in error.stderr), "see `members` and `status`"
     )
-    error_class = TooSoon if hints is _WHY_NOT_REMOVED and UNHEALTHY in error.stderr else CommandFailed
+    is_early_removal = hints is _WHY_NOT_REMOVED and UNHEALTHY in error.stderr  # the executor retries it
+    error_class = TooSoon if is_early_removal else CommandFailed
     message = answers.error_line(error.stderr) or error.stderr
     return error_class(error.host, error.about, error.exit_status, message, hint)
 

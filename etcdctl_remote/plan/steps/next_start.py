@@ -66,7 +66,7 @@ class TryNextStart:
         trial = Command(scripts.load("attach/trial"), values, timeout=90.0)
         folder = DirSpec(Layout.TRIAL, 0o711)
         command, payload = files.build_write_command(
-            self._files(), (folder,), (), secrets.token_hex(6), trial
+            self._files(), dirs=(folder,), links=(), nonce=secrets.token_hex(6), by=trial
         )
         result = host.run(replace(command, about=str(self)), payload, check=False)
         if result.exit == 0 or (result.exit == NOT_LOADED and self.reloads):

@@ -211,7 +211,7 @@ class StopEtcd:
     def run(self, host: Host, progress: Progress) -> None:
         end = time.monotonic() + HEAD_START
         for url in self.after:
-            while time.monotonic() < end and _responds(host, url, None, 1.0):
+            while time.monotonic() < end and _responds(host, url, credential=None, seconds=1.0):
                 time.sleep(0.05)
         host.run(self.runner.stop_command(kill=self.replaced))
 

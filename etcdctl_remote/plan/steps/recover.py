@@ -45,11 +45,11 @@ class SnapshotFromData:
         return f"copy {self.data}/member, start a temporary etcd on the copy, and save a snapshot of it"
 
     def run(self, host: Host, progress: Progress) -> None:
-        sent = adding_up(progress, 0)
-        record = base64.b64encode(self.tail.commit_records).decode()
+        sent = adding_up(progress, total=0)  # the size is not known
+        commit_records = base64.b64encode(self.tail.commit_records).decode()
         places = (self.data, self.wal, self.programs, temporary_root())
         self.into.unlink(missing_ok=True)
-        values = (*places, self.last, str(self.tail.end), record, self.copy)
+        values = (*places, self.last, str(self.tail.end), commit_records, self.copy)
         try:
             receive_snapshot(
                 host, Command(scripts.load("restore/revive"), values, about=str(self)), self.into, sent

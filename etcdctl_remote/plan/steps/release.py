@@ -100,7 +100,8 @@ class SaveSnapshot:
         durable.sync_folder(folder)
         # A snapshot is named STAMP-etcd-VERSION.db.
         same_version = folder.glob(f"*-etcd-{self.into.name.rpartition('-')[2]}")
-        for old in sorted(same_version, key=lambda path: path.stat().st_mtime)[: -self.keep]:
+        oldest_first = sorted(same_version, key=lambda path: path.stat().st_mtime)
+        for old in oldest_first[: -self.keep]:
             old.unlink()
 
 

@@ -53,7 +53,7 @@ class TrailerCheck:
 
     def take(self, data: bytes) -> None:
         self.size += len(data)
-        if len(data) < TRAILER:
+        if len(data) < TRAILER:  # a part of the old tail stays in the tail
             data = self.tail + data
         else:
             self.total.update(self.tail)
@@ -224,7 +224,7 @@ def read(path: Path) -> Sums:
     return Sums(check.size, check.sha256)
 
 
-_PREFIX = re.compile(r"^(?:Error: |[-\d]+ [:.\d]+ C \| )")
+_ERROR_PREFIX = re.compile(r"^(?:Error: |[-\d]+ [:.\d]+ C \| )")
 """The prefix of an error from etcdctl, or from etcd 3.4."""
 
 
@@ -234,12 +234,12 @@ def main_error_line(text: str) -> str:
     Errors at level info are skipped: etcd uses it for harmless ones, such as a host without a default route.
     """
     lines = [without_secrets(line.strip()) for line in text.splitlines() if line.strip()]
-    logged = [error for line in lines if (error := _error(line))]
-    plain = [_PREFIX.sub("", line) for line in lines if not line.startswith("{")]
+    logged = [error for line in lines if (error := _logged_error(line))]
+    plain = [_ERROR_PREFIX.sub("", line) for line in lines if not line.startswith("{")]
     return (logged or plain or ["no message"])[0]
 
 
-def _error(line: str) -> str:
+def _logged_error(line: str) -> str:
     try:
         entry = json.loads(line)
     except ValueError:

@@ -100,7 +100,7 @@ class TrialStart:
     peers: tuple[str, ...] = ()
     """Peer URLs of healthy members."""
     first: bool = False
-    """Whether no etcd runs there."""
+    """Whether no etcd runs on the host."""
     adopting: bool = False
     """Whether etcd.service and its drop-ins are still another installation's."""
     diff: str = ""
@@ -109,13 +109,10 @@ class TrialStart:
         return f"check that etcd {self.version} accepts its settings"
 
     def run(self, host: Host, progress: Progress) -> None:
-        trial = Command(
-            scripts.load("install/rehearse"),
-            (Layout.TRIAL, UNIT, "" if self.adopting else Layout.UNIT),
-            timeout=90.0,
-        )
+        our_unit = "" if self.adopting else Layout.UNIT
+        trial = Command(scripts.load("install/rehearse"), (Layout.TRIAL, UNIT, our_unit), timeout=90.0)
         command, payload = files.build_write_command(
-            self._files(), self._dirs(), (), secrets.token_hex(6), trial
+            self._files(), self._dirs(), links=(), nonce=secrets.token_hex(6), by=trial
         )
         try:
             host.run(replace(command, about=str(self)), payload)

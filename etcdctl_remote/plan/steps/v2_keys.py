@@ -38,7 +38,7 @@ class RemoveV2Keys:
         top_level = [entry.key for entry in self.keys if entry.key.count("/") == 1]
         for key in top_level:
             path = f"/v2/keys{quote(key)}?recursive=true"
-            self.api.ask(
+            self.api.ask(  # the key is gone already, or else the answer must have an "action"
                 "DELETE", path, lambda answer: answer.get("errorCode") == NOT_FOUND or answer["action"]
             )
 
