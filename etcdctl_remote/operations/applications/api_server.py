@@ -10,7 +10,7 @@ from ...observed.connectivity.client_port import Api
 from ...observed.connectivity.setup import Url, urls_in
 from ...values.codes import Coded
 from .files import ApplicationFiles
-from .programs import API_SERVER, FoundProgram, ProgramState
+from .programs import API_SERVER, FoundProgram
 from .settings import BadSettings, ClientFault, EtcdSettings, NotJudged, Setting
 
 _SERVERS = "--etcd-servers"
@@ -28,8 +28,7 @@ def read(files: ApplicationFiles) -> list[EtcdSettings]:
         )
         place = Setting("its manifest", program.syntax_error)
         raise BadSettings(ClientFault(problem, "correct the file at that line, or just above it", place))
-    # The states after FAILED are those of a program that is stopped without an error.
-    if not (servers.value or ca.value or certificate.value) and program.state > ProgramState.FAILED:
+    if not (servers.value or ca.value or certificate.value) and program.is_cleanly_stopped:
         raise NotJudged("it is stopped, and has no settings")
     if bool(certificate.value) != bool(key.value):
         lacking = key if certificate.value else certificate
@@ -84,7 +83,8 @@ def _urls(endpoints: Setting, entries: Sequence[str], *, has_files: bool) -> tup
     if any(entry.startswith(("unix:", "unixs:")) for entry in entries):
         raise NotJudged("it uses a Unix socket")
     first, has_scheme, _ = "".join(entries[:1]).partition("://")
-    scheme = first if has_scheme else "https" if has_files else "http"
+    default_scheme = "https" if has_files else "http"
+    scheme = first if has_scheme else default_scheme
     urls = urls_in(*(f"{scheme}://{entry.rpartition('://')[2]}" for entry in entries))
     if not urls:
         problem = Coded("client-settings", f"{API_SERVER} has no valid endpoint of etcd")

@@ -75,16 +75,17 @@ def _rejection_warnings(
 
     If an application's settings are right, they may just have been corrected, so only a very recent rejection counts.
     """
-    fits = any(result.usable for result in report.applications)
-    from_there = [
-        client
-        for client in rejected
-        if client.last.address in report.addresses
-        and not (fits and state.hosts[client.last.node].clock - client.last.at > JUST_NOW)
-    ][:SHOWN]
+    from_there = [client for client in rejected if client.last.address in report.addresses]
+    if any(result.usable for result in report.applications):
+        from_there = [client for client in from_there if _age(client, state) <= JUST_NOW]
+    shown = from_there[:SHOWN]
     unknown = "see the logs of the programs on that host"
-    advice = (describe_rejected(client, state).with_fix(client.known_fix or unknown) for client in from_there)
+    advice = (describe_rejected(client, state).with_fix(client.known_fix or unknown) for client in shown)
     return seen_findings(Layer.WARNING, advice)
+
+
+def _age(client: RejectedClient, state: ClusterState) -> float:
+    return state.hosts[client.last.node].clock - client.last.at
 
 
 def _login_for(cluster: ClusterSpec, target: SshTarget) -> NodeSpec:

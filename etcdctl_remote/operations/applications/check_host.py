@@ -51,9 +51,8 @@ def check_host(session: Session, members: Sequence[MemberDemands], ssh_host: Hos
     users = ask_first_member(session, user_names) if has_auth else None
     results = [result for program in programs for result in check_application(host, program, users)]
     tried = {url for result in results for url in result.tried}
-    others = [
-        (trial.endpoint.url, fault) for trial, fault in faults if fault and trial.endpoint.url not in tried
-    ]
+    failing_urls = [(trial.endpoint.url, fault) for trial, fault in faults if fault]
+    others = [(url, fault) for url, fault in failing_urls if url not in tried]
     none_works = all(fault and fault.basis.is_decisive for _, fault in faults)
     findings = (
         *(finding for result in results for finding in _application_findings(host.name, result)),

@@ -91,7 +91,7 @@ def _listed_member(session: Session, state: ClusterState, node: str) -> MemberDe
     is_down = observed is not None and not observed.unit.running
     if setup is None:
         spec = session.cluster.node(node)
-        unknown = MemberSetup(node, {}, "--{}".format, names_in_inventory(spec))
+        unknown = MemberSetup(node, flags={}, place="--{}".format, addresses=names_in_inventory(spec))
         is_ours = has_store(session.cluster) and spec.address
         in_inventory = urls_in(session.cluster.client_url(spec)) if is_ours else ()
         return MemberDemands(unknown, advertised or in_inventory, is_down)

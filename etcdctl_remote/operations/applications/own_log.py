@@ -16,9 +16,8 @@ from .endpoints import ApplicationHost
 from .programs import FoundProgram
 from .settings import ClientFault
 
-RECENT = 30
-"""Seconds of the log that are read."""
-LINES = 300
+LOG_SECONDS = 30
+LOG_LINES = 300
 _FAILURE = re.compile("(?i)(?!.*(cancel|use of closed)).*(error|fail)")
 """Matches an error, unless the client canceled or closed the connection: a healthy API server keeps logging that."""
 
@@ -34,7 +33,7 @@ def own_complaints(
         problem = Coded("client-failing", f"{program.origin} has failed, although its settings for etcd fit")
         yield ClientFault(problem, fix, basis=Basis.INFERRED)
     endpoints = [str(url).partition("//")[2] for url in urls]
-    entries = Unit(program.origin).log(host.host, LINES, since=RECENT)
+    entries = Unit(program.origin).log(host.host, LOG_LINES, since=LOG_SECONDS)
     log = list(filter(None, map(journal_lines.parse, entries)))
     errors = (
         line

@@ -19,17 +19,18 @@ from ...observed.connectivity.client_port import Api
 from ...observed.connectivity.setup import Url, urls_in
 from ...values.codes import Coded
 from .files import ApplicationFile, ApplicationFiles, PathKind, printable_path
-from .programs import FoundProgram, ProgramState
+from .programs import FoundProgram
 from .settings import BadSettings, ClientFault, EtcdSettings, NotJudged, Setting
 
 NAME = "Patroni"
 _STORES = ("consul", "etcd", "etcd3", "exhibitor", "kubernetes", "raft", "zookeeper")
 """Patroni uses the first of these sections that it has."""
 _APIS = {"etcd": Api.V2, "etcd3": Api.GATEWAY}
-_VARIABLE = re.compile(  # the groups are the section and the key, as in PATRONI_ETCD3_HOSTS
-    r"PATRONI_([A-Z0-9]+)_(HOSTS?|PORT|USE_PROXIES|PROTOCOL|SRV|URL|PROXY|CACERT|CERT|KEY|USERNAME|PASSWORD)"
+_VARIABLE = re.compile(  # as in PATRONI_ETCD3_HOSTS
+    r"PATRONI_(?P<store>[A-Z0-9]+)_"
+    r"(?P<key>HOSTS?|PORT|USE_PROXIES|PROTOCOL|SRV|URL|PROXY|CACERT|CERT|KEY|USERNAME|PASSWORD)"
 )
-_WHOLE = "PATRONI_CONFIGURATION"  # a variable with the whole YAML, in place of a file
+_WHOLE_YAML_VARIABLE = "PATRONI_CONFIGURATION"  # in place of a file
 _DEFAULT_PORT = 2379
 
 
@@ -75,8 +76,7 @@ def read(files: ApplicationFiles) -> list[EtcdSettings]:
         if store not in _APIS:
             raise NotJudged(f"it uses {store}, and not etcd")
         return [_etcd_settings(sections[store])]
-    # The states after FAILED are those of a program that is stopped without an error.
-    if file.state is PathKind.MISSING and program.state > ProgramState.FAILED:
+    if file.state is PathKind.MISSING and program.is_cleanly_stopped:
         raise NotJudged("it is stopped, and has no settings")
     unreadable = next(filter(None, faults.values()), None)
     problem = Coded(
@@ -103,8 +103,8 @@ def _texts(
         return files.settings_texts(
             [path for path, file in candidates.items() if file.state is PathKind.FILE]
         )
-    whole = files.program.environment.get(_WHOLE)
-    return {_WHOLE: whole} if whole else {}
+    whole = files.program.environment.get(_WHOLE_YAML_VARIABLE)
+    return {_WHOLE_YAML_VARIABLE: whole} if whole else {}
 
 
 def _merge_text(sections: dict[str, _Section], source: str, text: bytes | str) -> None:
@@ -152,13 +152,14 @@ def _merge_variables(sections: dict[str, _Section], program: FoundProgram) -> No
     matches = [
         match for name, value in program.environment.items() if value and (match := _VARIABLE.fullmatch(name))
     ]
-    stores = {match[1] for match in matches if match[2] not in ("USERNAME", "PASSWORD")}
-    for match in (match for match in matches if match[1] in stores):
-        name = match[1].lower()
-        key = match[2].lower()
-        setting = Setting(match[0], program.place_of(match[0]))
+    stores = {match["store"] for match in matches if match["key"] not in ("USERNAME", "PASSWORD")}
+    for match in (match for match in matches if match["store"] in stores):
+        variable = match.group()
+        name = match["store"].lower()
+        key = match["key"].lower()
+        setting = Setting(variable, program.place_of(variable))
         section = sections.setdefault(name, _Section(name, setting))
-        section.values[key] = _variable_value(key, program.environment[match[0]])
+        section.values[key] = _variable_value(key, program.environment[variable])
         section.places[key] = setting
 
 
@@ -193,6 +194,7 @@ def _etcd_settings(section: _Section) -> EtcdSettings:
         urls = ()
     if not urls:
         raise BadSettings(_invalid_endpoints(section, key))
+    ca_setting = "cacert" if section.text("cacert") or not section.text("ca_cert") else "ca_cert"
     certificate = section.with_value("cert")
     private_key = section.with_value("key")
     return EtcdSettings(
@@ -202,9 +204,7 @@ def _etcd_settings(section: _Section) -> EtcdSettings:
         urls,
         endpoints=section.setting(key),
         scheme=section.setting(key if is_url else "protocol"),
-        ca=section.with_value(
-            "cacert" if section.text("cacert") or not section.text("ca_cert") else "ca_cert"
-        ),
+        ca=section.with_value(ca_setting),
         certificate=certificate,
         # Without `key`, the certificate's file holds the key. Without `cert`, no key is used.
         key=replace(private_key, value=certificate.value and (private_key.value or certificate.value)),

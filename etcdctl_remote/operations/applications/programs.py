@@ -95,6 +95,10 @@ class FoundProgram:
         return self.state is ProgramState.ACTIVE
 
     @property
+    def is_cleanly_stopped(self) -> bool:
+        return self.state in (ProgramState.ENABLED, ProgramState.DISABLED)
+
+    @property
     def has_failed(self) -> bool:
         """For a unit: whether it has ended with an error, or waits for its next start."""
         return self.state is ProgramState.FAILED or (self.is_running and not self.reader.pid)
@@ -170,7 +174,8 @@ def _in_manifest(path: str, facts: Facts) -> Iterator[FoundProgram]:
         except yaml.MarkedYAMLError as error:
             if error.problem_mark and posixpath.basename(path).startswith(API_SERVER):
                 place = f"{path}:{error.problem_mark.line + 1}"
-                yield FoundProgram(API_SERVER, path, (), {}, state=ProgramState.FAILED, syntax_error=place)
+                unparsed = FoundProgram(API_SERVER, path, arguments=(), environment={})
+                yield replace(unparsed, state=ProgramState.FAILED, syntax_error=place)
             return
         for container in spec["containers"]:
             environment = {entry["name"]: str(entry.get("value", "")) for entry in container.get("env") or ()}
@@ -241,7 +246,5 @@ def _in_process(pid: str, facts: Facts) -> Iterator[FoundProgram]:
         view = FileView(facts["cwd"], root=root, is_exact=not root)
         environment = dict(map(untrusted.name_and_value, filter(None, facts["environment"].split("\0"))))
         for name, arguments in _split_command(facts["words"].removesuffix("\0").split("\0")):
-            own_network = "own_network" in facts
-            yield FoundProgram(
-                name, f"process {pid}", arguments, environment, {}, reader, view, own_network=own_network
-            )
+            program = FoundProgram(name, f"process {pid}", arguments, environment, reader=reader, view=view)
+            yield replace(program, own_network="own_network" in facts)

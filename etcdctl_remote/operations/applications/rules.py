@@ -100,10 +100,10 @@ class ApplicationAccess:
             return
         cas = anchors(chain, trusted)
         name = self.settings.application
-        dates = [_outside_dates(anchor, self.reached.host.now) for anchor in cas]
-        if cas and all(dates):
+        date_faults = [_outside_dates(anchor, self.reached.host.now) for anchor in cas]
+        if cas and all(date_faults):
             source = f" in {printable_path(ca.value)}" if ca.value else ""
-            problem = f"{name} trusts the CA {quote_subject(cas[0].subject)}{source}, which {dates[0]}"
+            problem = f"{name} trusts the CA {quote_subject(cas[0].subject)}{source}, which {date_faults[0]}"
             yield ClientFault(Coded("certificate-expired", problem), "give it the renewed CA", ca)
         if cas and self.settings.needs_root_ca and all(cert.subject != cert.issuer for cert in trusted):
             problem = f"{printable_path(ca.value)} lacks the root CA, without which most versions of {name} reject etcd"
@@ -201,7 +201,8 @@ class ApplicationAccess:
         shows_name = self._is_asked_for_certificate and self.member.reads_common_names
         common_name = _common_name(self.tls.chain[0]) if shows_name and self.tls.chain else ""
         if settings.user is None:  # the application has no setting for a login
-            if not common_name and (self.tls.chain or not shows_name):
+            name_is_unknown = shows_name and not self.tls.chain
+            if not (common_name or name_is_unknown):
                 problem = f"etcd's auth is on, and {name} can log in only by the common name of a certificate"
                 fix = "give it a certificate that names a user, and give etcd https with client-cert-auth"
                 yield ClientFault(Coded("client-login", problem), fix, settings.certificate)
