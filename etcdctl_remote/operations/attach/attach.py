@@ -105,7 +105,7 @@ def _survey(session: Session, root_password: Passphrase, place: MemberPlace) -> 
     session, members = find_members(session)
     session.require_a_host()
     _refuse_other_data(members, place)
-    password = root_password if is_denied(AttachedConnections(members, None), session.fleet) else None
+    password = root_password if is_denied(AttachedConnections(members, root=None), session.fleet) else None
     session = connect_members(
         replace(session, access=replace(session.access, root_password=password)), members
     )
@@ -185,7 +185,7 @@ def _find_first_identities(session: Session, members: Members, state: ClusterSta
         return {}
     apart = (name for name, id in cluster_ids.items() if id not in formed_ids)
     examined = (examine_identity(session.fleet.hosts[name], members[name]) for name in apart)
-    return {identity.node: KeepsFirstIdentity(identity, "") for identity in examined if identity}
+    return {identity.node: KeepsFirstIdentity(identity, hint="") for identity in examined if identity}
 
 
 def _record_revision(cluster: ClusterSpec, state: ClusterState, ui: UserInterface) -> None:
@@ -224,9 +224,9 @@ def _choose_cluster_id(named: ClusterSpec, members: Members, state: ClusterState
             "check --host. Leave --data-dir out to search the hosts, or give it the directory that holds member/",
             {name: config.data for name, config in state.installed.items()},
         )
-    ((id, count),) = counts.most_common(1)
+    ((commonest_id, count),) = counts.most_common(1)
     if 2 * count > counts.total():
-        return id
+        return commonest_id
     if peer_settings.are_peers(_settings(members)):  # one cluster that has failed to form
         return None
     hint = "name only the hosts of one cluster"
@@ -234,15 +234,8 @@ def _choose_cluster_id(named: ClusterSpec, members: Members, state: ClusterState
         hint += (
             f", or give them all the same initial-cluster and run the task again. {advise_replacing(named)}"
         )
-    raise Refused(
-        "the hosts belong to different clusters; nothing was written",
-        hint,
-        {
-            name: f"has a member of the cluster {host_cluster_id:x}"
-            for name, host_cluster_id in ids.items()
-            if host_cluster_id
-        },
-    )
+    by_host = {name: f"has a member of the cluster {id:x}" for name, id in ids.items() if id}
+    raise Refused("the hosts belong to different clusters; nothing was written", hint, by_host)
 
 
 def _with_settings(members: Members) -> Members:
@@ -342,10 +335,9 @@ def _find_member_names(
                 "run the task again without that host, then add it under `nodes`",
                 {endpoint: state.why_unseen(endpoint)},
             )
-    unique = Counter(names.values())
-    return {
-        endpoint: name if unique[name] == 1 or endpoint in listed else "" for endpoint, name in names.items()
-    }
+    uses = Counter(names.values())
+    ambiguous = [endpoint for endpoint, name in names.items() if uses[name] > 1 and endpoint not in listed]
+    return names | dict.fromkeys(ambiguous, "")
 
 
 def _ports(members: Members, peers: Mapping[str, SplitResult]) -> dict[str, Any]:
@@ -383,13 +375,13 @@ def _notes(cluster: ClusterSpec, state: ClusterState, peers: Mapping[str, SplitR
         if keeps_first_identity(state, host):
             yield f"{host} is outside the cluster: {why}. `status` says what to do"
             continue
-        yield "; ".join(
-            filter(None, (f"{host} is in the inventory, but was not read: {why}", state.hints.get(host)))
-        )
+        not_read = f"{host} is in the inventory, but was not read: {why}"
+        yield "; ".join(filter(None, (not_read, state.hints.get(host))))
     unasked = {name: host.endpoint_error for name, host in state.hosts.items() if host.may_serve_unasked}
     # In a split, the members did answer: we have dropped their answers, and marked them as not asked.
-    for why in dict.fromkeys(unasked.values()) if not describe_split(state) else ():
-        yield f"{join_words(name for name in unasked if unasked[name] == why)} could not be asked: {why}"
+    if not describe_split(state):
+        for why in dict.fromkeys(unasked.values()):
+            yield f"{join_words(name for name in unasked if unasked[name] == why)} could not be asked: {why}"
     accounted_for = {word for node in cluster.nodes for word in (node.name, node.advertised)}
     for host, config in state.installed.items():
         if config.fellow_members:

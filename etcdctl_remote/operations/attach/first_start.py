@@ -27,4 +27,4 @@ def has_failed(session: Session, members: Mapping[str, AttachedMember], state: C
     contents = [examined.contents for examined in examine_all(session.fleet, others)]
     # The sides of a split had leaders of their own, but no common one.
     had_leader = any(member.had_leader for member in contents) and not describe_split(state)
-    return not (had_leader or any(member.use for member in contents))  # `use`: why it may have been used
+    return not (had_leader or any(member.use for member in contents))
