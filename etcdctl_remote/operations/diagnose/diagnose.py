@@ -93,7 +93,7 @@ def diagnose(session: Session, since: int) -> Findings:
     logs = start("etcd's log", lambda host: log_events.read(host, since, placement(host.name).runner))
     wals = start("the size of its write-ahead log", lambda host: measure(placement(host.name).wal, host))
 
-    state = await_result("the members' state", observing, None) or _last_seen(session)
+    state = await_result("the members' state", observing, otherwise=None) or _last_seen(session)
     finding_signals = start_in_background(
         lambda: find_told_to_stop(session, state, read_recent_logs(session, state))
     )
@@ -111,7 +111,7 @@ def diagnose(session: Session, since: int) -> Findings:
     evidence = Evidence(session.cluster, members, time.time() - since, time.time())
     gaps += _grouped_gaps(evidence, down)
     found_causes = with_outages(session.cluster, state, [*_failed_writes(session, state), *causes(evidence)])
-    told_to_stop = await_result("the signals that etcd received", finding_signals, {})
+    told_to_stop = await_result("the signals that etcd received", finding_signals, otherwise={})
     found_causes = with_stop_signals(found_causes, told_to_stop)
     return Findings(evidence, tuple(timeline(evidence)), tuple(found_causes), tuple(gaps), down)
 
@@ -156,9 +156,9 @@ def _last_seen(session: Session) -> ClusterState:
 
 
 def _member(observed: HostState, host: Samples, measured: Samples, log: Log, wal: WalSize) -> MemberEvidence:
-    ahead = observed.clock - observed.asked_at
-    if observed.clock and abs(ahead) > SKEW:
-        log = replace(log, events=tuple(replace(event, at=event.at - ahead) for event in log.events))
+    skew = observed.clock - observed.asked_at
+    if observed.clock and abs(skew) > SKEW:
+        log = replace(log, events=tuple(replace(event, at=event.at - skew) for event in log.events))
     id = observed.member_id or (observed.marker.member_id if observed.marker else None)
     booted_at = None if observed.booted is None else observed.asked_at - observed.booted
     return MemberEvidence(

@@ -96,7 +96,7 @@ def absences(member: MemberEvidence, evidence: Evidence) -> Iterator[Absence]:
             )
             # A member that was itself away finds, when it returns, that all its peers have been silent.
             if not restarted and began > known_from and ended - lost.at > 1:
-                yield Absence(began, ended, other.node, has_logged(member, began + 0.5, ended - 1))
+                yield Absence(began, ended, other.node, running=has_logged(member, began + 0.5, ended - 1))
 
 
 def has_logged(member: MemberEvidence, began: float, ended: float) -> bool:

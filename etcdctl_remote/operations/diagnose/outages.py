@@ -59,7 +59,7 @@ def with_stop_signals(
 
 
 def _outages(cluster: ClusterSpec, state: ClusterState) -> Iterator[FoundCause]:
-    members = rows(cluster, state, {})
+    members = rows(cluster, state, cert_days={})
     for row in members:
         # A node that has not joined yet is no outage.
         joined = member_of_row(state, row) or not state.members or (row.node in state.installed)

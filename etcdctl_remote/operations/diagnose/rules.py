@@ -24,17 +24,18 @@ from .links import MeasuredLink, absences, blamed_links, has_logged
 
 SAME_TIME = 30.0
 """Seconds within which two signs on one host may have one cause."""
+_MIB = 1 << 20
 _RANGE = re.compile(r'key:"((?:[^"\\]|\\.)*)" +range_end:')
 _RESPONSE = re.compile(r"range_response_count:([0-9]{1,12}) size:([0-9]{1,15})")
 
 
 @dataclass(frozen=True)
 class Sign:
-    """The numbers that show a cause, and what helps. `at` is when the cause was last seen; None if it still lasts."""
+    """The numbers that show a cause, and what helps."""
 
     numbers: str
     help: str
-    at: float | None = None
+    at: float | None = None  # when the cause was last seen; None if it still lasts
 
 
 def cpu_limit(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
@@ -107,9 +108,8 @@ def slow_disk(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
     metrics = member.metrics
     host = member.host
     name, rate = host.fastest("wrote")
-    other_load = _pressure(member, "io") + (
-        f"; {name} writes {size(rate)} a second" if rate >= 10 << 20 else ""
-    )
+    heavy_writer = f"; {name} writes {size(rate)} a second" if rate >= 10 * _MIB else ""
+    other_load = _pressure(member, "io") + heavy_writer
     help = "give etcd a local SSD of its own"
     if allows(evidence.cluster, "check"):
         help += "; `check` measures a disk"
@@ -144,7 +144,7 @@ def large_lists(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
             clients[prefix] |= {untrusted.key(far_end(event.get("remote")).encode())} - {""}
             if response := _RESPONSE.match(event.get("response")):
                 keys, response_bytes = map(int, response.groups())
-                if keys >= 1000 or response_bytes >= 1 << 22:
+                if keys >= 1000 or response_bytes >= 4 * _MIB:
                     by_prefix[prefix].append((event, keys, response_bytes))
     ends, rate = member.host.fastest("client.bytes_acked")
     for prefix, lists in by_prefix.items():
@@ -152,7 +152,7 @@ def large_lists(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
         if len(lists) >= 3:
             lasts = evidence.now - event.at < 10
             client_names = ", ".join(sorted(clients[prefix])[:5]) or "a client whose address etcd did not log"
-            busiest = f"; {far_end(ends)} receives {size(rate)} a second" if lasts and rate >= 1 << 20 else ""
+            busiest = f"; {far_end(ends)} receives {size(rate)} a second" if lasts and rate >= _MIB else ""
             description = (
                 f"{client_names} listed {untrusted.key(prefix.encode())} at least {len(lists)} times"
             )
@@ -193,9 +193,8 @@ def client_rejected(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign
     if clients := rejected_clients.group_by_client(rejections)[: rejected_clients.SHOWN]:
         described = "; ".join(client.describe(evidence.now) for client in clients)
         lasts = any(client.goes_on(evidence.now) for client in clients)
-        yield Sign(
-            f"it {described}", clients[0].fix, None if lasts else max(client.last.at for client in clients)
-        )
+        ended_at = None if lasts else max(client.last.at for client in clients)
+        yield Sign(f"it {described}", clients[0].fix, ended_at)
 
 
 def large_log(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
@@ -270,26 +269,24 @@ class CauseKind:
 
 @dataclass(frozen=True)
 class Rule(CauseKind):
-    """A cause of slowness, and the function that finds its signs.
-
-    `unless` names earlier rules whose cause, on the same host and at the same time, would give the same signs.
-    """
+    """A cause of slowness, and the function that finds its signs."""
 
     signs: Callable[[MemberEvidence, Evidence], Iterator[Sign]]
     unless: tuple[str, ...] = ()
+    """The earlier rules whose cause, on the same host and at the same time, would give the same signs."""
 
 
 _STARVED = ("cpu-limit", "memory-limit", "busy-neighbour")
 RULES = (
     Rule("cpu-limit", "a CPU limit", cpu_limit),
     Rule("memory-limit", "too little memory", memory_limit),
-    Rule("busy-neighbour", "a busy neighbour", busy_neighbour, ("cpu-limit",)),
-    Rule("paused", "a paused process", paused_process, _STARVED),
+    Rule("busy-neighbour", "a busy neighbour", busy_neighbour, unless=("cpu-limit",)),
+    Rule("paused", "a paused process", paused_process, unless=_STARVED),
     Rule("large-lists", "a client that lists a large prefix", large_lists),
     Rule("many-logins", "clients that log in again and again", many_logins),
-    Rule("slow-disk", "a slow disk", slow_disk, (*_STARVED, "paused")),
+    Rule("slow-disk", "a slow disk", slow_disk, unless=(*_STARVED, "paused")),
     Rule("short-timeouts", "timeouts too short for the distance", short_timeouts),
-    Rule("bad-link", "a slow or lossy link", bad_link, (*_STARVED, "paused")),
+    Rule("bad-link", "a slow or lossy link", bad_link, unless=(*_STARVED, "paused")),
     Rule("many-watches", "very many watches", many_watches),
     Rule("large-log", "a large write-ahead log", large_log),
     Rule("client-rejected", "a client that etcd turns away", client_rejected),
