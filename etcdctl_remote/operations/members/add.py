@@ -81,17 +81,17 @@ def add_node(session: Session, consent: Consent, named: Sequence[str]) -> Plan:
 
 def _with_join_notes(task_plan: Plan, state: ClusterState, names: Sequence[str]) -> Plan:
     """Begin the plan by writing a note on each node that is not a voter, unless a note already says that it joins."""
-    needless = [note.joining for note in pending_change.read(state)] + [voter.name for voter in state.voters]
-    notes = (PendingChange(name, Task.ADD, name) for name in names if name not in needless)
+    already_noted = [note.joining for note in pending_change.read(state)]
+    voters = [voter.name for voter in state.voters]
+    notes = (PendingChange(name, Task.ADD, name) for name in names if name not in (*already_noted, *voters))
     stages = (pending_change.record_stage(note, state) for note in notes)
     return replace(task_plan, stages=(*stages, *task_plan.stages))
 
 
 def _cancel_leaving(session: Session, state: ClusterState, names: Sequence[str]) -> None:
     """Cancel the pending removal or replacement of these voters, because the operator has asked to add them."""
-    pending_change.delete(
-        session, state, [note for note in pending_change.read(state) if note.leaving in names]
-    )
+    cancelled = [note for note in pending_change.read(state) if note.leaving in names]
+    pending_change.delete(session, state, cancelled)
 
 
 def missing_nodes(desired: DesiredState, state: ClusterState) -> list[str]:

@@ -66,7 +66,8 @@ class Joiner:
     def members_after(self) -> tuple[Member, ...]:
         """The member list once it has joined; etcd chooses its id."""
         other_members = (member for member in self.members if self.url not in member.peer_urls)
-        new_member = Member(0, self.node.name, (self.url,), (self.desired.cluster.client_url(self.node),))
+        client_url = self.desired.cluster.client_url(self.node)
+        new_member = Member(id=0, name=self.node.name, peer_urls=(self.url,), client_urls=(client_url,))
         return (*other_members, new_member)
 
     @property

@@ -57,7 +57,7 @@ def plan(cluster: ClusterSpec, state: ClusterState, name: str) -> Plan:
             notes.append(Fact(f"{name} is already a voter"))
     if not stages and not name:
         notes.append(Fact("there is no learner"))
-    stages.append(initial_cluster.update_stage(cluster, state, state.members, {}))
+    stages.append(initial_cluster.update_stage(cluster, state, state.members, joined={}))
     with_steps = tuple(stage for stage in stages if stage.steps)
     unreachable = [node.name for node in cluster.nodes if node.name in state.unreachable]
     notes += [

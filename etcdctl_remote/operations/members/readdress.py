@@ -28,7 +28,7 @@ from ...observed.member.ports import outdated_binds
 from ...observed.state import ClusterState, Data
 from ...plan.step import Fact, Plan
 from ..deploy.deploy import deploy
-from .readdress_rebuild import MOVE, readdress_rebuild
+from .readdress_rebuild import READDRESS_TASK, readdress_rebuild
 from .readdress_rolling import lacks_address, misplaced_members, move_one_by_one, prepare_move
 from .readdress_to_address import readdress_to_address
 
@@ -46,9 +46,10 @@ def follow_inventory(session: Session, consent: Consent, folder: Path, name: str
     cluster = require_addresses(session.cluster)
     desired = DesiredState(cluster, session.certs.prepare())
     state = apply.observe(session, desired)
-    note = unfinished_note(cluster, state)
-    # `note` is the hosts' note of a rebuild, and `MOVE` this task's name in it.
-    rebuild_unfinished = note is not None and note.switching and note.task == MOVE
+    rebuild_note = unfinished_note(cluster, state)
+    rebuild_unfinished = (
+        rebuild_note is not None and rebuild_note.switching and rebuild_note.task == READDRESS_TASK
+    )
     session = session.among(_members(cluster, state))
     if rebuild_unfinished or (majority_readdressed(cluster, state) and not name):
         return readdress_rebuild(session, consent, folder)
@@ -78,13 +79,12 @@ def _refuse_outdated(session: Session, state: ClusterState, name: str) -> None:
         if name in ("", node.name)
         if lost_address(state.hosts[node.name]) or not state.hosts[node.name].health.ok
     ]
-    if lost_addresses := {
-        node.name: node.bind for node in unhealthy if lacks_address(session, node.name, node.bind)
-    }:
+    lost = {node.name: node.bind for node in unhealthy if lacks_address(session, node.name, node.bind)}
+    if lost:
         raise Refused(
-            f"{session.cluster.source.name} has an old address for {', '.join(lost_addresses)}; nothing was changed",
+            f"{session.cluster.source.name} has an old address for {', '.join(lost)}; nothing was changed",
             "write the host's new address into the node's `address`, then run `readdress`",
-            {host: f"does not have the address {address}" for host, address in lost_addresses.items()},
+            {host: f"does not have the address {address}" for host, address in lost.items()},
         )
 
 

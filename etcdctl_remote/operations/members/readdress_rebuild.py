@@ -35,7 +35,7 @@ from ..recovery.lost_quorum import refuse_quorum
 from ..recovery.rebuild import Rebuild
 from ..recovery.release import refuse_newer_data
 
-MOVE = "readdress"
+READDRESS_TASK = "readdress"
 """The task's name in the note that a rebuild writes on the hosts."""
 NOTHING_LOST = (
     "a majority of the members still have their data, so no acknowledged write of the v3 API is lost and revisions "
@@ -62,7 +62,7 @@ def readdress_rebuild(session: Session, consent: Consent, folder: Path) -> Plan:
     installation = installation.with_release(state, dry_run=consent.dry_run)
     command = revisions.restore_command(cluster.version)
     job = Rebuild(
-        MOVE,
+        READDRESS_TASK,
         installation,
         state,
         snapshot=folder / SNAPSHOT,

@@ -79,7 +79,7 @@ def move_one_by_one(session: Session, consent: Consent, move: Move) -> Plan:
     for edit in edits:
         editing.refuse_uneditable(editing.set_address, *edit)
     moving_session = replace(session, cluster=move.during)
-    desired = DesiredState(move.during, moving_session.certs.prepare(), {}, move.moving)
+    desired = DesiredState(move.during, moving_session.certs.prepare(), moving=move.moving)
     state = apply.observe(moving_session, desired)
     apply.refuse(desired, state)
 

@@ -100,7 +100,7 @@ def plan(leaver: Leaver, state: ClusterState) -> Plan:
         *_note_stages(target, state),
         *leave.removal_stages(leaver, state, planned_permit(leaver.removal, state=state)),
         *leave.uninstall_stages(leaver, state),
-        initial_cluster.update_stage(cluster, state, remaining, {}),
+        initial_cluster.update_stage(cluster, state, remaining, joined={}),
     )
     notes = (*_notes(remaining), *leave.member_notes(target, state), *kept_log_files(cluster, [target.name]))
     return Plan(

@@ -43,7 +43,8 @@ def remove_dead(session: Session, consent: Consent, name: str) -> Plan:
                 f"remove it with {OWNER}",
             )
         )
-    task_plan = membership.with_risks(plan(Leaver(cluster, None, target, datetime.now(UTC)), state))
+    leaver = Leaver(cluster, generation=None, target=target, at=datetime.now(UTC))
+    task_plan = membership.with_risks(plan(leaver, state))
     if target.member and target.member.started and not target.member.learner:
         refuse_different(session, state, name, dry_run=consent.dry_run)
     if confirm_and_execute(session, consent, task_plan, state) and target.node:
@@ -58,11 +59,8 @@ def plan(leaver: Leaver, state: ClusterState) -> Plan:
     node = target.node.name if target.node else ""
     if target.member is None:
         return Plan(title, notes=(Fact(f"{target.name} is not in the member list"),))
-    stages = tuple(
-        leave.removal_stages(
-            leaver, state, planned_permit(leaver.removal, state=state, also=_dead_gate(target.name))
-        )
-    )
+    gate = planned_permit(leaver.removal, state=state, also=_dead_gate(target.name))
+    stages = tuple(leave.removal_stages(leaver, state, gate))
     note = f"the host of {target.name} stays as it is, but its data can never join again. Add a new member with {OWNER}"
     if node in state.hosts and can_rejoin(state.hosts[node]):
         note += f", or put {node} back into the inventory and run `replace-node --name {node}`"

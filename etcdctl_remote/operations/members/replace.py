@@ -69,7 +69,7 @@ def replace_node(session: Session, consent: Consent, old: str, new: str) -> Plan
         hosts.plan_and_apply(session, state, change, lambda signed: plan(signed, state, change))
 
     if task_plan and not consent.dry_run:
-        hosts.preflight(session, state, task_plan, new_hosts.Turnover([new], [old]))
+        hosts.preflight(session, state, task_plan, new_hosts.Turnover(joining=[new], leaving=[old]))
     leaving_node = None if change.same_host else leaver.target.node
     if task_plan and confirm_and_execute(session, consent, task_plan, state, replace_member):
         state = observe_stable(session)
@@ -167,9 +167,8 @@ def plan(hosts: MemberHosts, state: ClusterState, change: Replacement) -> Plan:
     stages += hosts.final_stages(state, change, members)
     stages = [stage for stage in stages if stage.steps]
     if stages and not change.resumed:
-        note = PendingChange(
-            new.name, Task.REPLACE, change.name, change.member_to_remove.id if change.member_to_remove else 0
-        )
+        removed_id = change.member_to_remove.id if change.member_to_remove else 0
+        note = PendingChange(new.name, Task.REPLACE, change.name, removed_id)
         stages.insert(0, pending_change.record_stage(note, state))
     if not _joins_first(change, state):
         stages = [*hosts.trial_stages(state, change), *_release_first(stages)]
@@ -219,15 +218,10 @@ def _notes(change: Replacement, state: ClusterState) -> Iterator[str]:
 def _dangers(change: Replacement, state: ClusterState) -> Iterator[str]:
     """Warn about giving up data that differs from the majority's, or replacing a healthy voter that has its data."""
     host = state.hosts[change.new.name]
+    serves_its_data = host.health.serves_reads and host.data is Data.MEMBER
     if change.odd:
         yield f"the majority does not confirm the data of {change.name}, so that data is lost to the cluster"
-    elif (
-        change.same_host
-        and change.member_to_remove
-        and host.health.serves_reads
-        and host.data is Data.MEMBER
-        and not other_data_dir(host)
-    ):
+    elif change.same_host and change.member_to_remove and serves_its_data and not other_data_dir(host):
         yield (
             f"{change.new.name} is a healthy voter: its data would be moved aside and copied again from the other members. "
             "If an earlier run already replaced it, do not continue"

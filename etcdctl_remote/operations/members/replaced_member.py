@@ -49,10 +49,10 @@ def find_old(session: Session, state: ClusterState, old: str, new: str) -> Targe
     """Find the old member; an earlier run may have taken it out of the list and the inventory."""
     gone = is_unknown(session.cluster, state, old)
     if gone and _find_note(state, old, new):
-        return Target(old, None, None)
+        return Target(old, node=None, member=None)
     if gone and was_node(session.certs.store().root, old):
         _refuse_unless_done(session.cluster, state, old, new)
-        return Target(old, None, None)
+        return Target(old, node=None, member=None)
     return find(session.cluster, state, old)
 
 

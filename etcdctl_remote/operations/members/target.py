@@ -37,7 +37,7 @@ def find(cluster: ClusterSpec, state: ClusterState, name: str) -> Target:
         ids = ", ".join(f"{member.id:x}" for member in matches)
         raise UsageError(f"{len(matches)} members are named {name}", f"name one by its id: {ids}")
     if matches:
-        return Target(gate_name(state, matches[0]), None, matches[0])
+        return Target(gate_name(state, matches[0]), node=None, member=matches[0])
     for member in state.members:
         if member.id in nodes and name == f"{member.id:x}":
             owner = nodes[member.id].name
