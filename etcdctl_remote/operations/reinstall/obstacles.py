@@ -101,14 +101,14 @@ def _hosts_of_members(
         by_url = (node for node, own in addresses.items() if any(url.host in own for url in member.urls))
         return next(chain(by_url, by_id), "")
 
-    taken = set(map(host_of, members))
-    unmatched = [etcd.other for etcd in examined if etcd.other.node not in taken]
-    free = {other.node: other.etcd.flags["name"] for other in unmatched}
+    matched_nodes = set(map(host_of, members))
+    unmatched = [etcd.other for etcd in examined if etcd.other.node not in matched_nodes]
+    free_names = {other.node: other.etcd.flags["name"] for other in unmatched}
     hosts = []
     for member in members:
-        host = host_of(member) or next((node for node, name in free.items() if name == member.name), "")
+        host = host_of(member) or next((node for node, name in free_names.items() if name == member.name), "")
         if not host and any(url.is_local for url in member.urls):
             host = examined[0].other.node  # such a URL leads to no other host
-        free.pop(host, None)
+        free_names.pop(host, None)
         hosts.append((member, host))
     return hosts
