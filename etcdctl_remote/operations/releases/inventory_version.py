@@ -11,19 +11,19 @@ from ...engine.session.session import Session
 from ...errors import Failed, Problem, UsageError
 from ...plan.events import Reached
 
-V2 = "enable-v2"
+ENABLE_V2 = "enable-v2"
 
 
 def refuse_unfit_inventory(path: Path, stops: Sequence[Version]) -> None:
     """Refuse an inventory that is invalid for one of these versions, or whose `version` cannot be written."""
-    if mistakes := reader.mistakes_at(path, stops, without=V2):
+    if mistakes := reader.mistakes_at(path, stops, without=ENABLE_V2):
         via = " → ".join(map(str, stops))
         raise UsageError(
             "\n".join(mistakes), f"fix those lines so that they are valid for etcd {via}; nothing was changed"
         )
     try:
         for version in stops:
-            editing.set_version(path, version, without=_obsolete(version), trial=True)
+            editing.set_version(path, version, without=_obsolete_setting(version), trial=True)
     except Failed as problem:
         raise UsageError(
             f"{problem.message}; nothing was changed on any host",
@@ -37,7 +37,7 @@ def record_version(session: Session, version: Version) -> None:
     session.announce(Reached(str(version)))
     path = session.cluster.source
     try:
-        changed = editing.set_version(path, version, without=_obsolete(version))
+        changed = editing.set_version(path, version, without=_obsolete_setting(version))
     except Problem as problem:
         raise Failed(
             f"the cluster runs etcd {version}, but {path} could not be updated: {problem.message}",
@@ -50,9 +50,9 @@ def record_version(session: Session, version: Version) -> None:
 def record_v2_off(session: Session) -> None:
     """Remove `enable-v2` from the inventory, so that no task turns the v2 API on again if the upgrade is interrupted."""
     path = session.cluster.source
-    if editing.set_version(path, reader.load(path).version, without=V2):
-        session.ui.tell(f"{path} no longer has `{V2}`")
+    if editing.set_version(path, reader.load(path).version, without=ENABLE_V2):
+        session.ui.tell(f"{path} no longer has `{ENABLE_V2}`")
 
 
-def _obsolete(version: Version) -> str:
-    return V2 if version.minor >= 6 else ""
+def _obsolete_setting(version: Version) -> str:
+    return ENABLE_V2 if version.minor >= 6 else ""

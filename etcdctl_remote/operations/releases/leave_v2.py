@@ -40,7 +40,7 @@ def plan(change: ReleaseChange, usage: V2Usage, state: ClusterState, running: Ve
         state = as_deployed(desired, state)
 
     stages = [*restarts(enabled=usage.enabled), *_snapshot_stages(change, state)]
-    stages += (*restarts(enabled=True), _removal_stage(usage, ()))
+    stages += (*restarts(enabled=True), _removal_stage(usage, keys=()))
     stages += (*restarts(enabled=False), *_snapshot_stages(change, state), _check_stage(change, running))
     danger = Coded("v2-keys", f"all keys of the v2 API are removed; only {usage.into} will have them")
     notes = [

@@ -91,10 +91,9 @@ def find_stranded(
     way_back = _find_failing_member(change, state, target)
     if way_back is None or not replaceable(change.cluster, state):
         return way_back
-    is_last = all(
-        version.line != way_back.old.line for version in installed_versions(change.cluster, state).values()
-    )
-    if not (is_last or _is_half_written(state, way_back)):
+    minor_versions = {version.line for version in installed_versions(change.cluster, state).values()}
+    was_last_on_old = way_back.old.line not in minor_versions
+    if not (was_last_on_old or _is_half_written(state, way_back)):
         return None
     return None if _why_too_late(_observe(session, change, way_back), way_back) else way_back
 
@@ -210,7 +209,8 @@ def _start_new(session: ConfirmedSession, change: ReleaseChange, way_back: Fallb
         state = _observe(session, change, way_back)
         if way_back.node not in state.hosts:
             return False
-        forward = Fallback(way_back.old, way_back.new, change.spec(way_back.new, state, way_back.node))
+        new_spec = change.spec(way_back.new, state, way_back.node)
+        forward = Fallback(new=way_back.old, old=way_back.new, spec=new_spec)  # a rollback of the rollback
         session.take_back(plan(change, forward, state))
     except Interrupted:
         raise
@@ -220,7 +220,8 @@ def _start_new(session: ConfirmedSession, change: ReleaseChange, way_back: Fallb
 
 
 def _observe(session: Session, change: ReleaseChange, way_back: Fallback) -> ClusterState:
-    return observe_stable(session, paths_to_observe(change.desired(way_back.new)), tuple(session.fleet.hosts))
+    paths = paths_to_observe(change.desired(way_back.new))
+    return observe_stable(session, paths, dials=tuple(session.fleet.hosts))
 
 
 def _advice(change: ReleaseChange, state: ClusterState, node: str) -> str:

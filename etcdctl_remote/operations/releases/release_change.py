@@ -115,9 +115,8 @@ def require_running_releases(cluster: ClusterSpec, state: ClusterState) -> dict[
             )
         )
     versions = installed_versions(cluster, state)
-    if unknown := {
-        name: "its etcd version cannot be determined" for name in state.hosts if name not in versions
-    }:
+    unknown = {name: "its etcd version cannot be determined" for name in state.hosts if name not in versions}
+    if unknown:
         raise mark_unchanged(
             Refused(f"the etcd version of some members of {cluster.name} is unknown", "see `status`", unknown)
         )
@@ -130,14 +129,10 @@ def replaceable(cluster: ClusterSpec, state: ClusterState) -> bool:
     During a downgrade etcd accepts no new member ("incompatible with current running cluster": seen with 3.6.14).
     3.5 members do not report a downgrade, so a minor version below the inventory's counts as one.
     """
-    below_inventory = any(
-        version.minor < cluster.version.minor for version in installed_versions(cluster, state).values()
-    )
-    return (
-        state.has_quorum
-        and len(cluster.nodes) > 2
-        and not (below_inventory or version_conditions.downgrade_target(state))
-    )
+    installed = installed_versions(cluster, state).values()
+    below_inventory = any(version.minor < cluster.version.minor for version in installed)
+    others_are_quorum = state.has_quorum and len(cluster.nodes) > 2
+    return others_are_quorum and not (below_inventory or version_conditions.downgrade_target(state))
 
 
 def installed_versions(cluster: ClusterSpec, state: ClusterState) -> dict[str, Version]:

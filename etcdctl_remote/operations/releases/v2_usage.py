@@ -20,11 +20,11 @@ from ...values.codes import Coded
 from ...values.quantities import counted
 from ..auth import admin
 
-WATCH = 11
+WATCH_SECONDS = 11
 """Seconds to watch for writes. Patroni writes every 10 s by default."""
 SUFFIX = "-v2-keys.json"
-SHOWN = 20
-PATRONI = (
+MAX_KEYS_SHOWN = 20
+PATRONI_ADVICE = (
     "move Patroni to the v3 API; PostgreSQL keeps running. 1. Run `patronictl pause --wait`. 2. On each of its hosts, "
     "rename the section `etcd:` of Patroni's configuration to `etcd3:`. 3. Run `sudo systemctl restart patroni` on the "
     "primary, and once `patronictl list` shows it as the leader, on the others. 4. Wait for Patroni's `ttl` "
@@ -48,7 +48,10 @@ class V2Usage:
     def notes(self) -> Iterator[str]:
         """Describe the state of the v2 API and its keys, for the plan."""
         if self.enabled:
-            yield f"the v2 API is on, and no client wrote through it in {WATCH} s. Clients that only read are not seen"
+            yield (
+                f"the v2 API is on, and no client wrote through it in {WATCH_SECONDS} s. "
+                "Clients that only read are not seen"
+            )
             yield "that API does not list keys whose name begins with an underscore; they are saved and removed too"
         else:
             yield "the v2 API is off, so no client writes through it, but the members' files still have its data"
@@ -66,7 +69,7 @@ def find_usage(session: Session, state: ClusterState, into: Path) -> V2Usage | N
     node = min(serving or state.hosts)
     api = V2Api(node, partial(admin.connect_http_as_node, session, node))
     if serving:
-        session.ui.tell(f"watching the v2 API for {WATCH} s")
+        session.ui.tell(f"watching the v2 API for {WATCH_SECONDS} s")
         return V2Usage(api, into, enabled=True, keys=_read_unused_keys(api))
     files = read_v2_files(session, state.hosts)
     keys = {key.key: key for member in files for key in member.keys}
@@ -86,19 +89,21 @@ def _read_unused_keys(api: V2Api) -> tuple[V2Key, ...]:
     """List the keys. Refused, even with `--confirm`, while a client writes: Patroni would demote its primary."""
     before = api.listed()
     writes_before = api.writes()
-    time.sleep(WATCH)
+    time.sleep(WATCH_SECONDS)
     keys = api.listed()
     writes = api.writes() - writes_before
     patroni = _patroni_members(keys)
     if writes or patroni:
         message = (
-            f"etcd 3.6 has no v2 API, and clients still write through it ({writes} times in {WATCH} s); "
+            f"etcd 3.6 has no v2 API, and clients still write through it ({writes} times in {WATCH_SECONDS} s); "
             "nothing was changed\n"
             f"  in use: {format_keys({*changed_keys(before, keys), *patroni}) or 'keys that are hidden, or deleted again'}\n"
             f"  listed keys: {format_keys(keys) or 'none'}"
         )
         hint = (
-            PATRONI if patroni else "move those clients to the v3 API, or stop them. Then run the task again"
+            PATRONI_ADVICE
+            if patroni
+            else "move those clients to the v3 API, or stop them. Then run the task again"
         )
         raise Refused(Coded("v2-clients", message), hint)
     return keys
@@ -114,7 +119,9 @@ def format_keys(keys: Collection[V2Key]) -> str:
     """Name the keys and the empty directories. If they are many, count them by their top directory."""
     parents = {key.key.rpartition("/")[0] for key in keys}
     names = sorted(untrusted.line(key.key, 100).replace("`", "'") for key in keys if key.key not in parents)
-    if len(names) > SHOWN:
+    if len(names) > MAX_KEYS_SHOWN:
         tops = Counter(name.lstrip("/").partition("/")[0] for name in names)
         names = [f"/{top} ({counted(count, 'key')})" for top, count in tops.items()]
-    return ", ".join(names[:SHOWN]) + (f" and {len(names) - SHOWN} more" if len(names) > SHOWN else "")
+    return ", ".join(names[:MAX_KEYS_SHOWN]) + (
+        f" and {len(names) - MAX_KEYS_SHOWN} more" if len(names) > MAX_KEYS_SHOWN else ""
+    )
