@@ -22,5 +22,5 @@ def alarms(session: Session) -> Alarms:
     """Ask all members. Each one knows the alarms of the whole cluster."""
     session.require_a_host()
     state = observe_stable(session, within=SHORT_SETTLE)
-    active = tuple(active_alarms(state, rows(session.cluster, state, {})))
-    return Alarms(session.cluster.name, active, bool(state.endpoints))
+    active = tuple(active_alarms(state, rows(session.cluster, state, cert_days={})))
+    return Alarms(session.cluster.name, active, known=bool(state.endpoints))

@@ -24,22 +24,21 @@ from .connection_report import ConnectionFaults, PriorFindings
 
 
 def find_connection_causes(session: Session, state: ClusterState, prior: PriorFindings) -> ConnectionFaults:
-    # Nodes that other advice covers.
-    elsewhere = {*prior.nodes, *nodes_with_own_cause(session.cluster, state)}
-    test = follow_connections(session, state, elsewhere, revision_fell=prior.revision_fell)
+    advised_elsewhere = {*prior.nodes, *nodes_with_own_cause(session.cluster, state)}
+    test = follow_connections(session, state, advised_elsewhere, revision_fell=prior.revision_fell)
     lost_data = {
         node for node in state.hosts if _may_have_lost_data(session.cluster, test.evidence, test.causes, node)
     }
     causes = [cause for cause in test.causes if not _would_mislead(cause, prior, lost_data)]
-    new = [cause for cause in causes if not _is_reported(cause, prior)]
+    unreported = [cause for cause in causes if not _is_reported(cause, prior)]
     victims = {node for cause in causes for node in cause.victims if _is_unhealthy(state, node)}
     if victims and not state.has_quorum:
         victims.update(state.stalled)  # they wait for a quorum
-    urgent = [cause for cause in new if cause.side is Port.PEER or cause.shuts_out or cause.victims & victims]
-    urgent = [cause for cause in urgent if cause.basis.is_decisive or not _fails_to_start(state, cause.node)]
-    warnings = [cause for cause in new if cause not in urgent]
-    proven = {node for cause in causes if cause.basis.is_decisive for node in cause.victims & victims}
-    explained = {*(victims if proven else ()), *elsewhere, *prior.expired, *prior.readdressed}
+    urgent = [cause for cause in unreported if _is_urgent(cause, state, victims)]
+    warnings = [cause for cause in unreported if cause not in urgent]
+    has_proven_cause = any(cause.basis.is_decisive and cause.victims & victims for cause in causes)
+    explained_victims = victims if has_proven_cause else set()
+    explained = {*explained_victims, *advised_elsewhere, *prior.expired, *prior.readdressed}
     leftovers = _without_cause(session.cluster, state, test, explained)
     return ConnectionFaults(
         findings=(
@@ -47,9 +46,9 @@ def find_connection_causes(session: Session, state: ClusterState, prior: PriorFi
             *leftovers,
             *test.findings(warnings, Layer.WARNING),
         ),
-        explained=frozenset(victims - elsewhere - lost_data if proven else ()),
+        explained=frozenset(explained_victims - advised_elsewhere - lost_data),
         unusable=tuple(cause.node for cause in causes if cause.shuts_out),
-        files=frozenset((cause.node, cause.topic) for cause in new),
+        files=frozenset((cause.node, cause.topic) for cause in unreported),
         links=_links(test),
     )
 
@@ -67,8 +66,12 @@ def _is_reported(cause: ConnectionCause, prior: PriorFindings) -> bool:
     return cause.node in prior.readdressed and cause.symptom.code != "needs-repair"
 
 
-def _fails_to_start(state: ClusterState, node: str) -> bool:
-    return node in state.hosts and fails_to_start(state.hosts[node])
+def _is_urgent(cause: ConnectionCause, state: ClusterState, victims: set[str]) -> bool:
+    does_harm = cause.side is Port.PEER or cause.shuts_out or cause.victims & victims
+    if not does_harm:
+        return False
+    host = state.hosts.get(cause.node)
+    return cause.basis.is_decisive or host is None or not fails_to_start(host)
 
 
 def _is_unhealthy(state: ClusterState, node: str) -> bool:

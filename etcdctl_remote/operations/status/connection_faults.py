@@ -28,7 +28,7 @@ from .former_addresses import address_faults
 def connection_faults(
     session: Session, state: ClusterState, on_disk: Mapping[str, NodeCertificates], prior: PriorFindings
 ) -> ConnectionFaults:
-    survey = Survey(session.cluster, session.certs.readable(), on_disk, {}, datetime.now(UTC))
+    survey = Survey(session.cluster, session.certs.readable(), on_disk, unreachable={}, now=datetime.now(UTC))
     if any(host.copy_of for host in state.hosts.values()):
         return ConnectionFaults()  # the copy and its original disturb each other
     if has_store(session.cluster):  # a managed cluster; the rest is for attached ones
@@ -48,16 +48,13 @@ def connection_faults(
     former = [
         fault for fault in former if not (fault.node in blamed and fault.advice.code == "wrong-certificate")
     ]
+    of_addresses = [
+        StatusFinding(fault.advice, Layer.CONNECTION, Basis.CERTAIN, (fault.node,)) for fault in former
+    ]
+    of_certificates = seen_findings(Layer.CONNECTION, attached.advice(survey, tested.files))
     return replace(
         tested,
-        findings=(
-            *(
-                StatusFinding(fault.advice, Layer.CONNECTION, Basis.CERTAIN, (fault.node,))
-                for fault in former
-            ),
-            *seen_findings(Layer.CONNECTION, attached.advice(survey, tested.files)),
-            *tested.findings,
-        ),
+        findings=(*of_addresses, *of_certificates, *tested.findings),
         unusable=(*(fault.node for fault in former if fault.failing_url), *tested.unusable),
     )
 

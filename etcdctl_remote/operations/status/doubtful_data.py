@@ -63,4 +63,5 @@ def _has_lost_data(host: HostState) -> bool:
 def _never_had_keys(session: Session, ranking: CopyRanking | None) -> bool:
     """Whether the members have only the files of a failed first start, so that no copy is better than another."""
     never_formed = not allows(session.cluster, "deploy") and session.cluster.cluster_id is None
-    return never_formed and not any((copy.revision or 0) > 1 for copy in (ranking.copies if ranking else ()))
+    copies = ranking.copies if ranking else ()
+    return never_formed and not any((copy.revision or 0) > 1 for copy in copies)  # the first write makes it 2

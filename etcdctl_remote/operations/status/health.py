@@ -139,7 +139,7 @@ def _ask(session: Session, host: Host) -> HealthAnswer:
     except Problem as problem:
         endpoint = session.cluster.client_url(node)
         why = message_without_host(node.name, problem)
-        return EndpointHealth(node.name, endpoint, False, None, why), None
+        return EndpointHealth(node.name, endpoint, healthy=False, error=why), None
     answer, _, status = result.text.partition(_STATUS)
     parsed = _parse_health(session, node, answer, result.stderr.decode("utf-8", "replace"))
     return replace(parsed, asked=result.exit != _NOT_INSTALLED), _parse_status(status)
@@ -152,7 +152,7 @@ def _ask_directly(session: Session, host: Host) -> HealthAnswer:
     port = running.ports.client
     connections = session.contact.connections or answers.MemberConnections(session.observer.tls_context)
     endpoint = session.cluster.client_url(session.cluster.node(host.name))
-    read = EndpointHealth(host.name, endpoint, False, asked_at=session.observer.asked_url(host.name))
+    read = EndpointHealth(host.name, endpoint, healthy=False, asked_at=session.observer.asked_url(host.name))
     began = time.monotonic()
     try:
         with closing(connections.connect(host, address, port, TIMEOUT)) as etcd:
@@ -181,7 +181,7 @@ def _parse_health(session: Session, node: NodeSpec, answer: str, stderr: str) ->
         asked_url = etcdctl.asked_endpoint(answer)
     except ValueError:
         why = Coded("unhealthy", etcdctl.error_line(stderr) or "no answer")
-        return EndpointHealth(node.name, endpoint, False, None, why)
+        return EndpointHealth(node.name, endpoint, healthy=False, error=why)
     if not healthy and error in etcdctl.VAGUE:
         error = etcdctl.error_line(f"{stderr}\n{error}")
     if asked_url not in ("", session.cluster.endpoint(node.bind)):
@@ -194,4 +194,4 @@ def _parse_health(session: Session, node: NodeSpec, answer: str, stderr: str) ->
 def _not_asked(session: Session, node: NodeSpec, problem: Problem | None) -> EndpointHealth:
     endpoint = session.cluster.client_url(node) if node.address else session.cluster.endpoint(node.host)
     why = message_without_host(node.name, problem) if problem else Coded("unreachable", "unreachable")
-    return EndpointHealth(node.name, endpoint, False, None, why, asked=False)
+    return EndpointHealth(node.name, endpoint, healthy=False, error=why, asked=False)

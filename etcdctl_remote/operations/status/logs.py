@@ -60,8 +60,12 @@ def entries(host: Host, log_filter: LogFilter, runner: Runner = OUR_UNIT) -> Ite
         log = runner.log(host, lines, follow=log_filter.follow, since=log_filter.since)
         matching = (entry for line in log if (entry := _entry(host.name, line)))
         if log_filter.level:
-            matching = (entry for entry in matching if LogEntry.read(entry[2]).reaches(log_filter.level))
-        yield from deque(matching, log_filter.lines) if searching else matching
+            matching = (
+                (at, node, text)
+                for at, node, text in matching
+                if LogEntry.read(text).reaches(log_filter.level)
+            )
+        yield from deque(matching, maxlen=log_filter.lines) if searching else matching
 
 
 def _entry(node: str, line: str) -> Entry | None:

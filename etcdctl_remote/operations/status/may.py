@@ -62,9 +62,8 @@ def may(session: Session, act: str, nodes: Sequence[str]) -> GateAnswer:
     start_obstacles = (
         conditions.would_start(node)(state) for node in nodes if action in (Act.STOP, Act.RESTART)
     )
-    verdict = replace(
-        verdict, refusals=(*verdict.refusals, *coded("needs-repair", filter(None, start_obstacles)))
-    )
+    needs_repair = coded("needs-repair", filter(None, start_obstacles))
+    verdict = replace(verdict, refusals=(*verdict.refusals, *needs_repair))
     return GateAnswer(action, tuple(nodes), view.members, verdict)
 
 

@@ -54,7 +54,8 @@ def members(session: Session) -> Members:
     state = session.observer.examine(observe_stable(session, paths, within=SHORT_SETTLE))
     list_rows = _rows_with_pending_advice if state.members else _unconfirmed_rows
     member_rows = tuple(list_rows(session.cluster, state))
-    return Members(session.cluster.name, member_rows, bool(state.members), tuple(sorted(state.unreachable)))
+    unreachable = tuple(sorted(state.unreachable))
+    return Members(session.cluster.name, member_rows, known=bool(state.members), unreachable=unreachable)
 
 
 def _unconfirmed_rows(cluster: ClusterSpec, state: ClusterState) -> Iterator[MemberRow]:
@@ -78,12 +79,12 @@ def _rows_with_pending_advice(cluster: ClusterSpec, state: ClusterState) -> Iter
 def _rows(cluster: ClusterSpec, state: ClusterState) -> Iterator[MemberRow]:
     """List the inventory's nodes in order, then members that are not in it, each with its first fault."""
     faults = diagnose(cluster, state)
-    for row in rows(cluster, state, {}):
+    for row in rows(cluster, state, cert_days={}):
         fix = next((fault.advice for fault in faults if fault.row == row), "")
         if member := member_of_row(state, row):
             yield _row_of(member, _role(row, member), row.node, fix)
         else:
-            yield MemberRow("not a member", None, "", (), row.node, fix=fix)
+            yield MemberRow("not a member", id=None, name="", peer_urls=(), node=row.node, fix=fix)
 
 
 def _row_of(member: Member, role: Role, node: str | None, fix: str = "") -> MemberRow:

@@ -46,4 +46,5 @@ def write(cluster: ClusterSpec, folder: Path) -> MonitoringFiles:
             f"--out {folder}: {error.strerror}", "give a folder that you can write to"
         ) from error
     https = any(metrics_url(cluster, endpoint).startswith("https:") for endpoint in endpoints.values())
-    return MonitoringFiles(folder, tuple(texts), https and not (folder / CERTIFICATE.key).exists())
+    lacks_certificate = https and not (folder / CERTIFICATE.key).exists()
+    return MonitoringFiles(folder, tuple(texts), lacks_certificate)

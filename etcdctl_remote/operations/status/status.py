@@ -49,7 +49,7 @@ from .write_trial import write_faults
 if TYPE_CHECKING:
     from .evidence import StatusEvidence
 
-IN_PASSING = ("even-voters", "schedule-incomplete")
+MENDED_BY_MEMBER_CHANGE = ("even-voters", "schedule-incomplete")
 """The codes of temporary faults during a member change, which that change mends at its end."""
 LEFTOVERS = ("restore-leftovers", "version-change-unfinished")
 """The codes of unfinished changes that no other advice shows."""
@@ -203,7 +203,7 @@ def _about_members(
     if has_store(cluster):
         findings = with_own_advice(session, facts.generation, state, findings)
     if member_changes:
-        findings = [finding for finding in findings if finding.advice.code not in IN_PASSING]
+        findings = [finding for finding in findings if finding.advice.code not in MENDED_BY_MEMBER_CHANGE]
     if facts.auth.unasked:
         findings += seen_findings(Layer.WARNING, not_checked(cluster, restoring=restoring))
     if facts.network.files or any(finding.layer is Layer.CONNECTION for finding in facts.network.findings):
@@ -216,15 +216,15 @@ def _with_quorum_explained(
 ) -> list[StatusFinding]:
     """Put a lost quorum after its causes. If they explain it, its advice is dropped, but its code stays for scripts."""
     state = facts.state
-    silent = [host for host in state.hosts.values() if not host.unit.running]
-    all_fail = silent and not state.unreachable and all(map(fails_to_start, silent))
-    is_explained = facts.network.explained or (all_fail and quorum_has_data(cluster, state))
+    stopped = [host for host in state.hosts.values() if not host.unit.running]
+    stopped_cannot_start = stopped and not state.unreachable and all(map(fails_to_start, stopped))
+    is_explained = facts.network.explained or (stopped_cannot_start and quorum_has_data(cluster, state))
 
     def after_causes(finding: StatusFinding) -> StatusFinding:
         waiting = Coded("no-quorum", "there is no quorum until that is corrected")
         return replace(finding, layer=Layer.WARNING, advice=waiting if is_explained else finding.advice)
 
-    is_consequence = is_explained or (all_fail and not state.formed)
+    is_consequence = is_explained or (stopped_cannot_start and not state.formed)
     return [
         after_causes(finding) if is_consequence and finding.advice.code == "no-quorum" else finding
         for finding in findings
@@ -241,9 +241,8 @@ def _with_open_changes(
         findings = advise_during_restore(cluster, state, findings)
     if not (state.has_quorum or state.denied) or has_left_inventory_version(cluster, state):
         # Otherwise the members that answer show mixed versions themselves.
-        findings += seen_findings(
-            Layer.MEMBER, (change for change in facts.unfinished if change.code == "mixed-versions")
-        )
+        mixed_versions = (change for change in facts.unfinished if change.code == "mixed-versions")
+        findings += seen_findings(Layer.MEMBER, mixed_versions)
     return findings
 
 
@@ -251,9 +250,8 @@ def _about_data(cluster: ClusterSpec, facts: _StatusFacts) -> Iterator[StatusFin
     doubt = facts.doubt
     yield from seen_findings(Layer.DATA, doubt.choice, *doubt.ahead)
     if facts.fall:
-        yield from seen_findings(
-            Layer.DATA, [facts.fall.advice(cluster.name, advise_rebuild(doubt.copies or CopyRanking()))]
-        )
+        rebuild = advise_rebuild(doubt.copies or CopyRanking())
+        yield from seen_findings(Layer.DATA, [facts.fall.advice(cluster.name, rebuild)])
     if facts.gap:
         skipping = {fault.node for fault in facts.write_faults if fault.skips_entries}
         follows_skipping = skipping and skipping.issuperset(facts.gap.minority)

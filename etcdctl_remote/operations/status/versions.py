@@ -64,13 +64,14 @@ def look_up_versions(session: Session) -> Versions:
     offers = _offers(session, state) if cluster.release.distribution else {}
     nodes = _node_versions(cluster, state, offers)
     running = {node.name: node.runs for node in nodes if node.runs}
-    odd = {node.name: node.odd for node in nodes if node.odd}
-    concerned = running or dict.fromkeys(state.hosts.keys() - odd.keys(), cluster.version)
+    unreleased = {node.name: node.odd for node in nodes if node.odd}
+    concerned = running or dict.fromkeys(state.hosts.keys() - unreleased.keys(), cluster.version)
     newest = tuple(versions.newest(line) for line in versions.minor_versions())
     hits = advisories.find_hits(concerned)
-    if odd:
+    if unreleased:
         advice = tuple(
-            Coded("unknown-version", f"{name} {unreleased_advice(link, odd[name])}") for name in odd
+            Coded("unknown-version", f"{name} {unreleased_advice(link, text)}")
+            for name, text in unreleased.items()
         )
     elif offers:
         advice = tuple(_from_distribution(running, offers))
@@ -97,7 +98,7 @@ def _node_versions(cluster: ClusterSpec, state: ClusterState, offers: dict[str, 
     for node in cluster.nodes:
         host = state.hosts.get(node.name)
         if host is None:
-            nodes.append(NodeVersion(node.name, None, state.unreachable.get(node.name, "")))
+            nodes.append(NodeVersion(node.name, runs=None, error=state.unreachable.get(node.name, "")))
             continue
         runs = version_of(link, host)
         odd_release = "" if runs else (release_of(link, host) or "")
@@ -162,20 +163,20 @@ def _upgrade_advice(running: dict[str, Version], desired: Version) -> Iterator[C
         listing = " and ".join(map(str, in_use))
         fix = advise_one_version(in_use, desired) if len(in_use) > 1 else _command_for(running, desired)
         yield Coded("other-version", f"the inventory asks for {desired}, but members run {listing}: {fix}")
-    if in_use[-1].line not in versions.minor_versions():
-        message = f"etcdctl-remote does not know the minor version of etcd {in_use[-1]}"
+    highest = max(in_use)
+    if highest.line not in versions.minor_versions():
+        message = f"etcdctl-remote does not know the minor version of etcd {highest}"
         yield Coded("unknown-version", f"{message}; a newer etcdctl-remote may")
         return
-    # The oldest patch of the newest minor version in use.
-    low = next(version for version in in_use if version.line == in_use[-1].line)
-    newest_patch = versions.newest(low.line)
-    maintained = low.line in versions.SAFE
-    if maintained and low < newest_patch:
+    oldest_patch = min(version for version in in_use if version.line == highest.line)
+    newest_patch = versions.newest(highest.line)
+    maintained = highest.line in versions.SAFE
+    if maintained and oldest_patch < newest_patch:
         yield Coded("newer-patch", f"to get the newest patch: {_command_for(running, newest_patch)}")
-    if not maintained or low < Version.parse(versions.SAFE[low.line]):
+    if not maintained or oldest_patch < Version.parse(versions.SAFE[highest.line]):
         fix = _command_for(running, newest_patch if maintained else versions.newest("3.5"))
         yield Coded("security-holes", f"to fix known security holes: {fix}")
-    if clean := _next_clean(in_use[0], in_use[-1]):
+    if clean := _next_clean(min(in_use), highest):
         yield Coded(
             "known-bugs", f"to fix all advisories in the built-in list: {_command_for(running, clean)}"
         )
