@@ -84,9 +84,12 @@ def plan(
 ) -> Plan:
     """Plan a turn for each member that is due, and explain why the others are skipped."""
     due = _due(cluster, databases, thresholds)
-    # Only the basis of each estimate is needed, so the size is 0.
-    bases = dict.fromkeys(defrag_time.estimate(name, 0, databases.limits.measurements).by for name in due)
+    estimates = (
+        defrag_time.estimate(name, used=0, measurements=databases.limits.measurements) for name in due
+    )
+    bases = dict.fromkeys(estimate.by for estimate in estimates)  # they do not depend on the size
     unavailable = {name: why for name in selected if (why := _why_unavailable(databases.state, name))}
+    not_worth = [name for name in selected if name not in (*due, *unavailable)]
     return Plan(
         f"defragment {', '.join(due) or 'no member'} of {cluster.name}",
         (
@@ -96,9 +99,7 @@ def plan(
         (
             *(f"the downtime of each member is estimated from {basis}" for basis in bases),
             *defrag_steps.api_server_notes(databases.state, due),
-            *_not_worth_notes(
-                databases, [name for name in selected if name not in (*due, *unavailable)], thresholds
-            ),
+            *_not_worth_notes(databases, not_worth, thresholds),
             *(f"{name} is skipped: {why}" for name, why in unavailable.items()),
         ),
         left_out=tuple(unavailable),

@@ -33,8 +33,7 @@ from ...values.quantities import seconds, size
 from . import defrag_time
 from .defrag_time import Measurement
 
-CAUGHT_UP = 120.0
-"""Seconds to wait for a member to catch up."""
+CATCH_UP_SECONDS = 120.0
 
 
 @dataclass(frozen=True)
@@ -118,7 +117,7 @@ def turn(name: str, state: ClusterState, limits: DefragLimits) -> Iterator[Stage
             Intent(Act.DEFRAGMENT, name), state=state, also=conditions.all_gates(caught_up, *not_leading)
         ),
         until=conditions.all_gates(caught_up, conditions.has_all_links(name)),
-        deadline=CAUGHT_UP,
+        deadline=CATCH_UP_SECONDS,
         dials=(name,),
     )
 

@@ -48,7 +48,7 @@ DISARM_DEADLINE = 10.0
 
 
 @dataclass(frozen=True)
-class Case:
+class AlarmCase:
     """The active alarms, and the members that must shrink."""
 
     kinds: frozenset[str]
@@ -71,13 +71,8 @@ def resolve(session: Session, consent: Consent) -> Plan:
         session, _without_alarms(state), case.full, DefragLimits.of(session)
     )
     apiserver_dangers = compact.find_apiserver(session, state) if case.full else ()
-    resolve_plan = plan(
-        session.cluster,
-        databases,
-        case,
-        *coded("not-compared", filter(None, [not_compared])),
-        *apiserver_dangers,
-    )
+    comparison_dangers = coded("not-compared", filter(None, [not_compared]))
+    resolve_plan = plan(session.cluster, databases, case, *comparison_dangers, *apiserver_dangers)
     refuse_missing_voters(session.cluster, state, resolve_plan)
     resolve_plan = membership.with_risks(resolve_plan)
     if case.full:
@@ -100,14 +95,14 @@ def resolve(session: Session, consent: Consent) -> Plan:
     return resolve_plan
 
 
-def find_alarm_case(cluster: ClusterSpec, state: ClusterState) -> Case:
+def find_alarm_case(cluster: ClusterSpec, state: ClusterState) -> AlarmCase:
     kinds = frozenset(kind for alarms in alarms_by_member(state).values() for kind in alarms)
     full = [
         node.name
         for node in cluster.nodes
         if (host := state.serving.get(node.name)) and used_share(node, host) >= NEARLY_FULL_SHARE
     ]
-    return Case(kinds, tuple(full) if NOSPACE in kinds else ())
+    return AlarmCase(kinds, tuple(full) if NOSPACE in kinds else ())
 
 
 def _without_alarms(state: ClusterState) -> ClusterState:
@@ -119,7 +114,7 @@ def _without_alarms(state: ClusterState) -> ClusterState:
     return replace(state, hosts=hosts)
 
 
-def plan(cluster: ClusterSpec, databases: DefragState, case: Case, *dangers: Coded) -> Plan:
+def plan(cluster: ClusterSpec, databases: DefragState, case: AlarmCase, *dangers: Coded) -> Plan:
     """Plan all steps, assuming that the compaction does not make the databases smaller."""
     current, _ = compact.require_revision(databases.state)
     notes: list[str] = list(dangers)
@@ -134,11 +129,11 @@ def plan(cluster: ClusterSpec, databases: DefragState, case: Case, *dangers: Cod
     return Plan(_title(cluster, case), stages, tuple(notes), dangers=dangers)
 
 
-def _title(cluster: ClusterSpec, case: Case) -> str:
+def _title(cluster: ClusterSpec, case: AlarmCase) -> str:
     return f"resolve {' and '.join(sorted(case.kinds)) or 'the alarms'} of {cluster.name}"
 
 
-def _preparing_stages(databases: DefragState, case: Case) -> Iterator[Stage]:
+def _preparing_stages(databases: DefragState, case: AlarmCase) -> Iterator[Stage]:
     """Plan the steps before the defragmentation. etcd does not compact under a CORRUPT alarm."""
     if case.full and CORRUPT in case.kinds:
         yield _disarm_only_stage(databases.state, agreed=True)
@@ -148,7 +143,7 @@ def _preparing_stages(databases: DefragState, case: Case) -> Iterator[Stage]:
         yield compact.stage(databases.state, current)
 
 
-def disarm_stage(state: ClusterState, case: Case) -> Iterator[Stage]:
+def disarm_stage(state: ClusterState, case: AlarmCase) -> Iterator[Stage]:
     """Disarm, and check that every voter accepts writes. One that is still too big would raise the alarm again."""
     yield _disarm_only_stage(state, agreed=CORRUPT in case.kinds and not case.full)
     steps = tuple(
