@@ -25,11 +25,10 @@ from ..status.status import days_left
 from .timeline import Counters, MemberReading
 
 PERIOD = 1.0  # seconds between two requests to the member
-METRICS = 2.0
+METRICS_PERIOD = 2.0
 """Seconds between two readings of the metrics, which are most of the bytes."""
-CERTIFICATES = 300.0  # seconds between two readings of the node's certificates
-WAIT = 1.5
-"""Seconds for an answer."""
+CERTIFICATES_PERIOD = 300.0  # seconds between two readings of the node's certificates
+ANSWER_SECONDS = 1.5
 NOT_LISTENING = "etcd does not listen"
 AFTER_REFUSAL = 120.0
 """Seconds to wait after a refused login. Frequent attempts would get this computer banned."""
@@ -103,18 +102,18 @@ class NodeReader:
         """Read until an error. Then both connections are closed at once: a member that stops waits for them."""
         observer = self._session.observer
         context = None if listener.plain else observer.tls_context(self._name, HTTP1)
-        pages = Gateway(tunnel, context, listener.address, WAIT)
+        pages = Gateway(tunnel, context, listener.address, ANSWER_SECONDS)
         counters = None
         connections = self._session.contact.connections or answers.MemberConnections(observer.tls_context)
         running = observer.running(self._name)
         address = running.node(self._name).bind
-        with closing(connections.connect(host, address, running.ports.client, WAIT)) as member:
+        with closing(connections.connect(host, address, running.ports.client, ANSWER_SECONDS)) as member:
             while not self._stop.is_set():
-                if counters is None or time.monotonic() - counters.at >= METRICS - PERIOD / 2:
+                if counters is None or time.monotonic() - counters.at >= METRICS_PERIOD - PERIOD / 2:
                     counters = Counters.read(pages.get("/metrics"), time.monotonic())
                 answer = answers.ask_status_and_members(member, quorum=False)
                 self.latest = MemberReading(time.monotonic(), answer.endpoint, answer.members or (), counters)
-                if time.monotonic() - self._certificates_at > CERTIFICATES:
+                if time.monotonic() - self._certificates_at > CERTIFICATES_PERIOD:
                     self._certificates_at = time.monotonic()
                     start_thread("watch-certificates", self._read_certificates, host)
                 # All readers wake at the same moment, so that the members' indexes can be compared.

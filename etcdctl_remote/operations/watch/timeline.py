@@ -121,7 +121,7 @@ class Timeline:
         names_and_ids = {*fresh, *(status.member_id for status in statuses.values())}
         not_in_inventory = (member for member in self._listed if not names_and_ids & {member.name, member.id})
         rows += [
-            MemberNow(member.name or f"{member.id:x}", None, "not in the inventory")
+            MemberNow(member.name or f"{member.id:x}", status=None, error="not in the inventory")
             for member in not_in_inventory
         ]
         before = self.view
@@ -175,6 +175,9 @@ class Timeline:
                 for old, new in spans
             ]
 
+        # etcd measures the round trip only twice a minute. So in the view's first minute, all measurements count.
+        is_first_minute = len(since_start) <= 60 // STEP
+        earlier_trips = {} if is_first_minute else since_start[0].round_trip
         return MemberNow(
             name,
             reading.status,
@@ -182,10 +185,7 @@ class Timeline:
             quota=last.quota,
             writes=series(lambda old, new: (new.writes - old.writes) / (new.at - old.at)),
             fsync=series(lambda old, new: metrics.percentile(0.99, new.fsync, old.fsync)),
-            # etcd measures the round trip only twice a minute. So in the view's first minute, all measurements count.
-            round_trip=metrics.percentile(
-                0.99, last.round_trip, since_start[0].round_trip if len(since_start) > 6 else {}
-            ),
+            round_trip=metrics.percentile(0.99, last.round_trip, earlier_trips),
         )
 
 

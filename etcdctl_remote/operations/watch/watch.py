@@ -19,7 +19,7 @@ from ..backups.list import Listings, StoreListing, read_listings
 from .readers import NodeReader
 from .timeline import STALE, MemberReading, Timeline
 
-BACKUPS = 300.0
+BACKUPS_PERIOD = 300.0
 """Seconds between two looks at the backup locations."""
 
 
@@ -87,9 +87,9 @@ def watch_members(session: Session, password: Callable[[str], Secret]) -> Iterat
                 stores = stores or open_backup_stores(cluster, password)  # once: each keeps its connection
                 watch.backups = read_listings(cluster, stores, datetime.now(UTC))
             except Problem as problem:
-                unread = (StoreListing("", problem=problem),)
-                watch.backups = Listings(cluster.name, datetime.now(UTC), cluster.backup.max_age, unread)
-            stop.wait(BACKUPS)
+                failed = (StoreListing(url="", problem=problem),)
+                watch.backups = Listings(cluster.name, datetime.now(UTC), cluster.backup.max_age, failed)
+            stop.wait(BACKUPS_PERIOD)
 
     def record_crash(work: Callable[[], None]) -> None:
         try:
