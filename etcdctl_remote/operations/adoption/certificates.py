@@ -29,7 +29,7 @@ from ..certificates.restore import signing_key_file, staging_store, swap_in
 from .read_hosts import RunningMembers, refuse_unadoptable
 from .running_etcd import RunningEtcd, read_files
 
-TAKEN = ("the certificates of the adopted members",)
+_EMPTY_STORE_MARKER = ("-",)
 
 
 def build_generation(
@@ -48,7 +48,8 @@ def build_generation(
             "`adopt` again",
         )
     imported, _ = read_imports(cluster, imports, now)
-    if not all(host.token for host in state.hosts.values()):
+    all_have_our_files = all(host.token for host in state.hosts.values())
+    if not all_have_our_files:
         stored = current.authorities.by_port if current else {}
         return _build_from_installations(session, running, {**stored, **imported}, imported)
     if current is None or any(host.token != current.token for host in state.hosts.values()):
@@ -117,9 +118,9 @@ def _build_from_installations(
         peer_ca_bundle=trusted.get("peer", with_cas_only.peer_ca_bundle),
         credentials=credentials,
         leaves=leaves,
+        issued=("the certificates of the adopted members",),
     )
-    # `("-",)` is the `change_marker` of an empty store.
-    return renew_leaves(replace(adopted, issued=TAKEN, state_when_read=("-",)), cluster, now)
+    return renew_leaves(replace(adopted, state_when_read=_EMPTY_STORE_MARKER), cluster, now)
 
 
 def _read_credentials(host: Host, etcd: RunningEtcd) -> dict[Kind, Credential]:

@@ -106,15 +106,14 @@ def _listen(etcd: RunningEtcd, address: str, client: SplitResult, peer: SplitRes
         "peer": {value_checks.OWN_ADDRESS},
     }
     main_entries = (value_checks.OWN_ADDRESS, *value_checks.EVERYWHERE)
-    section = {"metrics": [_entry(url, address, None) for url in _urls(etcd, "metrics")]}
+    section = {"metrics": [_entry(url, address, main=None) for url in _urls(etcd, "metrics")]}
     for kind, main in (("client", client), ("peer", peer)):
         entries = sorted(
             {_entry(url, address, main) for url in _urls(etcd, kind)},
             key=lambda entry: (entry not in main_entries, entry),
         )
-        if entries[0] not in main_entries or any(
-            f"{scheme}://{entries[0]}" in entries for scheme in ("http", "https")
-        ):
+        has_second_scheme = any(f"{scheme}://{entries[0]}" in entries for scheme in ("http", "https"))
+        if entries[0] not in main_entries or has_second_scheme:
             raise ValueError(
                 f"its {kind} port does not listen on {address} with just the scheme and port that it advertises: "
                 f"correct `listen-{kind}-urls`, and restart the member"
@@ -143,9 +142,9 @@ def _pki(etcd: RunningEtcd) -> Data:
     trusted = etcd.certificates.trusted
     server = etcd.certificates.leaves.get(Kind.SERVER)
     shared = {"peer_ca": "same"} if trusted.get("client", b"") == trusted.get("peer") else {}
-    fitting = default_key_type([etcd.flags])
-    key = server.leaf.key_type if server and server.leaf.key_type in get_args(KeyType) else fitting
-    return shared | ({} if key == fitting == PkiSpec().key else {"key": key})
+    default_key = default_key_type([etcd.flags])
+    key = server.leaf.key_type if server and server.leaf.key_type in get_args(KeyType) else default_key
+    return shared | ({} if key == default_key == PkiSpec().key else {"key": key})
 
 
 def _service(etcd: RunningEtcd) -> Data:
@@ -165,17 +164,14 @@ def _settings(etcd: RunningEtcd) -> Data:
     # `OWNED` are the flags that we derive from other keys of the inventory.
     member_settings: Data = {name: value for name, value in sorted(etcd.flags.items()) if name not in OWNED}
     for port, prefix in (("client", ""), ("peer", "peer-")):
-        if (
-            member_settings.pop(f"{prefix}client-cert-auth", "") != "true"
-            and port in etcd.certificates.trusted
-        ):
+        demands_certificate = member_settings.pop(f"{prefix}client-cert-auth", "") == "true"
+        if not demands_certificate and port in etcd.certificates.trusted:
             member_settings[f"{prefix}client-cert-auth"] = "false"
     unset = dict.fromkeys(name for name in settings.defaults(etcd.version) if name not in member_settings)
     if settings.GATES in member_settings:
         our_gates = settings.split_gates(settings.resolve(etcd.version, member_settings)[settings.GATES])
-        member_settings[settings.GATES] = dict.fromkeys(our_gates, "false") | settings.split_gates(
-            member_settings[settings.GATES]
-        )
+        its_gates = settings.split_gates(member_settings[settings.GATES])
+        member_settings[settings.GATES] = dict.fromkeys(our_gates, "false") | its_gates
     return unset | {name: _plain(value) for name, value in member_settings.items()}
 
 
@@ -226,13 +222,9 @@ def merge_members(members: Mapping[SshTarget, RunningEtcd]) -> Data:
         }
         nodes[name] = node | {key: value for key, value in optional.items() if value}
     pki = common.get("pki", {}) | ({"names": shared_names} if shared_names else {})
-    inventory = {
-        **common,
-        "nodes": {name: node if len(node) > 1 else node["address"] for name, node in nodes.items()},
-    }
-    return {
-        key: value for key, value in (inventory | {"pki": pki, "settings": shared_settings}).items() if value
-    }
+    short_nodes = {name: node if len(node) > 1 else node["address"] for name, node in nodes.items()}
+    inventory = {**common, "nodes": short_nodes, "pki": pki, "settings": shared_settings}
+    return {key: value for key, value in inventory.items() if value}
 
 
 def _extra_names(

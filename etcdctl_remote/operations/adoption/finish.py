@@ -28,9 +28,8 @@ def finish(session: Session, consent: Consent) -> Plan:
     cluster = session.cluster
     state = observe_adoption(session)
     refuse_unreachable(state)
-    if not_adopted := [
-        name for name, host in state.hosts.items() if not taken_over(host) or not host.unit.digest
-    ]:
+    not_adopted = [name for name, host in state.hosts.items() if not (taken_over(host) and host.unit.digest)]
+    if not_adopted:
         verb = "does" if len(not_adopted) == 1 else "do"
         message = f"{', '.join(not_adopted)} {verb} not run from our unit; nothing was changed"
         raise Refused(Coded("adoption-unfinished", message), "run `adopt` first")
@@ -38,10 +37,8 @@ def finish(session: Session, consent: Consent) -> Plan:
     files = session.fleet.each(
         lambda host: observe_old_files(host, state.hosts[host.name]).unowned, recorded, doing="list old files"
     )
-    steps = tuple(
-        Remove(name, f"remove {', '.join((*files[name], Layout.ADOPTION))}", (*files[name], Layout.ADOPTION))
-        for name in recorded
-    )
+    obsolete = {name: (*files[name], Layout.ADOPTION) for name in recorded}
+    steps = tuple(Remove(name, f"remove {', '.join(paths)}", paths) for name, paths in obsolete.items())
     plan = Plan(f"finish the adoption of {cluster.name}")
     if steps:
         stage = Stage("Remove the old installation", steps, gate=conditions.all_serve(state.hosts))

@@ -21,7 +21,7 @@ from ...observed.state import AllLinks, ClusterState, HostState
 from ...remote.host import Command, Host
 from ...values import untrusted
 
-RECORD = (  # the files from which the progress of an adoption is read
+PROGRESS_FILES = (
     Layout.UNIT,
     Layout.STAGED_UNIT,
     Layout.ADOPTED_UNIT,
@@ -32,10 +32,10 @@ RECORD = (  # the files from which the progress of an adoption is read
 
 
 def observe_adoption(session: Session, desired: DesiredState | None = None) -> ClusterState:
-    """Observe the hosts, their `RECORD` and their peer links, once they are stable. `desired` adds our files' paths."""
+    """Observe the hosts, `PROGRESS_FILES` and the peer links, once they are stable. `desired` adds our files' paths."""
     desired_paths = verify.paths_to_observe(desired) if desired else {}
     paths = {
-        name: (*RECORD, session.cluster.paths.log, *desired_paths.get(name, ()))
+        name: (*PROGRESS_FILES, session.cluster.paths.log, *desired_paths.get(name, ()))
         for name in session.fleet.hosts
     }
     return session.observer.examine(observe_stable(session, paths, AllLinks(session.fleet.hosts)))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import shlex
+import stat
 from collections.abc import Collection, Iterable, Iterator
 from contextlib import suppress
 from dataclasses import replace
@@ -103,9 +104,9 @@ def _with_member_list(etcd: RunningEtcd, running: RunningMembers) -> RunningEtcd
     for other in running.values():
         for entry in other.member.members or ():
             if entry.name == etcd.flags["name"]:
-                return replace(
-                    etcd, member=HostState(entry.name, members=other.member.members, listed_by=(0, entry.id))
-                )
+                ids = (0, entry.id)  # of the cluster, which is unknown, and of the member
+                member = HostState(entry.name, members=other.member.members, listed_by=ids)
+                return replace(etcd, member=member)
     return etcd
 
 
@@ -244,10 +245,10 @@ def _release_obstacles(etcd: RunningEtcd, host_state: HostState) -> Iterator[str
     rename = "rename it, and correct what uses it"
     if directory.kind != "directory":
         yield f"{place} is not a directory: {rename}"
-    elif not directory.mode & 0o001:
+    elif not directory.mode & stat.S_IXOTH:
         yield f"{place} is closed to other users: if that protects no secret in it, run `sudo chmod 755 {place}`"
     for release in etcd.releases:
         if release == Layout.release(etcd.version) and not old_unit(host_state):
             yield f"{release} exists, and `adopt --undo` would remove it: {rename}"
-        elif not directory.holds_files_for(""):
+        elif not directory.holds_files_for(user=""):
             yield f"root would run the programs in {release}, which others can have written: {rename}"

@@ -66,7 +66,7 @@ def refuse_shared_config(desired: DesiredState, state: ClusterState) -> None:
 def _settings(cluster: ClusterSpec, node: NodeSpec) -> dict[str, str]:
     """Return all that an adoption must not change in how a member runs."""
     common = {"version": str(cluster.version), "user": cluster.user, "pki.peer_ca": cluster.pki.peer_ca}
-    return common | flags(cluster, node, Membership("", "existing", {}))
+    return common | flags(cluster, node, Membership(token="", state="existing", pki={}))
 
 
 def _changes(cluster: ClusterSpec, name: str, etcd: RunningEtcd) -> Iterator[str]:

@@ -122,15 +122,15 @@ def next_steps(cluster: ClusterSpec, generation: Generation) -> Iterator[str]:
         yield "TLS between members: set `tls.peers: on`, then run `deploy`"
     if cluster.tls.plain_clients:
         yield "TLS for clients: set `tls.clients: both`, then run `deploy`"
-    if pinned := sorted(
-        {name for node in cluster.nodes for name in node.settings if "-cert-allowed-" in name}
-    ):
+    setting_names = {name for node in cluster.nodes for name in node.settings}
+    if pinned := sorted(name for name in setting_names if "-cert-allowed-" in name):
         yield f"our certificates have other names, so first remove {', '.join(pinned)} from `settings`, and run `deploy`"
     if cluster.pki.peer_ca == "same":
         yield "a CA for peers, so that no client can act as a member: set `pki.peer_ca: separate` before the next step"
-    if cluster.pki.peer_ca == "same" or any(ca.key_lost for ca in generation.authorities.distinct.values()):
+    lacks_ca_key = any(ca.key_lost for ca in generation.authorities.distinct.values())
+    if cluster.pki.peer_ca == "same" or lacks_ca_key:
         yield "CAs of our own, so that certificates can be issued and renewed: run `rotate-certs --ca`"
-    if any(ca.key_lost for ca in generation.authorities.distinct.values()):
+    if lacks_ca_key:
         yield "or keep the present CA, if you have its key: run `adopt --import CERT,KEY`"
     if cluster.user == "root":
         yield "a user of its own instead of root: set `user: etcd`, then run `deploy`"

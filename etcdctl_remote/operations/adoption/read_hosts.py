@@ -31,7 +31,7 @@ def survey(
     fleet: Fleet, names: Collection[str], password: Passphrase, tell: Callable[[str], None]
 ) -> HostSurvey:
     """Look at these hosts. If etcd's auth is on, get root's `password`, and look again with it."""
-    surveyed = _survey(fleet, names, None, tell)
+    surveyed = _survey(fleet, names, root=None, tell=tell)
     if not any(etcd.auth for etcd in surveyed.running.values()):
         return surveyed
     surveyed = _survey(fleet, names, root_login(password), tell)

@@ -80,9 +80,7 @@ class RunningEtcd:
     member: HostState = field(default_factory=lambda: HostState(""))
     """What the member answered."""
     unasked: tuple[str, ...] = ()
-    """The reasons why the member could not be asked."""
     auth: bool = False
-    """Whether etcd's auth is on."""
 
     @property
     def wal(self) -> str | None:
@@ -190,12 +188,11 @@ def _with_access(host: Host, running: RunningEtcd) -> RunningEtcd:
 def read_files(host: Host, pid: int, paths: Sequence[str]) -> list[bytes]:
     """Read files as the user of a process; ValueError if it cannot read one."""
     about = "read the files of the running etcd"
-    lines = host.run(
-        Command(scripts.load("adoption/read"), (str(pid), *paths), about=about, writes=False)
-    ).text
-    contents = [untrusted.from_base64(line) or b"" for line in lines.split("\n")] + [b""] * len(paths)
-    if unread := [path for path, content in zip(paths, contents, strict=False) if not content]:
-        raise ValueError(f"etcd could not start again, because its user cannot read {unread[0]}")
+    command = Command(scripts.load("adoption/read"), (str(pid), *paths), about=about, writes=False)
+    contents = [untrusted.from_base64(line) or b"" for line in host.run(command).text.split("\n")]
+    contents += [b""] * len(paths)  # in case the answer has too few lines
+    if unreadable := [path for path, content in zip(paths, contents, strict=False) if not content]:
+        raise ValueError(f"etcd could not start again, because its user cannot read {unreadable[0]}")
     return contents[: len(paths)]
 
 
@@ -230,6 +227,7 @@ def read_process(etcd: FoundEtcd, output: str) -> RunningEtcd:
     facts = read_encoded_values(output.splitlines())
     version = _version(facts.get("version", ""))
     environment = facts.get("runtime", "").split("\0")
+    config_file = posixpath.join(etcd.cwd, etcd.flags["config-file"]) if "config-file" in etcd.flags else ""
     return RunningEtcd(
         pid=etcd.pid,
         user=value_checks.check_user(facts.get("user", "").strip()),
@@ -238,9 +236,7 @@ def read_process(etcd: FoundEtcd, output: str) -> RunningEtcd:
         unit=str(etcd.runner),
         systemd=_unit_properties(facts.get("show", "")),
         flags=etcd.flags,
-        config_file=posixpath.join(etcd.cwd, etcd.flags["config-file"])
-        if "config-file" in etcd.flags
-        else "",
+        config_file=config_file,
         cwd=etcd.cwd,
         runtime=tuple(entry for entry in environment if re.fullmatch(r"GO[A-Z]+=[\w.,=-]+", entry, re.ASCII)),
         open_files=int(untrusted.matching(re.compile("[0-9]{1,10}"), facts.get("files", "").strip()) or 0),
@@ -304,6 +300,5 @@ def _ask_member(host: Host, running: RunningEtcd, root: Login | None) -> Running
     unit = UnitState(active="active", sub="running", pid=running.pid)
     member = with_answers(HostState(host.name, unit=unit), answer)
     ca_keys = tuple(key for key in keys if key in answer.get("exist", []))
-    return replace(
-        running, member=member, ca_keys=ca_keys, auth=bool(DENIAL.search(" ".join(answer.get("login", []))))
-    )
+    was_denied = bool(DENIAL.search(" ".join(answer.get("login", []))))
+    return replace(running, member=member, ca_keys=ca_keys, auth=was_denied)

@@ -58,8 +58,11 @@ from .read_hosts import RunningMembers, survey
 from .restarts import give_back_stage, take_over_stage
 from .running_etcd import RunningEtcd
 
-BACKUP = "a backup with a test restore is taken before the first member restarts; it includes the canary's test keys"
-WARNING = "never run the old playbook or installer on these hosts again: it would overwrite our unit and restart members"
+BACKUP_NOTE = "a backup with a test restore is taken before the first member restarts; it includes the canary's test keys"
+OLD_INSTALLER_WARNING = (
+    "never run the old playbook or installer on these hosts again: "
+    "it would overwrite our unit and restart members"
+)
 
 
 def take_over(
@@ -104,7 +107,7 @@ def take_over(
         apply.verify(session, desired)
 
     if confirm_and_execute(session, consent, adoption, state, adopt_members):
-        for line in (WARNING, *notes.next_steps(cluster, generation)):
+        for line in (OLD_INSTALLER_WARNING, *notes.next_steps(cluster, generation)):
             session.ui.tell(f"→ {line}")
     return adoption
 
@@ -141,19 +144,16 @@ def plan(desired: DesiredState, state: ClusterState, running: RunningMembers) ->
     cluster = desired.cluster
     names = order(_pending_nodes(desired, state), state)
     turns = (
-        take_over_stage(
-            _spec(desired, state.hosts[name]),
-            state.hosts[name].old_unit or old_unit(state.hosts[name]),
-            state,
-            names,
-        )
-        for name in names
+        take_over_stage(_spec(desired, host), host.old_unit or old_unit(host), state, repaired=names)
+        for host in (state.hosts[name] for name in names)
     )
     title = f"adopt {cluster.name}: etcd {cluster.version} on {counted(len(cluster.nodes), 'node')}"
     if not names:
         return Plan(title)
     stages = (*_preparation(desired, state, running), *turns)
-    adoption = Plan(title, stages, (*notes.findings(cluster, running), *notes.additions(desired), BACKUP))
+    adoption = Plan(
+        title, stages, (*notes.findings(cluster, running), *notes.additions(desired), BACKUP_NOTE)
+    )
     return adoption.with_dangers(notes.dangers(running))
 
 
@@ -197,7 +197,7 @@ def _with_old_members(session: Session, state: ClusterState, running: RunningMem
             version = str(etcd.version)
             hosts[name] = replace(
                 hosts[name],
-                **{key: getattr(member, key) for key in _ANSWERS},
+                **{key: getattr(member, key) for key in _ANSWER_FIELDS},
                 installed=UnitConfig(paths.data, paths.wal or "", paths.config, paths.etcdctl, endpoint),
                 data=Data.MEMBER,  # it runs with its log, which we may see only after `LinkLog`
                 old_unit=etcd.unit,
@@ -206,7 +206,7 @@ def _with_old_members(session: Session, state: ClusterState, running: RunningMem
     return replace(state, hosts=hosts)
 
 
-_ANSWERS = ("unit", "endpoint", "endpoint_error", "members", "members_error", "listed_by")
+_ANSWER_FIELDS = ("unit", "endpoint", "endpoint_error", "members", "members_error", "listed_by")
 
 
 def _preparation(desired: DesiredState, state: ClusterState, running: RunningMembers) -> Iterator[Stage]:
@@ -249,7 +249,7 @@ def _release_copy_steps(desired: DesiredState, host: HostState, etcd: RunningEtc
     name = host.node
     version = str(etcd.version)
     release = Layout.release(etcd.version)
-    if (directory := host.paths.get(Layout.RELEASES)) and not directory.holds_files_for(""):
+    if (directory := host.paths.get(Layout.RELEASES)) and not directory.holds_files_for(user=""):
         yield SecureReleases(name)
     copy = CopyRelease(
         name,
@@ -285,7 +285,7 @@ def _take_member(session: ConfirmedSession, desired: DesiredState, state: Cluste
         return
     host = state.hosts[name]
     stages = (
-        *_preparation(desired, state, {}),
+        *_preparation(desired, state, running={}),
         take_over_stage(_spec(desired, host), old_unit(host), state),
     )
     try:

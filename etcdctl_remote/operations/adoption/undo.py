@@ -57,9 +57,8 @@ def undo(session: Session, consent: Consent) -> Plan:
         step for _, host in sorted(state.hosts.items()) if old_unit(host) for step in _removal(cluster, host)
     )
     cleanup = (*login.deletion_stages(session, state), Stage("Remove our files", removal)) if removal else ()
-    plan = Plan(f"undo the adoption of {cluster.name}", (*turns, *cleanup)).then(
-        _left_stopped(cluster, state)
-    )
+    plan = Plan(f"undo the adoption of {cluster.name}", (*turns, *cleanup))
+    plan = plan.then(_left_stopped(cluster, state))
 
     def give_members_back(session: ConfirmedSession) -> None:
         for name, current in observe_in_turn(session, Plan("", turns).hosts):

@@ -72,7 +72,8 @@ def rewrite_attached(
     path = attached.source
     nodes = tuple(replace(node, name=SshTarget.of(node).endpoint) for node in attached.nodes)
     named_hosts = replace(attached, nodes=nodes)
-    discovered = _look_at(named_hosts, LookRequest(attached.name, (), SshFlags(), root), ui)
+    request = LookRequest(attached.name, hosts=(), login=SshFlags(), root_password=root)
+    discovered = _look_at(named_hosts, request, ui)
     ids = {etcd.member.cluster_id for etcd in discovered.members.values()}
     if attached.cluster_id is not None and ids != {attached.cluster_id}:
         raise Refused(
@@ -111,20 +112,17 @@ def _look_at(named_hosts: ClusterSpec, request: LookRequest, ui: UserInterface) 
     with closing(fleet):
         surveyed = survey(fleet, hosts, request.root_password, ui.tell)
         running = surveyed.running
-        state = ClusterState(
-            {host: member_etcd.member for host, member_etcd in running.items() if not member_etcd.unasked}
-        )
+        state = ClusterState({host: etcd.member for host, etcd in running.items() if not etcd.unasked})
+        all_serve = len(state.serving) == len(hosts)
         unnamed = (
-            _find_unnamed_members(state, request.name, request.hosts, request.login)
-            if len(state.serving) == len(hosts)
-            else ()
+            _find_unnamed_members(state, request.name, request.hosts, request.login) if all_serve else ()
         )
         obstacles = (*installation_checks.health_obstacles(state), *unnamed)
         installation_checks.refuse(named_hosts, fleet, surveyed, obstacles)
     targets = request.targets or {node.name: SshTarget.of(node) for node in named_hosts.nodes}
     described = merge_members({targets[host]: etcd for host, etcd in running.items()})
     text = inventory_text(request.name, described, with_absolute_paths(request.login, path))
-    members = {own_entry(member_etcd).name: member_etcd for member_etcd in running.values()}
+    members = {own_entry(etcd).name: etcd for etcd in running.values()}
     cluster = parse_described(text, path)
     return FoundCluster(cluster, members, (*dangers(members), *findings(cluster, members)), text)
 
