@@ -11,7 +11,8 @@ from ...plan.steps.node import InstallUnit
 # A changed flag or option of the unit, such as `+  --flag=value \` or `-Key=value`.
 _SETTING = re.compile(r'([+-]) *"?(?:--)?([A-Za-z][\w-]*)=(.*?)"?(?: \\)?')
 _INTERNAL = ("ETCDCTL_REMOTE_", "etcdctl-remote.first-start")
-_DIGEST = "+Environment=ETCDCTL_REMOTE_DIGEST="
+NEW_FILE_HUNK = "@@ -0,0 "
+_NEW_DIGEST = "+Environment=ETCDCTL_REMOTE_DIGEST="
 _BOOTSTRAP_FLAGS = ("initial-cluster", "initial-cluster-state", "initial-cluster-token")
 """etcd reads these only when it has no data."""
 MAX_SHOWN_CHANGES = 8
@@ -40,8 +41,8 @@ def in_words(diff: str, loads: Sequence[str] = ()) -> Iterator[str]:
     restarts = False
     for line in diff.splitlines():
         if line.startswith("@@ "):
-            file_exists = not line.startswith("@@ -0,0 ")  # that header begins a new file
-        restarts |= file_exists and line.startswith(_DIGEST)  # a new digest in the unit means a restart
+            file_exists = not line.startswith(NEW_FILE_HUNK)
+        restarts |= file_exists and line.startswith(_NEW_DIGEST)  # a new digest in the unit means a restart
         setting = _SETTING.fullmatch(line)
         if not (file_exists and setting) or any(word in line for word in _INTERNAL):
             continue

@@ -34,8 +34,7 @@ FRAMES_PER_SECOND = 10
 BAR_WIDTH = 14
 """Width of the progress bar. On 80 columns, the step and the numbers need the rest."""
 
-SHOW_TIME_AFTER_SECONDS = 2.0
-"""Seconds after which a step without a transfer shows its running time."""
+SHOW_TIME_AFTER_SECONDS = 2.0  # for a step without a transfer
 
 _MARKS = {"idle": ("·", "dim"), "done": ("✓", "green"), "failed": ("✗", "red")}
 
@@ -43,8 +42,7 @@ _MARKS = {"idle": ("·", "dim"), "done": ("✓", "green"), "failed": ("✗", "re
 @dataclass
 class NodeProgress:
     name: str
-    state: str = "idle"
-    """`idle`, `running`, `done` or `failed`."""
+    state: str = "idle"  # or "running", "done" or "failed"
     step: str = ""
     began: float = 0.0
     took: float = 0.0
@@ -52,8 +50,7 @@ class NodeProgress:
     total: int = 0
     transferred_at: float = 0.0
     """When the transfer finished; 0 before that, or if there is no transfer."""
-    things: bool = False
-    """Whether `done` and `total` count items instead of bytes."""
+    counts_items: bool = False  # in `done` and `total`, instead of bytes
 
     def speed(self, now: float) -> float:
         """Bytes a second since the step began."""
@@ -79,7 +76,7 @@ class Live:
         self._stage: StageStarted | None = None
         self._began = 0.0
         self._nodes: dict[str, NodeProgress] = {}
-        self._reason = ""
+        self._waiting_reason = ""
         self._spinner = Spinner("dots", style="cyan")
         self._console = Console(
             file=output.stderr,
@@ -155,7 +152,7 @@ class Live:
             case StageStarted():
                 self._stage = event
                 self._began = now
-                self._reason = ""
+                self._waiting_reason = ""
                 self._nodes = {host: NodeProgress(host) for host in event.hosts}
             case StepStarted(host, step):
                 self._nodes[host] = NodeProgress(host, "running", one_line(step), began=now)
@@ -163,15 +160,15 @@ class Live:
                 self._nodes[host] = NodeProgress(host, "done", one_line(step), took=took)
             case StepFailed(host, step, error):
                 self._nodes[host] = NodeProgress(host, "failed", one_line(f"{step}: {error}"))
-            case Transferred(host, done, total, things):
+            case Transferred(host, done, total, counts_items):
                 node = self._nodes.setdefault(host, NodeProgress(host, "running", began=now))
                 is_complete = 0 < total <= done
                 node.transferred_at = (node.transferred_at or now) if is_complete else 0.0
                 node.done = done
                 node.total = total
-                node.things = things
+                node.counts_items = counts_items
             case Waiting(reason):
-                self._reason = one_line(reason)
+                self._waiting_reason = one_line(reason)
 
     def _finish_stage(self) -> None:
         """Move the finished stage above the display, as one line."""
@@ -180,7 +177,7 @@ class Live:
             self._stage = None
             nodes = tuple(self._nodes)
             self._nodes = {}
-            self._reason = ""
+            self._waiting_reason = ""
             took = self._monotonic() - self._began
         if stage and nodes:
             line = f"{ansi('✓', 'green')} {_title(stage)} ({' '.join(nodes)}, {seconds(took)})"
@@ -198,8 +195,8 @@ class Live:
             elapsed = (f"  {seconds(now - self._began)}", "dim")
             heading = Text.assemble((_title(self._stage), "bold"), elapsed)
             parts: list[RenderableType] = [heading, self._table(now)]
-            if self._reason:
-                parts.append(Text(f"  waiting: {self._reason}", "yellow"))
+            if self._waiting_reason:
+                parts.append(Text(f"  waiting: {self._waiting_reason}", "yellow"))
             return Group(*parts)
 
     def _table(self, now: float) -> Table:
@@ -245,7 +242,7 @@ def _figures(node: NodeProgress, now: float) -> Text:
         return Text(seconds(node.took), "dim")
     if not _has_bar(node, now):
         return Text("")
-    if node.things:
+    if node.counts_items:
         return Text(f"{node.done} of {node.total}", "dim")
     if node.transferred_at or not node.done:
         prefix = f"{size(node.done)} transferred, working for " if node.transferred_at else "for "

@@ -8,19 +8,19 @@ from collections.abc import Iterator, Sequence
 from ...plan.step import PlainLines, Stage
 from .diff_words import changed_lines, step_in_words
 
-_CERTIFICATE_SET = "[0-9a-f]{16}"
-"""The name of the directory with a node's certificates."""
+_CERTIFICATE_DIRECTORY = "[0-9a-f]{16}"
 
 
 def find_repeats(stages: Sequence[Stage]) -> dict[int, int]:
     """Map the number of each repeating stage to that of the first stage with the same text but for its host."""
     hosts = sorted({host for stage in stages for host in stage.hosts}, key=len, reverse=True)
-    varying = re.compile(rf"\b({'|'.join([*map(re.escape, hosts), _CERTIFICATE_SET])})\b")
+    varying = re.compile(rf"\b({'|'.join([*map(re.escape, hosts), _CERTIFICATE_DIRECTORY])})\b")
     first_by_text: dict[str, int] = {}
     originals = {}
     for number, stage in enumerate(stages, 1):
         if len(stage.hosts) == 1:
-            originals[number] = first_by_text.setdefault(varying.sub("", "\n".join(_lines(stage))), number)
+            text_without_host = varying.sub("", "\n".join(_lines(stage)))
+            originals[number] = first_by_text.setdefault(text_without_host, number)
     return {number: earlier for number, earlier in originals.items() if earlier != number}
 
 

@@ -13,7 +13,7 @@ from ..terminal.clean import clean, one_line
 from ..terminal.lines import wrap_line
 from ..terminal.style import Paint, plain
 from ..views.copies import copies_document, copies_table
-from .diff_words import changed_lines, step_in_words
+from .diff_words import NEW_FILE_HUNK, changed_lines, step_in_words
 from .plan_repeats import find_repeats
 
 MAX_SHORT_DIFF_LINES = 12
@@ -105,11 +105,11 @@ class PlanView:
         for (title, size, diff), host_names in names.items():
             description = f"{title}  {paint(size, 'dim')}".rstrip()
             if width and column > width // 3:  # long names get a line of their own
-                yield from wrap_line(f"   {paint(host_names, 'cyan')}", width, 3)
-                yield from wrap_line(f"     {description}", width, 5)
+                yield from wrap_line(f"   {paint(host_names, 'cyan')}", width, indent=3)
+                yield from wrap_line(f"     {description}", width, indent=5)
             else:
                 row = f"   {paint(host_names.ljust(column), 'cyan')}  {description}"
-                yield from wrap_line(row, width, column + 5) if width else [row]
+                yield from wrap_line(row, width, indent=column + 5) if width else [row]
             yield from (f"       {paint(line, _STYLES.get(line[:1], 'dim'))}" for line in diff.splitlines())
 
     def _size_and_details(self, step: Step, width: int | None) -> tuple[str, str]:
@@ -204,7 +204,5 @@ def count_changes(diff: str) -> str:
 def _is_short_edit(diff: str) -> bool:
     """Whether a diff is a short change of an existing file. The question shows such diffs."""
     hunks = [line for line in diff.splitlines() if line.startswith("@@ ")]
-    return (
-        any(not hunk.startswith("@@ -0,0 ") for hunk in hunks)  # that header begins a new file
-        and len(changed_lines(diff)) <= MAX_SHORT_DIFF_LINES
-    )
+    changes_existing_file = any(not hunk.startswith(NEW_FILE_HUNK) for hunk in hunks)
+    return changes_existing_file and len(changed_lines(diff)) <= MAX_SHORT_DIFF_LINES

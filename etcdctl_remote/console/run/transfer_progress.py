@@ -22,7 +22,7 @@ def transfer_progress(output: Output, step: str, size: int = 0) -> Iterator[Call
         return
     began = time.monotonic()
     with progress(output) as listen:
-        listen(StageStarted(0, 0, f"{step[0].upper()}{step[1:]}", (HERE,)))  # 0, 0: it has no number
+        listen(StageStarted(number=0, total=0, title=step[0].upper() + step[1:], hosts=(HERE,)))
         listen(StepStarted(HERE, step))
 
         def report(done: int, total: int) -> None:

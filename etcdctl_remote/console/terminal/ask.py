@@ -21,7 +21,6 @@ class TerminalAsker:
     output: Output
     stdin: TextIO = field(default_factory=lambda: sys.stdin)
     hidden: Callable[[str], str] = getpass.getpass
-    """Reads a line without echo."""
 
     @property
     def present(self) -> bool:

@@ -41,4 +41,4 @@ class Commands:
 
     def _with_flag(self, command: re.Match[str]) -> str:
         needs_flag = self.reads_inventory(command["task"]) and not _INVENTORY.search(command["flags"] or "")
-        return f"{command[0][:-1]}{self.flag}`" if needs_flag else command[0]
+        return f"{command.group().removesuffix('`')}{self.flag}`" if needs_flag else command.group()

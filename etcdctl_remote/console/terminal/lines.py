@@ -70,7 +70,8 @@ def soft_wrap(text: str, width: int | None) -> str:
 
 def _soft_wrap_line(line: str, width: int) -> str:
     indent = len(line) - len(line.lstrip(" "))
-    *full, last = wrap_line(line, width, min(indent + 2, width // 2))
-    if not full:
+    *earlier, last = wrap_line(line, width, indent=min(indent + 2, width // 2))
+    if not earlier:
         return line
-    return "".join(part + " " * (-cell_width(part) % width) for part in full) + last
+    padded_to_edge = (part + " " * (-cell_width(part) % width) for part in earlier)
+    return "".join(padded_to_edge) + last

@@ -29,12 +29,11 @@ from .lines import soft_wrap
 from .std_streams import READER_GONE, describe_write_error, discard_buffer
 from .style import Paint, columns, is_terminal, painter
 
-QUIET_SECONDS = 3.0
-"""Seconds without output after which the sign of life appears."""
+QUIET_SECONDS = 3.0  # without output, until the sign of life appears
 TICK_SECONDS = 0.5
 _DRAW = "\x1b7\x1b[?7l{}\x1b[?7h\x1b8"
 """Writes without wrapping, and puts the cursor back. So the sign never covers a prompt, such as a ProxyCommand's."""
-_ERASE = "\x1b[K"  # clears the line from the cursor on
+_ERASE_TO_LINE_END = "\x1b[K"
 
 
 class SignOfLife:
@@ -87,7 +86,7 @@ class SignOfLife:
 
     def _erase(self) -> None:
         if self._drawn_on:
-            _write_codes(self._drawn_on, _ERASE)
+            _write_codes(self._drawn_on, _ERASE_TO_LINE_END)
             self._drawn_on = None
 
 
@@ -131,7 +130,6 @@ class Output:
     leave: Callable[[], None] | None = None
     """Set while a live display owns the terminal: makes it release the terminal for a question."""
     documented: bool = False
-    """Whether the run's JSON document has been written."""
     _lock: threading.RLock = field(default_factory=threading.RLock, repr=False)
 
     @property
@@ -192,9 +190,8 @@ class Output:
 
     def _write(self, stream: TextIO, text: str) -> None:
         if text:
-            self._put(
-                stream, soft_wrap(redact(self.commands.with_inventory(text)), columns(stream, self.environ))
-            )
+            redacted = redact(self.commands.with_inventory(text))
+            self._put(stream, soft_wrap(redacted, columns(stream, self.environ)))
 
     def _put(self, stream: TextIO, text: str) -> None:
         """Write text whose logins are already redacted."""

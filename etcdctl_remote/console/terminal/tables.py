@@ -17,8 +17,7 @@ from .output import Renderable
 from .style import Paint
 
 GAP = "  "
-NARROWEST = 24
-"""The last column is never wrapped at fewer cells than this."""
+MIN_WRAP_WIDTH = 24  # cells, for the last column
 
 
 @dataclass(frozen=True)
@@ -33,9 +32,8 @@ class Table:
 
     headings: tuple[str, ...]
     rows: tuple[tuple[Cell | str, ...], ...]
-    before: tuple[Cell, ...] = ()
-    after: tuple[Cell, ...] = ()
-    """The lines below the table. `before` has the lines above it."""
+    before: tuple[Cell, ...] = ()  # the lines above the table
+    after: tuple[Cell, ...] = ()  # the lines below it
     optional: tuple[str, ...] = ()
     """The headings of the columns that a narrow terminal leaves out, in that order."""
     paths: str | None = None
@@ -48,7 +46,8 @@ class Table:
         if columns := list(self._columns()):
             if width and self.paths:
                 columns = self._with_wrapped_paths(columns, width)
-            lines += _lines(*self._arrange(columns, width), paint, width)
+            beside, below = self._arrange(columns, width)
+            lines += _lines(beside, below, paint, width)
         lines += [paint(_indented_line(line.text), line.style) for line in self.after]
         if self.followed_by:
             lines.append(self.followed_by.text(paint, width))
@@ -71,7 +70,7 @@ class Table:
         room = width - sum(column.width + len(GAP) for column in columns if column is not paths)
         cells: dict[_Column, list[Cell]] = {column: [] for column in columns}
         for row, path in enumerate(paths.cells):
-            for number, part in enumerate(wrap_path(path.text, max(room, NARROWEST))):
+            for number, part in enumerate(wrap_path(path.text, max(room, MIN_WRAP_WIDTH))):
                 for column in columns:
                     beside = column.cells[row] if number == 0 else Cell("")
                     cells[column].append(Cell(part, path.style) if column is paths else beside)
@@ -81,7 +80,7 @@ class Table:
         """Return the columns that stand side by side, and those that go below each row. The first column always stays."""
         for heading in self.optional:
             last = columns[-1]
-            if not _fits(columns, max(last.usual_width, min(last.width, NARROWEST)), width):
+            if not _fits(columns, max(last.usual_width, min(last.width, MIN_WRAP_WIDTH)), width):
                 columns = [column for column in columns if column.heading != heading]
         beside = list(columns)
         while len(beside) > 1 and not _fits(beside, beside[-1].usual_width, width):
@@ -102,13 +101,17 @@ class _Column:
     @property
     def usual_width(self) -> int:
         """The median width of the wrapped cells, so that one long message does not move every "ok" below its row."""
-        heading, *cells = (_wrapped_width(cell.text) for cell in self.cells)
-        return self.width if self.heading.startswith(">") else max(heading, median_low(filter(None, cells)))
+        heading_width, *cell_widths = (_wrapped_width(cell.text) for cell in self.cells)
+        return self.width if self.aligns_right else max(heading_width, median_low(filter(None, cell_widths)))
+
+    @property
+    def aligns_right(self) -> bool:
+        return self.heading.startswith(">")
 
     def pad_cell(self, cell: Cell, paint: Paint) -> str:
         blank = " " * (self.width - cell_width(cell.text))
         text = paint(cell.text, cell.style)
-        return blank + text if self.heading.startswith(">") else text + blank
+        return blank + text if self.aligns_right else text + blank
 
 
 def _indented_line(text: str) -> str:
@@ -121,7 +124,7 @@ def _cell(cell: Cell | str) -> Cell:
 
 
 def _wrapped_width(text: str) -> int:
-    return max(map(cell_width, wrap_line(text, NARROWEST, 0)))
+    return max(map(cell_width, wrap_line(text, MIN_WRAP_WIDTH, indent=0)))
 
 
 def _last_column_offset(columns: list[_Column]) -> int:
@@ -134,7 +137,7 @@ def _fits(columns: list[_Column], last_width: int, width: int | None) -> bool:
 
 
 def _lines(beside: list[_Column], below: list[_Column], paint: Paint, width: int | None) -> Iterator[str]:
-    yield from _row(beside, 0, paint, width)
+    yield from _row(beside, 0, paint, width)  # the headings
     for row in range(1, len(beside[0].cells)):
         yield from _row(beside, row, paint, width)
         yield from (_line_below(column, row, paint) for column in below if column.cells[row].text)
@@ -146,7 +149,7 @@ def _row(columns: list[_Column], row: int, paint: Paint, width: int | None) -> I
     cell = last.cells[row]
     indent = _last_column_offset(columns)
     start = "".join(column.pad_cell(column.cells[row], paint) + GAP for column in leading)
-    parts = wrap_line(cell.text, max(width - indent, NARROWEST), 0) if width else [cell.text]
+    parts = wrap_line(cell.text, max(width - indent, MIN_WRAP_WIDTH), indent=0) if width else [cell.text]
     if width and leading and indent + max(map(cell_width, parts)) > width:
         yield from (start.rstrip(), _line_below(last, row, paint))
         return

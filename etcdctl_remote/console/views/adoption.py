@@ -22,12 +22,10 @@ def survey_table(survey: FoundCluster, *, written: bool) -> Table:
         )
         for name, member in survey.members.items()
     )
-    tls = " and ".join(
-        port
-        for port, is_plain in (("clients", cluster.tls.plain_clients), ("peers", cluster.tls.plain_peers))
-        if not is_plain
-    )
-    head = f"{cluster.name}: etcd {cluster.version}, {len(rows)} healthy, {f'TLS for {tls}' if tls else 'no TLS'}"
+    uses_tls = {"clients": not cluster.tls.plain_clients, "peers": not cluster.tls.plain_peers}
+    tls_ports = [port for port in uses_tls if uses_tls[port]]
+    tls = f"TLS for {' and '.join(tls_ports)}" if tls_ports else "no TLS"
+    head = f"{cluster.name}: etcd {cluster.version}, {len(rows)} healthy, {tls}"
     closing = (
         f"{cluster.source} written. Review it. Next: `adopt`"
         if written

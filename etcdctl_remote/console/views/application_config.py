@@ -16,9 +16,7 @@ from ...pki.clients.bundle import CA
 from ...pki.clients.issued import Issued
 
 OUR_VARIABLE_PREFIX = "ETCDCTL_REMOTE_"
-"""The prefix of our own environment variables, such as the one for the inventory."""
-KUBERNETES = "/etc/kubernetes/pki"
-"""Where kubeadm looks for certificates on a control plane."""
+KUBEADM_PKI_DIRECTORY = "/etc/kubernetes/pki"
 OWN_KEY = "OWNERS-KEY-FILE"
 """Placeholder for the key of a certificate request. Only its owner knows the path."""
 
@@ -69,8 +67,8 @@ def _address(node: NodeSpec) -> str:
 
 def kubeadm(cluster: ClusterSpec, certificate: Issued) -> str:
     """Return kubeadm's section for an external etcd, with the paths where kubeadm expects the files."""
-    base = f"{KUBERNETES}/apiserver-etcd-client"
-    files = TlsFiles(f"{KUBERNETES}/etcd/ca.crt", f"{base}.crt", f"{base}.key")
+    base = f"{KUBEADM_PKI_DIRECTORY}/apiserver-etcd-client"
+    files = TlsFiles(f"{KUBEADM_PKI_DIRECTORY}/etcd/ca.crt", f"{base}.crt", f"{base}.key")
     name = stem(certificate.name, certificate.kind)
     comments = (
         f"# on each control plane: {CA} → {files.ca}",

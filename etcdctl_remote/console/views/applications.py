@@ -43,10 +43,12 @@ def _describe_issued(issuance: Issuance) -> str:
         f"serial {leaf.serial}, valid until {leaf.not_after:%Y-%m-%d}, issued by {leaf.issuer}"
     ]
     host_names = sorted(name for name in leaf.names if not name.startswith("urn:"))
-    lines += [f"names: {', '.join(host_names)}"] if host_names else []
-    lines += (
-        [str(path) for path in issuance.bundle.paths] if issuance.bundle else [_describe_stored(issuance)]
-    )
+    if host_names:
+        lines.append(f"names: {', '.join(host_names)}")
+    if issuance.bundle:
+        lines += map(str, issuance.bundle.paths)
+    else:
+        lines.append(_describe_stored(issuance))
     return "\n".join(lines)
 
 

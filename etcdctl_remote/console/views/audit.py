@@ -22,7 +22,6 @@ _OUTCOMES = {  # by exit code
 }
 OLDER = "there are older runs: `--last N` lists more of them"
 SHOWN = 20
-"""How many runs are listed by default."""
 _MODE_FLAGS = "undo", "ca"
 """Flags that turn a task into a different operation."""
 UNFINISHED = "unfinished"
@@ -40,8 +39,7 @@ class Run:
     asked: str = ""
     """The task, with any flag of `_MODE_FLAGS`: `restore --undo`."""
     outcome: str = UNFINISHED
-    steps: int = 0
-    """Steps that succeeded."""
+    steps: int = 0  # those that succeeded
     message: str = ""
     code: str | None = None
     entries: tuple[Entry, ...] = field(default=(), repr=False)

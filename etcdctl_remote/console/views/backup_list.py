@@ -15,8 +15,7 @@ from ...values.quantities import age, counted, size
 from ..terminal.style import Paint
 from ..terminal.tables import Cell, Table
 
-MAX_NAMED_DOUBTS = 3
-"""How many backups of unverified origin are named."""
+MAX_NAMED_UNVERIFIED = 3
 HEADINGS = ("BACKUP", ">AGE", ">SIZE", ">REVISION", ">KEYS", "DRILLED", "KEPT FOR")
 VERSIONED = (
     "this bucket keeps old versions: deleting only hides a backup, even a locked one, and frees no space; "
@@ -47,7 +46,7 @@ class BackupsView:
             rows = [(*_cells(decision, listed_at), _kept_for(decision)) for decision in place.verdicts]
             after = tuple(_remarks(self.report, place))
             optional = (">SIZE", ">REVISION")
-        return Table(HEADINGS, tuple(rows), (Cell(place.url, "bold"),), after, optional)
+        return Table(HEADINGS, tuple(rows), before=(Cell(place.url, "bold"),), after=after, optional=optional)
 
 
 def _cells(decision: Decision, now: datetime) -> tuple[Cell | str, ...]:
@@ -118,8 +117,8 @@ def _deleted_backup_remarks(place: StoreListing) -> Iterator[Cell]:
 def _describe_doubts(place: StoreListing) -> str:
     """Name the newest backups of unverified origin."""
     names = sorted(place.listing.doubts, reverse=True)
-    rest = f" and {len(names) - MAX_NAMED_DOUBTS} more" if len(names) > MAX_NAMED_DOUBTS else ""
-    text = f"cannot verify the origin of {', '.join(names[:MAX_NAMED_DOUBTS])}{rest}"
+    rest = f" and {len(names) - MAX_NAMED_UNVERIFIED} more" if len(names) > MAX_NAMED_UNVERIFIED else ""
+    text = f"cannot verify the origin of {', '.join(names[:MAX_NAMED_UNVERIFIED])}{rest}"
     if not place.unproven:  # there is no key to check signatures with, so these backups still count
         return text
     doubt_is_newest = place.drilled and max(place.unproven) > place.drilled.name
@@ -198,11 +197,8 @@ def prune_result(report: Listings, result: PruneResult, *, dry_run: bool) -> tup
     freed = [(url, manifest) for url, manifest in deleted if url not in versioned]
     hidden = [(url, manifest) for url, manifest in deleted if url in versioned]
     groups = ((freed, "deleted"), (hidden, "hidden by delete markers, which frees no space"))
-    text = "; ".join(
-        f"{_count_backups(backups)} {'would be ' if dry_run else ''}{fate}"
-        for backups, fate in groups
-        if backups
-    )
+    would_be = "would be " if dry_run else ""
+    text = "; ".join(f"{_count_backups(backups)} {would_be}{fate}" for backups, fate in groups if backups)
     nothing = "nothing was deleted" if result.problems else "nothing to delete"
     return f"prune backups of {report.cluster}: {text or nothing}", {
         "dry_run": dry_run,

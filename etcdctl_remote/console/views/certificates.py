@@ -24,15 +24,14 @@ from ...observed.certificates.report_model import (
 from ..terminal.style import Paint
 from ..terminal.tables import Cell, Table
 
-FINGERPRINT_DIGITS = 8
-"""Hex digits of a fingerprint in the table; the document has all of them."""
-_CA_ROLES = {
+FINGERPRINT_DIGITS = 8  # in the table; the document has all of them
+_NO_NODE = "-"  # the `Row.node` of a CA in the certificate store
+_SHOWN_CA_ROLES = {
     CLIENT_CA: "client",
     PEER_CA: "peer",
     CLIENT_INTERMEDIATE: "client intermediate",
     PEER_INTERMEDIATE: "peer intermediate",
 }
-"""The roles as the table of CAs shows them."""
 _VERDICT_WORDS = {Validity.OPEN_KEY: "exposed key"}
 """Verdicts that the table words differently. JSON has the verdict itself."""
 _LEAF_HEADINGS = ("NODE", "ROLE", "WHERE", "EXPIRES", ">DAYS", "SHA256", "VERDICT")
@@ -54,17 +53,17 @@ class CertificatesView:
         notes = tuple(Cell(f"note: {note}", "yellow") for note in report.notes)
         if not report.deployed:
             why = "is not deployed yet, so it has no certificates. Next: `deploy`"
-            line = Cell(
-                f"{report.cluster} {why if report.from_store else 'has no certificate that can be read'}"
-            )
-            return Table((), (), before=(line,)).text(paint, width)
+            if not report.from_store:
+                why = "has no certificate that can be read"
+            return Table(headings=(), rows=(), before=(Cell(f"{report.cluster} {why}"),)).text(paint, width)
         authorities = tuple(row for row in report.rows if row.authority)
         leaves = tuple(row for row in report.rows if not row.authority)
         all_nodes = frozenset(row.node for row in leaves if row.role != APPLICATION)
         authority_table = Table(
             _AUTHORITY_HEADINGS, _authority_rows(authorities, all_nodes), before=notes, optional=_OPTIONAL
         )
-        after = (*([Cell(_LEGEND, "dim")] if width else []), *_fixes(report.rows), *self._closing_lines())
+        legend = [Cell(_LEGEND, "dim")] if width else []
+        after = (*legend, *_fixes(report.rows), *self._closing_lines())
         leaf_table = Table(_LEAF_HEADINGS, _leaf_rows(leaves), after=after, optional=_OPTIONAL)
         return f"{authority_table.text(paint, width)}\n\n{leaf_table.text(paint, width)}"
 
@@ -86,10 +85,10 @@ def _authority_rows(rows: tuple[Row, ...], all_nodes: frozenset[str]) -> tuple[t
             where.append("all nodes")
         elif nodes:
             where.append(" ".join(nodes))
-        signs = any(row.signs for row in group)  # whether this CA signs new certificates
-        roles = dict.fromkeys(_CA_ROLES[row.role] for row in group)
+        signs_new_certificates = any(row.signs for row in group)
+        roles = dict.fromkeys(_SHOWN_CA_ROLES[row.role] for row in group)
         subject = first.leaf.subject if first.leaf else "-"
-        ok_text = "ok, active CA" if signs else "ok"
+        ok_text = "ok, active CA" if signs_new_certificates else "ok"
         lines.append((subject, " ".join(roles), ", ".join(where), *_cells(first, ok_text)))
     return tuple(lines)
 
@@ -108,12 +107,12 @@ def _leaf_rows(rows: tuple[Row, ...]) -> tuple[tuple[Cell | str, ...], ...]:
 
 def _certificate_key(row: Row) -> tuple[str, str, str]:
     """Tell certificates apart by node and role, and those of applications also by their fingerprint."""
-    return row.node, row.role, _digest(row) if row.role == APPLICATION else ""
+    return row.node, row.role, _fingerprint(row) if row.role == APPLICATION else ""
 
 
 def _state_key(row: Row) -> tuple[str, Validity, str]:
     """Group the places of a certificate: those with the same fingerprint, verdict and faults share one table row."""
-    return _digest(row), row.verdict, _describe_faults(row)
+    return _fingerprint(row), row.verdict, _describe_faults(row)
 
 
 def _ok_text(row: Row) -> str:
@@ -136,7 +135,7 @@ def _cells(row: Row, ok_text: str) -> tuple[Cell | str, ...]:
     return (
         f"{row.leaf.not_after:%Y-%m-%d}",
         Cell(str(row.days), style),
-        _digest(row)[:FINGERPRINT_DIGITS],
+        _fingerprint(row)[:FINGERPRINT_DIGITS],
         Cell(verdict, style),
     )
 
@@ -147,7 +146,7 @@ def _style(verdict: Validity) -> str:
     return "yellow" if verdict in MILD else "red"
 
 
-def _digest(row: Row) -> str:
+def _fingerprint(row: Row) -> str:
     return row.leaf.fingerprint if row.leaf else ""
 
 
@@ -171,10 +170,10 @@ def _fixes(rows: Iterable[Row]) -> Iterable[Cell]:
 
 
 def _names(rows: Iterable[Row]) -> str:
-    """Name certificates briefly: `n1 (server, peer), n2 (client CA)`. The node "-" is a CA in the certificate store."""
+    """Name certificates briefly: `n1 (server, peer), n2 (client CA)`."""
     roles: dict[str, dict[str, None]] = {}
     for row in rows:
-        roles.setdefault(LAPTOP if row.node == "-" else row.node, {})[row.role] = None
+        roles.setdefault(LAPTOP if row.node == _NO_NODE else row.node, {})[row.role] = None
     return ", ".join(f"{node} ({', '.join(node_roles)})" for node, node_roles in roles.items())
 
 
@@ -212,7 +211,7 @@ def _first_to_expire(row: Row) -> str:
     """Say which certificate expires first, and when. The advice for it is shown above this line."""
     if row.leaf is None or row.days is None:
         return ""
-    whose = "" if row.node == "-" else f" of {row.node}"
+    whose = "" if row.node == _NO_NODE else f" of {row.node}"
     certificate = (
         f"the {row.role} {row.leaf.subject}" if row.authority else f"the {row.role} certificate{whose}"
     )
@@ -241,7 +240,7 @@ def _row_document(row: Row, limit: timedelta | None) -> Mapping[str, object]:
     file = row.file
     failing = None if limit is None else row.failing(limit)
     return {
-        "node": None if row.node == "-" else row.node,
+        "node": None if row.node == _NO_NODE else row.node,
         "role": row.role,
         "place": row.place,
         "verdict": str(row.verdict),

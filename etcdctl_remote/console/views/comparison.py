@@ -30,16 +30,14 @@ def _conclusion(comparison: Comparison) -> Iterator[Cell]:
     else:
         yield Cell(comparison.summary, "red" if comparison.differs else "yellow")
     for name, keys in comparison.keys.items():
-        pair = f"{comparison.groups[0][0]} and {name}"  # the first group is the largest that agrees
-        yield Cell(
-            f"the first keys that differ between {pair}:" if keys else f"only the hashes of {pair} differ"
-        )
+        pair = f"{_reference_member(comparison)} and {name}"
+        if keys:
+            yield Cell(f"the first keys that differ between {pair}:")
+        else:
+            yield Cell(f"only the hashes of {pair} differ")
         for difference in keys:
-            how = (
-                f"is missing on {difference.missing_on}"
-                if difference.missing_on
-                else "has different contents"
-            )
+            missing_on = difference.missing_on
+            how = f"is missing on {missing_on}" if missing_on else "has different contents"
             yield Cell(f"  {untrusted.key(difference.key)}: revision {difference.revision} {how}")
     if advice := _advice(comparison):
         yield Cell(f"→ {advice}")
@@ -48,11 +46,14 @@ def _conclusion(comparison: Comparison) -> Iterator[Cell]:
 def _advice(comparison: Comparison) -> str | None:
     if comparison.differs:
         return advise(comparison)
-    return (
-        None
-        if comparison.ok
-        else "not every member was compared in full: see `status`, then run `compare` again"
-    )
+    if comparison.ok:
+        return None
+    return "not every member was compared in full: see `status`, then run `compare` again"
+
+
+def _reference_member(comparison: Comparison) -> str:
+    largest_agreeing_group = comparison.groups[0]
+    return largest_agreeing_group[0]
 
 
 def document(comparison: Comparison) -> dict[str, object]:
@@ -66,7 +67,7 @@ def document(comparison: Comparison) -> dict[str, object]:
         "not_compared": dict(comparison.skipped),
         "differences": [
             {
-                "between": [comparison.groups[0][0], name],
+                "between": [_reference_member(comparison), name],
                 "key": untrusted.key(difference.key),
                 "revision": difference.revision,
                 "missing_on": difference.missing_on or None,

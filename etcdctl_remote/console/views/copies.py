@@ -15,8 +15,7 @@ from ...values.quantities import age, counted
 from ..terminal.tables import Cell, Table
 
 HEADINGS = ("COPY", "HISTORY", ">REVISION", ">AGE", "CONDITION", "")
-OLDER_SHOWN = 3
-"""How many backups of each history the table lists, besides the members."""
+MAX_BACKUPS_PER_HISTORY = 3
 
 
 def copies_table(ranking: CopyRanking) -> Table:
@@ -35,7 +34,7 @@ def copies_table(ranking: CopyRanking) -> Table:
 
 
 def _listed_copies(history: CopyHistory) -> Iterator[DataCopy]:
-    newest = [copy for copy in history.copies if not copy.is_member][:OLDER_SHOWN]
+    newest = [copy for copy in history.copies if not copy.is_member][:MAX_BACKUPS_PER_HISTORY]
     return (copy for copy in history.copies if copy.is_member or copy in newest)
 
 

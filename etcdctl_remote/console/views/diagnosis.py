@@ -14,7 +14,7 @@ from ..terminal.style import Paint
 from ..terminal.tables import Cell, Table
 
 MAX_SHOWN_EVENTS = 15
-"""How many of the newest events the text shows."""
+DAY_SECONDS = 86400
 
 
 @dataclass(frozen=True)
@@ -27,7 +27,7 @@ class DiagnosisView:
         evidence = self.findings.evidence
         moments = self.findings.timeline
         span = evidence.now - evidence.since
-        time_format = "%H:%M:%S" if span < 86400 else "%m-%d %H:%M:%S"
+        time_format = "%H:%M:%S" if span < DAY_SECONDS else "%m-%d %H:%M:%S"
         rows = tuple(
             (f"{_time(moment.at):{time_format}}", moment.node, moment.what)
             for moment in moments[-MAX_SHOWN_EVENTS:]
@@ -36,7 +36,7 @@ class DiagnosisView:
         if len(moments) > MAX_SHOWN_EVENTS:
             title += f" ({len(moments) - MAX_SHOWN_EVENTS} earlier events are only in the JSON output)"
         title += "" if moments else ": no election, restart or slow period was seen"
-        table = Table(("UTC", "NODE", "EVENT"), rows, (Cell(title, "bold"),)).text(paint, width)
+        table = Table(("UTC", "NODE", "EVENT"), rows, before=(Cell(title, "bold"),)).text(paint, width)
         gaps = "\n".join(paint(f"not seen: {one_line(gap)}", "dim") for gap in self.findings.gaps)
         return "\n\n".join(filter(None, (table, gaps, *self._causes(paint))))
 

@@ -16,6 +16,7 @@ from . import fix_steps
 
 TEXT_COLUMN = 16
 """The column in which the texts of a block begin."""
+_DISTINCTIVE_LABELS = ("etcd says", "unit sets", "differs")
 
 
 @dataclass(frozen=True)
@@ -52,17 +53,7 @@ def blocks_of(findings: Iterable[StatusFinding]) -> Blocks:
     """Make one block of the findings that differ only in their host, and in numbers such as its address."""
     merged: dict[tuple[str, ...], Block] = {}
     for block in map(_block, findings):
-        key_clues = (
-            clue.text for clue in block.evidence if clue.label in ("etcd says", "unit sets", "differs")
-        )
-        templates = (
-            _without_numbers(_without_host(text, block.nodes)) for text in (block.problem, *key_clues)
-        )
-        key = (
-            block.finding.advice.code,
-            *templates,
-            *(_without_host(fix, block.nodes) for fix in block.fixes),
-        )
+        key = _merge_key(block)
         # Two findings of one node stay apart.
         if key in merged and not set(block.nodes).isdisjoint(merged[key].nodes):
             key += (block.problem,)
@@ -70,6 +61,13 @@ def blocks_of(findings: Iterable[StatusFinding]) -> Blocks:
         nodes = tuple(dict.fromkeys((*first.nodes, *block.nodes)))
         merged[key] = replace(first, nodes=nodes, fixes=tuple(dict.fromkeys((*first.fixes, *block.fixes))))
     return Blocks(tuple(merged.values()))
+
+
+def _merge_key(block: Block) -> tuple[str, ...]:
+    clues = [clue.text for clue in block.evidence if clue.label in _DISTINCTIVE_LABELS]
+    symptoms = [_without_numbers(_without_host(text, block.nodes)) for text in (block.problem, *clues)]
+    fixes = [_without_host(fix, block.nodes) for fix in block.fixes]
+    return (block.finding.advice.code, *symptoms, *fixes)
 
 
 def findings_document(blocks: Blocks) -> list[dict[str, object]]:
@@ -113,8 +111,9 @@ def _lines(block: Block, advised: set[str], paint: Paint, width: int | None) -> 
     heading, *details = fix_steps.sentences(block.problem)
     unnamed = [node for node in block.nodes if not _node_pattern([node]).search(block.problem)]
     yield ""
-    yield from (paint(line, "yellow") for line in _wrap_outside_commands(f"→ {heading}", width, 2))
-    yield from (line for detail in details for line in _wrap_outside_commands(f"  {detail}", width, 2))
+    yield from (paint(line, "yellow") for line in _wrap_outside_commands(f"→ {heading}", width, indent=2))
+    for detail in details:
+        yield from _wrap_outside_commands(f"  {detail}", width, indent=2)
     rows = [("same on", ", ".join(unnamed))] if unnamed and len(block.nodes) > 1 else []
     rows += ((clue.label, clue.text) for clue in block.evidence)
     rows += fix_steps.rows(block.fixes, advised)
@@ -125,10 +124,11 @@ def labelled_lines(rows: Iterable[tuple[str, str]], paint: Paint, width: int | N
     """Put each text behind its label. A repeated label is left out."""
     previous_label = ""
     for label, text in rows:
-        first, *rest = _wrap_outside_commands(text, width and width - TEXT_COLUMN, 0)
+        first, *rest = _wrap_outside_commands(text, width and width - TEXT_COLUMN, indent=0)
         shown_label = "" if label == previous_label and not text.startswith("`") else label
         if width and cell_width(first) > width - TEXT_COLUMN:  # a command, which is never broken
-            yield from ([f"  {paint(shown_label, 'dim')}"] if shown_label else [])
+            if shown_label:
+                yield f"  {paint(shown_label, 'dim')}"
             yield f"    {first}"
         else:
             yield f"  {paint(shown_label, 'dim')}{' ' * (TEXT_COLUMN - 2 - len(shown_label))}{first}"

@@ -1,32 +1,46 @@
-"""Lay out the words of a fix so that each command begins a line of its own. Pure."""
+"""Lay out a fix as rows of a label and a text, so that each command begins a line of its own. Pure.
+
+"free some space, then run `start` or `deploy`" becomes:
+
+    fix        free some space
+    then run   `start`
+    or         `deploy`
+"""
 
 from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
+from typing import NamedTuple
 
 from ...values.codes import Coded
 
-_KEYS = "address|advertise|attach|auth|clients|names|nodes|paths|pki|ports|service|settings|ssh|tls|version"
-_COMMAND = re.compile(rf"(`(?!(?:{_KEYS})[.`])[a-z][a-z.-]*(?: [^`]*)?`)")
-"""Matches a text in backticks, unless it is a key of the inventory."""
-_QUOTED = r'`[^`]*`|"[^"]*"|\([^()]*\)'
-_VERB = re.compile(r"(?:^|\s)((?:(?:then|or|and) )?(?:run|see|check)|then|or|and)$", re.I)
-"""The words before a command that go into the column of the labels."""
-_END_OF_CLAUSE = re.compile(", (?=then|and|or|if)")  # ends the row of a sentence's last command
-_BEFORE_NEXT_COMMAND = re.compile(r", (?=then)|(?<=,) | (?=(?:or|and|then)\b|\()")
-_NAMES_NODE = re.compile("`(?!logs )")  # a command other than `logs`
+_INVENTORY_KEYS = (
+    "address|advertise|attach|auth|clients|names|nodes|paths|pki|ports|service|settings|ssh|tls|version"
+)
+_COMMAND = re.compile(rf"(`(?!(?:{_INVENTORY_KEYS})[.`])[a-z][a-z.-]*(?: [^`]*)?`)")
+_QUOTED_OR_BRACKETED = r'`[^`]*`|"[^"]*"|\([^()]*\)'
+_LABEL_AT_END = re.compile(r"(?:^|\s)(?P<label>(?:(?:then|or|and) )?(?:run|see|check)|then|or|and)$", re.I)
+_BREAK_AFTER_LAST_COMMAND = re.compile(", (?=then|and|or|if)")
+_BREAK_BETWEEN_COMMANDS = re.compile(r", (?=then)|(?<=,) | (?=(?:or|and|then)\b|\()")
+_ANY_COMMAND_BUT_LOGS = re.compile("`(?!logs )")
 _PUNCTUATION = " ,.:;"
+
+
+class Row(NamedTuple):
+    label: str
+    text: str
 
 
 def problem_and_fix(advice: Coded) -> tuple[str, str]:
     """Split advice in two. If `advice.fix` is not set, the fix begins at the first later clause with a command."""
     if advice.fix:
-        return advice[: -len(advice.fix)].rstrip(_PUNCTUATION), advice[-len(advice.fix) :]
-    first, *clauses = _split(advice, "[.:;] ")
-    for number, clause in enumerate(clauses):
-        if _COMMAND.search(clause):
-            return "".join((first, *clauses[:number])).rstrip(_PUNCTUATION), "".join(clauses[number:])
+        fix_length = len(advice.fix)  # the advice ends with its fix
+        return advice[:-fix_length].rstrip(_PUNCTUATION), advice[-fix_length:]
+    clauses = _split(advice, "[.:;] ")
+    for index, clause in enumerate(clauses):
+        if index > 0 and _COMMAND.search(clause):
+            return "".join(clauses[:index]).rstrip(_PUNCTUATION), "".join(clauses[index:])
     return advice, ""
 
 
@@ -36,47 +50,63 @@ def sentences(text: str) -> list[str]:
 
 def _split(text: str, boundary: str) -> list[str]:
     """Cut a text after each boundary that is not inside quotes or brackets."""
-    ends = [match.end() for match in re.finditer(f"{_QUOTED}|({boundary})", text) if match[1]]
+    matches = re.finditer(f"{_QUOTED_OR_BRACKETED}|(?P<boundary>{boundary})", text)
+    ends = [match.end() for match in matches if match["boundary"]]
     return [text[start:end] for start, end in zip((0, *ends), (*ends, None), strict=True)]
 
 
-def rows(fixes: Sequence[str], advised: set[str]) -> Iterator[tuple[str, str]]:
-    """Yield a label and a text for each row. `advised` collects the commands shown so far, which are not repeated.
+def rows(fixes: Sequence[str], advised: set[str]) -> Iterator[Row]:
+    """Lay out the fixes of one finding. `advised` collects the commands shown so far, which are not repeated.
 
     The fixes differ only in their node, so each fix after the first adds only the commands for its node.
     """
-    first_rows, *later_fixes = (list(_fix_rows(fix)) for fix in fixes or [""])
-    new_rows = (row for rows in later_fixes for row in rows if row not in first_rows)
-    commands = [(label, text) for label, text in new_rows if _NAMES_NODE.match(text)]
-    for number, (label, text) in enumerate((*first_rows, *commands)):
-        yield label or ("" if number else "fix"), _abbreviate_repeat(text, advised)
+    if not fixes:
+        return
+    first_rows = list(_fix_rows(fixes[0]))
+    later_rows = [row for fix in fixes[1:] for row in _fix_rows(fix) if row not in first_rows]
+    later_commands = [row for row in later_rows if _ANY_COMMAND_BUT_LOGS.match(row.text)]
+    for index, row in enumerate(first_rows + later_commands):
+        default_label = "fix" if index == 0 else ""
+        yield Row(row.label or default_label, _abbreviate_repeat(row.text, advised))
 
 
 def _abbreviate_repeat(text: str, advised: set[str]) -> str:
     """Shorten a task that was already advised to "(as above)". A shell command stays: it may be for another host."""
-    command = _COMMAND.match(text)
-    if command is None or text.startswith("`sudo "):
+    match = _COMMAND.match(text)
+    if match is None or text.startswith("`sudo "):
         return text
-    if command[1] in advised:
-        return f"{command[1].strip('`').split()[0]} (as above){text[command.end() :]}"
-    advised.add(command[1])
+    command = match.group()
+    if command in advised:
+        task, *_flags = command.strip("`").split()
+        return f"{task} (as above){text.removeprefix(command)}"
+    advised.add(command)
     return text
 
 
-def _fix_rows(fix: str) -> Iterator[tuple[str, str]]:
+def _fix_rows(fix: str) -> Iterator[Row]:
     """Split a fix into rows. The words after a command stay in its row, up to the end of their clause."""
     for sentence in _split(fix, "[.;] "):
-        lead, *parts = _COMMAND.split(sentence.rstrip(". ;"))  # then commands and texts alternate
-        for number, (command, after) in enumerate(zip(parts[::2], parts[1::2], strict=True), 1):
-            verb = _VERB.search(lead.rstrip())
-            words = (lead[: verb.start()] if verb else lead).strip()
-            if verb and verb[1].startswith("then"):
-                words = words.rstrip(",")
-            if words:
-                yield "", words
-            is_last = 2 * number == len(parts)
-            cut = (_END_OF_CLAUSE if is_last else _BEFORE_NEXT_COMMAND).search(after)
-            tail, lead = (after[: cut.start()], after[cut.end() :]) if cut else (after, "")
-            yield verb[1].lower() if verb else "", f"{command}{tail}"
-        if lead:
-            yield "", lead
+        unplaced, *commands_and_texts = _COMMAND.split(sentence.rstrip(". ;"))
+        commands = commands_and_texts[::2]
+        texts_after = commands_and_texts[1::2]
+        for number, (command, text_after) in enumerate(zip(commands, texts_after, strict=True), 1):
+            prose, label = _split_off_label(unplaced)
+            if prose:
+                yield Row(label="", text=prose)
+            row_break = _BREAK_AFTER_LAST_COMMAND if number == len(commands) else _BREAK_BETWEEN_COMMANDS
+            rest_of_row, *after_break = row_break.split(text_after, maxsplit=1)
+            yield Row(label, command + rest_of_row)
+            unplaced = "".join(after_break)
+        if unplaced:
+            yield Row(label="", text=unplaced)
+
+
+def _split_off_label(text: str) -> tuple[str, str]:
+    """Split the text before a command: "free some space, then run" gives "free some space" and "then run"."""
+    match = _LABEL_AT_END.search(text.rstrip())
+    if match is None:
+        return text.strip(), ""
+    prose = text[: match.start()].strip()
+    if match["label"].startswith("then"):
+        prose = prose.rstrip(",")
+    return prose, match["label"].lower()

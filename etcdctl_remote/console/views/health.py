@@ -22,7 +22,7 @@ _DESPITE_ANSWER = (
 
 def health_table(health: HealthReport) -> Table:
     """Show one line for each endpoint, in the words of `etcdctl endpoint health`."""
-    return Table((), (), before=tuple(_health_line(endpoint) for endpoint in health.endpoints))
+    return Table(headings=(), rows=(), before=tuple(_health_line(endpoint) for endpoint in health.endpoints))
 
 
 def _health_line(endpoint: EndpointHealth) -> Cell:
@@ -34,9 +34,8 @@ def _health_line(endpoint: EndpointHealth) -> Cell:
         failure = "failed to commit proposal" if endpoint.asked else "could not be checked"
         return Cell(f"{endpoint.endpoint} is unhealthy: {failure}: {reason}{asked_at}", "red")
     took = "unknown" if endpoint.took_ms is None else go_duration(endpoint.took_ms)
-    return Cell(
-        f"{endpoint.endpoint} is healthy: successfully committed proposal: took = {took}{asked_at}", "green"
-    )
+    text = f"{endpoint.endpoint} is healthy: successfully committed proposal: took = {took}{asked_at}"
+    return Cell(text, "green")
 
 
 def health_document(health: HealthReport) -> dict[str, object]:

@@ -29,7 +29,7 @@ _VARYING = re.compile(r"\b[0-9.]+(?=[µnm]?s\b)|(remote-addr=\S+:)\d+")
 """What may differ between repeats: durations, and the port that a client calls from."""
 MAX_INFO_FIELDS = 3
 MAX_FIELD_LENGTH = 80
-_ID = re.compile(r"\b[0-9a-f]{12,16}\b")
+_MEMBER_ID = re.compile(r"\b[0-9a-f]{12,16}\b")
 _LEVEL_STYLES = {"debug": "dim", "info": "", "warn": "yellow"}
 _NOISE = (
     "ts",
@@ -124,8 +124,8 @@ class _Message:
 
     text: str
     style: str
-    shown: datetime
-    last: datetime
+    shown_at: datetime
+    last_at: datetime
     repeats: list[str] = field(default_factory=list)
 
 
@@ -139,7 +139,7 @@ class ReadableLog:
         self._name_width = max(map(len, nodes), default=0)
         self._day = ""
         self._recent: dict[tuple[str, ...], _Message] = {}
-        self._names: dict[str, str] = {}  # by member id, once a member has logged its own
+        self._node_by_id: dict[str, str] = {}  # filled when a member logs its own id
 
     def show(self, lines: Iterable[LogLine]) -> None:
         """Write a new message at once. Counts come before it, so that the log stays in time order."""
@@ -152,37 +152,35 @@ class ReadableLog:
     def write_counts(self) -> None:
         """Write one line for each message that was repeated, with the time of its last repeat."""
         repeated = [message for message in self._recent.values() if message.repeats]
-        for message in sorted(repeated, key=lambda message: message.last):
-            text = (
-                f"{counted(len(message.repeats), 'more time')}: {message.text} (see {_time(message.shown)})"
-            )
+        for message in sorted(repeated, key=lambda message: message.last_at):
+            how_often = counted(len(message.repeats), "more time")
+            text = f"{how_often}: {message.text} (see {_time(message.shown_at)})"
             nodes = " ".join(sorted(set(message.repeats)))
-            self._write(message.last, nodes, self._paint(text, message.style or "dim"))
+            self._write(message.last_at, nodes, self._paint(text, message.style or "dim"))
             message.repeats.clear()
 
     def _add(self, line: LogLine) -> None:
         entry = LogEntry.read(line.message)
         when = datetime.fromtimestamp(line.at / 1e6, UTC)
-        self._names.setdefault(str(entry.fields.get("local-member-id")), line.node)
+        self._node_by_id.setdefault(str(entry.fields.get("local-member-id")), line.node)
         key = _repeat_key(entry)
         earlier = self._recent.get(key)
-        if earlier and when - earlier.shown < timedelta(minutes=REPEAT_AFTER_MINUTES):
+        if earlier and when - earlier.shown_at < timedelta(minutes=REPEAT_AFTER_MINUTES):
             earlier.repeats.append(line.node)
-            earlier.last = when
+            earlier.last_at = when
             return
         self.write_counts()
         text = self._with_node_names(one_line(entry.text))
         fields = self._with_node_names(_fields(entry))
         style = _LEVEL_STYLES.get(entry.level, "red")
-        self._recent[key] = _Message(text, style, when, when)
+        self._recent[key] = _Message(text, style, shown_at=when, last_at=when)
         if len(self._recent) > REPEAT_AFTER_MESSAGES:
             del self._recent[next(iter(self._recent))]  # the oldest
         headline = self._paint(f"{one_line(entry.level)[:5]:<5} {text}", style)
         self._write(when, line.node, f"{headline}  {self._paint(fields, 'dim')}".rstrip())
 
     def _with_node_names(self, text: str) -> str:
-        """Replace each known member id with the name of its node."""
-        return _ID.sub(lambda match: self._names.get(match.group(), match.group()), text)
+        return _MEMBER_ID.sub(lambda match: self._node_by_id.get(match.group(), match.group()), text)
 
     def _write(self, when: datetime, node: str, rest: str) -> None:
         if self._day != (day := f"{when:%Y-%m-%d}, UTC"):
@@ -195,7 +193,7 @@ class ReadableLog:
 
 
 def _time(when: datetime) -> str:
-    return f"{when:%H:%M:%S.%f}"[:-3]
+    return f"{when:%H:%M:%S.%f}"[:-3]  # to the millisecond
 
 
 def _repeat_key(entry: LogEntry) -> tuple[str, ...]:

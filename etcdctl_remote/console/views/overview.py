@@ -12,7 +12,7 @@ from ...values.quantities import age
 from ..terminal.clean import one_line
 from ..terminal.lines import cell_width, wrap_line
 from ..terminal.style import Paint
-from ..terminal.tables import GAP, NARROWEST, Cell
+from ..terminal.tables import GAP, MIN_WRAP_WIDTH, Cell
 from .reports import STATE_COLOURS, days_cell, quota_cell, status_document
 
 HEADINGS = ("INVENTORY", "STATE   ", "MEMBERS", "VERSION", "QUOTA", "CERT DAYS", "BACKUP")
@@ -38,14 +38,14 @@ class OverviewRow:
         longest = max(len(HEADINGS[0]), *(len(str(path)) for path in self.inventories))
         if width and longest + len(GAP) + FIGURES_WIDTH > width:
             return f"{paint(one_line(name.text), name.style)}\n{self._with_advice(GAP + row, paint, width)}"
-        return self._with_advice(
-            paint(one_line(name.text).ljust(longest), name.style) + GAP + row, paint, width
-        )
+        padded_name = paint(one_line(name.text).ljust(longest), name.style)
+        return self._with_advice(padded_name + GAP + row, paint, width)
 
     def _with_advice(self, row: str, paint: Paint, width: int | None) -> str:
         advice = one_line(_advice(self.summary)) if self.summary else ""
-        if advice and width and width - cell_width(row) < max(NARROWEST, len(advice) + len(GAP)):
-            return "\n".join([row, *(paint(line, "yellow") for line in wrap_line(f"  → {advice}", width, 4))])
+        if advice and width and width - cell_width(row) < max(MIN_WRAP_WIDTH, len(advice) + len(GAP)):
+            advice_lines = wrap_line(f"  → {advice}", width, indent=4)
+            return "\n".join([row, *(paint(line, "yellow") for line in advice_lines)])
         return f"{row}{GAP}{paint(advice, 'yellow')}".rstrip()
 
 
@@ -54,8 +54,6 @@ def _cells(summary: Summary) -> list[Cell]:
     status = summary.status
     if status is None:
         return [name, Cell("unknown", "red"), *[Cell("-")] * 5]
-    used = _quota_used(status)
-    days = _certificate_days(status)
     backups = summary.backups
     members = sum(row.role != "not a member" for row in status.members)
     if backups and backups.age is not None:
@@ -67,8 +65,8 @@ def _cells(summary: Summary) -> list[Cell]:
         Cell(status.state, STATE_COLOURS[status.state]),
         Cell(f"{max(0, members - len(status.unhealthy))} of {members}"),
         Cell(status.version or "-"),
-        quota_cell(used),
-        days_cell(days),
+        quota_cell(_quota_used(status)),
+        days_cell(_certificate_days(status)),
         backup,
     ]
 

@@ -39,8 +39,8 @@ HEADINGS = (
 
 _ROLE_STYLES = {"leader": "green", "unstarted": "yellow", "not a member": "yellow", "unknown": "yellow"}
 STATE_COLOURS = {"healthy": "green", "degraded": "yellow", "down": "red", "unknown": "yellow"}
-MAX_HOST_HEADINGS_WIDTH = 60
-"""The width that the host names may take in the heading of the grid of checks."""
+MAX_HOST_HEADINGS_WIDTH = 60  # in the grid of checks
+_NO_QUORUM = -1  # as `Status.tolerates`
 _MARKS = {Grade.PASS: "✓", Grade.WARN: "warn", Grade.FAIL: "FAIL"}
 _GRADE_STYLES = {Grade.PASS: "green", Grade.WARN: "yellow", Grade.FAIL: "red"}
 
@@ -72,12 +72,9 @@ def _without_unknown_columns(rows: list[tuple[Cell | str, ...]]) -> tuple[tuple[
 
 def _links_table(status: Status, below: Renderable | None) -> Table:
     """Show how far a new connection gets from each member to each other one."""
-    sources = dict.fromkeys(
-        row.name for row in status.members if any(row.name == source for source, _ in status.links)
-    )
-    targets = dict.fromkeys(
-        row.name for row in status.members if any(row.name == target for _, target in status.links)
-    )
+    names = dict.fromkeys(row.name for row in status.members)
+    sources = [name for name in names if any(name == source for source, _ in status.links)]
+    targets = [name for name in names if any(name == target for _, target in status.links)]
 
     def cell(source: str, target: str) -> Cell:
         outcome = status.links.get((source, target), "·")
@@ -92,7 +89,7 @@ def _state_line(status: Status) -> str:
         return f"{status.cluster} is split: its members no longer form one cluster"
     if status.state == "unknown":
         return f"{status.cluster} cannot be checked: it may be healthy or down"
-    if status.tolerates == -1:  # there is no quorum
+    if status.tolerates == _NO_QUORUM:
         why = "the members cannot connect to each other" if status.links else _describe_not_starting(status)
         return f"{status.cluster} is down{f': {why}' if why else ''}"
     if status.revision_fell:
@@ -113,7 +110,7 @@ def _describe_not_starting(status: Status) -> str:
 
 
 def _headline(status: Status) -> str:
-    no_leader = "no leader" if status.tolerates == -1 else "no leader seen"  # -1: there is no quorum
+    no_leader = "no leader" if status.tolerates == _NO_QUORUM else "no leader seen"
     parts = [
         status.cluster,
         f"cluster id {status.cluster_id:x}" if status.cluster_id is not None else "no cluster id seen",
@@ -125,13 +122,11 @@ def _headline(status: Status) -> str:
 
 def _status_row(row: StatusRow) -> tuple[Cell | str, ...]:
     no_alarms = "none" if row.version else "-"  # only a member that answered has a version
+    is_silent = row.unresponsive or row.role == "unreachable"
     return (
         row.node or "-",
         _hex_id(row.id) or "-",
-        Cell(
-            row.role,
-            "red" if row.unresponsive or row.role == "unreachable" else _ROLE_STYLES.get(row.role, ""),
-        ),
+        Cell(row.role, "red" if is_silent else _ROLE_STYLES.get(row.role, "")),
         row.version or "-",
         "-" if row.db_size is None else size(row.db_size),
         "-" if row.db_in_use is None else size(row.db_in_use),
@@ -169,14 +164,11 @@ def _tolerance(status: Status) -> Cell:
             why = "etcd's auth denies the request"
         return Cell(f"cannot tell whether there is a quorum: {why}", "yellow")
     if tolerates < 0:
-        return Cell(
-            "there is no quorum: the cluster accepts no writes until a majority of the members is healthy",
-            "red",
-        )
+        text = "there is no quorum: the cluster accepts no writes until a majority of the members is healthy"
+        return Cell(text, "red")
     if status.alarms:
-        return Cell(
-            f"the cluster accepts no writes while the alarm {' and '.join(status.alarms)} is active", "red"
-        )
+        alarms = " and ".join(status.alarms)
+        return Cell(f"the cluster accepts no writes while the alarm {alarms} is active", "red")
     if status.writes_fail:
         return Cell("the cluster has a quorum, but writes time out", "red")
     if tolerates == 0:

@@ -17,17 +17,15 @@ MAX_NAMED_MANIFESTS = 3
 def schedule_table(report: ScheduleReport) -> Table:
     """Show one row for each node, and whether the newest backup is recent enough."""
     rows = tuple(_row(node) for node in report.reports.values())
-    before = (
-        Cell(f"scheduled backups of {report.cluster}: {describe(report.schedule)}", "bold")
-        if report.schedule
-        else None
-    )
+    before: tuple[Cell, ...] = ()
+    if report.schedule:
+        before = (Cell(f"scheduled backups of {report.cluster}: {describe(report.schedule)}", "bold"),)
     unchecked = tuple(
         Cell(f"could not check {name}: {why}", "yellow") for name, why in report.unreachable.items()
     )
     headings = ("NODE", ">BACKUPS", ">SIZE", "NEWEST", "NEXT", "LAST RUN")
     after = (*unchecked, *_ignored_manifests(report), *_outdated_scripts(report), _verdict(report))
-    return Table(headings, rows, (before,) if before else (), after, optional=("NEWEST", ">SIZE"))
+    return Table(headings, rows, before, after, optional=("NEWEST", ">SIZE"))
 
 
 def _ignored_manifests(report: ScheduleReport) -> Iterator[Cell]:

@@ -17,8 +17,7 @@ from ..terminal.tables import Cell, Table
 BAR_WIDTH = 12
 ADVICE_SHARE = 0.25
 """A part gets advice if it takes at least this share of the file."""
-MAX_NAME_BYTES = 44
-"""Bytes of a name that a table shows."""
+MAX_SHOWN_NAME_BYTES = 44
 
 
 @dataclass(frozen=True)
@@ -33,7 +32,7 @@ class UsageView:
     def text(self, paint: Paint, width: int | None = None) -> str:
         usage = self.usage
         advice = "\n".join(f"→ {line}" for line in _advice(usage, self.wording)) if self.live else ""
-        parts = Table(("PART", ">SIZE", ""), tuple(_part_rows(usage)), (Cell(self._head, "bold"),))
+        parts = Table(("PART", ">SIZE", ""), tuple(_part_rows(usage)), before=(Cell(self._head, "bold"),))
         tables = (
             parts,
             _prefix_table(usage.tree),
@@ -56,7 +55,7 @@ def _part_rows(usage: Usage) -> Iterator[tuple[Cell | str, ...]]:
         "free pages": usage.free,
         "etcd's own": usage.other,
     }
-    return ((name, size(count), _bar(count, 0, usage.size)) for name, count in parts.items())
+    return ((name, size(count), _bar(count, history=0, whole=usage.size)) for name, count in parts.items())
 
 
 def _canary_note(usage: Usage) -> str:
@@ -85,12 +84,12 @@ def _advice(usage: Usage, wording: Wording) -> Iterator[str]:
 
 def _prefix_table(tree: Share) -> Table:
     headings = ("PREFIX", ">KEYS", ">LIVE", ">HISTORY", "")
-    return Table(headings, tuple(_tree_rows(tree, tree, 0)), optional=("",), paths="PREFIX")
+    return Table(headings, tuple(_tree_rows(tree, root=tree, level=0)), optional=("",), paths="PREFIX")
 
 
 def _tree_rows(share: Share, root: Share, level: int, above: bytes = b"") -> Iterator[tuple[Cell | str, ...]]:
     """Yield the row of a prefix, the rows of the prefixes below it, and one row for its remaining keys."""
-    name = untrusted.key(share.name.removeprefix(above), MAX_NAME_BYTES) or "all"
+    name = untrusted.key(share.name.removeprefix(above), MAX_SHOWN_NAME_BYTES) or "all"
     yield _row("· " * level + name, share.keys, share.live, share.history, root)
     for child in share.below:
         yield from _tree_rows(child, root, level + 1, share.name)

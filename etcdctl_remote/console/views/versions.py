@@ -73,18 +73,16 @@ def _newer_patch_lines(site: PublishedPatches) -> Iterator[Cell]:
 
 
 def versions_document(report: Versions, site: PublishedPatches) -> dict[str, object]:
+    nodes = []
+    for node in report.nodes:
+        fields = {"node": node.name, "runs": str(node.runs or node.odd) or None, "error": node.error}
+        if node.offer:
+            fields |= {"offered": node.offer.version or None, "package": node.offer.build or None}
+        nodes.append(fields)
     return {
         "cluster": report.cluster,
         "wanted": str(report.wanted),
-        "nodes": [
-            {"node": node.name, "runs": str(node.runs or node.odd) or None, "error": node.error}
-            | (
-                {"offered": node.offer.version or None, "package": node.offer.build or None}
-                if node.offer
-                else {}
-            )
-            for node in report.nodes
-        ],
+        "nodes": nodes,
         "newest": {version.line: str(version) for version in report.newest},
         "table_date": report.date,
         "newer_than_table": list(map(str, report.unlisted)),

@@ -25,13 +25,15 @@ from .reports import STATE_COLOURS, quota_cell
 FRAME_SECONDS = 0.5
 """Seconds between two frames. A member that is silent for two seconds is then shown within three."""
 MIN_GRAPH_POINTS = 5
-"""The fewest points that a graph has."""
 BARS = "▁▂▃▄▅▆▇█"
 SLOW_FSYNC = 0.01
 """The longest fsync that etcd recommends, in seconds."""
-_ENTER = "\x1b[?1049h\x1b[?25l"
-_LEAVE = "\x1b[0m\x1b[?25h\x1b[?1049l"
-"""The escape sequences that switch to the terminal's second screen and hide the cursor, and that undo both."""
+_STDIN = 0
+_ENTER_SECOND_SCREEN = "\x1b[?1049h\x1b[?25l"  # also hides the cursor
+_LEAVE_SECOND_SCREEN = "\x1b[0m\x1b[?25h\x1b[?1049l"
+_CURSOR_HOME = "\x1b[0m\x1b[H"
+_ERASE_AND_NEXT_LINE = "\x1b[K\n"
+_ERASE_BELOW = "\x1b[J"
 
 
 def show(out: Output, watch: Watch) -> None:
@@ -44,7 +46,7 @@ def show(out: Output, watch: Watch) -> None:
                 watch.advance()
                 width, height = shutil.get_terminal_size()
                 lines = [clip_line(line, width - 1) for line in frame(watch, out.paint, width)[:height]]
-                out.stdout.write("\x1b[0m\x1b[H" + "\x1b[K\n".join(lines) + "\x1b[J")
+                out.stdout.write(_CURSOR_HOME + _ERASE_AND_NEXT_LINE.join(lines) + _ERASE_BELOW)
                 out.stdout.flush()
                 if _wait_for_key(FRAME_SECONDS) in (b"q", b"Q"):
                     return
@@ -68,24 +70,21 @@ def frame(watch: Watch, paint: Paint, width: int) -> list[str]:
     points = min(STEPS, MIN_GRAPH_POINTS + max(0, spare // 2))  # two graphs share the spare width
     table = _table(current.members, points).text(paint, width - 1)
     legend = f"TREND draws the column to its left over the last {points * STEP} s; a dot is no reading."
+    failing = [member for member in current.members if member.error]
     events = reversed(watch.timeline.events)
     lines = [
         paint(f"{watch.cluster} {state}{alarms}", STATE_COLOURS[current.state]) + advice,
         _summary_line(watch, paint),
         "",
         *table.splitlines(),
-        *(
-            paint(f"{member.name}: {one_line(member.error)}", "red")
-            for member in current.members
-            if member.error
-        ),
+        *(paint(f"{member.name}: {one_line(member.error)}", "red") for member in failing),
         "",
         *([paint(legend, "dim")] if "TREND" in table else []),
         paint("FSYNC (a write to disk) and RTT (a round trip to a peer) are 99th percentiles.", "dim"),
         paint(f"q quits. Events until {datetime.now().astimezone():%H:%M:%S}:", "dim"),
         *(f"{paint(f'{at.astimezone():%H:%M:%S}', 'dim')}  {one_line(text)}" for at, text in events),
     ]
-    return [part for line in lines for part in wrap_line(line, width - 1, 2)]
+    return [part for line in lines for part in wrap_line(line, width - 1, indent=2)]
 
 
 def _summary_line(watch: Watch, paint: Paint) -> str:
@@ -121,9 +120,9 @@ def _row(member: MemberNow, points: int) -> tuple[Cell | str, ...]:
         Cell(member.role, colour),
         str(member.lag),
         "-" if writes is None else f"{writes:.0f}",
-        Cell(graph(member.writes, points, 1), "cyan"),
+        Cell(graph(member.writes, points, floor=1), "cyan"),
         Cell(_milliseconds(fsync), "yellow" if (fsync or 0) > SLOW_FSYNC else ""),
-        Cell(graph(member.fsync, points, SLOW_FSYNC), "cyan"),
+        Cell(graph(member.fsync, points, floor=SLOW_FSYNC), "cyan"),
         _milliseconds(member.round_trip),
         size(member.status.db_size),
         quota_cell(used),
@@ -148,21 +147,21 @@ def _milliseconds(seconds: float | None) -> str:
 @contextmanager
 def _whole_screen(out: Output) -> Iterator[None]:
     """Use the terminal's second screen, and read keys without waiting for Enter. Restore the terminal afterwards."""
-    settings = termios.tcgetattr(0) if os.isatty(0) else None
+    settings = termios.tcgetattr(_STDIN) if os.isatty(_STDIN) else None
     try:
         if settings:
-            tty.setcbreak(0)
-        out.stdout.write(_ENTER)
+            tty.setcbreak(_STDIN)
+        out.stdout.write(_ENTER_SECOND_SCREEN)
         yield
     finally:
         with suppress(OSError, termios.error):  # the terminal may be gone
-            out.stdout.write(_LEAVE)
+            out.stdout.write(_LEAVE_SECOND_SCREEN)
             out.stdout.flush()
             if settings:
-                termios.tcsetattr(0, termios.TCSAFLUSH, settings)
+                termios.tcsetattr(_STDIN, termios.TCSAFLUSH, settings)
 
 
 def _wait_for_key(seconds: float) -> bytes:
     """Wait for a key; empty if none is pressed."""
-    ready, _, _ = select.select([0] if os.isatty(0) else [], [], [], seconds)
-    return (os.read(0, 1) or b"q") if ready else b""  # the end of input quits
+    ready, _, _ = select.select([_STDIN] if os.isatty(_STDIN) else [], [], [], seconds)
+    return (os.read(_STDIN, 1) or b"q") if ready else b""  # the end of input quits
