@@ -11,17 +11,12 @@ from dataclasses import dataclass
 
 from ..inventory.model import Version
 
-NEVER = "3.4.99"
-"""The end of a range in 3.4, if 3.4 never got the fix."""
+END_OF_3_4 = "3.4.99"  # ends a range if 3.4 never got the fix
+# The names of the advisories that other code asks about:
 HIDDEN = "#21815"
-"""The bug that hides the members' status from this tool when etcd's authentication is enabled."""
-
 KILLED = "#14685"
-"""The bug that lets a member diverge if it is killed during a defragmentation."""
 UNSYNCED = "defrag rename"
-"""The bug that lets a crash of the host bring back the database from before a defragmentation."""
 OLD_LOG = "3.5 log entries"
-"""The bug that makes 3.7 crash at start on what 3.5 wrote into the log."""
 
 
 @dataclass(frozen=True)
@@ -41,7 +36,6 @@ class Advisory:
     """Whether an inventory that asks for an affected version gets a warning that names this problem."""
 
     def hits(self, version: Version) -> bool:
-        """Whether this release has the problem."""
         return any(Version.parse(low) <= version <= Version.parse(high) for low, high in self.ranges)
 
     def nearest_fix(self, version: Version) -> str:
@@ -153,25 +147,25 @@ ADVISORIES: tuple[Advisory, ...] = (
     _bug(
         HIDDEN,
         "`endpoint status` needs the root role if authentication is enabled",
-        f"3.4.42-{NEVER} 3.5.28-3.5.31 3.6.0-3.6.11",
+        f"3.4.42-{END_OF_3_4} 3.5.28-3.5.31 3.6.0-3.6.11",
         "3.5.32 3.6.12",
     ),
     _bug(
         "#21667",
         "no member can be added while one is down",
-        f"3.4.0-{NEVER} 3.5.0-3.5.29 3.6.0-3.6.10",
+        f"3.4.0-{END_OF_3_4} 3.5.0-3.5.29 3.6.0-3.6.10",
         "3.5.30 3.6.11",
     ),
     _bug(
         "#18667",
         "members can diverge if a transaction reads a compacted revision and also writes",
-        f"3.4.0-{NEVER} 3.5.0-3.5.99 3.6.0-3.6.99",
+        f"3.4.0-{END_OF_3_4} 3.5.0-3.5.99 3.6.0-3.6.99",
         "3.7.0",
     ),
     _bug(
         "snapshot rename",
         "a snapshot received from the leader can be lost in a crash of the host, and the member may then not start",
-        f"3.4.0-{NEVER} 3.5.0-3.5.34 3.6.0-3.6.14 3.7.0-3.7.1",
+        f"3.4.0-{END_OF_3_4} 3.5.0-3.5.34 3.6.0-3.6.14 3.7.0-3.7.1",
         "3.5.35 3.6.15 3.7.2",
         "etcd's source, SaveDBFrom",
     ),
@@ -193,7 +187,7 @@ ADVISORIES: tuple[Advisory, ...] = (
         UNSYNCED,
         "a crash of the host after a defragmentation can bring back the old database; `defrag` syncs the directory, "
         "but etcdctl does not",
-        f"3.4.0-{NEVER} 3.5.0-3.5.36 3.6.0-3.6.17 3.7.0-3.7.4",
+        f"3.4.0-{END_OF_3_4} 3.5.0-3.5.36 3.6.0-3.6.17 3.7.0-3.7.4",
         "3.5.37 3.6.18 3.7.5",
         "etcd's source, fsyncDBDir",
     ),
@@ -230,13 +224,13 @@ ADVISORIES: tuple[Advisory, ...] = (
     _bug(
         "#21736",
         "`etcdctl member update` promotes a learner",
-        f"3.4.0-{NEVER} 3.5.0-3.5.30 3.6.0-3.6.11",
+        f"3.4.0-{END_OF_3_4} 3.5.0-3.5.30 3.6.0-3.6.11",
         "3.5.31 3.6.12",
     ),
     _bug(
         "end of life",
         "etcd 3.4 gets no more fixes",
-        f"3.4.0-{NEVER}",
+        f"3.4.0-{END_OF_3_4}",
         "3.5.37",
         "CHANGELOG-3.4 (June 2026)",
     ),
@@ -281,19 +275,19 @@ ADVISORIES: tuple[Advisory, ...] = (
     _vuln(
         "GHSA-xg4h-6gfc-h4m8",
         "a watch on all keys from a given key onward can see more than its role allows",
-        f"3.4.0-{NEVER} 3.5.0-3.5.32 3.6.0-3.6.13 3.7.0",
+        f"3.4.0-{END_OF_3_4} 3.5.0-3.5.32 3.6.0-3.6.13 3.7.0",
         "3.5.33 3.6.14 3.7.1",
     ),
     _vuln(
         "CVE-2026-73500 (GHSA-6vch-q96h-7gc3)",
         "any client that can reach a port can exhaust etcd's resources with handshakes",
-        f"3.4.0-{NEVER} 3.5.0-3.5.32 3.6.0-3.6.13 3.7.0",
+        f"3.4.0-{END_OF_3_4} 3.5.0-3.5.32 3.6.0-3.6.13 3.7.0",
         "3.5.33 3.6.14 3.7.1",
     ),
     _vuln(
         "auth under NOSPACE",
         "once a NOSPACE alarm is raised, deletes and changes to users and roles need no permission",
-        f"3.4.0-{NEVER} 3.5.0-3.5.35",
+        f"3.4.0-{END_OF_3_4} 3.5.0-3.5.35",
         "3.5.36",
         "etcd's source, newApplierV3Capped",
     ),
@@ -301,7 +295,7 @@ ADVISORIES: tuple[Advisory, ...] = (
     _vuln(
         "empty range_end",
         "a request with an empty range_end needs permission for one key, but reads or deletes all keys from there on",
-        f"3.4.0-{NEVER} 3.5.0-3.5.36 3.6.0-3.6.17",
+        f"3.4.0-{END_OF_3_4} 3.5.0-3.5.36 3.6.0-3.6.17",
         "3.5.37 3.6.18",
         "etcd's source, mkGteRange",
     ),

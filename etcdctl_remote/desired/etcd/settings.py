@@ -24,8 +24,7 @@ from .owned import OWNED
 GATES = "feature-gates"
 Value = object
 """What YAML gives for a setting: text, number, true/false, null, a list, or a map of gates."""
-ON_BY_DEFAULT = frozenset({"TxnModeWriteWithSharedBuffer"})
-"""Feature gates that etcd enables by default."""
+GATES_ON_BY_DEFAULT = frozenset({"TxnModeWriteWithSharedBuffer"})  # feature gates
 SKIP_SAN = ("peer-skip-client-san-verification", "experimental-peer-skip-client-san-verification")
 """The names of the flag with which a member accepts peers from any source address."""
 
@@ -59,14 +58,13 @@ def flags() -> dict[str, Flag]:
     """Return the table of all flags of all known minor versions."""
     table = {}
     for name, entry in versions.table()["flags"].items():
-        choices = tuple(entry.get("choices", ()))
         table[name] = Flag(
             name,
             kind=entry["kind"],
             lines=entry["lines"],
             becomes=entry.get("becomes"),
             gate=entry.get("gate"),
-            choices=choices,
+            choices=tuple(entry.get("choices", ())),
         )
     return table
 
@@ -95,10 +93,9 @@ def defaults(version: Version) -> dict[str, str]:
     }
     # 3.6 also has the last two as feature gates, and 3.7 only as feature gates. Both use the gates,
     # so that an upgrade from 3.6 to 3.7 changes no flag.
-    checks = "CompactHashCheck=true,InitialCorruptCheck=true"
     if gates(version):
         settings = {name: value for name, value in settings.items() if not flags()[name].gate}
-        settings[GATES] = checks
+        settings[GATES] = "CompactHashCheck=true,InitialCorruptCheck=true"
     return {name: value for name, value in settings.items() if flags()[name].known_to(version)}
 
 
@@ -133,9 +130,8 @@ def at_release(cluster: ClusterSpec, version: Version) -> ClusterSpec:
     nodes = []
     for node in cluster.nodes:
         merged = resolve(version, *node.written_settings)
-        nodes.append(
-            replace(node, settings={name: value for name, value in merged.items() if name in known_flags})
-        )
+        supported = {name: value for name, value in merged.items() if name in known_flags}
+        nodes.append(replace(node, settings=supported))
     return replace(cluster, version=version, nodes=tuple(nodes))
 
 
@@ -152,7 +148,7 @@ def translate(written: Mapping[str, Value], version: Version) -> dict[str, Value
             settings |= {_flag_of_gate(gate, version) or gate: state for gate, state in states.items()}
         elif flag.gate and flag.gate in gates(version):
             # A gate cannot be null, so etcd's default state is used instead.
-            as_gates[flag.gate] = as_text(flag.gate in ON_BY_DEFAULT if value is None else value)
+            as_gates[flag.gate] = as_text(flag.gate in GATES_ON_BY_DEFAULT if value is None else value)
         else:
             settings[_equivalent_flag(flag, version) or name] = value
     if as_gates:
@@ -238,9 +234,8 @@ def _check(name: str, value: Value, version: Version) -> Iterator[Complaint]:
     if name in OWNED:
         yield Complaint(name, f"`{name}` is managed by etcdctl-remote; {OWNED[name]}")
     elif flag is None:
-        hint = did_you_mean(
-            name, (other for other in flag_names(version) if other not in OWNED), "a flag from etcd --help"
-        )
+        settable = [other for other in flag_names(version) if other not in OWNED]
+        hint = did_you_mean(name, settable, otherwise="a flag from etcd --help")
         yield Complaint(name, f"unknown etcd setting `{name}`; {hint}")
     elif not _is_available(flag, version):
         yield Complaint(name, _why_absent(flag, version))
@@ -310,13 +305,14 @@ def _check_gates(value: Value, version: Version) -> Iterator[Complaint]:
 
 def _why_absent(flag: Flag, version: Version) -> str:
     """Say why this version does not have the flag: it was removed earlier, or added later."""
-    lines = [line for line in versions.minor_versions() if line in flag.lines]
+    minors = [minor for minor in versions.minor_versions() if minor in flag.lines]
     if version.line in flag.lines:
-        return f"`{flag.name}` needs etcd {version.line}.{flag.lines[version.line]} or newer, not {version}"
-    if earlier := [line for line in lines if (3, int(line.split(".")[1])) < (version.major, version.minor)]:
+        first_patch = flag.lines[version.line]
+        return f"`{flag.name}` needs etcd {version.line}.{first_patch} or newer, not {version}"
+    if earlier := [minor for minor in minors if Version.parse(f"{minor}.0") < version]:
         instead = f"use `{flag.becomes}` instead" if flag.becomes else "remove it"
         return f"`{flag.name}` was removed in etcd {versions.next_minor(earlier[-1])}; {instead}"
-    return f"`{flag.name}` was added in etcd {lines[0]}, and {version} does not have it; remove it"
+    return f"`{flag.name}` was added in etcd {minors[0]}, and {version} does not have it; remove it"
 
 
 def _former_flags(name: str) -> list[Flag]:

@@ -1,7 +1,7 @@
 """The versions that a cluster must run on its way to another version. Pure.
 
 etcd changes one minor version at a time, and some upgrades must start from a recent patch, the *floor*.
-A *line* is a minor version, such as 3.6. `running` always maps each node to the version that it runs.
+`running` always maps each node to the version that it runs.
 """
 
 from __future__ import annotations
@@ -32,18 +32,17 @@ def parse_upgrade_target(text: str) -> Version:
     try:
         return versions.parse_known(text)
     except ValueError as error:
-        raise UsageError(
-            f"--to: {error}", "`versions` lists the newest patch of each minor version"
-        ) from error
+        hint = "`versions` lists the newest patch of each minor version"
+        raise UsageError(f"--to: {error}", hint) from error
 
 
 def parse_downgrade_target(text: str) -> Version:
     """Read `--to` of a downgrade, a minor version, and return its newest patch. UsageError on anything else."""
-    line = text.removeprefix("v")
-    if line not in versions.minor_versions():
-        known_lines = ", ".join(versions.minor_versions())
-        raise UsageError(f"--to {text}: unknown minor version", f"expected one of {known_lines}")
-    return versions.newest(line)
+    minor = text.removeprefix("v")
+    if minor not in versions.minor_versions():
+        known_minors = ", ".join(versions.minor_versions())
+        raise UsageError(f"--to {text}: unknown minor version", f"expected one of {known_minors}")
+    return versions.newest(minor)
 
 
 def find_upgrade_path(
@@ -57,10 +56,11 @@ def find_upgrade_path(
     lowest = min(running.values())
     highest = max(running.values())
     _refuse_unknown_minors(running)
-    if target < highest and (target.line != highest.line or not back):
+    same_minor = target.line == highest.line
+    if target < highest and not (back and same_minor):
         raise Refused(
             f"{_members_on(running, highest)}, and {target} is older; nothing was changed",
-            f"run `downgrade --to {target.line if target.line != highest.line else target}`",
+            f"run `downgrade --to {target if same_minor else target.line}`",
         )
     if back and target > highest:
         raise Refused(
@@ -69,27 +69,27 @@ def find_upgrade_path(
         )
     if lowest == highest == target:
         return ()
-    lines = versions.minor_versions()
-    between = lines[lines.index(lowest.line) + 1 : lines.index(target.line)]
+    minors = versions.minor_versions()
+    between = minors[minors.index(lowest.line) + 1 : minors.index(target.line)]
     _refuse_too_far_apart(running, lowest, highest)
     stops = [*_required_patch(lowest, highest, target)]
-    for line in between:
-        newest_patch = versions.newest(line)
+    for minor in between:
+        newest_patch = versions.newest(minor)
         # A member may already run a patch that is newer than our table.
-        stops.append(max(newest_patch, highest) if line == highest.line else newest_patch)
+        stops.append(max(newest_patch, highest) if minor == highest.line else newest_patch)
     return (*stops, target)
 
 
 def intermediates(running: Mapping[str, Version], stops: Sequence[Version]) -> dict[Version, str]:
     """Map each intermediate version to the reason why it is needed."""
-    first_line = min(running.values()).line
-    return {stop: _why_needed(stop, first_line) for stop in stops[:-1]}
+    first_minor = min(running.values()).line
+    return {stop: _why_needed(stop, first_minor) for stop in stops[:-1]}
 
 
-def _why_needed(stop: Version, first_line: str) -> str:
-    if stop.line != first_line:
+def _why_needed(stop: Version, first_minor: str) -> str:
+    if stop.line != first_minor:
         return "etcd upgrades one minor version at a time"
-    floor, why = FLOORS[first_line]
+    floor, why = FLOORS[first_minor]
     return f"every member must run {floor} or newer before the next minor version: {why}"
 
 
@@ -123,13 +123,14 @@ def _refuse_unknown_minors(running: Mapping[str, Version]) -> None:
 
 def _refuse_too_far_apart(running: Mapping[str, Version], lowest: Version, highest: Version) -> None:
     """Refuse a mix of versions from which no upgrade is safe."""
-    lines = versions.minor_versions()
-    distance = lines.index(highest.line) - lines.index(lowest.line)
+    minors = versions.minor_versions()
+    distance = minors.index(highest.line) - minors.index(lowest.line)
     by_node = {node: f"runs etcd {version}" for node, version in sorted(running.items())}
     if distance > 1:
+        newest_allowed = minors[minors.index(lowest.line) + 1]
         raise Refused(
             f"the members are {distance} minor versions apart, but etcd allows only one; nothing was changed",
-            f"undo the manual version change by hand, so that no member is newer than {lines[lines.index(lowest.line) + 1]}",
+            f"undo the manual version change by hand, so that no member is newer than {newest_allowed}",
             by_node,
         )
     floor, why = FLOORS.get(lowest.line, ("0.0.0", ""))
@@ -146,11 +147,11 @@ def _refuse_too_far_apart(running: Mapping[str, Version], lowest: Version, highe
 def check_downgrade(running: Mapping[str, Version], target: Version) -> bool:
     """Return whether any member runs a newer minor version than `target`; Refused if the downgrade is not possible."""
     _refuse_unknown_minors(running)
-    lines = versions.minor_versions()
+    minors = versions.minor_versions()
     lowest = min(running.values())
     highest = max(running.values())
-    distance = lines.index(highest.line) - lines.index(target.line)
-    if lines.index(lowest.line) < lines.index(target.line):
+    distance = minors.index(highest.line) - minors.index(target.line)
+    if minors.index(lowest.line) < minors.index(target.line):
         raise Refused(
             f"{_members_on(running, lowest)}, so going to {target.line} is an upgrade",
             f"run `upgrade --to {target}`",
@@ -158,7 +159,7 @@ def check_downgrade(running: Mapping[str, Version], target: Version) -> bool:
     if distance > 1:
         raise Refused(
             f"{_members_on(running, highest)}, and etcd downgrades one minor version at a time; nothing was changed",
-            f"run `downgrade --to {lines[lines.index(highest.line) - 1]}` first",
+            f"run `downgrade --to {minors[minors.index(highest.line) - 1]}` first",
         )
     if distance == 1 and lowest.line != target.line:  # the downgrade has not begun on any member
         _refuse_3_4(target)

@@ -1,4 +1,4 @@
-"""The known etcd versions: the minor versions (*lines*, such as 3.6), their newest patches, and the patches to avoid.
+"""The known etcd versions: the minor versions (such as 3.6), their newest patches, and the patches to avoid.
 
 The table of flags (`flags.json`) covers exactly these minor versions. An unknown one may have dropped any
 flag, so it is refused. A newer patch of a known one is accepted: etcd adds and removes flags in minor
@@ -56,12 +56,10 @@ def parse_known(text: str) -> Version:
     except ValueError:
         if text.removeprefix("v") in minor_versions():
             full = newest(text.removeprefix("v"))
-            raise ValueError(
-                f'{text!r} has no patch number; expected a full version such as "{full}"'
-            ) from None
-        raise ValueError(
-            f"{text!r} is not a version number; expected X.Y.Z, for example {newest_patches}"
-        ) from None
+            message = f'{text!r} has no patch number; expected a full version such as "{full}"'
+        else:
+            message = f"{text!r} is not a version number; expected X.Y.Z, for example {newest_patches}"
+        raise ValueError(message) from None
     if version.line not in minor_versions():
         raise ValueError(f"etcd {version.line} is not known; expected one of {newest_patches}")
     return version

@@ -52,12 +52,11 @@ def host_spec(cluster: ClusterSpec, node: NodeSpec, membership: Membership, plat
     paths = cluster.paths
     group = cluster.user
     pki_generation = generation(pki)
+    etcdctl_wrapper = render.etcdctl_sh(cluster, login=Layout.LOGIN in pki)
     files = [
         FileSpec(Layout.UNIT, unit.encode()),
         FileSpec(paths.etcdctl_env, render.etcdctl_env(cluster, node).encode(), 0o640, group=group),
-        FileSpec(
-            f"{paths.etcdctl}.sh", render.etcdctl_sh(cluster, login=Layout.LOGIN in pki).encode(), 0o755
-        ),
+        FileSpec(f"{paths.etcdctl}.sh", etcdctl_wrapper.encode(), 0o755),
         *_certificates(f"{paths.pki}/{pki_generation}", cluster, pki),
     ]
     if key := root_key(cluster, pki):  # the scheduled backup needs this secret, which only root may read
@@ -71,7 +70,6 @@ def host_spec(cluster: ClusterSpec, node: NodeSpec, membership: Membership, plat
         f"--{name}={value}" for name, value in all_flags.items() if name not in BOOTSTRAP_ONLY
     )
     dirs = (*_dirs(cluster, pki_generation), *log_dirs(cluster, all_flags))
-    stock = not platform.dropins and not is_customised(cluster, node)  # the unit has only our defaults
     return HostSpec(
         node.name,
         dirs=dirs,
@@ -79,7 +77,7 @@ def host_spec(cluster: ClusterSpec, node: NodeSpec, membership: Membership, plat
         links=links,
         digest=start_digest,
         flags=lasting_flags,
-        stock=stock,
+        stock=not platform.dropins and not is_customised(cluster, node),
     )
 
 
@@ -108,9 +106,9 @@ def flags(cluster: ClusterSpec, node: NodeSpec, membership: Membership) -> dict[
         "initial-cluster-token": membership.token,
     }
     if cluster.tls.clients != "off":
-        owned |= _tls_flags("", f"{pki}/server", f"{pki}/ca.crt", node)
+        owned |= _tls_flags(node, prefix="", stem=f"{pki}/server", ca=f"{pki}/ca.crt")
     if cluster.tls.peers != "off":
-        owned |= _tls_flags("peer-", f"{pki}/peer", f"{pki}/peer-ca.crt", node)
+        owned |= _tls_flags(node, prefix="peer-", stem=f"{pki}/peer", ca=f"{pki}/peer-ca.crt")
     if cluster.paths.wal:
         owned["wal-dir"] = cluster.paths.log
     if metrics := listeners.metrics_urls(cluster, node):
@@ -125,7 +123,7 @@ def flags(cluster: ClusterSpec, node: NodeSpec, membership: Membership) -> dict[
     return dict(node.settings) | owned
 
 
-def _tls_flags(prefix: str, stem: str, ca: str, node: NodeSpec) -> dict[str, str]:
+def _tls_flags(node: NodeSpec, *, prefix: str, stem: str, ca: str) -> dict[str, str]:
     """Return the flags of one port. With a CA, etcd demands a certificate even if `client-cert-auth` is false."""
     return {
         f"{prefix}cert-file": f"{stem}.crt",

@@ -85,9 +85,8 @@ def _restrictions(options: Mapping[str, Sequence[str]]) -> Iterator[Restriction]
         yield from (Restriction(path, "empty", "PrivateTmp") for path in ("/tmp", "/var/tmp"))  # noqa: S108
     home = _last_value(options, "ProtectHome")
     if home in (*_TRUE, "tmpfs"):
-        yield from (
-            Restriction(path, "empty" if home == "tmpfs" else "inaccessible", "ProtectHome") for path in HOMES
-        )
+        home_kind: Kind = "empty" if home == "tmpfs" else "inaccessible"
+        yield from (Restriction(path, home_kind, "ProtectHome") for path in HOMES)
     for option, kind in LISTS.items():
         for word in _listed_paths(options.get(option, ())):
             source, _, rest = word.partition(":")  # a bind mount is SOURCE[:DESTINATION[:OPTIONS]]

@@ -98,13 +98,10 @@ def why_hidden(path: str, options: Mapping[str, object], *, writes: bool = False
     restriction = sandbox.restriction(path, resolve(options), writes=writes)
     if restriction is None:
         return ""
-    tmp_reason = ", because systemd-tmpfiles deletes unused files there"
-    fix = (
-        tmp_reason
-        if restriction.option == "PrivateTmp"
-        else f", or change {restriction.option} under `service`"
-    )
-    return f"{restriction}; choose another directory{fix}"
+    advice = f"{restriction}; choose another directory"
+    if restriction.option == "PrivateTmp":
+        return f"{advice}, because systemd-tmpfiles deletes unused files there"
+    return f"{advice}, or change {restriction.option} under `service`"
 
 
 def check(options: Mapping[str, Value]) -> list[Complaint]:

@@ -13,11 +13,11 @@ from typing import Any
 from ...errors import UsageError
 from . import init, value_checks
 
-_SECTION = re.compile(r"\[([\w.-]+)(?::(vars|children))?\]\s*([#;].*)?")
+_SECTION = re.compile(r"\[(?P<group>[\w.-]+)(?::(?P<kind>vars|children))?\]\s*([#;].*)?")
 _RANGE = re.compile(r"\[([0-9]{1,3}):([0-9]{1,3})\]|\[([a-z]):([a-z])\]")  # [01:03] or [a:c]
 _HOST = re.compile(r"[\w.:\[\]-]+")
-_MAX_HOSTS = 5000
-"""The most hosts that one pattern expands to."""
+_MAX_HOSTS_PER_PATTERN = 5000
+_MAX_PATTERN_LENGTH = 300
 
 Variables = dict[str, Any]
 
@@ -70,8 +70,8 @@ def _read_ini(text: str) -> dict[str, Group]:
         if not line or line.startswith(("#", ";")):
             continue
         if section := _SECTION.fullmatch(line):
-            group = groups.setdefault(section[1], Group())
-            kind = section[2]
+            group = groups.setdefault(section["group"], Group())
+            kind = section["kind"]
         elif kind == "vars":
             key, _, value = line.partition("=")
             group.variables[key.strip()] = value.split(" #")[0].strip(" \t'\"")
@@ -93,10 +93,10 @@ def _read_ini(text: str) -> dict[str, Group]:
 
 def _add_hosts(group: Group, pattern: str, host_variables: Variables) -> None:
     """Add the hosts of a pattern such as `etcd[1:3].example.org:2222`."""
-    if port := re.fullmatch(r"((?:[^:]|\[.*\])+):([0-9]+)", pattern[:300]):
-        pattern = port[1]
-        host_variables = {"ansible_port": port[2], **host_variables}
-    for host in itertools.islice(_expand_ranges(pattern[:300]), _MAX_HOSTS):
+    if match := re.fullmatch(r"(?P<hosts>(?:[^:]|\[.*\])+):(?P<port>[0-9]+)", pattern[:_MAX_PATTERN_LENGTH]):
+        pattern = match["hosts"]
+        host_variables = {"ansible_port": match["port"], **host_variables}
+    for host in itertools.islice(_expand_ranges(pattern[:_MAX_PATTERN_LENGTH]), _MAX_HOSTS_PER_PATTERN):
         group.hosts.setdefault(host, {}).update(host_variables)
 
 
@@ -165,10 +165,9 @@ def _advice(hosts: dict[str, Variables], task: str, name: str) -> str:
     unused_name, file = _unused_names()
     cluster = name if value_checks.NAME.fullmatch(name) else unused_name
     flags = _init_flags(hosts)
+    login = init.SshFlags(user="".join(flags["user"]), ssh=flags["ssh"])
     try:
-        init.new_inventory(
-            cluster, flags["node"], login=init.SshFlags("".join(flags["user"]), ssh=flags["ssh"])
-        )
+        init.new_inventory(cluster, flags["node"], login=login)
     except UsageError:  # the hosts would not give a valid inventory, so show an example
         flags = {"node": ["n1=10.0.0.11"]}
 
@@ -203,9 +202,8 @@ def _init_flags(hosts: dict[str, Variables]) -> dict[str, list[str]]:
         values = {host_variables.get(key, "") for host_variables in hosts.values()}
         flags[flag] = list(values - {""}) if len(values) == 1 else []
     for number, (host, host_variables) in enumerate(hosts.items(), 1):
-        name = host_variables.get("etcd_member_name") or (
-            host if value_checks.is_host_name(host) else f"n{number}"
-        )
+        default_name = host if value_checks.is_host_name(host) else f"n{number}"
+        name = host_variables.get("etcd_member_name") or default_name
         ssh_host = host_variables.get("ansible_host", host)
         port = host_variables.get("ansible_port", "22")
         address = host_variables.get("ip", ssh_host)

@@ -132,12 +132,10 @@ def _ports(ports: Mapping[str, object]) -> Iterator[InventoryFault]:
     written = {key: _whole_number(mapping(ports, key).get("port", port)) for key, port in ports.items()}
     in_use = {"client": 2379, "peer": 2380} | {key: port for key, port in written.items() if port}
     for key, port in in_use.items():
-        other = next(other for other, other_port in in_use.items() if other_port == port)
-        if other != key:
-            path = ("ports", key if key in ports else other)
-            yield InventoryFault(
-                path, f"port {port} is used for both `{other}` and `{key}`; expected different ports"
-            )
+        first_key = next(other for other, other_port in in_use.items() if other_port == port)
+        if first_key != key:
+            text = f"port {port} is used for both `{first_key}` and `{key}`; expected different ports"
+            yield InventoryFault(("ports", key if key in ports else first_key), text)
 
 
 def _paths(data: object) -> Iterator[InventoryFault]:
@@ -228,10 +226,8 @@ def _warnings(data: object) -> Iterator[InventoryFault]:
     yield from client_checks.warnings(data)
     yield from _sandbox_faults(data, as_errors=False)
     for flag in ("heartbeat-interval", "election-timeout"):
-        written = (
-            mapping(node, "settings").get(flag, mapping(data, "settings").get(flag))
-            for node in nodes.values()
-        )
+        cluster_value = mapping(data, "settings").get(flag)
+        written = (mapping(node, "settings").get(flag, cluster_value) for node in nodes.values())
         if len({_whole_number(value, "ms") for value in written}) > 1:
             yield InventoryFault(
                 ("nodes",), f"`{flag}` differs between nodes; use the same value on all nodes", key=True
@@ -259,10 +255,11 @@ def _sandbox_faults(data: object, *, as_errors: bool) -> Iterator[InventoryFault
 def _exposed_logins(data: object) -> Iterator[InventoryFault]:
     """Find logins that others could read: on the network to the mirror, or in the unit."""
     url = mapping(data, "release").get("url")
-    if isinstance(url, str) and url.startswith("http://") and split_login(url)[1]:
-        yield InventoryFault(
-            ("release", "url"), "others can read a login that is sent over plain http; use https"
-        )
+    if isinstance(url, str) and url.startswith("http://"):
+        _, login = split_login(url)
+        if login:
+            text = "others can read a login that is sent over plain http; use https"
+            yield InventoryFault(("release", "url"), text)
     for section in ("service", "settings"):
         for key, value in mapping(data, section).items():
             if redact(str(value)) != str(value):  # the value has a login

@@ -14,8 +14,8 @@ STATIC_POD = "static-pod"
 _NEEDS_READY = (
     f"`{STATIC_POD}` could stop all API servers at once; add `ready: curl -sfk https://localhost:6443/readyz`"
 )
-_WITHOUT_PREFIX = ("patroni", "apiserver", "prometheus")  # the kinds that need no `prefix` with `auth`
-_WITH_PASSWORDS = (
+_KINDS_NEEDING_NO_PREFIX = ("patroni", "apiserver", "prometheus")
+_APISERVER_CANNOT_LOG_IN = (
     "etcd takes no user from a certificate here, and kube-apiserver cannot log in with a password"
 )
 
@@ -42,9 +42,9 @@ def errors(data: object) -> Iterator[InventoryFault]:
             )
         if auth and kind == "apiserver" and (without_tls or without_certificates):
             yield InventoryFault(
-                (*path, "kind"), f"{_WITH_PASSWORDS}; turn on TLS and `client-cert-auth` first"
+                (*path, "kind"), f"{_APISERVER_CANNOT_LOG_IN}; turn on TLS and `client-cert-auth` first"
             )
-        if auth and kind not in _WITHOUT_PREFIX and client.get("prefix") in (None, []):
+        if auth and kind not in _KINDS_NEEDING_NO_PREFIX and client.get("prefix") in (None, []):
             yield InventoryFault(
                 path,
                 'with `auth`, a client may use only the keys under its `prefix`; add one, or "" for all',
@@ -59,14 +59,14 @@ def errors(data: object) -> Iterator[InventoryFault]:
 def warnings(data: object) -> Iterator[InventoryFault]:
     """Find prefixes that allow more than they seem to."""
     for path, client in _clients(data):
-        written = client.get("prefix")
-        if written and client.get("kind") == "apiserver":
+        written_prefix = client.get("prefix")
+        if written_prefix and client.get("kind") == "apiserver":
             yield InventoryFault(
                 (*path, "prefix"),
                 "an API server compacts, so it gets the role root: `prefix` has no effect",
                 key=True,
             )
-        prefixes = written if isinstance(written, list) else [written]
+        prefixes = written_prefix if isinstance(written_prefix, list) else [written_prefix]
         for prefix in prefixes:
             if isinstance(prefix, str) and prefix and not prefix.endswith("/"):
                 text = (

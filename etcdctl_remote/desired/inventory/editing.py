@@ -194,11 +194,9 @@ def set_address(
     place = document.node(name)
     names_hint = f" and `names: {yaml_edits.flow_list(new_names)}`" if new_names else ""
     changed_names = new_names if new_names != _names(node) else None
-    text_edits = (
-        _address_edits(document.text, place, address, changed_names)
-        if place and name in document.data["nodes"]
-        else []
-    )
+    text_edits: Sequence[TextEdit] = []
+    if place and name in document.data["nodes"]:
+        text_edits = _address_edits(document.text, place, address, changed_names)
     by_hand = f"`{name}` with the address {quote_yaml(address)}{names_hint}"
     return _write(document, Edit(change_data, text_edits, place, by_hand), trial=trial)
 
@@ -210,12 +208,10 @@ def _address_edits(
     node_map = _map_of(place)
     names_text = yaml_edits.flow_list(names or ())
     if node_map is None:
-        new = f"{{address: {quote_yaml(address)}, names: {names_text}}}"
-        return (
-            [TextEdit(place.value.start_mark.index, place.end, new)]
-            if names
-            else _value_edits(place, address)
-        )
+        if not names:
+            return _value_edits(place, address)
+        as_map = f"{{address: {quote_yaml(address)}, names: {names_text}}}"
+        return [TextEdit(place.value.start_mark.index, place.end, as_map)]
     address_entry = find_entry(node_map, "address") or find_entry(node_map, "ip")
     names_entry = find_entry(node_map, "names")
     text_edits = _value_edits(address_entry, address)

@@ -17,7 +17,7 @@ _MARKS = (
 
 
 MAX_FILE_BYTES = 16 << 20
-"""Bytes. Large enough for a revocation list; keys and CA bundles are much smaller."""
+"""Large enough for a revocation list; keys and CA bundles are much smaller."""
 
 
 def read_bounded(path: Path, most: int = MAX_FILE_BYTES) -> bytes:

@@ -41,7 +41,7 @@ class Version:
 
     @property
     def line(self) -> str:
-        """The minor version, `3.6` for 3.6.14."""
+        """`3.6` for 3.6.14."""
         return f"{self.major}.{self.minor}"
 
     def __str__(self) -> str:

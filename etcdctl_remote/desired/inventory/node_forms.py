@@ -6,6 +6,8 @@ from typing import Any
 
 from .yamltree import Path, Tree
 
+_NODE_KEYS = {"name", "ip", "address", "host"}
+
 
 def normalise(tree: Tree) -> None:
     """Rewrite the nodes and hosts in the tree. Every part keeps its line and column."""
@@ -49,9 +51,7 @@ def _convert_list(tree: Tree, section: Path, items: list[Any]) -> dict[str, Any]
         elif isinstance(item, dict) and isinstance(item.get("name"), str | int):
             name = tree.written.get((*path, "name"), str(item.pop("name")))
             place = tree.at((*path, "name"))
-        elif (
-            isinstance(item, dict) and len(item) == 1 and not item.keys() & {"name", "ip", "address", "host"}
-        ):
+        elif isinstance(item, dict) and len(item) == 1 and _NODE_KEYS.isdisjoint(item):
             ((name, node),) = item.items()  # the form `- n1: …`
             path = (*path, name)
         else:

@@ -166,9 +166,8 @@ def _mistake(tree: Tree, error: Any, model: type[schema.Inventory]) -> Mistake:
         return tree.mistake(loc, str(error["ctx"]["error"]), key="[key]" in error["loc"])
     while loc and loc not in tree.values:
         loc = loc[:-1]
-    return tree.mistake(
-        loc, f"{_describe_value(tree, loc)}; expected {_describe_expected(error, tree.written.get(loc, ''))}"
-    )
+    expected = _describe_expected(error, written=tree.written.get(loc, ""))
+    return tree.mistake(loc, f"{_describe_value(tree, loc)}; expected {expected}")
 
 
 def _path_in_file(tree: Tree, loc: tuple[str | int, ...]) -> tuple[str | int, ...]:

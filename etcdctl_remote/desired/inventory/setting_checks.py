@@ -11,8 +11,8 @@ from .model import PkiSpec
 def check_combinations(settings: Mapping[str, str]) -> list[Complaint]:
     """List what etcd refuses at start because two settings do not fit each other."""
     complaints = []
-    heartbeat = _number(settings.get("heartbeat-interval", ""), 100)  # etcd's default, in ms
-    election = _number(settings.get("election-timeout", ""), 1000)  # etcd's default, in ms
+    heartbeat = _number(settings.get("heartbeat-interval", ""), otherwise=100)  # etcd's default, in ms
+    election = _number(settings.get("election-timeout", ""), otherwise=1000)  # etcd's default, in ms
     if heartbeat == 0:
         complaints.append(Complaint("heartbeat-interval", "etcd does not accept 0; expected at least 1 (ms)"))
     if election < 5 * heartbeat:
@@ -24,7 +24,7 @@ def check_combinations(settings: Mapping[str, str]) -> list[Complaint]:
         complaints.append(Complaint(flag, text))
     if election > 50_000:
         complaints.append(Complaint("election-timeout", f"{election} ms is too long; expected at most 50000"))
-    quota = _number(settings.get("quota-backend-bytes", ""), 0)
+    quota = _number(settings.get("quota-backend-bytes", ""), otherwise=0)
     if 0 < quota < 1024:
         text = f"with a quota of {quota} bytes etcd would refuse every write; expected a size such as 8GiB"
         complaints.append(Complaint("quota-backend-bytes", text))
@@ -51,8 +51,9 @@ def default_key_type(nodes: Iterable[Mapping[str, str]]) -> str:
 
 def check_key_type(settings: Mapping[str, str], key: str) -> list[Complaint]:
     """Warn if no cipher suite of TLS 1.2 works with this type of key. Our tasks use TLS 1.3, and would not notice."""
+    key_kind, _, _ = key.partition("-")  # `key` is such as rsa-2048
     kinds = {kind for kind in ("rsa", "ecdsa") if f"_{kind}_" in settings.get("cipher-suites", "").lower()}
-    if not key or not kinds or key.partition("-")[0] in kinds:  # `key` is such as rsa-2048
+    if not key or not kinds or key_kind in kinds:
         return []
     text = f"none of these suites works with `pki.key: {key}`, so clients with TLS 1.2 cannot connect; remove `pki.key`"
     return [Complaint("cipher-suites", text, warning=True)]
@@ -69,7 +70,7 @@ def _risky_settings(settings: Mapping[str, str]) -> list[Complaint]:
         for name, (value, consequence) in risky.items()
         if settings.get(name) == value
     ]
-    if _number(settings.get("quota-backend-bytes", ""), 0) > 8 * 2**30:
+    if _number(settings.get("quota-backend-bytes", ""), otherwise=0) > 8 * 2**30:
         warnings.append(
             Complaint("quota-backend-bytes", "a database over 8 GiB is slow to recover", warning=True)
         )

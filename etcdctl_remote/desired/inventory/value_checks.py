@@ -93,9 +93,8 @@ def check_name(text: str) -> str:
 
 def check_client_name(text: str) -> str:
     """Check the name of a client. It becomes an etcd user, so it must not be `root` or a name that this program uses."""
-    if check_name(text).lower() in ("root", "ca") or text.startswith(
-        ("etcdctl-", "etcd-server-", "etcd-peer-")
-    ):
+    our_prefixes = ("etcdctl-", "etcd-server-", "etcd-peer-")
+    if check_name(text).lower() in ("root", "ca") or text.startswith(our_prefixes):
         raise ValueError(f"the name {text} is reserved; choose another name for the client")
     return text
 

@@ -40,8 +40,7 @@ class Mistake:
     line: int
     column: int
     text: str
-    unread: bool = False
-    """Whether this is a syntax error, so that the rest of the file was not read."""
+    unread: bool = False  # the rest of the file was then not read
 
 
 @dataclass
@@ -50,8 +49,8 @@ class Tree:
 
     data: Any = None
     mistakes: list[Mistake] = field(default_factory=list)
-    keys: dict[Path, tuple[int, int]] = field(default_factory=dict)
-    values: dict[Path, tuple[int, int]] = field(default_factory=dict)
+    keys: dict[Path, tuple[int, int]] = field(default_factory=dict)  # line and column
+    values: dict[Path, tuple[int, int]] = field(default_factory=dict)  # line and column
     written: dict[Path, str] = field(default_factory=dict)
     """Scalars that are not text, as the file spells them."""
     nodes_read: int = 0
@@ -103,7 +102,7 @@ def parse(text: str) -> Tree:
     except yaml.YAMLError as error:
         tree.mistakes.append(Mistake(1, 1, f"invalid YAML: {' '.join(str(error).split())}", unread=True))
     except TooLarge as error:
-        tree.mistakes.append(Mistake(1, 1, str(error)))
+        tree.mistakes.append(Mistake(line=1, column=1, text=str(error)))
     return tree
 
 
