@@ -19,7 +19,7 @@ def rewrite_words(words: Sequence[str]) -> list[str]:
     """Turn `-i FILE backup list` into `backup.list -i FILE`, and `help logs` into `help --topic logs`."""
     rest = list(words)
     early = list[str]()
-    while len(rest) > 1 and rest[0].partition("=")[0] in (*_EARLY_FLAGS, *_EARLY_SWITCHES):
+    while len(rest) > 1 and _flag_name(rest[0]) in (*_EARLY_FLAGS, *_EARLY_SWITCHES):
         count = 2 if rest[0] in _EARLY_FLAGS else 1  # `-i FILE` is two words, `--inventory=FILE` one
         early = [*early, *rest[:count]]
         rest = rest[count:]
@@ -38,6 +38,10 @@ def rewrite_words(words: Sequence[str]) -> list[str]:
     return [task, *early, *rest]
 
 
+def _flag_name(word: str) -> str:
+    return word.partition("=")[0]
+
+
 def _with_implied_flag(words: list[str], flag: str) -> list[str]:
     """Put `flag` before each word that is neither a flag nor the value of one."""
     return [
@@ -52,7 +56,7 @@ def _with_act_flag(words: list[str]) -> list[str]:
     After `--node`, the question is complete, and a further word begins the next task.
     """
     for index, (previous, word) in enumerate(pairwise(("", *words))):
-        if word.partition("=")[0] in ("--act", "--node"):
+        if _flag_name(word) in ("--act", "--node"):
             break
         if not word.startswith("-") and previous not in _EARLY_FLAGS:
             return [*words[:index], "--act", *words[index:]]

@@ -13,7 +13,7 @@ _FLAG = re.compile(r"<Argument: (\w+)[^>]*>")
 """How Invoke shows a flag in its messages."""
 _CORE_FLAGS = ("--help", "--list", "--version", "--dry", "--debug")
 _VERBOSE = re.compile("-v+|--verbose(=.*)?")
-_UNKNOWN = re.compile(r"No idea what '([^']+)' is")
+_UNKNOWN = re.compile(r"No idea what '(?P<word>[^']+)' is")
 
 
 def explain_parse_error(error: ParseError, program: str = "etcdctl-remote") -> str:
@@ -21,8 +21,8 @@ def explain_parse_error(error: ParseError, program: str = "etcdctl-remote") -> s
     message = _FLAG.sub(lambda flag: f"--{flag[1].strip('_').replace('_', '-')}", Exception.__str__(error))
     task = (error.context.name if error.context else None) or ""
     unknown = _UNKNOWN.search(message)
-    lines = [f"error: unknown task or flag: {unknown[1]}" if unknown else f"error: {message}"]
-    if unknown and (advice := _advice(unknown[1], task)):
+    lines = [f"error: unknown task or flag: {unknown['word']}" if unknown else f"error: {message}"]
+    if unknown and (advice := _advice(unknown["word"], task)):
         lines.append(advice)
     if task:
         lines.append(f"`{program} {task} --help` lists its flags")
@@ -35,7 +35,7 @@ def _advice(word: str, task: str) -> str | None:
     """Say where a word belongs, or which word was meant."""
     if _VERBOSE.fullmatch(word):
         return "to see each login, script and request, use `--debug`"
-    if not task and word in _flags(None):
+    if not task and word in _flags(task=None):
         return f"put {word} after the task"
     certs_task = f"certs.{task.partition('.')[0]}"  # `certs backup --out` is parsed as the task `backup`
     if word in _flags(certs_task):

@@ -95,4 +95,4 @@ class Lab:
 
 def each(things: Sequence[T], do: Callable[[T], R]) -> list[R]:
     """Run `do` on all things in parallel, and return the results in order. The first failure is raised at the end."""
-    return in_parallel(do, things, 8)
+    return in_parallel(do, things, workers=8)

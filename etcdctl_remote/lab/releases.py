@@ -247,7 +247,7 @@ def _pack(name: str, tree: Path, work: Path, origin: str) -> None:
         gzip.GzipFile(fileobj=raw, mode="wb", mtime=0, filename="") as packed,
         tarfile.open(fileobj=packed, mode="w", format=tarfile.GNU_FORMAT) as tar,
     ):
-        _add_to_tar(tar, top, None, 0o755)
+        _add_to_tar(tar, top, content=None, mode=0o755)
         _add_to_tar(tar, f"{top}/README.md", f"# {top}\n\n{origin}\n".encode(), 0o644)
         for program in sorted(path.name for path in tree.iterdir()):
             _add_to_tar(tar, f"{top}/{program}", (tree / program).read_bytes(), 0o755)

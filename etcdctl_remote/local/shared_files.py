@@ -33,8 +33,7 @@ class ExistingFile:
     owner: int
     group: int
     mode: int
-    access: bytes | None
-    """Its ACL, if it has one. With an ACL, the group bits of the mode have another meaning."""
+    access: bytes | None  # with an ACL, the group bits of the mode have another meaning
 
     @property
     def private(self) -> bool:

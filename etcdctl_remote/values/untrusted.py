@@ -23,17 +23,16 @@ LINE = 2000
 MEMBER = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._:@+-]{0,254}")
 """A member's name that is safe in a unit or a command. etcd itself accepts any text."""
 URL = re.compile(
-    r"(?:https?|unixs?)://(?:[A-Za-z0-9._-]{1,253}|\[(?P<six>[0-9A-Fa-f:.]{2,45})\])(?::(?P<port>[0-9]{1,5}))?"
+    r"(?:https?|unixs?)://(?:[A-Za-z0-9._-]{1,253}|\[(?P<ipv6>[0-9A-Fa-f:.]{2,45})\])(?::(?P<port>[0-9]{1,5}))?"
 )
 """An address of a member: no path, no user, nothing to be escaped."""
 RELEASE = re.compile(r"[0-9]{1,4}\.[0-9]{1,4}\.[0-9]{1,4}(?:[-+][A-Za-z0-9.+-]{1,64})?")
 SERVICE = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._@-]{0,200}[.]service")
-"""The name of a systemd service."""
 HEX = re.compile(r"[0-9a-f]{1,16}")
 """An etcd id in hex."""
 SHA256 = re.compile(r"[0-9a-f]{64}")
-MOMENT = re.compile(r"[0-9]{1,10}(?:\.[0-9]{1,9})?")
-"""Seconds since 1970, up to the year 2286. Larger values may not fit a date."""
+EPOCH_SECONDS = re.compile(r"[0-9]{1,10}(?:\.[0-9]{1,9})?")
+"""Up to the year 2286. Larger values may not fit a date."""
 CONTROL = re.compile("[\x00-\x1f\x7f]")
 """Control characters: they end a line or have a special meaning in systemd, a shell or a terminal."""
 
@@ -75,7 +74,7 @@ def url(value: object) -> str:
     if match is None:
         return ""
     try:
-        ipaddress.IPv6Address(match["six"] or "::")
+        ipaddress.IPv6Address(match["ipv6"] or "::")
         digits(match["port"] or "0", 65535)
     except ValueError:
         return ""
@@ -84,7 +83,7 @@ def url(value: object) -> str:
 
 def seconds(text: str) -> float | None:
     """Parse seconds since 1970; None if the text is not valid."""
-    return float(text) if MOMENT.fullmatch(text) else None
+    return float(text) if EPOCH_SECONDS.fullmatch(text) else None
 
 
 def from_base64(text: str | None) -> bytes | None:
