@@ -24,7 +24,7 @@ from .owned import OWNED
 GATES = "feature-gates"
 Value = object
 """What YAML gives for a setting: text, number, true/false, null, a list, or a map of gates."""
-GATES_ON_BY_DEFAULT = frozenset({"TxnModeWriteWithSharedBuffer"})  # feature gates
+GATES_ON_BY_DEFAULT = frozenset({"TxnModeWriteWithSharedBuffer"})
 SKIP_SAN = ("peer-skip-client-san-verification", "experimental-peer-skip-client-san-verification")
 """The names of the flag with which a member accepts peers from any source address."""
 
