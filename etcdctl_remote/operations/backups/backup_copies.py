@@ -43,9 +43,10 @@ def bridge_gap(session: Session, findings: Examination, backups: Sequence[DataCo
     if not findings.has_unused_entries:
         return
     # An unconfirmed backup may come from a temporary etcd, whose log has other entries.
-    bases = (copy for copy in backups if copy.usable and not copy.unconfirmed and copy.side != AFTER_LOSS)
-    of_this_log = [copy for copy in bases if copy.cluster_id == findings.log.cluster_id]
-    for copy in sorted(of_this_log, key=lambda copy: copy.revision or 0, reverse=True)[:MAX_BASES_TRIED]:
+    confirmed = (copy for copy in backups if copy.usable and not copy.unconfirmed)
+    of_this_cluster = (copy for copy in confirmed if copy.cluster_id == findings.log.cluster_id)
+    bases = [copy for copy in of_this_cluster if copy.side != AFTER_LOSS]  # a data loss begins another log
+    for copy in sorted(bases, key=lambda copy: copy.revision or 0, reverse=True)[:MAX_BASES_TRIED]:
         try:
             with single_stage(session, f"fetch and check {copy.name}") as sent:
                 add_backup(findings, fetch_copy(session, copy, folder, sent), sent)
@@ -91,12 +92,12 @@ def _stored_backups(session: Session, recent: int) -> list[Manifest]:
                 backups.setdefault(manifest.name, manifest)
         except Problem as problem:
             session.ui.tell(f"a location may have newer backups, but cannot be read: {problem.what}")
-    # A backup that is dated in the future is left out.
-    current = (manifest for manifest in backups.values() if not manifest.ahead(datetime.now(UTC)))
-    return sorted(current, key=lambda manifest: manifest.taken_at, reverse=True)
+    not_in_future = (manifest for manifest in backups.values() if not manifest.ahead(datetime.now(UTC)))
+    return sorted(not_in_future, key=lambda manifest: manifest.taken_at, reverse=True)
 
 
 def copy_of_backup(manifest: Manifest) -> DataCopy:
+    """Describe a backup for the ranking. `fell_from` is set if it was taken after the cluster had lost its history."""
     count = manifest.key_count
     condition = "drilled" if manifest.drilled else "not drilled"
     unconfirmed = _lacks_only_quorum(manifest)

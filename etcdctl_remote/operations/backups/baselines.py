@@ -144,7 +144,8 @@ def baseline_of(cluster: ClusterSpec, backup: Manifest) -> Baseline | None:
         return None
     verdict = backup.agreement.verdict if backup.agreement else None
     # Without a quorum, our own members are saved with their whole log, whose end may never be committed.
-    if verdict is Confirmation.DISPUTED or (verdict is Confirmation.UNCONFIRMED and has_programs(cluster)):
+    may_have_uncommitted = verdict is Confirmation.UNCONFIRMED and has_programs(cluster)
+    if verdict is Confirmation.DISPUTED or may_have_uncommitted:
         return None
     return Baseline(
         backup.cluster_id or cluster.cluster_id or 0,  # a stopped member's ID is lost with its log

@@ -19,7 +19,9 @@ from .surviving_logs import Survivor, furthest, keep_agreeing_logs, refuse_unrea
 def choose_member(survey: CopySurvey, request: SalvageRequest) -> DataCopy:
     """Return the member that the operator has named, or else the best. Refused if only the operator can choose."""
     ranking = survey.ranking
-    members = [copy for copy in ranking.copies if copy.is_member and request.node in ("", copy.name)]
+    members = [copy for copy in ranking.copies if copy.is_member]
+    if request.node:
+        members = [copy for copy in members if copy.name == request.node]
     if not members:
         message = f"{request.node} has no readable data" if request.node else "no host has any usable data"
         raise mark_unchanged(Refused(message, advise_rebuild(ranking) or f"restore a backup with {RESTORE}"))
@@ -31,7 +33,8 @@ def choose_member(survey: CopySurvey, request: SalvageRequest) -> DataCopy:
     best_members = [history.usable_members[0] for history in ranking.candidates if history.usable_members]
     if len(best_members) > 1 and not request.node:
         raise _ambiguous_history(best_members, request)
-    if usable := [copy for copy in (members if request.node else best_members) if copy.usable]:
+    candidates = members if request.node else best_members
+    if usable := [copy for copy in candidates if copy.usable]:
         return usable[0]
     if request.partial:
         return max(members, key=lambda copy: survey.examined[copy.name].files.size)

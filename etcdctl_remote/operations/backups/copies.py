@@ -59,7 +59,6 @@ class Copies:
     """All copies of one backup. There is at least one."""
 
     best_first: Sequence[Copy]
-    """The copies, sorted by `Copy.rank`."""
     silent: Mapping[str, Problem]
     """The stores that did not respond, and why."""
     notes: tuple[str, ...] = ()
@@ -121,10 +120,9 @@ class Catalog:
     manifests: dict[str, Manifest] = field(default_factory=dict)
     """The one manifest by which each backup is judged, by name: the best of all stores."""
     proven_names: set[str] = field(default_factory=set)
-    """The names of the proven backups, drilled or not."""
     silent: dict[str, Problem] = field(default_factory=dict)
     """The stores that did not respond."""
-    unknown: dict[str, str] = field(default_factory=dict)
+    without_manifest: dict[str, str] = field(default_factory=dict)
     """Files that may be backups, and why a store has no usable manifest of them."""
 
     def add(self, manifest: Manifest, *, proven: bool) -> None:
@@ -136,53 +134,54 @@ class Catalog:
                 self.proven_names.add(name)
 
     @cached_property
-    def drilled(self) -> dict[str, Manifest]:
+    def counting(self) -> dict[str, Manifest]:
         """The backups that count, by name: they passed their drill (a test restore), and their data is not in doubt."""
         return {name: manifest for name, manifest in self.manifests.items() if manifest.counts}
 
     @property
-    def untried(self) -> dict[str, str]:
+    def not_counting(self) -> dict[str, str]:
         """Files that may be backups, and why they do not count."""
         with_manifest = {name: _why_not_counted(manifest) for name, manifest in self.manifests.items()}
-        reasons = self.unknown | with_manifest
-        return {name: why for name, why in reasons.items() if name not in self.drilled}
+        reasons = self.without_manifest | with_manifest
+        return {name: why for name, why in reasons.items() if name not in self.counting}
 
     @cached_property
-    def ahead(self) -> dict[str, str]:
+    def in_future(self) -> dict[str, str]:
         """Backups dated in the future. They still count: the local clock may be behind."""
         return {name: why for name, manifest in self.manifests.items() if (why := manifest.ahead(self.now))}
 
     @property
     def newest(self) -> str:
         """The newest backup that passed its drill, proven or not."""
-        return next(name for name in self.order if name in self.drilled)
+        return next(name for name in self.order if name in self.counting)
 
     @property
-    def highest(self) -> str:
+    def rival_by_revision(self) -> str:
         """The backup that is newest by revision, if that is not the newest by date; otherwise empty."""
         by_revision = newest_first(
-            self.manifests.values(), self._doubted, self.journal_order, by_revision=True
+            self.manifests.values(), self.doubted, self.journal_order, by_revision=True
         )
-        name = next(backup.name for backup in by_revision if backup.name in self.drilled)
+        name = next(backup.name for backup in by_revision if backup.name in self.counting)
         return name if name != self.newest else ""
 
     @property
     def newest_proven(self) -> str:
         """The newest proven backup that passed its drill; empty if there is none."""
-        return next((name for name in self.order if name in self.proven_names and name in self.drilled), "")
+        return next((name for name in self.order if name in self.proven_names and name in self.counting), "")
 
     @cached_property
     def order(self) -> tuple[str, ...]:
         """The names of the known backups, newest first. An unproven backup does not reorder proven ones."""
-        ordered = newest_first(self.manifests.values(), self._doubted, self.journal_order)
+        ordered = newest_first(self.manifests.values(), self.doubted, self.journal_order)
         return tuple(backup.name for backup in ordered)
 
-    @property
-    def _doubted(self) -> Collection[str]:
+    @cached_property
+    def doubted(self) -> Collection[str]:
+        """The unproven backups. If no backup is proven, none is doubted."""
         return self.manifests.keys() - self.proven_names if self.proven_names else ()
 
-    def newer(self, name: str) -> dict[str, str]:
-        """Return the backups that do not count but may be newer than `name`, each with the reason why it does not count."""
+    def newer_not_counting(self, name: str) -> dict[str, str]:
+        """Return those of `not_counting` that may be newer than `name`."""
         older = self.order[self.order.index(name) :]
 
         def may_be_newer(other: str) -> bool:
@@ -190,7 +189,7 @@ class Catalog:
                 return other not in older
             return other > name  # without a manifest, only the date in the name is known
 
-        return {other: why for other, why in self.untried.items() if may_be_newer(other)}
+        return {other: why for other, why in self.not_counting.items() if may_be_newer(other)}
 
 
 def _read_catalog(
@@ -203,7 +202,7 @@ def _read_catalog(
         except Problem as problem:
             catalog.silent[store.url] = problem
             continue
-        catalog.unknown |= listing.unknown
+        catalog.without_manifest |= listing.unknown
         for backup in listing.manifests:
             catalog.add(backup, proven=backup.name not in listing.doubts)
     for store in stores:
@@ -211,7 +210,9 @@ def _read_catalog(
             continue
         for hidden in hidden_backups(store, cluster)[:1]:  # only the newest deleted backup
             if hidden.name not in catalog.manifests:
-                catalog.unknown[hidden.name] = f"its copy in {store.url} {BEHIND_MARKER}; {hidden.advice}"
+                catalog.without_manifest[hidden.name] = (
+                    f"its copy in {store.url} {BEHIND_MARKER}; {hidden.advice}"
+                )
     return catalog
 
 
@@ -223,16 +224,16 @@ def find_latest(stores: Sequence[BackupStore], cluster: str, now: datetime, prov
     if the journal shows that it was made last.
     """
     catalog = _read_catalog(stores, cluster, now, provenance)
-    if not catalog.drilled:
+    if not catalog.counting:
         raise _none_drilled(catalog, cluster, stores)
     newest = catalog.newest
     proven_are_gone = not catalog.proven_names and (provenance.has_key or provenance.journal_checksums)
     if newest not in catalog.proven_names and (catalog.newest_proven or proven_are_gone):
         raise _unproven_newest(catalog)
-    if catalog.highest:
+    if catalog.rival_by_revision:
         raise _ambiguous_order(catalog)
-    all_in_journal = catalog.drilled.keys() <= set(provenance.journal_order)
-    if newest in catalog.ahead and not all_in_journal:
+    all_in_journal = catalog.counting.keys() <= set(provenance.journal_order)
+    if newest in catalog.in_future and not all_in_journal:
         raise _dated_in_future(catalog)
     copies = find_named([store for store in stores if store.url not in catalog.silent], newest, provenance)
     # A store may answer differently the second time.
@@ -247,10 +248,8 @@ def find_latest(stores: Sequence[BackupStore], cluster: str, now: datetime, prov
 
 def _note_backup_before_loss(catalog: Catalog, newest: str, now: datetime) -> Iterator[str]:
     """Name the last backup from before a recent loss of keys, if `newest` still lacks most of them."""
-    names = catalog.order[catalog.order.index(newest) :]
-    trusted = [
-        catalog.manifests[name] for name in names if name in catalog.proven_names or not catalog.proven_names
-    ]
+    from_newest_back = catalog.order[catalog.order.index(newest) :]
+    trusted = [catalog.manifests[name] for name in from_newest_back if name not in catalog.doubted]
     for loss in recent_losses(trusted, now):
         if fewer := describe_fewer_keys(loss.before, catalog.manifests[newest]):
             yield f"{fewer}. To restore that one instead, use `--from {loss.before.name}`"
@@ -261,27 +260,26 @@ def _skipped_notes(catalog: Catalog, newest: str) -> Iterator[str]:
     """Name the stores and backups that may be newer than the chosen backup, and say why each was skipped."""
     for url, why in catalog.silent.items():
         yield f"{url} did not respond, and may have a newer backup: {why.message}"
-    yield from newest_lines(
-        f"{name} is newer, but was skipped: {why}" for name, why in catalog.newer(newest).items()
-    )
-    if newest in catalog.ahead:
-        yield f"{newest}: {catalog.ahead[newest]}"
+    skipped = catalog.newer_not_counting(newest)
+    yield from newest_lines(f"{name} is newer, but was skipped: {why}" for name, why in skipped.items())
+    if newest in catalog.in_future:
+        yield f"{newest}: {catalog.in_future[newest]}"
 
 
 def _none_drilled(catalog: Catalog, cluster: str, stores: Sequence[BackupStore]) -> Refused:
-    untried = dict(sorted(catalog.untried.items())[-MAX_SHOWN:])
+    not_counting = dict(sorted(catalog.not_counting.items())[-MAX_SHOWN:])
     fixes = list(dict.fromkeys(problem.hint for problem in catalog.silent.values() if problem.hint))
-    if untried or not fixes:
+    if not_counting or not fixes:
         fixes.append("`backup.list` shows the available backups; `--from NAME` also accepts an untested one")
     kind = "confirmed backup" if any(backup.objection for backup in catalog.manifests.values()) else "backup"
     hint = "; ".join(fixes)
-    if not (untried or catalog.silent):
+    if not (not_counting or catalog.silent):
         hint += _deleted_backups_hint(stores)
     store_errors = {url: message_without_host(url, problem) for url, problem in catalog.silent.items()}
     return Refused(
         f"found no {kind} of {cluster} that has passed a test restore; {NOTHING_WAS_CHANGED}",
         hint,
-        {**store_errors, **untried},
+        {**store_errors, **not_counting},
     )
 
 
@@ -296,18 +294,18 @@ def _unproven_newest(catalog: Catalog) -> Refused:
     else:
         why = "no backup location has any backup that was signed on this computer"
         fix = f"find out why the signed backups are missing; if you trust this backup, run `restore --from {catalog.newest}`"
-    untried = sorted(catalog.newer(catalog.newest_proven or catalog.newest).items())[-MAX_SHOWN:]
+    skipped = catalog.newer_not_counting(catalog.newest_proven or catalog.newest)
     return Refused(
         f"the origin of {catalog.newest} is not verified, and {why}; {NOTHING_WAS_CHANGED}",
         fix,
-        dict(untried),
+        dict(sorted(skipped.items())[-MAX_SHOWN:]),
     )
 
 
 def _ambiguous_order(catalog: Catalog) -> Refused:
     """Say which two backups may be the newest, and what decides it."""
     by_date = catalog.manifests[catalog.newest]
-    by_revision = catalog.manifests[catalog.highest]
+    by_revision = catalog.manifests[catalog.rival_by_revision]
     return Refused(
         f"{by_date.name} has the later date, but {by_revision.name} has the higher revision: either the cluster was "
         f"restored by hand between the two backups, or a clock was wrong; {NOTHING_WAS_CHANGED}",
@@ -324,13 +322,13 @@ def _ambiguous_order(catalog: Catalog) -> Refused:
 def _dated_in_future(catalog: Catalog) -> Refused:
     """Say that the newest backup is dated in the future, and name the newest one that is not."""
     newest_in_past = next(
-        (name for name in catalog.order if name in catalog.drilled and name not in catalog.ahead), ""
+        (name for name in catalog.order if name in catalog.counting and name not in catalog.in_future), ""
     )
     hint = f"check the clock with `date`; to use this backup, run `restore --from {catalog.newest}`"
     if newest_in_past:
         hint += f"; to use the newest backup dated in the past, run `restore --from {newest_in_past}`"
     return Refused(
-        f"{catalog.newest} may not be the newest backup: {catalog.ahead[catalog.newest]}; {NOTHING_WAS_CHANGED}",
+        f"{catalog.newest} may not be the newest backup: {catalog.in_future[catalog.newest]}; {NOTHING_WAS_CHANGED}",
         hint,
     )
 

@@ -3,8 +3,9 @@
 A stopped member's files are downloaded and examined, because its database alone may be damaged, or far behind its log.
 A copy that cannot be read is reported, and the survey goes on.
 
-A copy's `side` keeps histories with the same cluster ID apart. It is `AFTER_LOSS` for the history that began when members
-lost their data, `ENDED` for a history that the operator has given up, and the node's name in a split cluster.
+etcd keeps its cluster ID through a loss of data and through a split, so several histories can have one ID. A label on
+each copy keeps them apart: `AFTER_LOSS` for the history that began when members lost their data, `ENDED` for one that the
+operator has given up, the node's name in a split cluster, and otherwise none.
 """
 
 from __future__ import annotations
@@ -57,16 +58,16 @@ class CopySurvey:
     def ranking(self) -> CopyRanking:
         copies = [*map(self._member, with_remains(self.state)), *self._backups]
         copies += list(self._moved_aside(copies))
-        ranking = rank(copies, self._last_id())
+        ranking = rank(copies, self._last_cluster_id())
         if ranking.best or not undecided_nodes(self.newer):
             return ranking
         # The logs do not decide, so the records say which members have lost the history.
         behind = self.state.hosts.keys() - self.newer.keys()
         with_sides = [replace(copy, side=AFTER_LOSS) if copy.name in behind else copy for copy in copies]
-        return rank(with_sides, self._last_id())
+        return rank(with_sides, self._last_cluster_id())
 
     @cached_property
-    def anew(self) -> set[str]:
+    def _members_after_loss(self) -> set[str]:
         """The members that have lost the cluster's history, and have begun another.
 
         These are all members but the `newer` ones, once they have a quorum, or a newer member is no longer outvoted.
@@ -86,19 +87,19 @@ class CopySurvey:
         """
         backups = list_backups(self.session, self.state)
         ahead = set(undecided_nodes(self.newer))
-        if not (self.anew and ahead):
+        if not (self._members_after_loss and ahead):
             return backups
         seen_at = int(min(self.newer[name].at for name in ahead).timestamp())
-        return [
-            replace(copy, side=AFTER_LOSS)
-            if written_at(copy) >= seen_at and ahead.isdisjoint(copy.held_by)
-            else copy
-            for copy in backups
-        ]
+
+        def is_after_loss(backup: DataCopy) -> bool:
+            return written_at(backup) >= seen_at and ahead.isdisjoint(backup.held_by)
+
+        return [replace(copy, side=AFTER_LOSS) if is_after_loss(copy) else copy for copy in backups]
 
     def _moved_aside(self, others: list[DataCopy]) -> Iterator[DataCopy]:
         """List the moved-aside folders. Examine a host's last one, if it was written after all `others`."""
-        dates = [copy.written for copy in others if copy.usable and copy.side != AFTER_LOSS and copy.written]
+        of_old_history = (copy for copy in others if copy.side != AFTER_LOSS)
+        dates = [copy.written for copy in of_old_history if copy.usable and copy.written]
         for folders in read_moved_folders(self.session, self.state).values():
             for moved in folders:
                 copy = DataCopy(
@@ -108,9 +109,9 @@ class CopySurvey:
                     copy = self._with_files(copy, moved.node, (moved.path, moved.wal))
                 yield replace(copy, condition=f"moved aside, {copy.condition}")
 
-    def _last_id(self) -> int:
-        markers = [host.marker.cluster_id for host in self.state.hosts.values() if host.marker]
-        return max(markers, key=markers.count, default=self.session.cluster.cluster_id or 0)
+    def _last_cluster_id(self) -> int:
+        marked_ids = [host.marker.cluster_id for host in self.state.hosts.values() if host.marker]
+        return max(marked_ids, key=marked_ids.count, default=self.session.cluster.cluster_id or 0)
 
     def _member(self, name: str) -> DataCopy:
         host = self.state.hosts[name]
@@ -120,10 +121,10 @@ class CopySurvey:
             copy = _with_status(copy, host.endpoint, serves=name in self.state.serving)
         elif host.unit.running and not copy.damaged:
             copy = self._with_database(copy)
-        elif name not in self.anew:
+        elif name not in self._members_after_loss:
             config = self.state.installed[name]
             copy = self._with_files(copy, name, (config.data, config.wal))
-        if name in self.anew:
+        if name in self._members_after_loss:
             return replace(copy, side=AFTER_LOSS)
         if name in self.newer and self.newer[name].decision is DataDecision.GIVEN_UP:
             return replace(copy, side=ENDED)
@@ -134,7 +135,7 @@ class CopySurvey:
         host = self.state.hosts[name]
         damaged = host.data is not Data.MEMBER or bool(describe_damage(host))
         condition = "damaged, not examined" if damaged else "not examined"
-        copy = DataCopy(name, CopyKind.MEMBER, condition, self._last_id(), damaged=damaged)
+        copy = DataCopy(name, CopyKind.MEMBER, condition, self._last_cluster_id(), damaged=damaged)
         if log := self.logs.get(name):
             return replace(
                 copy,
@@ -194,12 +195,13 @@ def _with_status(copy: DataCopy, answer: Endpoint, *, serves: bool) -> DataCopy:
     copy = replace(
         copy, cluster_id=answer.cluster_id, condition="serving" if serves else "running, no quorum"
     )
-    return _at_revision(copy, answer.revision, None)
+    return _at_revision(copy, answer.revision, keys=None)
 
 
 def _at_revision(copy: DataCopy, revision: int, keys: int | None) -> DataCopy:
     """Give a running member its revision. Each entry that it does not know to be committed may add one."""
-    uncommitted = max(0, copy.position[1] - copy.committed)  # `position` is (term, index)
+    _, last_index = copy.position
+    uncommitted = max(0, last_index - copy.committed)
     return replace(copy, revision=revision + uncommitted, proven_revision=revision, keys=keys)
 
 
@@ -220,7 +222,8 @@ def as_examined(copy: DataCopy, findings: Examination) -> DataCopy:
         complete=method.outcome is Outcome.EVERYTHING,
     )
     damaged_parts = findings.damaged_parts()
-    if not (damaged_parts or copy.damaged) and copy.position != (0, 0):  # (0, 0): no log was read
+    log_was_read = copy.position != (0, 0)
+    if log_was_read and not (damaged_parts or copy.damaged):
         return replace(copy, condition="sound, stopped")
     states = (f"{part} {'damaged' if part in damaged_parts else 'sound'}" for part in ("database", "log"))
     readable = "does not start, but is readable" if copy.is_member else "sound"

@@ -110,7 +110,7 @@ def _shares_past(log: MemberLog, chosen: MemberLog) -> bool:
 def examine_files(session: Session, node: str, places: tuple[str, str], folder: Path) -> Examination:
     """Download a member's files into a new folder, and find what is sound."""
     folder.mkdir()
-    with single_stage(session, DOWNLOAD, 0, node) as sent:
+    with single_stage(session, DOWNLOAD, where=node) as sent:
         files = download_member_files(session.fleet.hosts[node], places, folder, sent)
     with single_stage(session, f"check the files of {node}", files.size) as sent:
         return examine(files, sent)
@@ -127,7 +127,7 @@ def choose_temporary_etcd(site: DrillSite, node: str, *, dry_run: bool) -> Tempo
     """Run etcd on this computer if possible, and otherwise on the member's host."""
     session = site.session
     host_can_replay = str(site.version) in site.state.hosts[node].releases and not dry_run
-    download = None if host_can_replay else session.ui.tell
+    download = None if host_can_replay else session.ui.tell  # None: use the cache, and download nothing
     if programs := unpack_local_programs(session.cluster.release, site.version, cache_dir(), download):
         return TemporaryEtcd.here(programs)
     if not host_can_replay:

@@ -71,11 +71,9 @@ class DrillSite:
     def _places(self) -> dict[str, Callable[[Path, Sent, int], DrillResult]]:
         """A function that restores a snapshot, for each place that has this version: this computer, then the nodes."""
         cluster = self.session.cluster
-        tell = self.session.ui.tell
         # No deploy has fetched the release of an attached cluster, and its hosts have none of ours.
-        programs = unpack_local_programs(
-            cluster.release, self.version, cache_dir(), None if has_programs(cluster) else tell
-        )
+        download = None if has_programs(cluster) else self.session.ui.tell  # None: use only the cache
+        programs = unpack_local_programs(cluster.release, self.version, cache_dir(), download)
         here = {LAPTOP: partial(self._restore_here, programs)} if programs else {}
         return {**here, **{name: partial(self._restore_on_node, name) for name in self._nodes()}}
 

@@ -68,10 +68,10 @@ def read_folders_of(host: Host, paths: UnitConfig | Layout) -> list[MovedFolder]
 def parse_folders(node: str, text: str, data: str, wal: str) -> list[MovedFolder]:
     """Parse lines of `FOLDER<tab>UNIX_TIME<tab>LOG_FOLDER`. Leave out any path that no move can have made."""
     row = re.compile(f"({re.escape(data)}(?:{_PLACES}))\t([0-9]*)\t({re.escape(wal)}(?:{_PLACES}))?")
+    rows = (match.groups(default="") for match in map(row.fullmatch, text.split("\n")) if match)
     folders = [
-        MovedFolder(node, match[1], wal=match[3] if wal and match[3] else "", written=parse_time(match[2]))
-        for match in map(row.fullmatch, text.split("\n"))
-        if match
+        MovedFolder(node, path, wal=log_folder if wal else "", written=parse_time(unix_time))
+        for path, unix_time, log_folder in rows
     ]
     return sorted(folders, key=recency, reverse=True)
 

@@ -40,7 +40,8 @@ def download_member_files(
             refuse_full(folder, packed.SPARE)
             sent(file.write(piece))
 
-        if host.stream(command, None, take, errors.take):
+        exit_code = host.stream(command, None, take, errors.take)
+        if exit_code:
             hint = (
                 f"if permission is denied, run `sudo chown -R --reference={data} {data}/member` on {host.name}. "
                 "If a file has changed, stop etcd there. Then run the task again"

@@ -131,26 +131,26 @@ class DataChoice:
         revisions = {copy.name: copy.revision or 0 for copy in self.ranking.copies if copy.name in self.ahead}
         if not (others and revisions):
             return Overlap.UNPROVEN
-        name = max(revisions, key=revisions.__getitem__)
+        furthest = max(revisions, key=lambda node: revisions[node])
         other = min(sorted(others), key=lambda node: state.endpoints[node].revision)
+        other_revision = state.endpoints[other].revision
         with suppress(Problem, Malformed), work_folder() as folder:
-            own = self._download(name, folder)
+            own = self._download(furthest, folder)
             theirs = self._download(other, folder)
             if any(differences(own, theirs)):
                 return Overlap.BOTH_HAVE_OWN
-            has_caught_up = name in state.serving or state.endpoints[other].revision >= revisions[name]
+            has_caught_up = furthest in state.serving or other_revision >= revisions[furthest]
             # The comparison proves something only if the other database still has the history at the last revision of `own`.
             if has_caught_up and theirs.compacted < own.last <= theirs.last:
                 return Overlap.OTHERS_HAVE_ALL
-        has_gone_further = state.endpoints[other].revision > revisions[name] > 0
+        has_gone_further = other_revision > revisions[furthest] > 0
         return Overlap.BOTH_HAVE_OWN if has_gone_further else Overlap.UNPROVEN
 
     def _is_backup_newer(self) -> bool:
         """Whether a backup has more of the lost history than the members that are ahead."""
-        # Copies of the side `AFTER_LOSS` belong to the history that began after the loss.
-        usable = [copy for copy in self.ranking.copies if copy.usable and copy.side != AFTER_LOSS]
-        of_members = max((copy.revision or 0 for copy in usable if copy.name in self.ahead), default=0)
-        return any((copy.revision or 0) > of_members for copy in usable if not copy.is_member)
+        before_loss = [copy for copy in self.ranking.copies if copy.usable and copy.side != AFTER_LOSS]
+        of_members = max((copy.revision or 0 for copy in before_loss if copy.name in self.ahead), default=0)
+        return any((copy.revision or 0) > of_members for copy in before_loss if not copy.is_member)
 
     def _files_differ(self) -> bool:
         """Whether a member that is ahead and another member have different writes at one revision. Both may be stopped."""

@@ -118,8 +118,7 @@ def _is_ahead(state: ClusterState, log: Survivor) -> bool:
 
 
 def _has_more_entries(state: ClusterState, log: Survivor) -> bool:
-    indexes = (host.endpoint.raft_index for host in state.serving.values() if host.endpoint)
-    return log.tail.state.commit > max(indexes)
+    return log.tail.state.commit > max(status.raft_index for status in _serving_statuses(state))
 
 
 def _observe_caught_up(session: Session) -> ClusterState:
@@ -136,14 +135,15 @@ def _database_ahead(session: Session, state: ClusterState, host: HostState) -> N
     database = old_keys.on_host(session, host.node, host.installed.data)
     if not database.count:
         return None
+    revision = database.revision or 0
     if member.started:
         later = _observe_caught_up(session)
         serving = later.serving.keys() & state.serving.keys()
         statuses = (status for name, status in later.endpoints.items() if name in serving)
-        if not any(status.revision < (database.revision or 0) for status in statuses):
+        if not any(status.revision < revision for status in statuses):
             return None
     cluster_id = next(serving.cluster_id or 0 for serving in state.serving.values())
-    record = NewerMember(host.node, cluster_id, member.id, "", database.revision or 0, datetime.now(UTC))
+    record = NewerMember(host.node, cluster_id, member.id, log_id="", revision=revision, at=datetime.now(UTC))
     _remember(session, record)
     return record
 
@@ -158,18 +158,18 @@ def _revision_ahead(
     statuses = _serving_statuses(state)
     member_id = log.tail.member if log else host.data_member_id
     member = next((member for member in state.members if member.id == member_id), None)
-    if not (statuses and member and host.installed) or (log and log.tail.cluster != statuses[0].cluster_id):
+    if not (statuses and member and host.installed):
         return None
-    if (log.size if log else statuses[0].db_size) > SMALL_DATABASE:
+    cluster_id = statuses[0].cluster_id
+    database_size = log.size if log else statuses[0].db_size
+    if (log and log.tail.cluster != cluster_id) or database_size > SMALL_DATABASE:
         return None
     revision = 0
     with suppress(Problem):  # the host of a stopped member may be shutting down
         revision = old_keys.on_host(session, host.node, host.installed.data).revision or 0
     if not (_is_above_all(state, revision) and _is_above_all(_observe_caught_up(session), revision)):
         return None
-    record = NewerMember(
-        host.node, statuses[0].cluster_id, member.id, host.log_id, revision, datetime.now(UTC)
-    )
+    record = NewerMember(host.node, cluster_id, member.id, host.log_id, revision, datetime.now(UTC))
     _remember(session, record)
     return record
 

@@ -46,7 +46,8 @@ def _still_applies(record: NewerMember, state: ClusterState) -> bool:
     if any(host.cluster_id != record.cluster_id for host in state.serving.values()):
         return False
     host = state.hosts.get(record.host)
-    if host and (host.data.blank or (record.log_id and host.log_id not in ("", record.log_id))):
+    has_other_log = host and host.log_id and record.log_id and host.log_id != record.log_id
+    if has_other_log or (host and host.data.blank):
         return False
     if host and host.data_member_id:
         return host.data_member_id == record.member_id

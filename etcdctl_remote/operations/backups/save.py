@@ -154,7 +154,7 @@ def _find_loss(
 def back_up_stopped_member(session: Session, state: ClusterState, node: str, taken_at: datetime) -> None:
     """Store one member's data, with its whole log, as a backup that does not count. Its host must have our copy of etcd."""
     cluster = session.cluster
-    reporter = StageReporter(session, 2)
+    reporter = StageReporter(session, total=2)
     with work_folder() as folder:
         path = folder / name_of(cluster.name, taken_at)
         with reporter.stage("save the data of another side", node):
@@ -215,7 +215,7 @@ def save_fresh_snapshot(session: Session, folder: Path, node: str = "") -> tuple
     state = observe_stable(session)
     source = choose_member(state, node)
     path = folder / "snapshot.db"
-    save_from_member(StageReporter(session, 1), state, source, path)
+    save_from_member(StageReporter(session, total=1), state, source, path)
     return source, path
 
 

@@ -79,7 +79,7 @@ def choose_member(state: ClusterState, node: str = "") -> str:
     }
     if node in lag_by_candidate:
         return node
-    denied = [name for name in state.denied if node in ("", name)]
+    denied = [name for name in state.denied if not node or name == node]
     if denied and (node or not lag_by_candidate):  # auth denies the named node, or no other is left
         config = state.hosts[denied[0]].installed
         etcdctl = config.etcdctl if config else Layout().etcdctl

@@ -35,11 +35,9 @@ class Survivor:
     node: str
     tail: Tail
     last: str
-    """The name of its log's last file."""
     written: datetime
     """When the log's last file was last written to."""
     size: int
-    """Bytes of its database."""
 
     @property
     def rank(self) -> tuple[int, int]:
@@ -182,8 +180,8 @@ class _LogReceiver:
                 if len(self.head) > MAX_HEADER_BYTES:
                     raise _EndOfLog
                 return
-            first, second, data = bytes(self.head).split(b"\n", 2)
-            self.head[:] = first + b"\n" + second + b"\n"
+            time_and_size, file_name, data = bytes(self.head).split(b"\n", 2)
+            self.head[:] = time_and_size + b"\n" + file_name + b"\n"
         self.reading.take(data)
         if self.reading.ended:
             raise _EndOfLog
@@ -203,10 +201,10 @@ def _read_log_file(host: Host, data_dir: str, wal_dir: str, back: int) -> Surviv
         about=f"read the end of the log in {log_dir}",
         writes=False,
     )
-    code = 0
+    exit_code = 0
     with suppress(_EndOfLog):
-        code = host.stream(command, None, receiver.take, errors.take)
-    if code:
+        exit_code = host.stream(command, None, receiver.take, errors.take)
+    if exit_code:
         raise Failed(
             f"{host.name}: the log in {log_dir} cannot be read: {line(errors)}", "check that directory"
         )

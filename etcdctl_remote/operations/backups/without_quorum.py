@@ -49,10 +49,11 @@ def save_from_remains(
     with work_folder() as folder:
         survey = CopySurvey(session, state, read_logs(session, state), folder)
         members = members_by_log(survey.ranking.copies)
-        if members and not members[0].damaged:
+        best = members[0] if members else None
+        if best and not best.damaged:
             # Record only the proven revision: the backup's own may be too high, as the log's end may never be committed.
-            session.announce(Baseline(members[0].cluster_id, members[0].proven_revision))
-        if not (members and members[0].damaged):
+            session.announce(Baseline(best.cluster_id, best.proven_revision))
+        if best is None or not best.damaged:
             with suppress(AllDamaged):
                 return _save_best_member(survey, path, request.node, with_log=with_log)
         try:
