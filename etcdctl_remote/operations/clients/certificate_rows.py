@@ -33,7 +33,7 @@ def rows(session: Session, survey: Survey) -> Iterator[Row]:
         for place in places_of(client):
             row = Row(client.name, APPLICATION, f"{DISK}@{place.host}", renew_by="rotate-certs")
             if place in problems:
-                yield replace(row, faults=(Flaw(Validity.NOT_SEEN, problems[place], ""),))
+                yield replace(row, faults=(Flaw(Validity.NOT_SEEN, problems[place], fix=""),))
             elif leaves := parse_bundle(delivered[place].texts.get(CERTIFICATE)):
                 leaf = leaves[0]
                 flaws = _flaws(survey, client, delivered[place], leaf, stored.get(client.name))
@@ -50,9 +50,8 @@ def _flaws(
     key = delivered.files.get(KEY)
     window = survey.within or leaf.last_third
     yield from leaf_checks.date_flaws(survey, client.name, leaf, ahead=None, window=window, fix=RENEW)
-    if generation and (
-        leaf.serial in generation.revocations.serials or not leaf.trusted_by(generation.ca_bundle)
-    ):
+    is_revoked = generation and leaf.serial in generation.revocations.serials
+    if is_revoked or (generation and not leaf.trusted_by(generation.ca_bundle)):
         yield Flaw(Validity.REFUSED, "it is revoked, or its CA was replaced", RENEW)
     elif stored and leaf.fingerprint != stored.leaf.fingerprint:
         yield Flaw(Validity.DIFFERS_FROM_LAPTOP, "the certificate store has another certificate", RENEW)

@@ -60,11 +60,10 @@ def survey(
     inventory_urls = {node.name: cluster.client_url(node) for node in nodes if node.address or node.advertise}
     member_urls = _voter_urls(observed.cluster_state, inventory_urls)
     urls = inventory_urls if ahead or not member_urls else member_urls
-    configurations = (  # the inventory's, if the task is about to apply it; else those that run
-        [cluster] if ahead and update.sets_auth else [session.observer.running(node.name) for node in nodes]
-    )
+    applies_inventory = ahead and update.sets_auth
+    specs = [cluster] if applies_inventory else [session.observer.running(node.name) for node in nodes]
     # With `tls.clients: both`, members serve https but still advertise http.
-    if not any(configuration.tls.plain_clients for configuration in configurations):
+    if not any(spec.tls.plain_clients for spec in specs):
         urls = {name: url.replace("http://", "https://", 1) for name, url in urls.items()}
     staying = [node.name for node in nodes]
     staying += [name for name in member_urls if name != update.leaving]
@@ -174,9 +173,8 @@ def _deliver_files(
         if stages and (why := trial.try_access(session, desired, observed, client)):
             failed |= dict.fromkeys(stages, f"keeps its old files, because {why}")
             continue
-        client_session = replace(
-            session, fleet=fleet if client.hosts else replace(fleet, hosts={LAPTOP: this_computer})
-        )
+        client_fleet = fleet if client.hosts else replace(fleet, hosts={LAPTOP: this_computer})
+        client_session = replace(session, fleet=client_fleet)
         for place, stage in stages.items():
             try:
                 client_session.execute(Plan(stage.title, (stage,)))

@@ -132,9 +132,10 @@ def with_logins(desired: DesiredClients, accounts: Accounts, *, renew: bool) -> 
 
     def login(name: str) -> Login:
         previous = desired.logins.get(name)
-        in_etcd = [_number(user) for user in accounts.ours if client_of(user) == name]
-        latest = max((*in_etcd, _number(previous.user) if previous else 0))
-        if previous and _number(previous.user) == latest and not renew:
+        number_in_store = _number(previous.user) if previous else 0
+        numbers_in_etcd = [_number(user) for user in accounts.ours if client_of(user) == name]
+        latest = max((*numbers_in_etcd, number_in_store))
+        if previous and number_in_store == latest and not renew:
             return previous
         users = (name if number == 1 else f"{name}@{number}" for number in itertools.count(latest + 1))
         return Login(next(user for user in users if user not in accounts.users), shared_secrets.password())
@@ -158,7 +159,8 @@ def is_superseded(desired: DesiredClients, accounts: Accounts, user: str) -> boo
 
 def _number(user: str) -> int:
     """Return the number of a user such as `NAME@2`. A user without a number is the first."""
-    return int(untrusted.matching(re.compile("[0-9]{1,9}"), user.partition("@")[2]) or 1)
+    _, _, suffix = user.partition("@")
+    return int(untrusted.matching(re.compile("[0-9]{1,9}"), suffix) or 1)
 
 
 def issue_and_save(session: Session, desired: DesiredClients) -> DesiredClients:

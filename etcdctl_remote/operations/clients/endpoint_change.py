@@ -40,8 +40,8 @@ from . import state
 from .deliver import STEPS, deliver
 from .state import Place
 
-TOGETHER = 2.0
-"""Seconds between the starts of two members that count as one start."""
+SAME_START_SECONDS = 2.0
+"""Two members that start within this time count as started together."""
 UNUSED_AFTER_SECONDS = 5.0
 """Seconds without a connection that show that no Patroni uses a member: it always has a watch open."""
 _NONE_STAYS = (
@@ -84,7 +84,7 @@ class EndpointChange(Part):
 
     def _for_patroni(self, before: Mapping[str, str], changed: Mapping[str, str]) -> Plan:
         session = self.session
-        seconds = _refresh_seconds(self.session)
+        seconds = _refresh_seconds(session)  # 0 if no Patroni runs
         scheme_changes = any(
             url and urlsplit(url).scheme != urlsplit(before[name]).scheme for name, url in changed.items()
         )
@@ -236,7 +236,8 @@ def seconds_until_others_known(age: float, other_ages: Collection[float], refres
     `age` and `other_ages` are the seconds for which that member and the others have run. Patroni has read the member
     list since its member started, so it knows every member that has run at least as long.
     """
-    return 0 if max(other_ages) + TOGETHER >= age else max(0, refresh - max(other_ages))
+    oldest_other = max(other_ages)
+    return 0 if oldest_other + SAME_START_SECONDS >= age else max(0, refresh - oldest_other)
 
 
 def _await_patroni(session: Session, state: ClusterState, name: str) -> None:

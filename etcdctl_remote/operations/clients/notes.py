@@ -31,15 +31,15 @@ def notes(desired: DesiredClients, observed: ClientState, deliveries: Deliveries
     for client in desired.cluster.clients:
         changed = [observed.places[place] for place in places_of(client) if place in deliveries.stages]
         yield from _new_files_notes(desired, client, changed)
-    yield from (
-        deleted_mount(place) for place, delivered in observed.places.items() if delivered.deleted_mount
-    )
+    for place, delivered in observed.places.items():
+        if delivered.deleted_mount:
+            yield deleted_mount(place)
     yield from _lost_access(desired, observed.accounts)
     yield from (f"{place} is left out: {why}" for place, why in deliveries.left_out.items())
-    expected_users = (
-        {account.user for account in desired.accounts} if desired.auth else observed.accounts.users
-    )
-    if foreign_users := sorted(observed.accounts.users.keys() - {*expected_users, *observed.accounts.ours}):
+    if not desired.auth:
+        return
+    our_users = {account.user for account in desired.accounts}.union(observed.accounts.ours)
+    if foreign_users := sorted(observed.accounts.users.keys() - our_users):
         yield Fact(
             f"users that etcdctl-remote did not create stay as they are: {untrusted.line(', '.join(foreign_users))}"
         )
@@ -95,10 +95,10 @@ def dangers(desired: DesiredClients, observed: ClientState) -> Iterator[Coded]:
     for client in desired.cluster.clients:
         if (account := desired.account(client)) is None:
             continue
-        replaced = any(client_of(user) == client.name and user != account.user for user in accounts.ours)
+        login_ends = any(client_of(user) == client.name and user != account.user for user in accounts.ours)
         # A client that now logs in by certificate loses its password too, unless a restore has only brought that back.
-        replaced |= desired.retired.get(client.name) in accounts.logins and not desired.data_replaced
-        if replaced and accounts.enabled and not client.reload:
+        login_ends |= desired.retired.get(client.name) in accounts.logins and not desired.data_replaced
+        if login_ends and accounts.enabled and not client.reload:
             yield Coded(
                 "locks-out", f"{client.name} has no `reload`: it is locked out until it reads its new login"
             )
@@ -114,7 +114,8 @@ def _unknown_clients(desired: DesiredClients, accounts: Accounts) -> Iterator[Co
         return
     known_clients = {*desired.certificates, *(client.name for client in desired.cluster.clients)}
     for name in sorted({*map(client_of, accounts.ours)} - known_clients):
-        if name != ROOT and not name.startswith(auth.user("")):  # neither root nor a node's user
+        is_node_user = name.startswith(auth.user(""))
+        if name != ROOT and not is_node_user:
             text = (
                 f"the client {untrusted.line(name)} loses its access, but this certificate store never had it"
             )

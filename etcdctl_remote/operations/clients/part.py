@@ -64,7 +64,9 @@ class ClientsPart(Part):
         return _with_result(_without_served(shown, behind), behind, self._update)
 
     def _lacks_only_absent_hosts(self, shown: Plan) -> bool:
-        _, problems = observe_directories(self._session) if shown.left_out else ({}, {})
+        if not shown.left_out:
+            return False
+        _, problems = observe_directories(self._session)
         return bool(problems) and all(map(is_absent, problems.values()))
 
 
