@@ -24,8 +24,8 @@ NEWEST = 0
 """The revision number that asks a member for the hash at its current revision."""
 ROUNDS = 3
 """How often the members are asked. A compaction between two answers spoils a round."""
-OVERRUN = 5.0
-"""If one hash takes more seconds, the estimate of the stall was wrong. Snapshots then decide."""
+LONGEST_HASH_SECONDS = 5.0
+"""If one hash takes longer, the estimate of the stall was wrong. Snapshots then decide."""
 
 
 @dataclass(frozen=True)
@@ -45,11 +45,11 @@ def group_by_hashes(session: Session, state: ClusterState, comparison: Compariso
     names = [name for name in names if name not in obstacles]
     if len(names) == 1:
         obstacles[names.pop()] = "no other member can compute a hash"
-    deadline = clock() + OVERRUN * len(names)
+    deadline = clock() + LONGEST_HASH_SECONDS * len(names)
     for _ in range(ROUNDS):
-        hashes, failed, spared = _ask_each(session, state, names)
-        obstacles |= spared
-        if spared or not failed or clock() > deadline:
+        hashes, failed, not_asked = _ask_each(session, state, names)
+        obstacles |= not_asked
+        if not_asked or not failed or clock() > deadline:
             break
     groups: dict[Hash, list[str]] = {}
     for name in sorted(hashes):
@@ -91,7 +91,7 @@ def _ask_each(
                 failed[name] = "its hash covers other revisions than those of the other members"
             else:
                 hashes[name] = answer
-        if (seconds := clock() - began) > OVERRUN:
+        if (seconds := clock() - began) > LONGEST_HASH_SECONDS:
             reason = f"the hash of {name} took {seconds:.0f} s, and may have delayed its writes"
             return hashes, failed, dict.fromkeys(names[names.index(name) + 1 :], reason)
     return hashes, failed, {}
