@@ -55,7 +55,8 @@ def _check_nodes(session: Session) -> tuple[Finding, ...]:
     )
     findings = checks.run(narrowed.cluster, narrowed.certs.prepare(), fleet, scope)
     on_disk = narrowed.observer.certificates()
-    survey = Survey(narrowed.cluster, narrowed.certs.readable(), on_disk, {}, datetime.now(UTC))
+    generation = narrowed.certs.readable()
+    survey = Survey(narrowed.cluster, generation, on_disk, unreachable={}, now=datetime.now(UTC))
     certificate_faults = [
         Finding(name, "member", Grade.FAIL, why) for name, why in certificate_causes(survey).items()
     ]

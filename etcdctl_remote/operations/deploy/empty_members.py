@@ -25,7 +25,7 @@ def empty_beside_restored(session: Session, state: ClusterState, nodes: Collecti
         return []
     logs = read_logs(session, state, tell=False)
     with_data = (name for name in state.installed if state.hosts[name].data is Data.MEMBER)
-    if not any(name not in logs or logs[name].may_be_restored for name in with_data):
+    if all(name in logs and not logs[name].may_be_restored for name in with_data):  # surely never restored
         return []
     return [host.node for host in suspects if _is_empty(host, logs.get(host.node))]
 

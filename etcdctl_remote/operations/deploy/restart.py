@@ -48,7 +48,8 @@ def restart(session: Session, consent: Consent, nodes: Sequence[str]) -> Plan:
     refuse_diverging_start(session, state, restart_plan)
 
     def restart_and_verify(session: ConfirmedSession) -> None:
-        _verify(restart_plan, state, session.execute(restart_plan, state) or observe_stable(session))
+        after = session.execute(restart_plan, state) or observe_stable(session)
+        _verify(restart_plan, state, after)
 
     if restart_plan:
         confirm_and_execute(session, consent, restart_plan, state, restart_and_verify)
@@ -151,9 +152,10 @@ def refuse_unfit(
     cluster: ClusterSpec, state: ClusterState, nodes: Collection[str], *, may_be_stopped: Collection[str] = ()
 ) -> None:
     """Refuse members that would not start again. A member that is not running is refused too, unless it `may_be_stopped`."""
-    reasons = {
-        name: why for name in nodes if (why := _why_unfit(cluster, state.hosts[name], name in may_be_stopped))
-    }
+    reasons = {}
+    for name in nodes:
+        if why := _why_unfit(cluster, state.hosts[name], may_be_stopped=name in may_be_stopped):
+            reasons[name] = why
     if reasons:
         raise Refused(
             "not every member can be restarted; nothing was changed",
@@ -175,7 +177,7 @@ def refuse_too_few(cluster: ClusterSpec, state: ClusterState, starting: Collecti
         )
 
 
-def _why_unfit(cluster: ClusterSpec, host: HostState, may_be_stopped: bool) -> str:
+def _why_unfit(cluster: ClusterSpec, host: HostState, *, may_be_stopped: bool) -> str:
     if (missing := describe_missing(cluster, host)) or host.data is not Data.MEMBER:
         return f"{missing or 'its data cannot be read'}, so it would not start again: see `status`"
     if host.missing:
@@ -183,8 +185,8 @@ def _why_unfit(cluster: ClusterSpec, host: HostState, may_be_stopped: bool) -> s
     return "" if host.unit.running or may_be_stopped else "etcd is not running: run `start`"
 
 
-def _verify(plan: Plan, before: ClusterState, state: ClusterState) -> None:
+def _verify(plan: Plan, before: ClusterState, after: ClusterState) -> None:
     """Fail unless every member of the plan has a new process and is healthy."""
     all_restarted = conditions.all_gates(*(_restart_gate(before.hosts[name]) for name in plan.hosts))
-    if reason := all_restarted(state):
+    if reason := all_restarted(after):
         raise Failed(f"the restarts ran, but {reason}", "check `health` and `logs`, then run the task again")

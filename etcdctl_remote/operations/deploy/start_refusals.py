@@ -40,6 +40,7 @@ def refuse_outvoting(session: Session, state: ClusterState) -> None:
         return
     from ..backups.copy_survey import rank_if_in_doubt  # noqa: PLC0415 (loads salvage and all backup stores)
 
-    if advice := rank_if_in_doubt(session, state)[0].rebuild_advice:
+    with_advice, _ = rank_if_in_doubt(session, state)
+    if advice := with_advice.rebuild_advice:
         message = f"the data of {' and '.join(outvoted)} has writes that a majority lacks, and a start could overwrite them"
         raise mark_unchanged(Refused(Coded("newer-data", message), advice))

@@ -64,8 +64,8 @@ def start(session: Session, consent: Consent) -> Plan:
     refuse_outvoting(session, state)
     if not (new or data_loss.quorum_has_data(session.cluster, state)):
         state, _ = rank_if_in_doubt(session, state)  # for the advice of the refusal
-    started = hosts_to_start(plan_start(session.cluster, state, generation, new).steps)
-    held_back = _hold_back(session, state, started)
+    to_start = hosts_to_start(plan_start(session.cluster, state, generation, new).steps)
+    held_back = _hold_back(session, state, to_start)
     start_plan = plan_whole_start(installation, state, generation, new, held_back)
     plan = with_restore_ended(installation, state, start_plan)
     if plan:
@@ -74,14 +74,14 @@ def start(session: Session, consent: Consent) -> Plan:
     return plan
 
 
-def _hold_back(session: Session, state: ClusterState, started: set[str]) -> dict[str, str]:
-    """Return the members in `started` whose data differs from the others', and why. The others start without them.
+def _hold_back(session: Session, state: ClusterState, to_start: set[str]) -> dict[str, str]:
+    """Return the members in `to_start` whose data differs from the others', and why. The others start without them.
 
     If no other member is left, the task is refused: here for an empty member, and by `NewerDataPart` for newer data.
     """
-    newer = started & newer_records(session.cluster, state).keys()
-    empty = empty_beside_restored(session, state, started - newer)
-    if started == {*newer, *empty}:
+    newer = to_start & newer_records(session.cluster, state).keys()
+    empty = empty_beside_restored(session, state, to_start - newer)
+    if to_start == {*newer, *empty}:
         refuse_empty(session, state, empty)
         return {}
     reasons = dict.fromkeys(newer, "it has writes that the other members lack: see `status`")
@@ -169,9 +169,9 @@ def plan_start(
     ]
     notes += [f"{name} {why}" for name in down if (why := describe_cause(cluster, state, name))]
     notes += [_first_start_note(name) for name in down if name in new]
-    unhealthy = (
-        [] if down else [why for name, why in unhealthy_notes(cluster, state).items() if name in startable]
-    )
+    unhealthy = []
+    if not down:  # there is nothing to start, so say why a running member does not serve
+        unhealthy = [why for name, why in unhealthy_notes(cluster, state).items() if name in startable]
     # A host that is merely unreachable does not make the start incomplete: its member may be running.
     blocked = any(
         name in unsafe or name in state.foreign_hosts or _is_busy(left_out[name]) for name in absent

@@ -78,9 +78,8 @@ def _choose_destroy(
     """Choose the destroy to undo, by the markers on the hosts. A marker without a unit is from an interrupted undo."""
     marked = [host for host in state.hosts.values() if host.marker]
     marked_ids = {host.marker.cluster_id for host in marked if host.marker}
-    other_date = next(
-        (destroyed.date for destroyed in candidates if destroyed.cluster_id not in marked_ids), ""
-    )
+    of_other_clusters = [destroyed for destroyed in candidates if destroyed.cluster_id not in marked_ids]
+    other_date = of_other_clusters[0].date if of_other_clusters else ""
     deployed_since = other_date and marked and all(host.installed for host in marked)
     if state.has_quorum or deployed_since:
         hint = "see `status`"
@@ -88,11 +87,12 @@ def _choose_destroy(
             hint += f"; for the cluster from before, run `backup` and `destroy`, then `destroy --undo --date {other_date}`"
         raise mark_unchanged(Refused(f"{cluster.name} is installed", hint))
     for destroyed in candidates:
-        if date in ("", destroyed.date) and marked_ids <= {destroyed.cluster_id}:
+        fits_all_markers = marked_ids <= {destroyed.cluster_id}
+        if fits_all_markers and (not date or date == destroyed.date):
             return destroyed
     in_place = tuple(host.node for host in marked if host.data is Data.MEMBER)
     if len(marked_ids) == 1 and len(in_place) >= quorum(len(cluster.nodes)):
-        return PastDestroy(date, marked_ids.pop(), {}, in_place)
+        return PastDestroy(date, marked_ids.pop(), aside={}, in_place=in_place)
     raise mark_unchanged(_nothing_found(cluster, [destroyed.date for destroyed in candidates], date))
 
 
@@ -111,8 +111,7 @@ def plan(cluster: ClusterSpec, state: ClusterState, destroyed: PastDestroy) -> P
             NotOurs(f"another etcd uses {cluster.paths.data} on {', '.join(occupied)}", "see `status`")
         )
     marks = (_mark_step(cluster, name, identity) for name, (_, identity) in destroyed.aside.items())
-    # The log is moved first, so that a data directory in place always has its log.
-    paths = cluster.paths.directories[::-1]
+    paths = cluster.paths.directories[::-1]  # the log first, so that data in place always has its log
     moves = (MoveBack(name, path, date) for name, (date, _) in destroyed.aside.items() for path in paths)
     stages = (
         Stage("Mark the hosts", tuple(marks)),

@@ -41,7 +41,9 @@ def _in_units(state: ClusterState) -> dict[str, str]:
 
 def _address(url: str) -> str:
     """Drop the scheme and the port, which the inventory may have changed since the last deploy."""
-    return url.partition("://")[2].rpartition(":")[0].lower()
+    _, _, host_and_port = url.partition("://")
+    host, _, _ = host_and_port.rpartition(":")
+    return host.lower()
 
 
 def refuse_unlisted(members: Mapping[str, str], otherwise: str) -> None:
