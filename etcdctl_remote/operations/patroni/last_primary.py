@@ -66,7 +66,7 @@ def _among_replicas(scope: PatroniScope, record: PauseRecord) -> Promotion:
     members = scope.members
     newest = max(map(position, members.values()))
     furthest = [name for name, report in members.items() if position(report) == newest]
-    recorded_wal = document(scope.value(STATUS)).get("optime")
+    recorded_wal = document(scope.value(STATUS)).get("optime")  # the last leader's WAL position
     if isinstance(recorded_wal, int) and newest.wal < recorded_wal:
         return Promotion(
             doubt=f"every member lacks at least {recorded_wal - newest.wal} bytes of the last leader's WAL"

@@ -37,8 +37,8 @@ from .last_primary import list_names
 from .patroni import ask, require_scopes, serving_members
 from .record import config_key, paused_by_us, write_record
 
-PATIENCE = 30.0
-"""The most seconds to wait until Patroni's members confirm. A change of the configuration wakes them at once."""
+MAX_WAIT_SECONDS = 30.0
+"""How long to wait until Patroni's members confirm. A change of the configuration wakes them at once."""
 INTERVAL = 0.3
 _PAUSED = (
     "is paused before the outage, so its primary keeps taking writes, but it does not fail over until this task ends. "
@@ -77,7 +77,7 @@ class PlannedOutage:
     notes: tuple[str, ...] = ()
     may_have_paused: bool = False
     """Also true after a write that got no answer."""
-    _due: bool = False
+    _pause_is_due: bool = False
 
     def forecast(self, plan: Plan) -> Plan:
         """Decide whether the plan needs a pause, and return the notes that say so."""
@@ -96,14 +96,14 @@ class PlannedOutage:
             )
         else:
             self.notes = tuple(Fact(f"{name} {_PAUSED}") for name in names)
-            self._due = True
+            self._pause_is_due = True
         return Plan("", notes=self.notes)
 
     def before_stage(self, stage: Stage) -> None:
         """Pause Patroni if the outage begins with this stage."""
-        if not (self._due and begins_outage(stage)):
+        if not (self._pause_is_due and begins_outage(stage)):
             return
-        self._due = False
+        self._pause_is_due = False
         try:
             obstacle = self._pause()
         except Failed as problem:
@@ -123,7 +123,7 @@ class PlannedOutage:
             for scope in scopes.values()
         ):
             return ""
-        deadline = time.monotonic() + min(PATIENCE, max(scope.cycle for scope in scopes.values()))
+        deadline = time.monotonic() + min(MAX_WAIT_SECONDS, max(scope.cycle for scope in scopes.values()))
         with single_stage(self.session, "pause Patroni"):
             while True:
                 missing = ask(self.session, partial(self._advance, scopes), again=False)

@@ -87,7 +87,7 @@ def read_scopes(session: Session) -> scopes.Scopes:
 
 def serving_members(session: Session) -> list[str]:
     """Name the members that served when they were last seen."""
-    return list(ClusterState(dict(session.contact.listening), {}, 0).serving)
+    return list(ClusterState(dict(session.contact.listening)).serving)
 
 
 def warnings(session: Session, etcd: Version, *, auth: bool) -> Plan:
@@ -129,7 +129,9 @@ def read_versions(session: Session) -> dict[str, Version | None]:
     names = {
         host.name for client in session.cluster.clients if client.kind == "patroni" for host in client.hosts
     }
-    fleet = session.client_hosts()[0] if names else session.fleet
+    fleet = session.fleet
+    if names:
+        fleet, _ = session.client_hosts()
     answers = fleet.spread({name: host for name, host in fleet.hosts.items() if name in names}, read_version)
     return {name: answer if isinstance(answer, Version) else None for name, answer in answers.items()}
 
@@ -146,11 +148,12 @@ def failures(patroni: Version, etcd: Version, *, debians: bool = False) -> Itera
     `debians` means Debian's build of etcd, whose 3.5 has the JSON gateway of 3.6.
     """
     update = "update Patroni to 3.3.9, 4.0.8, 4.1.1 or a later patch first"
+    first_with_new_gateway = Version(3, 5, 0) if debians else Version(3, 6, 0)
     if etcd in _NEEDS_LOGIN:
         yield f"cannot list the members of etcd {etcd}, which allows that only to root: choose a later etcd patch"
     elif _includes_change(etcd, _NEEDS_LOGIN) and not _includes_change(patroni, _LOGS_IN):
         yield f"does not log in for all requests, as etcd {etcd} demands, and will demote its primary (#3573): {update}"
-    elif etcd >= Version(3, 5 if debians else 6, 0) and not _includes_change(patroni, _LOGS_IN):
+    elif etcd >= first_with_new_gateway and not _includes_change(patroni, _LOGS_IN):
         yield f"does not understand when this etcd {etcd} asks for a login, and will demote its primary (#3525): {update}"
 
 

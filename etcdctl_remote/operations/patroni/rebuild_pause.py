@@ -45,7 +45,6 @@ class Pause:
 
     @property
     def into(self) -> Path:
-        """Where the changed snapshot is saved."""
         return self.folder / "edited.snapshot"
 
     @property
@@ -97,8 +96,8 @@ class Pause:
             restored = PatroniScope(prefix, {name: key for name, key in old.keys.items() if name != SYNC})
             scope = today if today.configured else restored
             may_run = today.members or not today.configured  # without present keys, Patroni may run unseen
-            pause = paused_by_us(scope) or (scope.configured and not scope.paused and may_run)
-            yield scope, PauseRecord.of(today, old) if pause else None
+            gets_our_pause = paused_by_us(scope) or (scope.configured and not scope.paused and may_run)
+            yield scope, PauseRecord.of(today, old) if gets_our_pause else None
 
 
 def changed_leaders(old: OldKeys, later: OldKeys) -> Iterator[str]:

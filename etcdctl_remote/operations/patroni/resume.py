@@ -169,6 +169,6 @@ def failover_request(scope: PatroniScope, record: PauseRecord, waited: float) ->
     It is due only after one cycle of Patroni, so that even a member that the record lacks has had time to report.
     """
     name = candidate(scope, record).name
-    if not name or waited <= scope.cycle or scope.keys.keys() & {LEADER, FAILOVER}:
+    if not name or waited <= scope.cycle or LEADER in scope.keys or FAILOVER in scope.keys:
         return None
     return KeyValue(scope.prefix + FAILOVER, json.dumps({"member": name.decode(errors="replace")}).encode())
