@@ -38,22 +38,21 @@ def better_copy_notes(session: Session, state: ClusterState, backup: FetchedBack
 
 def compare_with(chosen: DataCopy, ranking: CopyRanking) -> Iterator[LossNote]:
     """Name the best newer copy of the same history, one with over twice the keys, and the last one of a later history."""
-    history = (chosen.cluster_id, chosen.side)
-    others = [copy for copy in ranking.copies if copy.usable and copy.cluster_id == chosen.cluster_id]
-    related = (copy for copy in others if (copy.cluster_id, copy.side) == history)
-    if newer := next((copy for copy in related if is_provably_newer(copy, chosen)), None):
+    usable = [copy for copy in ranking.copies if copy.usable]
+    of_same_cluster = [copy for copy in usable if copy.cluster_id == chosen.cluster_id]
+    of_same_history = (copy for copy in of_same_cluster if copy.side == chosen.side)
+    if newer := next((copy for copy in of_same_history if is_provably_newer(copy, chosen)), None):
         yield LossNote(
             f"{describe(newer)} is newer than {describe(chosen)}: to use it, run {command_for(newer)}"
         )
-    largest = max(others, key=lambda copy: copy.keys or 0, default=None)
+    largest = max(of_same_cluster, key=lambda copy: copy.keys or 0, default=None)
     if largest and largest.keys and chosen.keys is not None and largest.keys > 2 * chosen.keys:
         yield LossNote(
             f"{describe(largest)} has {counted(largest.keys, 'key')}, and this backup only {chosen.keys}: to use that "
             f"copy, run {command_for(largest)}"
         )
-    # Copies of the side `AFTER_LOSS` are left out: they are from after the cluster had lost its data.
-    usable = (copy for copy in ranking.copies if copy.usable and copy.side != AFTER_LOSS)
-    last = max((chosen, *usable), key=written_at)
+    not_after_data_loss = (copy for copy in usable if copy.side != AFTER_LOSS)
+    last = max((chosen, *not_after_data_loss), key=written_at)
     if last.cluster_id != chosen.cluster_id:
         yield LossNote(
             f"{last.name} is a later copy, from another history: to use it, run {command_for(last)}"

@@ -16,13 +16,7 @@ from ...plan.step import Detail, Plan, Stage
 from ...plan.steps.recover import Unreadable
 from ...values.codes import Coded
 from ...values.quantities import counted
-from ..backups.surviving_logs import (
-    Survivor,
-    furthest,
-    read_logs,
-    require_log,
-    same_cluster,
-)
+from ..backups.surviving_logs import Survivor, furthest, read_logs, require_log, same_cluster
 from . import rebuild
 from .hints import UNDO_HINT, hint_on_failure
 from .lost_quorum import may_serve_unseen

@@ -22,7 +22,6 @@ from .kubernetes.naming import join_limited
 from .kubernetes.review import NamespaceReview, review_keys
 
 MAX_KEYS_SHOWN = 100
-"""The most keys that a message names."""
 
 
 @dataclass(frozen=True)
@@ -54,16 +53,16 @@ class KeyPlanner:
         changed = self._changed_keys()
         allowed = [key for key in changed if not self._is_leased(key) and key not in self.patroni_keys]
         chosen = [key for key in allowed if self.request.overwrite or key not in self.present]
-        differ = [key for key in allowed if key in self.present]
+        differing = [key for key in allowed if key in self.present]
         counts = (
-            f"missing: {len(allowed) - len(differ)}; with another value: {len(differ)}; "
+            f"missing: {len(allowed) - len(differing)}; with another value: {len(differing)}; "
             f"unchanged: {len(self.former) - len(changed)}; "
             f"only in the cluster, and kept: {len(self.present.keys() - self.former.keys())}"
         )
         plan = Plan(
             f"restore keys from {self.request.origin}",
             (Stage("Write the keys", self._steps(chosen)),),
-            (Fact(counts), *self._unmatched_notes(selection), *self._left_out_notes(changed, differ)),
+            (Fact(counts), *self._unmatched_notes(selection), *self._left_out_notes(changed, differing)),
             if_empty="the notes say which keys were left out" if changed else "no key is missing",
         )
         return plan.then(review_keys(*self._missing_and_present(chosen), self.objects, self.live))
@@ -92,10 +91,10 @@ class KeyPlanner:
     def _steps(self, chosen: Collection[bytes]) -> tuple[Step, ...]:
         """Create, then overwrite. Objects have one order for both: an old owner must be back before its dependents."""
         missing = [key for key in chosen if key not in self.present]
-        differ = [key for key in chosen if key in self.present]
-        keys_by_verb = {"create": missing, "overwrite": differ}
-        if missing and differ and not self.objects.keys().isdisjoint(chosen):
-            keys_by_verb = {"create or overwrite": [*missing, *differ]}
+        differing = [key for key in chosen if key in self.present]
+        keys_by_verb = {"create": missing, "overwrite": differing}
+        if missing and differing and not self.objects.keys().isdisjoint(chosen):
+            keys_by_verb = {"create or overwrite": [*missing, *differing]}
         steps: list[Step] = []
         for verb, keys in keys_by_verb.items():
             entries = {key: self._to_write(key) for key in keys}
@@ -114,9 +113,9 @@ class KeyPlanner:
         if absent:
             yield f"{self.request.origin} has nothing for {list_keys(absent)}: check the spelling"
 
-    def _left_out_notes(self, changed: Collection[bytes], differ: Collection[bytes]) -> Iterator[str]:
-        if differ and not self.request.overwrite:
-            yield f"keys with another value are kept, unless you add `--overwrite`: {list_keys(differ)}"
+    def _left_out_notes(self, changed: Collection[bytes], differing: Collection[bytes]) -> Iterator[str]:
+        if differing and not self.request.overwrite:
+            yield f"keys with another value are kept, unless you add `--overwrite`: {list_keys(differing)}"
         if leased := list(filter(self._is_leased, changed)):
             yield f"keys with a lease are left out, since their owner must write them: {list_keys(leased)}"
         if risky := [key for key in changed if key in self.patroni_keys]:

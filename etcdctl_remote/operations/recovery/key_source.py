@@ -25,7 +25,7 @@ from ..backups.fetch import FetchedBackup
 
 MAX_MEMORY_BYTES = 256 << 20
 """Bytes of memory for the keys of one run."""
-PER_KEY = 300
+OVERHEAD_PER_KEY = 300
 """Bytes that a key takes besides its name and value, in our memory and in etcd's file."""
 ALL_NAMESPACES = Selection(NAMESPACE_FOLDERS)
 _LONGER_PREFIXES = "choose longer prefixes with `--prefix`, and run the task for each"
@@ -140,10 +140,10 @@ def keys_in_backup(path: Path, is_wanted: Callable[[bytes], bool]) -> Iterator[K
 
     The file is read twice: the first pass finds each key's last revision, so that no older value is kept in memory.
     """
-    last_positions: dict[bytes, int] = {}
+    last_positions: dict[bytes, int | None] = {}
     for position, entry in enumerate(Revisions(path)):
         if is_wanted(entry.key):
-            last_positions[entry.key] = -1 if entry.deleted else position
+            last_positions[entry.key] = None if entry.deleted else position
     for position, entry in enumerate(Revisions(path)):
         if last_positions.get(entry.key) == position:
             yield KeyValue(entry.key, *entry.content())
@@ -183,4 +183,4 @@ def has_same_value(present_digests: Keys, wanted: KeyValue) -> bool:
 
 
 def bytes_needed(entries: Iterable[KeyValue]) -> int:
-    return sum(len(entry.key) + len(entry.value) + PER_KEY for entry in entries)
+    return sum(len(entry.key) + len(entry.value) + OVERHEAD_PER_KEY for entry in entries)

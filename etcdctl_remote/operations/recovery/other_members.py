@@ -100,9 +100,8 @@ def _find_in_our_cluster(
 
     def ask(pair: tuple[str, str]) -> str:
         name, url = pair
-        _, member_list = request_peer_url(
-            session.fleet.hosts[name], url, credential_to_present(generation, (name, Kind.PEER)), "/members"
-        )
+        credential = credential_to_present(generation, (name, Kind.PEER))
+        _, member_list = request_peer_url(session.fleet.hosts[name], url, credential, "/members")
         return member_list
 
     hosts = [name for name, host in state.hosts.items() if host.data is Data.MEMBER]

@@ -138,7 +138,8 @@ def begin(job: Rebuild) -> Iterator[Stage]:
 def _former_run(job: Rebuild) -> RestoreNote | None:
     """Return the note that this run replaces, if an undo can still reach its old data."""
     former = None if job.earlier else job.installation.read_note(job.state)
-    return None if former and former.is_undo and former.serving else former  # already undone
+    is_undone = former and former.is_undo and former.serving
+    return None if is_undone else former
 
 
 def trials(installation: Installation, state: ClusterState) -> Iterable[Stage]:
@@ -246,7 +247,8 @@ def start(job: Rebuild) -> Iterable[Stage]:
     """Plan to start all members, and to wait until each serves in the new cluster."""
     generation = job.installation.session.certs.readable()
     steps = start_steps(job.cluster, with_our_units(job.state), job.members, generation)
-    stage = Stage("Start all members together", steps, permit_for_steps(steps), _all_serve(job), DEADLINE)
+    gate = permit_for_steps(steps)
+    stage = Stage("Start all members together", steps, gate, until=_all_serve(job), deadline=DEADLINE)
     return job.installation.start_stages(stage, after_outage=True)
 
 

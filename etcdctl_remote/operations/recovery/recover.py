@@ -128,7 +128,7 @@ def _compare_with_backups(
 
 def _agrees_with_source(node: str, note: RestoreNote) -> bool:
     """Whether the operator's `--node`, if any, asks for no other data than the interrupted run has used."""
-    return note.source in ("", SALVAGED) or node in ("", note.source)
+    return not node or note.source in ("", SALVAGED, node)
 
 
 def _choose_survivor(survey: CopySurvey, best: DataCopy, *, named: bool) -> Choice:
@@ -153,10 +153,10 @@ def _build_job(installation: Installation, state: ClusterState, best: Survivor, 
         installation,
         state,
         folder / SNAPSHOT,
-        command=revisions.restore_command_with_bump(installation.cluster, state, None, at),
+        command=revisions.restore_command_with_bump(installation.cluster, state, revision=None, at=at),
         at=at,
         origin=best.node,
-        pause=Pause(keys, {}, folder),
+        pause=Pause(keys, today={}, folder=folder),
     )
 
 

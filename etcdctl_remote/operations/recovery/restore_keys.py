@@ -56,8 +56,8 @@ def restore_keys(
     if isinstance(request.source, int):
         _refuse_disputed(session, request.source, former, set(state.serving) - {member.node})
     results = WriteResults()
-    step = WriteKeys(member.node, "", (), member.connect, results=results)
-    plan = _plan(request, former, member, state, step)
+    template = WriteKeys(member.node, verb="", batches=(), connect=member.connect, results=results)
+    plan = _plan(request, former, member, state, template)
     written = keys_written_by(plan)
     naming = Naming(request.wanted.name) if isinstance(request.wanted, NamespaceKeys) else Naming()
     excused: list[str] = []
@@ -65,7 +65,7 @@ def restore_keys(
     def write_and_verify(session: ConfirmedSession) -> None:
         session.execute(plan)
         unwritten = _unwritten(written, former, member)
-        second_look = SecondLook(session, member.objects, step, results, naming, sleep)
+        second_look = SecondLook(session, member.objects, template, results, naming, sleep)
         verdict = second_look.judge(written, former.objects)
         _raise_failures(unwritten, verdict if isinstance(verdict, Failed) else None)
         if isinstance(verdict, ExcusedNote):

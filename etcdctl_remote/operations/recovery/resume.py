@@ -64,9 +64,8 @@ def note_to_continue(
     if note is None or is_back(note, state):
         return None
     moved_aside = installation.moved_aside(note, state)
-    if mixed_cluster_ids(installation.cluster, state) or any(
-        old.started_empty for old in moved_aside.values()
-    ):
+    any_started_empty = any(old.started_empty for old in moved_aside.values())
+    if mixed_cluster_ids(installation.cluster, state) or any_started_empty:
         return note
     in_use = any(state.has_quorum or (name in logs and logs[name].had_leader) for name in moved_aside)
     return None if in_use else note

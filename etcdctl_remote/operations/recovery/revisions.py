@@ -15,7 +15,7 @@ from ...plan.steps.restore import RAISE
 JUMP = 10_000_000
 """The minimum gap above the old revisions. It covers writes during the confirmation, and after it."""
 PACE = 1_000_000
-"""More revisions a second than any cluster writes. The first revision is at least `PACE` times the Unix time.
+"""More revisions a second than any cluster writes. The first revision is at least this times the Unix time.
 
 So it is above the revisions of the last restore, even if that was undone or no member is left to ask. It stays below
 2^53 until the year 2255.
@@ -38,17 +38,15 @@ def restore_command_with_bump(
 
     `revision` is the snapshot's last revision. If it is None, each host reads it from the snapshot before it restores.
     """
-    version = cluster.version
     words = restore_command(cluster.version, cluster.releases)
-    if not can_raise(version):
+    if not can_raise(cluster.version):
         return words
     plausible = [reported for reported in _revisions(state).values() if reported <= _highest_plausible(at)]
     highest = max(plausible, default=0)
     lowest_new = max(highest + JUMP, int(at.timestamp()) * PACE)
-    bump_flag = (  # with `RAISE`, each host works out the bump itself
-        f"{RAISE}{JUMP}:{lowest_new}" if revision is None else f"{_BUMP}{max(JUMP, lowest_new - revision)}"
-    )
-    return (*words, bump_flag, "--mark-compacted")
+    if revision is None:  # with `RAISE`, each host works out the bump itself
+        return (*words, f"{RAISE}{JUMP}:{lowest_new}", "--mark-compacted")
+    return (*words, f"{_BUMP}{max(JUMP, lowest_new - revision)}", "--mark-compacted")
 
 
 def member_flags(name: str, peer_urls: str, initial_cluster: str, token: str) -> tuple[str, ...]:
@@ -91,7 +89,6 @@ def _revisions(state: ClusterState) -> dict[str, int]:
 
 
 def _highest_plausible(at: datetime) -> int:
-    """Return the highest plausible revision: twice `PACE` times the Unix time."""
     return 2 * int(at.timestamp()) * PACE
 
 

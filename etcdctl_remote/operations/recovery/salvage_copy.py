@@ -56,9 +56,8 @@ def salvage_copy(request: CopyRequest, stage: Stage, tell: Tell) -> Salvaged:
             )
         method = findings.method(partial=request.partial)
         if method.outcome is Outcome.NOTHING:
-            backup_advice = (
-                "" if request.backup else "If you have a snapshot of this cluster, add `--backup FILE`. "
-            )
+            add_snapshot = "If you have a snapshot of this cluster, add `--backup FILE`. "
+            backup_advice = "" if request.backup else add_snapshot
             raise nothing_true(
                 f"keep these files. {backup_advice}`--partial` saves what can be read, but {PARTIAL}"
             )

@@ -32,13 +32,7 @@ from ...engine.installation.choice import installation_of
 from ...engine.installation.interface import Installation
 from ...engine.rollout.checks.release import member_versions
 from ...engine.rollout.host_notes import stamp_of
-from ...engine.rollout.restore_state import (
-    MovedAside,
-    RestoreNote,
-    describe_run,
-    is_back,
-    marked_back,
-)
+from ...engine.rollout.restore_state import MovedAside, RestoreNote, describe_run, is_back, marked_back
 from ...engine.session.cache import spool_dir
 from ...engine.session.consent import Consent
 from ...engine.session.session import ConfirmedSession, Session
@@ -80,7 +74,7 @@ def undo(session: Session, consent: Consent, folder: Path) -> Plan:
     old_data = _read_old_data(session, old_state, note)
     _refuse_newer(cluster, state, note, old_data)
     pause = Pause.of(session, old_data, folder)
-    command = revisions.restore_command_with_bump(cluster, state, None, at)
+    command = revisions.restore_command_with_bump(cluster, state, revision=None, at=at)
     job = Rebuild(
         note.task,
         installation,
@@ -94,14 +88,14 @@ def undo(session: Session, consent: Consent, folder: Path) -> Plan:
     )
     by_renames = partial(_fall_back_to_renames, consent, job, pause)
     if not (revisions.can_raise(cluster.version) or _needs_change(job, pause)):
-        return by_renames("")
+        return by_renames(why="")
     other_members.refuse_running(installation, state)
     logs = read_logs(session, old_state)
     _refuse_unread(cluster, old_state, logs)
     try:
         logs = keep_agreeing_logs(session, old_state, logs)
     except Refused as disputed:  # each member gets its own data back
-        return by_renames(disputed.what)
+        return by_renames(why=disputed.what)
 
     job = replace(job, installation=installation.with_release(state, dry_run=consent.dry_run))
     undo_plan = plan(job, old_state, furthest(logs))
@@ -110,7 +104,7 @@ def undo(session: Session, consent: Consent, folder: Path) -> Plan:
         nonlocal undo_plan
         signed_job = job.with_certificates()
         if failure := _prepare(session, signed_job, old_state, logs):
-            undo_plan = by_renames(failure)
+            undo_plan = by_renames(why=failure)
             return
         with hint_on_failure():
             rebuild.switch_and_verify(session, signed_job, replace(undo_plan, stages=_switch(signed_job)))
@@ -185,8 +179,8 @@ def old_members(
 ) -> ClusterState | None:
     """Return the old cluster's members with their old data; None if they are no majority, so renames are needed."""
     id_counts = Counter(old.cluster_id for old in moved_aside.values() if old.member)
-    cluster_id, count = id_counts.most_common(1)[0] if id_counts else (0, 0)
-    if count < quorum(len(state.hosts)):
+    cluster_id = max(id_counts, key=lambda candidate: id_counts[candidate], default=0)
+    if id_counts[cluster_id] < quorum(len(state.hosts)):
         return None
     members = {name: old for name, old in moved_aside.items() if old.member and old.cluster_id == cluster_id}
     hosts = resume.with_old_data(state, note, members).hosts
@@ -228,7 +222,7 @@ def _switch(job: Rebuild) -> tuple[Stage, ...]:
     return (
         job.installation.write_note(note, "Record that the undo has started"),
         *rebuild.stop(job.installation, job.state),
-        rebuild.swap(job, "undone"),
+        rebuild.swap(job, suffix="undone"),
         *rebuild.start(job),
         job.installation.mark_serving(note),
     )

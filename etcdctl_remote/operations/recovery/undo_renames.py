@@ -32,7 +32,7 @@ from ..deploy.start_stop import plan_whole_start
 from . import rebuild, revisions
 
 _UNDONE = "-undone"
-WATCHERS = Coded("revisions-go-back", f"revisions go back: {revisions.RESTART}")
+REVISIONS_GO_BACK = Coded("revisions-go-back", f"revisions go back: {revisions.RESTART}")
 
 
 class SameData(str):
@@ -51,7 +51,7 @@ def undo_by_renames(session: Session, consent: Consent, why: str, notes: Sequenc
     if why:
         note = f"the previous data could not be rebuilt, so it is moved back as it is: {why}"
         undo_plan = replace(undo_plan, title=f"{undo_plan.title} by renaming directories")
-        undo_plan = undo_plan.with_notes([note]).with_dangers([WATCHERS])
+        undo_plan = undo_plan.with_notes([note]).with_dangers([REVISIONS_GO_BACK])
     procedure = partial(_rename_and_start, undo_plan=undo_plan, why=why)
     # No canary (a client that keeps writing, to measure the disruption): this plan stops or starts all members.
     confirm_and_execute(installation.session, consent, undo_plan, state, procedure, canary=False)
@@ -65,7 +65,7 @@ def _rename_and_start(session: ConfirmedSession, undo_plan: Plan, why: str) -> N
         session.execute(replace(undo_plan, stages=tuple(renames)))
         revisions.tell_restarts(session)
     if why:
-        session.ui.tell(WATCHERS)
+        session.ui.tell(REVISIONS_GO_BACK)
     installation, state = installation_of(session).for_rebuild()
     members = [name for name, host in state.hosts.items() if host.data is Data.MEMBER]
     if len(members) >= quorum(len(state.hosts)):

@@ -73,7 +73,8 @@ def kept_claim_warnings(kept: Objects, present: Objects, live: LiveObjects, nami
         volume = volumes.get(claim.bound_to)
         if live_claim is None or live_claim.opaque:
             continue
-        if live_claim.bound_to == claim.bound_to and not (volume and _is_taken(volume, live_claim)):
+        names_former_volume = live_claim.bound_to == claim.bound_to
+        if names_former_volume and not (volume and _is_taken(volume, live_claim)):
             continue
         if volume is None or _is_taken(volume, claim):
             advice = f"That volume {'belongs to another claim' if volume else 'is gone'}"
@@ -135,9 +136,8 @@ def _volume_name(claim: KubeObject) -> str:
 def lost_dependents(disowned: Objects, naming: Naming) -> Iterator[Coded]:
     """Warn of objects whose owners get other UIDs. The garbage collector does not notice that at once."""
     if disowned:
-        owners, they, them = (
-            ("its owner", "It", "it") if len(disowned) == 1 else ("their owners", "They", "them")
-        )
+        is_one = len(disowned) == 1
+        owners, they, them = ("its owner", "It", "it") if is_one else ("their owners", "They", "them")
         yield Coded(
             "deletes-dependents",
             f"{by_kind(disowned.values())} will lose {owners}, because `--overwrite` changes UIDs: "

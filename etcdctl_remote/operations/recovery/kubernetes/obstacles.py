@@ -91,10 +91,9 @@ def find_disowned(overwrites: Objects, writes: Objects, live: LiveObjects) -> Ob
         return {}
     nearby = _possible_dependents(replaced, live)
     owned = {key: obj for key, obj in nearby.items() if obj.owners and not obj.deleting}
-    not_lost = writes.keys() | orphans(owned, nearby, live).keys()
-    return {
-        key: obj for key, obj in orphans({**owned, **writes}, nearby, live).items() if key not in not_lost
-    }
+    orphans_now = orphans(owned, nearby, live)
+    orphans_afterwards = orphans({**owned, **writes}, nearby, live)
+    return {key: obj for key, obj in orphans_afterwards.items() if not (key in orphans_now or key in writes)}
 
 
 def _possible_dependents(owners: list[KubeObject], live: LiveObjects) -> Objects:

@@ -132,8 +132,8 @@ class _Waiting:
         """Note that an object comes in this wave, and list those that have waited for nothing else."""
         for follower in self._followers[written.key]:
             needs_pause = bool(written.owners) and written in self._index.owners_of(follower)
-            # A follower that needs a pause comes one wave later.
-            self._first_wave[follower.key] = max(self._first_wave[follower.key], wave + needs_pause)
+            earliest_wave = wave + 1 if needs_pause else wave
+            self._first_wave[follower.key] = max(self._first_wave[follower.key], earliest_wave)
             self.missing[follower.key].remove(written.key)
             if not self.missing[follower.key]:
                 yield follower

@@ -60,15 +60,16 @@ class SecondLook:
         gone = self._gone(objects, present)
         # Once its owner is written again, such a Job would look like one that has ended.
         collected_jobs = obstacles.orphans(_select(gone, _is_job), objects, self.live)
-        if taken := _with_endpoints(self._could_stay(_select(gone, _may_be_taken_by_mistake), objects), gone):
+        worth_rewriting = self._could_stay(_select(gone, _may_be_taken_by_mistake), objects)
+        if taken := _with_endpoints(worth_rewriting, among=gone):
             # With `modified=0`, a key is written only if it is still missing.
             self._write_again({key: replace(written[key], modified=0) for key in taken}, taken)
             present = self._look_later(objects)
         alive = _select(present, lambda obj: not obj.deleting)
         stayed = _select(objects, lambda obj: obj.key in alive and self._is_same(obj, alive[obj.key]))
-        not_ours = _select(objects, lambda obj: obj.key not in stayed)
-        excused = self._excuse(_select(not_ours, lambda obj: obj.key not in collected_jobs), alive, objects)
-        if lost := _select(not_ours, lambda obj: obj.key not in excused):
+        not_stayed = _select(objects, lambda obj: obj.key not in stayed)
+        excused = self._excuse(_select(not_stayed, lambda obj: obj.key not in collected_jobs), alive, objects)
+        if lost := _select(not_stayed, lambda obj: obj.key not in excused):
             return self._failure(lost, alive, len(objects))
         if excused:
             return ExcusedNote(f"Kubernetes has replaced or removed {counted(len(excused), 'object')}")

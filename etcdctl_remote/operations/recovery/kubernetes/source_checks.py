@@ -10,7 +10,7 @@ from ....engine.session.cache import work_folder
 from ....engine.session.progress import single_stage
 from ....engine.session.session import Session
 from ....errors import Problem, Refused, UsageError, mark_unchanged
-from ....observed.data.copies import DataCopy
+from ....observed.data.copies import DataCopy, written_at
 from ....observed.data.keys import Selection
 from ....observed.kubernetes.live import LiveObjects
 from ....observed.kubernetes.objects import Objects, read_objects
@@ -24,8 +24,7 @@ from ...backups.backup_copies import fetch_copy, list_backups
 from ...backups.fetch import FetchedBackup
 from ..key_source import ALL_NAMESPACES, FormerKeys, KeyReader, KeyRequest, keys_in_backup
 
-MAX_SIMILAR = 5
-"""The most similar names that are offered."""
+MAX_SIMILAR_NAMES = 5
 _SYSTEM = tuple(folder + b"kube-system" for folder in NAMESPACE_FOLDERS)
 """This namespace cannot be deleted, so its UID identifies a cluster. etcd's own IDs change with every full restore."""
 
@@ -108,7 +107,7 @@ def _search_backups(
         session.ui.tell(
             f"looking for it in up to {counted(len(copies), 'other backup')}, newest first. Ctrl-C is safe"
         )
-    copies.sort(key=lambda copy: copy.written.timestamp() if copy.written else 0, reverse=True)
+    copies.sort(key=written_at, reverse=True)
     searched = 0
     other_names: set[str] = set()
     for copy, names in _namespaces_in(session, copies):
@@ -141,7 +140,7 @@ def _namespaces_in(session: Session, copies: Collection[DataCopy]) -> Iterator[t
 
 
 def _similar_hint(name: str, candidates: Collection[str]) -> str:
-    close = difflib.get_close_matches(name, candidates, MAX_SIMILAR)
+    close = difflib.get_close_matches(name, candidates, MAX_SIMILAR_NAMES)
     containing = sorted(other for other in candidates if name in other or other in name)
-    names = list(dict.fromkeys((*close, *containing)))[:MAX_SIMILAR]
+    names = list(dict.fromkeys((*close, *containing)))[:MAX_SIMILAR_NAMES]
     return f"; similar names: {join_words(names)}" if names else ""
