@@ -56,7 +56,8 @@ def ask_first_member(session: Session, question: Callable[[MemberApi], Answer]) 
     if connections is None:
         return None
     serving = [name for name, host in dict(session.contact.listening).items() if host.health.serves_reads]
-    for name, host in sorted(session.fleet.hosts.items(), key=lambda item: item[0] not in serving):
+    for name in sorted(session.fleet.hosts, key=lambda name: name not in serving):  # serving ones first
+        host = session.fleet.hosts[name]
         with suppress(*ERRORS):
             address = session.cluster.node(name).bind
             with closing(connections.connect(host, address, session.cluster.ports.client, TIMEOUT)) as etcd:

@@ -28,9 +28,8 @@ def password_changes(session: Session) -> list[Coded]:
         for client in cluster.clients:
             in_etcd = [user for user in users if client_of(user) == client.name]
             newest = stored_users.get(client.name)
-            # The store has the new user, but etcd does not have it yet.
-            saved_only = bool(in_etcd) and newest is not None and newest not in in_etcd
-            if saved_only or (len(in_etcd) > 1 and sum(is_ours(etcd, user) for user in in_etcd) > 1):
+            etcd_lacks_newest = bool(in_etcd) and newest is not None and newest not in in_etcd
+            if etcd_lacks_newest or (len(in_etcd) > 1 and sum(is_ours(etcd, user) for user in in_etcd) > 1):
                 waiting.append(client.name)
         return waiting
 

@@ -30,7 +30,8 @@ def other_versions_at_next_start(cluster: ClusterSpec, state: ClusterState) -> d
     for name, host in state.hosts.items():
         link = host.paths.get(cluster.paths.etcd)
         release = Layout.release_of(link.target or "") if link else None
-        if release and Layout.release_of(host.unit.program or "") not in (None, "", release):
+        running_release = Layout.release_of(host.unit.program or "")
+        if release and running_release and running_release != release:
             linked[name] = release
     return linked
 
