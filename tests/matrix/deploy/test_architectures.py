@@ -16,8 +16,9 @@ from tests.lab.fixture_types import NEWEST
 
 pytestmark = [pytest.mark.alone, pytest.mark.cluster]
 
-ARCHITECTURES = {"amd64": ("x86_64", "3e00"), "arm64": ("aarch64", "b700")}
-"""For each architecture, the output of `uname -m` and the machine field of an ELF header."""
+UNAME_MACHINES = {"amd64": "x86_64", "arm64": "aarch64"}
+ELF_MACHINES = {"amd64": "3e00", "arm64": "b700"}
+"""The machine field of an ELF header, in hex."""
 
 PATIENT_PROGRAM = (
     sys.executable,
@@ -37,16 +38,20 @@ def test_mixed_amd64_and_arm64_cluster_works(lab3: Lab) -> None:
     except Failed as error:
         pytest.skip(str(error))
     emulated = lab3.nodes[0]
-    variants.architecture(emulated, ARCHITECTURES[foreign][0])
+    variants.architecture(emulated, UNAME_MACHINES[foreign])
+
+    # Each host gets its own architecture's program, and the members work together.
     drive.deploy(lab3)
     read_elf_machine = "od -An -tx1 -j18 -N2 /usr/local/bin/etcd | tr -d ' \n'"
     assert each(lab3.nodes, lambda node: execute(node, read_elf_machine)) == [
-        ARCHITECTURES[foreign if node is emulated else native][1] for node in lab3.nodes
+        ELF_MACHINES[foreign if node is emulated else native] for node in lab3.nodes
     ]
     drive.assert_converged(lab3)
     assert drive.document(lab3, "health")["healthy"] is True
     drive.put(emulated, "written", "by emulation")
     assert drive.get(lab3.nodes[1], "written") == "by emulation"
+
+    # A rolling restart works too.
     drive.edit(lab3, settings="{heartbeat-interval: 120}")
     drive.must(lab3, "deploy", "-y", "--no-canary", program=PATIENT_PROGRAM)
     drive.assert_converged(lab3)

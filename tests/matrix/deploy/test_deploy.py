@@ -57,10 +57,10 @@ class Kind:
 
 
 KINDS = (
-    Kind("debian12", "3.6.18", 5),
+    Kind("debian12", "3.6.18", nodes=5),
     Kind("debian13", "3.5.37"),
     Kind("debian12", "3.7.5"),
-    Kind("debian13", "3.4.23", 1),
+    Kind("debian13", "3.4.23", nodes=1),
 )
 """Together these cover each release, each Debian and each size."""
 
@@ -145,6 +145,7 @@ def test_status_json_has_ids_one_leader_and_the_tolerance(cluster: Cluster) -> N
     assert status["version"] == cluster.kind.version
     assert status["tolerates"] == (cluster.kind.nodes - 1) // 2  # all but a majority
     assert re.fullmatch("[0-9a-f]{1,16}", status["cluster_id"])
+
     members = {member["node"]: member for member in status["members"]}
     assert list(members) == [node.name for node in cluster.lab.nodes]
     assert [name for name, m in members.items() if m["role"] == "leader"] == [status["leader"]]
@@ -174,9 +175,11 @@ def test_computed_cluster_and_member_ids_match_those_of_etcd(largest: Cluster) -
     computed_ids = {
         node.name: member_id([f"https://{node.address}:2380"], token) for node in largest.lab.nodes
     }
+
     listed = json.loads(execute(largest.lab.nodes[0], "etcdctl.sh member list -w json"))
     assert {member["name"]: member["ID"] for member in listed["members"]} == computed_ids
     assert listed["header"]["cluster_id"] == cluster_id(list(computed_ids.values()))
+
     status = drive.document(largest.lab, "status")
     assert status["cluster_id"] == f"{listed['header']['cluster_id']:x}"
     for node in largest.lab.nodes:
@@ -268,6 +271,8 @@ def test_uptime_package_updates_and_pending_shutdown_are_observed(cluster: Clust
     assert abs(before.booted - (datetime.now(UTC) - started).total_seconds()) < 10
     # `halting` describes a scheduled shutdown, and `packaging` the holder of a package manager's lock.
     assert (before.halting, before.packaging) == ("", "")
+
+    # Schedule a reboot, and let dpkg hold its locks while it waits for input.
     execute(node, "shutdown -r +30 2>/dev/null")
     execute(node, "mkfifo /run/slow && systemd-run -q --unit=thief sh -c 'dpkg --set-selections <>/run/slow'")
     execute(node, "until grep -q 'POSIX.*WRITE' /proc/locks; do sleep 0.02; done")
@@ -275,12 +280,13 @@ def test_uptime_package_updates_and_pending_shutdown_are_observed(cluster: Clust
         during = _observe_host(cluster, node)
         due = re.fullmatch(r"reboot is scheduled for (\S+)", during.halting)
         assert due, during.halting
-        # The shutdown was scheduled for 30 minutes from now.
-        assert 1740 < (datetime.fromisoformat(due[1]) - datetime.now(UTC)).total_seconds() <= 1800
+        seconds_left = (datetime.fromisoformat(due[1]) - datetime.now(UTC)).total_seconds()
+        assert 29 * 60 < seconds_left <= 30 * 60
         locks = r"dpkg \(process \d+\) holds /var/lib/dpkg/lock and /var/lib/dpkg/lock-frontend"
         assert re.fullmatch(locks, during.packaging), during.packaging
     finally:
         execute(node, "systemctl stop thief; rm /run/slow; shutdown -c 2>/dev/null")
+
     after = _observe_host(cluster, node)
     assert (after.halting, after.packaging) == ("", "")
 

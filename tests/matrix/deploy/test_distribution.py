@@ -23,6 +23,8 @@ def test_the_package_is_unpacked_and_its_rebuild_is_rolled_out(lab_factory, tmp_
     lab = lab_factory(size, os=os)
     packages = download(os)
     offer_on_mirrors(lab, packages, VERSIONS[os])
+
+    # The programs come from the package, which is not installed.
     assert f"offers etcd {VERSIONS[os]}" in drive.must(lab, "check").out
     drive.deploy(lab)
     assert set(invariants.running_releases(lab).values()) == {VERSIONS[os]}
@@ -30,6 +32,7 @@ def test_the_package_is_unpacked_and_its_rebuild_is_rolled_out(lab_factory, tmp_
     drive.assert_converged(lab)
     drive.must(lab, "backup")
 
+    # A new build of the same version is rolled out under load.
     fixed = debian_packages.rebuild(packages, tmp_path)
     offer_on_mirrors(lab, fixed, VERSIONS[os])
     each(lab.nodes, lambda node: execute(node, "apt-get update -qq"))
@@ -52,8 +55,13 @@ def test_upgrade_takes_the_version_that_the_hosts_offer(lab3):
     offer_on_mirrors(lab3, download("debian12"), "3.4.23")
     drive.deploy(lab3)
     drive.put(lab3.nodes[0], "precious", "kept")
+
+    # Debian 12 does not offer 3.5.
     refused = drive.run(lab3, "upgrade", "--to", "3.5.16", "--confirm", lab3.name)
-    assert (refused.code, "offers etcd 3.4.23" in refused.err) == (2, True), refused
+    assert refused.code == exit_codes.USAGE, refused
+    assert "offers etcd 3.4.23" in refused.err, refused
+
+    # Debian 13 does.
     offer_on_mirrors(lab3, download("debian13"), "3.4.23")
     drive.must(lab3, "check")
     assert "`upgrade --to 3.5.16`" in drive.must(lab3, "versions").out
@@ -69,5 +77,5 @@ def test_a_package_that_differs_from_the_mirrors_list_is_not_unpacked(lab3):
         lab3.node("n2"),
         f"printf x | dd of=$(echo {MIRROR}/etcd-server*) bs=1 seek=100000 conv=notrunc status=none",
     )
-    drive.assert_fails(lab3, 1, "n2", "Hash Sum mismatch")
+    drive.assert_fails(lab3, exit_codes.FAILED, "n2", "Hash Sum mismatch")
     assert execute(lab3.node("n2"), "ls -A /opt/etcd") == ""

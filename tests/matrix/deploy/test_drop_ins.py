@@ -6,6 +6,7 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, LabNode
+from tests import exit_codes
 from tests.cluster import drive, saved_cluster
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
@@ -34,7 +35,9 @@ def test_first_start_is_refused_if_a_drop_in_clears_a_required_key(lab3: Lab) ->
     clear_by_drop_in(first, "ExecStartPre")
     clear_by_drop_in(second, "EnvironmentFile")
     with drive.untouched(lab3):
-        drive.assert_fails(lab3, 4, f"{DROPIN}:ExecStartPre=", f"{DROPIN}:EnvironmentFile=")
+        drive.assert_fails(lab3, exit_codes.REFUSED, f"{DROPIN}:ExecStartPre=", f"{DROPIN}:EnvironmentFile=")
+
+    # Without those lines, the deploy works.
     for node in (first, second):
         execute(node, 'sed -i "/=$/d" "$1"', DROPIN)
     drive.deploy(lab3)

@@ -24,6 +24,8 @@ def test_every_failure_with_json_is_one_document(lab3: Lab) -> None:
     bad.write_text("cluster: x\nversion: 3.10\nnodes: {}\nsetings: {}\n", encoding="utf-8")
     absent = lab3.state / "absent.yaml"
     tasks = ("plan", "deploy", "health", "status", "check", "start", "stop", "destroy")
+
+    # An inventory that is invalid or missing.
     for task, path in [*((task, bad) for task in tasks), ("deploy", absent), ("audit", absent)]:
         done = drive.run(lab3, task, "-o", "json", inventory=path)
         assert done.code == exit_codes.USAGE, done
@@ -33,6 +35,8 @@ def test_every_failure_with_json_is_one_document(lab3: Lab) -> None:
     invalid = drive.run(lab3, "plan", inventory=bad)
     assert invalid.out == ""
     assert len(re.findall(rf"{re.escape(str(bad))}:\d+:\d+", invalid.err)) >= 3, "all mistakes at once"
+
+    # A confirmation that is missing or wrong.
     saved_cluster.restore(lab3)
     for words in (["stop"], ["destroy"], ["destroy", "--confirm", "other"]):
         done = drive.run(lab3, *words, "-o", "json")
@@ -49,9 +53,11 @@ def test_wrong_usage_exits_2(lab3: Lab) -> None:
         ["status", "extra"],
     ):
         done = drive.run(lab3, *words)
-        assert (done.code, done.out) == (2, ""), done
+        assert (done.code, done.out) == (exit_codes.USAGE, ""), done
         assert done.err.strip()
         assert "Traceback" not in done.err
+
+    # Asking for help is no wrong usage, and changes nothing.
     before = drive.all_files(lab3)
     help_run = drive.run(lab3, "deploy", "--help")
     assert help_run.code == 0
@@ -75,17 +81,21 @@ def test_one_host_of_three_down_starts_nothing_anywhere(lab3: Lab) -> None:
     drive.shorten_connect_timeout(lab3)
     faults.power_off(lab3.nodes[2])
     local_files = set(drive.folder(lab3.state))
+
     for words in (["deploy", "-y", "-o", "json"], ["plan", "-o", "json"]):
         done = drive.run(lab3, *words)
         assert done.code == exit_codes.UNREACHABLE, done
         assert done.json().keys() == drive.ERROR
         assert done.json()["hosts"].keys() == {"n3"}
         assert len(re.findall("^error: n3: cannot connect|^  n3: ", done.err, re.M)) == 1, done
+
+    # Only n3's own boot has changed files.
     faults.power_on(lab3.nodes[2])
     after = drive.all_files(lab3)
     assert not {path for path in drive.changed_paths(before, after) if not path.startswith("n3:")}
     assert not [path for path in after if "etcd.service" in path or "/opt/etcd" in path]
     assert set(drive.folder(lab3.state)) - local_files == {str(lab3.state / "inventory.journal.jsonl")}
+
     drive.deploy(lab3)
     drive.must(lab3, "health")
 
@@ -95,6 +105,7 @@ def test_health_and_status_work_with_one_host_down(lab3: Lab) -> None:
     saved_cluster.restore(lab3)
     drive.shorten_connect_timeout(lab3)
     faults.power_off(lab3.nodes[2])
+
     unhealthy = drive.run(lab3, "health", "-o", "json")
     assert unhealthy.code == exit_codes.FAILED
     assert [e["healthy"] for e in unhealthy.json()["endpoints"]] == [True, True, False]
@@ -102,11 +113,14 @@ def test_health_and_status_work_with_one_host_down(lab3: Lab) -> None:
     assert status["tolerates"] == 0
     assert [m["node"] for m in status["members"]] == ["n1", "n2", "n3"]
     assert status["members"][2]["role"] == "unreachable"
+
+    # Only what needs n3 fails.
     assert drive.must(lab3, "etcdctl", "-c", "put a b").out == "OK\n"
     assert drive.run(lab3, "etcdctl", "-c", "get a", "--node", "n3").code == exit_codes.UNREACHABLE
     done = drive.run(lab3, "deploy", "-y", "-o", "json")
     assert done.code == exit_codes.UNREACHABLE, done
     assert done.json().keys() == drive.ERROR
+
     faults.power_on(lab3.nodes[2])
     drive.assert_converged(lab3)
 
@@ -134,8 +148,8 @@ def interrupt_at_question(lab: Lab) -> None:
     done = terminal.run(lab, "deploy", answers=[(r"\[y/N\]", ctrl_c)], program=drive.HIGH_PRIORITY)
     took = time.monotonic() - pressed
     execute(lab.nodes[1], "pkill -CONT sshd")
-    # 130 is the exit code after Ctrl-C.
-    assert (done.code, took < 1) == (130, True), (took, done)
+    assert done.code == exit_codes.INTERRUPTED, (took, done)
+    assert took < 1, (took, done)
     assert "Traceback" not in done.out
 
 
@@ -161,19 +175,26 @@ def test_a_yes_to_an_outdated_plan_is_refused(lab3: Lab) -> None:
         execute(lab3.nodes[1], "systemctl stop etcd")
         return "y\r"
 
-    with drive.untouched(lab3, "/var/lib/etcd"):
+    with drive.untouched(lab3, but="/var/lib/etcd"):
         done = terminal.run(lab3, "deploy", answers=[(r"\[y/N\]", edit_and_agree)])
-        assert (done.code, "was edited while this run waited" in done.out) == (4, True), done
+        assert done.code == exit_codes.REFUSED, done
+        assert "was edited while this run waited" in done.out, done
+
+    # After a late answer the task looks again, and finds n2 stopped.
     before = drive.pids(lab3)
     done = terminal.run(lab3, "deploy", answers=[(r"\[y/N\]", stop_member_and_agree)], program=program)
-    assert (done.code, "minutes old" in done.out) == (4, True), done  # exit 4: refused
-    assert drive.pids(lab3) == {**before, "n2": 0}
+    assert done.code == exit_codes.REFUSED, done
+    assert "minutes old" in done.out, done
+    assert drive.pids(lab3) == {**before, "n2": 0}  # no other member has restarted
+
+    # A prompt answer works.
     done = terminal.run(lab3, "deploy", answers=[(r"\[y/N\]", lambda: "y\r")])
     assert done.code == 0, done
     drive.assert_converged(lab3)
 
 
 def test_ctrl_c_ends_a_deploy_at_once_and_the_next_run_goes_on(lab3: Lab) -> None:
+    # Each is an event in the journal, and a text in that entry.
     moments = (
         ("start", ""),
         ("step", "create"),
@@ -190,6 +211,7 @@ def test_ctrl_c_ends_a_deploy_at_once_and_the_next_run_goes_on(lab3: Lab) -> Non
         assert done.seconds < 1, (event, text, done)
         assert "Traceback" not in done.err
         assert drive.document(lab3, "audit")["runs"][-1]["outcome"] == "interrupted"
+
     drive.deploy(lab3)
     drive.assert_converged(lab3)
     assert drive.leftovers(lab3) == []

@@ -13,6 +13,7 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute, write
 from etcdctl_remote.lab.model import Lab, LabNode, each
+from tests import exit_codes
 from tests.cluster import drive
 from tests.lab import faults
 from tests.lab.fixture_types import NEWEST, LabFactory, Release
@@ -36,20 +37,23 @@ def test_foreign_files_and_a_foreign_etcd_are_refused_and_left_alone(lab3: Lab, 
     execute(lab3.node("n2"), 'mkdir -p "$1" && echo precious >"$1/notes.txt"', DATA)
     _install_foreign_etcd(foreign_host, release(NEWEST))
     execute(foreign_host, "systemctl enable --now etcd && /srv/etcd/etcdctl put theirs kept")
+
+    # While the foreign etcd runs.
     with drive.untouched(lab3, but=f"n3:{DATA}/"):
-        done = drive.assert_fails(lab3, 4, "nothing was changed")  # exit 4: refused
+        done = drive.assert_fails(lab3, exit_codes.REFUSED, "nothing was changed")
     drive.assert_line(done, "n2:", DATA, "not etcd's")
     drive.assert_line(
         done, "n3:", f"etcd {NEWEST} from another installation is running here and has data", "/srv/etcd/etcd"
     )
     assert "kept" in execute(foreign_host, "/srv/etcd/etcdctl get theirs")
+
+    # While it is stopped.
     execute(foreign_host, "systemctl disable --now etcd 2>/dev/null")
     with drive.untouched(lab3):
-        done = drive.assert_fails(lab3, 4, "nothing was changed")
+        done = drive.assert_fails(lab3, exit_codes.REFUSED, "nothing was changed")
     drive.assert_line(done, "n3:", DATA, "from another installation is stopped here and has data")
-    assert list(drive.lines_with(drive.run(lab3, "check").out, " owner ", " fail ", "n3", DATA)), (
-        "check tells the same"
-    )
+    checked = drive.run(lab3, "check")
+    assert list(drive.lines_with(checked.out, " owner ", " fail ", "n3", DATA)), "check tells the same"
     assert not (lab3.state / "certs").exists()
 
 
@@ -71,19 +75,30 @@ def test_a_bad_archive_changes_nothing(lab3: Lab, release: Release, tmp_path: Pa
     sums = tmp_path / "SHA256SUMS"
     digest = hashlib.sha256(content).hexdigest()
     with drive.untouched(lab3):
-        drive.assert_fails(lab3, 2, f"{archive}: there is no such archive", "release.archive")
+        # The archive is missing.
+        drive.assert_fails(lab3, exit_codes.USAGE, f"{archive}: there is no such archive", "release.archive")
         checked = drive.run(lab3, "check", "-o", "json")
         (failure,) = (row for row in checked.json()["result"] if row["result"] == "fail")
-        assert (checked.code, failure["node"], failure["check"]) == (1, "laptop", "release")
+        assert (checked.code, failure["node"], failure["check"]) == (exit_codes.FAILED, "laptop", "release")
         assert f"{archive}: there is no such archive" in failure["message"]
+
+        # Its checksum is missing.
         archive.write_bytes(content)
-        drive.assert_fails(lab3, 2, f"{archive}: no checksum", "SHA256SUMS")
+        drive.assert_fails(lab3, exit_codes.USAGE, f"{archive}: no checksum", "SHA256SUMS")
+
+        # Its checksum is wrong.
         sums.write_text(f"{'0' * 64}  {good.name}\n")
-        drive.assert_fails(lab3, 1, f"expected {'0' * 64}", str(sums), f"seen     {digest}")
+        drive.assert_fails(lab3, exit_codes.FAILED, f"expected {'0' * 64}", str(sums), f"seen     {digest}")
+
+        # It is cut short.
         archive.write_bytes(content[: len(content) // 2])
         sums.write_text(f"{digest}  {good.name}\n")
         drive.assert_fails(
-            lab3, 1, f"expected {digest}", f"({len(content) // 2} bytes)", "damaged or incomplete"
+            lab3,
+            exit_codes.FAILED,
+            f"expected {digest}",
+            f"({len(content) // 2} bytes)",
+            "damaged or incomplete",
         )
     assert not (lab3.state / "certs").exists()
 
@@ -100,10 +115,11 @@ def test_archive_without_etcd_fails_and_a_good_archive_then_deploys(
     ):
         wrong.write_bytes(content)
         (tmp_path / "SHA256SUMS").write_text(f"{hashlib.sha256(content).hexdigest()}  {good.name}\n")
-        done = drive.assert_fails(lab3, 1, "unpack", good.name, expected)
+        done = drive.assert_fails(lab3, exit_codes.FAILED, "unpack", good.name, expected)
         for node in lab3.nodes:
             drive.assert_line(done, f"{node.name}:")
             assert execute(node, "find /opt/etcd -mindepth 1 -type d") == ""
+
     wrong.write_bytes(good.read_bytes())
     (tmp_path / "SHA256SUMS").write_bytes(good.with_name("SHA256SUMS").read_bytes())
     _deploy_and_verify(lab3)
@@ -130,7 +146,7 @@ def test_a_taken_port_is_refused_before_the_first_change(lab3: Lab) -> None:
     with _port_taken(node, 2380):
         pid = execute(node, "systemctl show -P MainPID thief").strip()
         with drive.untouched(lab3):
-            done = drive.assert_fails(lab3, 4, "nothing was changed")
+            done = drive.assert_fails(lab3, exit_codes.REFUSED, "nothing was changed")
     drive.assert_line(done, "port 2380", f"pid {pid}", "systemd-socket")
     drive.assert_line(
         done, "unit", "MemoryMax=lots", "Invalid memory limit", "Foo=1", "→ fix it under `service`"
@@ -143,7 +159,7 @@ def test_a_taken_port_is_refused_before_the_first_change(lab3: Lab) -> None:
 def test_a_port_taken_after_the_preflight_fails_the_start(lab3: Lab) -> None:
     node = lab3.node("n2")
     with _port_taken(node, 2380, when="[ -e /opt/etcd/v* ]"):
-        done = drive.assert_fails(lab3, 1, "Start all members together", "ss -ltnp")
+        done = drive.assert_fails(lab3, exit_codes.FAILED, "Start all members together", "ss -ltnp")
         address = f"{node.address}:2380"
         drive.assert_line(done, f"listen tcp {address}: bind: address already in use")
         drive.assert_line(done, "n2:", f"another process listens on {address}")
@@ -153,9 +169,9 @@ def test_a_port_taken_after_the_preflight_fails_the_start(lab3: Lab) -> None:
 
 def test_a_start_that_systemd_cuts_short_is_explained(lab_factory: LabFactory) -> None:
     """The operator's own TimeoutStartSec is too short: etcd is ready only once a leader is elected."""
-    lab = lab_factory(1)
+    lab = lab_factory(nodes=1)
     drive.edit(lab, service="{TimeoutStartSec: 30ms}")
-    done = drive.assert_fails(lab, 1, "Start all members together")
+    done = drive.assert_fails(lab, exit_codes.FAILED, "Start all members together")
     drive.assert_line(done, "n1:", "systemd stopped etcd before it was ready")
     drive.assert_line(done, "Failed with result 'timeout'")
     drive.assert_line(done, "remove TimeoutStartSec from `service`")
@@ -192,7 +208,7 @@ def test_a_full_disk_is_refused_before_the_first_change(small_disks: Lab) -> Non
     faults.fill(small_disks.node("n2"), "/opt", leave_kb=40 << 10)  # leaves 40 MiB
     faults.fill(small_disks.node("n3"), "/mnt/disk", leave_kb=40 << 10)
     with drive.untouched(small_disks):
-        done = drive.assert_fails(small_disks, 4, "nothing was changed")
+        done = drive.assert_fails(small_disks, exit_codes.REFUSED, "nothing was changed")
     opt = "only 40 MiB free on /opt"
     data = "only 40 MiB free on /mnt/disk"
     drive.assert_line(done, "n2:", opt, "256 MiB are needed to install etcd")
@@ -203,18 +219,28 @@ def test_a_full_disk_is_refused_before_the_first_change(small_disks: Lab) -> Non
 def test_disk_filling_up_during_deploy_is_reported_and_a_rerun_finishes(small_disks: Lab) -> None:
     second = small_disks.node("n2")
     third = small_disks.node("n3")
+
+    # n2's disk for the programs fills up before they are unpacked.
     with _disk_filled(second, "/opt", when="id etcd"):  # deploy creates that user after its preflight
-        done = drive.assert_fails(small_disks, 1, "/opt has", "KiB free", "KiB are needed", "free some space")
+        done = drive.assert_fails(
+            small_disks, exit_codes.FAILED, "/opt has", "KiB free", "KiB are needed", "free some space"
+        )
     assert "n2" in done.err
     assert execute(second, "find /opt/etcd -mindepth 1 -type d") == "", done
     assert [path for path in drive.leftovers(small_disks) if path.startswith("n2:")] == []
+
+    # n3's data disk fills up just before etcd starts.
     fill_once = (
         "test -e /run/etcd-filled || { touch /run/etcd-filled; fallocate -l 318M /mnt/disk/lab-ballast; }"
     )
     write_drop_in(third, f"[Service]\nExecStartPre=-+/bin/sh -c '{fill_once}'\n")
     done = drive.assert_fails(
-        small_disks, 1, "n3: the disk /mnt/disk on n3 is full", "free some space, then run `start`"
+        small_disks,
+        exit_codes.FAILED,
+        "n3: the disk /mnt/disk on n3 is full",
+        "free some space, then run `start`",
     )
+
     execute(third, "rm /etc/systemd/system/etcd.service.d/odd.conf")
     faults.free(third, "/mnt/disk")
     _deploy_and_verify(small_disks)
@@ -245,20 +271,24 @@ def write_drop_in(node: LabNode, text: str) -> None:
 
 def test_a_failed_first_start_is_explained_node_by_node(lab3: Lab) -> None:
     bad_flag, bad_user, bad_key = lab3.nodes
-    write(
-        bad_flag, "/etc/odd.env", b"ETCDCTL_REMOTE_FIRST_START=--no-such-flag=1\n"
-    )  # a trial start does not read this file
+    # A trial start does not read this file.
+    write(bad_flag, "/etc/odd.env", b"ETCDCTL_REMOTE_FIRST_START=--no-such-flag=1\n")
     write_drop_in(bad_flag, "[Service]\nEnvironmentFile=/etc/odd.env\n")
     write_drop_in(bad_user, "[Service]\nUser=nobody\n")
     write_drop_in(bad_key, f"[Service]\nBindReadOnlyPaths={drive.PKI}/etcdctl.key:{drive.PKI}/peer.key\n")
-    done = drive.assert_fails(lab3, 4, "Install on all hosts failed on 2 hosts")  # tried before any start
+
+    # Two of the mistakes are found before any start.
+    done = drive.assert_fails(lab3, exit_codes.REFUSED, "Install on all hosts failed on 2 hosts")
     drive.assert_line(done, "n2:", "the user nobody cannot write to /var/lib/etcd", "nothing was started")
     drive.assert_line(done, "n3:", "private key does not match public key", "nothing was started")
+
+    # Only the real start finds the third.
     each([bad_user, bad_key], lambda node: execute(node, "rm /etc/systemd/system/etcd.service.d/odd.conf"))
-    done = drive.assert_fails(lab3, 1, "Start all members together")
+    done = drive.assert_fails(lab3, exit_codes.FAILED, "Start all members together")
     drive.assert_line(done, "n1:", "does not support the flag --no-such-flag")
     drive.assert_line(done, "flag provided but not defined: -no-such-flag")
     drive.assert_line(done, "→", "remove `no-such-flag` from")
+
     each(lab3.nodes, lambda node: execute(node, "rm -f /etc/systemd/system/etcd.service.d/odd.conf"))
     _deploy_and_verify(lab3)
     assert drive.leftovers(lab3) == []
@@ -271,11 +301,12 @@ def test_blocked_link_between_two_nodes_is_refused_before_any_change(lab3: Lab) 
     first, second, third = lab3.nodes
     faults.cut(first, second)
     with drive.untouched(lab3):
-        done = drive.assert_fails(lab3, 4, "nothing was changed")
+        done = drive.assert_fails(lab3, exit_codes.REFUSED, "nothing was changed")
     for target, source in ((first, second), (second, first)):
         words = (f"port 2380 of {target.name} ({target.address})", f"from {source.name} ({source.address})")
         drive.assert_line(done, *words)
     assert f"of {third.name} " not in done.err
+
     faults.heal(first, second)
     assert drive.run(lab3, "check").code == 0
 

@@ -18,13 +18,15 @@ GROW = "for i in 1 2 3 4 5 6 7 8; do head -c 900000 /dev/urandom | base64 -w0 | 
 
 
 def test_full_disk_is_reported_and_start_works_once_there_is_room(lab_factory: LabFactory) -> None:
-    lab = lab_factory(3, disks={DATA: 600})
+    lab = lab_factory(nodes=3, disks={DATA: 600})
     saved_cluster.restore(lab)
     first, _, third = lab.nodes
     before = member_ids(lab)
+
     faults.fill(third, DATA)
     execute(first, GROW)
     wait_until(lambda: f"the disk {DATA} on n3 is full (100 %" in status_advice(lab))
+
     faults.free(third, DATA)
     drive.must(lab, "start", "-y")
     assert follow(lab) == []

@@ -39,15 +39,21 @@ def test_wrong_data_path_or_unmounted_disk_needs_no_replacement(lab3: Lab) -> No
     drive.put(first, "precious", "kept")
     before = member_ids(lab3)
 
+    # The unit names a wrong data directory.
     for data_dir, nodes in (("/srv/etcd", [third]), ("/srv/etcd", lab3.nodes), (f"{DATA}/default", [third])):
         each(nodes, lambda node, data_dir=data_dir: execute(node, SET_DATA_DIR, data_dir))
         assert f"etcd.service points etcd to {data_dir}, but its data is in {DATA}" in status_advice(lab3)
         assert follow(lab3) == ["deploy"]
+
+    # A drop-in names a wrong one.
     execute(third, DIR_DROP_IN)
     assert follow(lab3) == [f"sudo mv {UNIT}.d/mine.conf {UNIT}.d/mine.conf.off", "deploy"]
+
+    # The data's disk is not mounted.
     execute(third, HIDE_DATA_ON_MOUNT)
     assert follow(lab3)[0] == "sudo systemctl start var-lib-etcd.mount"
     execute(third, REMOVE_MOUNT)
+
     assert member_ids(lab3) == before
     assert_key_kept(lab3)
 
@@ -87,6 +93,7 @@ def test_no_member_joins_empty_from_a_drop_ins_wrong_data_path(lab3: Lab) -> Non
         lab3.nodes,
         lambda node: execute(node, DIR_DROP_IN.replace("/srv/etcd", f"{DATA}/default")),
     )
+
     move = f"mv {UNIT}.d/mine.conf {UNIT}.d/mine.conf.off"
     assert status_advice(lab3).count(f"`sudo {move}`") == len(lab3.nodes)
     each(lab3.nodes, lambda node: execute(node, move))
@@ -114,6 +121,7 @@ def test_deploy_restores_a_replaced_members_deleted_config_directory(lab3: Lab) 
     third = lab.nodes[2]
     drive.must(lab, "replace-node", "--name", "n3", "--confirm", lab.name)
     before = member_ids(lab)
+
     execute(third, "rm -r /etc/etcd")
     done = drive.run(lab, "check")
     assert "its certificate files on n3 are missing" in done.out

@@ -55,6 +55,8 @@ def test_link_into_a_path_hidden_by_systemd_is_refused_with_the_reason(lab3: lab
     execute(n2, "mkdir -p /home/kv; ln -s /home/kv /var/lib/etcd")
     execute(n2, dropin, "ProtectHome=no")
     execute(n3, dropin, "InaccessiblePaths=/opt")
+
+    # n2 has the same link as n1, but its drop-in lets etcd see /home.
     by_node = {finding.node: finding for finding in problems(lab3)}
     assert by_node.keys() == {"n1", "n3"}
     assert {(finding.check, finding.result) for finding in by_node.values()} == {("sandbox", Grade.FAIL)}
@@ -100,10 +102,11 @@ def test_a_hosts_own_name_at_127_0_1_1_is_named_with_its_line(
 
 def test_high_latency_gets_suggested_heartbeat_and_election_settings(lab3: labs.Lab) -> None:
     """n1 is 150 ms from the others. The suggested settings fit that latency, and the warning ends once they are set."""
-    with delayed(lab3.nodes[0], 150):  # milliseconds
+    with delayed(lab3.nodes[0], milliseconds=150):
         (finding,) = problems(lab3, network=True)
         assert (finding.check, finding.result) == ("latency", Grade.WARN)
-        assert "n1" in (finding.node, finding.message.partition("round trip to ")[2].split()[0])
+        other_end = finding.message.partition("round trip to ")[2].split()[0]
+        assert "n1" in (finding.node, other_end)
         assert finding.lines == ("settings:", "  heartbeat-interval: 200", "  election-timeout: 2000")
         text = lab3.inventory.read_text(encoding="utf-8")
         lab3.inventory.write_text(text + "\n".join(finding.lines) + "\n", encoding="utf-8")

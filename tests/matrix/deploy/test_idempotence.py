@@ -18,12 +18,13 @@ REVISION = """etcdctl.sh get a -w fields | grep '^"Revision"'"""
 def test_planning_a_first_deploy_touches_nothing(lab3: Lab) -> None:
     node_files = drive.all_files(lab3)
     local_files = drive.folder(lab3.state)
+
     text = drive.run(lab3, "plan")
     as_json = drive.run(lab3, "plan", "-o", "json")
     dry = drive.run(lab3, "deploy", "--dry-run", "-o", "json")
     in_checkout = drive.run(lab3, "deploy", "-n", program=drive.INVOKE)
-    # `plan` exits 5 if there are changes to make, and a dry run exits 0.
-    assert (text.code, as_json.code, dry.code, in_checkout.code) == (5, 5, 0, 0), text
+    assert text.code == as_json.code == exit_codes.CHANGES, text
+    assert dry.code == in_checkout.code == 0, text
     assert not drive.differences(node_files, drive.all_files(lab3))
     assert not drive.differences(local_files, drive.folder(lab3.state))
 
@@ -50,6 +51,7 @@ def test_read_only_tasks_change_nothing_on_a_running_cluster(lab3: Lab) -> None:
     node_files = files_at_rest(lab3)
     local_files = drive.folder(lab3.state)
     pids = drive.pids(lab3)
+
     for words in (
         ["plan"],
         ["plan", "-o", "json"],
@@ -90,7 +92,7 @@ def files_at_rest(lab: Lab) -> dict[str, str]:
     )
     each(lab.nodes, lambda node: execute(node, await_storage_version))
     deadline = time.monotonic() + 60
-    before = {"": ""}
+    before = {"": ""}  # differs from any listing
     current = drive.all_files(lab)
     while drive.changed_paths(before, current):
         assert time.monotonic() < deadline, drive.differences(before, current)
@@ -112,9 +114,11 @@ def test_a_second_deploy_changes_nothing(lab3: Lab) -> None:
     local_files = drive.folder(lab3.state)
     pids = drive.pids(lab3)
     serials = drive.certificates(lab3)
+
     again = drive.must(lab3, "deploy", "-y", "-o", "json")
     assert again.json()["changes"] == 0
     assert "nothing to do" in drive.must(lab3, "deploy", "-y", program=drive.INVOKE).out
+
     assert not drive.differences(node_files, without_data(drive.all_files(lab3)))
     assert drive.changed_paths(local_files, drive.folder(lab3.state)) == {
         str(lab3.state / "inventory.journal.jsonl")
@@ -135,11 +139,14 @@ def test_manual_damage_to_files_is_fixed_without_a_restart(lab3: Lab) -> None:
     execute(n1, "chgrp ops /var/lib/etcd")
     execute(n2, "rm /etc/etcd/etcdctl.env; echo broken >/usr/local/bin/etcdctl.sh")
     execute(n3, "systemctl disable --quiet etcd; rm /usr/local/bin/etcdctl")
+
     done = drive.run(lab3, "plan", "-o", "json")
     assert done.code == exit_codes.CHANGES
     steps = [(step["host"], step["step"]) for stage in done.json()["stages"] for step in stage["steps"]]
     assert {host for host, _ in steps} == {"n1", "n2", "n3"}
     assert not [step for _, step in steps if "start" in step]
+
+    # All files are as before, except the hosts' record of the last change.
     drive.deploy(lab3)
     records = {f"{node.name}:/var/lib/etcdctl-remote/last-change" for node in lab3.nodes}
     assert drive.changed_paths(_without_times(drive.all_files(lab3)), _without_times(before)) == records

@@ -51,6 +51,7 @@ def kill_and_finish_deploy(lab: Lab, cut: Cut, *, installed: bool) -> None:
 
 @pytest.mark.timeout(900)
 def test_first_deploy_killed_at_any_step_is_finished_by_a_rerun(lab3: Lab) -> None:
+    # Two uninterrupted deploys give the kill points: one that unpacks the release, and one that finds it there.
     drive.deploy(lab3)
     all_points = points(lab3)
     each(lab3.nodes, lambda node: execute(node, f"rm -rf {STASH}; cp -al /opt/etcd {STASH}"))
@@ -62,4 +63,5 @@ def test_first_deploy_killed_at_any_step_is_finished_by_a_rerun(lab3: Lab) -> No
     assert len(slow) == 2  # one during that step, and one after it
     assert {cut.host for cut in quick if cut.when == "after"} == {node.name for node in lab3.nodes}
     assert len(slow) + len(quick) == len(all_points)
+
     check_each([*slow, *quick], lambda cut: kill_and_finish_deploy(lab3, cut, installed=cut not in slow))

@@ -39,8 +39,8 @@ def kill_rolling_change(lab: Lab) -> None:
     drive.edit(lab, settings="{heartbeat-interval: 150}")
     before = drive.start_counts(lab)
     first = restarts_in(drive.run(lab, "plan", "-o", "json").json()["stages"])[0]
-    # CUT kills the run after this host's third step, which is its restart.
-    done = drive.run(lab, first, "2", "after", "deploy", "-y", program=CUT)
+    kill_point = (first, "2", "after")  # after this host's third step, which is its restart
+    done = drive.run(lab, *kill_point, "deploy", "-y", program=CUT)
     assert done.code == KILLED, done
     assert drive.start_counts(lab)[first] == before[first] + 1
     assert_converges(lab)
@@ -55,7 +55,7 @@ def deploy_while_locked(lab: Lab) -> None:
     process = drive.start(lab, "deploy", "-y", program=drive.HIGH_PRIORITY)
     drive.await_event(lab, process, "step", "restart etcd", runs=runs)
     drive.suspend(process)  # otherwise it might finish first
-    drive.assert_fails(lab, 4, "the cluster is locked", "has been running deploy since")  # exit 4: refused
+    drive.assert_fails(lab, exit_codes.REFUSED, "the cluster is locked", "has been running deploy since")
     process.send_signal(signal.SIGCONT)
     done = drive.interrupt(process)
     assert done.code == exit_codes.INTERRUPTED, done

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.lab.model import Lab
+from tests import exit_codes
 from tests.cluster import drive
 from tests.unit.mirror import Mirror, serve
 
@@ -25,7 +26,9 @@ def list_only(lab: Lab, *names: str) -> None:
 def assert_refused(lab: Lab, *fragments: str) -> None:
     """Assert that plan and deploy name host, difference and task."""
     for task in ("plan", "deploy"):
-        drive.assert_line(drive.assert_fails(lab, 4, "nothing was changed", task=task), *fragments)
+        drive.assert_line(
+            drive.assert_fails(lab, exit_codes.REFUSED, "nothing was changed", task=task), *fragments
+        )
 
 
 def test_deploy_leaves_membership_and_version_changes_to_other_tasks(
@@ -34,6 +37,8 @@ def test_deploy_leaves_membership_and_version_changes_to_other_tasks(
     archive = release("3.6.18")
     sums = archive.with_name("SHA256SUMS").read_text("utf-8")
     (pin,) = [line.split()[0] for line in sums.splitlines() if line.endswith(archive.name)]
+
+    # Deploy n1 and n2. The release comes from a mirror, and is downloaded only once.
     mirror = Mirror({f"/v3.6.18/{archive.name}": archive.read_bytes()})
     server = serve(mirror)
     try:
@@ -48,15 +53,24 @@ def test_deploy_leaves_membership_and_version_changes_to_other_tasks(
     finally:
         server.shutdown()
         server.server_close()
-    with drive.untouched(lab3, DATA):
+
+    with drive.untouched(lab3, but=DATA):
+        # A new node.
         list_only(lab3, "n1", "n2", "n3")
         assert_refused(lab3, "n3:", "is not in the member list", "add-node")
+
+        # A removed node.
         list_only(lab3, "n1")
         assert_refused(lab3, "n2:", "is not in the inventory", "remove-node")
+
         list_only(lab3, "n2", "n1")
         assert "nothing to do" in drive.run(lab3, "plan").out, "their order is no change"
+
+        # A renamed node.
         drive.edit(lab3, nodes=f"\n  m1: {lab3.node('n1').address}\n  n2: {lab3.node('n2').address}")
         assert_refused(lab3, "m1:", "is member n1, not m1", "put the old name back")
+
+        # An older version.
         list_only(lab3, "n1", "n2")
         drive.edit(lab3, version='"3.6.13"', release="{}")
         assert_refused(

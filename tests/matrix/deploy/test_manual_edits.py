@@ -51,23 +51,25 @@ def _check_edited_flags(lab: Lab) -> None:
 def test_manual_flag_edits_are_undone_and_other_changes_refused(
     lab_factory: drive.Factory, programs: Callable[[str], Path]
 ) -> None:
-    lab = lab_factory(1)
+    lab = lab_factory(nodes=1)
     (node,) = lab.nodes
     drive.deploy(lab)
     drive.put(node, "kept", "yes")
 
     _check_edited_flags(lab)
 
+    # A newer etcd was installed by hand. It stays, and the inventory must follow.
     execute(node, 'rm "$1"', BIN)
-    write(node, BIN, (programs(NEWER) / "etcd").read_bytes(), 0o755)
+    write(node, BIN, (programs(NEWER) / "etcd").read_bytes(), mode=0o755)
     execute(node, "systemctl restart etcd")
     pids = drive.pids(lab)
     for task in ("deploy", "plan"):
-        done = drive.assert_fails(lab, 4, "nothing was changed", task=task)  # exit 4: refused
+        done = drive.assert_fails(lab, exit_codes.REFUSED, "nothing was changed", task=task)
         drive.assert_line(
             done, "n1:", f"runs etcd {NEWER}", "asks for 3.6.18", f"set version {NEWER} in the inventory"
         )
-    assert (is_etcd_a_symlink(node), drive.pids(lab)) == (False, pids)
+    assert not is_etcd_a_symlink(node)
+    assert drive.pids(lab) == pids
     drive.edit(lab, version=f'"{NEWER}"')
     drive.deploy(lab)
     assert execute(node, 'readlink "$1"', BIN).strip() == f"/opt/etcd/v{NEWER}/etcd"
@@ -76,21 +78,28 @@ def test_manual_flag_edits_are_undone_and_other_changes_refused(
     _check_manual_restore(lab)
 
     _check_missing_programs_and_keys(lab)
+
+    # A drop-in clears a key that our unit needs.
     execute(node, CLEAR_START_POST)
     for task in ("deploy", "plan"):
-        done = drive.assert_fails(lab, 4, "nothing was changed", task=task)
+        done = drive.assert_fails(lab, exit_codes.REFUSED, "nothing was changed", task=task)
         drive.assert_line(done, "n1:", "my own.conf:ExecStartPost=")
     execute(node, "rm -r /etc/systemd/system/etcd.service.d; systemctl daemon-reload")
 
+    # The unit is masked.
     execute(node, "systemctl stop etcd; rm /etc/systemd/system/etcd.service; systemctl mask etcd 2>&1")
     for task in ("deploy", "start"):
         drive.assert_line(
-            drive.assert_fails(lab, 4, task=task), "n1:", "etcd.service is masked", "systemctl unmask etcd"
+            drive.assert_fails(lab, exit_codes.REFUSED, task=task),
+            "n1:",
+            "etcd.service is masked",
+            "systemctl unmask etcd",
         )
     execute(node, "systemctl unmask etcd 2>&1")
     drive.deploy(lab)
     assert drive.get(node, "kept") == "yes"
 
+    # The inventory's paths are not those on the host.
     drive.edit(lab, paths="{config: /etc/etcd2, bin: /opt/bin}")
     done = drive.run(lab, "destroy", "--confirm", lab.name)
     assert done.code == exit_codes.REFUSED, done
@@ -120,7 +129,7 @@ def _check_manual_restore(lab: Lab) -> None:
     (node,) = lab.nodes
     execute(node, RESTORE, NEWER)
     drive.must(lab, "start", "-y")
-    done = drive.assert_fails(lab, 4, "nothing was changed")
+    done = drive.assert_fails(lab, exit_codes.REFUSED, "nothing was changed")
     advised = re.search(r"`(sudo sed -i s/\w+/\w+/\s+/etc/etcd/identity)`", done.err)
     assert advised, done
     execute(node, advised[1].removeprefix("sudo "))

@@ -56,7 +56,7 @@ def test_a_fresh_lab_passes_and_stays_as_it_was(lab3: labs.Lab) -> None:
 
 
 def test_the_disk_probe_leaves_nothing(lab3: labs.Lab) -> None:
-    before = execute(lab3.nodes[0], LIST_FILES)
+    before = execute(lab3.node("n1"), LIST_FILES)
     with connected(lab3, read_only=False) as (cluster, generation, fleet):
         scope = checks.Scope(network=False, disk=True, units=tuple(fleet.hosts))
         findings = checks.run(cluster, generation, fleet, scope)
@@ -64,7 +64,7 @@ def test_the_disk_probe_leaves_nothing(lab3: labs.Lab) -> None:
     assert [finding.node for finding in fsync] == ["n1", "n2", "n3"]
     assert all("fdatasync writes at /var/lib/etcd took at most" in finding.message for finding in fsync)
     assert [finding.result for finding in findings if finding.check == "unit"] == [Grade.PASS] * 3
-    assert execute(lab3.nodes[0], LIST_FILES) == before
+    assert execute(lab3.node("n1"), LIST_FILES) == before
 
 
 @pytest.mark.parametrize(
@@ -72,7 +72,7 @@ def test_the_disk_probe_leaves_nothing(lab3: labs.Lab) -> None:
     [("DROP", "no response in 2 s"), ("REJECT --reject-with icmp-host-prohibited", "no route to host")],
 )
 def test_a_firewall_is_found_and_the_port_named(lab3: labs.Lab, rule: str, reason: str) -> None:
-    execute(lab3.nodes[1], f"iptables -I INPUT -p tcp --dport 2380 -j {rule}")
+    execute(lab3.node("n2"), f"iptables -I INPUT -p tcp --dport 2380 -j {rule}")
     (finding,) = problems(lab3)
     assert (finding.node, finding.check, finding.result) == ("n2", "network", Grade.FAIL)
     assert f"port 2380 of n2 ({lab3.nodes[1].address})" in finding.message
@@ -90,15 +90,15 @@ RESTORE_ROUTES = "iptables -t nat -F; ip route del {n2}/32 2>/dev/null; ip addr 
 @pytest.fixture
 def change_source_address(lab3: labs.Lab) -> Iterator[Callable[[str], str]]:
     """Yield a function that makes n1 connect to n2 from a new address, and returns the address. Then restore the routes."""
-    new_address = lab3.nodes[0].address.rpartition(".")[0] + ".77"
-    values = {"new": new_address, "n2": lab3.nodes[1].address}
+    new_address = lab3.node("n1").address.rpartition(".")[0] + ".77"
+    values = {"new": new_address, "n2": lab3.node("n2").address}
 
     def change(how: str) -> str:
-        execute(lab3.nodes[0], SOURCES[how].format(**values))
+        execute(lab3.node("n1"), SOURCES[how].format(**values))
         return new_address
 
     yield change
-    execute(lab3.nodes[0], RESTORE_ROUTES.format(**values))
+    execute(lab3.node("n1"), RESTORE_ROUTES.format(**values))
 
 
 @pytest.mark.parametrize("how", ["route", "nat"])
@@ -110,6 +110,7 @@ def test_source_address_missing_from_the_certificate_is_reported(
     (finding,) = problems(lab3)
     assert (finding.node, finding.result) == ("n1", Grade.FAIL)
     assert f"n2 sees n1 as {new_address}" in finding.message
+
     with connected(lab3) as (cluster, _, fleet):
         n1, *others = cluster.nodes
         repaired = replace(cluster, nodes=(replace(n1, names=(new_address,)), *others))
@@ -126,13 +127,13 @@ AWAIT_STARTING_ETCD = (
 
 def test_a_foreign_listener_is_named(lab3: labs.Lab) -> None:
     execute(
-        lab3.nodes[1],
+        lab3.node("n2"),
         "systemd-run -q --unit=squatter systemd-socket-activate -l 0.0.0.0:2379 sleep 600\n" + AWAIT_LISTENER,
     )
     try:
         by_check = {finding.check: finding for finding in problems(lab3)}
     finally:
-        execute(lab3.nodes[1], "systemctl stop squatter")
+        execute(lab3.node("n2"), "systemctl stop squatter")
     assert by_check["ports"].result is Grade.FAIL
     assert "port 2379 (client) is in use by systemd-socket" in by_check["ports"].message
     assert by_check["network"].result is Grade.WARN
@@ -148,6 +149,8 @@ def test_misrouted_address_is_detected_in_a_large_cluster(
     assert [f.message for f in run_checks(lab3) if (f.node, f.check) == ("n1", "network")] == [
         f"reaches both ports of n2 n3, n2 over TLS, seen as {n1.address}"
     ]
+
+    # What n1 sends to n3 now arrives at n2.
     redirect = "iptables -t nat -I OUTPUT -p tcp -d $1 --dport 2379:2380 -j DNAT --to-destination $2"
     execute(n1, redirect, n3.address, n2.address)
     try:
@@ -172,16 +175,17 @@ def test_forbidden_forwarding_is_a_warning_and_tcp_is_still_tried(no_forwarding:
     findings = problems(no_forwarding)
     assert {(finding.check, finding.result) for finding in findings} == {("network", Grade.WARN)}
     assert all("sshd forbids forwarding" in finding.message for finding in findings)
-    execute(no_forwarding.nodes[2], "iptables -I INPUT -p tcp --dport 2379 -j REJECT")
+
+    execute(no_forwarding.node("n3"), "iptables -I INPUT -p tcp --dport 2379 -j REJECT")
     fails = [finding for finding in problems(no_forwarding) if finding.result is Grade.FAIL]
     assert [finding.node for finding in fails] == ["n3"]
     assert "connection refused" in fails[0].message
 
 
 def test_every_failure_is_listed_at_once_and_nothing_is_changed(lab3: labs.Lab) -> None:
-    execute(lab3.nodes[0], "mkdir -p /var/lib/etcd; echo mine >/var/lib/etcd/file")
-    execute(lab3.nodes[1], "iptables -I INPUT -p tcp --dport 2380 -j DROP")
-    execute(lab3.nodes[2], "mkdir -p -m 700 /etc/etcd; touch /etc/etcd/theirs.pem")
+    execute(lab3.node("n1"), "mkdir -p /var/lib/etcd; echo mine >/var/lib/etcd/file")
+    execute(lab3.node("n2"), "iptables -I INPUT -p tcp --dport 2380 -j DROP")
+    execute(lab3.node("n3"), "mkdir -p -m 700 /etc/etcd; touch /etc/etcd/theirs.pem")
     with connected(lab3) as (cluster, generation, fleet), pytest.raises(Refused) as caught:
         checks.refuse_failing(cluster, generation, fleet)
     assert "/var/lib/etcd contains files that are not etcd's" in caught.value.hosts["n1"]
@@ -191,7 +195,7 @@ def test_every_failure_is_listed_at_once_and_nothing_is_changed(lab3: labs.Lab) 
 
 def test_a_deploy_behind_a_firewall_is_refused_untouched(lab3: labs.Lab) -> None:
     before = [execute(node, LIST_FILES) for node in lab3.nodes]
-    execute(lab3.nodes[1], "iptables -I INPUT -p tcp --dport 2380 -j DROP")
+    execute(lab3.node("n2"), "iptables -I INPUT -p tcp --dport 2380 -j DROP")
     done = run(lab3, "deploy", "--yes")
     assert done.code == exit_codes.REFUSED
     assert "port 2380 of n2" in done.err
@@ -207,9 +211,10 @@ def test_a_running_cluster_passes_its_own_check(lab3: labs.Lab) -> None:
     assert [row for row in rows if row["result"] == "fail"] == []
     assert {row["message"] for row in rows if row["check"] == "ports"} == {"2379, 2380 in use by this member"}
     assert {row["result"] for row in rows if row["check"] == "network"} == {"pass"}
+
     for node in lab3.nodes[:2]:
         execute(node, "systemctl stop etcd")
-    execute(lab3.nodes[2], f"systemctl restart --no-block etcd\n{AWAIT_STARTING_ETCD}")
+    execute(lab3.node("n3"), f"systemctl restart --no-block etcd\n{AWAIT_STARTING_ETCD}")
     # Members without a quorum cause warnings, and no failure.
     assert {finding.result for finding in problems(lab3)} == {Grade.WARN}
 
@@ -237,11 +242,11 @@ START_FAULTS = {
 @pytest.mark.parametrize("fault", START_FAULTS)
 def test_a_failed_start_is_explained(lab3: labs.Lab, fault: str) -> None:
     script, cause, fix = START_FAULTS[fault]
-    execute(lab3.nodes[1], script)
+    execute(lab3.node("n2"), script)
     try:
         done = run(lab3, "deploy", "--yes")
     finally:
-        execute(lab3.nodes[1], "systemctl stop etcd-squat.path etcd-squat.socket etcd 2>/dev/null; true")
+        execute(lab3.node("n2"), "systemctl stop etcd-squat.path etcd-squat.socket etcd 2>/dev/null; true")
     assert done.code == exit_codes.FAILED, done.err
     assert "n2: " in done.err
     assert cause in done.err
@@ -254,8 +259,10 @@ def test_members_cut_off_from_each_other_are_explained(lab3: labs.Lab) -> None:
     from etcdctl_remote.observed.state import HostState
 
     saved_cluster.restore(lab3)
-    faults.isolate(lab3, lab3.nodes[0])
-    faults.kill(lab3.nodes[0])
+    faults.isolate(lab3, lab3.node("n1"))
+    faults.kill(lab3.node("n1"))
+
+    # Wait until the diagnosis of n1 names both of its peers.
     deadline = time.monotonic() + 90
     symptom = ""
     with connected(lab3) as (_, _, fleet):
@@ -267,6 +274,7 @@ def test_members_cut_off_from_each_other_are_explained(lab3: labs.Lab) -> None:
             if failure := read_failure(HostState("n1"), fleet.hosts["n1"]):
                 symptom = failure.symptom
                 fix = failure.fix
+
     assert "are lost or rejected" in symptom
     assert all(f"{node.address}:2380" in symptom for node in lab3.nodes[1:])
     assert "`check`" in fix

@@ -56,20 +56,22 @@ def test_clients_and_auth_of_a_released_version_stay_as_they_are(lab_factory, fo
     program = compatibility.program(former)
     execute(n1, "touch /srv/reloads")
     app = {"hosts": ["n1"], "prefix": "/app/", "reload": "echo reloaded >>/srv/reloads"}
-    clients.declare(lab, True, app=app, web={**app, "kind": "gateway"})  # `True` turns auth on
+    clients.declare(lab, auth=True, app=app, web={**app, "kind": "gateway"})
     drive.must(lab, "deploy", "-y", program=program)
     drive.put(n1, "/app/before", "kept")
     drive.must(lab, "backup", program=program)
     documents = compatibility.documents(lab, former)
     documents["usage"] = drive.must(lab, "usage", "-o", "json", program=program).json()
-    before = clients.auth_state(n1), execute(n1, "cat /srv/reloads")
+    auth_before = clients.auth_state(n1)
+    reloads_before = execute(n1, "cat /srv/reloads")
 
     compatibility.deploy_without_restart(lab, former, tmp_path)
     compatibility.assert_fields_remain(lab, documents)
-    assert (clients.auth_state(n1), execute(n1, "cat /srv/reloads")) == before
+    assert clients.auth_state(n1) == auth_before
+    assert execute(n1, "cat /srv/reloads") == reloads_before
 
     drive.must(lab, "rotate-certs", "--passwords", "-y")
-    assert execute(n1, "cat /srv/reloads") != before[1]
+    assert execute(n1, "cat /srv/reloads") != reloads_before
     drive.put(n1, "/app/before", "overwritten")
     drive.must(lab, "restore", "--from", "latest", "--confirm", lab.name)
     for name in ("app", "web"):
@@ -132,7 +134,7 @@ def test_attached_cluster_restored_by_a_released_version_is_recognised_and_can_g
 def test_store_shared_by_a_released_version_is_fetched_and_changed_from_a_new_laptop(
     lab_factory, former, tmp_path
 ):
-    lab = lab_factory(1, version=compatibility.ETCD)
+    lab = lab_factory(nodes=1, version=compatibility.ETCD)
     program = compatibility.program(former)
     compatibility.share_store(lab, tmp_path)
     folders.run_with_confirm(lab, "deploy", program=program)
@@ -156,7 +158,7 @@ def test_member_remembered_by_a_released_version_is_saved_after_its_unit_is_gone
     lab_factory, former, tmp_path
 ):
     """Only `attach.members` then says where the data is."""
-    lab = lab_factory(1)
+    lab = lab_factory(nodes=1)
     (node,) = lab.nodes
     installer = replace(INSTALLERS["how-to"], data="/srv/store")
     unit = f"{installers.UNITS}/{installer.unit}"
@@ -172,7 +174,9 @@ def test_member_remembered_by_a_released_version_is_saved_after_its_unit_is_gone
             installer.unit,
             unit,
         )
-        backup = attached.run(lab, "backup -o json", 1).json()["name"]
+
+        # The backup of a stopped cluster is unconfirmed, so the task fails although it saves the data.
+        backup = attached.run(lab, "backup -o json", exit_codes.FAILED).json()["name"]
         execute(
             node, 'mv /srv/unit "$2"; systemctl daemon-reload; systemctl enable "$1"', installer.unit, unit
         )
@@ -184,7 +188,7 @@ def test_member_remembered_by_a_released_version_is_saved_after_its_unit_is_gone
 
 @SINCE_0_5
 def test_backup_that_a_released_version_took_after_a_loss_is_not_the_latest(lab_factory, former, tmp_path):
-    lab = lab_factory(1)
+    lab = lab_factory(nodes=1)
     (node,) = lab.nodes
     installer = INSTALLERS["how-to"]
     program = compatibility.program(former)
@@ -207,7 +211,7 @@ def test_backup_that_a_released_version_took_after_a_loss_is_not_the_latest(lab_
 @SINCE_0_6
 def test_revision_drop_seen_by_a_released_version_is_reported_until_accepted(lab_factory, former, tmp_path):
     """New writes have raised the revision again, so only the journal shows the fall."""
-    lab = lab_factory(1)
+    lab = lab_factory(nodes=1)
     (node,) = lab.nodes
     installer = INSTALLERS["how-to"]
     program = compatibility.program(former)
@@ -228,12 +232,12 @@ def test_revision_drop_seen_by_a_released_version_is_reported_until_accepted(lab
 @pytest.mark.preinstalled
 @SINCE_0_6
 def test_start_ends_a_released_versions_killed_restore_and_turns_auth_on_again(lab_factory, former):
-    lab = lab_factory(1)
+    lab = lab_factory(nodes=1)
     (node,) = lab.nodes
     program = compatibility.program(former)
     folders.run_with_confirm(lab, "deploy", program=program)
     drive.must(lab, "backup", program=program)
-    clients.declare(lab, True, app={"hosts": ["n1"], "prefix": "/app/"})
+    clients.declare(lab, auth=True, app={"hosts": ["n1"], "prefix": "/app/"})
     folders.run_with_confirm(lab, "deploy", program=program)
     kill_before_ending(lab, former, "record * that the data is in place")
     drive.put(node, "/app/since", "kept")
@@ -248,7 +252,7 @@ def test_start_ends_a_released_versions_killed_restore_and_turns_auth_on_again(l
 
 @SINCE_0_6
 def test_start_ends_a_released_versions_killed_restore_when_attached(lab_factory, former, tmp_path):
-    lab = lab_factory(1)
+    lab = lab_factory(nodes=1)
     with attached.changed_after_backup(lab, "kubespray", tmp_path, compatibility.program(former)) as etcdctl:
         kill_before_ending(lab, former, "Record that the data is in place: write *.unfinished")
         attached.run(lab, "start -y")
@@ -267,7 +271,7 @@ def kill_before_ending(lab, former, step):
 @pytest.mark.preinstalled
 @SINCE_0_5
 def test_backup_by_the_timer_of_a_released_version_is_restored(lab_factory, former, tmp_path):
-    lab = lab_factory(1)
+    lab = lab_factory(nodes=1)
     (node,) = lab.nodes
     program = compatibility.program(former)
     folders.run_with_confirm(lab, "deploy", program=program)
@@ -287,7 +291,7 @@ def test_backup_by_the_timer_of_a_released_version_is_restored(lab_factory, form
 
 @SINCE_0_4
 def test_attached_runs_that_a_released_version_left_unfinished_are_finished(lab_factory, former, tmp_path):
-    lab = lab_factory(1)
+    lab = lab_factory(nodes=1)
     restore = f"restore --from latest --confirm {lab.name}"
     undo = f"restore --undo --confirm {lab.name}"
     with attached.changed_after_backup(lab, "kubespray", tmp_path, compatibility.program(former)) as etcdctl:
@@ -295,6 +299,7 @@ def test_attached_runs_that_a_released_version_left_unfinished_are_finished(lab_
         assert "restore-unfinished" in compatibility.advice_codes(lab)
         attached.run(lab, restore)
         assert etcdctl("get", "precious") == "kept"
+
         kill_at_start(lab, former, undo)
         assert "restore-unfinished" in compatibility.advice_codes(lab)
         attached.run(lab, undo)

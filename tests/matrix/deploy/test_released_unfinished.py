@@ -67,7 +67,7 @@ def test_killed_restore_blocks_a_deploy_until_it_is_ended(deployed, former, step
     kill(deployed, former, step, RESTORE)
     assert "restore-unfinished" in advice_codes(deployed)
     with drive.untouched(deployed):
-        drive.assert_fails(deployed, 4)  # exit 4: refused
+        drive.assert_fails(deployed, exit_codes.REFUSED)
     finish(deployed, command)
     assert_finished(deployed, precious)
 
@@ -138,7 +138,7 @@ def test_killed_removal_and_killed_addition_are_finished(deployed, former):
     finish(deployed, removal)
     assert list(yaml.safe_load(deployed.inventory.read_text())["nodes"]) == ["n1", "n2"]
     assert set(invariants.member_list(deployed.nodes[0])) == {"n1", "n2"}
-    assert drive.pids(deployed)["n3"] == 0
+    assert drive.pids(deployed)["n3"] == 0  # its etcd is stopped
 
     drive.name_only(deployed, "n1", "n2", "n3")
     assert "member-change-unfinished" not in advice_codes(deployed)

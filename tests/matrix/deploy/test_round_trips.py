@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import sys
 from pathlib import Path
+from typing import NamedTuple
 
 import pytest
 
@@ -15,6 +16,7 @@ from tests.cluster import drive, saved_cluster
 pytestmark = pytest.mark.cluster
 
 COUNTING_PROGRAM = (sys.executable, "-m", "tests.cluster.count_round_trips")
+"""Its first two arguments are the file for the counts, and the host whose commands it counts."""
 COMMANDS = 15
 """The commands of a first deploy on one host, by purpose.
 
@@ -22,13 +24,22 @@ Lock 1, record 2, preflight 4, whether keys may be sent 1, user 1, release 2, fi
 """
 OBSERVATIONS = 4
 """One each for the plan, for the gate before the start, for the wait until all serve, and for the verification."""
+
+
+class Counts(NamedTuple):
+    commands: int
+    """On one host."""
+    observations: int
+    """After the one that identifies the hosts' owner."""
+
+
 DAILY = {
-    "health": (1, 0),
-    "status": (3, 1),  # record, log, certificates
-    "deploy -y": (3, 1),  # lock, record, packages
-    "rotate-certs --force -y": (5, 6),  # lock, record 2, sudo, files; plan, first gate, 3 members, end
+    "health": Counts(commands=1, observations=0),
+    "status": Counts(commands=3, observations=1),  # record, log, certificates
+    "deploy -y": Counts(commands=3, observations=1),  # lock, record, packages
+    # Commands: lock, record 2, sudo, files. Observations: plan, first gate, 3 members, end.
+    "rotate-certs --force -y": Counts(commands=5, observations=6),
 }
-"""For each task: the commands on one host, and the observations after the one that identifies the hosts' owner."""
 
 
 def test_a_first_deploy_does_nothing_twice(lab3: Lab, tmp_path: Path) -> None:

@@ -6,6 +6,7 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, each
+from tests import exit_codes
 from tests.cluster import drive
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
@@ -33,21 +34,31 @@ systemctl daemon-reload
 def test_fatal_settings_are_refused_before_any_member_starts_or_stops(lab3: Lab) -> None:
     each(lab3.nodes, lambda node: execute(node, "useradd -r -g nogroup -s /usr/sbin/nologin etcd"))
     each(lab3.nodes, lambda node: execute(node, PLANT_KILLED_TRIAL))
+
+    # Cipher suites that HTTP/2 forbids.
     drive.edit(lab3, pki="{key: ecdsa-p256}")  # the default would fit the suites
     drive.edit(lab3, settings="{cipher-suites: [TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384]}")
     assert_refused(
         lab3, "would not start", "missing an HTTP/2-required AES_128_GCM_SHA256", "nothing was started"
     )
+
+    # An RSA suite, but ECDSA keys.
     drive.edit(lab3, settings=f"{{cipher-suites: [{RSA}], tls-max-version: TLS1.2}}")
     assert_refused(
         lab3, "no member could connect", "no cipher suite supported by both", "nothing was started"
     )
+
+    # Allowed names that no peer certificate has.
     drive.edit(lab3, settings="{peer-cert-allowed-cn: [a, b]}")
     assert_refused(
         lab3, "no member could connect", "certificate authentication failed", "nothing was started"
     )
+
+    # A sandbox that hides the certificates.
     drive.edit(lab3, settings="{}", service="{InaccessiblePaths: /etc/etcd/pki}")
     assert_refused(lab3, "would not start", "permission denied", "nothing was started")
+
+    # Sound settings.
     drive.edit(lab3, service="{}")
     drive.deploy(lab3)
     for node in lab3.nodes:
@@ -58,7 +69,7 @@ def test_fatal_settings_are_refused_before_any_member_starts_or_stops(lab3: Lab)
 
 def assert_refused(lab: Lab, *fragments: str) -> None:
     """Assert that the deploy is refused for every node, no etcd runs, and nothing of the trial is left."""
-    done = drive.assert_fails(lab, 4, *fragments)  # exit 4: refused
+    done = drive.assert_fails(lab, exit_codes.REFUSED, *fragments)
     for node in lab.nodes:
         assert f"{node.name}: etcd" in done.err, done
         assert execute(node, LIST_LEFTOVERS) == ""
@@ -68,27 +79,39 @@ def assert_refused(lab: Lab, *fragments: str) -> None:
 def check_trials_beside_members(lab: Lab) -> None:
     """A trial beside running members stops none and changes no file. It skips the operator's commands around a start."""
     first = lab.nodes[0]
-    with drive.untouched(lab, "/var/lib/etcd"):
+    with drive.untouched(lab, but="/var/lib/etcd"):
         drive.edit(lab, settings=f"{{cipher-suites: [{RSA}], tls-max-version: TLS1.2}}")
         drive.assert_fails(
-            lab, 4, "no member could connect", "no cipher suite supported by both", "nothing was stopped"
+            lab,
+            exit_codes.REFUSED,
+            "no member could connect",
+            "no cipher suite supported by both",
+            "nothing was stopped",
         )
         drive.edit(lab, settings="{snapshot-count: 7777}", service="{SystemCallFilter: '~fdatasync'}")
-        drive.assert_fails(lab, 4, "would not start", "nothing was stopped")
+        drive.assert_fails(lab, exit_codes.REFUSED, "would not start", "nothing was stopped")
+
+    # A drop-in with the operator's own commands: first with a fatal sandbox, then without.
     drive.edit(lab, settings="{tls-max-version: TLS1.2}", service="{}")
     execute(
         first, DROPIN, "ExecStartPre=/bin/sh -c 'echo started >>/tmp/hook'\nInaccessiblePaths=/etc/etcd/pki"
     )
-    with drive.untouched(lab, "/var/lib/etcd"):
-        drive.assert_fails(lab, 4, "n1: etcd 3.6.18 would not start", "nothing was stopped")
+    with drive.untouched(lab, but="/var/lib/etcd"):
+        drive.assert_fails(lab, exit_codes.REFUSED, "n1: etcd 3.6.18 would not start", "nothing was stopped")
         # The failed trial did not trigger `OnFailure`.
         assert execute(first, "ls /alarmed 2>/dev/null || :") == ""
     execute(first, DROPIN, "ExecStartPre=+/bin/sh -c 'echo started >>/hook'")
     drive.deploy(lab)
     assert execute(first, "cat /hook") == "started\n"  # once: by the real start, and not by the trial
     drive.assert_converged(lab)
-    with drive.untouched(lab, "/var/lib/etcd"):
+
+    # The running members speak at most TLS 1.2.
+    with drive.untouched(lab, but="/var/lib/etcd"):
         drive.edit(lab, settings="{tls-min-version: TLS1.3}")
         drive.assert_fails(
-            lab, 4, "could not talk to the running members", "protocol version", "deploy twice"
+            lab,
+            exit_codes.REFUSED,
+            "could not talk to the running members",
+            "protocol version",
+            "deploy twice",
         )

@@ -37,6 +37,7 @@ def corruption_check_seconds(node: LabNode) -> float:
 def test_stop_needs_the_cluster_name_and_start_brings_the_data_back(lab3: Lab) -> None:
     saved_cluster.restore(lab3)
     drive.put(lab3.nodes[0], "kept", "yes")
+
     refused = drive.run(lab3, "stop")
     assert refused.code == exit_codes.USAGE  # not confirmed
     assert "every client" in refused.err
@@ -47,6 +48,8 @@ def test_stop_needs_the_cluster_name_and_start_brings_the_data_back(lab3: Lab) -
     assert drive.must(lab3, "stop", "--confirm", lab3.name, "-o", "json").json()["changes"] == 3
     assert unit_states(lab3) == ["inactive"] * 3
     assert "nothing to do" in drive.must(lab3, "stop", "-y").out
+
+    # `health`, `status` and `deploy` report the stopped cluster, and start nothing.
     unhealthy = drive.run(lab3, "health", "-o", "json")
     assert unhealthy.code == exit_codes.FAILED
     assert unhealthy.json()["healthy"] is False
@@ -54,7 +57,9 @@ def test_stop_needs_the_cluster_name_and_start_brings_the_data_back(lab3: Lab) -
     assert all(e["error"] for e in unhealthy.json()["endpoints"])
     down = drive.document(lab3, "status")
     assert (down["tolerates"], down["leader"]) == (-1, None)  # -1 means that there is no quorum
-    done = drive.assert_fails(lab3, 4, "has lost its quorum; nothing was changed", "→ run `start`")
+    done = drive.assert_fails(
+        lab3, exit_codes.REFUSED, "has lost its quorum; nothing was changed", "→ run `start`"
+    )
     for node in lab3.nodes:
         drive.assert_line(done, f"{node.name}:", "inactive")
     assert unit_states(lab3) == ["inactive"] * 3
@@ -73,6 +78,7 @@ def test_stop_needs_the_cluster_name_and_start_brings_the_data_back(lab3: Lab) -
 def test_stopped_member_is_reported_and_started_by_deploy(lab3: Lab) -> None:
     saved_cluster.restore(lab3)
     execute(lab3.nodes[1], "systemctl stop etcd")
+
     unhealthy = drive.run(lab3, "health")
     assert unhealthy.code == exit_codes.FAILED
     lines = unhealthy.out.splitlines()
@@ -81,6 +87,7 @@ def test_stopped_member_is_reported_and_started_by_deploy(lab3: Lab) -> None:
         f"https://{lab3.nodes[1].address}:2379 is unhealthy: failed to commit proposal: "
     )
     assert drive.document(lab3, "status")["tolerates"] == 0
+
     plan = drive.run(lab3, "plan", "-o", "json")
     assert plan.code == exit_codes.CHANGES
     steps = [(step["host"], step["step"]) for stage in plan.json()["stages"] for step in stage["steps"]]
@@ -92,7 +99,7 @@ def test_stopped_member_is_reported_and_started_by_deploy(lab3: Lab) -> None:
 @pytest.mark.preinstalled
 def test_destroy_needs_the_clusters_name(lab3: Lab) -> None:
     saved_cluster.restore(lab3)
-    with drive.untouched(lab3, "/var/lib/etcd/"):
+    with drive.untouched(lab3, but="/var/lib/etcd/"):
         for words, expected in (
             (["destroy"], f"--confirm {lab3.name}"),
             (["destroy", "-y"], f"--confirm {lab3.name}"),
@@ -114,11 +121,13 @@ def test_destroy_removes_what_deploy_installed_and_keeps_the_data(lab3: Lab) -> 
     first = drive.document(lab3, "status")["cluster_id"]
     drive.put(lab3.nodes[0], "treasure", "buried-in-the-old-cluster")
 
+    # What stays: the data under a dated name, the user, shared folders, our record and the operator's drop-in.
     drive.must(lab3, "destroy", "--confirm", lab3.name)
     after = drive.all_files(lab3)
     added = {path.partition(":")[2] for path in drive.changed_paths(fresh, after) if path in after}
     aside = {path for path in added if re.match(r"/var/lib/etcd\.\d{8}T\d{6}(/|$)", path)}
-    assert len({path.split("/")[3] for path in aside}) == 1
+    dated_names = {path.split("/")[3] for path in aside}
+    assert len(dated_names) == 1  # the same on all hosts
     accounts = {f"/etc/{name}{end}" for name in ("passwd", "group", "shadow", "gshadow") for end in ("", "-")}
     folders = {"/etc", "/opt", "/opt/etcd", "/etc/etcd", "/usr/local/bin", "/etc/systemd/system", "/var/lib"}
     folders |= {"/etc/systemd/system/multi-user.target.wants", "/etc/.pwd.lock"}
@@ -136,6 +145,7 @@ def test_destroy_removes_what_deploy_installed_and_keeps_the_data(lab3: Lab) -> 
         assert matches, f"{node.name}: the key is not in the data that was kept"
     assert "nothing to do" in drive.must(lab3, "destroy", "--confirm", lab3.name).out
 
+    # The next deploy makes a new and empty cluster.
     drive.deploy(lab3)
     second = drive.document(lab3, "status")["cluster_id"]
     assert second != first
@@ -144,5 +154,6 @@ def test_destroy_removes_what_deploy_installed_and_keeps_the_data(lab3: Lab) -> 
     kept_folders = each(lab3.nodes, lambda node: execute(node, "ls -d /var/lib/etcd.*"))
     assert all(len(folders.split()) == 1 for folders in kept_folders)
 
+    # `--delete-data` deletes only the new cluster's data.
     drive.must(lab3, "destroy", "-y", "--confirm", lab3.name, "--delete-data", "-o", "json")
     assert each(lab3.nodes, lambda node: execute(node, "ls -d /var/lib/etcd*")) == kept_folders

@@ -35,16 +35,21 @@ def test_status_names_the_undo_and_a_killed_undo_is_finished(lab3):
     saved_cluster.restore(lab3)
     drive.must(lab3, "backup")
     cluster_id = destroy_cluster(lab3)
+
     status = drive.document(lab3, "status")
     assert status["advice_codes"] == ["destroyed"]
     assert "restore" not in " ".join(status["advice"])
+
     with drive.untouched(lab3):
         drive.must(lab3, "destroy", "--undo", "-n")
     # CUT kills the run after the host's step with this index. With "any", the steps of all hosts are counted together.
     for host, step in (("n1", "0"), ("n2", "1"), ("any", "0")):
         assert drive.run(lab3, host, step, "after", *UNDO, program=CUT).code == KILLED
-    assert "the hosts changed" not in (done := drive.must(lab3, *UNDO)).err, str(done)
+    done = drive.must(lab3, *UNDO)
+    assert "the hosts changed" not in done.err, str(done)
     assert_cluster_is_back(lab3, cluster_id)
+
+    # Nothing is left to undo.
     assert drive.run(lab3, *UNDO).code == exit_codes.REFUSED
 
 
@@ -52,7 +57,8 @@ def test_an_undo_killed_just_before_the_start_is_finished_by_start(lab3):
     """The hosts then look like those of a cluster that was stopped on purpose, so the undo starts nothing."""
     saved_cluster.restore(lab3)
     cluster_id = destroy_cluster(lab3)
-    assert drive.run(lab3, "all", f"write {Layout.UNIT}", "after", *UNDO, program=CUT).code == KILLED
+    kill_point = ("all", f"write {Layout.UNIT}", "after")
+    assert drive.run(lab3, *kill_point, *UNDO, program=CUT).code == KILLED
     refused = drive.run(lab3, *UNDO)
     assert refused.code == exit_codes.REFUSED, refused
     drive.assert_line(refused, "run `start`")
@@ -65,7 +71,8 @@ def test_a_member_without_data_is_left_out_and_replaced(lab3):
     cluster_id = destroy_cluster(lab3)
     # With another date, n3's data no longer belongs to this destroy.
     execute(lab3.node("n3"), "mv /var/lib/etcd.2* /var/lib/etcd.20200101T000000")
-    assert drive.run(lab3, "any", "3", "after", *UNDO, program=CUT).code == KILLED
+    kill_point = ("any", "3", "after")  # after the fourth step of all hosts together
+    assert drive.run(lab3, *kill_point, *UNDO, program=CUT).code == KILLED
     done = drive.run(lab3, *UNDO)
     assert done.code == exit_codes.FAILED, done
     drive.assert_line(done, "`replace-node --name n3`")
@@ -89,6 +96,8 @@ def test_the_cluster_from_before_a_new_deploy_is_chosen_by_its_date(lab3):
     drive.deploy(lab3)
     cluster_id = destroy_cluster(lab3)
     drive.assert_line(drive.deploy(lab3), "`destroy --undo`")
+
+    # While the new cluster exists, the undo is refused, and names the old one's date.
     drive.must(lab3, "stop", "--confirm", lab3.name)
     refused = drive.run(lab3, *UNDO)
     assert refused.code == exit_codes.REFUSED, refused

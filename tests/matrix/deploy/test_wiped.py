@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import shutil
+import signal
 import time
 
 import pytest
@@ -43,43 +44,57 @@ def test_members_that_lost_their_data_are_never_started(lab3: Lab) -> None:
     first, second, third = lab3.nodes
     saved_cluster.restore(lab3)
     drive.put(first, "precious", "kept")
+
+    # n2 loses its log, but still runs.
     execute(second, f"rm {DATA}/member/wal/*.wal")
-    with drive.untouched(lab3, f"n[123]:{DATA}/"):
+    with drive.untouched(lab3, but=f"n[123]:{DATA}/"):
         done = drive.assert_fails(
-            lab3, 4, "n2 would not start again after a stop; nothing was changed", task="stop"
+            lab3,
+            exit_codes.REFUSED,
+            "n2 would not start again after a stop; nothing was changed",
+            task="stop",
         )
         drive.assert_line(done, "n2: is running, but", DATA)
         drive.assert_line(
-            drive.assert_fails(lab3, 4), "n2: is running, but", "Do not restart it", "replace it now"
+            drive.assert_fails(lab3, exit_codes.REFUSED),
+            "n2: is running, but",
+            "Do not restart it",
+            "replace it now",
         )
+
+    # n2 loses all its data. Neither systemd nor a task starts it.
     _wipe(second)
     _assert_manual_start_fails(second)
     execute(second, "rm /etc/etcd/identity")
     _assert_manual_start_fails(second)
     faults.reboot(second)
     assert _unit_state(second) in ("inactive", "failed")
-    with drive.untouched(lab3, f"n[13]:{DATA}/"):
-        done = drive.assert_fails(lab3, 4, "nothing was changed")  # exit 4: refused
+    with drive.untouched(lab3, but=f"n[13]:{DATA}/"):
+        done = drive.assert_fails(lab3, exit_codes.REFUSED, "nothing was changed")
         drive.assert_line(done, "n2:", DATA, "empty", "replace-node")
-        done = drive.assert_fails(lab3, 1, task="start")
+        done = drive.assert_fails(lab3, exit_codes.FAILED, task="start")
         assert "nothing was started; left out: n2" in done.out
         drive.assert_line(done, "n2 is not started:", f"{DATA} is empty", "replaced, never started")
     assert [drive.get(node, "precious") for node in (first, third)] == ["kept", "kept"]
     drive.put(third, "precious", "written without n2")
 
+    # n3 loses its data too, and with it goes the quorum.
     _wipe(third)
-    with drive.untouched(lab3, f"n1:{DATA}/"):
-        done = drive.assert_fails(lab3, 4, "nothing was changed")
+    with drive.untouched(lab3, but=f"n1:{DATA}/"):
+        done = drive.assert_fails(lab3, exit_codes.REFUSED, "nothing was changed")
         drive.assert_line(done, "n3:", "was member", DATA, "`recover`")
-        done = drive.assert_fails(lab3, 4, "only 1 of 3 members", "which is not a quorum", task="start")
+        done = drive.assert_fails(
+            lab3, exit_codes.REFUSED, "only 1 of 3 members", "which is not a quorum", task="start"
+        )
         for name in ("n2", "n3"):
             drive.assert_line(done, f"{name}:", f"{DATA} is empty", "replaced, never started")
     for node in (second, third):
         _assert_manual_start_fails(node)
 
+    # Both hosts are reinstalled, so that they look new.
     each([second, third], lambda node: execute(node, REINSTALL))
-    with drive.untouched(lab3, f"n1:{DATA}/"):
-        drive.assert_fails(lab3, 4, "lost its quorum", "nothing was changed")
+    with drive.untouched(lab3, but=f"n1:{DATA}/"):
+        drive.assert_fails(lab3, exit_codes.REFUSED, "lost its quorum", "nothing was changed")
     assert drive.document(lab3, "status")["tolerates"] == -1  # -1 means that there is no quorum
     assert "member" in execute(first, 'ls "$1"', DATA)
 
@@ -91,8 +106,8 @@ def test_a_reinstalled_host_does_not_come_back_as_the_member_it_was(lab3: Lab) -
     saved_cluster.restore(lab3)
     drive.put(first, "precious", "kept")
     execute(second, REINSTALL)
-    with drive.untouched(lab3, f"n[13]:{DATA}/"):
-        done = drive.assert_fails(lab3, 4, "nothing was changed")
+    with drive.untouched(lab3, but=f"n[13]:{DATA}/"):
+        done = drive.assert_fails(lab3, exit_codes.REFUSED, "nothing was changed")
         drive.assert_line(done, "n2:", "replace-node")
     assert drive.get(third, "precious") == "kept"
 
@@ -106,19 +121,22 @@ def test_wiped_member_does_not_start_even_if_the_first_deploy_was_killed(lab3: L
         assert "$ETCDCTL_REMOTE_FIRST_START" in execute(node, "cat /etc/systemd/system/etcd.service")
     _wipe(second)
     _assert_manual_start_fails(second)
-    with drive.untouched(lab3, f"n[13]:{DATA}/"):
-        done = drive.assert_fails(lab3, 4, "nothing was changed")
+    with drive.untouched(lab3, but=f"n[13]:{DATA}/"):
+        done = drive.assert_fails(lab3, exit_codes.REFUSED, "nothing was changed")
         drive.assert_line(done, "n2:", "was member", "replace-node")
     drive.put(lab3.node("n1"), "still", "served")
 
 
 def test_cluster_that_once_ran_is_not_bootstrapped_again_until_destroyed(lab3: Lab) -> None:
+    # A deploy that was killed before the start does not count as a cluster that has run.
     process = drive.start(lab3, "deploy", "-y")
     drive.await_event(lab3, process, "step", "install etcd")
     process.kill()
-    assert drive.finish(process).code == -9  # killed by SIGKILL
+    assert drive.finish(process).code == -signal.SIGKILL
     faults.reset(lab3)
     drive.deploy(lab3)
+
+    # The next deploy writes a missing record again.
     formed_record = lab3.state / "certs" / lab3.name / "formed"  # the store's record that the cluster has run
     shutil.rmtree(formed_record)  # as if killed after the cluster served, and before that was recorded
     drive.assert_converged(lab3)
@@ -126,6 +144,7 @@ def test_cluster_that_once_ran_is_not_bootstrapped_again_until_destroyed(lab3: L
     assert "nothing to do" in drive.deploy(lab3).out
     first = drive.document(lab3, "status")["cluster_id"]
 
+    # All hosts are wiped. Only the store knows of the cluster.
     faults.reset(lab3)
     advice = drive.document(lab3, "status")["advice"]
     assert len(advice) == 1, advice
@@ -135,12 +154,18 @@ def test_cluster_that_once_ran_is_not_bootstrapped_again_until_destroyed(lab3: L
         store_files = drive.folder(lab3.state / "certs")
         with drive.untouched(lab3):
             done = drive.assert_fails(
-                lab3, 4, f"cluster {first}, seen running on", "nothing was changed", task=task
+                lab3,
+                exit_codes.REFUSED,
+                f"cluster {first}, seen running on",
+                "nothing was changed",
+                task=task,
             )
         for word in ("n1:", "n2:", "n3:"):
             drive.assert_line(done, word, f"{DATA} does not exist")
         drive.assert_line(done, "mount", "restore", "`destroy`")
         assert drive.folder(lab3.state / "certs") == store_files
+
+    # `destroy` removes the record.
     assert f"its record (cluster {first}" in drive.must(lab3, "destroy", "--confirm", lab3.name).err
     drive.deploy(lab3)
     assert drive.document(lab3, "status")["cluster_id"] != first
@@ -155,9 +180,11 @@ def test_second_inventory_with_the_same_cluster_name_is_refused(lab3: Lab) -> No
     first_line, *other_lines = (f"  {node.name}: {node.address}\n" for node in lab3.nodes)
     other.write_text(text.replace(first_line, ""))
     lab3.inventory.write_text(text.replace("".join(other_lines), ""))
+
+    # This inventory has n1, and the other has n2 and n3.
     drive.deploy(lab3)
     store_files = drive.folder(lab3.state / "certs")
-    with drive.untouched(lab3, f"n1:{DATA}/"):
+    with drive.untouched(lab3, but=f"n1:{DATA}/"):
         for words in (
             ["deploy", "-y"],
             ["plan"],
