@@ -8,6 +8,7 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Shape, each
+from tests import exit_codes
 from tests.cluster import database_load, drive, slowness
 from tests.lab.fixture_types import NEWEST
 from tests.reporting import SUMMARY_LINE
@@ -37,7 +38,7 @@ LOGGED_CAUSES = (
 
 @pytest.fixture(scope="module")
 def filled_cluster(lab_for_module, tmp_path_factory):
-    lab = lab_for_module(Shape(3), NEWEST)
+    lab = lab_for_module(Shape(nodes=3), NEWEST)
     drive.deploy(lab)
     context = database_load.tls_context(lab.nodes[0], tmp_path_factory.mktemp("client"))
     slowness.fill(client := database_load.GatewayClient(lab.nodes[0], context))
@@ -59,13 +60,14 @@ def lab(filled_cluster):
 def node_with_role(lab, role):
     leader = drive.document(lab, "status")["leader"]
     assert leader
-    return next(node for node in reversed(lab.nodes) if (node.name == leader) == (role == "leader"))
+    wants_leader = role == "leader"
+    return next(node for node in reversed(lab.nodes) if (node.name == leader) == wants_leader)
 
 
 def run_diagnose(lab):
     done = drive.run(lab, "diagnose", "-o", "json")
     findings = done.json()["findings"]
-    assert done.code == int(bool(findings)), done  # exit 1 if there are findings, otherwise 0
+    assert done.code == (exit_codes.FAILED if findings else 0), done
     return findings, done
 
 

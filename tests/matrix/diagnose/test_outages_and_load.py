@@ -8,6 +8,7 @@ from contextlib import closing
 import pytest
 
 from etcdctl_remote.lab.hosts import execute
+from tests import exit_codes
 from tests.cluster import declared_clients, drive, saved_cluster, slowness
 from tests.cluster.database_load import GatewayClient, tls_context, to_base64
 from tests.lab import faults
@@ -26,7 +27,7 @@ def current_findings(lab):
     """Return the findings that have not ended, in order, by code and node."""
     done = drive.run(lab, "diagnose", "-o", "json")
     findings = done.json()["findings"]
-    assert done.code == int(bool(findings)), done
+    assert done.code == (exit_codes.FAILED if findings else 0), done
     return {(finding["code"], finding["node"]): finding for finding in findings if finding["until"] is None}
 
 
@@ -35,9 +36,12 @@ def test_stopped_members_come_first_and_then_the_lost_quorum(lab):
     findings = current_findings(lab)
     assert list(findings)[:1] == [("stopped", "n3")]
     assert "`start`" in findings["stopped", "n3"]["help"]
+
     execute(lab.node("n2"), "systemctl stop etcd")
     findings = list(current_findings(lab))
-    assert (findings[:2], findings[-1]) == ([("stopped", "n2"), ("stopped", "n3")], ("no-quorum", "n1"))
+    assert findings[:2] == [("stopped", "n2"), ("stopped", "n3")]
+    assert findings[-1] == ("no-quorum", "n1")
+
     drive.must(lab, "start", "-y")
     assert not {code for code, _ in current_findings(lab)} & {"stopped", "crashing", "no-quorum"}
 
@@ -85,10 +89,12 @@ def test_large_log_is_found_and_shrinks_as_advised(lab, tmp_path):
     def wal_bytes():
         return sum(map(int, execute(n1, "stat -c %s /var/lib/etcd/member/wal/*").split()))
 
-    write(270, 1_000_000)  # 270 MB in the log, but a compaction leaves only one value
+    write(count=270, size=1_000_000)  # 270 MB in the log, but a compaction leaves only one value
+    revision = write(count=1, size=1)
     execute(
-        n1, 'etcdctl.sh --command-timeout=60s compact --physical "$1" && etcdctl.sh defrag', str(write(1, 1))
+        n1, 'etcdctl.sh --command-timeout=60s compact --physical "$1" && etcdctl.sh defrag', str(revision)
     )
+
     finding = current_findings(lab)["large-log", "n1"]
     assert drive.document(lab, "usage", "--node", "n1")["wal"] == wal_bytes()
     assert "log takes another 366" in drive.must(lab, "usage", "--node", "n1").out  # MiB
@@ -96,6 +102,6 @@ def test_large_log_is_found_and_shrinks_as_advised(lab, tmp_path):
     # Apply the settings that the finding's help has in backticks.
     drive.edit(lab, settings=finding["help"].partition("`settings: ")[2].partition("`")[0])
     drive.deploy(lab)
-    write(1000, 1)
+    write(count=1000, size=1)
     until(lambda: wal_bytes() < 200 << 20, pause=1)  # 200 MiB
     assert ("large-log", "n1") not in current_findings(lab)
