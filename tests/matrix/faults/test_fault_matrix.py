@@ -30,7 +30,7 @@ class SharedCluster:
     def ready(self) -> Lab:
         """Return the cluster, and deploy it first if needed."""
         if self.lab is None:
-            lab = self.make(Shape(4), VERSION)
+            lab = self.make(Shape(nodes=4), VERSION)
             list_only_base(lab)
             drive.shorten_connect_timeout(lab)
             drive.deploy(lab)
