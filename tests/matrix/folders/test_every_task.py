@@ -26,16 +26,8 @@ stop; start; health; status; members; may --node n1; check; compare; usage; alar
 etcdctl -c version; backup.save; backup.verify; backup.list; backup.prune; audit; certs.init; certs.issue --name late
 """
 NOT_RUN = {
-    *(
-        "init",
-        "salvage",
-        "attach",
-        "help",
-        "completion",
-        "certs.backup",
-        "certs.export",
-        "monitoring",
-    ),  # write only on this computer
+    # These write only on this computer.
+    *("init", "salvage", "attach", "help", "completion", "certs.backup", "certs.export", "monitoring"),
     *("diagnose", "overview", "versions"),  # only read; their results depend on this machine
     "certs.restore",  # catches up: see test_outdated_store.py
 }
@@ -47,26 +39,33 @@ def parse_commands(text):
 
 def with_consent(lab, words):
     flags = {argument.name for argument in namespace[words[0]].get_arguments()}
-    return [*words, *(["--confirm", lab.name] if "confirm" in flags else ["-y"] if "yes" in flags else [])]
+    if "confirm" in flags:
+        return [*words, "--confirm", lab.name]
+    return [*words, "-y"] if "yes" in flags else words
 
 
 def test_each_task_refuses_or_installs_nothing(lab3, tmp_path):
+    # Every task is in one of the lists above.
     listed = {words[0] for text in (REFUSED, UPKEEP, WORKING) for words in parse_commands(text)}
     assert listed | NOT_RUN == {name for name in namespace.task_names if not name.startswith("lab.")}
 
     app = {"kind": "gateway", "hosts": ["n1"], "prefix": "/app/", "reload": "true"}
-    declared_clients.declare(lab3, True, app=app)  # `True` turns auth on
+    declared_clients.declare(lab3, auth=True, app=app)
     drive.deploy(lab3)
     drive.put(lab3.nodes[0], "/app/a", "1")
     drive.must(lab3, "certs.issue", "--name", "billing")
     drive.must(lab3, "backup")
     old = folders.copy(lab3, tmp_path / "old")
 
+    # The old folder misses new certificates and passwords.
     drive.must(lab3, "rotate-certs", "--force", "-y")
     drive.must(lab3, "rotate-certs", "--passwords", "-y")
     run_all(lab3, old, refused=REFUSED, working=UPKEEP)
+
+    # It also misses new CAs.
     folders.run_with_confirm(lab3, "rotate-certs", "--ca")
     run_all(lab3, old, refused=UPKEEP, working=WORKING)
+
     status = drive.document(old, "status")
     assert (status["state"], status["advice_codes"]) == ("healthy", ["store-outdated"])
     assert status["last_change"]["task"] == "start"
@@ -77,10 +76,8 @@ def run_all(lab, old, *, refused, working):
     for words in parse_commands(working):
         drive.must(old, *with_consent(old, words))
     for words in parse_commands(refused):
-        assert (
-            # The error says by which task, and on which date, the hosts were changed.
-            "with rotate-certs on 20"
-            in folders.assert_refused(old, "store-outdated", *with_consent(old, words))["error"]
-        )
+        refusal = folders.assert_refused(old, "store-outdated", *with_consent(old, words))
+        # The error says by which task, and on which date, the hosts were changed.
+        assert "with rotate-certs on 20" in refusal["error"]
     assert (folders.installed_hashes(lab), declared_clients.auth_state(lab.nodes[0])) == before
     drive.assert_converged(lab)

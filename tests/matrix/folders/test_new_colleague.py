@@ -24,16 +24,19 @@ def test_a_colleague_needs_only_the_inventory_and_a_key_and_both_catch_up(lab3, 
     drive.must(first, "certs.issue", "--name", "app", "--out", str(tmp_path / "app"))
     shutil.copy(first.inventory, second.inventory)
 
+    # The colleague fetches the store, and renews the certificates. The first operator's cron job follows silently.
     drive.assert_line(drive.must(second, "rotate-certs", "--force", "-y"), "took the newer certificate store")
     renewed = folders.installed_hashes(lab3)
     cron = drive.must(first, "rotate-certs", "--if-needed", "-y")
-    assert (cron.out + cron.err, folders.installed_hashes(lab3)) == ("", renewed)
+    assert cron.out + cron.err == ""
+    assert folders.installed_hashes(lab3) == renewed
     status = drive.document(first, "status")
     assert (status["last_change"]["task"], status["advice"]) == ("rotate-certs", [])
-    folders.assert_refused(
-        lab3, "store-outdated", "rotate-certs", "--if-needed", "-y"
-    )  # it knows no `pki.shared`
 
+    # The lab's own inventory has no `pki.shared`, so its store stays behind.
+    folders.assert_refused(lab3, "store-outdated", "rotate-certs", "--if-needed", "-y")
+
+    # Git would commit the shared store, and no private key.
     script = "git init -q . && git add -A && git ls-files"
     staged = subprocess.check_output(["sh", "-c", script], cwd=tmp_path, text=True).split()
     assert [name for name in staged if name.endswith(".key")] == []

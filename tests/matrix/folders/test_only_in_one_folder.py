@@ -11,6 +11,7 @@ import shutil
 import pyrage
 import pytest
 
+from tests import exit_codes
 from tests.cluster import declared_clients, drive, folders, saved_cluster, secrets
 from tests.cluster.client_access import members_accept
 from tests.cluster.folders import run_with_confirm
@@ -21,7 +22,7 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled, pytest.mark.timeout
 
 @pytest.fixture
 def lab(lab_factory):
-    return lab_factory(1)
+    return lab_factory(nodes=1)
 
 
 @pytest.fixture
@@ -51,6 +52,7 @@ def test_a_location_that_fails_and_a_destroy_that_another_folder_undoes(lab, tmp
     run_with_confirm(lab, "destroy", "--undo")
     results = {"plan after the undo": drive.run(other, "plan").code}
 
+    # The shared location is away.
     (tmp_path / "disk").rename(tmp_path / "unmounted")
     before = folders.installed_hashes(lab)
     results["new CA"] = run_confirmed(lab, "rotate-certs --ca").code
@@ -59,16 +61,18 @@ def test_a_location_that_fails_and_a_destroy_that_another_folder_undoes(lab, tmp
     results["issue"] = drive.run(lab, "certs.issue", "--name", "app").code
     repair = run_confirmed(lab, "rotate-certs --ca --unshared")
     results["repair"] = (repair.code, "done; left out: the shared store" in repair.out)
+
+    # It is back.
     (tmp_path / "unmounted").rename(tmp_path / "disk")
     drive.deploy(lab)
     drive.assert_converged(other)
     assert results == {
         "plan after the undo": 0,
-        "new CA": 4,
+        "new CA": exit_codes.REFUSED,
         "deploy without a change": 0,
         "hosts unchanged": True,
-        "issue": 1,
-        "repair": (1, True),
+        "issue": exit_codes.FAILED,
+        "repair": (exit_codes.FAILED, True),
     }
 
 
@@ -76,13 +80,14 @@ def test_a_colleague_leaves_during_a_ca_replacement(lab, tmp_path, can_write):
     leaving = pyrage.x25519.Identity.generate()
     own_recipient = folders.new_identity(tmp_path)
     share_store(lab, tmp_path, [own_recipient, str(leaving.to_public())])
-    declared_clients.declare(lab, True)  # `True` turns auth on
+    declared_clients.declare(lab, auth=True)
     drive.deploy(lab)
     colleague = folders.copy(lab, tmp_path / "colleague")
     cron = folders.copy(lab, tmp_path / "cron")
     run_with_confirm(colleague, "rotate-certs", "--ca", "--pause-before-drop")
     drive.must(colleague, "certs.issue", "--name", "root", "--out", str(tmp_path / "root"))
 
+    # The colleague leaves, and keeps a certificate of the CA that is being introduced.
     share_store(lab, tmp_path, [own_recipient])
     run_with_confirm(lab, "deploy")
     (lab.state / "certs" / lab.name / "backups.key").unlink()
@@ -93,18 +98,21 @@ def test_a_colleague_leaves_during_a_ca_replacement(lab, tmp_path, can_write):
         run_with_confirm(lab, "rotate-certs", "--ca")
     run_with_confirm(lab, "rotate-certs", "--passwords")
     results = {"finish": finished.code, "root writes": can_write(tmp_path / "root", "root")}
+
+    # A cron job's old inventory still names the colleague, who must not be able to read its backup.
     results["backup"] = drive.run(cron, "backup", "--no-drill", "-o", "json").json()["problem_codes"]
     (snapshot,) = cron.state.glob("backups/**/*.age")
     # age's header has one such line for each recipient.
     results["readers"] = snapshot.read_bytes().count(b"-> X25519 ")
 
+    # Encrypting the CA keys leaves no plain one behind.
     secrets.register_opener(pyrage.x25519.Identity.from_str((tmp_path / "identity").read_text()))
     protection = {"protect": "age", "recipients": [own_recipient], "identity": f"{tmp_path}/identity"}
     share_store(lab, tmp_path, [own_recipient], ca_key=protection)
     drive.must(lab, "certs.init")
     results["plain keys"] = len(list(lab.state.glob("certs/*/ca/*/*.key")))
     assert results == {
-        "finish": 1,
+        "finish": exit_codes.FAILED,
         "root writes": False,
         "backup": ["inventory-outdated"],
         "readers": 1,
@@ -118,6 +126,8 @@ def test_catching_up_without_a_shared_store(lab, tmp_path, can_write):
     drive.must(lab, "certs.issue", "--name", "billing")
     other = folders.copy(lab, tmp_path / "other")
     drive.must(lab, "certs.issue", "--name", "billing", "--out", str(tmp_path / "second"))
+
+    # The other folder revokes by name, but does not know the second certificate.
     revoked = run_with_confirm(other, "certs.revoke", "--name", "billing")
     results = {"limit is said": "another folder has issued" in revoked.err}
     copy = str(tmp_path / "store.age")
@@ -128,6 +138,7 @@ def test_catching_up_without_a_shared_store(lab, tmp_path, can_write):
     run_with_confirm(lab, "certs.revoke", "--name", "billing")
     results["second writes"] = can_write(tmp_path / "second", "billing")
 
+    # The other folder loses its store, and rebuilds it from the hosts.
     shutil.rmtree(other.state / "certs")
     drive.must(other, "certs.restore", "--from-hosts")
     run_confirmed(other, "deploy")
@@ -148,6 +159,14 @@ def test_stop_and_destroy_name_a_member_that_the_inventory_lacks(lab3, tmp_path)
         run_confirmed(old, "destroy"),
         run_confirmed(old, "destroy --outdated"),
     ]
-    # Exit 4 is a refusal. Exit 1 means that the task has run, and left n3 out.
-    assert [(done.code, "n3" in done.err) for done in runs] == [(code, True) for code in (4, 4, 1, 4, 1)]
+    # A task that fails has run, and left n3 out.
+    assert [done.code for done in runs] == [
+        exit_codes.REFUSED,  # destroy --dry-run
+        exit_codes.REFUSED,  # stop, while n3 runs
+        exit_codes.FAILED,  # stop, after all were stopped
+        exit_codes.REFUSED,  # destroy
+        exit_codes.FAILED,  # destroy --outdated
+    ]
+    for done in runs:
+        assert "n3" in done.err, done
     assert "left out: n3" in runs[-1].out

@@ -7,6 +7,7 @@ import shutil
 import pytest
 
 from etcdctl_remote.lab.hosts import execute
+from tests import exit_codes
 from tests.cluster import adopting, declared_clients, drive, folders, saved_cluster
 from tests.cluster.folders import assert_refused, run_with_confirm
 from tests.cluster.installers import INSTALLERS, installed
@@ -20,6 +21,7 @@ def test_a_new_checkout_rolls_a_setting_back_and_says_whose_it_was(lab3, tmp_pat
     checkout = folders.copy(lab3, tmp_path / "checkout", "*.jsonl")  # without the journal
     drive.edit(lab3, settings="{quota-backend-bytes: 4294967296}")
     assert "REVERTS" not in drive.deploy(lab3).err
+
     assert drive.must(checkout, "rotate-certs", "--if-needed", "-y").err == ""
     drive.assert_line(
         drive.deploy(checkout), "REVERTS", "quota-backend-bytes", "4294967296", "with deploy on"
@@ -30,43 +32,49 @@ def test_a_new_checkout_rolls_a_setting_back_and_says_whose_it_was(lab3, tmp_pat
 
 @pytest.mark.preinstalled
 def test_client_unknown_to_this_folder_loses_its_access_only_with_confirm(lab_factory, tmp_path):
-    lab = lab_factory(1)
-    declared_clients.declare(lab, True)  # `True` turns auth on
+    lab = lab_factory(nodes=1)
+    declared_clients.declare(lab, auth=True)
     drive.deploy(lab)
     drive.must(lab, "backup")
-    old = folders.copy(lab, tmp_path / "old", "certs")
-    declared_clients.declare(lab, True, app={"hosts": ["n1"], "prefix": "/app/"})
+    old = folders.copy(lab, tmp_path / "old", "certs")  # without the certificate store
+    declared_clients.declare(lab, auth=True, app={"hosts": ["n1"], "prefix": "/app/"})
     drive.must(lab, "deploy", "-y")
     shutil.copytree(lab.state / "certs", old.state / "certs", symlinks=True)
 
-    drive.assert_fails(old, 2, "REVERTS", "`clients.app`")  # exit 2: not confirmed
+    drive.assert_fails(old, exit_codes.USAGE, "REVERTS", "`clients.app`")  # not confirmed
     assert_refused(old, "inventory-outdated", "restore", "--from", "latest", "--confirm", lab.name)
     assert declared_clients.ask(lab, lab.nodes[0], "app", "put", "/app/a", "1") == "OK"
     run_with_confirm(old, "deploy")
     assert "app" not in declared_clients.users(lab.nodes[0])
-    drive.assert_fails(lab, 2, "`clients.app` was removed")
+    drive.assert_fails(lab, exit_codes.USAGE, "`clients.app` was removed")
 
 
 def test_after_an_upgrade_the_advice_is_no_downgrade(lab_factory, tmp_path):
-    lab = lab_factory(1, version="3.5.37")
+    lab = lab_factory(nodes=1, version="3.5.37")
     drive.deploy(lab)
-    old = folders.copy(lab, tmp_path / "old", "*.jsonl")
+    old = folders.copy(lab, tmp_path / "old", "*.jsonl")  # without the journal
     run_with_confirm(lab, "upgrade", "--to", "3.6.18")
+
     error = assert_refused(old, "inventory-outdated", "deploy", "-y")
-    assert ('`version: "3.6.18"`' in error["hint"], "downgrade" in str(error)) == (True, False)
+    assert '`version: "3.6.18"`' in error["hint"]
+    assert "downgrade" not in str(error)
+
     drive.edit(old, version='"3.6.18"')
     assert "REVERTS" not in drive.must(old, "plan").out
 
 
 def test_a_restore_does_not_bring_plain_http_back(lab_factory, tmp_path):
-    lab = lab_factory(1)
+    lab = lab_factory(nodes=1)
     with installed(lab, INSTALLERS["percona"], tmp_path):
         adopting.write_inventory(lab)
         run_with_confirm(lab, "adopt")
         old = folders.copy(lab, tmp_path / "old")
         adopting.edit(lab, tls={"clients": "on", "peers": "on"})
         run_with_confirm(lab, "deploy")
+
         restore = ("restore", "--from", "latest", "--confirm", lab.name)
         assert "`tls.clients` was set to on" in assert_refused(old, "inventory-outdated", *restore)["error"]
+
+        # Without the host's record of that change, the difference in TLS still refuses.
         execute(lab.nodes[0], "rm /var/lib/etcdctl-remote/last-change; systemctl stop etcd")
         assert assert_refused(old, "refused", *restore)["host_codes"] == {"n1": "tls-differs"}

@@ -20,7 +20,7 @@ RESTORE = ("restore", "--from", "latest")
 
 @pytest.fixture
 def lab(lab_factory, tmp_path):
-    lab = lab_factory(1)
+    lab = lab_factory(nodes=1)
     drive.edit(lab, backup=json.dumps({"to": str(tmp_path / "backups")}))
     return lab
 
@@ -48,14 +48,19 @@ def copy_then_revoke(lab, tmp_path):
 
 def test_a_revoked_certificate_comes_back_only_with_outdated_and_confirm(lab, tmp_path, client_accepted):
     old = copy_then_revoke(lab, tmp_path)
+
     error = assert_restore_refused(old)
-    assert ("revocations were changed by" in error["error"], "--outdated" in error["hint"]) == (True, True)
+    assert "revocations were changed by" in error["error"]
+    assert "--outdated" in error["hint"]
     assert client_accepted() == {False}
+
     assert drive.run(old, *RESTORE, "--outdated", "-y").code == exit_codes.USAGE  # not confirmed
     drive.assert_line(
         run_with_confirm(old, *RESTORE, "--outdated"), "the revoked certificate of client works again"
     )
     assert client_accepted() == {True}
+
+    # Now the first folder is the outdated one.
     drive.assert_converged(old)
     assert_refused(lab, "store-outdated", "plan")
 
@@ -63,9 +68,13 @@ def test_a_revoked_certificate_comes_back_only_with_outdated_and_confirm(lab, tm
 def test_outdated_store_is_detected_on_destroyed_hosts_and_on_blank_ones(lab, tmp_path, client_accepted):
     old = copy_then_revoke(lab, tmp_path)
     drive.must(old, "backup")
+
+    # Destroyed hosts.
     run_with_confirm(lab, "destroy")
     assert_refused(old, "store-outdated", "destroy", "--undo", "--confirm", lab.name)
     drive.must(lab, "destroy", "--undo", "-y")
+
+    # Blank hosts.
     faults.reset(lab)
     assert "--from-hosts" not in assert_restore_refused(old)["hint"]
     run_with_confirm(lab, *RESTORE)
@@ -78,7 +87,7 @@ def test_catching_up_from_the_hosts_keeps_the_ca_and_brings_no_old_secret_back(
 ):
     (node,) = lab.nodes
     declared_clients.declare(
-        lab, True, pg={"kind": "gateway", "hosts": ["n1"], "prefix": "/", "reload": "true"}
+        lab, auth=True, pg={"kind": "gateway", "hosts": ["n1"], "prefix": "/", "reload": "true"}
     )
     old = copy_then_revoke(lab, tmp_path)
     leaked = {declared_clients.read(lab, node, "pg", name) for name in ("client.key", "password")}
@@ -89,7 +98,8 @@ def test_catching_up_from_the_hosts_keeps_the_ca_and_brings_no_old_secret_back(
     assert "`certs.restore --from-hosts`" in assert_restore_refused(old)["hint"]
     drive.must(old, "certs.restore", "--from-hosts")
     drive.must(old, "deploy", "-y")
-    assert (drive.certificates(lab), client_accepted()) == (serials, {False})
+    assert drive.certificates(lab) == serials
+    assert client_accepted() == {False}
     assert not leaked & {declared_clients.read(lab, node, "pg", name) for name in ("client.key", "password")}
     assert declared_clients.ask(lab, node, "pg", "put", "/a", "1") == "OK"
 
@@ -99,10 +109,8 @@ def test_hosts_that_a_released_version_changed_are_judged_by_their_certificates(
     run_with_confirm(lab, "deploy", program=former)
     old = folders.copy(lab, tmp_path / "old")
     drive.must(lab, "rotate-certs", "--force", "-y", program=former)
-    assert (
-        "left no record"
-        in assert_refused(old, "store-outdated", "rotate-certs", "--if-needed", "-y")["error"]
-    )
+    refusal = assert_refused(old, "store-outdated", "rotate-certs", "--if-needed", "-y")
+    assert "left no record" in refusal["error"]
 
     drive.must(lab, "rotate-certs", "--back", "-y")
     assert (lab.state / "certs" / lab.name / ".gitignore").read_text() == "*\n"
@@ -133,16 +141,17 @@ def test_a_signed_manifest_vouches_for_the_shared_store_but_not_to_a_new_laptop(
 
 def test_after_a_lost_laptop_the_clients_get_new_cas_and_are_never_shut_out(lab, tmp_path):
     client = {"hosts": ["n1"], "prefix": "/", "reload": "true"}
-    declared_clients.declare(lab, True, app=client, pg={**client, "kind": "gateway"})
+    declared_clients.declare(lab, auth=True, app=client, pg={**client, "kind": "gateway"})
     drive.deploy(lab)
-    new = folders.copy(lab, tmp_path / "new", "certs", "*.jsonl")
+    new = folders.copy(lab, tmp_path / "new", "certs", "*.jsonl")  # without the store and the journal
     drive.must(new, "certs.restore", "--from-hosts")
     # The first replacement fails, and asks for `deploy`. After that the second one works.
-    for words, code in (("rotate-certs --ca", 1), ("deploy", 0), ("rotate-certs --ca", 0)):
+    for words, code in (("rotate-certs --ca", exit_codes.FAILED), ("deploy", 0), ("rotate-certs --ca", 0)):
         done = drive.run(new, *words.split(), "--confirm", lab.name)
-        assert (done.code, not code or "run `deploy`" in done.err) == (code, True), done
-        assert [
-            declared_clients.ask(lab, lab.nodes[0], name, "put", "/a", "1") for name in ("app", "pg")
-        ] == ["OK", "OK"]
+        assert done.code == code, done
+        if code == exit_codes.FAILED:
+            assert "run `deploy`" in done.err, done
+        for name in ("app", "pg"):
+            assert declared_clients.ask(lab, lab.nodes[0], name, "put", "/a", "1") == "OK"
     drive.assert_converged(new)
     assert_refused(lab, "store-outdated", "plan")

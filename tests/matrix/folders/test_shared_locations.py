@@ -8,6 +8,7 @@ import shutil
 
 import pytest
 
+from tests import exit_codes
 from tests.cluster import drive, folders
 from tests.contract.object_stores import KEYS, moto
 
@@ -17,7 +18,9 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 def test_a_new_laptop_gets_the_store_from_each_location_and_a_dead_one_holds_up_nothing(
     lab_factory, tmp_path, monkeypatch
 ):
-    lab = lab_factory(1)
+    lab = lab_factory(nodes=1)
+
+    # An `ssh` in the PATH that knows the lab's keys.
     ssh = tmp_path / "ssh"
     ssh.write_text(f'#!/bin/sh\nexec {shutil.which("ssh")} -F {tmp_path}/config "$@"\n')
     ssh.chmod(0o755)
@@ -34,15 +37,17 @@ def test_a_new_laptop_gets_the_store_from_each_location_and_a_dead_one_holds_up_
             # A new laptop: a copy without the certificate store and the journal.
             drive.assert_converged(folders.copy(lab, tmp_path / location[:2], "certs", "*.jsonl"))
 
+    # The object store is gone now.
     before = drive.certificates(lab)
     renewed = drive.run(lab, "rotate-certs", "--force", "-y")
-    assert (renewed.code, "NOT SHARED" in renewed.err) == (1, True), renewed
+    assert renewed.code == exit_codes.FAILED, renewed
+    assert "NOT SHARED" in renewed.err, renewed
     assert drive.certificates(lab) != before
     assert "store-not-shared" in drive.document(lab, "status")["advice_codes"]
 
 
 def test_an_old_inventory_does_not_put_the_store_into_a_backup_for_a_former_colleague(lab_factory, tmp_path):
-    lab = lab_factory(1)
+    lab = lab_factory(nodes=1)
     former = folders.new_identity(tmp_path)
     own = folders.new_identity(tmp_path)
     shared = {"at": str(tmp_path / "shared"), "identity": str(tmp_path / "identity")}
@@ -53,6 +58,9 @@ def test_an_old_inventory_does_not_put_the_store_into_a_backup_for_a_former_coll
     drive.edit(lab, pki=json.dumps({"shared": {**shared, "recipients": [own]}}))
     drive.deploy(lab)
 
+    # The cron job's inventory still names the former colleague.
     done = drive.run(cron, "backup", "--with-pki", "-o", "json")
-    assert (done.code, done.json()["pki"], done.json()["problem_codes"]) == (1, "", ["inventory-outdated"])
-    drive.assert_fails(cron, 2, "ALL FUTURE SECRETS")  # exit 2: not confirmed
+    assert done.code == exit_codes.FAILED
+    assert done.json()["pki"] == ""
+    assert done.json()["problem_codes"] == ["inventory-outdated"]
+    drive.assert_fails(cron, exit_codes.USAGE, "ALL FUTURE SECRETS")  # not confirmed
