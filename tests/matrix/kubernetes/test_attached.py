@@ -6,6 +6,7 @@ from dataclasses import replace
 
 import pytest
 
+from tests import exit_codes
 from tests.cluster import adopting, attached
 from tests.cluster.attached import run
 from tests.cluster.control_plane import ControlPlane
@@ -20,7 +21,7 @@ RESTORE = "restore --from latest --namespace"
 
 @pytest.fixture
 def lab(lab_factory, tmp_path):
-    lab = lab_factory(1)
+    lab = lab_factory(nodes=1)
     with installed(lab, replace(INSTALLERS["kubespray"], nodes=1), tmp_path):
         adopting.attach(lab)
         yield lab
@@ -40,6 +41,7 @@ def test_encrypted_secrets_come_back_and_a_retired_key_is_a_danger(lab, tmp_path
         before = shop.identities()
         run(lab, "backup")
         untouched = attached.owners_files(lab), attached.processes(lab)
+
         shop.delete()
         done = run(lab, f"{RESTORE} shop -y")
         restored = Restored(shop, before, done.err)
@@ -47,11 +49,12 @@ def test_encrypted_secrets_come_back_and_a_retired_key_is_a_danger(lab, tmp_path
         assert (attached.owners_files(lab), attached.processes(lab)) == untouched
         record_property(SUMMARY_LINE, restored.assert_stays())
 
+        # Delete all Secrets with the old key, so that it can be retired.
         Shop(plane, "cafe").delete()
         for path in (shop.path("secrets"), Shop(plane, "default").path("secrets")):
             plane.ask("DELETE", path)
     with plane.running(plane.encrypting("new")):
         Shop(plane, "default").add("secrets", "other")
-        refused = run(lab, f"{RESTORE} cafe -y", 2)  # exit 2: not confirmed
+        refused = run(lab, f"{RESTORE} cafe -y", exit_codes.USAGE)  # not confirmed
         assert "warning: the key aesgcm:v1:old encrypts 1 Secret" in refused.err
         assert not plane.exists(Shop(plane, "cafe").path())

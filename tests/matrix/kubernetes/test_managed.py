@@ -9,6 +9,7 @@ from itertools import cycle, islice
 import pytest
 
 from etcdctl_remote.lab import nodes as labs
+from tests import exit_codes
 from tests.cluster import drive
 from tests.cluster.control_plane import ControlPlane
 from tests.cluster.killing import CUT, KILLED
@@ -23,7 +24,7 @@ BINDING = "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings"
 
 @pytest.fixture(scope="module")
 def lab(lab_for_module):
-    lab = lab_for_module(labs.Shape(1), NEWEST)
+    lab = lab_for_module(labs.Shape(nodes=1), NEWEST)
     drive.deploy(lab)
     return lab
 
@@ -61,16 +62,17 @@ def test_a_terminating_namespace_is_refused_and_the_history_has_it(lab, plane):
     run(lab, "backup")
     plane.ask("DELETE", shop.path())
     until(lambda: "example.com/hold" in str(shop.get()["status"]), "the deletion waits")
-    output = run(lab, "restore --from latest --namespace stuck -y", 4)  # exit 4: refused
-    assert "waits for the finalizer example.com/hold of Widget/held" in output
-    assert "warning: the namespace stuck is terminating" in run(
-        lab, "restore --from latest --prefix /registry/ -n"
-    )
 
+    output = run(lab, "restore --from latest --namespace stuck -y", exit_codes.REFUSED)
+    assert "waits for the finalizer example.com/hold of Widget/held" in output
+    output = run(lab, "restore --from latest --prefix /registry/ -n")
+    assert "warning: the namespace stuck is terminating" in output
+
+    # Let the deletion finish.
     revision = shop.get()["metadata"]["resourceVersion"]
     plane.ask("PATCH", shop.path("widgets", "held"), {"metadata": {"finalizers": None}})
     shop.await_gone()
-    command = advised_restore(run(lab, f"restore --revision {revision} --namespace stuck", 2))
+    command = advised_restore(run(lab, f"restore --revision {revision} --namespace stuck", exit_codes.USAGE))
     assert "2 ConfigMaps, 1 Namespace, 1 ServiceAccount, 1 Widget" in run(lab, f"{command} -n")
 
 
@@ -86,9 +88,12 @@ def test_what_cannot_come_back_is_named_and_what_was_made_by_hand_stays(lab, pla
     run(lab, "backup")
     shop.delete()
     run(lab, "backup")
-    assert "similar names: cafe" in run(lab, "restore --from latest --namespace caffe", 2)
-    command = advised_restore(run(lab, "restore --from latest --namespace cafe", 2))
 
+    # The latest backup lacks the namespace, so the task advises an older one.
+    assert "similar names: cafe" in run(lab, "restore --from latest --namespace caffe", exit_codes.USAGE)
+    command = advised_restore(run(lab, "restore --from latest --namespace cafe", exit_codes.USAGE))
+
+    # Take its port and its address, delete its definition and its volume, and recreate a part by hand.
     default = Shop(plane, "default")
     default.add_service("a", node_port=30080)
     default.add_service("b", clusterIP=address)
@@ -97,14 +102,17 @@ def test_what_cannot_come_back_is_named_and_what_was_made_by_hand_stays(lab, pla
         until(lambda path=path: not plane.exists(path), path)
     shop.create().add("configmaps", "settings", data={"from": "hand"})
     by_hand = shop.identities()
-    output = run(lab, f"{command} -y", 1)
+
+    output = run(lab, f"{command} -y", exit_codes.FAILED)
     assert "the Service default/a has the port 30080 now" in output
     assert f"the Service default/b has the address {address} now" in output
     assert "the PersistentVolumeClaim data will be Lost: its volume cafe-data is gone" in output
     assert "left out: Service/address Service/port Gadget/mill\n" in output
     assert {name: shop.identities()[name] for name in by_hand} == by_hand
-    assert (shop.get("services")["items"], plane.exists(shop.path("deployments", "web"))) == ([], True)
+    assert shop.get("services")["items"] == []
+    assert plane.exists(shop.path("deployments", "web"))
 
+    # Without the obstacles, the same command restores the rest.
     for name in "ab":
         plane.ask("DELETE", default.path("services", name))
     define(plane, "Gadget")
@@ -130,9 +138,8 @@ def test_the_whole_registry_comes_back_with_warnings(lab, plane):
 
     output = run(lab, "restore --from latest --prefix /registry/persistentvolumes/ -n")
     assert "warning: the PersistentVolume old-data will have no claim" in output
-    assert "even if they were revoked: ClusterRoleBinding/revoked" in run(
-        lab, "restore --from latest --prefix /registry/ -y"
-    )
+    output = run(lab, "restore --from latest --prefix /registry/ -y")
+    assert "even if they were revoked: ClusterRoleBinding/revoked" in output
     assert shop.identities() == before
     assert plane.ask("GET", f"{VOLUMES}/old-data")["status"]["phase"] == "Bound"
 
@@ -152,7 +159,8 @@ def test_600_objects_with_owners_survive_five_restores_and_a_killed_one(lab, pla
             assert 100 < len(shop.identities()) < len(original[shop.name]) - 100  # only a part is back
         output = run(lab, command)
         assert "warning: the Job migrate was unfinished" in output
-        assert ("Job seed" in output, "Lost" in output) == (False, False)
+        assert "Job seed" not in output
+        assert "Lost" not in output
         restored = Restored(shop, original[shop.name], output)
         if last:
             record_property(SUMMARY_LINE, f"run {number - 1}: {last.assert_stays()}")
