@@ -24,7 +24,7 @@ LabOf = Callable[..., nodes.Lab]
 
 
 def ssh(
-    lab: nodes.Lab, node: nodes.LabNode, command: str, user: str = "ops", stdin: str = "", *extra_options: str
+    lab: nodes.Lab, node: nodes.LabNode, command: str, *extra_options: str, user: str = "ops", stdin: str = ""
 ) -> subprocess.CompletedProcess[str]:
     options = [
         *extra_options,
@@ -48,7 +48,7 @@ def reaches(source: nodes.LabNode, address: str, within: int = 20) -> bool:
 
 @pytest.mark.parametrize("os_name", list(image.SUITES))
 def test_systemd_is_pid_1_and_runs(lab_factory: LabOf, os_name: str) -> None:
-    lab = lab_factory(3, os=os_name)
+    lab = lab_factory(nodes=3, os=os_name)
     for node in lab.nodes:
         assert execute(node, "cat /proc/1/comm").strip() == "systemd"
         assert execute(node, "systemctl is-system-running || true").strip() in ("running", "degraded")
@@ -65,17 +65,18 @@ def test_admin_becomes_root_with_a_password_only(lab3: nodes.Lab) -> None:
     node = lab3.nodes[0]
     former = access.give_password(lab3)
     password = access.give_password(lab3)
-    assert ssh(lab3, node, "sudo -n id -u", "admin").returncode != 0
-    assert ssh(lab3, node, "sudo -S -p '' id -u", "admin", f"{former}\n").returncode != 0
+    assert ssh(lab3, node, "sudo -n id -u", user="admin").returncode != 0
+    assert ssh(lab3, node, "sudo -S -p '' id -u", user="admin", stdin=f"{former}\n").returncode != 0
     for host in lab3.nodes:
-        assert ssh(lab3, host, "sudo -S -p '' id -u", "admin", f"{password}\n").stdout.strip() == "0"
+        done = ssh(lab3, host, "sudo -S -p '' id -u", user="admin", stdin=f"{password}\n")
+        assert done.stdout.strip() == "0"
         assert execute(host, "ls -A /root") == ".bashrc\n.profile\n.ssh\n"
 
 
 def test_root_logs_in_by_key(lab3: nodes.Lab) -> None:
-    assert ssh(lab3, lab3.nodes[0], "id -u", "root").stdout.strip() == "0"
+    assert ssh(lab3, lab3.nodes[0], "id -u", user="root").stdout.strip() == "0"
     # ssh exits 255 if the login fails.
-    assert ssh(lab3, lab3.nodes[0], "id -u", "root", "", "-oPubkeyAuthentication=no").returncode == 255
+    assert ssh(lab3, lab3.nodes[0], "id -u", "-oPubkeyAuthentication=no", user="root").returncode == 255
 
 
 @contextmanager
@@ -115,7 +116,7 @@ def neighbour() -> Iterator[Callable[[str], bool]]:
 
 @pytest.mark.skipif(os.geteuid() != 0 or not shutil.which("ip"), reason="needs root for a network namespace")
 def test_no_other_machine_reaches_a_node(lab_factory: LabOf) -> None:
-    lab = lab_factory(1)
+    lab = lab_factory(nodes=1)
     (node,) = lab.nodes
     with neighbour() as reaches:
         for address in filter(None, (node.address, node.address6)):
@@ -133,7 +134,7 @@ def test_no_other_machine_reaches_a_node(lab_factory: LabOf) -> None:
 def test_each_node_has_its_own_host_keys_and_machine_id(lab3: nodes.Lab) -> None:
     keys = {execute(node, "cat /etc/ssh/ssh_host_ed25519_key.pub") for node in lab3.nodes}
     ids = {execute(node, "cat /etc/machine-id") for node in lab3.nodes}
-    assert (len(keys), len(ids)) == (3, 3)
+    assert len(keys) == len(ids) == 3
 
 
 def test_a_node_has_no_python_curl_wget_rsync_or_etcd(lab3: nodes.Lab) -> None:
@@ -151,6 +152,7 @@ def test_cut_separates_only_the_two_named_nodes(lab3: nodes.Lab) -> None:
     assert reaches(n1, n3.address)
     assert reaches(n3, n2.address)
     assert ssh(lab3, n1, "true").returncode == 0
+
     faults.heal(n1, n2)
     assert reaches(n1, n2.address)
     assert reaches(n2, n1.address)
@@ -201,7 +203,7 @@ def test_reset_works_on_a_powered_off_node(lab3: nodes.Lab) -> None:
 
 
 def test_a_small_disk_fills_up_and_is_freed(lab_factory: LabOf) -> None:
-    node = lab_factory(1, disks={"/var/lib/etcd": 32}).nodes[0]
+    node = lab_factory(nodes=1, disks={"/var/lib/etcd": 32}).nodes[0]
     write_file = "dd if=/dev/zero of=/var/lib/etcd/more bs=1k count=512"
     faults.fill(node, "/var/lib/etcd", leave_kb=100)
     with pytest.raises(Failed, match="No space left"):
@@ -220,22 +222,22 @@ def test_a_frozen_sshd_accepts_and_says_nothing(lab3: nodes.Lab) -> None:
     n1, n2, _ = lab3.nodes
     with faults.frozen(n1):
         assert reaches(n2, n1.address)
-        assert "timed out" in ssh(lab3, n1, "true", "ops", "", "-oConnectTimeout=1").stderr
+        assert "timed out" in ssh(lab3, n1, "true", "-oConnectTimeout=1").stderr
     assert ssh(lab3, n1, "true").returncode == 0
 
 
 def test_a_jump_host_reaches_the_nodes(lab_factory: LabOf) -> None:
-    lab = lab_factory(1, jump=True)
+    lab = lab_factory(nodes=1, jump=True)
     assert lab.jump is not None
     hop = f"ssh -F none -i {lab.key} -oUserKnownHostsFile={lab.known_hosts} -oBatchMode=yes"
     proxy = f"-oProxyCommand={hop} -W %h:%p ops@{lab.jump.address}"
-    done = ssh(lab, lab.nodes[0], "hostname; echo $SSH_CLIENT", "ops", "", proxy)
+    done = ssh(lab, lab.nodes[0], "hostname; echo $SSH_CLIENT", proxy)
     assert done.stdout.split()[:2] == [lab.nodes[0].name, lab.jump.address]
     assert f"jump: ops@{lab.jump.address}" in lab.inventory.read_text(encoding="utf-8")
 
 
 def test_variants_change_the_host_and_reset_undoes_them(lab_factory: LabOf) -> None:
-    lab = lab_factory(1)
+    lab = lab_factory(nodes=1)
     node = lab.nodes[0]
     variants.login_shell(node, "/bin/tcsh")
     variants.umask_077(node)
@@ -251,13 +253,14 @@ def test_variants_change_the_host_and_reset_undoes_them(lab_factory: LabOf) -> N
     assert "nicht" in ssh(lab, node, "ls /nowhere").stderr
     assert ssh(lab, node, "sudo sh -c umask").stdout.strip() == "0077"
     assert "Subsystem" not in execute(node, "sshd -T | grep -i ^subsystem || true")
+
     faults.reset(lab)
     plain = ssh(lab, node, 'echo "$SHELL"; umask; printenv LANG; grep ^Subsystem /etc/ssh/sshd_config')
     assert plain.stdout.split()[:3] == ["/bin/bash", "0022", "Subsystem"]
 
 
 def test_reset_leaves_no_trace_of_a_cluster(lab_factory: LabOf) -> None:
-    lab = lab_factory(1)
+    lab = lab_factory(nodes=1)
     node = lab.nodes[0]
     fingerprint = "find /etc /opt /usr/local /var/lib -xdev ! -path '/var/lib/systemd/*' -type f -print0"
     fingerprint += " | sort -z | xargs -0 sha256sum; cat /etc/passwd; iptables -S"
@@ -286,6 +289,8 @@ def test_up_is_idempotent_and_refuses_another_shape(
         files = {path.name: path.stat().st_mode & 0o777 for path in (first.state, first.key, first.password)}
         assert files == {name: 0o700, "id_ed25519": 0o600, "password": 0o600}
         faults.power_off(first.nodes[0])
+
+        # A second `up` starts the same lab again.
         messages: list[str] = []
         assert nodes.up(name, shape, tmp_path, say=messages.append) == first
         assert "already exists" in messages[-1]
@@ -294,6 +299,7 @@ def test_up_is_idempotent_and_refuses_another_shape(
         with pytest.raises(Refused, match="already exists, with 1 debian12 nodes"):
             nodes.up(name, nodes.Shape(nodes=2, owner=owners.me()), tmp_path)
         assert name in {lab.name for lab in nodes.list_labs()}
+
         first.password.unlink()  # as in a lab of an earlier release
         nodes.up(name, shape, tmp_path, say=messages.append)
         assert f"`lab.down --name {name}`, then `lab.up --name {name}`" in messages[-1]
@@ -310,7 +316,7 @@ def test_sweep_removes_only_labs_of_dead_runs(tmp_path: Path, lab_pool: object) 
         nodes.up(mine, nodes.Shape(nodes=1, owner=owners.me()), tmp_path)
         # 4194303 is the highest process ID of Linux, so the lab's owner counts as dead.
         nodes.up(dead, nodes.Shape(nodes=1, owner="4194303:1"), tmp_path)
-        in_parallel(lambda _: owners.sweep(), range(2), 2)  # two runs may start together
+        in_parallel(lambda _: owners.sweep(), range(2), workers=2)  # two runs may start together
         assert nodes.find(dead, tmp_path) is None
         assert nodes.find(mine, tmp_path) is not None
     finally:
