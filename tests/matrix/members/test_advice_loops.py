@@ -26,7 +26,7 @@ BLOCK_PEER = 'iptables -w -I INPUT -s "$1" -p tcp --dport 2380 -j DROP'
 @pytest.fixture(scope="module")
 def lab(lab_for_module: Callable[[Shape, str], Lab]) -> Lab:
     """Return a cluster of three members, and a spare host."""
-    lab = lab_for_module(Shape(4), NEWEST)
+    lab = lab_for_module(Shape(nodes=4), NEWEST)
     drive.name_only(lab, "n1", "n2", "n3")
     # QUOTA is in megabytes.
     drive.edit(lab, settings=f'{{quota-backend-bytes: "{full_database.QUOTA}000000"}}')
@@ -48,10 +48,12 @@ def test_advice_fixes_a_blocked_link_between_two_followers(lab: Lab, release: Re
     first, second = (node for node in lab.nodes[:3] if node.name != leader)
     execute(first, BLOCK_PEER, second.address)
     execute(second, BLOCK_PEER, first.address)
+
     assert drive.document(lab, "status")["tolerates"] == 0
     may_restart = drive.run(lab, "may", "--act", "restart", "--node", leader, "-o", "json")
     assert may_restart.code == exit_codes.REFUSED
     assert "has no link to" in may_restart.json()["refusals"][0]
+
     commands = follow_advice.follow(lab)
     assert [command.partition(" -s")[0] for command in commands] == ["sudo iptables -I INPUT"] * 2
     assert drive.document(lab, "status")["tolerates"] == 1
@@ -64,6 +66,7 @@ def test_advice_recovers_from_a_lost_certificate_store(lab: Lab, release: Releas
         done = drive.run(lab, task, "-y")
         assert done.code == exit_codes.REFUSED, done
         drive.assert_line(done, "Only if there is no copy, run `certs.restore --from-hosts`")
+
     assert follow_advice.follow(lab) == [
         "certs.restore --from-hosts",
         "rotate-certs --ca",
@@ -78,10 +81,14 @@ def test_advice_replaces_a_lost_host_with_the_new_node(lab: Lab, release: Releas
     release(NEWEST)
     faults.power_off(lab.node("n3"))
     advice = "`replace-node --name n3 --with n4`"
+
+    # The inventory has both the lost node and the new one.
     drive.name_only(lab, "n1", "n2", "n3", "n4")
     for task in ("plan", "deploy", "add-node"):
         done = drive.run(lab, task, *(() if task == "plan" else ("-y",)))
         drive.assert_line(done, "→ ", advice)
+
+    # It has only the new one.
     drive.name_only(lab, "n1", "n2", "n4")
     assert advice in drive.document(lab, "status")["advice"][0]
     assert follow_advice.follow(lab) == [advice.strip("`")]
@@ -95,11 +102,12 @@ def test_advice_resolves_a_full_database_with_a_lost_host(lab: Lab, release: Rel
     )
     client = database_load.GatewayClient(first, database_load.tls_context(first, tmp_path))
     faults.power_off(gone)
-    # Rewrite the same megabyte until the database is full.
-    full_database.overfill(client, "again", 1)
+    full_database.overfill(client, prefix="again", megabytes=1)
+
     refused = drive.run(lab, "alarms.resolve", "-y")
     assert refused.code == exit_codes.REFUSED
     drive.assert_line(refused, "→ ", f"`remove-node --name {gone.name}`); then run `alarms.resolve`")
+
     consent = ("-y", "--confirm", lab.name)
     drive.must(lab, "remove-node", "--name", gone.name, *consent)
     drive.must(lab, "alarms.resolve", *consent)

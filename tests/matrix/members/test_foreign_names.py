@@ -63,16 +63,19 @@ def unit_lines(node: LabNode) -> list[str]:
 
 
 def test_hostile_member_name_reaches_no_unit_and_can_be_removed(lab_factory: LabFactory) -> None:
-    lab = lab_factory(4)
+    lab = lab_factory(nodes=4)
     drive.deploy(lab)
     staying = lab.nodes[:3]
     inventory = lab.inventory.read_bytes()
     before = [unit_lines(node) for node in staying]
+
     stranger_id = start_stranger(lab, lab.node("n1"))
     # A ghost is a member that the inventory does not have.
     (ghost,) = (row for row in drive.document(lab, "members")["members"] if row["role"] == "ghost")
     assert (ghost["id"], ghost["name"]) == (stranger_id, stranger_id)  # its ID stands in for the hostile name
     assert f"`remove-node --name {stranger_id}`" in ghost["fix"]
+
+    # Each of these tasks writes the member list into the units.
     for words in (("remove-node", "--name", "n4"), ("add-node",), ("replace-node", "--name", "n4")):
         drive.must(lab, *words, "-y", "--confirm", lab.name)
         lab.inventory.write_bytes(inventory)
@@ -80,6 +83,7 @@ def test_hostile_member_name_reaches_no_unit_and_can_be_removed(lab_factory: Lab
         assert f"{stranger_id}=https://{staying[0].address}:{PORT}" in execute(
             staying[1], 'cat "$1"', Layout.UNIT
         )
+
     drive.must(lab, "remove-node", "-y", "--name", stranger_id)
     assert invariants.member_list(staying[1]) == {
         node.name: f"https://{node.address}:2380" for node in lab.nodes
@@ -87,6 +91,8 @@ def test_hostile_member_name_reaches_no_unit_and_can_be_removed(lab_factory: Lab
     assert [unit_lines(node) for node in staying] == before
     execute(staying[0], "systemctl stop stranger; rm -r /var/lib/etcd/stranger")
     drive.assert_converged(lab)
+
+    # A hostile address stops the task until that member is removed.
     execute(staying[0], ADD_HOSTILE_URL)
     (ghost,) = (row for row in drive.document(lab, "members")["members"] if row["role"] == "ghost")
     done = drive.run(lab, "replace-node", "--name", "n4", "-y", "--confirm", lab.name)

@@ -21,7 +21,7 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 
 def test_a_learner_with_a_full_disk_ends_the_wait_and_joins_once_there_is_room(lab_factory):
-    lab = lab_factory(4, disks={DATA: 600})
+    lab = lab_factory(nodes=4, disks={DATA: 600})
     fourth = lab.node("n4")
     list_only_base(lab)
     deploy_with_short_log(lab)
@@ -44,14 +44,14 @@ def test_a_learner_with_a_full_disk_ends_the_wait_and_joins_once_there_is_room(l
 
 def test_a_host_without_room_for_the_database_is_not_added(lab_factory, tmp_path):
     disk = "/mnt/disk"
-    lab = lab_factory(4, disks={disk: 600})
+    lab = lab_factory(nodes=4, disks={disk: 600})
     first = lab.node("n1")
     fourth = lab.node("n4")
     list_only_base(lab)
     drive.edit(lab, paths=f"{{data: {disk}/etcd}}")
     drive.deploy(lab)
     with closing(GatewayClient(first, tls_context(first, tmp_path))) as client:
-        fill(client, 60)  # megabytes
+        fill(client, megabytes=60)
     add_to_inventory(lab, "n4")
     faults.fill(fourth, disk, leave_kb=280 << 10)  # leaves 280 MiB
 

@@ -32,7 +32,7 @@ def _add_without_identity(lab, *words) -> str:
 
 @pytest.mark.parametrize("task", ["add-node", "replace-node --name n3 --with n4"])
 def test_a_learner_that_started_without_its_identity_joins_at_the_next_run(lab_factory, task):
-    lab = lab_factory(4)
+    lab = lab_factory(nodes=4)
     fourth = lab.node("n4")
     words = (*task.split(), "-y")
     list_only_base(lab)
@@ -46,7 +46,7 @@ def test_a_learner_that_started_without_its_identity_joins_at_the_next_run(lab_f
 
 
 def test_a_learner_without_identity_that_waits_for_its_database_joins_too(lab_factory):
-    lab = lab_factory(4)
+    lab = lab_factory(nodes=4)
     fourth = lab.node("n4")
     list_only_base(lab)
     deploy_with_short_log(lab)

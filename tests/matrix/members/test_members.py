@@ -46,7 +46,7 @@ def member_address(node: LabNode) -> str:
 @pytest.fixture(scope="module")
 def lab(lab_for_module: Callable[[labs.Shape, str], Lab]) -> Iterator[Lab]:
     """Yield five nodes, some of which have one address for etcd and another for SSH."""
-    lab = lab_for_module(labs.Shape(5), NEWEST)
+    lab = lab_for_module(labs.Shape(nodes=5), NEWEST)
     for node in lab.nodes:
         if node.name in LAST_OCTETS:
             execute(node, ADD_ADDRESS, member_address(node))
@@ -113,27 +113,34 @@ def test_cluster_grows_to_five_and_shrinks_to_three_without_lost_writes(
     done = drive.run(lab, "remove-node", "-y", "--name", "n1", "--confirm", lab.name)
     assert done.code == exit_codes.USAGE, done
     drive.assert_line(done, "n1 is the only node")
+
     clients.equip(lab, tmp_path)
     first = drive.pids(lab)["n1"]
     with clients.writing(lab, tmp_path, retry=True, pause=PACE) as writes:
+        # From one member to three, and then to five.
         write_inventory(lab, "n1", "n2", "n3")
-        drive.assert_line(drive.assert_fails(lab, 4), "n2:", "`add-node --name n2`")  # exit 4: refused
+        drive.assert_line(drive.assert_fails(lab, exit_codes.REFUSED), "n2:", "`add-node --name n2`")
         drive.must(lab, "add-node", "-y")
         write_inventory(lab, "n1", "n2", "n3", "n4", "n5")
         drive.must(lab, "add-node", "-y")
         before = drive.pids(lab)
         assert before["n1"] == first
+
+        # Back to three, beginning with the leader.
         drive.must(lab, "move-leader", "-y", "--to", "n1")
         assert "nothing to do" in drive.must(lab, "add-node", "-y").out
         done = drive.must(lab, "remove-node", "-y", "--name", "n1")
         drive.assert_line(done, "certs.revoke --serial")
         drive.must(lab, "remove-node", "-y", "--name", "n4")
+
     after = drive.pids(lab)
     assert after == {**before, "n1": 0, "n4": 0}  # no other member has restarted
     assert_members(lab, "n2", "n3", "n5")
     record_property(SUMMARY_LINE, f"1 → 3 → 5 → 3 members: {clients.summary(writes)}")
     assert invariants.assert_writes_kept(lab.node("n3"), writes) > 100  # the number of acknowledged writes
     assert all(client.failed == [] for client in writes.values())
+
+    # A removed node keeps its data under a dated name, and loses its unit.
     remains = execute(
         lab.node("n1"), "ls -d /var/lib/etcd.*; systemctl is-enabled etcd 2>&1; ls /etc/etcd 2>&1; true"
     )
@@ -145,36 +152,56 @@ def test_cluster_grows_to_five_and_shrinks_to_three_without_lost_writes(
 
 def test_bad_input_changes_nothing(lab: Lab) -> None:
     ensure_members(lab, "n2", "n3", "n5")
-    with drive.untouched(lab, "/var/lib/etcd"):
+    with drive.untouched(lab, but="/var/lib/etcd"):
         text = lab.inventory.read_bytes()
         for words, code, message in (
-            (("remove-node", "-y", "--name", "n9"), 2, "no node or member is named n9"),
-            (("remove-node", "-y"), 2, "--name is missing"),
-            (("remove-node", "-y", "--name", "n2"), 2, "--confirm"),
-            (("add-node", "-y", "--name", "n1"), 2, "not in inventory.yaml"),
-            (("replace-node", "-y", "--name", "n2", "--with", "n8"), 2, "not in inventory.yaml"),
-            (("replace-node", "-y", "--name", "n2"), 2, "is a healthy voter"),
-            (("replace-node", "-y", "--name", "n2", "--with", "n3"), 4, "n3 is already a voter"),
-            (("replace-node", "-y", "--name", "n9", "--with", "n3"), 2, "no node or member is named n9"),
-            (("move-leader", "-y", "--to", "n1"), 2, "not in inventory.yaml"),
-            (("promote", "-y", "--name", "n1"), 2, "not in inventory.yaml"),
+            (("remove-node", "-y", "--name", "n9"), exit_codes.USAGE, "no node or member is named n9"),
+            (("remove-node", "-y"), exit_codes.USAGE, "--name is missing"),
+            (("remove-node", "-y", "--name", "n2"), exit_codes.USAGE, "--confirm"),
+            (("add-node", "-y", "--name", "n1"), exit_codes.USAGE, "not in inventory.yaml"),
+            (
+                ("replace-node", "-y", "--name", "n2", "--with", "n8"),
+                exit_codes.USAGE,
+                "not in inventory.yaml",
+            ),
+            (("replace-node", "-y", "--name", "n2"), exit_codes.USAGE, "is a healthy voter"),
+            (
+                ("replace-node", "-y", "--name", "n2", "--with", "n3"),
+                exit_codes.REFUSED,
+                "n3 is already a voter",
+            ),
+            (
+                ("replace-node", "-y", "--name", "n9", "--with", "n3"),
+                exit_codes.USAGE,
+                "no node or member is named n9",
+            ),
+            (("move-leader", "-y", "--to", "n1"), exit_codes.USAGE, "not in inventory.yaml"),
+            (("promote", "-y", "--name", "n1"), exit_codes.USAGE, "not in inventory.yaml"),
             (
                 ("readdress", "-y", "--name", "n2", "--address", address_of(lab, "n3")),
-                2,
+                exit_codes.USAGE,
                 "is the address of n3",
             ),
-            (("readdress", "-y", "--name", "n2", "--address", "192.0.2.7"), 4, "does not have the address"),
+            (
+                ("readdress", "-y", "--name", "n2", "--address", "192.0.2.7"),
+                exit_codes.REFUSED,
+                "does not have the address",
+            ),
         ):
             done = drive.run(lab, *words)
-            assert (done.code, message in done.err) == (code, True), f"{words}\n{done}"
+            assert done.code == code, f"{words}\n{done}"
+            assert message in done.err, f"{words}\n{done}"
         assert lab.inventory.read_bytes() == text
+
+        # A new node that has another member's address.
         write_inventory(lab, "n2", "n3", "n4")
         duplicate_address = lab.inventory.read_text("utf-8").replace(
             f"address: {address_of(lab, 'n4')},", f"address: {address_of(lab, 'n5')},"
         )
         lab.inventory.write_text(duplicate_address, "utf-8")
         done = drive.run(lab, "add-node", "-y", "--name", "n4")
-        assert (done.code, "(n5), not of n4; nothing was changed" in done.err) == (4, True), done
+        assert done.code == exit_codes.REFUSED, done
+        assert "(n5), not of n4; nothing was changed" in done.err, done
         lab.inventory.write_bytes(text)
 
 
@@ -191,13 +218,16 @@ def test_a_run_that_was_killed_leaves_nothing_half_added(lab: Lab) -> None:
     # CUT kills the run after this step.
     done = drive.run(lab, "all", step, "after", "add-node", "-y", program=CUT)
     assert done.code == KILLED, done
+
     row = next(row for row in drive.document(lab, "members")["members"] if row["node"] == "n4")
     assert (row["role"], row["learner"]) == ("unstarted", True)
     assert (
         row["fix"]
         == "n4 is in the member list but never started: run `add-node --name n4` to finish adding it"
     )
-    drive.assert_line(drive.assert_fails(lab, 4), "n4:", "`add-node --name n4`")
+    drive.assert_line(drive.assert_fails(lab, exit_codes.REFUSED), "n4:", "`add-node --name n4`")
+
+    # Kill the next run once the learner is started. The third one finishes.
     done = drive.run(lab, "all", "start etcd", "after", "add-node", "-y", program=CUT)
     assert done.code == KILLED, done
     drive.must(lab, "add-node", "-y")
@@ -212,6 +242,8 @@ def test_a_removed_node_is_shut_out(lab: Lab, programs: Release, tmp_path: Path)
     serial = x509.load_pem_x509_certificate((tmp_path / "etcdctl.crt").read_bytes()).serial_number
     done = drive.must(lab, "remove-node", "-y", "--name", "n4")
     drive.assert_line(done, f"{serial:x}", "certs.revoke")
+
+    # Its certificate works until it is revoked.
     remaining = replace(lab, nodes=tuple(lab.node(name) for name in ("n2", "n3", "n5")))
     words = f"--cacert={tmp_path}/ca.crt --cert={tmp_path}/etcdctl.crt --key={tmp_path}/etcdctl.key"
     line = f"etcdctl --endpoints= {words} get probe"
@@ -235,13 +267,17 @@ def test_stray_member_and_dead_member_can_be_removed(lab: Lab) -> None:
     assert f"`remove-node --name {name}`" in ghost["fix"]
     drive.must(lab, "remove-node", "-y", "--name", name)
     assert_members(lab, "n1", "n2", "n3", "n5")
+
+    # A member whose host is off.
     faults.power_off(lab.node("n5"))
     done = drive.must(lab, "remove-node", "-y", "--name", "n5", "--confirm", lab.name)
     drive.assert_line(done, "n5 is unreachable, so its etcd and its data stay")
     assert_members(lab, "n1", "n2", "n3")
+
+    # That host returns with its old data, and can only join as a new member.
     faults.power_on(lab.node("n5"))
     write_inventory(lab, "n1", "n2", "n3", "n5")
-    drive.assert_line(drive.assert_fails(lab, 4), "n5:", "`replace-node --name n5`")
+    drive.assert_line(drive.assert_fails(lab, exit_codes.REFUSED), "n5:", "`replace-node --name n5`")
     drive.must(lab, "replace-node", "-y", "--name", "n5")
     assert_members(lab, "n1", "n2", "n3", "n5")
 
@@ -249,14 +285,18 @@ def test_stray_member_and_dead_member_can_be_removed(lab: Lab) -> None:
 def test_corrupt_alarm_is_reported_and_the_corrupt_member_replaced(lab: Lab, tmp_path: Path) -> None:
     ensure_members(lab, "n2", "n3", "n5")
     drive.must(lab, "move-leader", "-y", "--to", "n3")
-    raise_corrupt_alarm(lab, tmp_path, "0")
+
+    # An alarm that names no member, while all have the same data.
+    raise_corrupt_alarm(lab, tmp_path, member="0")
     drive.assert_line(
         drive.run(lab, "restart", "-y", "--node", "n2"), "does not name the faulty one: see `alarms`"
     )
     assert "`alarms.resolve`" in drive.must(lab, "status").out
     drive.assert_line(drive.must(lab, "alarms.resolve", "-y"), "n2, n3, n5 hold the same")
+
+    # An alarm that names the leader.
     ids = {row["node"]: row["id"] for row in drive.document(lab, "members")["members"]}
-    raise_corrupt_alarm(lab, tmp_path, str(int(ids["n3"], 16)))
+    raise_corrupt_alarm(lab, tmp_path, member=str(int(ids["n3"], 16)))
     drive.assert_line(drive.run(lab, "restart", "-y", "--node", "n2"), "n3 raised the alarm CORRUPT")
     drive.must(lab, "replace-node", "-y", "--name", "n3", "--confirm", lab.name)
     assert "the member was removed, but its alarm is still active" in drive.must(lab, "status").out
@@ -281,11 +321,14 @@ def test_dead_member_of_three_is_replaced_without_lost_writes(lab: Lab, tmp_path
     replace_node = ("replace-node", "-y", "--confirm", lab.name, "--name")
     clients.equip(lab, tmp_path, "n5")
     with clients.writing(lab, tmp_path, retry=True, pause=PACE) as writes:
+        # A wiped member is replaced on its own host.
         execute(lab.node("n3"), WIPE)
-        drive.assert_line(drive.assert_fails(lab, 4), "n3:", "`replace-node --name n3`")
+        drive.assert_line(drive.assert_fails(lab, exit_codes.REFUSED), "n3:", "`replace-node --name n3`")
         former = invariants.member_list(lab.node("n2"))
         drive.must(lab, *replace_node, "n3")
         assert invariants.member_list(lab.node("n2")) == former
+
+        # An unreachable member is replaced by another host.
         execute(
             lab.node("n2"),
             "systemctl stop etcd; systemctl stop ssh ssh.socket 2>/dev/null; systemctl stop ssh",
@@ -293,9 +336,12 @@ def test_dead_member_of_three_is_replaced_without_lost_writes(lab: Lab, tmp_path
         write_inventory(lab, "n1", "n2", "n3", "n5")
         done = drive.must(lab, *replace_node, "n2", "--with", "n1")
         drive.assert_line(done, "n2 is unreachable, so its etcd and its data stay")
+
+        # A wiped member is replaced by another host.
         execute(lab.node("n3"), WIPE)
         write_inventory(lab, "n1", "n3", "n4", "n5")
         drive.must(lab, *replace_node, "n3", "--with", "n4")
+
     execute(lab.node("n2"), "systemctl start ssh; systemctl disable -q etcd")
     assert_members(lab, "n1", "n4", "n5")
     assert invariants.assert_writes_kept(lab.node("n1"), writes) > 100
@@ -314,6 +360,8 @@ def test_a_member_moves_to_another_address(lab: Lab, tmp_path: Path) -> None:
     drive.assert_converged(lab)
     assert invariants.member_list(lab.node("n1"))["n3"] == f"https://{new}:2380"
     assert invariants.assert_writes_kept(lab.node("n1"), writes) > 50
+
+    # Move it back, for the other tests.
     drive.must(lab, "readdress", "-y", "--name", "n3", "--address", node.address)
     execute(node, 'ip addr del "$1/24" dev eth0', new)
     assert_members(lab, "n1", "n3", "n5")

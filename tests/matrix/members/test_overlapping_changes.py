@@ -18,7 +18,7 @@ WIPE = "systemctl stop etcd; rm -rf /var/lib/etcd"
 @pytest.fixture(scope="module")
 def lab(lab_for_module):
     """Return a cluster of three members, and a spare host."""
-    lab = lab_for_module(Shape(4), NEWEST)
+    lab = lab_for_module(Shape(nodes=4), NEWEST)
     drive.name_only(lab, "n1", "n2", "n3")
     drive.deploy(lab)
     drive.put(lab.node("n1"), "precious", "kept")

@@ -9,6 +9,7 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab
+from tests import exit_codes
 from tests.cluster import drive, invariants, saved_cluster
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
@@ -49,7 +50,7 @@ def write_inventory(lab: Lab, nodes: Mapping[str, str]) -> None:
 
 def advised_command(lab: Lab, task: str) -> tuple[str, ...]:
     """Run a task that is refused, and return the first command that it names."""
-    done = drive.assert_fails(lab, 4, task=task)  # exit 4: refused
+    done = drive.assert_fails(lab, exit_codes.REFUSED, task=task)
     match = re.search(r"`([^`]+)`", done.err)
     assert match, done
     return (*match[1].split(), "-y")
@@ -57,7 +58,7 @@ def advised_command(lab: Lab, task: str) -> tuple[str, ...]:
 
 def run_advised(lab: Lab, *command: str) -> None:
     """Run the advised task with a long timeout, because three restarts are slow on a busy machine."""
-    done = drive.finish(drive.start(lab, *command), 500)  # seconds
+    done = drive.finish(drive.start(lab, *command), timeout=500)
     assert done.code == 0, done
 
 
@@ -78,7 +79,9 @@ def test_all_members_go_to_the_addresses_of_the_inventory(lab: Lab) -> None:
     saved_cluster.restore(lab)
     execute(lab.nodes[0], WRITE_KEYS)
     ids = {row["id"] for row in drive.document(lab, "members")["members"]}
-    added = consecutive_addresses(lab, 101)
+
+    # The hosts get new addresses beside their old ones.
+    added = consecutive_addresses(lab, first_octet=101)
     for node in lab.nodes:
         execute(node, ADD_ADDRESS, added[node.name])
     write_inventory(lab, added)
@@ -87,7 +90,9 @@ def test_all_members_go_to_the_addresses_of_the_inventory(lab: Lab) -> None:
     run_advised(lab, *command)
     revision = assert_members(lab, added)
     assert {row["id"] for row in drive.document(lab, "members")["members"]} == ids
-    replaced = consecutive_addresses(lab, 111)
+
+    # The hosts lose the addresses at which the members know each other.
+    replaced = consecutive_addresses(lab, first_octet=111)
     for node in lab.nodes:
         execute(node, REPLACE_ADDRESS, replaced[node.name])
     write_inventory(lab, replaced)
@@ -103,10 +108,12 @@ def test_single_member_on_loopback_is_readdressed_and_grown_to_three(lab: Lab) -
     write_inventory(lab, {"n1": f"{{host: {real['n1']}, address: 127.0.0.1}}"})
     drive.must(lab, "deploy", "-y", "--confirm", lab.name)
     execute(lab.nodes[0], WRITE_KEYS)
+
     write_inventory(lab, real)
     command = advised_command(lab, "add-node")
     assert command == ("readdress", "-y")
     run_advised(lab, *command, "--confirm", lab.name)
+
     command = advised_command(lab, "deploy")
     assert command[0] == "add-node"
     run_advised(lab, "add-node", "-y")
