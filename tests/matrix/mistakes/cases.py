@@ -26,6 +26,7 @@ class Case:
     style: str
     mistake: Mistake
     hosts: tuple
+    """The members on which the mistake is made: one, or all."""
     other: str
     """The member whose value is copied, or whose entry in a list is wrong."""
     later: bool
@@ -73,8 +74,9 @@ def draw_cases(seed):
         weights = [_weight(candidate, later, way_count[candidate.thing]) for candidate, later in choices]
         ((mistake, later),) = rng.choices(choices, weights)
         mistakes.remove(mistake)
-        member, other = rng.sample(MEMBERS, 2)  # each mistake is made on `member` alone, or on all
-        cases.append(Case(number, version, style, mistake, rng.choice([(member,), MEMBERS]), other, later))
+        member, other = rng.sample(MEMBERS, 2)
+        hosts = rng.choice([(member,), MEMBERS])
+        cases.append(Case(number, version, style, mistake, hosts, other, later))
     return cases
 
 

@@ -46,12 +46,13 @@ class Certificate:
             _subject(signer), _subject(self), self.key.public_key(), x509.random_serial_number(), first, last
         )
         # By OID, so that a further extension replaces the usual one of its kind.
-        for extension in {each.oid: each for each in (*self._usual_extensions(), *self.extensions)}.values():
+        by_oid = {extension.oid: extension for extension in (*self._usual_extensions(), *self.extensions)}
+        for extension in by_oid.values():
             builder = builder.add_extension(extension, critical=isinstance(extension, x509.BasicConstraints))
         return builder.sign(signer.key, hashes.SHA256()).public_bytes(serialization.Encoding.PEM)
 
     def _usual_extensions(self):
-        yield x509.BasicConstraints(self.issuer is None, None)
+        yield x509.BasicConstraints(ca=self.issuer is None, path_length=None)
         if self.issuer and self.usages:
             yield x509.ExtendedKeyUsage(self.usages)
         addresses = (x509.IPAddress(ipaddress.ip_address(address)) for address in self.addresses)

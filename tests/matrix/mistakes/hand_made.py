@@ -54,6 +54,7 @@ class HandMade:
             [host_of(node) for node in self.lab.nodes], host_of(self.client), self.ca
         )
         self.setups = {}
+        """What each member's host has now. `working` has the setups without any mistake."""
         self.style = ""
         self.has_key = False
         """Whether the oracle's key was written."""
@@ -104,7 +105,7 @@ class HandMade:
         files = {
             CA: File(self.ca.pem()),
             path: File(certificate.pem()),
-            key_of(path): File(key_pem(certificate.key), 0o600),
+            key_of(path): File(key_pem(certificate.key), mode=0o600),
         }
         execute(self.client, UNPACK, pack_files(files))
 

@@ -49,7 +49,7 @@ class Truth:
 def await_settled(cluster):
     """Ask until the cluster works, until more waiting would change nothing, or until time is up."""
     deadline = time.monotonic() + SETTLE_SECONDS
-    previous = Truth({})
+    previous = Truth(unusable={})
     while (truth := ask(cluster)).broken and not _is_final(truth, previous) and time.monotonic() < deadline:
         previous = truth
     return truth
@@ -74,7 +74,9 @@ def ask(cluster, seconds=1.5):
     strays = _stray_members(replies, cluster.has_key)
     ready = all(state == "ready" for state in units.values())
     # If all units are ready and the members form the right cluster, a failure concerns only the clients.
-    return Truth(failed | _duplicate_members(replies) | strays, ready and not strays, units)
+    return Truth(
+        unusable=failed | _duplicate_members(replies) | strays, clients_only=ready and not strays, units=units
+    )
 
 
 def etcdctl_words(url, seconds, certificate=CERTIFICATE):
@@ -85,7 +87,7 @@ def etcdctl_words(url, seconds, certificate=CERTIFICATE):
 
 def etcdctl(cluster, *words):
     """Run a command that has to succeed, through the first member."""
-    return execute(cluster.client, '"$@"', *etcdctl_words(advertised_url(cluster, "n1"), 20), *words)
+    return execute(cluster.client, '"$@"', *etcdctl_words(advertised_url(cluster, "n1"), seconds=20), *words)
 
 
 def write_key(cluster):

@@ -9,7 +9,8 @@ from .verdicts import Kind
 def passes(verdicts):
     """Whether at least nine of ten cases are hits, and no miss is a silent "healthy" or a wrong cause."""
     misses = [verdict.kind for verdict in verdicts if not verdict.hit]
-    return 10 * len(misses) <= len(verdicts) and not {Kind.SILENT_HEALTHY, Kind.WRONG_CAUSE} & set(misses)
+    grave_misses = {Kind.SILENT_HEALTHY, Kind.WRONG_CAUSE} & set(misses)
+    return 10 * len(misses) <= len(verdicts) and not grave_misses
 
 
 def score(outcomes):

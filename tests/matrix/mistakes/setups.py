@@ -98,7 +98,7 @@ def _member(host, hosts, client, ca):
     }
     certificates = {CA: ca, **leaves}
     files = {path: File(certificate.pem()) for path, certificate in certificates.items()}
-    files |= {key_of(path): File(key_pem(leaf.key), 0o600, USER) for path, leaf in leaves.items()}
+    files |= {key_of(path): File(key_pem(leaf.key), mode=0o600, owner=USER) for path, leaf in leaves.items()}
     return Setup(host, client, _settings(host, hosts), files, certificates)
 
 

@@ -103,7 +103,7 @@ def test_a_member_whose_settings_we_cannot_read_is_not_started(cluster):
     n3 = cluster.lab.node("n3")
     execute(n3, f"systemctl stop etcd; printf 'force-new-cluster:\\ttrue\\n' >>{CONFIG}")
     assert_one_block(cluster, "n3 must not be started", CONFIG)
-    assert drive.run(cluster.lab, "start", "-y").code
+    assert drive.run(cluster.lab, "start", "-y").code != 0
     assert execute(n3, "systemctl is-active etcd; :").strip() == "inactive"
 
 
@@ -154,9 +154,11 @@ def test_a_failed_discovery_needs_no_recovery_and_shows_no_secret(cluster, versi
         ["start", "-y"],
     )
     runs = [drive.run(cluster.lab, *words) for words in tasks]
-    assert "ETCD_ROOT_PASSWORD=…" in runs[1].out
+    _, logs, *_ = runs
+    assert "ETCD_ROOT_PASSWORD=…" in logs.out
     all_output = "".join([text, *map(str, runs), beside(cluster.lab.inventory).read_text()])
-    assert not (leaks := re.findall(".{0,200}(?:hunter2|t0ken-of-ours)", all_output)), "\n".join(leaks[:9])
+    leaks = re.findall(".{0,200}(?:hunter2|t0ken-of-ours)", all_output)
+    assert not leaks, "\n".join(leaks[:9])
 
 
 def test_encrypted_key_and_system_ca_bundle_cause_no_prompt_or_warning(cluster):

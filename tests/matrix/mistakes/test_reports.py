@@ -135,7 +135,11 @@ def test_an_application_with_an_expired_certificate_is_named_by_its_address(clus
     attach_working(cluster)
     path = f"{PKI}/expired.pem"
     cluster.give_client(path, Certificate("billing", cluster.ca, usages=(CLIENT,), days=PAST))
-    read = [*oracle.etcdctl_words(oracle.advertised_url(cluster, "n2"), 1, path), "get", oracle.KEY]
+    read = [
+        *oracle.etcdctl_words(oracle.advertised_url(cluster, "n2"), seconds=1, certificate=path),
+        "get",
+        oracle.KEY,
+    ]
     plant(cluster.client, "sh", "-c", REPEAT, "sh", *read)
     await_logged(cluster.lab.node("n2"), "certificate has expired", times=10)
 
@@ -154,7 +158,12 @@ def test_a_flag_that_is_also_a_variable_is_named_on_3_4(cluster):
 def test_a_disk_that_has_stalled_is_named_on_3_4(cluster):
     attach_working(cluster, OLDEST, "flags")
     node = cluster.lab.node("n3")
-    write = [*oracle.etcdctl_words(oracle.advertised_url(cluster, "n1"), 2), "put", "load", "x" * 2000]
+    write = [
+        *oracle.etcdctl_words(oracle.advertised_url(cluster, "n1"), seconds=2),
+        "put",
+        "load",
+        "x" * 2000,
+    ]
     plant(cluster.client, "sh", "-c", REPEAT, "sh", *write)
     with slowness.stalling_disk(cluster.lab, node):
         time.sleep(30)
@@ -163,14 +172,13 @@ def test_a_disk_that_has_stalled_is_named_on_3_4(cluster):
     cluster.await_working()
 
     done = drive.run(cluster.lab, "diagnose", "-o", "json")
-    assert ("slow-disk", "n3") in [
-        (finding["code"], finding["node"]) for finding in done.json()["findings"]
-    ], str(done)
+    findings = [(finding["code"], finding["node"]) for finding in done.json()["findings"]]
+    assert ("slow-disk", "n3") in findings, str(done)
 
 
 @pytest.mark.preinstalled
 def test_deploy_refuses_to_advertise_an_address_on_which_etcd_would_not_listen(lab_factory):
-    lab = lab_factory(4)
+    lab = lab_factory(nodes=4)
     node = lab.node("n3")
     second = host_of(node).second
     drive.name_only(lab, "n1", "n2", "n3")

@@ -73,9 +73,13 @@ def _hosts(cluster, changed):
     wrong = [setup.host for setup in changed.values()]
     right = [setup.host for name, setup in cluster.working.items() if name not in changed]
     return Hosts(
-        frozenset(name for host in wrong for name in (host.name, node_names.get(host.address, host.name))),
-        frozenset(address for host in wrong for address in (host.address, host.second, host.unused)),
-        frozenset(word for host in right for word in (host.name, host.address)),
+        changed_names=frozenset(
+            name for host in wrong for name in (host.name, node_names.get(host.address, host.name))
+        ),
+        changed_addresses=frozenset(
+            address for host in wrong for address in (host.address, host.second, host.unused)
+        ),
+        unchanged=frozenset(word for host in right for word in (host.name, host.address)),
     )
 
 

@@ -93,9 +93,8 @@ def _wrong_causes(case, hosts, line, code):
     # Go has the same message for a certificate that has expired and one that is not yet valid.
     if (blames(EXPIRY, line) or code == "certificate-expired") and way not in (EXPIRED, NOT_YET_VALID):
         yield "an expired certificate, but none is"
-    if _mentions_any(line, hosts.unchanged) and not _mentions_any(
-        line, hosts.changed_names | hosts.changed_addresses
-    ):
+    changed = hosts.changed_names | hosts.changed_addresses
+    if _mentions_any(line, hosts.unchanged) and not _mentions_any(line, changed):
         yield "only hosts that were not changed"
 
 

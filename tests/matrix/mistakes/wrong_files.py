@@ -15,7 +15,7 @@ OF_ANY_FILE = {
     "missing": lambda file: None,
     "empty": lambda file: replace(file, content=b""),
     "garbled": lambda file: replace(file, content=file.content[:90] + file.content[130:]),
-    "unreadable": lambda file: File(file.content, 0o600, "root"),
+    "unreadable": lambda file: File(file.content, mode=0o600, owner="root"),
 }
 OF_A_CA = {
     EXPIRED: lambda ca, host: replace(ca, days=PAST),
@@ -38,7 +38,7 @@ def mistakes(setup, other):
     for path in setup.files:
         names = _names(path, setup)
         for way, change in OF_ANY_FILE.items():
-            yield Mistake(path, way, partial(_change_file, path, change), names, 0.5)  # 0.5 is the weight
+            yield Mistake(path, way, partial(_change_file, path, change), names, weight=0.5)
         certificate = setup.certificates.get(path)
         if certificate is None:  # the file is a key
             yield Mistake(path, "a new key", partial(_change_file, path, _with_new_key), names)

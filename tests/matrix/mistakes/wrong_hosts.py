@@ -18,13 +18,16 @@ def mistakes(setup, other):
     yield from _of_ports(setup)
     for limit, (low, enough) in LIMITS.items():
         yield Mistake(limit, "too low", _with(limits={limit: low}), (word(limit),))
-        yield Mistake(limit, "enough", _with(limits={limit: enough}), (word(limit),), MILD)
+        yield Mistake(limit, "enough", _with(limits={limit: enough}), (word(limit),), weight=MILD)
     for name, weight in PROXIES.items():
         yield Mistake(name, "a closed port", _with_proxy(name), (f"(?i){word(name)}",), weight)
-    # Here and in `_of_ports`, a number as the last argument of `Mistake` is its weight.
     data = setup.settings["data-dir"]
     yield Mistake(
-        data, "owned by root", _with(data_owner="root"), (rf"{data}\b", *setting_names("data-dir")), 0.5
+        data,
+        "owned by root",
+        _with(data_owner="root"),
+        (rf"{data}\b", *setting_names("data-dir")),
+        weight=0.5,
     )
 
 
@@ -32,7 +35,7 @@ def _of_ports(setup):
     listening = " ".join(value for setting, value in setup.settings.items() if setting.startswith("listen-"))
     for port in sorted(set(re.findall(r":(\d+)", listening))):
         for way, target in CLOSED.items():
-            yield Mistake(f"port {port}", way, _with(closed={port: target}), (word(port),), 1.5)
+            yield Mistake(f"port {port}", way, _with(closed={port: target}), (word(port),), weight=1.5)
         yield Mistake(f"port {port}", "taken", _with(taken=(port,)), (word(port),))
 
 

@@ -18,13 +18,13 @@ def mistakes(setup, other):
         for way, command in OF_A_FOLDER.items():
             yield _mistake(folder, way, command)
     yield _mistake(data, "read-only", "chmod 500 {0}")
-    yield _mistake(data, "open to all", "chmod 777 {0}", MILD)
+    yield _mistake(data, "open to all", "chmod 777 {0}", weight=MILD)
     yield _mistake(f"{data}/member", "made by root", "mkdir -p -m 700 {0} && chown -R root: {0}")
     yield _mistake(PROGRAM, "without x", "chmod a-x {0}")
     yield _mistake(PROGRAM, "only for root", "chown root: {0} && chmod 700 {0}")
-    yield _mistake(CONFIG, "only for root", ONLY_FOR_ROOT, 2.0, ("file",))  # 2.0 is the weight
+    yield _mistake(CONFIG, "only for root", ONLY_FOR_ROOT, weight=2.0, styles=("file",))
     # systemd reads this file as root, so it probably works all the same.
-    yield _mistake(VARIABLES, "only for root", ONLY_FOR_ROOT, MILD, ("variables",))
+    yield _mistake(VARIABLES, "only for root", ONLY_FOR_ROOT, weight=MILD, styles=("variables",))
 
 
 def _mistake(path, way, command, weight=1.0, styles=STYLES):

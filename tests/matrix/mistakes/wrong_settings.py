@@ -61,16 +61,16 @@ def _of_any_setting(setting, value):
         return replace(setup, variables={variable(setting): setup.settings[setting]})
 
     has_good_default = isinstance(value, int) or value in OPPOSITES
-    yield _set_to(setting, "missing", None, MILD if has_good_default else 1.0)
-    yield Mistake(setting, "misspelled", misspell, (*names, *setting_names(typo)), SHARED_WAY)
-    yield Mistake(setting, "also a variable", repeat, names, SHARED_WAY, styles=("flags",))
+    yield _set_to(setting, "missing", None, weight=MILD if has_good_default else 1.0)
+    yield Mistake(setting, "misspelled", misspell, (*names, *setting_names(typo)), weight=SHARED_WAY)
+    yield Mistake(setting, "also a variable", repeat, names, weight=SHARED_WAY, styles=("flags",))
 
 
 def _of_its_kind(setting, value, setup):
     if isinstance(value, bool):
         return [
-            _set_to(setting, "the opposite", not value, MILD),
-            _set_to(setting, "a word", "enabled", SHARED_WAY),
+            _set_to(setting, "the opposite", not value, weight=MILD),
+            _set_to(setting, "a word", "enabled", weight=SHARED_WAY),
         ]
     if isinstance(value, int):
         return _of_number(setting, value)
@@ -84,9 +84,9 @@ def _of_its_kind(setting, value, setup):
 
 
 def _of_number(setting, value):
-    yield _set_to(setting, "too large", value * 1000, SHARED_WAY)
-    yield _set_to(setting, "too small", value // 10, SHARED_WAY)
-    yield _set_to(setting, "with a unit", f"{value}ms", SHARED_WAY)
+    yield _set_to(setting, "too large", value * 1000, weight=SHARED_WAY)
+    yield _set_to(setting, "too small", value // 10, weight=SHARED_WAY)
+    yield _set_to(setting, "with a unit", f"{value}ms", weight=SHARED_WAY)
 
 
 def _of_path(setting, path, files):
@@ -97,7 +97,7 @@ def _of_path(setting, path, files):
     else:
         wrong["an empty folder"] = f"{path}/data"
     for way, value in wrong.items():
-        yield _set_to(setting, way, value, 0.5, (word(value),))  # 0.5 is the weight
+        yield _set_to(setting, way, value, weight=0.5, extra_names=(word(value),))
 
 
 def _of_urls(setting):
@@ -106,7 +106,7 @@ def _of_urls(setting):
         return ",".join(dict.fromkeys(urls))
 
     for way in ("another scheme", "another port", *HOSTS):
-        yield _setting_mistake(setting, way, partial(change, way), 2.0)  # 2.0 is the weight
+        yield _setting_mistake(setting, way, partial(change, way), weight=2.0)
 
 
 def _of_member_list(setting):

@@ -36,11 +36,10 @@ SLIPS = {
 def mistakes(setup, other):
     for (path, styles), slips in SLIPS.items():
         for way, slip in slips.items():
-            # 2.0 is the weight.
-            yield Mistake(path, way, _with_slip(path, slip), (word(path),), 2.0, styles=styles)
+            yield Mistake(path, way, _with_slip(path, slip), (word(path),), weight=2.0, styles=styles)
     for path, style in ((UNIT, "flags"), (VARIABLES, "variables"), (CONFIG, "file")):
         make = _with_slip(path, ("\n", "\r\n"))
-        yield Mistake(path, "line ends of Windows", make, (word(path),), 2 * MILD, styles=(style,))
+        yield Mistake(path, "line ends of Windows", make, (word(path),), weight=2 * MILD, styles=(style,))
 
 
 def _with_slip(path, slip):

@@ -40,7 +40,7 @@ def mistakes(setup, other):
     for option, value in TOO_STRICT.items():
         yield _mistake(option, value, "too strict")
     for option, value in HARMLESS.items():
-        yield _mistake(option, value, "harmless", MILD)
+        yield _mistake(option, value, "harmless", weight=MILD)
     data = setup.settings["data-dir"]
     yield _mistake("User", "nobody", "another account")
     yield _mistake("ReadOnlyPaths", posixpath.dirname(data), "above the data")
