@@ -12,6 +12,7 @@ import yaml
 
 from etcdctl_remote.lab import releases
 from etcdctl_remote.lab.hosts import execute
+from tests import exit_codes
 from tests.cluster import attached, drive
 from tests.cluster.follow_advice import next_command
 from tests.matrix.mistakes import oracle
@@ -47,21 +48,24 @@ def _wrong_address(name, working):
 
 
 FAILURES = {
-    "same name": Failure("3.5.37", "variables", lambda *_: {"name": "etcd"}, "ETCD_NAME"),
+    "same name": Failure("3.5.37", "variables", lambda *_: {"name": "etcd"}, named="ETCD_NAME"),
     "loopback": Failure(
-        "3.6.18", "file", lambda *_: {"listen-peer-urls": f"https://{LOOPBACK}:2380"}, "listen-peer-urls"
+        "3.6.18",
+        "file",
+        lambda *_: {"listen-peer-urls": f"https://{LOOPBACK}:2380"},
+        named="listen-peer-urls",
     ),
     "existing": Failure(
-        "3.4.23", "flags", lambda *_: {"initial-cluster-state": "existing"}, "initial-cluster-state"
+        "3.4.23", "flags", lambda *_: {"initial-cluster-state": "existing"}, named="initial-cluster-state"
     ),
     "own tokens": Failure(
         "3.7.5",
         "variables",
         lambda name, _: {"initial-cluster-token": f"token-{name}"},
-        "ETCD_INITIAL_CLUSTER_TOKEN",
+        named="ETCD_INITIAL_CLUSTER_TOKEN",
         keeps_identity=True,
     ),
-    "wrong address": Failure("3.6.18", "flags", _wrong_address, "initial-cluster", keeps_identity=True),
+    "wrong address": Failure("3.6.18", "flags", _wrong_address, named="initial-cluster", keeps_identity=True),
 }
 
 
@@ -103,7 +107,8 @@ def start_again(lab, done):
     inventory.write_text(yaml.safe_dump(written | {"release": {"archive": releases.pattern()}}))
     replacing = printed_command(done, "deploy --replace")
     unconfirmed = run_printed(lab, replacing, "-y")
-    assert (unconfirmed.code, f"--confirm {lab.name}" in unconfirmed.err) == (2, True), unconfirmed
+    assert unconfirmed.code == exit_codes.USAGE, unconfirmed
+    assert f"--confirm {lab.name}" in unconfirmed.err, unconfirmed
     assert run_printed(lab, replacing, "--confirm", lab.name).code == 0
     inventory.replace(lab.inventory)
 

@@ -65,7 +65,7 @@ def test_the_installation_is_replaced(cluster, name, first_task):
 @pytest.fixture
 def debian_lab(lab_factory):
     """Three hosts, on each of which Debian's package has started its empty etcd."""
-    lab = lab_factory(3)
+    lab = lab_factory(nodes=3)
 
     def install(node):
         debian_packages.offer(node, debian_packages.download(lab.os))
@@ -92,6 +92,8 @@ def test_the_empty_etcd_of_debians_package_is_replaced(debian_lab):
     printed_command(refused, "attach")
     replaced = drive.must(lab, *printed_command(refused, "deploy --replace")[:2], "--confirm", lab.name)
     assert_deployed(lab)
+
+    # The advised removal of the package leaves our cluster intact.
     remove_scripts = printed_command(replaced, "sudo rm")
     purge = printed_command(replaced, "sudo apt-get purge")
     each(lab.nodes, lambda node: execute(node, f"{' '.join(remove_scripts)} && yes | {' '.join(purge)}"))

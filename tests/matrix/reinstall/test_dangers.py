@@ -41,7 +41,9 @@ def assert_refused(lab, node, reason):
     before = drive.pids(lab)
     done = drive.run(lab, "deploy", "--replace", "--confirm", lab.name, "-o", "json")
     error = done.json()
-    assert (done.code, error["error_code"], list(error["hosts"])) == (4, "not-replaceable", [node]), done
+    assert done.code == exit_codes.REFUSED, done
+    assert error["error_code"] == "not-replaceable", done
+    assert list(error["hosts"]) == [node], done
     assert reason in error["hosts"][node]
     assert "`attach " in error["hint"]
     assert drive.pids(lab) == before
@@ -55,17 +57,24 @@ def test_any_sign_of_use_on_one_host_is_refused(cluster):
     def wipe_and_restart():
         execute(node, f"systemctl stop etcd && rm -r {DATA}/member && systemctl start etcd")
 
+    # A key, also after it was deleted.
     etcdctl(node, "put", "/only", "key")
     assert_refused(lab, "n2", "the key /only was written")
     etcdctl(node, "del", "/only")
     etcdctl(node, "compact", "--physical", "3")  # revision 3 is the deletion, so no trace of the key is left
     assert_refused(lab, "n2", "written to it")
+
+    # A key of the v2 API.
     wipe_and_restart()
     etcdctl(node, "--no-sync", "set", "/v2", "key", api=2)
     assert_refused(lab, "n2", "v2 API")
+
+    # A user.
     wipe_and_restart()
     etcdctl(node, "user", "add", "root:secret")
     assert_refused(lab, "n2", "user")
+
+    # A member on another host.
     wipe_and_restart()
     etcdctl(node, "member", "add", "far", "--learner", f"--peer-urls=https://{cluster.client.address}:2380")
     assert_refused(lab, "n2", f"members on other hosts: https://{cluster.client.address}:2380")
