@@ -131,10 +131,12 @@ def test_3_6_starts_only_after_the_member_list_is_rewritten(trio: Trio) -> None:
     trio.start("n1", "3.6.18")
     assert not trio.serves("n1")
     assert TOO_MANY in trio.log("n1").read_text(encoding="utf-8")
+
     trio.start("n1", "3.5.37")
     assert trio.serves("n1")
     before = trio.members()
     assert not any(member.get("isLearner") for member in before)
+
     RewriteMembers("n2", trio.etcdctl("n2")).run(LocalHost("n2"), lambda done, total: None)  # type: ignore[arg-type]
     for node in NAMES:
         assert trio.members(node) == before

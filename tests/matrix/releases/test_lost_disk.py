@@ -15,9 +15,11 @@ WIPE = "systemctl stop etcd; rm -rf /var/lib/etcd"
 
 def test_advice_brings_a_lost_member_back_during_an_upgrade_and_a_downgrade(lab_factory, release):
     release("3.6.18")
-    lab = lab_factory(3, version="3.5.37")
+    lab = lab_factory(nodes=3, version="3.5.37")
     drive.deploy(lab)
     drive.put(lab.node("n1"), "precious", "kept")
+
+    # The last member on 3.5 loses its disk during the upgrade.
     for _ in range(2):  # each run upgrades one member, so one is left on 3.5
         drive.must(lab, "upgrade", "--to", "3.6.18", "--pause", "-y")
     (last,) = (name for name, version in invariants.running_releases(lab).items() if version == "3.5.37")
@@ -25,6 +27,7 @@ def test_advice_brings_a_lost_member_back_during_an_upgrade_and_a_downgrade(lab_
     assert follow_advice.follow(lab) == [f"replace-node --name {last}", "upgrade --to 3.6.18"]
     assert set(invariants.running_releases(lab).values()) == {"3.6.18"}
 
+    # n2 loses its disk during a downgrade, and can return only after that.
     down = ("downgrade", "--to", "3.5", "-y")
     # CUT kills the run after this step.
     killed = drive.run(lab, "all", "enable the downgrade to 3.5", "after", *down, program=CUT)

@@ -34,7 +34,7 @@ def lab(lab_factory: drive.Factory, release: Release) -> Lab:
     """A cluster on 3.5 that has never written a snapshot."""
     for version in (*BUILT_WITH_GO, EARLY):
         release(version)
-    lab = lab_factory(3, version=OLD)
+    lab = lab_factory(nodes=3, version=OLD)
     drive.deploy(lab)
     drive.put(lab.nodes[0], "before", "kept")
     return lab

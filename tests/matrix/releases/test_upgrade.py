@@ -27,13 +27,22 @@ def test_upgrade_from_3_4_to_3_7_and_downgrade_to_3_5_lose_no_write(
 ) -> None:
     for version in ("3.5.37", "3.6.18", "3.7.5"):
         release(version)
-    lab = lab_factory(3, version="3.4.23", disks=DATA_IN_MEMORY)
+    lab = lab_factory(nodes=3, version="3.4.23", disks=DATA_IN_MEMORY)
     for node in lab.nodes:
         node.handle().update(cpu_shares=CPU_SHARE)
     drive.edit(lab, settings=SETTINGS)
     drive.deploy(lab)
-    assert_refused(lab, 2, "etcd 3.9 is not known", "upgrade", "--to", "3.9.0")
-    assert_refused(lab, 2, "there is no such archive (etcd 3.6.99", "upgrade", "--to", "3.6.99", "--dry-run")
+    assert_refused(lab, exit_codes.USAGE, "etcd 3.9 is not known", "upgrade", "--to", "3.9.0")
+    assert_refused(
+        lab,
+        exit_codes.USAGE,
+        "there is no such archive (etcd 3.6.99",
+        "upgrade",
+        "--to",
+        "3.6.99",
+        "--dry-run",
+    )
+
     folder = tmp_path / "clients"
     clients.equip(lab, folder)
     since = time.time()
@@ -46,6 +55,8 @@ def test_upgrade_from_3_4_to_3_7_and_downgrade_to_3_5_lose_no_write(
     assert len(stops) == 9, "each member restarts once a release"  # three members, and three releases
     downtimes = ", ".join(f"{stop.seconds:.2f}" for stop in stops)
     record_property(SUMMARY_LINE, f"upgrade: stop to ready {downtimes} s; {clients.summary(writes)}")
+
+    # The inventory keeps the old name of the setting and its comment. The unit has the new name.
     text = lab.inventory.read_text(encoding="utf-8")
     assert 'version: "3.7.5"' in text
     assert f"settings: {SETTINGS}" in text
@@ -57,7 +68,7 @@ def test_upgrade_from_3_4_to_3_7_and_downgrade_to_3_5_lose_no_write(
 
 def downgrade_to_3_5(lab: Lab, folder: Path, record_property: RecordProperty) -> None:
     """Downgrade one minor version at a time, and never to 3.4. After a kill, the same command continues."""
-    assert_refused(lab, 4, "one minor version at a time", "downgrade", "--to", "3.5")
+    assert_refused(lab, exit_codes.REFUSED, "one minor version at a time", "downgrade", "--to", "3.5")
     with clients.writing(lab, folder, retry=True, pause=PACE) as writes:
         kill_after_step(lab, "restart etcd", "downgrade", "--to", "3.6")
         assert sorted(invariants.running_releases(lab).values()) == ["3.6.18", "3.7.5", "3.7.5"]
@@ -70,7 +81,7 @@ def downgrade_to_3_5(lab: Lab, folder: Path, record_property: RecordProperty) ->
     record_property(SUMMARY_LINE, f"downgrade: {clients.summary(writes)}")
     text = lab.inventory.read_text(encoding="utf-8")
     assert f"settings: {SETTINGS}" in text
-    assert_refused(lab, 4, "from 3.5 to 3.4 is not supported", "downgrade", "--to", "3.4")
+    assert_refused(lab, exit_codes.REFUSED, "from 3.5 to 3.4 is not supported", "downgrade", "--to", "3.4")
     drive.assert_converged(lab)
 
 
@@ -102,14 +113,16 @@ def test_failed_upgrade_is_rolled_back_and_can_be_finished(
     """
     for version in ("3.5.37", "3.6.18"):
         release(version)
-    lab = lab_factory(3, version="3.5.16", disks=DATA_IN_MEMORY)
+    lab = lab_factory(nodes=3, version="3.5.16", disks=DATA_IN_MEMORY)
     drive.deploy(lab)
     drive.must(lab, "replace-node", "-y", "--name", "n3", "--confirm", lab.name)
     voters = invariants.member_list(lab.nodes[0])
+
     report = drive.document(lab, "versions")
     assert [node["runs"] for node in report["nodes"]] == ["3.5.16"] * 3
     assert any(hit["security"] and hit["nodes"] == ["n1", "n2", "n3"] for hit in report["advisories"])
     assert any("`upgrade --to" in line for line in report["way_out"])
+
     folder = tmp_path / "clients"
     clients.equip(lab, folder)
     words = ("upgrade", "--to", "3.6.18")
@@ -117,11 +130,16 @@ def test_failed_upgrade_is_rolled_back_and_can_be_finished(
         paused = drive.must(lab, *words, "--pause", "-y")
         assert "(paused: run the same command to continue)" in paused.out, paused
         assert sorted(invariants.running_releases(lab).values()) == ["3.5.16", "3.5.16", "3.5.37"]
+
         kill_after_step(lab, "restart etcd", *words)
         assert sorted(invariants.running_releases(lab).values()) == ["3.5.16", "3.5.37", "3.5.37"]
-        drive.assert_fails(lab, 4, "upgrade --to", task="deploy")  # exit 4: refused
+        drive.assert_fails(lab, exit_codes.REFUSED, "upgrade --to", task="deploy")
+
+        # A release that does not start at all is found by the trial.
         execute(lab.nodes[1], FAIL_AT_ONCE)
-        assert_refused(lab, 4, "n2: etcd 3.6.18 would not start", *words)
+        assert_refused(lab, exit_codes.REFUSED, "n2: etcd 3.6.18 would not start", *words)
+
+        # One that fails only on the real data is rolled back.
         execute(lab.nodes[1], f"{REPAIR}; {FAIL_ON_REAL_DATA}")
         done = drive.run(lab, *words, "-y")
         assert done.code == exit_codes.FAILED, done
@@ -130,6 +148,7 @@ def test_failed_upgrade_is_rolled_back_and_can_be_finished(
         ), done
         assert invariants.running_releases(lab)["n2"] == "3.5.37"
         assert 'version: "3.5.37"' in lab.inventory.read_text(encoding="utf-8")
+
         execute(lab.nodes[1], REPAIR)
         drive.must(lab, *words, "-y")
     invariants.assert_nothing_lost(lab, writes)
@@ -145,7 +164,7 @@ def test_failed_member_is_replaced_in_upgrade_rolled_back_in_downgrade(
 ) -> None:
     """During a downgrade etcd accepts no new member, so the next run rolls the failed member back instead."""
     release("3.6.18")
-    lab = lab_factory(3, version="3.5.37", disks=DATA_IN_MEMORY)
+    lab = lab_factory(nodes=3, version="3.5.37", disks=DATA_IN_MEMORY)
     drive.deploy(lab)
     clients.equip(lab, tmp_path)
     up = ("upgrade", "--to", "3.6.18")

@@ -30,10 +30,12 @@ def test_upgrade_to_3_6_clears_the_v2_data(lab_factory, deleted):
         execute(lab.nodes[0], ETCDCTL_V2, "rm", "-r", "/app")
     drive.edit(lab, settings="{enable-v2: false}")
     drive.deploy(lab)
+
     if not deleted:
-        cut = ("all", "save the keys of the v2 API*", "after")  # where CUT kills the run
-        assert drive.run(lab, *cut, *UPGRADE, "--confirm", lab.name, program=CUT).code == KILLED
+        kill_point = ("all", "save the keys of the v2 API*", "after")
+        assert drive.run(lab, *kill_point, *UPGRADE, "--confirm", lab.name, program=CUT).code == KILLED
         assert "run `upgrade --to 3.6.18" in drive.run(lab, "status").out
+
     done = drive.must(lab, *UPGRADE, "--confirm", lab.name)
     assert ("still have its data" if deleted else "an earlier run removed") in done.err
     if deleted:
