@@ -20,6 +20,8 @@ QUOTA = {"etcd_server_quota_backend_bytes": 1000}
 FSYNC = "etcd_disk_wal_fsync_duration_seconds_bucket"
 ROUND_TRIP = "etcd_network_peer_round_trip_time_seconds_bucket"
 OURS = "etcdctl_remote_"
+ONE_ALERT = [{"labels": "{}", "value": 1}]
+"""promtool's samples for a count of one."""
 
 
 def histogram_between(histogram, low, high):
@@ -80,28 +82,30 @@ CASES = {
 }
 
 LEADER_CHANGES = "etcd_server_leader_changes_seen_total"
+FIRES = True
+STAYS_QUIET = False
 # For each event: the alert, the series, and whether it fires. A list has a value for each minute, and the last one stays.
 EVENTS = {
     "two rolling restarts and a transfer": (
         "LeaderChanges",
         {LEADER_CHANGES: [40] * 20 + [41, 1, 2, 1, 2]},
-        False,
+        STAYS_QUIET,
     ),
-    "six rolling restarts": ("LeaderChanges", {LEADER_CHANGES: [40] * 20 + [1, 2] * 6}, False),
-    "five elections": ("LeaderChanges", {LEADER_CHANGES: [1] * 20 + [2, 3, 4, 5, 6]}, True),
-    "elections after a restart": ("LeaderChanges", {LEADER_CHANGES: [40] * 20 + [1, 3, 6]}, True),
-    "leaders crash in turn": ("LeaderChanges", {LEADER_CHANGES: [1, 1, 2, 2, 3, 3] * 8}, True),
-    "a slow reboot": ("MemberDown", {"up": [1] + [0] * 14 + [1]}, False),
-    "a host that stays down": ("MemberDown", {"up": [1] + [0] * 16 + [1]}, True),
-    "one sample during a start": ("NoLeader", {"etcd_server_has_leader": [1, 0, 1]}, False),
-    "two samples without a leader": ("NoLeader", {"etcd_server_has_leader": [1, 0, 0, 1]}, True),
-    "a restore of more data": ("DatabaseGrowing", {SIZE: [100] * 240 + [700], **QUOTA}, False),
-    "a new member gets the data": ("DatabaseGrowing", {SIZE: [1, 1, 700], **QUOTA}, False),
+    "six rolling restarts": ("LeaderChanges", {LEADER_CHANGES: [40] * 20 + [1, 2] * 6}, STAYS_QUIET),
+    "five elections": ("LeaderChanges", {LEADER_CHANGES: [1] * 20 + [2, 3, 4, 5, 6]}, FIRES),
+    "elections after a restart": ("LeaderChanges", {LEADER_CHANGES: [40] * 20 + [1, 3, 6]}, FIRES),
+    "leaders crash in turn": ("LeaderChanges", {LEADER_CHANGES: [1, 1, 2, 2, 3, 3] * 8}, FIRES),
+    "a slow reboot": ("MemberDown", {"up": [1] + [0] * 14 + [1]}, STAYS_QUIET),
+    "a host that stays down": ("MemberDown", {"up": [1] + [0] * 16 + [1]}, FIRES),
+    "one sample during a start": ("NoLeader", {"etcd_server_has_leader": [1, 0, 1]}, STAYS_QUIET),
+    "two samples without a leader": ("NoLeader", {"etcd_server_has_leader": [1, 0, 0, 1]}, FIRES),
+    "a restore of more data": ("DatabaseGrowing", {SIZE: [100] * 240 + [700], **QUOTA}, STAYS_QUIET),
+    "a new member gets the data": ("DatabaseGrowing", {SIZE: [1, 1, 700], **QUOTA}, STAYS_QUIET),
     "three minutes of copying": (
         "DiskVerySlow",
         histogram_between(FSYNC, 0.128, 0.256)
         | {f'{FSYNC} le="{bound}"': [0] * 10 + [60, 120, 180] for bound in (0.256, "+Inf")},
-        False,
+        STAYS_QUIET,
     ),
 }
 
@@ -145,7 +149,7 @@ def test_an_alert_fires_only_when_it_should(folder, name):
             "input_series": [series(*item) for item in inputs.items()],
             "promql_expr_test": [{"expr": count, "eval_time": f"{MINUTES}m", "exp_samples": expected}],
         }
-        for inputs, expected in zip(CASES[name], ([{"labels": "{}", "value": 1}], []), strict=True)
+        for inputs, expected in zip(CASES[name], (ONE_ALERT, []), strict=True)
     ]
     (folder / "test.yml").write_text(
         yaml.safe_dump({"rule_files": ["alerts.yml"], "evaluation_interval": "1m", "tests": tests})
@@ -157,7 +161,7 @@ def test_an_alert_fires_only_when_it_should(folder, name):
 def test_planned_work_fires_at_no_time_but_a_similar_fault_does(folder, event):
     name, inputs, fires = EVENTS[event]
     ever = f'count(count_over_time(ALERTS{{alertname="Etcd{name}", alertstate="firing"}}[{MINUTES}m]))'
-    expected = [{"labels": "{}", "value": 1}] if fires else []
+    expected = ONE_ALERT if fires else []
     test = {
         "interval": "1m",
         "input_series": [series(*item) for item in inputs.items()],

@@ -52,18 +52,22 @@ def test_alerts_fire_for_a_full_database_and_no_leader_and_a_member_down_is_pend
     with prometheus.scraping(tmp_path) as server:
 
         def await_firing(*alerts):
+            """Each alert is its name and its node, or None if it has no node."""
             until(lambda: {*alerts} <= server.alerts().keys(), server.alerts)
 
         assert_dashboard_filled_and_no_alert(server, tmp_path)
+
+        # A full database, and one member down.
         execute(n1, FILL)
         execute(n3, "systemctl stop etcd")
         await_firing(("EtcdAlarm", None))
         until(lambda: ("EtcdMemberDown", "n3") in server.alerts("pending"), server.alerts)
-        assert "EtcdDatabaseFull" in {
-            name for name, _ in server.alerts()
-        }  # the members' files differ in size
+        # On any member, because their files differ in size.
+        assert "EtcdDatabaseFull" in {name for name, _ in server.alerts()}
         assert "`etcdctl-remote alarms.resolve`" in server.alerts()["EtcdAlarm", None]
         assert {name for name, _ in server.alerts()}.isdisjoint({"EtcdNoQuorum", "EtcdNoLeader"})
+
+        # Two members down.
         execute(n2, "systemctl stop etcd")
         await_firing(("EtcdNoLeader", "n1"), ("EtcdNoQuorum", None))
 

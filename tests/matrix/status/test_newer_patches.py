@@ -14,9 +14,10 @@ pytestmark = pytest.mark.cluster
 
 
 def test_versions_reports_newer_patches_and_works_without_the_site(lab_factory: drive.Factory) -> None:
-    lab = lab_factory(1)
+    lab = lab_factory(nodes=1)
     newer = f"3.6.{versions.newest('3.6').patch + 1}"
     assert "the inventory has `release.archive`" in drive.must(lab, "versions").out
+
     site = Mirror({f"/v{newer}/SHA256SUMS": f"{'0' * 64}  etcd-v{newer}-linux-amd64.tar.gz\n".encode()})
     with serve(site) as server:
         try:
@@ -27,5 +28,7 @@ def test_versions_reports_newer_patches_and_works_without_the_site(lab_factory: 
             server.shutdown()
     assert published == {"url": site.url, "newer": {"3.6": newer}, "error": ""}
     assert f"{site.url} has etcd {newer}" in done.out
+
+    # The site is gone now.
     done = drive.must(lab, "versions")
     assert list(drive.lines_with(done.out, "cannot tell whether newer patches exist", "Connection refused"))

@@ -38,6 +38,7 @@ def test_etcdctl_passes_everything_on(lab3: Lab) -> None:
     listed = json.loads(drive.must(lab3, "etcdctl", "--node", "n2", "-c", "endpoint status -w json").out)
     assert listed[0]["Endpoint"] == f"https://{lab3.nodes[1].address}:2379"
 
+    # etcdctl's own errors keep their exit code.
     for wrong in (
         "nonsense",
         "get",
@@ -48,9 +49,11 @@ def test_etcdctl_passes_everything_on(lab3: Lab) -> None:
         assert (str(done.code), done.out) == (direct_code, ""), done
         assert direct_code != "0"
         assert "rror" in done.err
+
+    # Mistakes in the task's own flags.
     for words in ([], ["-c", ""], ["-c", "get 'a"], ["-c", "get a", "--node", "n9"]):
         done = drive.run(lab3, "etcdctl", *words)
-        assert (done.code, done.out) == (2, ""), done  # exit 2: wrong usage
+        assert (done.code, done.out) == (exit_codes.USAGE, ""), done
 
     execute(lab3.nodes[0], "printf 'a\\033]0;title\\007b' | etcdctl.sh put odd")
     get_odd = ("etcdctl", "-c", "get odd --print-value-only")
@@ -58,11 +61,12 @@ def test_etcdctl_passes_everything_on(lab3: Lab) -> None:
     # On a terminal, the escape sequence that would set the window's title is removed.
     assert terminal.run(lab3, *get_odd).out.splitlines()[-1] == "ab"
 
+    # Output arrives at once, and Ctrl-C also ends etcdctl on the node.
     watch = drive.start(lab3, "etcdctl", "-c", "watch k --rev=1", "--node", "n1")
     assert watch.stdout
     assert [watch.stdout.readline() for _ in range(2)] == ["PUT\n", "k\n"]
     assert is_watching(lab3)
-    assert drive.interrupt(watch).code == exit_codes.INTERRUPTED  # the exit code after Ctrl-C
+    assert drive.interrupt(watch).code == exit_codes.INTERRUPTED
     deadline = time.monotonic() + 5
     while is_watching(lab3):
         assert time.monotonic() < deadline
@@ -92,6 +96,7 @@ def test_logs_of_all_nodes_are_merged_in_time_order(lab3: Lab) -> None:
     assert all(" n2 | " in line for line in n2_lines)
     assert drive.run(lab3, "logs", "--node", "n9").code == exit_codes.USAGE
 
+    # `--follow` shows the last line of each node, and then new lines.
     follow = drive.start(lab3, "logs", "--follow", "--lines", "1", program=drive.HIGH_PRIORITY)
     assert follow.stdout
     followed: set[str] = set()
@@ -126,10 +131,10 @@ def test_second_run_is_refused_with_the_holder_of_the_lock(lab3: Lab) -> None:
             r"locked: (\S+) has been running (\w+) since ([0-9T:+-]+)", json.dumps(second.json())
         )
         assert match, second
-        assert (match[1], match[2]) == (operator(), "deploy")
-        assert began <= datetime.fromisoformat(match[3]) <= paused_at
+        holder, task, since = match.groups()
+        assert (holder, task) == (operator(), "deploy")
+        assert began <= datetime.fromisoformat(since) <= paused_at
         assert drive.run(lab3, "stop", "--confirm", lab3.name).code == exit_codes.REFUSED
-        # Exit 5 means that there are changes to make.
         assert drive.run(lab3, "plan").code == exit_codes.CHANGES, "who only looks needs no lock"
     finally:
         first.send_signal(signal.SIGKILL)
@@ -177,12 +182,13 @@ def test_audit_lists_each_changing_run_with_operator_and_outcome(lab3: Lab) -> N
     assert all(run["id"] in text for run in runs)
     assert "unfinished" in text
 
-    details = drive.document(lab3, "audit", "--run", runs[1]["id"])
+    finished_deploy = runs[1]["id"]
+    details = drive.document(lab3, "audit", "--run", finished_deploy)
     events = [entry["event"] for entry in details["entries"]]
     assert (events[0], events[1], events[-1]) == ("start", "plan", "end")
     assert details["entries"][-1]["exit"] == 0
     assert events.count("step") == events.count("done") == details["steps"] > 0
-    assert "start etcd" in drive.must(lab3, "audit", "--run", runs[1]["id"]).out
+    assert "start etcd" in drive.must(lab3, "audit", "--run", finished_deploy).out
     unknown = drive.run(lab3, "audit", "--run", "no-such-run", "-o", "json")
     assert unknown.code == exit_codes.USAGE
     assert unknown.json().keys() == drive.ERROR
@@ -214,6 +220,8 @@ def test_an_installed_package_is_complete(lab3: Lab, tmp_path_factory: pytest.Te
     build = [*pip, "wheel", "--no-deps", "--no-build-isolation", "-w", str(folder), str(drive.ROOT)]
     subprocess.run(build, check=True, capture_output=True, text=True)
     (wheel,) = folder.glob("etcdctl_remote-*.whl")
+
+    # Install the wheel into an environment of its own.
     home = folder / "env"
     subprocess.run([sys.executable, "-m", "venv", "--without-pip", str(home)], check=True)
     python = home / "bin/python"
@@ -235,16 +243,19 @@ def test_an_installed_package_is_complete(lab3: Lab, tmp_path_factory: pytest.Te
         show_module_path, capture_output=True, text=True, cwd=folder, check=True
     ).stdout
     assert module_path.startswith(str(home))
+
     assert run("--version").stdout.startswith("etcdctl-remote ")
     listed = run("--list").stdout
     for task in ("init", "check", "plan", "deploy", "health", "status", "etcdctl", "logs", "lab.up"):
         assert task in listed
+
     written = run("init", "--cluster", "demo", "--node", "n1=10.0.0.11", "--node", "n2=10.0.0.12")
     assert written.returncode == 0, written
     assert (folder / "inventory.yaml").exists()
     again = run("init", "--cluster", "demo", "--node", "n1=10.0.0.11")
     assert again.returncode == exit_codes.USAGE
     assert json.loads(run("init", "--schema").stdout)["type"] == "object"
+
     planned = run("plan", "-i", str(lab3.inventory))
     assert planned.returncode == exit_codes.CHANGES, planned
     assert "+ExecStart=/usr/local/bin/etcd" in planned.stdout

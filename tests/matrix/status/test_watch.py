@@ -33,9 +33,11 @@ def test_the_view_follows_a_host_that_goes_and_comes_and_gives_the_terminal_back
         terminal.wait_for("last backup: 0 min ago")
         terminal.wait_for("certificates: 364 days left")
         assert "is healthy" in terminal.text()
+
         execute(n1, "systemd-run -q -u etcd-writer sh -c 'while etcdctl.sh put a 1; do sleep 0.1; done'")
         # The fourth column is WRITES/S.
         until(lambda: row(terminal, "n2")[3] not in ("0", "-"), terminal.text)
+
         faults.power_off(n3)
         powered_off_at = time.monotonic()
         terminal.wait_for("n3 cannot be seen")
@@ -47,6 +49,8 @@ def test_the_view_follows_a_host_that_goes_and_comes_and_gives_the_terminal_back
         faults.power_on(n3)
         terminal.wait_for("n3 is back")
         terminal.wait_for(f"{lab3.name} is healthy")
+
+        # Both `q` and Ctrl-C bring the earlier screen back.
         terminal.type("q")
         until(lambda: terminal.text().startswith(before), terminal.text)
         terminal.type("etcdctl-remote status --watch", "Enter")
@@ -57,11 +61,12 @@ def test_the_view_follows_a_host_that_goes_and_comes_and_gives_the_terminal_back
 
 
 def test_a_pipe_gets_each_change_beside_a_restart_with_auth_on(lab3):
-    declared_clients.declare(lab3, True)  # `True` turns auth on
+    declared_clients.declare(lab3, auth=True)
     drive.deploy(lab3)
     process = drive.start(lab3, "status", "--watch")
     lines = [process.stdout.readline() for _ in range(2)]
     assert lines[1].endswith("the cluster is healthy\n"), lines
+
     declared_clients.assert_canary_ran(drive.must(lab3, "restart", "-y"))
     for node in lab3.nodes[1:]:
         execute(node, "systemctl stop etcd")
@@ -75,15 +80,16 @@ def test_a_pipe_gets_each_change_beside_a_restart_with_auth_on(lab3):
 
 
 def test_overview_shows_a_live_cluster_before_a_dead_one_has_timed_out(lab_factory, tmp_path):
-    live = lab_factory(1)
-    dead = lab_factory(1)
+    live = lab_factory(nodes=1)
+    dead = lab_factory(nodes=1)
     for lab in (live, dead):
         drive.deploy(lab)
     shutil.copy(Path(drive.ROOT, "inventory.yaml"), tmp_path)
     (tmp_path / "other.yaml").write_text("a: 1")
-    with screen(tmp_path, 200) as terminal:
+    with screen(tmp_path, columns=200) as terminal:
         assert "there is no inventory in this folder" in terminal.run("etcdctl-remote overview")
         assert "exit 0" in terminal.run(f"etcdctl-remote overview {live.inventory}; echo exit $?")
+
         with faults.frozen(dead.nodes[0]):
             terminal.type(
                 "clear",
