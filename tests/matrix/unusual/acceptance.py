@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from etcdctl_remote.lab.hosts import execute
+from tests import exit_codes
 from tests.cluster import adopting, attached, drive
 from tests.lab.fixture_types import NEWEST
 from tests.matrix.mistakes import oracle
@@ -57,6 +58,6 @@ def assert_restart_refused(cluster, *words):
     """A dry run and a real one refuse with all these words, and stop no member."""
     before = main_processes(cluster.lab)
     for flag in ("--dry-run", "-y"):
-        done = attached.run(cluster.lab, f"restart {flag}", 4)  # exit 4: refused
+        done = attached.run(cluster.lab, f"restart {flag}", exit_codes.REFUSED)
         assert [word for word in words if word not in " ".join(done.err.split())] == []
     assert main_processes(cluster.lab) == before

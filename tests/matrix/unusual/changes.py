@@ -24,7 +24,10 @@ def pkcs8(key):
 
 
 def with_leaf(setup, path, certificate, encode_key=key_pem):
-    files = {path: File(certificate.pem()), key_of(path): File(encode_key(certificate.key), 0o600, USER)}
+    files = {
+        path: File(certificate.pem()),
+        key_of(path): File(encode_key(certificate.key), mode=0o600, owner=USER),
+    }
     return replace(setup.with_files(files), certificates=setup.certificates | {path: certificate})
 
 

@@ -15,6 +15,6 @@ iptables -w -t nat -S | sed -n '/--comment unusual/s/^-A/-D/p' | xargs -rL 1 ipt
 
 @pytest.fixture
 def cluster(lab_factory, release):
-    with hand_made(lab_factory(4), release) as cluster:
+    with hand_made(lab_factory(nodes=4), release) as cluster:
         yield cluster
         each(cluster.whole_lab.nodes, lambda node: execute(node, RESTORE_NETWORK))

@@ -1,4 +1,4 @@
-"""The ways to issue and to store a certificate."""
+"""Unusual ways to issue and to store a certificate. etcd works with each, so the tasks must accept it: see acceptance.py."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives.asymmetric import ed25519, rsa
 
+from tests import exit_codes
 from tests.cluster import adopting, attached
 from tests.matrix.mistakes.certificates import CLIENT, PAST, SERVER, Certificate, key_pem
 from tests.matrix.mistakes.setups import CA, PKI, USER, File, key_of
@@ -61,7 +62,7 @@ def test_certificate_and_key_in_one_file(cluster):
     def combine(setup):
         for path in LEAF_FILES:
             both = setup.files[key_of(path)].content + setup.files[path].content
-            setup = setup.with_files({path: File(both, 0o600, USER), key_of(path): None})
+            setup = setup.with_files({path: File(both, mode=0o600, owner=USER), key_of(path): None})
         return setup.with_settings({"key-file": SERVER_FILE, "peer-key-file": PEER_FILE})
 
     assert_accepted(cluster, combine)
@@ -75,7 +76,7 @@ def test_key_after_its_parameters_and_under_another_label(cluster):
 
 
 def test_rsa_keys_of_1024_bits(cluster):
-    key = rsa.generate_private_key(65537, 1024)  # noqa: S505 (etcd accepts it)
+    key = rsa.generate_private_key(65537, key_size=1024)  # noqa: S505 (etcd accepts it)
     assert_accepted(cluster, lambda setup: reissue(setup, key=key))
 
 
@@ -85,14 +86,23 @@ def test_ed25519_keys(cluster):
 
 
 def test_key_usage_without_signatures_and_no_extended_usage(cluster):
-    # The third flag is `key_encipherment`.
-    only_encipherment = x509.KeyUsage(False, False, True, *[False] * 6)
+    only_encipherment = x509.KeyUsage(
+        digital_signature=False,
+        content_commitment=False,
+        key_encipherment=True,
+        data_encipherment=False,
+        key_agreement=False,
+        key_cert_sign=False,
+        crl_sign=False,
+        encipher_only=False,
+        decipher_only=False,
+    )
     assert_accepted(cluster, lambda setup: reissue(setup, usages=(), extensions=(only_encipherment,)))
 
 
 def test_intermediate_ca_after_each_certificate(cluster):
     intermediate = Certificate(
-        "issuing CA", cluster.ca, usages=(), extensions=(x509.BasicConstraints(True, 0),)
+        "issuing CA", cluster.ca, usages=(), extensions=(x509.BasicConstraints(ca=True, path_length=0),)
     )
 
     def chain(setup):
@@ -111,9 +121,14 @@ def test_ca_file_that_begins_with_an_expired_and_an_unrelated_ca(cluster):
 
 def test_one_self_signed_peer_certificate_for_all(cluster):
     addresses = tuple(setup.host.address for setup in cluster.working.values())
-    shared = Certificate("peers", addresses=addresses, extensions=(x509.BasicConstraints(False, None),))
+    shared = Certificate(
+        "peers", addresses=addresses, extensions=(x509.BasicConstraints(ca=False, path_length=None),)
+    )
 
-    files = {PEER_FILE: File(shared.pem()), key_of(PEER_FILE): File(key_pem(shared.key), 0o600, USER)}
+    files = {
+        PEER_FILE: File(shared.pem()),
+        key_of(PEER_FILE): File(key_pem(shared.key), mode=0o600, owner=USER),
+    }
 
     def share(setup):
         return setup.with_files(files).with_settings({"peer-trusted-ca-file": PEER_FILE})
@@ -160,6 +175,8 @@ def test_one_ca_for_servers_and_another_for_clients(cluster):
 
     cluster.application = replace(cluster.application, issuer=clients_ca)
     attach_working(cluster, split)
+
+    # None of the members' own certificates is accepted from a client, so each task asks for `attach.cert`.
     attached.remove_local_files(cluster.lab)
     attaching = adopting.attach(cluster.lab)
     assert "not serving" not in attaching.out
@@ -167,7 +184,7 @@ def test_one_ca_for_servers_and_another_for_clients(cluster):
     status = attached.status(cluster.lab)
     assert status["state"] == "unknown"
     assert all("`attach.cert`" in line for line in status["advice"]), status["advice"]
-    refusal = attached.run(cluster.lab, f"restart -y --confirm {cluster.lab.name}", 4)
+    refusal = attached.run(cluster.lab, f"restart -y --confirm {cluster.lab.name}", exit_codes.REFUSED)
     assert "`attach.cert`" in refusal.err
 
     adopting.edit(cluster.lab, attach={"cert": operator, "key": key_of(operator)})

@@ -1,4 +1,4 @@
-"""Settings of etcd that few clusters have."""
+"""Settings of etcd that few clusters have. etcd works with each, so the tasks must accept it: see acceptance.py."""
 
 from __future__ import annotations
 
@@ -79,7 +79,7 @@ def test_allowed_names_that_only_the_peer_certificate_has(cluster):
 def test_revocation_lists(cluster):
     now = datetime.datetime.now(datetime.UTC)
     issuer = x509.load_pem_x509_certificate(cluster.ca.pem()).subject
-    builder = x509.CertificateRevocationListBuilder(issuer, now, now + datetime.timedelta(30))
+    builder = x509.CertificateRevocationListBuilder(issuer, now, now + datetime.timedelta(days=30))
     revoked = builder.sign(cluster.ca.key, hashes.SHA256()).public_bytes(serialization.Encoding.DER)
     path = f"{PKI}/revoked.crl"
 

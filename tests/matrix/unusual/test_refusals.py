@@ -7,6 +7,7 @@ from dataclasses import replace
 import pytest
 
 from etcdctl_remote.lab.hosts import execute
+from tests import exit_codes
 from tests.cluster import adopting, attached, drive
 from tests.lab.fixture_types import NEWEST
 from tests.matrix.mistakes.certificates import PAST, Certificate
@@ -20,13 +21,14 @@ pytestmark = pytest.mark.cluster
 
 def test_files_that_have_changed_since_the_start_are_judged(cluster):
     attach_working(cluster, lambda setup: setup)
-    assert (
-        # Each of the three members connects to the two others.
-        "tested for a restart: 6 of 6 new peer connections work"
-        in attached.run(cluster.lab, "restart -n").err
-    )
+    dry_run = attached.run(cluster.lab, "restart -n")
+    # Each of the three members connects to the two others.
+    assert "tested for a restart: 6 of 6 new peer connections work" in dry_run.err
+
     usual = cluster.setups["n3"]
     key = key_of(PEER_FILE)
+
+    # Each wrong setup, by the words that the refusal must have.
     changes = {
         "has another CA": usual.with_files({CA: File(Certificate("other CA").pem())}),
         f"lacks {usual.host.address}": reissue(usual, [PEER_FILE], addresses=(usual.host.second,)),
@@ -53,9 +55,8 @@ def test_members_whose_client_port_is_closed_to_us_do_not_restart_together(clust
     for target in ("DROP", "REJECT"):
         for node in cluster.lab.nodes:
             execute(node, 'iptables -w -I OUTPUT -p tcp --syn --dport 2379 -j "$1"', target)
-        assert (
-            "could not be asked" in attached.run(cluster.lab, f"restart --confirm {cluster.lab.name}", 4).err
-        )
+        refused = attached.run(cluster.lab, f"restart --confirm {cluster.lab.name}", exit_codes.REFUSED)
+        assert "could not be asked" in refused.err
     assert attached.processes(cluster.lab) == before
 
 
@@ -66,7 +67,8 @@ def test_adopt_refuses_members_that_could_not_reconnect(cluster):
     adopting.write_inventory(cluster.lab)
     execute(cluster.lab.node("n3"), "iptables -w -I OUTPUT -p tcp --syn --dport 2380 -j REJECT")
     done = drive.run(cluster.lab, "adopt", "--dry-run")
-    assert (done.code, "cannot be reached from n3" in " ".join(done.err.split())) == (4, True), done
+    assert done.code == exit_codes.REFUSED, done
+    assert "cannot be reached from n3" in " ".join(done.err.split()), done
 
 
 def test_a_certificate_that_we_cannot_parse_is_judged_by_the_peers(cluster):
@@ -100,7 +102,6 @@ def test_reboot_refuses_a_member_that_restart_refuses(lab3):
     for task in ("restart", "reboot"):
         for flag in ("--dry-run", "-y"):
             done = drive.run(lab3, task, "--node", "n3", flag)
-            assert (done.code, "would not be able to reconnect" in " ".join(done.err.split())) == (4, True), (
-                done
-            )
+            assert done.code == exit_codes.REFUSED, done
+            assert "would not be able to reconnect" in " ".join(done.err.split()), done
     assert attached.processes(lab3) == before

@@ -1,4 +1,4 @@
-"""Options of systemd that change what etcd sees, or how it starts."""
+"""Options of systemd that change what etcd sees, or how it starts. The tasks must accept each: see acceptance.py."""
 
 from __future__ import annotations
 
