@@ -30,12 +30,14 @@ def test_every_host_is_patched_while_stopped_and_locked_again_after_its_reboot(l
     before = boot_times(lab3)
     earlier_runs = len(drive.document(lab3, "audit")["runs"])
     command = "echo etcd is $(systemctl is-active etcd) # hunter2"
+
     with clients.writing_patiently(lab3, tmp_path) as writes:
         process = drive.start(lab3, "reboot", "--run", command, "-y", "-o", "json")
-        drive.await_event(lab3, process, "done", "start etcd", earlier_runs)
+        drive.await_event(lab3, process, "done", "start etcd", runs=earlier_runs)
         (first,) = rebooted_hosts(lab3, before)
         assert execute(lab3.node(first), "flock -n /run/etcdctl-remote.lock true || echo held") == "held\n"
         done = drive.finish(process)
+
     assert done.code == 0, done
     assert rebooted_hosts(lab3, before) == ["n1", "n2", "n3"]
     assert sorted(drive.lines_with(done.err, "| etcd is")) == [f"n{n} | etcd is inactive" for n in (1, 2, 3)]
@@ -78,6 +80,7 @@ def test_a_failed_command_or_a_lost_host_stops_the_run(lab3):
     # Only the first member was stopped.
     assert sum(pid != pids[name] for name, pid in drive.pids(lab3).items()) == 1
 
+    # With this file, sshd does not start after the reboot.
     pids = drive.pids(lab3)
     done = drive.run(lab3, "reboot", "--run", "touch /etc/ssh/sshd_not_to_be_run", "--within", "1m", "-y")
     assert done.code == exit_codes.UNREACHABLE, str(done)
@@ -107,7 +110,7 @@ def test_after_an_interrupt_the_member_starts_by_itself_when_the_command_has_end
     process = drive.start(lab3, "reboot", "--node", "n2", "--run", wait, "-y")
     until(lambda: execute(node, "ls /run").count("etcd-begun"))
     drive.assert_line(drive.interrupt(process), "starts by itself")
-    drive.assert_fails(lab3, 1, "run `start` again when that has ended", task="start")
+    drive.assert_fails(lab3, exit_codes.FAILED, "run `start` again when that has ended", task="start")
     execute(node, "touch /run/etcd-go")
     until(lambda: drive.run(lab3, "health").code == 0)
 
@@ -129,6 +132,7 @@ def test_the_stopped_member_returns_without_a_reboot_if_another_fails_meanwhile(
     execute(lab3.node("n3"), "systemctl stop etcd")
     execute(lab3.node("n1"), "touch /run/etcd-go")
     done = drive.finish(process)
-    assert (done.code, rebooted_hosts(lab3, before)) == (4, []), done
+    assert done.code == exit_codes.REFUSED, done
+    assert rebooted_hosts(lab3, before) == [], done
     drive.assert_line(done, "starts by itself")
     until(lambda: drive.document(lab3, "status")["tolerates"] == 0)  # n1 serves again, while n3 is still down

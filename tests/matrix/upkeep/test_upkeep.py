@@ -40,7 +40,7 @@ class UpkeepCluster:
     lab: Lab
     context: ssl.SSLContext
 
-    def ask(self) -> GatewayClient:
+    def client(self) -> GatewayClient:
         return GatewayClient(self.lab.nodes[0], self.context)
 
 
@@ -58,7 +58,7 @@ def upkeep(
     tmp_path_factory: pytest.TempPathFactory,
 ) -> UpkeepCluster:
     """Deploy three members with a small quota, and a corruption check every second."""
-    lab = lab_for_module(labs.Shape(3), request.param)
+    lab = lab_for_module(labs.Shape(nodes=3), request.param)
     check = CORRUPTION_CHECK_FLAGS.get(request.param[:3], "compact-hash-check-time")
     drive.edit(lab, settings=f"{{quota-backend-bytes: {full_database.QUOTA * MB}, {check}: 1s}}")
     drive.deploy(lab)
@@ -97,11 +97,12 @@ def test_defrag_shrinks_files_within_the_estimated_downtime(
     upkeep: UpkeepCluster, record_property: Callable[[str, object], None]
 ) -> None:
     lab = upkeep.lab
-    fragment_databases(lab, upkeep.ask(), 30, 10)  # megabytes: 30 in the file, 10 in use
+    fragment_databases(lab, upkeep.client(), megabytes=30, keep=10)
     limits = ("--size", "20", "--free", "30")
     # CUT kills the run 0.05 s after its first step began.
     done = drive.run(lab, "any", "0", "0.05", "defrag", "-y", *limits, program=CUT)
     assert done.code == KILLED, done
+
     with database_load.measuring_waits(lab, upkeep.context) as silences:
         done = drive.must(lab, "defrag", "-y", "-o", "json", *limits)
     record_property(
@@ -122,7 +123,7 @@ def test_defrag_through_the_etcdctl_task_is_refused(upkeep: UpkeepCluster) -> No
 
 
 def test_a_full_database_takes_writes_again(upkeep: UpkeepCluster) -> None:
-    full_database.resolve_both_causes(upkeep.lab, upkeep.ask())
+    full_database.resolve_both_causes(upkeep.lab, upkeep.client())
     invariants.assert_consistent(upkeep.lab.nodes)
 
 
@@ -140,6 +141,7 @@ def test_member_with_corrupt_data_is_found_and_replaced(upkeep: UpkeepCluster) -
     execute(node, CORRUPT_VALUE, PRECIOUS)
     # 3.4 compares nothing while the newest revision is the compacted one
     execute(lab.nodes[0], 'etcdctl.sh compact "$1"; etcdctl.sh put next one || true', str(revision(lab)))
+
     deadline = time.monotonic() + 30
     while not (alarms := drive.document(lab, "alarms")["alarms"]):
         assert time.monotonic() < deadline, "etcd has not found it"
@@ -147,11 +149,13 @@ def test_member_with_corrupt_data_is_found_and_replaced(upkeep: UpkeepCluster) -
     if alarms[0]["node"]:  # before 3.6, the alarm names no member
         assert alarms[0]["node"] == "n3"
         # Make the alarm look like one of an older release, so that the task must find the member itself.
-        _anonymise_alarm(upkeep.ask(), str(int(alarms[0]["id"], 16)))
+        _anonymise_alarm(upkeep.client(), str(int(alarms[0]["id"], 16)))
+
     done = drive.run(lab, "alarms.resolve", "-y")
     assert done.code == exit_codes.REFUSED, done
     drive.assert_line(done, "`replace-node --name n3`")
     assert alarms[0] in drive.document(lab, "alarms")["alarms"]
+
     drive.must(lab, "replace-node", "-y", "--name", "n3", "--confirm", lab.name)
     drive.must(lab, "alarms.resolve", "-y")
     assert {drive.get(member, "gold") for member in lab.nodes} == {PRECIOUS}
@@ -186,10 +190,10 @@ def test_defrag_downtime_of_a_big_database_stays_within_the_estimate(
     lab = lab_factory(version=version)
     drive.deploy(lab)
     context = database_load.tls_context(lab.nodes[0], tmp_path)
-    # Megabytes: 400 in the file, 200 in use.
-    fragment_databases(lab, GatewayClient(lab.nodes[0], context), 400, 200)
+    fragment_databases(lab, GatewayClient(lab.nodes[0], context), megabytes=400, keep=200)
     copies = execute(lab.nodes[1], KILL_DURING_DEFRAG).strip()
     assert copies == ("1" if version.startswith("3.7") else "0"), "3.7 leaves its copy for ever"
+
     with database_load.measuring_waits(lab, context) as silences:
         drive.must(lab, "defrag", "-y")
     record_property(
