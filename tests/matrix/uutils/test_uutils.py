@@ -64,10 +64,11 @@ def test_the_tests_of_the_scripts_pass(os):
 
 @pytest.mark.parametrize("os", image.UUTILS)
 def test_the_common_tasks_work_also_with_a_sudo_password(lab_factory, os):
-    lab = lab_factory(1, os=os)
+    lab = lab_factory(nodes=1, os=os)
     confirm = ("--confirm", lab.name)
     assert "GNU" not in execute(lab.nodes[0], "mv --version")
     assert "sudo-rs" in execute(lab.nodes[0], "sudo --version 2>&1")
+
     drive.deploy(lab)
     drive.must(lab, "rotate-certs", "--force", *confirm)
     drive.must(lab, "backup.schedule", "--every", "1d", "-y")
@@ -75,6 +76,7 @@ def test_the_common_tasks_work_also_with_a_sudo_password(lab_factory, os):
     assert drive.document(lab, "backup.schedule", "--show")["nodes"][0]["next"]
     drive.must(lab, "restore", "--from", "latest", *confirm)
     drive.assert_converged(lab)
+
     password = give_password(lab)
     terminal.login(lab, "admin", lab.key)
     done = terminal.run(lab, "health", answers=[("sudo password", password)])
