@@ -30,15 +30,21 @@ PORTS = {"server": 2379, "peer": 2380}
 def test_every_certificate_is_accounted_for(lab3: Lab) -> None:
     done = drive.must(lab3, "certs")
     assert "is not deployed yet" in done.out
+
+    # A healthy cluster.
     saved_cluster.restore(lab3)
-    with drive.untouched(lab3, "/var/lib/etcd"):
+    with drive.untouched(lab3, but="/var/lib/etcd"):
         assert_all_places_agree(lab3)
         check_monitoring(lab3)
+
+    # Faults on n1 and n2.
     damage_certificates(lab3)
     done = drive.run(lab3, "certs", "-o", "json", "--fail-within", "30d")
     assert done.code == exit_codes.FAILED, done
     assert_faults_reported(done.json())
     check_without_store(lab3)
+
+    # An unreachable n3 does not hide those faults.
     execute(lab3.node("n3"), "systemctl stop ssh")
     done = drive.run(lab3, "certs", "-o", "json", "--metrics", str(lab3.state / "certs.prom"))
     assert done.code == exit_codes.UNREACHABLE, done
@@ -85,9 +91,8 @@ def check_monitoring(lab: Lab) -> None:
         lab, "certs", "--fail-within", "30d", "--metrics", str(file), program=drive.INVOKE
     ).out
     for node in lab.nodes:
-        assert re.search(rf"^{node.name} +server +laptop disk wire +\d{{4}}-.* ok$", output, re.MULTILINE), (
-            output
-        )
+        server_row = rf"^{node.name} +server +laptop disk wire +\d{{4}}-.* ok$"
+        assert re.search(server_row, output, re.MULTILINE), output
     assert file.stat().st_mode & 0o777 == 0o644
     text = file.read_text("utf-8")
     expiry_times = re.findall(
@@ -95,8 +100,12 @@ def check_monitoring(lab: Lab) -> None:
     )
     assert len(expiry_times) == 24  # eight certificates for each of three nodes
     assert set(re.findall(r"^etcdctl_remote_certificate_ok\{.*\} (\d)$", text, re.M)) == {"1"}
+
+    # The certificates are valid for a year, so all expire within 400 days.
     expiring = drive.run(lab, "certs", "--fail-within", "400d")
-    assert (expiring.code, "fails: n1 (server" in expiring.out) == (1, True), expiring
+    assert expiring.code == exit_codes.FAILED, expiring
+    assert "fails: n1 (server" in expiring.out, expiring
+
     wrong_usage = drive.run(
         lab, "certs", "--fail-within", "soon", "--metrics", str(lab.state / "none" / "x.prom")
     )

@@ -40,20 +40,21 @@ class DebugRecorder:
 
 @pytest.mark.timeout(600)
 def test_debug_log_from_deploy_to_destroy_has_no_secret(lab_factory, tmp_path, record_property):
-    lab = lab_factory(2)
+    lab = lab_factory(nodes=2)
     n1 = lab.node("n1")
     consent = ("--confirm", lab.name)
     recorder = DebugRecorder(lab)
     drive.name_only(lab, "n1")
     drive.edit(lab, settings="{client-cert-auth: false}")  # so that our own tasks use a password too
     web = {"kind": "gateway", "hosts": ["n1"], "prefix": "/app/", "reload": f"true {RELOAD_PASSWORD}"}
-    clients.declare(lab, True, web=web)  # `True` turns auth on
+    clients.declare(lab, auth=True, web=web)
 
     recorder.run("deploy", *consent)
     passwords = [clients.read(lab, n1, "web", "password")]
     recorder.run("etcdctl", "-c", f"--user web:{passwords[0]} put /app/a {VALUE}")
     assert VALUE in recorder.run("etcdctl", "-c", "get /app/a").out
     recorder.run("etcdctl", "-c", f"user add theirs:{TYPED_PASSWORD}")
+    # The task passes on etcdctl's own exit code.
     denied = recorder.run("etcdctl", "-c", f"--user web:{TYPED_PASSWORD} get /app/a", code=2)
     assert "authentication failed" in denied.err
     recorder.run("certs.issue", "--name", "app", "--out", str(tmp_path / "app"))
@@ -77,6 +78,7 @@ def test_debug_log_from_deploy_to_destroy_has_no_secret(lab_factory, tmp_path, r
     record_property(
         SUMMARY_LINE, f"debug log: {len(recorder.lines)} lines, searched for {len(keys.secrets)} secrets"
     )
+
     assert not keys.shown_in(log.encode())
     assert len(set(passwords)) == 2
     # The same search must find each password once it is added to the log.

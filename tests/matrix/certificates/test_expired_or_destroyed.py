@@ -54,9 +54,11 @@ def fault_verdicts(lab: Lab) -> set[str]:
 
 
 def test_expired_leaves_are_renewed_without_restarting_running_members(lab3: Lab) -> None:
-    cluster, store = create_backdated_store(lab3, timedelta(days=10))
+    cluster, store = create_backdated_store(lab3, ago=timedelta(days=10))
     drive.deploy(lab3)
     drive.put(lab3.nodes[0], "before", "1")
+
+    # Give all members expired certificates, and stop n2.
     generation = store.load()
     assert generation is not None
     short_lived = replace(cluster, pki=replace(cluster.pki, leaf_days=1))
@@ -68,10 +70,13 @@ def test_expired_leaves_are_renewed_without_restarting_running_members(lab3: Lab
     pids = drive.pids(lab3)
     assert drive.run(lab3, "health").code == exit_codes.FAILED
     assert fault_verdicts(lab3) >= {"expired"}
+
     done = drive.must(lab3, "rotate-certs", "-y")
     drive.assert_line(done, "server certificate for n1", "expired on")
     drive.assert_line(done, "n1, n2, n3", "are unhealthy")
     drive.assert_line(done, "n2 was stopped", "not started")
+
+    # Only the stopped member needs a start.
     drive.must(lab3, "start", "-y")
     drive.must(lab3, "health")
     after = drive.pids(lab3)
@@ -83,21 +88,26 @@ def test_expired_leaves_are_renewed_without_restarting_running_members(lab3: Lab
 
 
 def test_expired_ca_is_replaced_on_busy_hosts_after_confirming_the_cluster_name(lab3: Lab) -> None:
-    create_backdated_store(lab3, timedelta(days=1) - CA_TIME_LEFT, ca_days=1, leaf_days=1)
+    create_backdated_store(lab3, ago=timedelta(days=1) - CA_TIME_LEFT, ca_days=1, leaf_days=1)
     expiry = time.time() + CA_TIME_LEFT.total_seconds()
     drive.edit(lab3, pki="{leaf_days: 300}")
     drive.deploy(lab3)
     drive.put(lab3.nodes[0], "before", "1")
     pids = drive.pids(lab3)
+
+    # Once the CA has expired, `certs` and `status` say so.
     while time.time() < expiry:
         time.sleep(0.5)
     assert fault_verdicts(lab3) >= {"expired"}
     (advice,) = drive.document(lab3, "status")["advice"]
     assert advice.startswith("the CA has expired")
     assert "`rotate-certs`" in advice
+
+    # All members must restart together, so `-y` is not enough.
     done = drive.run(lab3, "rotate-certs", "-y")
     assert done.code == exit_codes.USAGE, done  # not confirmed
     assert drive.pids(lab3) == pids
+
     with faults.busy(lab3.nodes):
         done = drive.must(lab3, "rotate-certs", "--confirm", lab3.name)
     drive.assert_line(done, "all members restart together")
@@ -111,14 +121,12 @@ def test_missing_or_swapped_certificate_files_are_repaired(lab3: Lab) -> None:
     n1, n2, n3 = lab3.nodes
     execute(n1, f"rm {drive.PKI}/server.key")
     execute(n2, f"cp {drive.PKI}/server.key {drive.PKI}/peer.key; systemctl kill -s KILL etcd.service")
-    execute(
-        n3,
-        'cat >"$1" <<"END"\n' + execute(n1, f"cat {drive.PKI}/server.crt") + "END\n",
-        f"{drive.PKI}/server.crt",
-    )
+    certificate_of_n1 = execute(n1, f"cat {drive.PKI}/server.crt")
+    execute(n3, 'cat >"$1" <<"END"\n' + certificate_of_n1 + "END\n", f"{drive.PKI}/server.crt")
     before = drive.certificates(lab3)
     pids = drive.pids(lab3)
     assert fault_verdicts(lab3) >= {"missing", "wrong key", "wrong names"}
+
     done = drive.must(lab3, "rotate-certs", "-y")
     drive.assert_line(done, "n1", "server.key is missing")
     drive.assert_line(done, "n2", "peer.key is not the one that was issued")
@@ -130,5 +138,6 @@ def test_missing_or_swapped_certificate_files_are_repaired(lab3: Lab) -> None:
         {name: str(serial) for name, serial in before.items()},
         {name: str(serial) for name, serial in after.items()},
     ) == {"n3/server"}
-    assert [drive.pids(lab3)[name] == pids[name] for name in ("n1", "n3")] == [True, True]
+    for name in ("n1", "n3"):
+        assert drive.pids(lab3)[name] == pids[name]
     drive.assert_converged(lab3)

@@ -41,6 +41,10 @@ def served_certificates(lab: Lab) -> tuple[x509.Certificate, x509.Certificate]:
     return drive.served_certificate(lab.nodes[0], 2379), drive.served_certificate(lab.nodes[0], 2380)
 
 
+def serials(certificates: tuple[x509.Certificate, ...]) -> set[int]:
+    return {certificate.serial_number for certificate in certificates}
+
+
 def issuers(lab: Lab) -> list[str]:
     return [leaf.issuer.rfc4514_string() for leaf in served_certificates(lab)]
 
@@ -53,15 +57,19 @@ def test_cluster_runs_on_certificates_signed_by_an_external_command(
     commands = [openssl.command(ca, tmp_path)[0] for ca in (authority, peer_authority)]
     extra_keys = f", command: [{commands[0]}], peer_command: [{commands[1]}]"
     drive.edit(lab, pki=external_pki(authority, peer_authority, extra_keys))
+
+    # Nothing is signed before the operator agrees.
     plan = drive.run(lab, "plan")
     assert plan.code == exit_codes.CHANGES, plan
     assert f"to be signed externally, by {commands[0]}: n1-server, n1-peer, n1-client" in plan.out
     assert not (tmp_path / "log").exists()  # the signing command logs each call there
     unconfirmed = drive.run(lab, "deploy")
-    assert (unconfirmed.code, "--yes" in unconfirmed.err) == (2, True), unconfirmed
+    assert unconfirmed.code == exit_codes.USAGE, unconfirmed
+    assert "--yes" in unconfirmed.err, unconfirmed
     assert not (tmp_path / "log").exists(), "nobody agreed"
     assert not (lab.state / "certs").exists()
 
+    # The deploy has the command sign three certificates.
     drive.deploy(lab)
     assert issuers(lab) == ["CN=signer,O=Example", "CN=peer-root,O=Example"]
     address = lab.nodes[0].address
@@ -72,15 +80,17 @@ def test_cluster_runs_on_certificates_signed_by_an_external_command(
         f"n1 server serverAuth,clientAuth {names}",
     ]
     drive.assert_converged(lab)
+
+    # A renewal restarts nothing, and the store never has a CA key.
     before = served_certificates(lab)
     pids = drive.pids(lab)
     drive.must(lab, "rotate-certs", "--force", "-y", "--confirm", lab.name)
-    assert not {leaf.serial_number for leaf in served_certificates(lab)} & {
-        leaf.serial_number for leaf in before
-    }
+    assert not serials(served_certificates(lab)) & serials(before)
     assert drive.pids(lab) == pids
     drive.must(lab, "health")
     assert not list(lab.state.glob("certs/*/ca/*/*.key*"))
+
+    # An application's certificate is issued and revoked.
     drive.must(lab, "certs.issue", "--name", "app", "--out", str(tmp_path / "app"))
     assert http_status_for_app(lab.nodes[0], tmp_path / "app") == 200
     revoke_with_external_crl(lab, authority, tmp_path)
@@ -122,8 +132,15 @@ def test_deploy_waits_for_an_external_ca_to_sign_through_a_folder(
 ) -> None:
     lab = lab1
     drive.edit(lab, pki=external_pki(authority, peer_authority))
+
+    # The first deploy only writes the requests. Once they are signed, the second one succeeds.
     drive.assert_fails(
-        lab, 4, "n1-peer.csr: CN etcd-peer-n1", "n1-server.csr", "n1-client.csr", "NODE-KIND.crt"
+        lab,
+        exit_codes.REFUSED,
+        "n1-peer.csr: CN etcd-peer-n1",
+        "n1-server.csr",
+        "n1-client.csr",
+        "NODE-KIND.crt",
     )
     assert execute(lab.nodes[0], "ls -d /etc/etcd /opt/etcd /var/lib/etcd 2>/dev/null || :") == ""
     sign_pending_requests(lab, authority, peer_authority)
@@ -131,6 +148,7 @@ def test_deploy_waits_for_an_external_ca_to_sign_through_a_folder(
     assert issuers(lab) == ["CN=signer,O=Example", "CN=peer-root,O=Example"]
     drive.assert_converged(lab)
 
+    # A renewal waits in the same way.
     before = served_certificates(lab)
     pids = drive.pids(lab)
     again = drive.run(lab, "rotate-certs", "--force", "-y", "--confirm", lab.name)
@@ -139,12 +157,11 @@ def test_deploy_waits_for_an_external_ca_to_sign_through_a_folder(
     assert served_certificates(lab) == before
     sign_pending_requests(lab, authority, peer_authority)
     drive.must(lab, "rotate-certs", "--force", "-y", "--confirm", lab.name)
-    assert not {leaf.serial_number for leaf in served_certificates(lab)} & {
-        leaf.serial_number for leaf in before
-    }
+    assert not serials(served_certificates(lab)) & serials(before)
     assert drive.pids(lab) == pids
     assert not list(lab.state.glob(f"certs/{lab.name}/pending/*"))
     drive.must(lab, "health")
+
     issue_application_certificate(lab, authority, peer_authority, programs(NEWEST))
     switch_to_own_cas_and_back(lab, authority, peer_authority)
 
@@ -157,6 +174,7 @@ def switch_to_own_cas_and_back(lab: Lab, authority: openssl.CaFiles, peer_author
     assert not set(issuers(lab)) & set(external_issuers)
     drive.assert_converged(lab)
     drive.edit(lab, pki=external_pki(authority, peer_authority))
+
     planned = drive.must(lab, "rotate-certs", "--ca", "-n").out
     assert "to be signed externally, from requests in" in planned
     assert "the task then stops with exit code 4; when they are signed" in planned
@@ -207,6 +225,8 @@ def test_encrypted_ca_keys_are_opened_only_to_sign_and_survive_a_backup(lab1: La
     assert {path.name for path in store.glob("ca/*/*key*")} == {"ca.key.age", "peer-ca.key.age"}
 
     drive.must(lab, "certs.issue", "--name", "app", "--out", str(tmp_path / "app"))
+
+    # Without the identity, only the tasks that sign nothing work.
     identity.rename(away)
     drive.must(lab, "health")
     drive.assert_converged(lab)
@@ -217,12 +237,15 @@ def test_encrypted_ca_keys_are_opened_only_to_sign_and_survive_a_backup(lab1: La
         ("--confirm", "certs.revoke", "--name", "app"),
     ):
         unconfirmed = drive.run(lab, *words)
-        assert (unconfirmed.code, consent_flag in unconfirmed.err) == (2, True), unconfirmed
+        assert unconfirmed.code == exit_codes.USAGE, unconfirmed
+        assert consent_flag in unconfirmed.err, unconfirmed
         assert "the CA key is encrypted" in unconfirmed.out + unconfirmed.err
     done = drive.run(lab, "rotate-certs", "--force", "-y", "--confirm", lab.name)
     assert done.code == exit_codes.USAGE, done
     assert f"the identity {identity} cannot be read" in done.err
     assert served_certificates(lab) == before
+
+    # A store that was restored from its backup can sign again.
     backup = tmp_path / "store.age"
     drive.must(lab, "certs.backup", "--out", str(backup))
 
@@ -231,9 +254,7 @@ def test_encrypted_ca_keys_are_opened_only_to_sign_and_survive_a_backup(lab1: La
     drive.assert_converged(lab)
     away.rename(identity)
     drive.must(lab, "rotate-certs", "--force", "-y", "--confirm", lab.name)
-    assert not {leaf.serial_number for leaf in served_certificates(lab)} & {
-        leaf.serial_number for leaf in before
-    }
+    assert not serials(served_certificates(lab)) & serials(before)
     authorities.replace_ca(lab, "client")
     assert len(list(store.glob("ca/*/ca.key.age"))) == 2
     assert not list(store.glob("ca/*/*.key"))
@@ -241,4 +262,4 @@ def test_encrypted_ca_keys_are_opened_only_to_sign_and_survive_a_backup(lab1: La
 
 @pytest.fixture
 def lab1(lab_factory: drive.Factory) -> Lab:
-    return lab_factory(1)
+    return lab_factory(nodes=1)

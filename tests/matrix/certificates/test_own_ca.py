@@ -22,6 +22,8 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 PKI = "{ca_key: {protect: passphrase, passphrase: 'env:CA_PHRASE'}}"
 PORTS = "{metrics: 2381}"
+CONNECTION_FAILED = 0
+"""Stands for the HTTP status if the member rejects the connection."""
 
 
 @pytest.fixture
@@ -47,12 +49,15 @@ def test_imported_cas_work_for_deploy_issue_and_revoke(
     client_ca = openssl.root(tmp_path, "their-ca")
     root = openssl.root(tmp_path, "their-root", kind="rsa")
     peer_ca = openssl.intermediate(root, tmp_path, "their-peers", kind="rsa")
+
     import_and_deploy(lab3, client_ca, peer_ca, passphrase_env)
     for node in lab3.nodes:
         authorities.verify(node, 2379, client_ca.certificate, tmp_path)
         authorities.verify(node, 2380, root.certificate, tmp_path)
     assert_intermediates_listed(lab3)
     issue_each_kind(lab3, programs(NEWEST), tmp_path)
+
+    # Back up the store before a revocation makes that copy outdated.
     older = tmp_path / "older.age"
     app = tmp_path / "patroni"
     drive.must(lab3, "certs.backup", "--out", str(older), "--passphrase", "env:BACKUP_PHRASE")
@@ -130,6 +135,8 @@ def revoke_former_peer_certificate(lab: Lab, folder: Path) -> None:
     former = authorities.copy_peer_credentials(lab, n2, folder / "former")
     before = authorities.certificate_hashes(lab)
     pids = drive.pids(lab)
+
+    # Renew only n2's peer certificate.
     done = drive.must(lab, "rotate-certs", "--node", "n2", "--only", "peer", "--within", "400d", "-y")
     drive.assert_line(done, "peer certificate for n2 (expires in 364 days")
     assert authorities.changed_files(before, authorities.certificate_hashes(lab)) == {
@@ -140,17 +147,18 @@ def revoke_former_peer_certificate(lab: Lab, folder: Path) -> None:
     assert (quiet.code, quiet.out, quiet.err) == (0, "", "")
     for member in lab.nodes:
         assert authorities.peer_status_from(lab, n2, member, former) == 200, "valid until it is revoked"
-    serial = x509.load_pem_x509_certificate(former[0].read_bytes()).serial_number
+
+    # Revoke the former one.
+    former_certificate, _ = former
+    serial = x509.load_pem_x509_certificate(former_certificate.read_bytes()).serial_number
     done = drive.must(lab, "certs.revoke", "--serial", f"{serial:X}", "-y")
     assert "the former peer certificate of n2" in done.err
     assert "verified on n1, n2, n3" in done.err
     current = {node: authorities.copy_peer_credentials(lab, node, folder / node.name) for node in (n1, n2)}
     for member in lab.nodes:
-        # 0 means that the connection failed.
-        assert authorities.peer_status_from(lab, n2, member, former) == 0
-        assert {
-            authorities.peer_status_from(lab, node, member, files) for node, files in current.items()
-        } == {200}
+        assert authorities.peer_status_from(lab, n2, member, former) == CONNECTION_FAILED
+        for node, files in current.items():
+            assert authorities.peer_status_from(lab, node, member, files) == 200
     drive.must(lab, "health")
     drive.assert_converged(lab)
 
@@ -160,7 +168,7 @@ def check_older_store_is_refused(lab: Lab, backup: Path) -> None:
     certs = lab.state / "certs"
     (certs / lab.name).rename(certs / "newer")
     drive.must(lab, "certs.restore", "--from", str(backup), "--passphrase", "env:BACKUP_PHRASE")
-    with drive.untouched(lab, "/var/lib/etcd"):
+    with drive.untouched(lab, but="/var/lib/etcd"):
         for words in (("plan",), ("deploy", "-y"), ("rotate-certs", "--force", "-y")):
             done = drive.run(lab, *words)
             assert done.code == exit_codes.REFUSED, done

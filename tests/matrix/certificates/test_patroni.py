@@ -52,11 +52,13 @@ def test_ca_replacement_does_not_restart_or_demote_the_primary(
             assert stopped.code == exit_codes.REFUSED, stopped
             before = drive.certificates(lab3), drive.start_counts(lab3)
             again = drive.run(lab3, *REPLACE)
-            assert (again.code, again.err.splitlines()[-1]) == (4, stopped.err.splitlines()[-1]), again
+            assert again.code == exit_codes.REFUSED, again
+            assert again.err.splitlines()[-1] == stopped.err.splitlines()[-1], again
             assert (drive.certificates(lab3), drive.start_counts(lab3)) == before, "it waits"
             advised_tasks += run_advised_commands(lab3, again)
         assert advised_tasks == ["certs.export", "certs.issue"]
         drive.must(lab3, *REPLACE)
+
         time.sleep(postgres.TTL + 10)  # long enough for Patroni's leader key to expire
         assert database.ask("select pg_is_in_recovery()") == "False"
         assert database.ask("select pg_postmaster_start_time()") == start_time

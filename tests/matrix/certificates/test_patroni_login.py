@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from pathlib import Path
+from typing import NamedTuple
 
 import pytest
 import yaml
@@ -15,6 +16,13 @@ from tests.lab.fixture_types import LabFactory
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 
+class Login(NamedTuple):
+    keys: set[str]
+    """Which of `username` and `password` Patroni's section has."""
+    auth_unknown: bool
+    """Whether a note says that the task could not tell if auth is on."""
+
+
 @pytest.mark.parametrize("version", releases.FOR_TESTS)
 def test_patroni_section_has_a_login_only_while_auth_is_enabled(
     lab_factory: LabFactory, version: str, tmp_path: Path
@@ -24,16 +32,17 @@ def test_patroni_section_has_a_login_only_while_auth_is_enabled(
     issue = ("certs.issue", "--kind", "patroni")
     export = ("certs.export", "--name", "patroni", "--out", str(tmp_path / "out"))
 
-    # Returns the login's keys in Patroni's section, and whether a note says that the state of auth is unknown.
-    def login(*words: str) -> tuple[set[str], bool]:
+    def login(*words: str) -> Login:
         document = drive.document(lab, *words)
         keys = set(yaml.safe_load(document["patroni"])["etcd3"]) & {"username", "password"}
-        return keys, any("whether etcd's auth is on" in note for note in document["notes"])
+        return Login(keys, any("whether etcd's auth is on" in note for note in document["notes"]))
 
     drive.deploy(lab)
-    assert login(*issue) == (set(), False)
+    assert login(*issue) == Login(set(), auth_unknown=False)
+
     for words in ("user add root:secret", "user grant-role root root", "auth enable"):
         execute(node, f"etcdctl.sh {words}")
-    assert login(*issue) == login(*export) == ({"username", "password"}, False)
+    assert login(*issue) == login(*export) == Login({"username", "password"}, auth_unknown=False)
+
     execute(node, "systemctl stop etcd")
-    assert login(*issue) == (set(), True)
+    assert login(*issue) == Login(set(), auth_unknown=True)

@@ -24,8 +24,10 @@ def test_peer_ca_is_replaced_alone_and_can_be_rolled_back(
     older = tmp_path / "older.age"
     former_files = authorities.copy_peer_credentials(lab3, lab3.nodes[1], tmp_path / "old")
     drive.must(lab3, "certs.backup", "--out", str(older), "--passphrase", "env:BACKUP_PHRASE")
+
     authorities.replace_ca(lab3, "peer")
     assert peer_statuses(lab3, former_files) == {0}  # 0 means that the connection failed
+
     check_older_store_is_refused(lab3, older)
     roll_back(lab3, former_files)
     for node in lab3.nodes:
@@ -42,7 +44,7 @@ def check_older_store_is_refused(lab: Lab, backup: Path) -> None:
     certs = lab.state / "certs"
     (certs / lab.name).rename(certs / "newer")
     drive.must(lab, "certs.restore", "--from", str(backup), "--passphrase", "env:BACKUP_PHRASE")
-    with drive.untouched(lab, "/var/lib/etcd"):
+    with drive.untouched(lab, but="/var/lib/etcd"):
         for words in (("deploy", "-y"), ("rotate-certs", "--force", "-y"), ("rotate-certs", "--ca", "-y")):
             done = drive.run(lab, *words)
             assert done.code == exit_codes.REFUSED, done

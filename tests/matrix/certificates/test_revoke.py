@@ -64,20 +64,29 @@ def create_csr(folder: Path, name: str) -> Path:
     return folder / f"{name}.csr"
 
 
+def all_restarted(lab: Lab, pids_before: dict[str, int]) -> bool:
+    """Whether every member runs, and in a new process. A stopped member has the pid 0."""
+    pids = drive.pids(lab)
+    return all(pids[name] not in (0, old_pid) for name, old_pid in pids_before.items())
+
+
 def test_revoked_application_is_refused_and_other_clients_are_not(
     lab3: Lab, programs: Release, tmp_path: Path
 ) -> None:
     release = programs(NEWEST)
     out = tmp_path / "client"
     saved_cluster.restore(lab3)
+
+    # The operator's exported certificate works.
     exported = drive.document(lab3, "certs.export", "--out", str(out))
     operator = exported["etcdctl"]
     snippet = yaml.safe_load(exported["kubeadm"])["etcd"]["external"]
     assert snippet["endpoints"] == [f"https://{node.address}:2379" for node in lab3.nodes]
     completed = run_printed_etcdctl(release, operator)
-    # One line for each member.
-    assert (completed.returncode, len(completed.stdout.splitlines())) == (0, 3), completed
+    assert completed.returncode == 0, completed
+    assert len(completed.stdout.splitlines()) == 3, completed  # one line for each member
 
+    # An application's certificate works until it is revoked.
     drive.must(lab3, "certs.issue", "--name", "app", "--out", str(out))
     app = operator.replace("operator.", "app.")  # the same command with the files of `app`
     assert members_accept(lab3, release, app) == {True}
@@ -89,14 +98,15 @@ def test_revoked_application_is_refused_and_other_clients_are_not(
     assert "verified on n1, n2, n3" in done.err
     assert "every member rejects the revoked certificate" in done.out
     assert writes.acknowledged > 10
-    after = drive.pids(lab3)
-    assert all(after[name] not in (0, before[name]) for name in before)
+    assert all_restarted(lab3, before)
     assert members_accept(lab3, release, app) == {False}
     assert members_accept(lab3, release, operator) == {True}
 
     revoke_by_serial(lab3, release, out, operator)
     repair_older_store(lab3, older)
     check_repeated_and_refused_revocations(lab3)
+
+    # The journal has no line of a private key.
     keys = [line for key in out.glob("*.key") for line in key.read_text().splitlines()[1:-1]]
     journal = lab3.inventory.with_suffix(".journal.jsonl").read_text("utf-8")
     assert not [line for line in keys if line in journal]
@@ -119,6 +129,8 @@ def revoke_by_serial(lab3: Lab, release: Path, out: Path, operator: str) -> None
     assert drive.pids(lab3) == before
     assert members_accept(lab3, release, other) == {False}
     assert members_accept(lab3, release, operator) == {True}
+
+    # A serial that the store does not know needs `--confirm`.
     revoke_unknown = ("certs.revoke", "--serial", f"serial={UNKNOWN_SERIAL}", "-y")
     refused = drive.run(lab3, *revoke_unknown)
     assert refused.code == exit_codes.USAGE, refused  # not confirmed
@@ -129,9 +141,8 @@ def revoke_by_serial(lab3: Lab, release: Path, out: Path, operator: str) -> None
     drive.assert_line(done, "temporary certificate with the same serial")
     assert "verified on n1, n2, n3" in done.err
     assert "also includes the changes of `deploy`" not in done.out + done.err
-    after = drive.pids(lab3)
     # A certificate of unknown origin is revoked for peers too, and the first list of a CA needs a restart.
-    assert all(after[name] not in (0, before[name]) for name in before), "the first list for peers"
+    assert all_restarted(lab3, before), "the first list for peers"
     for node in lab3.nodes:
         mode = execute(node, 'stat -Lc "%a %U" "$1"', f"{drive.PKI}/ca.crl").split()
         assert mode == ["644", "root"]
@@ -148,11 +159,12 @@ def repair_older_store(lab3: Lab, older: Path) -> None:
     refused = drive.run(lab3, "plan")
     assert refused.code == exit_codes.REFUSED, refused
     drive.assert_line(refused, "old copy", "revocations were changed by")
+
     lists = [lab3.state / name for name in ("ca.crl", "peer-ca.crl")]
     for path in lists:
         path.write_bytes(base64.b64decode(execute(lab3.nodes[0], 'base64 "$1"', f"{drive.PKI}/{path.name}")))
     crl_paths = ",".join(map(str, lists))
-    with drive.untouched(lab3, "/var/lib/etcd"):
+    with drive.untouched(lab3, but="/var/lib/etcd"):
         done = drive.must(lab3, "certs.revoke", "--serial", UNKNOWN_SERIAL, "--crl", crl_paths, "-y")
     drive.assert_line(done, "only imported into the certificate store")
     drive.assert_line(done, "verified on n1, n2, n3")
@@ -166,14 +178,15 @@ def check_repeated_and_refused_revocations(lab3: Lab) -> None:
     assert "verified on n1, n2, n3" in again.err
     node_serial = drive.certificates(lab3)["n2/etcdctl"]
     refused = drive.run(lab3, "certs.revoke", "--serial", f"{node_serial:x}", "-y")
-    assert (refused.code, "would lock that node out" in refused.err) == (4, True), refused
+    assert refused.code == exit_codes.REFUSED, refused
+    assert "would lock that node out" in refused.err, refused
 
 
 def test_etcd_3_4_refuses_a_revoked_certificate(
     lab_factory: drive.Factory, programs: Release, tmp_path: Path
 ) -> None:
     """etcd 3.4 ignores revocation lists on one kind of listener, but our unit never opens such a listener."""
-    lab = lab_factory(1, version="3.4.23")
+    lab = lab_factory(nodes=1, version="3.4.23")
     drive.deploy(lab)
     drive.must(lab, "certs.issue", "--name", "app", "--out", str(tmp_path))
     command = f"etcdctl --endpoints= --cacert={tmp_path}/ca.crt --cert={tmp_path}/app.crt --key={tmp_path}/app.key get x"

@@ -24,7 +24,7 @@ CPU_CGROUP = Path("/sys/fs/cgroup/cpu")
 
 
 def deploy_cluster(lab_factory: Factory, pair: Pair) -> Lab:
-    lab = lab_factory(3, version=pair.version, os=pair.os, disks=DATA_IN_MEMORY)
+    lab = lab_factory(nodes=3, version=pair.version, os=pair.os, disks=DATA_IN_MEMORY)
     drive.deploy(lab)
     for node in lab.nodes:
         leave_engine_cgroup(node)
@@ -61,13 +61,19 @@ def test_applications_keep_writing_during_leaf_and_ca_rotation(
 def renew_leaves(lab: Lab, folder: Path) -> str:
     """No request fails, none is repeated, no process ends, and every port shows a new certificate."""
     clients.equip(lab, folder)
-    before = drive.pids(lab), drive.certificates(lab), served_serials(lab)
+    old_pids = drive.pids(lab)
+    old_on_disks = drive.certificates(lab)
+    old_served = served_serials(lab)
+
     with clients.writing(lab, folder) as writes:
         drive.must(lab, "rotate-certs", "--force", "-y")
-    after = drive.pids(lab), drive.certificates(lab), served_serials(lab)
-    assert after[0] == before[0], "no process was restarted"
-    assert not set(after[1].values()) & set(before[1].values()), "every leaf on every disk is new"
-    assert not set(after[2].values()) & set(before[2].values()), "every port shows a new one"
+
+    new_pids = drive.pids(lab)
+    new_on_disks = drive.certificates(lab)
+    new_served = served_serials(lab)
+    assert new_pids == old_pids, "no process was restarted"
+    assert not set(new_on_disks.values()) & set(old_on_disks.values()), "every leaf on every disk is new"
+    assert not set(new_served.values()) & set(old_served.values()), "every port shows a new one"
     assert_no_request_repeated(lab, writes)
     drive.assert_converged(lab)
     return clients.summary(writes)
@@ -78,6 +84,8 @@ def test_a_new_name_renews_only_the_certificates_that_need_it(lab3: Lab) -> None
     before = drive.certificates(lab3)
     pids = drive.pids(lab3)
     drive.edit_node(lab3, "n2", f'{{address: "{lab3.nodes[1].address}", names: [etcd.example.org]}}')
+
+    # Both tasks plan the same single step.
     deploy_plan = drive.run(lab3, "plan", "-o", "json").json()
     rotation_plan = drive.document(lab3, "rotate-certs", "--dry-run")
     for plan in (deploy_plan, rotation_plan):
@@ -87,6 +95,8 @@ def test_a_new_name_renews_only_the_certificates_that_need_it(lab3: Lab) -> None
     assert {note for note in rotation_plan["notes"] if "names changed" in note} == {
         f"{kind} certificate for n2 (names changed: +etcd.example.org)" for kind in ("server", "peer")
     }
+
+    # Only the two certificates that n2 serves are renewed.
     drive.deploy(lab3)
     changed = {name for name, serial in drive.certificates(lab3).items() if before[name] != serial}
     assert changed == {"n2/server", "n2/peer"}
@@ -96,6 +106,8 @@ def test_a_new_name_renews_only_the_certificates_that_need_it(lab3: Lab) -> None
         )
         assert "etcd.example.org" in names.value.get_values_for_type(x509.DNSName)
     drive.assert_converged(lab3)
+
+    # The way back is open only after the name has left the inventory.
     refused = drive.run(lab3, "rotate-certs", "--back", "-y")
     assert refused.code == exit_codes.REFUSED, refused
     drive.assert_line(refused, "n2", "the certificate is not valid for etcd.example.org")

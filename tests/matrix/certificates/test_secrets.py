@@ -34,7 +34,7 @@ def identity(tmp_path: Path) -> Path:
 @pytest.fixture
 def lab(lab_factory: drive.Factory, identity: Path) -> Lab:
     """One fresh node, with an inventory that asks for encrypted CA keys."""
-    lab = lab_factory(1)
+    lab = lab_factory(nodes=1)
     public = pyrage.x25519.Identity.from_str(identity.read_text().strip()).to_public()
     drive.edit(lab, pki=f"{{ca_key: {{protect: age, recipients: [{public}], identity: {identity}}}}}")
     return lab
@@ -59,6 +59,7 @@ def test_no_private_key_appears_in_arguments_output_or_leftover_files(
         ("certs.backup", "--out", copy, *passphrase),
         ("certs.restore", "--from", copy, *passphrase),
     )
+
     keys = secrets.Keys.below()  # an empty set, to which each run adds
     outputs = []
     with recording_arguments(node) as arguments:
@@ -72,6 +73,8 @@ def test_no_private_key_appears_in_arguments_output_or_leftover_files(
     )
     assert (arguments.by == BY_AUDIT) == has_audit
     assert len(keys.secrets) >= 3 * 3 + 2 + 4, "three times three leaves, two handed out, four of CAs"
+
+    # No secret is in any argument, output, journal or backup.
     on_node = secrets.scan_node(node)
     texts = [*arguments.texts, *outputs, on_node.journal, Path(copy).read_bytes()]
     assert any(b"certs.restore" in text for text in arguments.texts)
@@ -79,6 +82,8 @@ def test_no_private_key_appears_in_arguments_output_or_leftover_files(
     assert not [text for text in texts if keys.shown_in(text)]
     for secret in (PHRASE, identity.read_text().strip()):
         assert not [text for text in (*texts, *on_node.files.values()) if secret.encode() in text]
+
+    # The CA keys are encrypted, and other files with keys are private.
     assert {path.suffix for path in secrets.stores(lab).glob("*/ca/*/*key*")} == {".age"}
     private = [Path(copy), out / "app.key", tmp_path / "operator" / "operator.key"]
     assert [path.stat().st_mode & 0o777 for path in private] == [0o600] * 3
@@ -91,13 +96,14 @@ def assert_modes_and_owners(modes: dict[str, str]) -> None:
     by_suffix = {Path(path).suffix or Path(path).name: mode for path, mode in modes.items()}
     assert by_suffix[".key"] == by_suffix[".env"] == "f 640 root:etcd"
     assert by_suffix[".crt"] == by_suffix[".crl"] == by_suffix["identity"] == "f 644 root:root"
-    assert {mode for mode in modes.values() if mode[0] == "d"} == {"d 750 root:etcd"}
+    assert {mode for mode in modes.values() if mode.startswith("d")} == {"d 750 root:etcd"}
 
 
 def check_search_finds_planted_keys(lab: Lab, keys: secrets.Keys) -> None:
     """The search that follows every test on nodes finds a planted key, and a key with loose permissions."""
     node = lab.nodes[0]
     assert list(secrets.complaints(secrets.scan_node(node), keys)) == []
+
     sealed = next(secrets.stores(lab).glob("*/ca/*/peer-ca.key.age")).read_bytes()
     ca = pem_to_der(secrets.unseal(sealed))
     pem = (secrets.stores(lab) / lab.name / "current" / "n1" / "server.key").read_bytes()
@@ -108,6 +114,7 @@ def check_search_finds_planted_keys(lab: Lab, keys: secrets.Keys) -> None:
         f"""cp -p {drive.PKI}/server.key {drive.PKI}/server.key.bak && chmod 644 {drive.PKI}/peer.key
         systemd-cat echo {base64.b64encode(ca).decode()} && journalctl --sync""",
     )
+
     complaints = list(secrets.complaints(secrets.scan_node(node), keys))
     pki_folder = execute(node, 'readlink -f "$1"', drive.PKI).strip()
     assert sorted(complaints) == [
@@ -118,6 +125,7 @@ def check_search_finds_planted_keys(lab: Lab, keys: secrets.Keys) -> None:
         "/var/tmp/left.pem has a private key",
         "the systemd journal has a private key",
     ]
+
     clean_up = (
         f"chmod 640 {drive.PKI}/peer.key; rm /var/tmp/left.pem /root/left.der {drive.PKI}/server.key.bak"
     )
