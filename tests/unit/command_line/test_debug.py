@@ -7,6 +7,7 @@ import sys
 
 import pytest
 
+from tests import exit_codes
 from tests.ports import free_port
 from tests.unit.program import CHECKOUT, run
 
@@ -51,13 +52,17 @@ def debug_lines(stderr):
 def test_debug_flag_in_any_position_adds_only_our_lines(words, folder):
     plain = run(*ETCDCTL, folder=folder)
     process = run(*words, folder=folder)
+
+    # Our lines: the versions, then the start and the end of the login.
     first, start, end = debug_lines(process.stderr)
     assert re.fullmatch(r"laptop \| etcdctl-remote \S+, Python 3\S+, .*: etcdctl", first)
     assert re.fullmatch(r"n1 \| #1 start login as \S+@127.0.0.1:\d+ by paramiko, directly", start)
     assert re.fullmatch(r"n1 \| #1 end login .*: \w+.* \(\d+\.\d{3} s\)", end)
+
+    # All other output is as without the flag.
     others = [line for line in process.stderr.splitlines() if not LINE.fullmatch(line)]
-    # Exit code 3 means that the host is unreachable.
-    assert (process.returncode, process.stdout, others) == (3, plain.stdout, plain.stderr.splitlines())
+    assert process.returncode == exit_codes.UNREACHABLE
+    assert (process.stdout, others) == (plain.stdout, plain.stderr.splitlines())
     assert "hunter2" not in process.stderr
 
 
@@ -93,4 +98,4 @@ def test_libraries_stay_silent_under_invoke_if_a_task_is_ours(words, env, logs_t
 )
 def test_verbose_or_a_misspelt_flag_suggests_debug(words, tmp_path):
     process = run(*words, folder=tmp_path)
-    assert (process.returncode, "`--debug`" in process.stderr) == (2, True), process.stderr
+    assert (process.returncode, "`--debug`" in process.stderr) == (exit_codes.USAGE, True), process.stderr

@@ -98,7 +98,7 @@ def test_completion_offers(folder, typed, offered):
 def test_the_tab_key_completes_nodes_and_files(folder, shell, load):
     if not all(map(shutil.which, ("tmux", shell.split()[0]))):
         pytest.skip("`scripts/setup test` installs tmux and the shells")
-    with screen(folder, 200, shell=shell, HOME=str(folder)) as terminal:
+    with screen(folder, columns=200, shell=shell, HOME=str(folder)) as terminal:
         terminal.type(f"{load}; echo load''ed", "Enter")  # the quotes keep the typed line from matching
         terminal.wait_for("loaded")
         terminal.type("etcdctl-remote -i oth", "Tab")

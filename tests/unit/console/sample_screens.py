@@ -16,11 +16,13 @@ from etcdctl_remote.console.views import (
     adoption,
     alarms,
     attached,
+    audit,
     backup_list,
     backup_results,
     certificates,
     comparison,
     diagnosis,
+    may,
     members,
     overview,
     reports,
@@ -28,12 +30,6 @@ from etcdctl_remote.console.views import (
     usage,
     versions,
     watch,
-)
-from etcdctl_remote.console.views import (
-    audit as history,
-)
-from etcdctl_remote.console.views import (
-    may as verdicts,
 )
 from etcdctl_remote.console.views.copies import copies_table
 from etcdctl_remote.console.views.health import health_table
@@ -88,7 +84,10 @@ YEAR = timedelta(days=365)
 
 
 class Sample:
-    """The names in all reports. Only the first node, `bad`, has a problem."""
+    """The names in all reports. Only the first node, `bad`, has a problem.
+
+    `node` and `host` are patterns, in which `{}` becomes the node's number.
+    """
 
     def __init__(self, cluster, node, host, store, user):
         self.cluster = cluster
@@ -102,17 +101,17 @@ class Sample:
         )
         nodes = tuple(NodeSpec(*each) for each in self.hosts.items())
         self.spec = ClusterSpec(cluster, VERSION, nodes, Path(cluster, "inventory.yaml"))
-        content = Content(REVISION, 1, 123_456, 1)
+        content = Content(revision=REVISION, compacted=1, keys=123_456, hash=1)
         self.backup = replace(manifest(cluster=cluster), size=SIZE, stored_size=SIZE, content=content)
 
 
-SHORT = Sample("prod", "n{}", "10.0.0.1{}", "/srv/backups/prod", "alice@laptop")
+SHORT = Sample(cluster="prod", node="n{}", host="10.0.0.1{}", store="/srv/backups/prod", user="alice@laptop")
 LONG = Sample(
-    "payments-frankfurt-production",
-    "etcd-frankfurt-production-0{}",
-    "etcd-0{}.frankfurt.production.example.com",
-    "s3://example-infrastructure-backups-eu-central-1/etcd/payments-frankfurt-production",
-    "alexandra.richardson@bastion-frankfurt-01",
+    cluster="payments-frankfurt-production",
+    node="etcd-frankfurt-production-0{}",
+    host="etcd-0{}.frankfurt.production.example.com",
+    store="s3://example-infrastructure-backups-eu-central-1/etcd/payments-frankfurt-production",
+    user="alexandra.richardson@bastion-frankfurt-01",
 )
 
 
@@ -129,37 +128,92 @@ def screens(sample):
 def _status(sample):
     rows = [StatusRow(sample.bad, ID, "unreachable", error=sample.error)]
     rows += [
-        StatusRow(node, ID, "voter", "3.6.14", SIZE, SIZE, 12, REVISION, 0, (), 364) for node in sample.good
+        StatusRow(
+            node,
+            ID,
+            "voter",
+            version="3.6.14",
+            db_size=SIZE,
+            db_in_use=SIZE,
+            raft_term=12,
+            raft_index=REVISION,
+            applied_lag=0,
+            alarms=(),
+            cert_days=364,
+        )
+        for node in sample.good
     ]
     findings = tuple(seen_findings(Layer.MEMBER, [Coded("unhealthy", sample.error)], sample.bad))
-    status = Status(sample.cluster, ID, "3.6.14", sample.good[0], 0, tuple(rows), findings, (sample.bad,))
+    status = Status(
+        sample.cluster,
+        cluster_id=ID,
+        version="3.6.14",
+        leader=sample.good[0],
+        tolerates=0,
+        members=tuple(rows),
+        findings=findings,
+        unhealthy=(sample.bad,),
+    )
     yield "status", reports.status_table(status, terminal=True), sample.nodes
+
     links = {(sample.good[0], sample.bad): "refused", (sample.bad, sample.good[0]): "ok"}
     yield "status, connections", reports.status_table(replace(status, links=links)), sample.nodes
+
     backup = f"{sample.good[0]}:{sample.cluster}-20270101T000000Z.db"
     copies = [
         DataCopy(sample.bad, CopyKind.MEMBER, "database damaged, log sound", ID, revision=REVISION),
         DataCopy(backup, CopyKind.TIMER, "taken by the timer", ID + 1, revision=REVISION),
     ]
     yield "copies", copies_table(rank(copies)), [sample.bad, backup]
+
     path = sample.spec.source
     yield "overview, headings", overview.OverviewRow([path]), ["INVENTORY"]
     yield "overview", overview.OverviewRow([path], Summary(path, status, _listings(sample))), [str(path)]
-    endpoint = EndpointHealth(sample.bad, f"https://{sample.hosts[sample.bad]}:2379", True, 9.5)
+
+    endpoint = EndpointHealth(
+        sample.bad, f"https://{sample.hosts[sample.bad]}:2379", healthy=True, took_ms=9.5
+    )
     yield "health", health_table(HealthReport(sample.cluster, (endpoint,))), []
+
     nodes = (
         NodeVersion(sample.bad, None, sample.error),
         *(NodeVersion(node, VERSION) for node in sample.good),
     )
-    report = Versions(sample.cluster, VERSION, nodes, (VERSION,), (), (), (), "2026-12-20")
+    report = Versions(
+        sample.cluster,
+        wanted=VERSION,
+        nodes=nodes,
+        newest=(VERSION,),
+        hits=(),
+        advice=(),
+        unlisted=(),
+        date="2026-12-20",
+    )
     yield "versions", versions.versions_table(report, PublishedPatches("https://example.com")), sample.nodes
 
 
 def _watch_frame(sample):
     watcher = Watch(sample.cluster, {})
-    endpoint = Endpoint(ID, ID, "3.6.14", ID, 2, 9, 9, SIZE, SIZE, False, 1)
-    reading = MemberReading(0, endpoint, (), Counters(0, 1, 0, {}, {}, 2 << 30))
-    watcher.timeline.advance(dict.fromkeys(sample.nodes, reading), 0, NOW)
+    endpoint = Endpoint(
+        cluster_id=ID,
+        member_id=ID,
+        version="3.6.14",
+        leader=ID,
+        raft_term=2,
+        raft_index=9,
+        raft_applied=9,
+        db_size=SIZE,
+        db_in_use=SIZE,
+        learner=False,
+        revision=1,
+    )
+    reading = MemberReading(
+        at=0,
+        status=endpoint,
+        members=(),
+        counters=Counters(at=0, started=1, writes=0, fsync={}, round_trip={}, quota=2 << 30),
+    )
+    watcher.timeline.advance(dict.fromkeys(sample.nodes, reading), at=0, when=NOW)
     return "\n".join(watch.frame(watcher, plain, WIDTH))
 
 
@@ -168,7 +222,7 @@ def _members(sample):
     bad, *good = (
         MemberRow("voter", ID, node, (f"https://{host}:2380",), node) for node, host in sample.hosts.items()
     )
-    report = Members(sample.cluster, (replace(bad, role="unstarted", fix=fix), *good), True)
+    report = Members(sample.cluster, (replace(bad, role="unstarted", fix=fix), *good), known=True)
     yield "members", members.members_table(replace(report, rows=(bad, *good))), sample.nodes
     yield "members, with advice", members.members_table(report), sample.nodes
     stranger = replace(bad, role="ghost", node=None)
@@ -177,11 +231,13 @@ def _members(sample):
         members.members_table(replace(report, rows=(stranger, *good))),
         sample.nodes,
     )
-    alarm = Alarm("CORRUPT", ID, sample.bad, sample.bad, fix)
-    yield "alarms", alarms.alarms_table(Alarms(sample.cluster, (alarm,), True)), [sample.bad]
+
+    alarm = Alarm("CORRUPT", member=ID, node=sample.bad, who=sample.bad, fix=fix)
+    yield "alarms", alarms.alarms_table(Alarms(sample.cluster, (alarm,), known=True)), [sample.bad]
+
     views = (MemberView(sample.bad, live=False, cut=frozenset(sample.good)), *map(MemberView, sample.good))
     answer = GateAnswer(Act.STOP, (sample.bad,), views, Verdict())
-    yield "safety check", verdicts.verdict_table(answer), sample.nodes
+    yield "safety check", may.verdict_table(answer), sample.nodes
 
 
 def _checks(sample):
@@ -193,11 +249,14 @@ def _checks(sample):
 def _certificates(sample):
     leaf = read_leaf(generation().credential("n1", Kind.SERVER).certificate_pem)
     ca = replace(leaf, subject=f"{sample.cluster} etcd peer CA 5a6b7c8d")
-    rows = [Row("-", "peer CA", "laptop", ca, 10 * YEAR, (), True)]
+    rows = [Row("-", "peer CA", "laptop", ca, left=10 * YEAR, faults=(), signs=True)]
     for node, host in sample.hosts.items():
         flaws = (Flaw(Validity.WRONG_NAMES, f"it lacks {host}", "`deploy`"),) if node == sample.bad else ()
-        rows += [Row(node, "peer CA", "disk", ca, 10 * YEAR, (), True)]
-        rows += [Row(node, "server", place, leaf, YEAR, flaws) for place in ("laptop", "disk", "wire:2379")]
+        rows += [Row(node, "peer CA", "disk", ca, left=10 * YEAR, faults=(), signs=True)]
+        rows += [
+            Row(node, "server", place, leaf, left=YEAR, faults=flaws)
+            for place in ("laptop", "disk", "wire:2379")
+        ]
     yield (
         "certs",
         certificates.CertificatesView(CertReport(sample.cluster, NOW, tuple(rows))),
@@ -217,15 +276,26 @@ def _backups(sample):
     backup = sample.backup
     timer = Schedule(sample.nodes)
     yield "backup.list", backup_list.BackupsView(_listings(sample)), [backup.name]
+
     verified = Verification((VerifyResult(backup, sample.store),))
     yield "backup.verify", backup_results.verified_table(verified), [backup.name, sample.store]
+
     on_nodes = {
-        node: OnNode(node, timer, True, NOW, "success", f"saved {backup.name}", NOW, (backup,))
+        node: OnNode(
+            node,
+            schedule=timer,
+            waits=True,
+            next=NOW,
+            result="success",
+            last_line=f"saved {backup.name}",
+            last_line_at=NOW,
+            backups=(backup,),
+        )
         for node in sample.nodes
     }
     yield (
         "schedule",
-        schedule.schedule_table(ScheduleReport(sample.cluster, on_nodes, {}, NOW, "")),
+        schedule.schedule_table(ScheduleReport(sample.cluster, on_nodes, unreachable={}, at=NOW, cron="")),
         sample.nodes,
     )
 
@@ -233,39 +303,68 @@ def _backups(sample):
 def _journal(sample):
     at = NOW.isoformat()
     entry = {"event": "failed", "at": at, "host": sample.bad, "step": "restart etcd", "error": sample.error}
-    run = history.Run("20261220T101500-1f2e3d", at, sample.user, asked="rotate-certs --ca", entries=(entry,))
-    yield "audit", history.runs_table([run]), [run.id, sample.user]
-    yield "audit --run", history.run_table(run), [sample.bad]
+    run = audit.Run("20261220T101500-1f2e3d", at, sample.user, asked="rotate-certs --ca", entries=(entry,))
+    yield "audit", audit.runs_table([run]), [run.id, sample.user]
+    yield "audit --run", audit.run_table(run), [sample.bad]
 
 
 def _data(sample):
     name = f"/service/{sample.cluster}/members/{sample.bad}"
-    key = Share(name.encode(), 123_456, SIZE, SIZE, 1_234_567, REVISION)
-    report = Usage(2 * SIZE, SIZE, SIZE, 0, REVISION, tree(b"", [key], 2), (key,), (key,))
+    key = Share(name.encode(), keys=123_456, live=SIZE, history=SIZE, writes=1_234_567, last=REVISION)
+    report = Usage(
+        size=2 * SIZE,
+        live=SIZE,
+        history=SIZE,
+        free=0,
+        revision=REVISION,
+        tree=tree(b"", [key], depth=2),
+        largest=(key,),
+        rewritten=(key,),
+    )
     yield "usage", usage.UsageView(sample.cluster, report, live=False), name.split("/")
+
     hashes = dict.fromkeys(sample.good, f"hash abcdef01 at revision {REVISION}")
     compared = Comparison(
-        sample.cluster, 3, None, (tuple(sample.good),), REVISION, hashes, {sample.bad: sample.error}
+        sample.cluster,
+        voters=3,
+        leader=None,
+        groups=(tuple(sample.good),),
+        revision=REVISION,
+        evidence=hashes,
+        skipped={sample.bad: sample.error},
     )
     yield "compare", comparison.table(compared), sample.nodes
-    moments = tuple(Moment(0, node, f"lost its connection to {sample.bad}") for node in sample.good)
+
+    moments = tuple(
+        Moment(at=0, node=node, what=f"lost its connection to {sample.bad}") for node in sample.good
+    )
     yield (
         "diagnose",
-        diagnosis.DiagnosisView(Findings(Evidence(sample.spec, (), 0, 86400), moments, (), (), ())),
+        diagnosis.DiagnosisView(
+            Findings(
+                Evidence(sample.spec, members=(), since=0, now=86400),
+                timeline=moments,
+                causes=(),
+                gaps=(),
+                down=(),
+            )
+        ),
         sample.nodes,
     )
 
 
 def _changes(sample):
     installed = replace(installation(), program="/usr/local/bin/etcd", config_file="/etc/etcd/etcd.conf.yml")
-    cluster = FoundCluster(sample.spec, dict.fromkeys(sample.nodes, installed), (), "")
+    cluster = FoundCluster(sample.spec, dict.fromkeys(sample.nodes, installed), notes=(), text="")
     yield "adopt", adoption.survey_table(cluster, written=True), sample.nodes
-    pod = Located(FoundEtcd(StaticPod(KUBEADM_MANIFEST), {"data-dir": "/var/lib/etcd"}), None)
+
+    pod = Located(FoundEtcd(StaticPod(KUBEADM_MANIFEST), {"data-dir": "/var/lib/etcd"}), endpoint=None)
     pods = {node.host: pod for node in sample.spec.nodes}
     yield (
         "attach",
-        attached.table(AttachResult(replace(sample.spec, cluster_id=1), pods, ClusterState({}), ())),
+        attached.table(AttachResult(replace(sample.spec, cluster_id=1), pods, ClusterState({}), notes=())),
         sample.nodes,
     )
+
     stage = Stage("Restart all members", tuple(map(RestartEtcd, sample.nodes)))
     yield "plan", plans.PlanView(Plan(f"restart {sample.cluster}", (stage,)), diffs=False), sample.nodes

@@ -24,7 +24,7 @@ from tests.unit.console.streams import terminals
 
 
 def test_the_terminal_wraps_between_words_and_never_inside_backticks():
-    line = soft_wrap("  → if it stays down, run `restart --node n2` again", 32)
+    line = soft_wrap("  → if it stays down, run `restart --node n2` again", width=32)
     # No line break is added: spaces fill the first row up to the terminal's width.
     assert (line[:32].rstrip(), line[32:]) == ("  → if it stays down, run", "    `restart --node n2` again")
 
@@ -36,24 +36,25 @@ def test_wrapped_line_keeps_its_words_and_gets_no_newline(text, width):
 
 
 def test_no_gap_is_widened_inside_quotes():
-    # At each of the 52 widths, the shell must still see the same words.
     command = """sudo sh -c 'echo a b c >file' && rule add family="ip v4" accept"""
-    assert [shlex.split(soft_wrap(command, width)) for width in range(8, 60)] == [shlex.split(command)] * 52
+    for width in range(8, 60):
+        assert shlex.split(soft_wrap(command, width)) == shlex.split(command), width
 
 
 def test_clipping_keeps_the_colours():
-    line = clip_line(f"ab{ansi('cde', 'red')}f", 3)
+    line = clip_line(f"ab{ansi('cde', 'red')}f", width=3)
     assert (line, cell_width(line)) == (f"ab{ansi('c', 'red')}", 3)
 
 
 def test_a_narrow_terminal_leaves_out_optional_columns():
     table = Table(("A", "B", "C", "D"), (("1", "2" * 10, "3" * 10, "4"),), optional=("C", "B"))
-    # The first three headings. Only at a width of 20 is a column left out: C, the first optional one.
-    assert [table.text(plain, width).split()[:3] for width in (None, 28, 20)] == [
-        [*"ABC"],
-        [*"ABC"],
-        [*"ABD"],
-    ]
+
+    def first_headings(width):
+        return table.text(plain, width).split()[:3]
+
+    assert first_headings(width=None) == ["A", "B", "C"]
+    assert first_headings(width=28) == ["A", "B", "C"]
+    assert first_headings(width=20) == ["A", "B", "D"]  # C is the first optional column
 
 
 DIGEST = "@@ -9,3 +9,3 @@\n-Environment=ETCDCTL_REMOTE_DIGEST=a\n+Environment=ETCDCTL_REMOTE_DIGEST=b\n"
@@ -76,9 +77,9 @@ def test_diff_is_summarised_in_words(diff, words):
 
 
 def test_notes_come_last_on_a_terminal_and_first_in_a_pipe():
-    view = PlanView(Plan("title", (Stage("Restart", (RestartEtcd("n1"),)),), ("careful",)))
-    assert view.text(plain, 80).split("1 change on 1 host\n")[1].startswith("note: careful")
-    assert view.text(plain, None).startswith("title\nnote: careful")
+    view = PlanView(Plan("title", (Stage("Restart", (RestartEtcd("n1"),)),), notes=("careful",)))
+    assert view.text(plain, width=80).split("1 change on 1 host\n")[1].startswith("note: careful")
+    assert view.text(plain, width=None).startswith("title\nnote: careful")
 
 
 def test_checks_are_a_grid_and_each_finding_is_shown_once():
@@ -87,7 +88,7 @@ def test_checks_are_a_grid_and_each_finding_is_shown_once():
         for node in ("n1", "n2")
         for check, grade, message in (("ports", Grade.PASS, "free"), ("swap", Grade.WARN, "turn it off"))
     ]
-    assert findings_grid(findings).text(plain, 80).splitlines() == [
+    assert findings_grid(findings).text(plain, width=80).splitlines() == [
         "CHECK  n1    n2",
         "ports  ✓     ✓",
         "swap   warn  warn",
@@ -100,7 +101,9 @@ def test_checks_are_a_grid_and_each_finding_is_shown_once():
 def test_the_log_shows_what_matters_and_counts_repeats():
     def line(level, text, **fields):
         return LogLine(
-            0, "n1", json.dumps({"level": level, "ts": "x", "caller": "a.go", "msg": text, **fields})
+            at=0,
+            node="n1",
+            message=json.dumps({"level": level, "ts": "x", "caller": "a.go", "msg": text, **fields}),
         )
 
     output, out, _ = terminals(environ={"NO_COLOR": "1"})
@@ -121,7 +124,10 @@ def test_the_log_names_members_that_have_logged_their_id():
     other = {"level": "info", "msg": "bed3466fd43340b leads", "peer-id": "4d451d34bd30806d"}
     output, out, _ = terminals(environ={"NO_COLOR": "1"})
     ReadableLog(output, ("n1", "n2")).show(
-        [LogLine(0, "n1", json.dumps(own)), LogLine(0, "n2", json.dumps(other))]
+        [
+            LogLine(at=0, node="n1", message=json.dumps(own)),
+            LogLine(at=0, node="n2", message=json.dumps(other)),
+        ]
     )
     assert out.getvalue().endswith("n2 info  n1 leads  peer-id=4d451d34bd30806d\n")
 

@@ -22,9 +22,16 @@ from etcdctl_remote.plan.steps.membership import MoveMember
 from etcdctl_remote.plan.steps.node import RestartEtcd, StartEtcd, StopEtcd
 from etcdctl_remote.tasks.runner.running import canary_listener, finish
 
-# The fields: writes acknowledged, writes lost, stale reads, longest gap, election timeout, leader changes, and
-# each node's longest silence (None if the node was not seen). Times are seconds.
-QUIET = CanaryReport(412, 0, 0, 0.214, 1.0, 0, {"n1": 0.0, "n2": None})
+# Times are seconds. `stops` has each node's longest silence, or None if the node was not seen.
+QUIET = CanaryReport(
+    acknowledged=412,
+    lost=0,
+    stale=0,
+    longest_gap=0.214,
+    election_timeout=1.0,
+    leader_changes=0,
+    stops={"n1": 0.0, "n2": None},
+)
 ROLLED = replace(QUIET, longest_gap=1.34, leader_changes=1, stops={"n1": 1.94, "n2": 0.0, "n3": 2.1})
 
 
@@ -58,14 +65,16 @@ ROLLED = replace(QUIET, longest_gap=1.34, leader_changes=1, stops={"n1": 1.94, "
     ],
 )
 def test_report_is_summarised_in_one_line(report: CanaryReport, line: str) -> None:
-    assert summary(report, ("n1", "n2", "n3")) == line
+    assert summary(report, stopped=("n1", "n2", "n3")) == line
 
 
 def test_summary_omits_short_pauses_of_members_that_were_not_stopped() -> None:
     busy = replace(ROLLED, stops={"n1": 1.94, "n2": 0.84, "n3": 7.1})
-    end = summary(busy, ("n1",)).partition("1 leader change")[2]  # a step has stopped only n1
+    end = summary(busy, stopped=("n1",)).partition("1 leader change")[2]
     assert end == "; longest stop: n1 1.94 s; n3 did not respond for 7.10 s, although no step stopped it"
-    assert summary(ROLLED, ()).endswith("1 leader change")
+    assert summary(ROLLED, stopped=()).endswith("1 leader change")
+
+    # JSON keeps every pause.
     canary: Any = document(busy)["canary"]
     assert canary["stops"] == {"n1": 1.94, "n2": 0.84, "n3": 7.1}
 
@@ -84,8 +93,8 @@ def test_listener_records_only_members_that_a_step_stops() -> None:
         RestartEtcd("n1"),
         StopEtcd("n2"),
         StartEtcd("n3"),
-        MoveLeader("n4", "n1", 1, ()),
-        MoveMember("n5", "n1", 1, "https://10.0.0.9:2380", ()),
+        MoveLeader("n4", to="n1", member_id=1, client=()),
+        MoveMember("n5", target="n1", member_id=1, peer_url="https://10.0.0.9:2380", etcdctl=()),
     )
     assert [step.host for step in steps if stops(step)] == ["n1", "n2"]
     with canary_listener(Output("json")) as listener:
@@ -95,8 +104,9 @@ def test_listener_records_only_members_that_a_step_stops() -> None:
 
 
 def test_report_is_shown_at_the_end_of_a_task_in_text_and_json(capsys: pytest.CaptureFixture[str]) -> None:
-    finish(Output("text"), Plan("restart demo"), "done", ROLLED, ("n1",))
-    assert capsys.readouterr().out.splitlines()[1] == summary(ROLLED, ("n1",))
+    finish(Output("text"), Plan("restart demo"), "done", ROLLED, stopped=("n1",))
+    assert capsys.readouterr().out.splitlines()[1] == summary(ROLLED, stopped=("n1",))
+
     finish(Output("json"), Plan("restart demo"), "done", ROLLED)
     canary = json.loads(capsys.readouterr().out)["canary"]
     assert canary == json.loads(json.dumps(document(ROLLED)["canary"]))
@@ -113,7 +123,9 @@ def test_report_is_shown_when_the_task_fails(capsys: pytest.CaptureFixture[str])
     with pytest.raises(Failed):
         fail(QUIET)
     captured = capsys.readouterr()
-    assert (captured.out, captured.err) == ("", summary(QUIET, ()) + "\n")
+    assert (captured.out, captured.err) == ("", summary(QUIET, stopped=()) + "\n")
+
+    # Without a report, nothing is shown.
     with pytest.raises(Failed):
         fail(None)
     assert capsys.readouterr().err == ""

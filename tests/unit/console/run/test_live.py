@@ -1,4 +1,7 @@
-"""Progress on a terminal: the live display."""
+"""Progress on a terminal: the live display.
+
+`live(event)` gives the display an event. `StageStarted(1, 3, …)` is the start of stage 1 of 3.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +20,7 @@ from itertools import pairwise
 import pytest
 from rich.console import Console
 
-from etcdctl_remote.console.run import live as module
+from etcdctl_remote.console.run import live as live_module
 from etcdctl_remote.console.run.live import Live
 from etcdctl_remote.console.run.progress import Lines, progress
 from etcdctl_remote.console.run.transfer_progress import transfer_progress
@@ -33,6 +36,7 @@ from etcdctl_remote.plan.events import (
     Transferred,
     Waiting,
 )
+from tests import exit_codes
 from tests.unit.console.streams import Terminal, files, terminals
 from tests.waiting import PATIENCE, until
 
@@ -71,12 +75,13 @@ def test_display_shows_one_line_per_node() -> None:
         live(StageStarted(1, 3, "Install on all hosts", ("n1", "n2", "n3", "n4")))
         for node in ("n1", "n2", "n3"):
             live(StepStarted(node, "install etcd"))
-        live(StepDone("n1", "install etcd", 0.8))
+        live(StepDone("n1", "install etcd", seconds=0.8))
         live(StepFailed("n3", "install etcd", "no\nspace \x1b[2Jleft"))
         clock.now += 2
-        live(Transferred("n2", 12 * 1024**2, 24 * 1024**2))
+        live(Transferred("n2", done=12 * 1024**2, total=24 * 1024**2))
         live(Waiting("n1: etcd does not answer yet"))
         lines = frame_lines(live)
+
     assert lines[0] == "[1/3] Install on all hosts  2.0 s"
     assert lines[1].split() == ["✓", "n1", "install", "etcd", "0.8", "s"]
     assert re.fullmatch(r"\S n2 install etcd +━{7}╸? *━* *12 MiB of 24 MiB, 6 MiB/s", lines[2])
@@ -92,11 +97,14 @@ def test_long_step_without_progress_stays_animated() -> None:
         for node in ("n1", "n2"):
             live(StepStarted(node, "restore"))
         assert [line.split()[1:] for line in frame_lines(live)[1:]] == [["n1", "restore"], ["n2", "restore"]]
-        live(Transferred("n1", 1024, 1024))
+
+        # n1 has transferred everything, n2 reports nothing, and only time passes.
+        live(Transferred("n1", done=1024, total=1024))
         frames = []
         for _ in range(4):
             clock.now += 5.3
             frames.append(frame_lines(live))
+
     for earlier, later in pairwise(frames):
         assert earlier[1] != later[1]
         assert earlier[2] != later[2]
@@ -107,11 +115,12 @@ def test_long_step_without_progress_stays_animated() -> None:
 
 
 def test_download_shows_size_and_speed_only_on_a_terminal(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(module, "SHOW_TIME_AFTER_SECONDS", 0.0)
+    monkeypatch.setattr(live_module, "SHOW_TIME_AFTER_SECONDS", 0.0)
     output, _, err = terminals(environ={"NO_COLOR": "1"})
     with transfer_progress(output, "fetch the backup") as report_progress:
         report_progress(3 << 20)
         until(lambda: re.search(r"laptop fetch the backup .*3 MiB, \S+ [KM]iB/s", clean(err.getvalue())))
+
     output, _, err = files()
     with transfer_progress(output, "fetch the backup") as report_progress:
         report_progress(3 << 20)
@@ -165,7 +174,7 @@ def test_nothing_is_drawn_before_the_first_stage() -> None:
 def test_question_between_stages_is_not_overdrawn() -> None:
     with display() as (live, output, err):
         live(StageStarted(1, 1, "Try it", ("laptop",)))
-        live(StepDone("laptop", "try it", 0.1))
+        live(StepDone("laptop", "try it", seconds=0.1))
         asker = TerminalAsker(output, Terminal("demo\n"))
         assert asker.confirm_by_name("demo", "all is lost")
         assert "✓ [1/1] Try it (laptop, 0.0 s)\n" in err.getvalue()
@@ -209,8 +218,8 @@ def test_events_from_five_threads_all_reach_the_display() -> None:
         def work(node: str) -> None:
             for step in range(100):
                 live(StepStarted(node, f"step {step}"))
-                live(Transferred(node, step, 100))
-                live(StepDone(node, f"step {step}", 0.1))
+                live(Transferred(node, done=step, total=100))
+                live(StepDone(node, f"step {step}", seconds=0.1))
                 if step % 25 == 0:
                     output.note(f"{node} at {step}")
 
@@ -225,10 +234,13 @@ def test_events_from_five_threads_all_reach_the_display() -> None:
 
 
 def test_only_a_terminal_gets_the_display() -> None:
-    for output in (files()[0], terminals(environ={"TERM": "dumb"})[0]):
+    to_files, _, _ = files()
+    to_dumb_terminal, _, _ = terminals(environ={"TERM": "dumb"})
+    to_terminal, _, _ = terminals()
+    for output in (to_files, to_dumb_terminal):
         with progress(output) as listen:
             assert isinstance(listen, Lines)
-    assert isinstance(progress(terminals()[0]), Live)
+    assert isinstance(progress(to_terminal), Live)
 
 
 def test_ctrl_c_on_a_real_terminal_gives_the_cursor_back() -> None:
@@ -258,10 +270,12 @@ except KeyboardInterrupt:
         preexec_fn=_set_controlling_terminal,
     )
     os.close(theirs)
+
     drawn = _read_until(ours, "install etcd")
     os.write(ours, b"\x03")  # Ctrl-C
     drawn += _read_until(ours, SHOW_CURSOR)
-    assert process.wait(PATIENCE) == 130
+
+    assert process.wait(PATIENCE) == exit_codes.INTERRUPTED
     os.close(ours)
     assert HIDE_CURSOR in drawn
     assert drawn.rindex(SHOW_CURSOR) > drawn.rindex(HIDE_CURSOR)
@@ -290,7 +304,7 @@ def test_progress_of_items_shows_a_count_without_a_speed() -> None:
     with display() as (live, _, _):
         live(StageStarted(1, 3, "Look at the hosts", ("laptop",)))
         live(StepStarted("laptop", "look at the hosts"))
-        live(Transferred("laptop", 12, 30, things=True))
+        live(Transferred("laptop", done=12, total=30, things=True))
         lines = frame_lines(live)
     assert re.fullmatch(r"\S laptop look at the hosts +━+╸? *━* *12 of 30", lines[1])
 
@@ -298,7 +312,7 @@ def test_progress_of_items_shows_a_count_without_a_speed() -> None:
 def test_long_step_title_is_clipped_and_the_host_stays_visible():
     with display(Clock()) as (live, _, _):
         live(StageStarted(0, 0, "Install", ("n1",)))  # 0 of 0: a stage without a number
-        live(StepDone("n1", "write " + "/etc/etcd/file, " * 20, 0.8))
+        live(StepDone("n1", "write " + "/etc/etcd/file, " * 20, seconds=0.8))
         heading, row = frame_lines(live)
     assert heading == "Install  0.0 s"
     assert re.fullmatch(r"✓ n1 write .*… 0.8 s", row)

@@ -47,12 +47,12 @@ PLAN = Plan(
             (FakeStep("n2", "write the unit", CHANGED_FILE_DIFF), FakeStep("n2", "restart etcd")),
         ),
     ),
-    ("an even number of nodes",),
+    notes=("an even number of nodes",),
 )
 
 
 def render(plan: Plan, paint: Paint = plain, *, diffs: bool = True) -> str:
-    return plans.PlanView(plan, diffs).text(paint)
+    return plans.PlanView(plan, diffs=diffs).text(paint)
 
 
 def test_the_question_shows_the_short_form() -> None:
@@ -94,8 +94,10 @@ def test_long_changes_are_counted_in_the_question() -> None:
 
 def test_empty_plan_prints_nothing_to_do() -> None:
     assert render(Plan("deploy demo")) == "deploy demo\nnothing to do"
+
     keys = Plan("restore", if_empty="no key is missing").then(Plan(""))
     assert render(keys) == "restore\nnothing to do: no key is missing"
+
     incomplete = Plan("recover demo", left_out=("n2", "n3"), incomplete=True)
     assert render(incomplete) == "recover demo\nnothing can be done yet; left out: n2 n3"
 
@@ -128,6 +130,7 @@ def test_json_has_changes_notes_and_stages() -> None:
         {"host": "n2", "step": "write the unit", "diff": CHANGED_FILE_DIFF},
         {"host": "n2", "step": "restart etcd", "diff": ""},
     ]
+
     assert plans.document(Plan("p")) == {
         "changes": 0,
         "notes": [],
@@ -143,13 +146,9 @@ def test_json_has_changes_notes_and_stages() -> None:
 def test_counting_leaves_the_headers_out() -> None:
     """A header's `---` and `+++` do not count, but a changed line that begins with dashes does."""
     assert plans.count_changes(CHANGED_FILE_DIFF) == "+1 −1"
-    assert (
-        plans.count_changes(
-            f"{CHANGED_FILE_DIFF}\n{NEW_FILE_DIFF}\n/etc/k: 0640 root:etcd (private key, not shown)"
-        )
-        == "+3 −1"
-    )
-    assert plans.count_changes("/etc/k: 0640 root:etcd (private key, not shown)") == ""
+    hidden_key = "/etc/k: 0640 root:etcd (private key, not shown)"
+    assert plans.count_changes(f"{CHANGED_FILE_DIFF}\n{NEW_FILE_DIFF}\n{hidden_key}") == "+3 −1"
+    assert plans.count_changes(hidden_key) == ""
 
 
 def test_json_lists_risks_and_whether_the_cluster_name_is_needed() -> None:
@@ -190,10 +189,10 @@ def test_only_stages_that_read_the_same_are_folded_and_only_on_a_terminal():
     plan = Plan("p", tuple(Stage(f"Prepare {step.host}", (step,)) for step in steps))
     text = plans.PlanView(plan, diffs=False).text(width=80)
     assert "4. Prepare n4 (like 1)\n\n5. Prepare n5\n   n5  move data aside\n6. Prepare n6 (like 1)" in text
-    assert (
-        "like"
-        not in plans.PlanView(plan, diffs=True).text(width=80) + plans.PlanView(plan, diffs=False).text()
-    )
+
+    with_diffs = plans.PlanView(plan, diffs=True).text(width=80)
+    in_a_pipe = plans.PlanView(plan, diffs=False).text()
+    assert "like" not in with_diffs + in_a_pipe
 
 
 def test_a_stage_that_reverts_another_edit_is_not_folded():

@@ -7,7 +7,7 @@ from datetime import UTC, datetime
 
 import pytest
 
-from etcdctl_remote.console.run import progress as display
+from etcdctl_remote.console.run import progress as progress_module
 from etcdctl_remote.console.run.progress import Lines, progress
 from etcdctl_remote.plan.events import (
     Said,
@@ -37,10 +37,10 @@ class Clock:
 def test_only_stages_results_and_messages_get_a_line() -> None:
     output, out, err = files()
     listener = Lines(output, lambda: datetime(2026, 11, 21, 5, 12, 33, tzinfo=UTC))
-    listener(StageStarted(1, 2, "Install", ("n1", "n2")))
+    listener(StageStarted(number=1, total=2, title="Install", hosts=("n1", "n2")))
     listener(StepStarted("n1", "install etcd 3.6.14 into /opt/etcd/v3.6.14"))
-    listener(Transferred("n1", 5, 10))
-    listener(StepDone("n1", "install etcd 3.6.14 into /opt/etcd/v3.6.14", 0.84))
+    listener(Transferred("n1", done=5, total=10))
+    listener(StepDone("n1", "install etcd 3.6.14 into /opt/etcd/v3.6.14", seconds=0.84))
     listener(Said("n1", "not\nquite"))
     listener(StepFailed("n2", "start etcd", "exit 1:\nport \x1b[31mtaken"))
     assert out.getvalue() == ""
@@ -69,7 +69,7 @@ def test_long_wait_is_printed_at_growing_intervals() -> None:
     output, _, err = files()
     clock = Clock()
     listener = Lines(output, lambda: datetime(2026, 11, 21, tzinfo=UTC), clock)
-    listener(StageStarted(1, 1, "Start n4", ("n4",)))
+    listener(StageStarted(number=1, total=1, title="Start n4", hosts=("n4",)))
     for second in range(3600):
         clock.now = 100 + second
         listener(Waiting(f"n4 has {second} MiB"))
@@ -81,7 +81,7 @@ def test_same_waiting_reason_is_printed_again_in_a_new_stage() -> None:
     clock = Clock()
     listener = Lines(output, lambda: datetime(2026, 11, 21, tzinfo=UTC), clock)
     listener(Waiting("no leader"))
-    listener(StageStarted(2, 2, "Restart n2", ("n2",)))
+    listener(StageStarted(number=2, total=2, title="Restart n2", hosts=("n2",)))
     clock.now += 2
     listener(Waiting("no leader"))
     assert err.getvalue().count("waiting: no leader") == 2
@@ -94,7 +94,7 @@ def test_five_threads_write_whole_lines() -> None:
         def work(host: str) -> None:
             for step in range(50):
                 listener(StepStarted(host, f"step {step}"))
-                listener(StepDone(host, f"step {step}", 0.0))
+                listener(StepDone(host, f"step {step}", seconds=0.0))
 
         threads = [threading.Thread(target=work, args=(f"n{number}",)) for number in range(5)]
         for thread in threads:
@@ -110,7 +110,7 @@ def test_five_threads_write_whole_lines() -> None:
 def test_a_long_step_is_named_while_it_runs(monkeypatch) -> None:
     output, _, err = files()
     listener = Lines(output, lambda: datetime(2026, 11, 21, 5, 12, 33, tzinfo=UTC))
-    monkeypatch.setattr(display, "LONG_STEP", 0.0)
+    monkeypatch.setattr(progress_module, "LONG_STEP", 0.0)
     listener(StepStarted("n2", "reboot"))
     until(err.getvalue)
     assert err.getvalue() == f"{AT} waiting for n2: reboot\n"

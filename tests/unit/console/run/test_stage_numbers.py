@@ -5,29 +5,24 @@ from etcdctl_remote.plan.events import StageStarted
 from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.plan.steps.node import RestartEtcd
 
+NO_NUMBER = (0, 0)
+
 
 def test_stages_of_all_parts_are_numbered_in_sequence_and_unplanned_stages_get_no_number():
     events = []
     numbers = StageNumbers(events.append)
-    numbers(StageStarted(1, 1, "Test restore", ("n1",)))
-    numbers.follow(
-        Plan(
-            "p",
-            (
-                Stage("Empty", ()),
-                *(Stage(title, (RestartEtcd("n1"),)) for title in ("A", "B", "Second part: A")),
-            ),
-        )
-    )
+    with_steps = [Stage(title, (RestartEtcd("n1"),)) for title in ("A", "B", "Second part: A")]
+
+    numbers(StageStarted(number=1, total=1, title="Test restore", hosts=("n1",)))
+    numbers.follow(Plan("p", (Stage("Empty", ()), *with_steps)))
     for title in ("B", "Back up", "A", "A", "A"):
-        numbers(StageStarted(1, 1, title, ("n1",)))
-    # The plan has three stages with steps, and "Second part: A" starts under the title "A".
-    # (0, 0) is no number: "Test restore", "Back up" and the third "A" are not in the plan.
+        numbers(StageStarted(number=1, total=1, title=title, hosts=("n1",)))
+
     assert [(event.number, event.total) for event in events] == [
-        (0, 0),
-        (1, 3),
-        (0, 0),
-        (2, 3),
-        (3, 3),
-        (0, 0),
+        NO_NUMBER,  # "Test restore" starts before there is a plan
+        (1, 3),  # "B"
+        NO_NUMBER,  # "Back up" is not in the plan
+        (2, 3),  # "A"
+        (3, 3),  # "Second part: A" starts under the title "A"
+        NO_NUMBER,  # the plan has no third "A"
     ]

@@ -17,7 +17,7 @@ from tests.unit.console.streams import Terminal, files, terminals
 def asker_with(answer: str) -> tuple[TerminalAsker, Terminal]:
     """Return an asker on a terminal that gets this answer, and the terminal's output."""
     output, _, err = terminals(environ={"NO_COLOR": "1"})
-    return TerminalAsker(output, Terminal(answer), lambda prompt: answer.strip()), err
+    return TerminalAsker(output, Terminal(answer), hidden=lambda prompt: answer.strip()), err
 
 
 @pytest.mark.parametrize(
@@ -33,13 +33,15 @@ def test_only_an_explicit_yes_confirms(answer: str, agreed: bool) -> None:
 def test_ctrl_c_at_a_question_says_that_nothing_happened(capsys: pytest.CaptureFixture[str]) -> None:
     """It is still raised as an interrupt, so that the run does not wait for a frozen host."""
 
-    class Pressed(Terminal):
+    class CtrlC(Terminal):
         def readline(self, size: int | None = -1, /) -> NoReturn:
             raise KeyboardInterrupt
 
     asker, _ = asker_with("")
     with pytest.raises(LeftAtQuestion):
-        replace(asker, stdin=Pressed("")).confirm("Go on?")
+        replace(asker, stdin=CtrlC("")).confirm("Go on?")
+
+    # The task turns it into this message.
     with pytest.raises(Exit), report_problems("text", changes=True):
         raise LeftAtQuestion
     assert capsys.readouterr().err == "error: interrupted at the question; nothing was changed\n"
@@ -68,13 +70,15 @@ def test_password_is_returned_as_a_secret_and_not_echoed() -> None:
 def test_without_a_terminal_the_flag_is_named(redirected: str) -> None:
     output, _, _ = files() if redirected == "stderr" else terminals()
     stdin = io.StringIO("y\n") if redirected == "stdin" else Terminal("y\n")
-    asker = TerminalAsker(output, stdin, lambda prompt: pytest.fail("asked for a password"))
+    asker = TerminalAsker(output, stdin, hidden=lambda prompt: pytest.fail("asked for a password"))
+
     with pytest.raises(UsageError) as yes:
         asker.confirm("Run this plan?")
     with pytest.raises(UsageError) as name:
         asker.confirm_by_name("demo", "data is lost")
     with pytest.raises(UsageError) as password:
         asker.password("sudo password")
+
     assert "--yes" in yes.value.hint
     assert yes.value.message == "Run this plan? Cannot ask without a terminal"
     assert name.value.message == (

@@ -72,5 +72,7 @@ def test_error_hosts_and_hint_are_coloured_on_a_terminal() -> None:
 
 def test_a_long_stderr_is_indented() -> None:
     output, _, err = files()
-    failures.show(output, CommandFailed("n1", "start etcd", 1, "Job failed.\nSee journalctl."))
+    failures.show(
+        output, CommandFailed("n1", "start etcd", exit_status=1, stderr="Job failed.\nSee journalctl.")
+    )
     assert err.getvalue() == "error: n1: start etcd: exit 1: Job failed.\n  See journalctl.\n"

@@ -15,7 +15,7 @@ from tests.waiting import PATIENCE
 
 
 def coloured_line(line: str, style: str) -> Table:
-    return Table((), (), before=(Cell(line, style),))
+    return Table(headings=(), rows=(), before=(Cell(line, style),))
 
 
 def test_results_go_to_stdout_and_notes_to_stderr() -> None:
@@ -52,6 +52,8 @@ def test_no_color_and_dumb_terminals_are_honoured() -> None:
         output.show(coloured_line("green", "green"))
         output.warn("plain")
         assert (out.getvalue(), err.getvalue()) == ("green\n", "warning: plain\n")
+
+    # A file gets no colours either.
     output, file, _ = files()
     output.show(coloured_line("green", "green"))
     assert file.getvalue() == "green\n"
@@ -61,7 +63,7 @@ def test_each_stream_has_its_own_colours() -> None:
     _, _, terminal = terminals()
     out = io.StringIO()
     output = Output("text", out, terminal, {"TERM": "xterm"})
-    output.result(Table((), (), before=(Cell("healthy", "green"),)), {})
+    output.result(Table(headings=(), rows=(), before=(Cell("healthy", "green"),)), {})
     output.warn("old")
     assert out.getvalue() == "healthy\n"
     assert terminal.getvalue() == "\x1b[33mwarning: old\x1b[0m\n"
@@ -88,7 +90,7 @@ def test_lines_of_many_threads_do_not_mix() -> None:
     for thread in threads:
         thread.join()
     written = err.getvalue().splitlines()
-    assert len(written) == 500
+    assert len(written) == 5 * 100
     assert set(written) == set(lines)
 
 
@@ -105,16 +107,16 @@ def test_closed_stdout_pipe_exits_141_without_a_traceback() -> None:
         assert process.stdout.readline() == b"line 0\n"
         process.stdout.close()
         assert process.stderr.read() == b""
-        assert process.wait(PATIENCE) == 141
+        assert process.wait(PATIENCE) == 141  # 128 + SIGPIPE
 
 
 def test_closed_stderr_does_not_stop_the_run() -> None:
-    class Gone(io.StringIO):
+    class ClosedPipe(io.StringIO):
         def write(self, text: str) -> int:
             raise BrokenPipeError
 
     out = io.StringIO()
-    output = Output("text", out, Gone(), {})
+    output = Output("text", out, ClosedPipe(), {})
     output.note("n1 | start etcd … done")
     output.show("deployed")
     assert out.getvalue() == "deployed\n"

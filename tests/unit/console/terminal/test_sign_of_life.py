@@ -120,9 +120,12 @@ def test_there_is_no_sign_in_a_live_display_but_after_it(terminal, start, finish
     for _ in range(10):
         time.sleep(MANY_TICKS_SECONDS / 10)
         assert SIGN not in terminal.text()
+
+    # End the first `work()`, and with it the live display.
     (tmp_path / "go").touch()
     terminal.wait_for(SIGN)
-    assert [line.split()[2] for line in finish()] == ["Stop", "Start"]
+    stage_titles = [line.split()[2] for line in finish()]  # each line begins like `✓ [1/2] Stop`
+    assert stage_titles == ["Stop", "Start"]
 
 
 @pytest.mark.parametrize("shell", [" & wait", " 2>errors"], ids=["in the background", "to a file"])

@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.console.terminal.std_streams import ensure_streams
+from tests import exit_codes
 from tests.unit.program import CHECKOUT, PROGRAM, ROOT, environment
 
 pytestmark = pytest.mark.slow
@@ -45,18 +46,21 @@ def run_into_closed_pipe(words: str, folder: Path) -> tuple[int, str]:
 
 @pytest.mark.parametrize("words", COMMANDS)
 def test_full_stdout_exits_1_and_closed_pipe_exits_141(words: str, tmp_path: Path) -> None:
-    assert run(words, tmp_path, ">/dev/full") == (1, DISK_FULL_ERROR)
-    assert run_into_closed_pipe(words, tmp_path) == (141, "")
+    assert run(words, tmp_path, ">/dev/full") == (exit_codes.FAILED, DISK_FULL_ERROR)
+    assert run_into_closed_pipe(words, tmp_path) == (141, "")  # 128 + SIGPIPE
 
 
 def test_closed_or_full_outputs_keep_the_exit_code(tmp_path: Path) -> None:
     assert run("audit", tmp_path, ">&-") == (0, "")
-    # Exit code 2 is a usage error: the inventory `none` does not exist.
-    assert run("audit -i none", tmp_path, "2>&-")[0] == 2
+
+    # The inventory `none` does not exist.
+    code, _ = run("audit -i none", tmp_path, "2>&-")
+    assert code == exit_codes.USAGE
     for words in ("audit -i none -o json", "deply"):
-        assert run(words, tmp_path, "2>/dev/full")[0] == 2
+        code, _ = run(words, tmp_path, "2>/dev/full")
+        assert code == exit_codes.USAGE
     code, stderr = run("audit -i none -o json", tmp_path, ">/dev/full")
-    assert (code, stderr.count("\n")) == (2, 2), stderr
+    assert (code, stderr.count("\n")) == (exit_codes.USAGE, 2), stderr
 
 
 def test_closed_stdin_is_treated_as_empty_input(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -78,7 +82,7 @@ def test_mistyped_task_under_invoke_gets_a_suggestion() -> None:
     process = subprocess.run(
         [*CHECKOUT, "deply"], cwd=ROOT, capture_output=True, text=True, env=environment()
     )
-    assert process.returncode == 1
+    assert process.returncode == exit_codes.FAILED
     assert process.stderr.splitlines() == [
         "error: unknown task or flag: deply",
         "did you mean `deploy`?",

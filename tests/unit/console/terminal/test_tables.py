@@ -26,18 +26,18 @@ def test_colours_do_not_move_columns() -> None:
 
 def test_the_last_column_wraps_on_a_narrow_terminal() -> None:
     table = Table(("NODE", "MESSAGE"), (("n1", "one two three four five six seven"), ("n2", "short")))
-    assert table.text(plain, 32) == (
+    assert table.text(plain, width=32) == (
         "NODE  MESSAGE\nn1    one two three four five\n      six seven\nn2    short"
     )
     assert (
-        table.text(plain, 12)
+        table.text(plain, width=12)
         == "NODE\nn1\n  message: one two three four five six seven\nn2\n  message: short"
     )
 
 
 def test_the_widest_column_moves_below_its_row():
     table = Table(("NODE", "URL", ">SIZE"), (("n1", "https://" + "x" * 20, "5"), ("n2", "", "7")))
-    assert table.text(plain, 36).splitlines() == [
+    assert table.text(plain, width=36).splitlines() == [
         "NODE  SIZE",
         "n1       5",
         "  url: https://" + "x" * 20,
@@ -49,7 +49,7 @@ def test_a_command_that_is_too_long_for_its_column_goes_below_in_one_piece():
     table = Table(
         ("NODE", "DO"), (("node-number-one", "`replace-node --name node-number-one`"), ("n2", "wait"))
     )
-    assert table.text(plain, 44).splitlines()[1:] == [
+    assert table.text(plain, width=44).splitlines()[1:] == [
         "node-number-one",
         "  do: `replace-node --name node-number-one`",
         "n2               wait",
@@ -62,4 +62,4 @@ def test_table_without_rows_has_no_headings() -> None:
 
 def test_one_long_message_does_not_move_the_short_ones():
     table = Table(("NODE", "SEEN"), (("n1", "ok"), ("n2", "no route to this host"), ("n3", "ok")))
-    assert table.text(plain, 16) == "NODE  SEEN\nn1    ok\nn2\n  seen: no route to this host\nn3    ok"
+    assert table.text(plain, width=16) == "NODE  SEEN\nn1    ok\nn2\n  seen: no route to this host\nn3    ok"

@@ -10,12 +10,13 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.console.terminal.style import plain
-from etcdctl_remote.console.views import audit as history
+from etcdctl_remote.console.views import audit
 from etcdctl_remote.errors import UsageError
 from etcdctl_remote.plan.events import StageStarted, StepDone, StepFailed, StepStarted
 from etcdctl_remote.plan.journal import Journal
 from etcdctl_remote.plan.journal_entries import read_backwards
 from etcdctl_remote.plan.step import Plan
+from tests import exit_codes
 from tests.journals import runs
 
 WHEN = datetime(2026, 11, 21, 5, 12, 33, tzinfo=UTC)
@@ -33,17 +34,17 @@ def journal(tmp_path: Path) -> Path:
         run(StageStarted(1, 1, "Install", ("n1",)))
         run(StepStarted("n1", "start etcd"))
         if ending == "done":
-            run(StepDone("n1", "start etcd", 0.84))
+            run(StepDone("n1", "start etcd", seconds=0.84))
             run.end(0)
         if ending == "failed":
             run(StepFailed("n1", "start etcd", "port taken"))
-            run.end(1, "deploy failed on n1")
+            run.end(exit_codes.FAILED, "deploy failed on n1")
     with path.open("a") as file:
         file.write('{"run": "20261121T051233-killed", "at": "2026-')
     return path
 
 
-def read_runs(path: Path) -> list[history.Run]:
+def read_runs(path: Path) -> list[audit.Run]:
     return runs(path.read_text().splitlines())
 
 
@@ -55,8 +56,8 @@ def test_run_list_shows_done_failed_and_unfinished_runs_oldest_first(journal: Pa
         ("deploy", "unfinished", 0),
     ]
     who = past_runs[0].who
-    pad = " " * max(0, len(who) - 3)
-    assert history.runs_table(past_runs).text(plain) == (
+    pad = " " * max(0, len(who) - 3)  # the column is as wide as the name of whoever runs the test
+    assert audit.runs_table(past_runs).text(plain) == (
         f"RUN                     WHEN                  USER{pad} TASK    OUTCOME     STEPS\n"
         f"20261121T051233-done    2026-11-21T05:12:33Z  {who}  deploy  done            1\n"
         f"20261121T051233-failed  2026-11-21T05:12:33Z  {who}  deploy  failed          0\n"
@@ -66,7 +67,7 @@ def test_run_list_shows_done_failed_and_unfinished_runs_oldest_first(journal: Pa
 
 def test_run_list_in_json_has_one_object_per_run(journal: Path) -> None:
     past_runs = read_runs(journal)
-    document = history.runs_document(past_runs)
+    document = audit.runs_document(past_runs)
     listed = document["runs"]
     assert isinstance(listed, list)
     assert listed[1] == {
@@ -93,13 +94,13 @@ def test_mode_flag_such_as_undo_is_shown_with_the_task_name(tmp_path: Path) -> N
     past_runs = read_runs(path)
     assert [run.asked for run in past_runs] == ["restore", "restore --undo", "rotate-certs --ca"]
     assert [run.task for run in past_runs] == ["restore", "restore", "rotate-certs"]
-    assert "  restore --undo     " in history.runs_table(past_runs).text(plain)
+    assert "  restore --undo     " in audit.runs_table(past_runs).text(plain)
 
 
 def test_single_run_shows_its_entries_and_error(journal: Path) -> None:
-    run = history.find_run(read_backwards(journal), "20261121T051233-f")
+    run = audit.find_run(read_backwards(journal), "20261121T051233-f")
     when = "2026-11-21T05:12:33Z"
-    assert history.run_table(run).text(plain) == (
+    assert audit.run_table(run).text(plain) == (
         f"run 20261121T051233-failed: deploy by {run.who}, failed, 0 steps done\n"
         "WHEN                  WHERE  WHAT\n"
         f"{when}         start deploy on demo (yes=True)\n"
@@ -109,7 +110,8 @@ def test_single_run_shows_its_entries_and_error(journal: Path) -> None:
         f"{when}  n1     start etcd … failed: port taken\n"
         f"{when}         failed: deploy failed on n1"
     )
-    document = history.run_document(run)
+
+    document = audit.run_document(run)
     entries = document["entries"]
     assert isinstance(entries, list)
     assert entries[-1] == {
@@ -123,7 +125,7 @@ def test_single_run_shows_its_entries_and_error(journal: Path) -> None:
 def test_an_unknown_or_ambiguous_id_is_a_usage_error(journal: Path) -> None:
     for id, message in (("nope", "no run"), ("2026", "several runs")):
         with pytest.raises(UsageError, match=message) as error:
-            history.find_run(read_backwards(journal), id)
+            audit.find_run(read_backwards(journal), id)
         assert "`audit`" in error.value.hint
 
 
@@ -132,8 +134,8 @@ def test_malformed_journal_lines_are_skipped() -> None:
     lines.append('{"run": "7", "event": "fancy", "host": "n1"}')
     (run,) = runs(lines)
     assert (run.id, run.outcome) == ("7", "unfinished")
-    assert "n1     fancy" in history.run_table(run).text(plain)
-    assert history.runs_table(runs([])).text(plain) == "no runs yet"
+    assert "n1     fancy" in audit.run_table(run).text(plain)
+    assert audit.runs_table(runs([])).text(plain) == "no runs yet"
 
 
 def test_every_exit_code_has_a_name() -> None:
@@ -152,12 +154,12 @@ def test_every_exit_code_has_a_name() -> None:
 
 def journal_lines(count: int) -> list[str]:
     """Return a journal of this many runs, in which each run's end is written after the next one's start."""
-    kinds = ("start", "task"), ("done", "host"), ("end", "message")
+    # Each event, a field that it needs, and its seconds after the run's start. A run starts every 5 s.
+    kinds = (("start", "task", 0), ("done", "host", 3), ("end", "message", 6))
     events = [
-        # The time of the event: a run starts every 5 s, has its step done after 3 s, and ends after 6 s.
-        (5 * number + (0, 3, 6)[place], f"run-{number:05}", event, field)
+        (5 * number + delay, f"run-{number:05}", event, field)
         for number in range(count)
-        for place, (event, field) in enumerate(kinds)
+        for event, field, delay in kinds
     ]
     return [
         json.dumps(
@@ -172,26 +174,28 @@ def test_newest_runs_are_listed_without_reading_the_whole_journal(tmp_path: Path
     path.write_text("\n".join(journal_lines(5000)) + "\n")
     lines_read: list[str] = []
     backwards = (lines_read.append(line) or line for line in read_backwards(path))
-    past_runs, older = history.newest_runs(backwards, 20)  # `older`: whether there are more runs
+
+    past_runs, has_older = audit.newest_runs(backwards, last=20)
+
     assert [run.id for run in past_runs] == [f"run-{number:05}" for number in range(4980, 5000)]
     assert {(run.outcome, run.steps, run.task) for run in past_runs} == {("done", 1, "x")}
-    assert older
+    assert has_older
     assert len(lines_read) < 70  # 20 runs of 3 lines, and a few more
-    assert history.OLDER in history.runs_table(past_runs, older=older).text(plain)
+    assert audit.OLDER in audit.runs_table(past_runs, older=has_older).text(plain)
 
 
 def test_damaged_line_among_the_newest_runs_is_reported(journal: Path) -> None:
     messages: list[str] = []
     with journal.open("a") as file:
         file.write("\n[1, 2]\n")
-    history.newest_runs(read_backwards(journal), 1, messages.append)
+    audit.newest_runs(read_backwards(journal), last=1, tell=messages.append)
     assert messages == ["skipped a damaged line of the journal: '[1, 2]'"]
 
 
 def test_short_journal_is_listed_in_full(journal: Path) -> None:
-    past_runs, older = history.newest_runs(read_backwards(journal), 20)
+    past_runs, has_older = audit.newest_runs(read_backwards(journal), last=20)
     assert [replace(run, entries=()) for run in read_runs(journal)] == list(past_runs)
-    assert not older
-    assert history.newest_runs(read_backwards(journal), 2) == (past_runs[1:], True)
-    assert history.newest_runs(read_backwards(journal), 3) == (past_runs, False)
-    assert history.newest_runs(read_backwards(journal.with_name("none")), 3) == ([], False)
+    assert not has_older
+    assert audit.newest_runs(read_backwards(journal), last=2) == (past_runs[1:], True)
+    assert audit.newest_runs(read_backwards(journal), last=3) == (past_runs, False)
+    assert audit.newest_runs(read_backwards(journal.with_name("none")), last=3) == ([], False)

@@ -22,9 +22,8 @@ from tests.unit.backups.manifests import manifest
 )
 def test_summary_states_the_result_of_the_test_restore(ok: bool, why: str, proof: str) -> None:
     backup = manifest()
-    lines = saved_text(
-        SavedBackup(replace(backup, drills=(replace(backup.drills[0], ok=ok, said=why),)), ("/backups",))
-    ).splitlines()
+    drill = replace(backup.drills[0], ok=ok, said=why)
+    lines = saved_text(SavedBackup(replace(backup, drills=(drill,)), ("/backups",))).splitlines()
     assert lines[0].endswith(f"from n1; {proof}")
     assert why in "\n".join(lines)
     assert lines[-1] == "stored in /backups"

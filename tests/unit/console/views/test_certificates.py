@@ -42,27 +42,35 @@ def row(
 ) -> Row:
     """Return a row as seen at `BORN`, when the certificates were issued. `signs` marks the CA that signs new ones."""
     return Row(
-        node, role, place, certificate, certificate.not_after - BORN if certificate else None, faults, signs
+        node,
+        role,
+        place,
+        certificate,
+        left=certificate.not_after - BORN if certificate else None,
+        faults=faults,
+        signs=signs,
     )
 
 
-CLIENT_CA = leaf("demo etcd CA 1f2e3d4c", "aa11bb22", 3650)
-PEER_CA = leaf("demo etcd peer CA 5a6b7c8d", "cc33dd44", 3650)
-PEER = leaf("etcd-peer-n2", "33334444", 100)
-OTHER = leaf("etcd-peer-n2", "55556666", 20)
+CLIENT_CA = leaf("demo etcd CA 1f2e3d4c", "aa11bb22", days=3650)
+PEER_CA = leaf("demo etcd peer CA 5a6b7c8d", "cc33dd44", days=3650)
+PEER = leaf("etcd-peer-n2", "33334444", days=100)
+OTHER = leaf("etcd-peer-n2", "55556666", days=20)
 AUTHORITIES = tuple(
     row(node, role, place, ca, signs=True)
     for role, ca in (("client CA", CLIENT_CA), ("peer CA", PEER_CA))
     for node, place in (("-", "laptop"), ("n1", "disk"), ("n2", "disk"))
 )
-NAMES = Flaw(Validity.WRONG_NAMES, "it lacks 10.0.0.2, n2.example.net", "`deploy` puts the laptop's there")
+LACKS_NAMES = Flaw(
+    Validity.WRONG_NAMES, "it lacks 10.0.0.2, n2.example.net", "`deploy` puts the laptop's there"
+)
 DIFFERS = Flaw(Validity.DIFFERS_FROM_LAPTOP, "not the laptop's", "`deploy` puts the laptop's there")
-CLOSED = Flaw(Validity.NOT_SEEN, "Connection refused", "`logs --node n2`, then `start`")
-GONE = Flaw(Validity.NOT_SEEN, "no route to host", "make n3 reachable")
+PORT_CLOSED = Flaw(Validity.NOT_SEEN, "Connection refused", "`logs --node n2`, then `start`")
+HOST_UNREACHABLE = Flaw(Validity.NOT_SEEN, "no route to host", "make n3 reachable")
 ROWS = (
     *AUTHORITIES,
-    row("n3", "client CA", "disk", None, GONE),
-    row("n3", "peer CA", "disk", None, GONE),
+    row("n3", "client CA", "disk", None, HOST_UNREACHABLE),
+    row("n3", "peer CA", "disk", None, HOST_UNREACHABLE),
     *(
         row("n1", "server", place, leaf("etcd-server-n1", "11112222"))
         for place in ("laptop", "disk", "wire:2379")
@@ -74,11 +82,11 @@ ROWS = (
         PEER,
         Flaw(Validity.EXPIRING, "ends on 2030-08-25, in 100 days", "`rotate-certs`"),
     ),
-    row("n2", "peer", "disk", OTHER, NAMES, DIFFERS),
-    row("n2", "peer", "wire:2380", None, CLOSED),
-    row("n3", "server", "disk", None, GONE),
-    row("n3", "server", "wire:2379", None, GONE),
-    row("billing", "application", "laptop", leaf("billing", "77778888", 500)),
+    row("n2", "peer", "disk", OTHER, LACKS_NAMES, DIFFERS),
+    row("n2", "peer", "wire:2380", None, PORT_CLOSED),
+    row("n3", "server", "disk", None, HOST_UNREACHABLE),
+    row("n3", "server", "wire:2379", None, HOST_UNREACHABLE),
+    row("billing", "application", "laptop", leaf("billing", "77778888", days=500)),
 )
 REPORT = CertReport("demo", BORN, ROWS, ("there is a note",), {"n3": "no route to host"})
 
@@ -99,13 +107,13 @@ def test_undeployed_cluster_gets_one_line_that_suggests_deploy() -> None:
 
 
 def test_expired_certificate_shows_its_expiry_date() -> None:
-    old = Row("n1", "server", "disk", leaf("x", "11112222", 1), -3 * DAY)
+    old = Row("n1", "server", "disk", leaf("x", "11112222", days=1), left=-3 * DAY)
     text = CertificatesView(CertReport("demo", BORN, (old,))).text(plain)
     assert text.endswith("expired on 2030-05-18")
 
 
 def test_certificate_expiring_within_the_limit_names_the_renewal_command() -> None:
-    rows = (row("n1", "server", "disk", leaf("x", "11112222", 365)), AUTHORITIES[0])
+    rows = (row("n1", "server", "disk", leaf("x", "11112222", days=365)), AUTHORITIES[0])
     text = CertificatesView(CertReport("demo", BORN, rows), 4000 * DAY).text(plain)
     assert "fails: n1 (server): expires within 4000d: `rotate-certs --within 4000d`" in text
     assert "fails: laptop (client CA): expires within 4000d: `rotate-certs --ca`" in text
@@ -113,7 +121,7 @@ def test_certificate_expiring_within_the_limit_names_the_renewal_command() -> No
 
 def test_no_renewal_is_advised_that_would_not_last() -> None:
     """A new certificate would expire within the limit too, so the alert would keep firing."""
-    rows = (row("n1", "server", "disk", leaf("x", "11112222", 365)), AUTHORITIES[0])
+    rows = (row("n1", "server", "disk", leaf("x", "11112222", days=365)), AUTHORITIES[0])
     report = CertReport("demo", BORN, rows, leaf_days=365, ca_days=3650)
     for limit, settings in ((365, ["pki.leaf_days"]), (4000, ["pki.leaf_days", "pki.ca_days"])):
         text = CertificatesView(report, limit * DAY).text(plain)
@@ -121,7 +129,11 @@ def test_no_renewal_is_advised_that_would_not_last() -> None:
         assert len(fails) == len(settings)
         assert all("a new one would too" in line and "`rotate-certs" not in line for line in fails)
         assert [key for key in ("pki.leaf_days", "pki.ca_days") if key in text] == settings
-    short = CertReport("demo", BORN, (row("n1", "server", "disk", leaf("x", "11112222", 20)),), leaf_days=365)
+
+    # Below the lifetime of a new certificate, a renewal helps.
+    short = CertReport(
+        "demo", BORN, (row("n1", "server", "disk", leaf("x", "11112222", days=20)),), leaf_days=365
+    )
     assert "expires within 363d: `rotate-certs --within 363d`" in CertificatesView(short, 363 * DAY).text(
         plain
     )

@@ -1,4 +1,4 @@
-"""The table of the copies of the data, and its JSON. The number after a copy's name is its revision."""
+"""The table of the copies of the data, and its JSON."""
 
 from __future__ import annotations
 
@@ -8,12 +8,14 @@ from tests.unit.observed.data_copies import backup, member, timer_backup
 
 
 def rows(table):
-    """Return the table's rows without the age and the condition."""
+    """Return each row's name, history, revision and remark."""
     return [(*row[:3], row[-1].text) for row in table.rows]
 
 
 def test_a_stale_member_is_shown_although_older_backups_are_not():
-    table = copies_table(rank([member("n1", 5), *(backup(f"b{n}", 10 * n, hour=n) for n in range(1, 6))]))
+    table = copies_table(
+        rank([member("n1", revision=5), *(backup(f"b{n}", revision=10 * n, hour=n) for n in range(1, 6))])
+    )
     assert rows(table) == [
         ("b5", "", "50", "best"),
         ("b4", "", "40", ""),
@@ -25,13 +27,13 @@ def test_a_stale_member_is_shown_although_older_backups_are_not():
 
 def test_no_copy_is_the_best_of_two_histories():
     # The members are on different sides of a split, so each has its own history.
-    ranking = rank([member("n1", 50, side="n1"), member("n2", 40, side="n2")])
+    ranking = rank([member("n1", revision=50, side="n1"), member("n2", revision=40, side="n2")])
     assert rows(copies_table(ranking)) == [("n1", "A", "50", "best of A"), ("n2", "B", "40", "best of B")]
     assert [(copy["history"], copy["best"]) for copy in copies_document(ranking)] == [(1, False), (2, False)]
 
 
 def test_the_json_of_a_copy():
-    assert copies_document(rank([timer_backup("n3:b", 640, hour=5)])) == [
+    assert copies_document(rank([timer_backup("n3:b", revision=640, hour=5)])) == [
         {
             "name": "n3:b",
             "kind": "timer",

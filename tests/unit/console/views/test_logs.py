@@ -19,7 +19,7 @@ from tests.waiting import PATIENCE
 
 def entries(node: str, *times: int) -> list[LogLine]:
     """Return one entry at each time."""
-    return [LogLine(at, node, f"{node}@{at}") for at in times]
+    return [LogLine(at=at, node=node, message=f"{node}@{at}") for at in times]
 
 
 def fail_on_loss(line: str) -> None:
@@ -57,11 +57,11 @@ def test_following_sorts_what_arrives_within_one_window() -> None:
     quick = JournalStream()
 
     # `follow` calls this instead of sleeping for one window.
-    def meanwhile(seconds: float) -> None:
-        quick.send(LogLine(3, "n2", "later"))
-        slow.send(LogLine(2, "n1", "earlier, but arrived later"))
+    def during_window(seconds: float) -> None:
+        quick.send(LogLine(at=3, node="n2", message="later"))
+        slow.send(LogLine(at=2, node="n1", message="earlier, but arrived later"))
 
-    stream = follow({"n1": slow, "n2": quick}, fail_on_loss, meanwhile)
+    stream = follow({"n1": slow, "n2": quick}, fail_on_loss, during_window)
     assert [next(stream).at, next(stream).at] == [2, 3]
     slow.close()
     quick.close()
@@ -71,7 +71,7 @@ def test_following_does_not_wait_for_more() -> None:
     journal = JournalStream()
     with ThreadPoolExecutor(1) as pool:
         began = time.monotonic()
-        pool.submit(journal.send, LogLine(1, "n1", "alone"))
+        pool.submit(journal.send, LogLine(at=1, node="n1", message="alone"))
         stream = follow({"n1": journal}, fail_on_loss)
         assert next(stream).message == "alone"
         assert WINDOW <= time.monotonic() - began < PATIENCE
@@ -88,7 +88,7 @@ def test_a_flood_does_not_hold_entries_back() -> None:
         for at in count():
             if stop.wait(0.001) or time.monotonic() > end:
                 break
-            yield LogLine(at, "n1", "x")
+            yield LogLine(at=at, node="n1", message="x")
         ended.set()
 
     stream = follow({"n1": flood()}, fail_on_loss)
@@ -102,7 +102,7 @@ def test_a_lost_node_does_not_end_the_others() -> None:
     lost: list[str] = []
 
     def broken() -> Iterator[LogLine]:
-        yield LogLine(1, "n1", "last words")
+        yield LogLine(at=1, node="n1", message="last words")
         raise ConnectionError("link down")
 
     merged = list(
@@ -118,7 +118,14 @@ def test_a_lost_node_does_not_end_the_others() -> None:
 def test_log_line_has_utc_time_padded_node_and_no_escape_codes() -> None:
     output, out, _ = files()
     at = 1795237953_123456  # microseconds
-    show(output, [LogLine(at, "n1", "one\ntwo \x1b[31mred"), LogLine(at, "node2", "x")], ("n1", "node2"))
+    show(
+        output,
+        [
+            LogLine(at=at, node="n1", message="one\ntwo \x1b[31mred"),
+            LogLine(at=at, node="node2", message="x"),
+        ],
+        ("n1", "node2"),
+    )
     assert out.getvalue() == (
         "2026-11-21T05:12:33.123456Z n1    | one\n"
         "                                  | two red\n"
@@ -136,7 +143,7 @@ def test_each_node_has_its_colour() -> None:
 
 
 def warning(second, node, text, **fields):
-    return LogLine(second * 10**6, node, json.dumps({"level": "warn", "msg": text, **fields}))
+    return LogLine(at=second * 10**6, node=node, message=json.dumps({"level": "warn", "msg": text, **fields}))
 
 
 def readable_lines(*lines):
@@ -146,8 +153,8 @@ def readable_lines(*lines):
 
 
 def test_alternating_repeats_are_counted_and_the_last_event_stays_last():
-    # One line a second: n1 logs "lost" and "back", then n2 does, and so on.
-    lines = (warning(at, f"n{1 + at // 2 % 2}", ("lost", "back")[at % 2]) for at in range(7))
+    logged = ["n1 lost", "n1 back", "n2 lost", "n2 back", "n1 lost", "n1 back", "n2 lost"]
+    lines = (warning(second, *line.split()) for second, line in enumerate(logged))
     assert readable_lines(*lines, warning(3600, "n1", "lost")) == [
         "00:00:00.000 n1 warn  lost",
         "00:00:01.000 n1 warn  back",
@@ -179,13 +186,13 @@ def test_following_reports_a_repeat_although_no_line_comes_after_it():
     screens = []
 
     # `follow` calls this instead of sleeping for one window. It writes the counts after `TICK` windows.
-    def meanwhile(seconds):
+    def during_window(seconds):
         screens.append(out.getvalue())
         if len(screens) <= 2:
             journal.send(warning(0, f"n{len(screens)}", "disk full"))
         if len(screens) == TICK + 1:
             journal.close()
 
-    log.show(follow({"all": journal}, fail_on_loss, meanwhile, log.write_counts))
+    log.show(follow({"all": journal}, fail_on_loss, during_window, log.write_counts))
     assert "n1 warn  disk full" in screens[1]
     assert "n2 1 more time: disk full" in screens[TICK]

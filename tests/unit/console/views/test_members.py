@@ -11,6 +11,10 @@ from etcdctl_remote.operations.status.members import MemberRow, Members
 
 def test_the_table_rewords_a_role_that_json_keeps() -> None:
     """Scripts compare the role."""
-    members = Members("demo", (MemberRow("ghost", 0xD1, "old", (), None, learner=True),), known=True)
+    members = Members(
+        "demo",
+        (MemberRow(role="ghost", id=0xD1, name="old", peer_urls=(), node=None, learner=True),),
+        known=True,
+    )
     assert "not in inventory (learner)" in members_table(members).text(plain)
     assert '"role": "ghost"' in json.dumps(members_document(members))

@@ -17,22 +17,48 @@ from etcdctl_remote.observed.member.etcdctl import milliseconds
 from etcdctl_remote.observed.report import Status
 from etcdctl_remote.values.codes import Coded
 
-# The 0 is how many more voters may be lost; -1 would mean no quorum, and None unknown.
-# The rows have their fields in the order of the columns of STATUS_TEXT.
+# `tolerates` is how many more voters may be lost; -1 means no quorum, and None unknown.
 STATUS = Status(
     "demo",
-    0xC1,
-    "3.6.14",
-    "n1",
-    0,
-    (
-        StatusRow("n1", 0xA1, "leader", "3.6.14", 20480, 16384, 3, 1000, 0, cert_days=365),
-        StatusRow("n2", 0xA2, "voter", "3.6.14", 26214400, 16384, 3, 998, 2, ("NOSPACE",), 12),
+    cluster_id=0xC1,
+    version="3.6.14",
+    leader="n1",
+    tolerates=0,
+    members=(
+        StatusRow(
+            "n1",
+            0xA1,
+            "leader",
+            version="3.6.14",
+            db_size=20480,
+            db_in_use=16384,
+            raft_term=3,
+            raft_index=1000,
+            applied_lag=0,
+            cert_days=365,
+        ),
+        StatusRow(
+            "n2",
+            0xA2,
+            "voter",
+            version="3.6.14",
+            db_size=26214400,
+            db_in_use=16384,
+            raft_term=3,
+            raft_index=998,
+            applied_lag=2,
+            alarms=("NOSPACE",),
+            cert_days=12,
+        ),
         StatusRow("n3", 0xA3, "unreachable", error=Coded("unreachable", "timed out")),
         StatusRow(None, 0xA4, "unstarted", error="a stranger"),
     ),
-    tuple(seen_findings(Layer.MEMBER, [Coded("behind", "do something")])),
+    findings=tuple(seen_findings(Layer.MEMBER, [Coded("behind", "do something")])),
     unhealthy=("n3",),
+)
+UNREACHABLE_ROW = STATUS.members[2]
+NO_QUORUM = Status(
+    "demo", cluster_id=None, version=None, leader=None, tolerates=-1, members=(UNREACHABLE_ROW,)
 )
 
 STATUS_TEXT = """\
@@ -53,19 +79,21 @@ def test_status_is_one_table() -> None:
 
 
 def test_status_of_a_healthy_cluster_has_no_error_column() -> None:
-    healthy = Status("demo", 1, "3.6.14", "n1", 1, STATUS.members[:1])
+    healthy = Status(
+        "demo", cluster_id=1, version="3.6.14", leader="n1", tolerates=1, members=STATUS.members[:1]
+    )
     lines = reports.status_table(healthy).text(plain).splitlines()
     assert lines[2].endswith("CERT DAYS")
     assert lines[-1] == "tolerates the loss of 1 more member"
 
 
 def test_a_column_without_any_value_is_left_out() -> None:
-    text = reports.status_table(Status("demo", None, None, None, -1, STATUS.members[2:3])).text(plain)
+    text = reports.status_table(NO_QUORUM).text(plain)
     assert text.splitlines()[2].split() == ["NODE", "MEMBER", "ID", "ROLE", "ERROR"]
 
 
 def test_lost_quorum_is_shown_as_cluster_down() -> None:
-    text = reports.status_table(Status("demo", None, None, None, -1, STATUS.members[2:3])).text(plain)
+    text = reports.status_table(NO_QUORUM).text(plain)
     assert text.splitlines()[:2] == ["demo is down", "demo, no cluster id seen, no version seen, no leader"]
     assert text.splitlines()[-1] == (
         "there is no quorum: the cluster accepts no writes until a majority of the members is healthy"
@@ -74,8 +102,10 @@ def test_lost_quorum_is_shown_as_cluster_down() -> None:
 
 def test_unknown_quorum_is_not_shown_as_lost() -> None:
     denied = StatusRow("n1", 0xA1, "unknown", denied=True)
-    for row, why in ((denied, "etcd's auth denies the request"), (STATUS.members[2], "n3 cannot be reached")):
-        text = reports.status_table(Status("demo", 0xC1, None, None, None, (row,))).text(plain)
+    for row, why in ((denied, "etcd's auth denies the request"), (UNREACHABLE_ROW, "n3 cannot be reached")):
+        text = reports.status_table(
+            Status("demo", cluster_id=0xC1, version=None, leader=None, tolerates=None, members=(row,))
+        ).text(plain)
         assert text.splitlines()[:2] == [
             "demo cannot be checked: it may be healthy or down",
             "demo, cluster id c1, no version seen, no leader seen",
@@ -86,7 +116,7 @@ def test_unknown_quorum_is_not_shown_as_lost() -> None:
 def test_trouble_is_red_on_a_terminal() -> None:
     text = reports.status_table(STATUS).text(ansi)
     assert "\x1b[32mleader\x1b[0m" in text
-    for red in ("unreachable", "NOSPACE", "12"):
+    for red in ("unreachable", "NOSPACE", "12"):  # 12: the days left of n2's certificate
         assert f"\x1b[31m{red}\x1b[0m" in text
 
 
@@ -128,16 +158,20 @@ def test_status_json_has_hex_ids_and_null_for_unknown_values() -> None:
 HEALTH = HealthReport(
     "demo",
     (
-        EndpointHealth("n1", "https://172.27.129.105:2379", True, 2.192932),
+        EndpointHealth("n1", "https://172.27.129.105:2379", healthy=True, took_ms=2.192932),
         EndpointHealth(
             "n2",
             "https://172.27.129.111:2379",
-            False,
-            5000.1,
-            Coded("timed-out", "context deadline exceeded"),
+            healthy=False,
+            took_ms=5000.1,
+            error=Coded("timed-out", "context deadline exceeded"),
         ),
         EndpointHealth(
-            "n3", "https://172.27.129.112:2379", False, None, Coded("unhealthy", "Active Alarm(s): NOSPACE ")
+            "n3",
+            "https://172.27.129.112:2379",
+            healthy=False,
+            took_ms=None,
+            error=Coded("unhealthy", "Active Alarm(s): NOSPACE "),
         ),
     ),
 )
@@ -154,13 +188,16 @@ def test_health_output_matches_etcdctl_endpoint_health() -> None:
 
 @pytest.mark.parametrize("took", ["812.4µs", "2.192932ms", "1.000000001s", "5.0123s"])
 def test_duration_is_formatted_as_etcdctl_does(took: str) -> None:
-    health = HealthReport("demo", (EndpointHealth("n1", "https://a:2379", True, milliseconds(took)),))
+    health = HealthReport(
+        "demo", (EndpointHealth("n1", "https://a:2379", healthy=True, took_ms=milliseconds(took)),)
+    )
     assert health_table(health).text(plain).endswith(f"took = {took}")
 
 
 def test_unchecked_member_is_not_shown_as_a_failed_proposal() -> None:
     health = HealthReport(
-        "demo", (EndpointHealth("n1", "https://a:2379", False, None, "no sudo", asked=False),)
+        "demo",
+        (EndpointHealth("n1", "https://a:2379", healthy=False, took_ms=None, error="no sudo", asked=False),),
     )
     assert health_table(health).text(plain) == ("https://a:2379 is unhealthy: could not be checked: no sudo")
 
@@ -202,7 +239,9 @@ def test_health_json_lists_every_endpoint() -> None:
 
 
 def test_health_names_the_url_that_it_asked_if_that_is_another() -> None:
-    endpoint = EndpointHealth("n1", "https://a:2379", True, 2.0, asked_at="https://127.0.0.1:2379")
+    endpoint = EndpointHealth(
+        "n1", "https://a:2379", healthy=True, took_ms=2.0, asked_at="https://127.0.0.1:2379"
+    )
     assert (
         health_table(HealthReport("demo", (endpoint,)))
         .text(plain)

@@ -16,7 +16,16 @@ DEFINITION = b"/registry/apiextensions.k8s.io/customresourcedefinitions/promethe
 def render_usage(name, width):
     keys = tuple(Share(key, keys=1, live=1 << 20, history=1 << 30, writes=12_345) for key in (name, b"/a"))
     tree = Share(b"", keys=2, live=2 << 20, history=2 << 30, writes=24_690, below=keys)
-    usage = Usage(3 << 30, tree.live, tree.history, free=0, revision=1, tree=tree, largest=keys, rewritten=())
+    usage = Usage(
+        size=3 << 30,
+        live=tree.live,
+        history=tree.history,
+        free=0,
+        revision=1,
+        tree=tree,
+        largest=keys,
+        rewritten=(),
+    )
     return UsageView("db", usage, live=False).text(plain, width)
 
 
@@ -43,9 +52,9 @@ def test_columns_are_aligned_by_cells_instead_of_characters(word, width):
 
 
 def test_a_name_is_not_cut_inside_a_character():
-    assert untrusted.key("/日本".encode(), 5) == "/日…"  # 5 bytes end inside the second character
+    assert untrusted.key("/日本".encode(), most=5) == "/日…"  # 5 bytes end inside the second character
     assert untrusted.key("/日本".encode()[:5]) == "/日\\xe6"
 
 
 def test_a_pipe_gets_a_long_key_on_one_line():
-    assert DEFINITION.decode() in render_usage(DEFINITION, None)
+    assert DEFINITION.decode() in render_usage(DEFINITION, width=None)
