@@ -29,8 +29,9 @@ def _logical_lines(unit: str) -> Iterator[str]:
         if line.lstrip().startswith(("#", ";")) or (not line.strip() and not whole):
             continue
         slashes = len(line) - len(line.rstrip("\\"))
-        whole += line[:-1] + " " if slashes % 2 else line
-        if not slashes % 2:
+        continues = slashes % 2 == 1  # two backslashes are an escaped one
+        whole += line[:-1] + " " if continues else line
+        if not continues:
             yield whole.strip()
             whole = ""
     assert not whole, "the unit ends in a backslash"
@@ -48,11 +49,13 @@ def arguments(command: str) -> list[str]:
 
 
 def _word(char: str, rest: Iterator[str]) -> str:
+    """Read the word that begins with `char`, and remove its quotes and escapes."""
     word = ""
     quote = ""
     while char and (quote or char not in " \t"):
         if char == "\\":
-            word += {"n": "\n", "t": "\t", "s": " "}.get(char := next(rest), char)
+            escaped = next(rest)
+            word += {"n": "\n", "t": "\t", "s": " "}.get(escaped, escaped)
         elif char == quote:
             quote = ""
         elif char in "\"'" and not quote:
@@ -65,6 +68,7 @@ def _word(char: str, rest: Iterator[str]) -> str:
 
 
 def _literal(word: str) -> str:
+    """Turn `%%` and `$$` into one character. Fail on a single one."""
     out = ""
     rest = iter(word)
     for char in rest:

@@ -69,6 +69,8 @@ def test_advisory_names_affected_nodes_and_the_nearest_fix() -> None:
     assert by_name["#20650"].fixed == "3.5.23"
     assert by_name["#18667"].nodes == ("n1", "n2")
     assert by_name["#18667"].fixed == "3.7.0"
-    assert hits[0].advisory.security, "holes come first"
-    (eol,) = [h for h in advisories.find_hits({"n": Version(3, 4, 45)}) if h.advisory.name == "end of life"]
-    assert eol.fixed == "3.5.37"
+    assert hits[0].advisory.security, "security advisories come first"
+
+    hits_of_3_4 = advisories.find_hits({"n": Version(3, 4, 45)})
+    (end_of_life,) = [hit for hit in hits_of_3_4 if hit.advisory.name == "end of life"]
+    assert end_of_life.fixed == "3.5.37"

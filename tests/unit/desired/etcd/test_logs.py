@@ -45,7 +45,7 @@ def test_only_the_nodes_that_log_there_get_the_directory() -> None:
         f'cluster: c\nversion: "3.6.14"\nuser: kv\nnodes: {{n1: {own}, n2: 10.0.0.2, n3: 10.0.0.3}}\n'
     )
     n1_dirs, n2_dirs, _ = (
-        host_spec(cluster, node, Membership("token-1", "new", fake_pki()), Platform()).dirs
+        host_spec(cluster, node, Membership(token="token-1", state="new", pki=fake_pki()), Platform()).dirs
         for node in cluster.nodes
     )
     assert set(n1_dirs) - set(n2_dirs) == {DirSpec("/var/log/kv", 0o750, "kv", "kv", keeps_permissions=True)}

@@ -142,6 +142,7 @@ def test_a_later_layer_replaces_the_other_spelling() -> None:
         version, {"experimental-corrupt-check-time": "1m"}, {"corrupt-check-time": "2m"}
     )
     assert (resolved.get("experimental-corrupt-check-time"), resolved["corrupt-check-time"]) == (None, "2m")
+
     resolved = settings.resolve(
         version, {"corrupt-check-time": "1m"}, {"experimental-corrupt-check-time": "2m"}
     )
@@ -149,6 +150,7 @@ def test_a_later_layer_replaces_the_other_spelling() -> None:
 
 
 @pytest.mark.parametrize(
+    # `flag` is the one that is blamed, or None if the settings fit together.
     ("merged", "flag"),
     [
         ({"heartbeat-interval": "300"}, "heartbeat-interval"),

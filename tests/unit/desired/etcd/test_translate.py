@@ -13,6 +13,7 @@ from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.desired.inventory.model import Version
 
 NEWEST = [versions.newest(line) for line in versions.minor_versions()]
+NEWEST_3_5 = versions.newest("3.5")
 VALUES = {
     "bool": "true", "uint": 7, "int": 7, "duration": "5m", "retention": "5", "text": "a", "list": ["a"],
 }  # fmt: skip
@@ -83,7 +84,7 @@ nodes:
 def test_invalid_settings_of_all_intermediate_versions_are_reported(tmp_path: Path) -> None:
     path = tmp_path / "inventory.yaml"
     path.write_text(INVENTORY, encoding="utf-8")
-    reader.load(path)
+    reader.load(path)  # it is valid for its own version
     assert reader.mistakes_at(path, NEWEST[1:]) == [
         f"{path}:5:3: etcd 3.6.18: `enable-v2` was removed in etcd 3.6; remove it",
         f"{path}:6:3: etcd 3.5.37: capnslog was removed in 3.5; expected zap",
@@ -109,4 +110,4 @@ def test_an_older_release_gets_no_setting_that_it_lacks(tmp_path: Path) -> None:
     plain = reader.parse(text, tmp_path / "inventory.yaml")
     newer = "settings: {max-learners: 2, feature-gates: {SetMemberLocalAddr: true}}"
     cluster = reader.parse(text + newer, plain.source)
-    assert settings.at_release(cluster, NEWEST[1]) == settings.at_release(plain, NEWEST[1])  # 3.5
+    assert settings.at_release(cluster, NEWEST_3_5) == settings.at_release(plain, NEWEST_3_5)

@@ -52,11 +52,15 @@ def test_every_version_pair_gets_a_valid_minimal_upgrade_path(target: Version) -
         assert not stops or stops[-1] == target
         assert all(is_allowed_hop(*hop) for hop in hops(start, stops))
         assert all(stop == versions.newest(stop.line) for stop in stops[:-1])
+
         # The path has one stop for each line, and one more if the start is too old a patch to leave its line.
-        needed = minor_index(target) - minor_index(start)
-        floor = upgrade_path.FLOORS.get(start.line)
-        extra = bool(floor and start.line != target.line and start < Version.parse(floor[0]))
-        assert len(stops) == (needed + extra if needed else int(start != target))
+        lines_ahead = minor_index(target) - minor_index(start)
+        if lines_ahead:
+            floor = upgrade_path.FLOORS.get(start.line)
+            is_too_old = bool(floor and start < Version.parse(floor[0]))
+            assert len(stops) == lines_ahead + int(is_too_old)
+        else:
+            assert len(stops) == int(start != target)
 
 
 def test_half_done_upgrade_is_continued_or_refused_with_a_reason() -> None:
@@ -65,7 +69,8 @@ def test_half_done_upgrade_is_continued_or_refused_with_a_reason() -> None:
             continue
         running = {"n1": low, "n2": high, "n3": high}
         too_far_apart = minor_index(high) - minor_index(low) > 1
-        if target < high or too_far_apart or (low.line != high.line and not is_allowed_hop(low, high)):
+        began_forbidden_hop = low.line != high.line and not is_allowed_hop(low, high)
+        if target < high or too_far_apart or began_forbidden_hop:
             with pytest.raises(Refused):
                 upgrade_path.find_upgrade_path(running, target)
             continue
@@ -73,11 +78,8 @@ def test_half_done_upgrade_is_continued_or_refused_with_a_reason() -> None:
         assert stops[-1] == target
         for start in (low, high):
             assert all(stop >= start for stop in stops)
-            assert all(is_allowed_hop(*hop) for hop in hops(start, stops) if hop[0] != hop[1]), (
-                low,
-                high,
-                stops,
-            )
+            real_hops = [(old, new) for old, new in hops(start, stops) if old != new]
+            assert all(is_allowed_hop(*hop) for hop in real_hops), (low, high, stops)
 
 
 def test_each_intermediate_version_has_a_reason() -> None:

@@ -27,12 +27,18 @@ SHELLS = [shell for shell in CANDIDATE_SHELLS if shutil.which(shell[0])]
 IN_EVERY_SHELL = pytest.mark.parametrize("shell", SHELLS, ids=lambda shell: shell[0])
 
 
+def whole_script(plan: Schedule) -> str:
+    """Return n1's backup script."""
+    script, _, _ = schedule.files(CLUSTER, plan, "n1")
+    return script.data.decode()
+
+
 def script_functions(
     nodes: Sequence[str] = ("n1",), keep: int = 3, days: int = 30, max_size: int = 1 << 40
 ) -> str:
     """Return the script without its last part, which queries etcd. Its functions are in templates/etcd-backup.sh.j2."""
     plan = Schedule(tuple(nodes), timedelta(hours=1), keep, days, max_size)
-    head, separator, _ = schedule.files(CLUSTER, plan, "n1")[0].data.decode().partition("\nnow=$(date")
+    head, separator, _ = whole_script(plan).partition("\nnow=$(date")
     assert separator
     return f"{head}\nnow={NOW.timestamp():.0f}\n"
 
@@ -72,6 +78,8 @@ def test_exactly_one_healthy_node_takes_each_backup(shell: Sequence[str], size: 
         # The chosen node must choose itself also if it sees only some of the healthy nodes.
         partial_views = [group for group in groups if chosen in group and set(group) <= set(healthy)]
         assert {turn_of[leader, group, firing] for group in partial_views} == {chosen}
+
+    # Without a healthy node, it is nobody's turn.
     assert turns(shell, nodes, [("n1", (), 0)]) == [""]
 
 
@@ -177,7 +185,7 @@ def test_responses_of_other_members_are_never_executed(
 
 @IN_EVERY_SHELL
 @pytest.mark.parametrize(
-    ("text", "number", "release"),
+    ("text", "is_number", "release"),
     [
         ("18446744073709551615", True, ""),
         ("0", True, ""),
@@ -195,11 +203,12 @@ def test_responses_of_other_members_are_never_executed(
     ],
 )
 def test_invalid_number_or_version_becomes_empty(
-    shell: Sequence[str], text: str, number: bool, release: str
+    shell: Sequence[str], text: str, is_number: bool, release: str
 ) -> None:
     script = script_functions() + 'echo "[$(number "$1")][$(release "$1")]"'
     process = subprocess.run([*shell, "-c", script, "sh", text], capture_output=True, text=True, check=True)
-    assert process.stdout == f"[{text * number}][{release}]\n"  # the text itself if it is a number
+    expected_number = text if is_number else ""
+    assert process.stdout == f"[{expected_number}][{release}]\n"
 
 
 @IN_EVERY_SHELL
@@ -209,6 +218,7 @@ def test_error_is_logged_as_one_short_line_without_control_characters(shell: Seq
     process = subprocess.run(
         [*shell, "-c", script, "sh", message], capture_output=True, text=True, check=False
     )
+    # The message is cut at 500 characters.
     assert process.stderr == "no snapshot: " + r"no  [2J\033[31m ".ljust(500, "x") + "\n"
 
 
@@ -243,7 +253,7 @@ def test_prune_keeps_the_newest_and_limits_by_count_size_and_age(
     folder = tmp_path / "backups"
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir()
-    saved = create_backup(folder, 0)
+    saved = create_backup(folder, hours=0)
     ours = {create_backup(folder, hours, size): (hours, size) for hours, size in others.items() if hours}
     strangers = {
         "notes.txt",
@@ -253,14 +263,17 @@ def test_prune_keeps_the_newest_and_limits_by_count_size_and_age(
     }
     for name in strangers:
         (folder / name).write_text("theirs")
+
     script = script_functions(keep=keep, days=days, max_size=max_size)
     sh(SHELLS[0], f"{script}folder={folder}\nroom() {{ echo {free}; }}\nprune {saved} 120")
 
+    # The newest backup takes 100 bytes, and the next one will need 120.
     total = 100
     kept = {saved}
-    # The newest backup takes 100 bytes, and the next one will need 120.
     room = min(max_size, free + 100 + sum(size for _, size in ours.values()) - 120)
-    for path, (hours, size) in sorted(ours.items(), key=lambda each: each[1]):
+    newest_first = sorted(ours, key=ours.get)
+    for path in newest_first:
+        hours, size = ours[path]
         total += size
         if len(kept) < keep and total <= room and hours <= days * 24:
             kept.add(path)
@@ -294,8 +307,8 @@ def test_a_loss_is_a_lower_revision_or_half_the_keys_or_a_count_on_one_side_only
 
 @pytest.mark.parametrize(("days", "stays"), [(30, True), (31, False)])
 def test_the_last_backup_before_a_loss_outlives_every_limit_for_30_days(tmp_path, days, stays):
-    newest = create_backup(tmp_path, 0)
-    full = create_backup(tmp_path, 1000)
+    newest = create_backup(tmp_path, hours=0)
+    full = create_backup(tmp_path, hours=1000)
     mark = Path(f"{full}.keep")
     mark.touch()
     os.utime(mark, (0, (NOW - timedelta(days=days)).timestamp()))
@@ -326,19 +339,27 @@ def test_every_timer_run_prunes_old_and_oversized_backups(
     bin = tmp_path / "bin"
     folder.mkdir()
     bin.mkdir()
-    newest, *_ = (create_backup(folder, hours, 20000) for hours in (1, 2, 2000))
+    newest, *_ = (create_backup(folder, hours, size=20000) for hours in (1, 2, 2000))
+
+    # n1 and n2 are healthy, and the disk has 50,000 bytes.
     status = "".join(
         STATUS_OUTPUT.format(id=id, leader=leader, learner="false", index=9, applied=9) for id in (1, 2)
     )
     (bin / "etcdctl.sh").write_text(FAKE_ETCDCTL.format(leader=leader, status=status))
     (bin / "etcdctl.sh").chmod(0o755)
-    df = f"df() {{ echo head; echo 0 $((50000 - $(cat {folder}/*.db | wc -c))); }}"  # a disk of 50,000 bytes
-    script = schedule.files(CLUSTER, Schedule(("n1", "n2", "n3"), timedelta(hours=1)), "n1")[0].data.decode()
-    for place, there in (("folder=/var/backups/etcd-demo", folder), ("bin=/usr/local/bin", bin)):
-        assert place in script
-        script = script.replace(place, f"{place.partition('=')[0]}={there}")
+    df = f"df() {{ echo head; echo 0 $((50000 - $(cat {folder}/*.db | wc -c))); }}"
+
+    # The whole script runs, with the test's folders and clock.
+    script = whole_script(Schedule(("n1", "n2", "n3"), every=timedelta(hours=1)))
+    for variable, on_node, here in (
+        ("folder", "/var/backups/etcd-demo", folder),
+        ("bin", "/usr/local/bin", bin),
+    ):
+        assert f"{variable}={on_node}" in script
+        script = script.replace(f"{variable}={on_node}", f"{variable}={here}")
     script = script.replace("now=$(date +%s)", f"now={NOW.timestamp():.0f}")
     process = subprocess.run([*shell, "-c", f"{df}\n{script}"], capture_output=True, text=True, check=False)
+
     assert message in process.stdout + process.stderr
     assert {name for name in file_names(folder) if name.endswith(".db")} == {newest.name}
 
@@ -373,9 +394,9 @@ def test_snapshot_is_valid_only_with_a_matching_trailing_checksum(
     good = pages + hashlib.sha256(pages).digest()
     flipped = bytes([good[0] ^ 1]) + good[1:]
     # This checksum is right, but the size before it is no multiple of 512.
-    odd = pages[:-1] + hashlib.sha256(pages[:-1]).digest()
+    wrong_size = pages[:-1] + hashlib.sha256(pages[:-1]).digest()
     verdicts = []
-    for content in (good, flipped, good[:-512], good[:-1], b"", odd):
+    for content in (good, flipped, good[:-512], good[:-1], b"", wrong_size):
         (tmp_path / "db").write_bytes(content)
         verdicts += sh(shell, f"{script_functions()}if sound {tmp_path}/db; then echo yes; else echo no; fi")
     assert verdicts == ["yes", *["no"] * 5]

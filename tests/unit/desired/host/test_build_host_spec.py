@@ -15,23 +15,19 @@ from tests.unit.desired.inventories import fake_pki, parse_inventory
 UNIT = "/etc/systemd/system/etcd.service"
 
 
-def spec(cluster: ClusterSpec | None = None, files: Pki | None = None, **changed: str) -> HostSpec:
-    """Return the desired state of the first node's host.
-
-    `changed` may set the cluster's `token` and `state`, the identity file's text (`member`), and the hash of `dropins`.
-    """
+def spec(
+    cluster: ClusterSpec | None = None,
+    files: Pki | None = None,
+    *,
+    token: str = "t",  # noqa: S107 (the cluster's token is no password)
+    state: str = "new",
+    identity: bytes | None = None,
+    dropins: str = "",
+) -> HostSpec:
+    """Return the desired state of the first node's host. `identity` is that file's content, and `dropins` a hash."""
     cluster = cluster or parse_inventory()
-    return host_spec(
-        cluster,
-        cluster.nodes[0],
-        Membership(
-            changed.get("token", "t"),
-            "existing" if changed.get("state") == "existing" else "new",
-            files or fake_pki(),
-            changed["member"].encode() if "member" in changed else None,
-        ),
-        Platform(dropins=changed.get("dropins", "")),
-    )
+    membership = Membership(token, state, files or fake_pki(), identity)
+    return host_spec(cluster, cluster.nodes[0], membership, Platform(dropins=dropins))
 
 
 def file(desired: HostSpec, path: str) -> FileSpec:
@@ -39,7 +35,7 @@ def file(desired: HostSpec, path: str) -> FileSpec:
 
 
 def test_files_and_directories_have_the_expected_modes_and_owners() -> None:
-    desired = spec(parse_inventory(extra="paths: {wal: /wal}\n"), member="{}")
+    desired = spec(parse_inventory(extra="paths: {wal: /wal}\n"), identity=b"{}")
     assert [(d.path, oct(d.mode), d.owner, d.group) for d in desired.dirs] == [
         ("/opt/etcd", "0o755", "root", "root"),
         ("/etc/etcd", "0o750", "root", "etcd"),
@@ -94,8 +90,8 @@ def test_no_bin_directory_changes_its_mode() -> None:
 
 
 def test_identity_file_is_written_first_and_linked_once_the_member_exists() -> None:
-    new = spec(member="{}")
-    existing = spec(member="{}", state="existing")
+    new = spec(identity=b"{}")
+    existing = spec(identity=b"{}", state="existing")
     assert file(new, "/etc/etcd/identity").data == b"{}"
     assert "/etc/etcd/member" not in {link.path for link in new.links}
     assert {link.path: link.target for link in existing.links}["/etc/etcd/member"] == "identity"
@@ -104,7 +100,7 @@ def test_identity_file_is_written_first_and_linked_once_the_member_exists() -> N
 
 def test_paths_and_user_are_followed_everywhere() -> None:
     where = "paths: {bin: /b/bin, config: /b/conf, data: /b/data, wal: /b/wal}\nuser: kv\n"
-    desired = spec(parse_inventory(extra=where), member="{}")
+    desired = spec(parse_inventory(extra=where), identity=b"{}")
     text = "".join(f.data.decode() for f in desired.files)
     everything = text + repr(desired.dirs) + repr(desired.links)
     for default in ("/usr/local/bin", "/etc/etcd/", "/var/lib/etcd"):
@@ -129,12 +125,12 @@ def test_the_unit_carries_the_digest() -> None:
     [
         {"state": "existing"},
         {"token": "other"},
-        {"member": "{}"},
+        {"identity": b"{}"},
     ],
 )
-def test_bootstrap_only_flags_do_not_change_the_restart_digest(changed: dict[str, str]) -> None:
+def test_bootstrap_only_flags_do_not_change_the_restart_digest(changed: dict[str, str | bytes]) -> None:
     """initial-cluster-state and related flags change once a cluster has formed, but a running etcd does not read them."""
-    assert spec(None, None, **changed).digest == spec().digest
+    assert spec(**changed).digest == spec().digest
 
 
 @pytest.mark.parametrize("leaf", ["server_crt", "server_key", "peer_crt", "peer_key", "etcdctl_crt"])
@@ -179,6 +175,7 @@ def test_new_release_or_drop_in_changes_the_restart_digest() -> None:
 def test_ssh_settings_and_node_order_do_not_change_the_restart_digest() -> None:
     extra = "ssh: {user: ops, port: 2222}\nrelease: {url: 'https://mirror/etcd'}\npki: {leaf_days: 30}\n"
     assert spec(parse_inventory(extra=extra)).digest == spec().digest
+
     cluster = parse_inventory()
     reordered = replace(cluster, nodes=tuple(reversed(cluster.nodes)))
     same = host_spec(reordered, reordered.node("n1"), Membership("t", "new", fake_pki()), Platform())

@@ -33,7 +33,7 @@ def test_different_token_gives_a_different_member_id() -> None:
 
 
 def test_marker_round_trips() -> None:
-    marker = Identity("demo", "c8cabb6acea026b6", "adf4b328fabeeffb", "n1")
+    marker = Identity(cluster="demo", cluster_id="c8cabb6acea026b6", member_id="adf4b328fabeeffb", name="n1")
     assert Identity.decode(marker.encode()) == marker
     assert marker.encode().startswith(b'{"cluster": "demo", "cluster_id": "c8cabb6acea026b6"')
 

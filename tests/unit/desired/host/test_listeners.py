@@ -13,7 +13,7 @@ from tests.unit.desired.inventories import parse_inventory
 
 def cluster_and_flags(extra):
     cluster = parse_inventory(f'cluster: one\nversion: "3.6.14"\nnodes: {{n1: 10.0.0.1}}\n{extra}\n')
-    return cluster, flags(cluster, cluster.nodes[0], Membership("token", "existing", {}))
+    return cluster, flags(cluster, cluster.nodes[0], Membership(token="token", state="existing", pki={}))
 
 
 @pytest.mark.parametrize(

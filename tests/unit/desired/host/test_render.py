@@ -48,8 +48,11 @@ CASES = {
 }
 
 
-def unit(cluster: ClusterSpec, **host) -> str:
-    spec = host_spec(cluster, cluster.nodes[0], Membership("token-1", "new", fake_pki()), Platform(**host))
+def unit(cluster: ClusterSpec, **platform) -> str:
+    """Render the unit of the first node."""
+    spec = host_spec(
+        cluster, cluster.nodes[0], Membership("token-1", "new", fake_pki()), Platform(**platform)
+    )
     return {file.path: file.data.decode() for file in spec.files}["/etc/systemd/system/etcd.service"]
 
 
@@ -156,30 +159,33 @@ def test_under_selinux_only_a_command_follows_the_link_to_the_log(marked, has_lo
         (tmp_path / "member").symlink_to("identity")
     if has_log:
         (tmp_path / "log/0-0.wal").touch()
+
     text = unit(CASES["plain"], systemd=252, selinux=True)
     # The assertions stand only in the section [X-Guard], which systemd ignores.
     assert "\nAssert" not in re.sub(r"(?s)\n\[X-Guard\]\n.*?\n\[", "\n[", text)
+
+    # Run the guard's command on the test's files, with `echo` in place of `systemctl`.
     (command,) = re.findall(r"^ExecStartPre=\+(.*\.wal.*)", text, re.M)
     local_command = command.replace("/etc/etcd", str(tmp_path)).replace("/var/lib/etcd/member", str(tmp_path))
     process = subprocess.run(shlex.split(local_command.replace("systemctl", "echo")), capture_output=True)
+
     stop = b"stop --no-block --job-mode=ignore-dependencies %n\n"
-    assert (process.returncode, process.stdout) == ((0, b"") if has_log or not marked else (1, stop))
+    has_lost_log = marked and not has_log
+    assert (process.returncode, process.stdout) == ((1, stop) if has_lost_log else (0, b""))
 
 
 def test_unit_for_selinux_keeps_the_digest_and_the_lines_that_released_versions_read():
     pattern = "^(?:Assert|Environment=ETCDCTL_REMOTE_DIGEST=).*"
-    usual, confined = (
-        re.findall(pattern, unit(CASES["wal and metrics"], selinux=selinux), re.M)
-        for selinux in (False, True)
-    )
+    usual = re.findall(pattern, unit(CASES["wal and metrics"], selinux=False), re.M)
+    confined = re.findall(pattern, unit(CASES["wal and metrics"], selinux=True), re.M)
     assert (len(confined), confined) == (3, usual)  # two assertions and the digest
 
 
 def test_proxy_variables_are_unset_in_upper_and_lower_case() -> None:
     """Peer traffic would otherwise go through the proxy."""
     line = next(line for line in unit(CASES["plain"]).splitlines() if line.startswith("UnsetEnvironment="))
-    # 17 is the length of "UnsetEnvironment=".
-    assert {"HTTP_PROXY", "http_proxy", "HTTPS_PROXY", "no_proxy", "ALL_PROXY"} <= set(line[17:].split())
+    unset = line.removeprefix("UnsetEnvironment=").split()
+    assert {"HTTP_PROXY", "http_proxy", "HTTPS_PROXY", "no_proxy", "ALL_PROXY"} <= set(unset)
 
 
 @pytest.mark.parametrize(

@@ -22,6 +22,7 @@ def test_sandbox_options_decide_which_paths_are_visible_and_writable(
 def test_repeated_option_adds_paths_and_an_empty_value_resets() -> None:
     lines = {"InaccessiblePaths": ("/srv -/mnt", "/data")}
     assert all(sandbox.restriction(f"{path}/etcd", lines, writes=True) for path in ("/srv", "/mnt", "/data"))
+
     lines = {"InaccessiblePaths": ("/srv -/mnt", "", "/data")}
     assert sandbox.restriction("/srv/etcd", lines, writes=True) is None
 

@@ -47,7 +47,7 @@ def test_invalid_size_is_refused(text: str) -> None:
 
 
 def test_schedule_is_read_back_from_the_installed_script() -> None:
-    plan = Schedule(("a.b", "n-1", "n_2"), 2 * HOUR, 3, 4, 5 << 30)  # nodes, every, keep, days, max_size
+    plan = Schedule(("a.b", "n-1", "n_2"), every=2 * HOUR, keep=3, days=4, max_size=5 << 30)
     script, _, _ = schedule.files(parse_inventory(), plan, "n-1")
     assert schedule.read(script.data.decode()) == plan
     assert schedule.read("#!/bin/sh\necho somebody else's\n") is None
@@ -64,7 +64,7 @@ every=3600 keep=5 days=30 max_size=10737418240
 
 
 def test_schedule_is_read_from_the_script_of_an_older_release() -> None:
-    assert schedule.read(OLD_SCRIPT) == Schedule(("n1", "n2", "n3"), HOUR, 5)
+    assert schedule.read(OLD_SCRIPT) == Schedule(("n1", "n2", "n3"), every=HOUR, keep=5)
 
 
 @pytest.mark.parametrize(
@@ -88,8 +88,8 @@ def test_backup_service_uses_the_etcd_sandbox_and_cannot_see_the_data() -> None:
     cluster = parse_inventory(
         extra="paths: {data: /srv/data, wal: /srv/wal}\nservice: {ProtectHome: null, Nice: -5}\n"
     )
-    text = schedule.files(cluster, Schedule(("n1",)), "n1")[1].data.decode()
-    lines = text.splitlines()
+    _, service, _ = schedule.files(cluster, Schedule(("n1",)), "n1")
+    lines = service.data.decode().splitlines()
     assert {"ProtectSystem=strict", "NoNewPrivileges=true", "CapabilityBoundingSet="} <= set(lines)
     assert {"InaccessiblePaths=-/srv/data", "InaccessiblePaths=-/srv/wal"} <= set(lines)
     assert [line for line in lines if line.startswith(("ProtectHome", "Nice", "Restart=", "IOSched"))] == [

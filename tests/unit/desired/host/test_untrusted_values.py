@@ -82,7 +82,8 @@ def test_a_list_of_members_stays_one_argument(text: str) -> None:
 def test_an_option_of_the_unit_stays_one_line(key: str, text: str) -> None:
     if any(not mistake.warning for mistake in service.check({key: text})):  # the inventory refuses this text
         return
-    plain, cluster = (replace(CLUSTER, service=service.resolve({key: value})) for value in ("x", text))
+    plain = replace(CLUSTER, service=service.resolve({key: "x"}))
+    cluster = replace(CLUSTER, service=service.resolve({key: text}))
     assert keys(unit(cluster)) == keys(unit(plain))
 
 
@@ -119,9 +120,9 @@ def test_other_accepted_values_need_no_shell_or_systemd_quoting(
 @untrusted_input.few_examples
 @given(st.text("a \"'%$", max_size=4), st.sampled_from([*untrusted_input.ENDS[:7], "\0", "\x7f", "\x1b"]))
 def test_rendering_refuses_control_characters(text: str, end: str) -> None:
-    odd = f"{text}{end}{text}"
+    with_control = f"{text}{end}{text}"
     plan = schedule.Schedule(tuple(node.name for node in CLUSTER.nodes))
-    for cluster in (replace(CLUSTER, name=odd), replace(CLUSTER, user=odd)):
+    for cluster in (replace(CLUSTER, name=with_control), replace(CLUSTER, user=with_control)):
         with pytest.raises(ValueError, match="control character"):
             schedule.files(cluster, plan, "n1")
         with pytest.raises(ValueError, match="control character"):

@@ -16,8 +16,11 @@ from etcdctl_remote.desired.inventory.backup_locations import (
     ("text", "expected"),
     [
         ("sftp://nas/srv/etcd", StoreAddress("sftp", "nas", "/srv/etcd")),
-        ("sftp://ops@nas.example:2222/~/a%20b", StoreAddress("sftp", "nas.example", "/~/a b", "ops", 2222)),
-        ("sftp://[fd00::1]:22/x", StoreAddress("sftp", "fd00::1", "/x", None, 22)),
+        (
+            "sftp://ops@nas.example:2222/~/a%20b",
+            StoreAddress("sftp", "nas.example", "/~/a b", user="ops", port=2222),
+        ),
+        ("sftp://[fd00::1]:22/x", StoreAddress("sftp", "fd00::1", "/x", user=None, port=22)),
         ("s3://bucket", StoreAddress("s3", "bucket", "")),
         ("S3://bucket/a/b/", StoreAddress("s3", "bucket", "a/b")),
         ("gs://bucket/a", StoreAddress("gs", "bucket", "a")),

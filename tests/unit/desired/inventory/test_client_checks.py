@@ -53,7 +53,7 @@ def test_only_the_clients_group_reads_a_file_with_its_key_or_password(kind):
 
 
 def test_a_new_password_is_a_new_set_of_files():
-    names = [
-        files_of_client("patroni", Login("app", Secret(password))).name for password in (b"a", b"a", b"b")
-    ]
-    assert names[0] == names[1] != names[2]
+    def name_of_set(password):
+        return files_of_client("patroni", Login("app", Secret(password))).name
+
+    assert name_of_set(b"a") == name_of_set(b"a") != name_of_set(b"b")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import itertools
 import os
 import re
@@ -45,9 +46,11 @@ def layouts(draw: st.DrawFn) -> tuple[str, list[str]]:
     count = itertools.count(1)
 
     def comment(lead: str = "  ") -> str:
+        """Draw a comment, or nothing."""
         return f"{lead}#c{next(count)} of old" if draw(st.booleans()) else ""
 
     def block(name: str, at: int) -> list[str]:
+        """Draw the lines of node number `at` in YAML's block style."""
         quote = draw(st.sampled_from(["", "'", '"']))
         address = draw(st.sampled_from([f"10.0.0.{at}", f'"10.0.0.{at}"', f"'fd00::{at}'"]))
         above = [line for line in [comment("  ")] if line]
@@ -67,6 +70,7 @@ def layouts(draw: st.DrawFn) -> tuple[str, list[str]]:
         return above + draw(st.sampled_from(forms)) + [""] * draw(st.integers(0, 1))
 
     def flow(names: list[str]) -> list[str]:
+        """Draw the whole section `nodes` in YAML's flow style."""
         items = [f"{name}: 10.0.0.{at}" for at, name in enumerate(names, 1)]
         if draw(st.booleans()):
             return [f"nodes: {{{', '.join(items)}}}{comment()}"]
@@ -110,15 +114,18 @@ def test_drop_node_removes_only_the_lines_of_that_node(
     gone = data.draw(st.sampled_from(names))
     before, after, new_text = apply_edit(scratch, text, lambda path: editing.drop_node(path, gone))
     assert after.nodes == tuple(node for node in before.nodes if node.name != gone)
+
+    # The remaining comments are old ones, in their old order.
+    new_tags = COMMENT_TAG.findall(new_text)
+    assert [tag for tag in COMMENT_TAG.findall(text) if tag in new_tags] == new_tags
+
     # In YAML's flow style, a node may share its line with other nodes or with the closing brace.
     shares_lines = "nodes: {n1" in text or "}" in text.splitlines()[-1]
-    old_tags = COMMENT_TAG.findall(text)
-    # The remaining comments are old ones, in their old order.
-    assert [tag for tag in old_tags if tag in COMMENT_TAG.findall(new_text)] == COMMENT_TAG.findall(new_text)
     if not shares_lines:
         mentions_node = re.compile(rf"\b{gone}\b")
         lost = [line for line in text.splitlines() if line and line not in new_text.splitlines()]
         assert any(mentions_node.search(line) for line in lost)
+
         other_nodes = [
             line
             for line in text.splitlines()
@@ -141,9 +148,7 @@ def test_set_address_changes_exactly_one_line(
     assert addresses(after) == addresses(before) | {name: "10.9.9.9"}
     assert COMMENT_TAG.findall(new_text) == COMMENT_TAG.findall(text)
     assert len(new_text.splitlines()) == len(text.splitlines())
-    changed = [
-        pair for pair in zip(text.splitlines(), new_text.splitlines(), strict=True) if len(set(pair)) > 1
-    ]
+    changed = [old for old, new in zip(text.splitlines(), new_text.splitlines(), strict=True) if old != new]
     assert len(changed) == 1
 
 
@@ -156,16 +161,18 @@ def test_set_address_can_keep_the_old_address_as_a_name(
     name = data.draw(st.sampled_from(names))
     extra_names = data.draw(st.sampled_from([["10.0.0.1"], ["db.example", "fd00::7"]]))
     before, after, new_text = apply_edit(
-        scratch, text, lambda path: editing.set_address(path, name, "10.9.9.9", extra_names)
+        scratch, text, lambda path: editing.set_address(path, name, "10.9.9.9", names=extra_names)
     )
     assert addresses(after) == addresses(before) | {name: "10.9.9.9"}
     assert {node.name: list(node.names) for node in after.nodes} == {
         node.name: extra_names if node.name == name else list(node.names) for node in before.nodes
     }
     assert COMMENT_TAG.findall(new_text) == COMMENT_TAG.findall(text)
+
+    # The way back removes the names again.
     old = addresses(before)[name]
     _, restored, restored_text = apply_edit(
-        scratch, new_text, lambda path: editing.set_address(path, name, old or "10.0.0.9", [])
+        scratch, new_text, lambda path: editing.set_address(path, name, old or "10.0.0.9", names=[])
     )
     assert not restored.node(name).names
     assert set(COMMENT_TAG.findall(restored_text)) <= set(COMMENT_TAG.findall(text))
@@ -191,9 +198,9 @@ def test_names_are_written_on_one_line_after_the_address(
 ) -> None:
     path = write_inventory(f"nodes:\n  {before}")
     head = path.read_text().removesuffix(before)
-    assert editing.set_address(path, "n1", "10.0.0.7", ["10.0.0.1"])
+    assert editing.set_address(path, "n1", "10.0.0.7", names=["10.0.0.1"])
     assert path.read_text() == head + after
-    assert not editing.set_address(path, "n1", "10.0.0.7", ["10.0.0.1"])
+    assert not editing.set_address(path, "n1", "10.0.0.7", names=["10.0.0.1"])
 
 
 @given(layouts(), st.data())
@@ -227,6 +234,7 @@ def test_editing_the_example_inventory_changes_only_the_target_lines(tmp_path: P
     start = text.index("  kube-node2:")
     end = text.index("\n  kube-node3:")
     assert path.read_text() == text[:start] + text[end:]
+
     assert editing.set_version(path, Version(3, 6, 13))
     assert path.read_text() == (text[:start] + text[end:]).replace('version: "3.6.18"', 'version: "3.6.13"')
 
@@ -289,7 +297,7 @@ UNEDITABLE: list[tuple[str, Edit, int, str]] = [
     ),
     (
         "nodes:\n  n1:\n    address: 10.0.0.1\n    names:\n      - a  # why\n      - b\n",
-        lambda path: editing.set_address(path, "n1", "10.0.0.7", ["10.0.0.1"]),
+        lambda path: editing.set_address(path, "n1", "10.0.0.7", names=["10.0.0.1"]),
         4,
         "not make exactly the intended change",
     ),
@@ -364,7 +372,7 @@ def test_edit_succeeds_when_the_owner_cannot_be_preserved(
     path.chmod(0o640)
 
     def denied(*_: int) -> None:
-        raise PermissionError(1, "Operation not permitted")
+        raise PermissionError(errno.EPERM, "Operation not permitted")
 
     monkeypatch.setattr(os, "fchown", denied)
     assert editing.drop_node(path, "n1")
@@ -414,8 +422,10 @@ def test_a_file_stays_in_its_encoding(mark: bytes, encoding: str, newline: str, 
     text = 'cluster: demo\nversion: "3.6.14" # für alle\nnodes:\n  n1: 10.0.0.1\n  n2: 10.0.0.2 # Keller\n'
     path.write_bytes(mark + text.replace("\n", newline).encode(encoding))
     assert addresses(reader.load(path)) == {"n1": "10.0.0.1", "n2": "10.0.0.2"}
+
     assert editing.set_address(path, "n2", "10.0.0.9")
     assert editing.drop_node(path, "n1")
     assert editing.set_version(path, Version(3, 7, 1))
+
     expected = 'cluster: demo\nversion: "3.7.1" # für alle\nnodes:\n  n2: 10.0.0.9 # Keller\n'
     assert path.read_bytes() == mark + expected.replace("\n", newline).encode(encoding)

@@ -53,4 +53,4 @@ def test_endless_device_is_refused_at_the_size_limit(tmp_path: Path) -> None:
         inventory.load(endless)
     inventory_choice._refuse_example(endless)  # it reads the inventory too, and must return
     with pytest.raises(OSError, match="the limit is 3 B"):
-        read_bounded(endless, 3)
+        read_bounded(endless, most=3)

@@ -41,6 +41,7 @@ def test_commented_alternatives_of_the_example_load(without: str) -> None:
 
 
 def _schema_keys(model: Any, where: str = "") -> list[str]:
+    """List the keys of a pydantic model as dotted paths, such as `ssh.user`."""
     keys = []
     for name, field in model.model_fields.items():
         keys.append(f"{where}{field.alias or name}")
@@ -51,6 +52,7 @@ def _schema_keys(model: Any, where: str = "") -> list[str]:
 
 
 def _keys_in(tree: Any, where: str = "") -> set[str]:
+    """Return the keys of parsed YAML as dotted paths."""
     if not isinstance(tree, dict):
         return set()
     keys = set()
@@ -64,6 +66,7 @@ def test_the_example_shows_every_key() -> None:
     written = _keys_in(tree).union(*(_keys_in(node, "nodes.") for node in tree["nodes"].values()))
     client = tree["clients"]["pg"]
     written |= _keys_in(client, "clients.") | _keys_in(client["hosts"]["db1"], "clients.hosts.")
+
     keys = {
         key
         for key in _schema_keys(schema.Inventory)
@@ -73,13 +76,14 @@ def test_the_example_shows_every_key() -> None:
     guide = (Path(__file__).parents[4] / "docs/attached.md").read_text("utf-8")
     attached = yaml.safe_load(guide.split("```yaml")[1].partition("```")[0])
     written |= _keys_in(attached) | _keys_in(attached["attach"]["members"]["n1"], "attach.members.")
+
     assert len(keys) > 35
     assert keys - written == set()
 
 
 def test_init_writes_what_parse_reads() -> None:
     text = init.new_inventory(
-        "demo", ["n1=10.0.0.11", "2=10.0.0.12", "on=fd00::3"], login=init.SshFlags("ops")
+        "demo", ["n1=10.0.0.11", "2=10.0.0.12", "on=fd00::3"], login=init.SshFlags(user="ops")
     )
     cluster = reader.parse(text, Path("inventory.yaml"))
     assert [(node.name, node.address) for node in cluster.nodes] == [
@@ -109,6 +113,7 @@ def test_init_lists_every_mistake() -> None:
         "--node: address 10.0.0.1 is given twice",
     ]
     assert caught.value.hint == init.EXAMPLE
+
     with pytest.raises(UsageError, match="--node is missing"):
         init.new_inventory("demo", [])
 
@@ -136,11 +141,14 @@ def test_the_json_schema_knows_keys_and_flags() -> None:
     assert json_schema["$schema"].endswith("draft-07/schema#")
     assert json_schema["additionalProperties"] is False
     assert set(json_schema["properties"]) == set(schema.Inventory.model_fields)
+
     names = json_schema["properties"]["settings"]["propertyNames"]["enum"]
     assert "heartbeat-interval" in names
     assert "cert-file" not in names
+
     to = json_schema["$defs"]["Backup"]["properties"]["to"]
     assert [branch["type"] for branch in to["anyOf"]] == ["string", "array"]
     assert to["default"] == ["backups"]
+
     (member,) = json_schema["properties"]["nodes"]["patternProperties"].values()
     assert {"type": "string"} in member["anyOf"]

@@ -11,6 +11,7 @@ from etcdctl_remote.desired.inventory.model import ClusterSpec, Version
 from etcdctl_remote.errors import UsageError
 
 HEAD = 'cluster: demo\nversion: "3.6.14"\nnodes:'
+# The ways to write one node. `{0}` is its name, and `{1}` its address.
 NODE_FORMS = [
     "  - {{name: {0}, ip: {1}}}  # of {0}\n",
     "- name: {0}  # of {0}\n  ip: {1}\n",
@@ -26,6 +27,7 @@ def parse(nodes: str) -> ClusterSpec:
 
 
 def nodes_text(item: str, *numbers: int) -> str:
+    """Write the nodes with these numbers in one of the `NODE_FORMS`."""
     return "\n" + "".join(item.format(f"n{n}", f"10.0.0.{n}") for n in numbers)
 
 
@@ -44,11 +46,10 @@ def test_edits_keep_the_form_and_the_comments(item: str, tmp_path: Path) -> None
     editing.set_version(path, Version(3, 7, 1))
     expected = HEAD + nodes_text(item, 2, 4) + "# the end\n"
     assert path.read_text() == expected.replace("10.0.0.2", "10.0.0.9").replace("3.6.14", "3.7.1")
-    editing.set_address(path, "n4", "10.0.0.8", ["10.0.0.4"])
-    assert (reader.load(path).node("n4").address, reader.load(path).node("n4").names) == (
-        "10.0.0.8",
-        ("10.0.0.4",),
-    )
+
+    editing.set_address(path, "n4", "10.0.0.8", names=["10.0.0.4"])
+    n4 = reader.load(path).node("n4")
+    assert (n4.address, n4.names) == ("10.0.0.8", ("10.0.0.4",))
 
 
 def test_a_list_in_one_line_is_edited(tmp_path: Path) -> None:
@@ -103,5 +104,5 @@ def test_an_edit_never_replaces_a_dns_name_with_its_address(tmp_path: Path) -> N
     """The member would get another peer URL."""
     path = tmp_path / "inv.yaml"
     path.write_text(HEAD + " {n1: etcd1.example.org}\n")
-    editing.set_address(path, "n1", "10.0.0.9", ["10.0.0.1"])
+    editing.set_address(path, "n1", "10.0.0.9", names=["10.0.0.1"])
     assert path.read_text() == HEAD + " {n1: {address: etcd1.example.org, names: [10.0.0.1]}}\n"

@@ -34,8 +34,10 @@ def test_advised_init_writes_a_managed_inventory_with_the_logins_of_the_attached
     (tmp_path / "pg.yaml").write_text(ATTACHED)
     (tmp_path / "pg-new.yaml").touch()  # this name is taken, so the advice must choose another
     attached = reader.load(tmp_path / "pg.yaml")
+
     status, init, deploy = advised_commands(attached)
     assert (status, deploy) == ("status", f"deploy --replace -i {tmp_path}/pg-new-2.yaml")
+
     assert run(*shlex.split(init), folder=tmp_path).returncode == 0
     written = reader.load(tmp_path / "pg-new-2.yaml")
     assert [replace(node, settings={}) for node in written.nodes] == [
@@ -52,7 +54,7 @@ def test_advised_init_writes_a_managed_inventory_with_the_logins_of_the_attached
 )
 def test_hosts_without_an_inventory_get_names(tmp_path, hosts, nodes):
     path = tmp_path / "inventory.yaml"
-    named = parse_named_hosts("adopt", path, LookRequest("pg", hosts, SshFlags(), None))
+    named = parse_named_hosts("adopt", path, LookRequest("pg", hosts, SshFlags(), root_password=None))
     attach, _, init, _ = advised_commands(named)
     assert attach == f"attach --cluster pg --host {hosts[0]} --host {hosts[1]} -i {path}"
     assert init == f"init --cluster pg {nodes} -i {path}"

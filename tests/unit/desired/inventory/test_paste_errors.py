@@ -19,6 +19,10 @@ def mistakes(text: str) -> list[str]:
     return caught.value.message.splitlines()
 
 
+def line_numbers(errors: list[str]) -> list[str]:
+    return [error.split(":")[1] for error in errors]
+
+
 @pytest.mark.parametrize(
     ("old", "new", "expected"),
     [
@@ -39,16 +43,16 @@ def test_paste_error_is_reported_once_at_its_cause(old: str, new: str, expected:
 
 
 def test_all_code_fences_and_merge_markers_are_reported() -> None:
-    assert [line.split(":")[1] for line in mistakes(f"```yaml\n{GOOD}```\n")] == ["1", "8"]
+    assert line_numbers(mistakes(f"```yaml\n{GOOD}```\n")) == ["1", "8"]
     merge = GOOD.replace("nodes", "<<<<<<< HEAD\nnodes").replace("  n2", "=======\n  n2") + ">>>>>>> other\n"
-    assert [line.split(":")[1] for line in mistakes(merge)] == ["3", "6", "9"]
+    assert line_numbers(mistakes(merge)) == ["3", "6", "9"]
 
 
 def test_odd_characters_do_not_hide_other_mistakes() -> None:
     errors = mistakes(GOOD.replace("10.0.0.11", "10.0.0  # n’est\u00a0: pas"))
     assert errors == ["i:4:7: '10.0.0' is not an IP address; expected IPv4 or IPv6, without port or prefix"]
     both = mistakes(GOOD.replace('"3.6.14"', "“3.6.14”").replace("10.0.0.12", "10.0.0"))
-    assert [line.split(":")[1] for line in both] == ["2", "5"]
+    assert line_numbers(both) == ["2", "5"]
 
 
 @pytest.mark.parametrize(

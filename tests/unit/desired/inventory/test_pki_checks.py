@@ -33,13 +33,21 @@ def test_default_is_an_unencrypted_ca_key_and_no_external_signer() -> None:
 
 def test_ca_key_and_external_signer_settings_are_parsed() -> None:
     key = pki(f"ca_key: {{protect: age, recipients: [{AGE}], identity: keys/id}}").ca_key
-    assert key == CaKeySpec("age", "ask", (AGE,), Path("/home/me/keys/id"))
+    assert key == CaKeySpec(
+        protect="age", passphrase="ask", recipients=(AGE,), identity=Path("/home/me/keys/id")
+    )
     assert pki("ca_key: {protect: passphrase, passphrase: 'fd:3'}").ca_key.passphrase == "fd:3"
+
     external = pki("external: {trust: r.crt, peer_trust: p.crt}").external
     requests = Path("/home/me/certs/demo/requests")
-    assert external == ExternalSpec(Path("/home/me/r.crt"), Path("/home/me/p.crt"), requests)
+    assert external == ExternalSpec(
+        trust=Path("/home/me/r.crt"), peer_trust=Path("/home/me/p.crt"), folder=requests
+    )
+
     external = pki("peer_ca: same, external: {trust: r.crt, command: [./sign, --profile, etcd]}").external
-    assert external == ExternalSpec(Path("/home/me/r.crt"), None, None, ("./sign", "--profile", "etcd"))
+    assert external == ExternalSpec(
+        trust=Path("/home/me/r.crt"), peer_trust=None, folder=None, command=("./sign", "--profile", "etcd")
+    )
 
 
 @pytest.mark.parametrize(

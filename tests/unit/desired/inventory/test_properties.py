@@ -60,14 +60,14 @@ def parse_or_errors(text: str) -> ClusterSpec | list[str]:
 
 
 def is_located_error(outcome: ClusterSpec | list[str]) -> bool:
-    """Whether the answer is an error in which each line begins with the file's path."""
+    """Whether the outcome is an error in which each line begins with the file's path."""
     return (
         isinstance(outcome, list) and bool(outcome) and all(line.startswith(f"{PATH}:") for line in outcome)
     )
 
 
 def is_cluster(outcome: ClusterSpec | list[str]) -> bool:
-    """Whether the answer is a cluster with at least one node."""
+    """Whether the outcome is a cluster with at least one node."""
     return isinstance(outcome, ClusterSpec) and bool(outcome.nodes)
 
 
@@ -88,12 +88,15 @@ def test_random_yaml_is_accepted_or_refused_with_a_location(tree: Any) -> None:
 @given(st.data())
 def test_damaged_example_is_accepted_or_refused_with_a_location(data: st.DataObject) -> None:
     tree = yaml.safe_load((Path(__file__).parents[4] / "inventory.yaml").read_text("utf-8"))
+
+    # Go down up to three levels, and replace one value there.
     place = tree
     for _ in range(data.draw(st.integers(0, 3))):
         inner = [value for value in place.values() if isinstance(value, dict)]
         if inner:
             place = data.draw(st.sampled_from(inner))
     place[data.draw(st.sampled_from(sorted(place)))] = data.draw(TREES)
+
     outcome = parse_or_errors(yaml.safe_dump(tree))
     assert is_located_error(outcome) or is_cluster(outcome), outcome
 

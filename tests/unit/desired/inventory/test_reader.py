@@ -26,6 +26,12 @@ def mistakes(text: str) -> list[str]:
     return caught.value.message.splitlines()
 
 
+def with_required_keys(text: str, nodes: str = NODES) -> str:
+    """Complete one line to an inventory. The line stays the first."""
+    required = {"cluster": "cluster: demo\n", "version": 'version: "3.6.18"\n', "nodes": nodes}
+    return text + "".join(value for key, value in required.items() if not text.startswith(key))
+
+
 def test_minimal_inventory_loads_without_warnings() -> None:
     cluster = parse(HEAD + "ssh: {user: ops}\n" + NODES)
     assert cluster.version == Version(3, 6, 18)
@@ -331,13 +337,7 @@ def test_empty_sections_are_accepted() -> None:
     ],
 )
 def test_mistake_is_reported_with_location_and_expected_value(text: str, line: str) -> None:
-    required = {
-        "cluster": "cluster: demo\n",
-        "version": 'version: "3.6.18"\n',
-        "nodes": "nodes: {n9: 10.9.9.9}\n",
-    }
-    whole = text + "".join(value for key, value in required.items() if not text.startswith(key))
-    errors = mistakes(whole)
+    errors = mistakes(with_required_keys(text, nodes="nodes: {n9: 10.9.9.9}\n"))
     assert any(error.startswith(f"inv.yaml:{line}") for error in errors), "\n".join(errors)
 
 
@@ -346,7 +346,8 @@ def test_all_mistakes_at_once_in_the_order_of_the_file() -> None:
         'cluster: "a b"\nversion: "3.6.18"\nshh: {}\nnodes:\n  n1: 10.0.0.1\n  n1: 10.0.0.9\n  n2: 10.0.0.1\n'
         "settings:\n  debug: true\nservice:\n  ExecReload: x\nports: {client: x}\n"
     )
-    assert [line.split(":")[1] for line in errors] == ["1", "3", "6", "7", "9", "11", "12"]
+    line_numbers = [error.split(":")[1] for error in errors]
+    assert line_numbers == ["1", "3", "6", "7", "9", "11", "12"]
 
 
 def test_missing_keys_are_named() -> None:
@@ -410,9 +411,7 @@ def test_aliases_and_merge_keys_work() -> None:
     ],
 )
 def test_risky_but_valid_values_give_a_warning(text: str, warning: str) -> None:
-    required = {"cluster": "cluster: demo\n", "version": 'version: "3.6.18"\n', "nodes": NODES}
-    whole = text + "".join(value for key, value in required.items() if not text.startswith(key))
-    warnings = parse(whole).warnings
+    warnings = parse(with_required_keys(text)).warnings
     assert any(warning in line and line.startswith("/somewhere/inventory.yaml:1:") for line in warnings), (
         warnings
     )
