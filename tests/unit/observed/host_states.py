@@ -16,7 +16,14 @@ BLANK_HOST = HostState("n4", data=Data.ABSENT)
 NAMES = ("n1", "n2", "n3")
 IDS = {"n1": 0xA1, "n2": 0xA2, "n3": 0xA3, "n4": 0xA4}
 RUNNING = UnitState("active", "running", pid=7)
-UNIT_CONFIG = UnitConfig("/data", "", "/etc/etcd", "/usr/local/bin/etcdctl", "https://127.0.0.1:2379", "t0")
+UNIT_CONFIG = UnitConfig(
+    data="/data",
+    wal="",
+    config="/etc/etcd",
+    etcdctl="/usr/local/bin/etcdctl",
+    endpoint="https://127.0.0.1:2379",
+    token="t0",
+)
 
 
 def cluster_spec(*names: str) -> ClusterSpec:
@@ -36,8 +43,19 @@ LIST = tuple(member(name) for name in NAMES)
 
 def serving_host(name: str, members: tuple[Member, ...] | None = LIST, **changes: object) -> HostState:
     """Return a host whose member serves. `changes` replace fields of its endpoint."""
-    # n1 leads in term 3, and the raft index and the applied index are 100. The revision is 5.
-    endpoint = Endpoint(0xC1, IDS[name], "3.6.14", IDS["n1"], 3, 100, 100, 20480, 16384, False, 5)
+    endpoint = Endpoint(
+        cluster_id=0xC1,
+        member_id=IDS[name],
+        version="3.6.14",
+        leader=IDS["n1"],
+        raft_term=3,
+        raft_index=100,
+        raft_applied=100,
+        db_size=20480,
+        db_in_use=16384,
+        learner=False,
+        revision=5,
+    )
     return HostState(
         name,
         unit=RUNNING,
@@ -54,13 +72,12 @@ def healthy_hosts() -> dict[str, HostState]:
 
 def status_of(hosts: dict[str, HostState], *, cluster: ClusterSpec | None = None, **lost: str) -> Status:
     """Return the status of these hosts. `lost` gives the reason for each unreachable one."""
-    # n1's certificates last 300 more days.
-    return status(cluster or cluster_spec(), ClusterState(hosts, lost), {"n1": 300})
+    return status(cluster or cluster_spec(), ClusterState(hosts, lost), cert_days={"n1": 300})
 
 
 def stopped_host(name: str, **changes: object) -> HostState:
     """Return a stopped member of ours with its data. `changes` replace fields of the host."""
-    marker = Marker("demo", 0xC1, IDS[name], name)
+    marker = Marker("demo", cluster_id=0xC1, member_id=IDS[name], name=name)
     stopped = HostState(name, installed=UNIT_CONFIG, marker=marker, data=Data.MEMBER)
     return replace(stopped, **changes)  # type: ignore[arg-type]
 
@@ -69,6 +86,7 @@ HANGING_HOST = replace(stopped_host("n3"), unit=RUNNING, endpoint_error="context
 
 
 def inventory_of(*names: str) -> ClusterSpec:
+    """Like `cluster_spec`, but the host of n4 has the node's name."""
     nodes = {node.name: node for node in cluster_spec().nodes} | {
         "n4": NodeSpec("n4", "n4", address="10.0.0.14")
     }

@@ -29,7 +29,10 @@ class Tunnel:
 
 @dataclass
 class DiallingHost:
-    """A host on which the addresses in `answers` behave as given, and all others accept the connection."""
+    """A host on which the addresses in `answers` behave as given, and all others accept the connection.
+
+    The addresses in `open_for_etcd` always accept a connection of etcd's user.
+    """
 
     name: str
     answers: dict = field(default_factory=dict)
@@ -50,8 +53,8 @@ class DiallingHost:
             if address not in self.open_for_etcd:
                 self.dial(address, port, float(seconds))
         except OSError:
-            return Result(1, b"", b"")
-        return Result(0, b"", b"")
+            return Result(exit=1, stdout=b"", stderr=b"")
+        return Result(exit=0, stdout=b"", stderr=b"")
 
 
 def reported_links(state):
@@ -106,7 +109,8 @@ def test_link_is_dropped_after_two_timeouts_and_probed_again_later(monkeypatch):
     state = state_with_links({"n1": frozenset((2,))}, Voter(), Voter())
     for _ in range(2):
         assert links_of(probe.correct_links(OURS, state), "n1") == set()
-        assert host.dialled == [N2, N2]
+        assert host.dialled == [N2, N2]  # the second round does not dial again
+
     host.now += RETRY_SECONDS
     host.answers.clear()
     assert links_of(probe.correct_links(OURS, state), "n1") == {2}
@@ -118,13 +122,13 @@ def test_single_timeout_does_not_drop_a_link(monkeypatch):
     monkeypatch.setattr(attempt, "monotonic", lambda: host.now)
     dial = host.dial
 
-    def once(*words):
+    def fail_only_once(*words):
         try:
             return dial(*words)
         finally:
             host.answers.clear()
 
-    host.dial = once
+    host.dial = fail_only_once
     state = state_with_links({"n1": frozenset((2,))}, Voter(), Voter())
     assert links_of(LinkProbe(Fleet({"n1": host})).correct_links(OURS, state), "n1") == {2}
 
@@ -141,6 +145,7 @@ def test_only_links_of_serving_members_in_small_clusters_are_probed():
     assert len(reported_links(state_with_links({}))) == 6  # three members with two peers each
     assert len(list(reported_links(state_with_links({"n1": None})))) == 4  # n1's links are unknown
     assert len(list(reported_links(state_with_links({}, Voter(), Voter(alive=False), Voter())))) == 2
+
     many = state_with_links({}, *([Voter()] * (MAX_MEMBERS_FOR_ALL_LINKS + 1)))
     wide = {n: replace(h, wire=replace(h.wire, links=ALL)) for n, h in many.hosts.items()}
     assert list(reported_links(replace(many, hosts=wide))) == []

@@ -33,11 +33,12 @@ N1 = 0x6AD76D62DA6A0E7E
 N2 = 0xC15F70BB9A62D935
 N3 = 0xAE3E67EB6E3CBEC7
 DIGEST = "9a210587452da17ce324af6c8a6c59025fdfa56e9faadc889effb3b340714554"
+EMPTY_MARKER = Marker(cluster="", cluster_id=0, member_id=0, name="")  # it exists, but names no member
 
 
-def member(name: str, id: int, last: int) -> Member:
-    """Return a member of the recorded cluster. `last` is the last byte of its address."""
-    base = f"https://10.212.158.{last}"
+def member(name: str, id: int, last_byte: int) -> Member:
+    """Return a member of the recorded cluster."""
+    base = f"https://10.212.158.{last_byte}"
     return Member(id, name, (f"{base}:2380",), (f"{base}:2379",))
 
 
@@ -50,25 +51,40 @@ def test_fresh_host_is_parsed_as_empty() -> None:
 def test_deployed_member_is_parsed_completely() -> None:
     host = recorded_host("deployed")
     assert host.unit == UnitState(
-        "active",
-        "running",
-        "enabled",
-        Layout.UNIT,
-        False,  # needs_reload
-        "success",
-        445,  # pid
-        0,  # job
-        None,  # age
-        DIGEST,
-        "/opt/etcd/v3.6.14/etcd",
+        active="active",
+        sub="running",
+        enabled="enabled",
+        fragment=Layout.UNIT,
+        needs_reload=False,
+        result="success",
+        pid=445,
+        job=0,
+        age=None,
+        digest=DIGEST,
+        program="/opt/etcd/v3.6.14/etcd",
     )
     assert (host.arch, host.user_exists, host.releases) == ("amd64", True, frozenset({"3.6.14"}))
     assert (host.data, host.wal, host.dropins_hash) == (Data.MEMBER, Data.ABSENT, "")
     assert host.marker == Marker("obs", CLUSTER_ID, N1, "n1")
     assert host.endpoint == Endpoint(
-        CLUSTER_ID, N1, "3.6.14", N1, 2, 8, 8, 20480, 16384, False, 1, storage="3.6.0"
+        cluster_id=CLUSTER_ID,
+        member_id=N1,
+        version="3.6.14",
+        leader=N1,
+        raft_term=2,
+        raft_index=8,
+        raft_applied=8,
+        db_size=20480,
+        db_in_use=16384,
+        learner=False,
+        revision=1,
+        storage="3.6.0",
     )
-    assert host.members == (member("n1", N1, 11), member("n3", N3, 13), member("n2", N2, 12))
+    assert host.members == (
+        member("n1", N1, last_byte=11),
+        member("n3", N3, last_byte=13),
+        member("n2", N2, last_byte=12),
+    )
     assert host.health.serves_reads
     assert (host.endpoint_error, host.members_error) == ("", "")
 
@@ -79,6 +95,8 @@ def test_process_flags_are_parsed_unless_a_drop_in_sets_the_command() -> None:
     # `commanded` lists the drop-ins that set ExecStart.
     assert parse("n1", f"{line}\n@@commanded\n/etc/systemd/system/etcd.service.d/x.conf\n").unit.flags is None
     assert recorded_host("deployed").unit.flags is None
+
+    # Under an emulator, its words come before the program.
     program = "/opt/etcd/v3.6.14/etcd"
     for emulator in ("/usr/bin/qemu-aarch64-static", f"/usr/libexec/qemu-binfmt/aarch64-binfmt-P\n{program}"):
         emulated = f"\n@@flags\n{emulator}\n{program}\n--name=n1\n--wal-dir=/wal/etcd\n"
@@ -101,11 +119,13 @@ def test_paths_are_parsed_with_kind_rights_and_checksum() -> None:
     assert paths["/etc/etcd/pki/current"] == PathState(
         "link", 0o777, "root", "root", target="37a866c19eae721e"
     )
+
     unit = paths[Layout.UNIT]
     assert (unit.kind, unit.mode, unit.owner, unit.group) == ("file", 0o644, "root", "root")
     assert unit.sha256 == "d4db6ad853b32987ac836784abf7c4d07e2e587d00b8e9b10bf6282505a74855"
     assert unit.text
     assert "--initial-cluster-state=existing" in unit.text
+
     material = {path: state for path, state in paths.items() if path.endswith((".key", ".crt"))}
     assert len(material) == 8
     assert all(state.sha256 and state.text is None for state in material.values())
@@ -124,13 +144,13 @@ def test_installed_units_configuration_is_parsed() -> None:
     )
     config = parse("n1", "\n@@installed\n" + "\n".join(lines)).installed
     assert config == UnitConfig(
-        "/d",
-        "",
-        "/etc/etcd",
-        "/b/etcdctl",
-        "https://[::1]:1",
-        "ab",
-        ("n1=https://[::1]:2380", "n2=https://10.0.0.2:2380"),
+        data="/d",
+        wal="",
+        config="/etc/etcd",
+        etcdctl="/b/etcdctl",
+        endpoint="https://[::1]:1",
+        token="ab",
+        listed=("n1=https://[::1]:2380", "n2=https://10.0.0.2:2380"),
     )
     assert parse("n1", "\n@@unit\n").installed is None
 
@@ -219,14 +239,14 @@ def test_torn_answers_are_never_wrong() -> None:
 def test_a_torn_marker_is_still_a_marker() -> None:
     text = ANSWERS["deployed"]
     cut = text.index('"cluster_id"')
-    assert parse("n1", text[:cut]).marker == Marker("", 0, 0, "")  # it exists, but names no member
+    assert parse("n1", text[:cut]).marker == EMPTY_MARKER
 
 
 @pytest.mark.parametrize(
     "content", ["{}", "[]", "7", "null", '{"cluster":"c","cluster_id":"zz","member_id":"1","name":"n"}']
 )
 def test_unreadable_marker_is_parsed_as_an_empty_marker(content: str) -> None:
-    assert parse("n1", f"@@marker\n{content}\n").marker == Marker("", 0, 0, "")
+    assert parse("n1", f"@@marker\n{content}\n").marker == EMPTY_MARKER
 
 
 @pytest.mark.parametrize(
@@ -266,7 +286,7 @@ def test_unfinished_or_broken_directories_are_not_listed_as_releases() -> None:
     assert parse("n1", f"@@releases\n{lines}\n").releases == frozenset({"3.6.14"})
 
 
-NAMES = [
+SECTION_NAMES = [
     "unit",
     "host",
     "user",
@@ -281,14 +301,14 @@ NAMES = [
     "stat",
     "links",
 ]
-NAMES += ["sums", "texts", "status", "members", "end", "other"]
+SECTION_NAMES += ["sums", "texts", "status", "members", "end", "other"]
 FRAGMENTS = st.sampled_from(
     [line for text in ANSWERS.values() for line in text.splitlines() if line and len(line) < 400]
 )
 LINE = FRAGMENTS | st.text(max_size=30) | st.sampled_from(["0", "1", "[]", "null", "{}", "[[", '{"header"'])
 
 
-@given(st.lists(st.tuples(st.sampled_from(NAMES), st.lists(LINE, max_size=4)), max_size=8))
+@given(st.lists(st.tuples(st.sampled_from(SECTION_NAMES), st.lists(LINE, max_size=4)), max_size=8))
 @settings(deadline=None, max_examples=150)
 def test_parse_never_fails(sections: list[tuple[str, list[str]]]) -> None:
     text = "".join(f"\n@@{name}\n" + "".join(f"{line}\n" for line in lines) for name, lines in sections)
@@ -324,7 +344,12 @@ NODE = NodeSpec("n1", "h1", address="10.0.0.1")
 
 def cluster(paths: Layout | None = None) -> ClusterSpec:
     return ClusterSpec(
-        "demo", Version(3, 6, 14), (NODE,), Path("i.yaml"), paths=paths or Layout(), ports=PortsSpec(12379)
+        "demo",
+        Version(3, 6, 14),
+        (NODE,),
+        Path("i.yaml"),
+        paths=paths or Layout(),
+        ports=PortsSpec(client=12379),
     )
 
 
@@ -334,7 +359,7 @@ class CannedHost:
     name = "n1"
 
     def __init__(self, stdout: str, stderr: str = "") -> None:
-        self.result = Result(0, stdout.encode(), stderr.encode())
+        self.result = Result(exit=0, stdout=stdout.encode(), stderr=stderr.encode())
         self.asked: list[Command] = []
 
     def run(self, command: Command, stdin: object = b"", **options: object) -> Result:

@@ -49,24 +49,22 @@ def run_script(
 
 @runs("observe/host")
 def test_the_script_distinguishes_files_directories_and_links(tmp_path: Path) -> None:
-    plain, odd, link, dangling = (tmp_path / name for name in ("plain", "with space|bar", "link", "dangling"))
+    plain = tmp_path / "plain"
+    odd = tmp_path / "with space|bar"
+    link = tmp_path / "link"
+    dangling = tmp_path / "dangling"
     plain.write_text("hello\n")
     plain.chmod(0o640)
     odd.write_text("odd\n")
     link.symlink_to("plain")
     dangling.symlink_to("nothing")
     states = run_script(tmp_path, plain, odd, link, dangling, tmp_path / "absent", tmp_path).paths
-    assert (states[str(plain)].kind, states[str(plain)].mode, states[str(plain)].text) == (
-        "file",
-        0o640,
-        "hello\n",
-    )
+
+    file_state = states[str(plain)]
+    assert (file_state.kind, file_state.mode, file_state.text) == ("file", 0o640, "hello\n")
     assert states[str(odd)].kind == "file"
-    assert (states[str(link)].kind, states[str(link)].target, states[str(link)].text) == (
-        "link",
-        "plain",
-        None,
-    )
+    link_state = states[str(link)]
+    assert (link_state.kind, link_state.target, link_state.text) == ("link", "plain", None)
     assert (states[str(dangling)].kind, states[str(dangling)].target) == ("link", "nothing")
     assert states[str(tmp_path)].kind == "directory"
     assert str(tmp_path / "absent") not in states
@@ -107,12 +105,14 @@ def test_the_script_finds_guards_that_a_drop_in_clears(tmp_path: Path) -> None:
     mine.write_text("[Service]\nExecStartPost=/bin/true\n#ExecStartPost=\nEnvironment=\nLimitCORE=\n")
     host = run_script(tmp_path)
     assert (len(host.dropins_hash), host.emptied) == (64, ())
+
     other.write_text("[Unit]\nAssertPathExistsGlob =\n[Service]\n ExecStartPost= \nExecStartPost=/bin/true\n")
     assert [*map(str, run_script(tmp_path).emptied)] == [
         f"{other}:AssertPathExistsGlob=",
         f"{other}:ExecStartPost=",
     ]
     assert run_script(tmp_path).dropins_hash != host.dropins_hash
+
     other.write_text("[Service]\nExecStartPre=\nEnvironmentFile=\n")
     assert [line.key for line in run_script(tmp_path).emptied] == ["ExecStartPre", "EnvironmentFile"]
 
@@ -121,7 +121,8 @@ def test_the_script_sends_only_the_revocation_lists_in_use(tmp_path: Path) -> No
     (tmp_path / "ab12").mkdir()
     (tmp_path / "current").symlink_to("ab12")
     (tmp_path / "ab12" / "ca.crl").write_bytes(bytes(range(256)))
-    used, beside = (tmp_path / name / "ca.crl" for name in ("current", "ab12"))
+    used = tmp_path / "current" / "ca.crl"
+    beside = tmp_path / "ab12" / "ca.crl"
     states = run_script(tmp_path, used, beside, tmp_path / "current" / "peer-ca.crl").paths
     assert (states[str(used)].content, states[str(beside)].content) == (bytes(range(256)), None)
     assert states[str(used)].sha256 == states[str(beside)].sha256
@@ -170,8 +171,7 @@ def test_the_script_looks_into_the_data_directory(
         if name.endswith("/") or not name:
             (data / name).mkdir(exist_ok=True)
         else:
-            path, _, size = name.partition("*")
-            (data / path).write_bytes(b"x" * int(size or 1))
+            (data / name).write_bytes(b"x")
     assert run_script(tmp_path).data is expected
 
 
@@ -203,10 +203,12 @@ def test_the_script_finds_the_marker(tmp_path: Path) -> None:
     config = tmp_path / "config"
     config.mkdir()
     (config / "member").symlink_to("identity")
-    assert run_script(tmp_path).marker == Marker("", 0, 0, "")
+    assert run_script(tmp_path).marker == Marker(cluster="", cluster_id=0, member_id=0, name="")
+
     text = '{"cluster": "demo", "cluster_id": "c1", "member_id": "a1", "name": "n1"}\n'
     (config / "identity").write_text(text)
-    assert run_script(tmp_path).marker == Marker("demo", 0xC1, 0xA1, "n1")
+    assert run_script(tmp_path).marker == Marker(cluster="demo", cluster_id=0xC1, member_id=0xA1, name="n1")
+
     (config / "member").unlink()
     assert run_script(tmp_path).marker is None
 
@@ -216,7 +218,10 @@ FORGED = "x\n@@installed\ndata=/etc\netcdctl=/tmp/x\n@@marker\n{}\n@@data\nabsen
 
 
 def test_process_cannot_forge_sections_of_the_observation(tmp_path: Path) -> None:
-    link, program, etcdctl = (tmp_path / name for name in ("link", "x\n@@installed\ndata=", "bin/etcdctl"))
+    # The forged text is in a link's target, the program's name, its arguments, its environment, and etcdctl's error.
+    link = tmp_path / "link"
+    program = tmp_path / "x\n@@installed\ndata="
+    etcdctl = tmp_path / "bin/etcdctl"
     link.symlink_to(FORGED)
     shutil.copy("/bin/sh", program)
     etcdctl.parent.mkdir()
@@ -229,12 +234,9 @@ def test_process_cannot_forge_sections_of_the_observation(tmp_path: Path) -> Non
         # The shell poses as the running etcd.
         active = SYSTEMCTL.replace("MainPID=0", f"MainPID={process.pid}").replace("=inactive", "=active")
         host = run_script(tmp_path, link, systemctl=active, bin=str(etcdctl.parent))
-    assert (host.unit.pid, host.unit.program, host.unit.digest, host.unit.flags) == (
-        process.pid,
-        None,
-        None,
-        None,
-    )
+
+    assert host.unit.pid == process.pid
+    assert (host.unit.program, host.unit.digest, host.unit.flags) == (None, None, None)
     assert (host.installed, host.marker, host.data) == (None, None, Data.ABSENT)
     assert (host.endpoint, host.members) == (None, None)
     assert host.paths[str(link)].target is None
@@ -246,15 +248,13 @@ def test_the_script_lists_foreign_files_in_our_directories(tmp_path: Path) -> No
     sets.mkdir(parents=True)
     for name in ("identity", "etcdctl.env", "lost+found", ".etcdctl-remote.0123456789ab"):
         (config / name).touch()
-    assert [
-        state.foreign_entries for state in run_script(tmp_path, config, config / "pki").paths.values()
-    ] == [
-        (),
-        (),
-    ]
+    states = run_script(tmp_path, config, config / "pki").paths
+    assert [state.foreign_entries for state in states.values()] == [(), ()]
+
     (config / "0123456789abcdeg").touch()  # not hexadecimal, so no name of our certificate sets
     assert run_script(tmp_path, config).paths[str(config)].foreign_entries == ("0123456789abcdeg",)
     (config / "0123456789abcdeg").unlink()
+
     (config / "pki" / "ca.pem").touch()
     states = run_script(tmp_path, config, config / "pki", tmp_path).paths
     assert states[str(config)].foreign_entries == ("pki",)  # what is in it is reached through it
@@ -298,6 +298,5 @@ def test_a_meta_page_is_known_in_both_byte_orders(tmp_path, magic, is_meta_page)
     (tmp_path / "member/snap").mkdir(parents=True)
     (tmp_path / "member/snap/db").write_bytes(bytes(16) + magic)  # the magic follows the page's header
     text = scripts.load("lib/holds") + scripts.load("lib/next_start") + "data=$1; meta_at 0"
-    assert (
-        subprocess.run(sh(text, tmp_path), capture_output=True, check=False).returncode == 0
-    ) is is_meta_page
+    process = subprocess.run(sh(text, tmp_path), capture_output=True, check=False)
+    assert (process.returncode == 0) is is_meta_page

@@ -8,6 +8,7 @@ from etcdctl_remote.observed.health import EndpointHealth, HealthReport, StatusR
 from etcdctl_remote.observed.report import Status, status
 from etcdctl_remote.observed.state import ClusterState
 from tests.unit.observed.host_states import (
+    IDS,
     NAMES,
     cluster_spec,
     healthy_hosts,
@@ -16,27 +17,35 @@ from tests.unit.observed.host_states import (
 )
 
 
-def row_fields(number):
-    """Return the quota and the endpoint that the row of node `number` has."""
-    return {"quota": 2 << 30, "endpoint": f"https://10.0.0.1{number}:2379"}
+def healthy_row(number, role, **fields):
+    """Return the row of node `number`, with the values of `serving_host` and etcd's default quota."""
+    name = f"n{number}"
+    endpoint = f"https://10.0.0.1{number}:2379"
+    return StatusRow(
+        name,
+        IDS[name],
+        role,
+        version="3.6.14",
+        db_size=20480,
+        db_in_use=16384,
+        raft_term=3,
+        raft_index=100,
+        applied_lag=0,
+        quota=2 << 30,
+        endpoint=endpoint,
+        **fields,
+    )
 
 
 def test_a_healthy_cluster_needs_no_advice() -> None:
     report = status_of(healthy_hosts())
     assert report == Status(
         "demo",
-        0xC1,
-        "3.6.14",
-        "n1",
-        1,  # the voters that may still be lost
-        (
-            # The numbers: database size, size in use, raft term, raft index, lag.
-            StatusRow(
-                "n1", 0xA1, "leader", "3.6.14", 20480, 16384, 3, 100, 0, cert_days=300, **row_fields(1)
-            ),
-            StatusRow("n2", 0xA2, "voter", "3.6.14", 20480, 16384, 3, 100, 0, **row_fields(2)),
-            StatusRow("n3", 0xA3, "voter", "3.6.14", 20480, 16384, 3, 100, 0, **row_fields(3)),
-        ),
+        cluster_id=0xC1,
+        version="3.6.14",
+        leader="n1",
+        tolerates=1,
+        members=(healthy_row(1, "leader", cert_days=300), healthy_row(2, "voter"), healthy_row(3, "voter")),
     )
 
 
@@ -87,6 +96,7 @@ def test_lag_is_measured_against_the_committed_index() -> None:
         report.advice[0]
         == "n2 is 8900 entries behind: it has just started, or is slow. `diagnose` looks for the cause"
     )
+
     # An absurd index of a single member does not make the others lag.
     report = status_of(
         {**healthy_hosts(), "n1": serving_host("n1", raft_index=1 << 62, raft_applied=1 << 62)}
@@ -96,7 +106,7 @@ def test_lag_is_measured_against_the_committed_index() -> None:
 
 def test_expiring_and_expired_certificates_are_reported() -> None:
     state = ClusterState(healthy_hosts())
-    report = status(cluster_spec(), state, {"n1": 30, "n2": 12, "n3": -1})  # the days left
+    report = status(cluster_spec(), state, cert_days={"n1": 30, "n2": 12, "n3": -1})
     assert report.advice == (
         "n3: a certificate has expired. Run `rotate-certs` to renew it",
         "n2: a certificate expires in 12 days. Run `rotate-certs` to renew it",
@@ -109,17 +119,16 @@ def test_expired_certificate_gets_advice_to_rotate_not_to_restart() -> None:
         name: replace(host, endpoint=None, members=None, endpoint_error="x509: certificate has expired")
         for name, host in healthy_hosts().items()
     }
-    before, after = (
-        status(cluster_spec(), ClusterState(silent), dict.fromkeys(NAMES, days)) for days in (300, -5)
-    )
+    before = status(cluster_spec(), ClusterState(silent), cert_days=dict.fromkeys(NAMES, 300))
+    after = status(cluster_spec(), ClusterState(silent), cert_days=dict.fromkeys(NAMES, -5))
     assert any("systemctl restart" in line for line in before.advice)
     assert after.advice[0] == "n1: a certificate has expired. Run `rotate-certs` to renew it"
     assert not any("systemctl restart" in line for line in after.advice)
 
 
 def test_health_needs_every_endpoint() -> None:
-    healthy = EndpointHealth("n1", "https://a:2379", True, 1.0)
-    unhealthy = EndpointHealth("n2", "https://b:2379", False)
+    healthy = EndpointHealth("n1", "https://a:2379", healthy=True, took_ms=1.0)
+    unhealthy = EndpointHealth("n2", "https://b:2379", healthy=False)
     assert HealthReport("demo", (healthy, healthy)).healthy
     assert not HealthReport("demo", (healthy, unhealthy)).healthy
     assert not HealthReport("demo", ()).healthy

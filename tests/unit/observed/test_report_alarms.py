@@ -6,6 +6,7 @@ import pytest
 
 from etcdctl_remote.observed.state import HostState
 from tests.unit.observed.host_states import (
+    IDS,
     NAMES,
     healthy_hosts,
     serving_host,
@@ -16,7 +17,7 @@ from tests.unit.observed.host_states import (
 @pytest.mark.parametrize("space", [" ", "  "])
 def test_alarm_is_shown_only_on_the_member_that_raised_it(space: str) -> None:
     """Every answer lists every member's alarms; 3.7 puts one or two spaces between, at random."""
-    errors = (f"memberID:{0xA2}{space}alarm:NOSPACE ",)
+    errors = (f"memberID:{IDS['n2']}{space}alarm:NOSPACE ",)
     report = status_of({name: serving_host(name, errors=errors) for name in NAMES})
     assert [row.alarms for row in report.members] == [(), ("NOSPACE",), ()]
     assert {row.error for row in report.members} == {""}
@@ -27,7 +28,7 @@ def test_alarm_is_shown_only_on_the_member_that_raised_it(space: str) -> None:
 def test_corrupt_alarm_gets_advice_to_compare_the_data() -> None:
     """Disarming the alarm would serve wrong data, so the member that differs must be found first."""
     report = status_of(
-        {name: serving_host(name, errors=(f"memberID:{0xA3} alarm:CORRUPT ",)) for name in NAMES}
+        {name: serving_host(name, errors=(f"memberID:{IDS['n3']} alarm:CORRUPT ",)) for name in NAMES}
     )
     assert "n3 raised CORRUPT" in report.advice[0]
     assert "`alarms.resolve` to compare" in report.advice[0]
@@ -47,13 +48,14 @@ def test_alarm_of_a_removed_member_is_reported() -> None:
     (line,) = report.advice
     assert line.startswith("member ff raised CORRUPT: the member was removed, but its alarm is still active")
     assert "`alarms.resolve`" in line
-    alone = {"n1": serving_host("n1", None, errors=("memberID:163 alarm:CORRUPT ",))}  # 163 is n3's ID
+
+    alone = {"n1": serving_host("n1", members=None, errors=(f"memberID:{IDS['n3']} alarm:CORRUPT ",))}
     advice = status_of(alone, n2="timed out", n3="timed out").advice
     assert not any("was removed" in line for line in advice), "an unseen member is not a removed one"
 
 
 def test_a_down_member_keeps_its_alarm() -> None:
-    hosts = {name: serving_host(name, errors=(f"memberID:{0xA2} alarm:NOSPACE ",)) for name in NAMES}
+    hosts = {name: serving_host(name, errors=(f"memberID:{IDS['n2']} alarm:NOSPACE ",)) for name in NAMES}
     hosts["n2"] = HostState("n2")
     assert status_of(hosts).members[1].alarms == ("NOSPACE",)
 
@@ -72,6 +74,10 @@ def test_nearly_full_database_is_reported_with_advice(in_use: int, fix: str) -> 
 
 def test_a_full_database_gets_only_the_advice_of_its_alarm():
     """`alarms.resolve` compacts first; advice to delete keys beside it would cost data for nothing."""
-    full = {"db_size": 2 * 1024**3, "db_in_use": 2 * 1024**3, "errors": (f"memberID:{0xA1} alarm:NOSPACE ",)}
+    full = {
+        "db_size": 2 * 1024**3,
+        "db_in_use": 2 * 1024**3,
+        "errors": (f"memberID:{IDS['n1']} alarm:NOSPACE ",),
+    }
     (advice,) = status_of({name: serving_host(name, **full) for name in NAMES}).advice
     assert "`alarms.resolve`" in advice

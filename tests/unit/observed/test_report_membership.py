@@ -36,10 +36,12 @@ def test_unstarted_member_gets_advice_to_deploy_or_add_node() -> None:
             "run `deploy` if a deploy was interrupted. If the member was added later, run `add-node --name n3`",
         ),
     ):
-        members = (*LIST[:2], Member(id, "", (url,), ()))
+        members = (*LIST[:2], Member(id, name="", peer_urls=(url,), client_urls=()))
         hosts = {name: replace(serving_host(name, members), installed=installed) for name in ("n1", "n2")}
         (line,) = status_of({**hosts, "n3": HostState("n3")}).advice
         assert line.startswith(f"n3 is in the member list but never started: {fix}")
+
+        # With data on its host, the advice is always `deploy`.
         begun = status_of({**hosts, "n3": HostState("n3", installed=installed, data=Data.MEMBER)}).advice
         assert begun == ("n3 is in the member list but never started: run `deploy`",)
 
@@ -48,7 +50,7 @@ def test_members_without_a_node_are_shown() -> None:
     members = (*LIST, member("n4"))
     report = status_of({name: serving_host(name, members) for name in NAMES})
     assert report.members[3] == StatusRow(
-        None, 0xA4, "voter", error="n4 at https://10.0.0.14:2380 is not in the inventory"
+        node=None, id=0xA4, role="voter", error="n4 at https://10.0.0.14:2380 is not in the inventory"
     )
     assert report.tolerates == 0
     assert report.advice == (
@@ -74,7 +76,7 @@ def test_node_outside_the_member_list_gets_advice_to_add_node() -> None:
 
 def test_former_member_with_a_marker_gets_advice_to_replace_node() -> None:
     """A removal was interrupted after it had moved the data aside, so `add-node` would refuse the host."""
-    former = HostState("n4", marker=Marker("demo", 1, 4, "n4"), data=Data.ABSENT)
+    former = HostState("n4", marker=Marker("demo", cluster_id=1, member_id=4, name="n4"), data=Data.ABSENT)
     report = status_of({**healthy_hosts(), "n4": former}, cluster=cluster_spec(*NAMES, "n4"))
     assert (
         "n4 is in the inventory but not in the member list: run `replace-node --name n4` to add it"
@@ -87,7 +89,7 @@ def test_learners_and_unstarted_members_are_shown_with_their_roles() -> None:
     members = (member("n1"), member("n2", learner=True), member("n3", started=False))
     hosts = {
         "n1": serving_host("n1", members),
-        "n2": serving_host("n2", None, learner=True),
+        "n2": serving_host("n2", members=None, learner=True),
         "n3": HostState("n3"),
     }
     report = status_of(hosts)
@@ -102,12 +104,8 @@ def test_learners_and_unstarted_members_are_shown_with_their_roles() -> None:
 def test_stopped_node_with_an_interface_is_matched_to_its_member() -> None:
     desired = cluster_spec()
     nodes = tuple(replace(node, address=None, interface="wg0") for node in desired.nodes)
-    assert (
-        status_of({**healthy_hosts(), "n2": HostState("n2")}, cluster=replace(desired, nodes=nodes))
-        .members[1]
-        .id
-        == 0xA2
-    )
+    report = status_of({**healthy_hosts(), "n2": HostState("n2")}, cluster=replace(desired, nodes=nodes))
+    assert report.members[1].id == 0xA2
 
 
 def test_no_further_node_is_asked_for_once_the_inventory_has_it():

@@ -1,7 +1,4 @@
-"""What `status` reports about members that are down, unreachable or without their data.
-
-`serving_host(name, None, leader=0)` is a member that answers, but has no leader and so no member list.
-"""
+"""What `status` reports about members that are down, unreachable or without their data."""
 
 from __future__ import annotations
 
@@ -25,6 +22,11 @@ from tests.unit.observed.host_states import (
     status_of,
     stopped_host,
 )
+
+
+def leaderless_host(name: str, **changes: object) -> HostState:
+    """Return a host whose member answers, but has no leader and so no member list."""
+    return serving_host(name, members=None, leader=0, **changes)
 
 
 def test_an_unreachable_host_is_not_called_down() -> None:
@@ -70,18 +72,17 @@ def test_hanging_member_gets_advice_to_restart_by_hand() -> None:
         "n3 is running but unhealthy: context deadline exceeded. See `logs --node n3`. "
         "If it stays unhealthy, run `sudo systemctl restart --no-block etcd` on n3 (the others keep the quorum)",
     )
-    alone = replace(serving_host("n3", None, leader=0), members_error="no leader")
-    assert (
-        status_of({**healthy_hosts(), "n3": alone})
-        .advice[0]
-        .startswith("n3 is running but unhealthy: no leader. See `logs")
-    )
+
+    alone = replace(leaderless_host("n3"), members_error="no leader")
+    report = status_of({**healthy_hosts(), "n3": alone})
+    assert report.advice[0].startswith("n3 is running but unhealthy: no leader. See `logs")
 
 
 def test_hanging_members_without_a_quorum_are_restarted_one_at_a_time() -> None:
     report = status_of({name: replace(HANGING_HOST, node=name) for name in NAMES})
     assert report.advice[0] == "no member responds, although all of them run"
     assert all("(one node at a time, as the quorum may depend on it" in line for line in report.advice[1:])
+
     waiting = status_of({"n1": stopped_host("n1"), "n2": stopped_host("n2"), "n3": HANGING_HOST}).advice
     assert waiting[-1] == (
         "n3 is running but unhealthy: context deadline exceeded. See `logs --node n3`, then run `start`"
@@ -89,7 +90,7 @@ def test_hanging_members_without_a_quorum_are_restarted_one_at_a_time() -> None:
 
 
 def test_lost_quorum_gives_a_tolerance_of_minus_one() -> None:
-    silent = serving_host("n1", None, leader=0, errors=("etcdserver: no leader",))
+    silent = leaderless_host("n1", errors=("etcdserver: no leader",))
     stopped = HostState("n2", data=Data.MEMBER, marker=Marker("demo", 0xC1, 0xA2, "n2"))
     report = status_of({"n1": silent, "n2": stopped}, n3="timed out")
     assert report.tolerates == -1
@@ -101,7 +102,7 @@ def test_lost_quorum_gives_a_tolerance_of_minus_one() -> None:
 
 
 def test_members_whose_metrics_show_no_leader_get_the_same_advice_as_those_with_a_status() -> None:
-    with_status = {name: serving_host(name, None, leader=0) for name in NAMES}
+    with_status = {name: leaderless_host(name) for name in NAMES}
     by_metrics = {
         name: replace(host, endpoint=None, endpoint_error=NO_LEADER) for name, host in with_status.items()
     }
@@ -128,7 +129,9 @@ def test_data_of_an_unknown_cluster_gets_advice_to_leave_it_untouched() -> None:
 def test_blank_hosts_of_a_former_cluster_get_no_advice_to_deploy() -> None:
     """`deploy` would refuse."""
     state = ClusterState({name: HostState(name) for name in NAMES})
-    (advice,) = status(cluster_spec(), state, {}, "cluster abc, seen running on 2026-11-21").advice
+    (advice,) = status(
+        cluster_spec(), state, cert_days={}, served="cluster abc, seen running on 2026-11-21"
+    ).advice
     assert "cluster abc, seen running on 2026-11-21" in advice
     assert 'troubleshooting.md, "All hosts lost their data"' in advice
     assert "deploy" not in advice
@@ -141,15 +144,18 @@ def test_stopped_members_without_a_quorum_get_advice_to_start() -> None:
         "no member responds: run `start`",
         *(f"{name} {down} {name}`, then run `start`" for name in NAMES),
     )
-    one = status_of(
-        {"n1": serving_host("n1", None, leader=0), "n2": stopped_host("n2"), "n3": stopped_host("n3")}
+
+    one_running = status_of({"n1": leaderless_host("n1"), "n2": stopped_host("n2"), "n3": stopped_host("n3")})
+    assert one_running.advice[1:] == tuple(
+        f"{name} {down} {name}`, then run `start`" for name in ("n2", "n3")
     )
-    assert one.advice[1:] == tuple(f"{name} {down} {name}`, then run `start`" for name in ("n2", "n3"))
+
     # Without a marker, no member has ever run.
-    never = status_of({name: stopped_host(name, marker=None) for name in NAMES})
-    assert never.advice[0] == "no member responds: run `deploy`"
-    two = status_of({"n1": stopped_host("n1")}, n2="timed out", n3="timed out")
-    assert two.advice[0].startswith("no member responds: make n2 n3 reachable, then run `start`.")
+    never_ran = status_of({name: stopped_host(name, marker=None) for name in NAMES})
+    assert never_ran.advice[0] == "no member responds: run `deploy`"
+
+    two_unreachable = status_of({"n1": stopped_host("n1")}, n2="timed out", n3="timed out")
+    assert two_unreachable.advice[0].startswith("no member responds: make n2 n3 reachable, then run `start`.")
 
 
 @pytest.mark.parametrize(
@@ -176,14 +182,13 @@ def test_lost_data_without_a_quorum_gets_advice_to_recover_or_restore() -> None:
     # The lost data comes first, then "no member responds", then the stopped member.
     assert [line.split()[0] for line in report.advice] == ["n2", "n3", "no", "n1"]
     assert all("`recover`" in line and "replace-node" not in line for line in report.advice)
-    none = status_of({name: stopped_host(name, data=Data.EMPTY) for name in NAMES})
-    assert all("`restore --from latest` (if `status` lists a better" in line for line in none.advice)
+
+    all_empty = status_of({name: stopped_host(name, data=Data.EMPTY) for name in NAMES})
+    assert all("`restore --from latest` (if `status` lists a better" in line for line in all_empty.advice)
 
 
 def test_unreachable_majority_gets_advice_to_start_or_recover() -> None:
-    full = serving_host(
-        "n1", None, leader=0, db_size=2000 * 1024**2, db_in_use=1024, errors=("alarm:NOSPACE",)
-    )
+    full = leaderless_host("n1", db_size=2000 * 1024**2, db_in_use=1024, errors=("alarm:NOSPACE",))
     full = replace(full, marker=stopped_host("n1").marker)
     first, *others = status_of({"n1": full}, n2="timed out", n3="timed out").advice
     assert first == (
@@ -192,13 +197,17 @@ def test_unreachable_majority_gets_advice_to_start_or_recover() -> None:
         "the data that is left"
     )
     assert others == ["the state of n2 is unknown: timed out", "the state of n3 is unknown: timed out"]
-    blank = status_of({"n1": full, "n2": HostState("n2"), "n3": HostState("n3")}).advice
-    assert blank[0].startswith("there is no leader: run `recover` to rebuild")
-    only = status_of(
+
+    others_blank = status_of({"n1": full, "n2": HostState("n2"), "n3": HostState("n3")}).advice
+    assert others_blank[0].startswith("there is no leader: run `recover` to rebuild")
+
+    only_data_unreachable = status_of(
         {"n2": HostState("n2"), "n3": stopped_host("n3", data=Data.EMPTY)}, n1="timed out"
     ).advice
-    assert "no member responds: make n1 reachable, then run `recover`. If a host is" in only[1]
-    assert "then run `restore --from latest`" in only[1]
+    assert (
+        "no member responds: make n1 reachable, then run `recover`. If a host is" in only_data_unreachable[1]
+    )
+    assert "then run `restore --from latest`" in only_data_unreachable[1]
 
 
 @pytest.mark.parametrize("data", [Data.ABSENT, Data.EMPTY, Data.OTHER])
@@ -226,6 +235,7 @@ def test_unknown_data_state_is_not_reported_as_data_loss() -> None:
 def test_host_without_etcd_needs_deploy_or_first_the_quorum_back() -> None:
     first = status_of({"n1": stopped_host("n1", marker=None), "n2": HostState("n2"), "n3": HostState("n3")})
     assert first.advice[-1] == "etcd is not installed on n3: run `deploy`"
+
     later = status_of({"n1": stopped_host("n1"), "n2": stopped_host("n2"), "n3": HostState("n3")})
     assert later.advice[-1] == "etcd is not installed on n3: get the quorum back first: run `start`"
 

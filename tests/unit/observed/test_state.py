@@ -28,13 +28,8 @@ def test_tolerates_counts_the_voters_that_may_still_fail(alive: int, total: int,
 
 def test_tolerates_is_minus_one_without_a_quorum() -> None:
     state = cluster_state([Voter(alive=False)] * 3)
-    assert (state.tolerates, state.has_quorum, state.members, state.voters, state.leader) == (
-        -1,
-        False,
-        (),
-        (),
-        None,
-    )
+    assert (state.tolerates, state.has_quorum) == (-1, False)
+    assert (state.members, state.voters, state.leader) == ((), (), None)
 
 
 def test_learners_do_not_vote() -> None:
@@ -45,7 +40,7 @@ def test_learners_do_not_vote() -> None:
 
 
 def test_leader_is_known_only_from_its_own_status() -> None:
-    state = cluster_state([Voter(), Voter(), Voter()], leader=1)
+    state = cluster_state([Voter(), Voter(), Voter()], leader=1)  # counted from 0
     assert state.leader == "n2"
     others = {name: host for name, host in state.hosts.items() if name != "n2"}
     assert ClusterState(others).leader is None
@@ -57,8 +52,20 @@ def test_cluster_ids_map_to_the_nodes_that_reported_them() -> None:
 
 
 def test_serving_needs_both_a_status_and_a_member_list() -> None:
-    endpoint = Endpoint(1, 2, "3.6.14", 2, 1, 1, 1, 1, 1, False, 1)
-    listed = (Member(2, "n1", ("p",), ("c",)),)
+    endpoint = Endpoint(
+        cluster_id=1,
+        member_id=2,
+        version="3.6.14",
+        leader=2,
+        raft_term=1,
+        raft_index=1,
+        raft_applied=1,
+        db_size=1,
+        db_in_use=1,
+        learner=False,
+        revision=1,
+    )
+    listed = (Member(id=2, name="n1", peer_urls=("p",), client_urls=("c",)),)
     assert HostState("n1", endpoint=endpoint, members=listed).health.serves_reads
     assert not HostState("n1", endpoint=endpoint).health.serves_reads
     assert not HostState("n1", members=listed).health.serves_reads
@@ -70,9 +77,9 @@ def test_member_is_matched_to_its_node_by_id() -> None:
 
 
 def test_started_needs_a_name_and_urls_and_running_needs_a_process() -> None:
-    assert Member(1, "n1", ("p",), ("c",)).started
-    assert not Member(1, "n1", ("p",), ()).started
-    assert not Member(1, "", ("p",), ("c",)).started
+    assert Member(id=1, name="n1", peer_urls=("p",), client_urls=("c",)).started
+    assert not Member(id=1, name="n1", peer_urls=("p",), client_urls=()).started
+    assert not Member(id=1, name="", peer_urls=("p",), client_urls=("c",)).started
     assert UnitState("activating", "start", pid=7).running
     assert not UnitState("active", "exited").running
 
@@ -80,8 +87,8 @@ def test_started_needs_a_name_and_urls_and_running_needs_a_process() -> None:
 # -- how far the log is committed ----------------------------------------------------------------
 
 COMMITTED = 9000
-LATE = 100  # the index of a member that lags
-LIE = 1 << 62
+LAGGING_INDEX = 100  # the index of a member that lags
+FALSE_INDEX = 1 << 62
 
 
 def with_indexes(*indexes: int | None) -> ClusterState:
@@ -97,14 +104,14 @@ def with_indexes(*indexes: int | None) -> ClusterState:
 
 @pytest.mark.parametrize("size", range(1, 7))
 def test_committed_index_is_found_despite_silent_or_lying_members(size: int) -> None:
-    for indexes in itertools.product((COMMITTED, LATE, None), repeat=size):
-        missing = size - quorum(size) - indexes.count(LATE)  # how many more members could lag
+    for indexes in itertools.product((COMMITTED, LAGGING_INDEX, None), repeat=size):
+        missing = size - quorum(size) - indexes.count(LAGGING_INDEX)  # how many more members could lag
         if missing < 0 or COMMITTED not in indexes:
             continue  # fewer than a quorum can know the index, or no member reports it
         assert with_indexes(*indexes).furthest == COMMITTED, indexes
         if size - indexes.count(None) > quorum(size):  # only then is a liar outvoted
             for liar in (number for number, index in enumerate(indexes) if index is not None):
-                lying = (LIE if number == liar else index for number, index in enumerate(indexes))
+                lying = (FALSE_INDEX if number == liar else index for number, index in enumerate(indexes))
                 assert with_indexes(*lying).furthest == COMMITTED, (indexes, liar)
 
 
@@ -112,11 +119,14 @@ def test_single_highest_index_counts_only_if_no_second_must_confirm_it() -> None
     for indexes in ((9000,), (9000, 100), (9000, 100, None), (100, None, 9000, None, 100)):
         assert with_indexes(*indexes).furthest == 9000
     assert with_indexes(9000, 100, 100).furthest == 100  # if 9000 were committed, two of three would have it
-    for index in (100, LIE):
+
+    for index in (100, FALSE_INDEX):
         state = with_indexes(9000, index)
         listed = state.members[0], replace(state.members[1], learner=True)
         hosts = {name: replace(host, members=listed) for name, host in state.hosts.items()}
         assert replace(state, hosts=hosts).furthest == 9000, "a learner has no say"
+
+    # Without a member list, the highest index counts.
     state = with_indexes(9000, 100, 100)
     lost = replace(state, hosts={name: replace(host, members=None) for name, host in state.hosts.items()})
     assert (lost.members, lost.furthest) == ((), 9000)

@@ -118,7 +118,7 @@ def test_invalid_member_name_is_replaced_by_the_id() -> None:
     ]
     members = [{"ID": id, "name": name, "peerURLs": urls} for id, name, urls in output]
     parsed = etcdctl.members(json.dumps({"members": members}))
-    # `odd` says that a peer URL was invalid. "ab" is 171 in hex.
+    # The last value says that a peer URL was invalid. "ab" is 171 in hex.
     assert [(each.name, each.peer_urls, each.odd) for each in parsed] == [
         ("1", ("https://10.0.0.1:2380",), True),
         ("2", ("https://10.0.0.2:2380",), False),
@@ -176,11 +176,10 @@ def test_garbage_in_any_section_gives_only_one_line_values(text: str) -> None:
 def test_unit_with_an_invalid_path_is_ignored(path: str) -> None:
     output = "data=/d\nwal=\nconfig=/c\netcdctl=/b/etcdctl\nendpoint=https://10.0.0.1:2379\n"
     assert parse("n1", f"@@installed\n{output}").installed
-    for key in ("data=/d", "wal=", "config=/c", "etcdctl=/b/etcdctl"):
-        assert (
-            parse("n1", f"@@installed\n{output.replace(key, key.partition('=')[0] + '=' + path)}").installed
-            is None
-        )
+    for line in ("data=/d", "wal=", "config=/c", "etcdctl=/b/etcdctl"):
+        key, _, _ = line.partition("=")
+        with_invalid_path = output.replace(line, f"{key}={path}")
+        assert parse("n1", f"@@installed\n{with_invalid_path}").installed is None
 
 
 def test_repeated_section_is_ignored() -> None:
@@ -212,7 +211,7 @@ def test_garbled_host_activity_gives_only_one_line_values(lines: list[str]) -> N
     )
 )
 def test_garbled_certificate_output_gives_no_absurd_clock_skew(text: str) -> None:
-    certificates = on_node.parse("n1", text, 1795242735.0)
+    certificates = on_node.parse("n1", text, asked_at=1795242735.0)
     assert certificates.ahead is None or abs(certificates.ahead.days) < 200_000
 
 

@@ -12,12 +12,12 @@ MEMBER = 0xA1B2C3D4E5F60718
 
 def crc32c(data: bytes, before: int = 0) -> int:
     """Continue a CRC-32C checksum, bit by bit."""
-    sum_ = before ^ 0xFFFFFFFF
+    checksum = before ^ 0xFFFFFFFF
     for byte in data:
-        sum_ ^= byte
+        checksum ^= byte
         for _ in range(8):
-            sum_ = sum_ >> 1 ^ (0x82F63B78 if sum_ & 1 else 0)
-    return sum_ ^ 0xFFFFFFFF
+            checksum = checksum >> 1 ^ (0x82F63B78 if checksum & 1 else 0)
+    return checksum ^ 0xFFFFFFFF
 
 
 def number(value: int) -> bytes:

@@ -55,7 +55,9 @@ def node_certificates(stored: Generation, node: str) -> NodeCertificates:
         serving_port(stored.credential(node, Kind.SERVER)), serving_port(stored.credential(node, Kind.PEER))
     )
     # Its clock is right, and its etcd runs with the present configuration.
-    return NodeCertificates(node, "/etc/etcd/pki/current", files, timedelta(), True, False, wire)
+    return NodeCertificates(
+        node, "/etc/etcd/pki/current", files, ahead=timedelta(), running=True, stale=False, wire=wire
+    )
 
 
 def pki_file(content: bytes | Secret) -> File:
@@ -67,7 +69,7 @@ def pki_file(content: bytes | Secret) -> File:
 
 def serving_port(credential: Credential) -> Served:
     """Return a port that serves this certificate and accepts ours."""
-    return Served(credential.certificate_pem, True)
+    return Served(credential.certificate_pem, accepted=True)
 
 
 def with_node(survey: Survey, node: str, **changes: Any) -> Survey:
@@ -95,7 +97,8 @@ def with_leaf(survey: Survey, kind: Kind, credential: Credential, node: str = "n
         f"{kind.stem}.crt": pki_file(credential.certificate_pem),
         f"{kind.stem}.key": pki_file(credential.key_pem),
     }
-    survey, wire = with_files(survey, node, files), survey.nodes[node].wire
+    wire = survey.nodes[node].wire
+    survey = with_files(survey, node, files)
     assert wire
     if kind is Kind.CLIENT:
         return survey

@@ -51,9 +51,9 @@ def with_intermediate(days: int = 1000, *, outside: bool = False) -> Generation:
     return renewed
 
 
-def survey_of(stored: Generation, now: timedelta = timedelta()) -> Survey:
+def survey_of(stored: Generation, age: timedelta = timedelta()) -> Survey:
     """Return the survey after a deploy, with the chain that each port serves after its leaf."""
-    survey = healthy_certificates(stored, BORN + now)
+    survey = healthy_certificates(stored, BORN + age)
     for node in CLUSTER.nodes:
         wire = survey.nodes[node.name].wire
         assert wire
@@ -104,12 +104,15 @@ def test_root_ca_alone_gives_no_intermediate_rows() -> None:
     ],
 )
 def test_expiring_or_expired_intermediate_is_reported(outside: bool, fix: str) -> None:
-    survey = survey_of(with_intermediate(outside=outside), 990 * DAY)
+    # The intermediate lasts 1000 days.
+    survey = survey_of(with_intermediate(outside=outside), age=990 * DAY)
     rows = intermediate_rows(survey)
     assert {(row.verdict, row.faults[0].fix) for row in rows} == {(Validity.EXPIRING, fix)}
-    cert_report = report(survey_of(with_intermediate(outside=outside), 600 * DAY))
+
+    cert_report = report(survey_of(with_intermediate(outside=outside), age=600 * DAY))
     assert {row.role for row in cert_report.failing(500 * DAY)} >= {CLIENT_INTERMEDIATE}
-    late = intermediate_rows(survey_of(with_intermediate(outside=outside), 1001 * DAY))
+
+    late = intermediate_rows(survey_of(with_intermediate(outside=outside), age=1001 * DAY))
     assert {row.verdict for row in late} == {Validity.EXPIRED}
     assert all(row.failing(timedelta()) for row in late)
 
@@ -132,6 +135,7 @@ def test_intermediate_appears_in_metrics_and_json() -> None:
     assert len(ends) == 1 + 3 * 2  # the laptop, and the disk and client port of three nodes
     assert all(line.endswith(f" {end}") for line in ends)
     assert len([line for line in lines if line.startswith("etcdctl_remote_ca_ok{")]) == len(ends)
+
     authorities = document(cert_report)["authorities"]
     assert isinstance(authorities, list)
     assert sum(authority["role"] == CLIENT_INTERMEDIATE for authority in authorities) == len(ends)
@@ -145,7 +149,8 @@ def test_certificate_file_without_the_intermediate_is_reported() -> None:
     wire = survey.nodes["n2"].wire
     assert wire
     survey = with_files(survey, "n2", {"server.crt": pki_file(bare)})
-    survey = with_node(survey, "n2", wire=replace(wire, client=Served(bare, True, carried=b"")))
+    survey = with_node(survey, "n2", wire=replace(wire, client=Served(bare, accepted=True, carried=b"")))
+
     rows = {(row.node, row.place, row.verdict): row for row in intermediate_rows(survey) if row.faults}
     assert set(rows) == {("n2", "disk", Validity.MISSING), ("n2", "wire:2379", Validity.MISSING)}
     disk, served = rows.values()

@@ -35,7 +35,7 @@ def host_with_certificates(folder: Path) -> LocalHost:
 
 def read_certificates(host: CannedHost | LocalHost, folder: Path) -> NodeCertificates:
     """Read a host whose configuration is in `folder`."""
-    session = fake_session(host, spec=cluster_spec(1, Layout(config=str(folder))))
+    session = fake_session(host, spec=cluster_spec(size=1, paths=Layout(config=str(folder))))
     return read(session.cluster, session.fleet.hosts[host.name])
 
 
@@ -49,7 +49,8 @@ def test_certificates_are_read_in_full_and_keys_as_digests(tmp_path: Path) -> No
     assert certificates.files["big.crt"].pem is None  # too large to be sent
     assert certificates.place == f"{tmp_path}/pki/current"
     assert certificates.ahead is not None
-    assert abs(certificates.ahead) < timedelta(seconds=30)  # how far the host's clock is ahead
+    assert abs(certificates.ahead) < timedelta(seconds=30)
+
     (command,) = host.asked
     assert not command.writes
     assert command.root
@@ -90,7 +91,7 @@ def test_truncated_answer_is_an_error() -> None:
 def test_process_is_stale_only_if_its_digest_differs_from_the_unit(
     facts: str, running: bool, stale: bool
 ) -> None:
-    certificates = parse("n1", f"\n@@facts\n{facts}\n@@end\n", 0.0)
+    certificates = parse("n1", f"\n@@facts\n{facts}\n@@end\n", asked_at=0.0)
     assert (certificates.running, certificates.stale) == (running, stale)
 
 
@@ -104,6 +105,6 @@ def test_process_is_stale_only_if_its_digest_differs_from_the_unit(
     ],
 )
 def test_garbage_answer_gives_no_certificates_and_no_crash(output: str) -> None:
-    certificates = parse("n1", output, 0.0)
+    certificates = parse("n1", output, asked_at=0.0)
     assert all(file.pem is None for file in certificates.files.values())
     assert certificates.ahead is None

@@ -75,11 +75,13 @@ def test_leaf_is_ok_expiring_or_expired_by_its_remaining_days(
 
 def test_a_ca_is_due_when_its_leaves_would_be_cut_short() -> None:
     assert not any(row.faults for row in judge(healthy_certificates(now=BORN + 200 * DAY)))
+
     late = BORN + 3300 * DAY  # the CA has 350 days left, and no leaf outlasts it
     leaf = issue_leaf(Kind.SERVER, at=late, days=900)
     young = with_leaf(healthy_certificates(with_stored_leaf(Kind.SERVER, leaf), late), Kind.SERVER, leaf)
     row = judged_rows(young)["n1", "server", "disk"]
     assert str(row.verdict) == "ok"
+
     ending = judged_rows(replace(young, now=late + 250 * DAY))
     assert fault_text(ending["n1", "server", "disk"]).endswith("in 100 days → `rotate-certs --ca`")
     assert fault_text(ending["-", "client CA", "laptop"]).endswith("→ `rotate-certs --ca`")
@@ -130,12 +132,15 @@ def test_missing_names_are_reported_and_extra_names_ignored() -> None:
     )
     assert [str(fault.verdict) for fault in row.faults] == ["wrong names", "differs from laptop"]
     assert "more" not in fault_text(row)
+
+    # The inventory has a name that no certificate has yet.
     node = replace(CLUSTER.nodes[0], names=("new.example",))
     wider = replace(healthy_certificates(), cluster=replace(CLUSTER, nodes=(node, *CLUSTER.nodes[1:])))
     assert (
         fault_text(judged_rows(wider)["n1", "server", "disk"])
         == "wrong names: it lacks new.example → `rotate-certs`"
     )
+
     nameless = replace(CLUSTER.nodes[0], address=None, interface="eth0")
     unknown = replace(healthy_certificates(), cluster=replace(CLUSTER, nodes=(nameless, *CLUSTER.nodes[1:])))
     assert bad_verdicts(unknown) == {}, "an address that is not known cannot be missed"
@@ -183,8 +188,12 @@ def test_an_intermediate_in_the_file_leads_to_the_ca() -> None:
     rows = judged_rows(with_leaf(healthy_certificates(stored), Kind.SERVER, whole))
     for place in ("laptop", "disk"):
         assert not rows["n1", "server", place].faults, fault_text(rows["n1", "server", place])
+
+    # Without the intermediate, the same leaf has an unknown issuer.
     bare = with_node(
-        with_leaf(survey, Kind.SERVER, leaf), "n1", wire=Wire(Served(leaf.certificate_pem, True), Served())
+        with_leaf(survey, Kind.SERVER, leaf),
+        "n1",
+        wire=Wire(Served(leaf.certificate_pem, accepted=True), Served()),
     )
     assert judged_rows(bare)["n1", "server", "disk"].verdict is Validity.WRONG_ISSUER
 
@@ -196,9 +205,9 @@ def test_unreachable_hosts_certificates_are_reported_as_not_seen() -> None:
     survey = healthy_certificates()
     nodes = {name: certificates for name, certificates in survey.nodes.items() if name != "n3"}
     rows = judged_rows(replace(survey, nodes=nodes, unreachable={"n3": "no route to host"}))
-    gone = [row for (node, _, place), row in rows.items() if node == "n3" and place != "laptop"]
-    assert len(gone) == 2 + 3 + 2  # two CAs and three leaves on the disk, and two ports
-    assert {fault_text(row) for row in gone} == {"not seen: no route to host → make n3 reachable"}
+    rows_of_n3 = [row for (node, _, place), row in rows.items() if node == "n3" and place != "laptop"]
+    assert len(rows_of_n3) == 2 + 3 + 2  # two CAs and three leaves on the disk, and two ports
+    assert {fault_text(row) for row in rows_of_n3} == {"not seen: no route to host → make n3 reachable"}
     assert not rows["n3", "server", "laptop"].faults
 
 
@@ -234,8 +243,8 @@ def test_without_a_local_store_issuers_are_checked_against_the_node() -> None:
     survey = replace(healthy_certificates(), generation=None)
     assert bad_verdicts(survey) == {}
     assert "laptop" not in {place for _, _, place in judged_rows(survey)}
-    strange = with_leaf(survey, Kind.SERVER, issue_leaf(Kind.SERVER, ca=OTHER_CA))
-    assert judged_rows(strange)["n1", "server", "disk"].verdict is Validity.WRONG_ISSUER
+    of_other_ca = with_leaf(survey, Kind.SERVER, issue_leaf(Kind.SERVER, ca=OTHER_CA))
+    assert judged_rows(of_other_ca)["n1", "server", "disk"].verdict is Validity.WRONG_ISSUER
 
 
 def test_leaf_that_was_never_issued_is_reported_as_missing() -> None:
@@ -262,21 +271,31 @@ def test_faults_are_sorted_by_severity() -> None:
     assert SEVERITY[Validity.EXPIRED] == max(SEVERITY.values())
 
 
+def application(name: str, credential: Credential) -> Issued:
+    pem = credential.certificate_pem
+    return Issued(
+        number="",
+        name=name,
+        kind="",
+        authority="",
+        certificate_pem=pem,
+        key_pem=credential.key_pem,
+        leaf=read_leaf(pem),
+    )
+
+
 def test_application_certificates_are_judged_by_dates_and_current_ca() -> None:
     good = issue_leaf(Kind.CLIENT, days=30)
-    strange = issue_leaf(Kind.CLIENT, ca=OTHER_CA)
-    named = [
-        Issued("", "billing", "", "", good.certificate_pem, good.key_pem, read_leaf(good.certificate_pem)),
-        Issued(
-            "", "old", "", "", strange.certificate_pem, strange.key_pem, read_leaf(strange.certificate_pem)
-        ),
-    ]
-    survey = replace(healthy_certificates(now=BORN + 25 * DAY), applications=tuple(named))
+    of_other_ca = issue_leaf(Kind.CLIENT, ca=OTHER_CA)
+    applications = (application("billing", good), application("old", of_other_ca))
+    survey = replace(healthy_certificates(now=BORN + 25 * DAY), applications=applications)
+
     rows = judged_rows(survey)
     assert fault_text(rows["billing", "application", "laptop"]).endswith("→ `certs.issue --name billing`")
     old = rows["old", "application", "laptop"]
     # A certificate of a former CA is still listed, but its expiry does not matter.
     assert (old.verdict, old.gone, old.failing(4000 * DAY)) == (Validity.RETIRED, True, False)
+
     ended = judged_rows(replace(survey, now=BORN + 4000 * DAY))
     assert ("billing", "application", "laptop") in ended
     assert ("old", "application", "laptop") not in ended
@@ -291,11 +310,12 @@ def test_report_gives_the_first_expiry_and_the_failing_rows() -> None:
     survey = healthy_certificates(now=BORN + 300 * DAY)
     report = CertReport("demo", survey.now, judge(survey))
     assert report.first
-    assert (report.first.role, report.first.days) == ("server", 65)
+    assert (report.first.role, report.first.days) == ("server", 365 - 300)
     assert report.failing(64 * DAY) == ()
     assert len(report.failing(65 * DAY)) == 24  # all leaves in all places
     assert report.verdict is Validity.EXPIRING
     assert report.verdict in MILD  # no failure by itself
+
     broken = judge(with_files(survey, "n1", {"server.crt": None}))
     assert len(CertReport("demo", survey.now, broken).failing(timedelta())) == 1
     assert not CertReport("demo", survey.now, ()).deployed

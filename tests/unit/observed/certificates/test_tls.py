@@ -27,6 +27,8 @@ from etcdctl_remote.remote.tunnels import SshTunnel
 from tests.unit.observed.certificates.tls_servers import connect_tls
 from tests.unit.preflight.host_facts import NOW, certificates, cluster
 
+N1_ADDRESS = "10.226.82.11"
+N2_ADDRESS = "10.226.82.12"
 ROLES = contexts(certificates(), ["n1", "n2"])  # each node's TLS contexts, to `serve` and to `dial`
 
 
@@ -34,7 +36,7 @@ ROLES = contexts(certificates(), ["n1", "n2"])  # each node's TLS contexts, to `
 def test_the_right_certificates_shake_hands(kind: str) -> None:
     server = ROLES["n1"].serve[kind]
     before = server.session_stats()["accept_good"]
-    connect_tls(server, ROLES["n2"].dial[kind], "10.226.82.11")
+    connect_tls(server, ROLES["n2"].dial[kind], N1_ADDRESS)
     assert server.session_stats()["accept_good"] == before + 1
 
 
@@ -42,7 +44,7 @@ def test_probe_server_answers_a_write_with_503() -> None:
     ours, theirs = (SshTunnel(end) for end in socket.socketpair())
     serve = (theirs, ROLES["n1"].serve["client"], 5)
     threading.Thread(target=answer, args=serve, daemon=True).start()
-    stream = Stream(ours, ROLES["n2"].dial["client"], "10.226.82.11", 5)
+    stream = Stream(ours, ROLES["n2"].dial["client"], N1_ADDRESS, timeout=5)
     stream.handshake()
     stream.send(b"POST /v3/kv/put HTTP/1.1\r\nHost: etcd\r\nContent-Length: 2\r\n\r\n{}")
     assert stream.receive().startswith(b"HTTP/1.1 503 ")
@@ -50,14 +52,13 @@ def test_probe_server_answers_a_write_with_503() -> None:
 
 def test_server_certificate_for_another_address_is_rejected() -> None:
     with pytest.raises(ssl.SSLCertVerificationError, match="IP address mismatch"):
-        connect_tls(ROLES["n1"].serve["peer"], ROLES["n2"].dial["peer"], "10.226.82.12")
+        connect_tls(ROLES["n1"].serve["peer"], ROLES["n2"].dial["peer"], N2_ADDRESS)
 
 
 def test_the_client_certificate_does_not_open_the_peer_port() -> None:
     """The CAs are separate, so that a client of the database cannot speak Raft."""
-    files = ROLES["n2"].dial
     with pytest.raises((ssl.SSLError, ConnectionError)):
-        connect_tls(ROLES["n1"].serve["peer"], files["client"], "10.226.82.11")
+        connect_tls(ROLES["n1"].serve["peer"], ROLES["n2"].dial["client"], N1_ADDRESS)
 
 
 def test_another_clusters_client_is_rejected() -> None:
@@ -67,7 +68,7 @@ def test_another_clusters_client_is_rejected() -> None:
     loose.check_hostname = False
     loose.verify_mode = ssl.CERT_NONE
     with pytest.raises((ssl.SSLError, ConnectionError)):
-        connect_tls(ROLES["n1"].serve["peer"], loose, "10.226.82.11")
+        connect_tls(ROLES["n1"].serve["peer"], loose, N1_ADDRESS)
 
 
 def with_subject_of_ca(stored, slot, signer):
@@ -76,7 +77,9 @@ def with_subject_of_ca(stored, slot, signer):
     name = stored.authorities.client.parsed.subject
     names = old.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
     dates = old.not_valid_before_utc, old.not_valid_after_utc
-    builder = x509.CertificateBuilder(name, name, old.public_key(), 1, *dates).add_extension(names, False)
+    builder = x509.CertificateBuilder(name, name, old.public_key(), 1, *dates).add_extension(
+        names, critical=False
+    )
     pem = chain.pem([builder.sign(load_key(signer.key), hashes.SHA256())])
     own = replace(stored.credentials[slot], certificate_pem=pem)
     return replace(
@@ -90,30 +93,30 @@ def test_a_certificate_with_the_subject_of_its_ca_is_accepted_for_its_own_addres
     roles = contexts(stored, ["n1", "n2"])
     planned = contexts(renew_leaves(stored, cluster(), NOW, Due(force=True)), ["n2"])
     for dialling in (roles["n2"], planned["n2"]):
-        connect_tls(roles["n1"].serve["client"], dialling.dial["client"], "10.226.82.11")
-    connect_tls(roles["n2"].serve["client"], roles["n1"].dial["client"], "10.226.82.12")
+        connect_tls(roles["n1"].serve["client"], dialling.dial["client"], N1_ADDRESS)
+    connect_tls(roles["n2"].serve["client"], roles["n1"].dial["client"], N2_ADDRESS)
     with pytest.raises(ssl.SSLCertVerificationError, match="IP address mismatch"):
-        connect_tls(roles["n1"].serve["client"], roles["n2"].dial["client"], "10.226.82.12")
+        connect_tls(roles["n1"].serve["client"], roles["n2"].dial["client"], N2_ADDRESS)
 
 
 def test_a_certificate_with_the_subject_of_a_ca_that_did_not_sign_it_is_rejected():
     stored = certificates()
     roles = contexts(with_subject_of_ca(stored, ("n1", Kind.SERVER), stored.authorities.peer), ["n1", "n2"])
     with pytest.raises(ssl.SSLCertVerificationError):
-        connect_tls(roles["n1"].serve["client"], roles["n2"].dial["client"], "10.226.82.11")
+        connect_tls(roles["n1"].serve["client"], roles["n2"].dial["client"], N1_ADDRESS)
 
 
 def test_a_server_that_says_nothing_is_a_timeout() -> None:
     """A live etcd that waits for its quorum takes connections and does not answer."""
     ours, _theirs = (SshTunnel(end) for end in socket.socketpair())
     request = PortRequest(ROLES["n1"].dial["client"], seconds=0.1)
-    assert exchange(ours, "10.226.82.11", request).outcome is Reach.SILENT
+    assert exchange(ours, N1_ADDRESS, request).outcome is Reach.SILENT
 
 
 def test_closed_connection_fails_the_handshake() -> None:
     ours, theirs = (SshTunnel(end) for end in socket.socketpair())
     theirs.close()
-    stream = Stream(ours, ROLES["n1"].dial["client"], "10.226.82.11", 1)
+    stream = Stream(ours, ROLES["n1"].dial["client"], N1_ADDRESS, timeout=1)
     with pytest.raises((ssl.SSLError, OSError)):
         stream.handshake()
 

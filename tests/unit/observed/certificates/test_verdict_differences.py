@@ -13,7 +13,10 @@ from etcdctl_remote.pki.authority import Credential
 from etcdctl_remote.pki.profiles import Kind
 from tests.unit.observed.certificates.certificate_states import (
     BORN,
+    DAY,
+    OTHER_CA,
     bad_verdicts,
+    fault_text,
     generation,
     healthy_certificates,
     issue_leaf,
@@ -24,8 +27,6 @@ from tests.unit.observed.certificates.certificate_states import (
     with_node,
     with_stored_leaf,
 )
-
-from .certificate_states import DAY, OTHER_CA, fault_text
 
 
 def test_newer_certificate_on_a_node_suggests_an_outdated_store() -> None:
@@ -55,9 +56,10 @@ def test_all_advice_asks_for_the_newer_store_if_a_node_is_ahead() -> None:
 
 def test_served_certificate_that_differs_from_the_disk_is_reported() -> None:
     """etcd reads the files at each handshake, so another process or another file must be in use."""
-    stored = with_stored_leaf(Kind.SERVER, other := issue_leaf(Kind.SERVER))
+    other = issue_leaf(Kind.SERVER)
+    stored = with_stored_leaf(Kind.SERVER, other)
     survey = healthy_certificates(stored)
-    old = Wire(Served(generation().credential("n1", Kind.SERVER).certificate_pem, True), Served())
+    old = Wire(Served(generation().credential("n1", Kind.SERVER).certificate_pem, accepted=True), Served())
     rows = judged_rows(with_node(survey, "n1", wire=old))
     assert [str(f.verdict) for f in rows["n1", "server", "wire:2379"].faults] == [
         "differs from disk",
@@ -136,6 +138,8 @@ def test_extra_or_missing_ca_in_a_bundle_is_reported() -> None:
     assert [(r.node, r.role, str(r.verdict)) for r in with_extra] == [
         ("n2", "client CA", "differs from laptop")
     ]
+
+    # The store has a CA that no node has.
     wider = replace(stored, ca_bundle=stored.ca_bundle + OTHER_CA.certificate)
     with_missing = [r for r in judge(replace(healthy_certificates(), generation=wider)) if r.faults]
     assert {(r.node, r.role, str(r.verdict)) for r in with_missing} == {
@@ -154,5 +158,6 @@ def test_cas_are_reported_as_not_loaded_if_the_process_is_stale() -> None:
     """etcd reads CA files only at its start, so it may not trust what is on the disk now."""
     survey = with_node(healthy_certificates(), "n3", stale=True)  # started with another configuration
     assert bad_verdicts(survey) == {("n3", role, "disk"): "not loaded" for role in ("client CA", "peer CA")}
+
     stopped = with_node(survey, "n3", running=False, wire=None)
     assert bad_verdicts(stopped).keys().isdisjoint({("n3", "peer CA", "disk")})

@@ -46,7 +46,7 @@ def issue_generation(days_ago: int = 0) -> Generation:
 
 
 OURS = issue_generation()
-OTHERS = issue_generation()
+OTHERS = issue_generation()  # the same nodes, with other CAs
 
 
 def http_response(body: str, *, chunked: bool = False) -> bytes:
@@ -74,7 +74,10 @@ def tls_server(
             plain, _ = listener.accept()
             with plain:
                 if context is None:
-                    finished.wait(PATIENCE) if answer is None else plain.sendall(answer)
+                    if answer is None:
+                        finished.wait(PATIENCE)
+                    else:
+                        plain.sendall(answer)
                     return
                 stream = Stream(SshTunnel(plain), context, None, PATIENCE)
                 try:

@@ -11,9 +11,9 @@ SERVER = '0 0 [::ffff:10.0.0.1]:2379 [::ffff:10.0.0.9]:5000 users:(("etcd",pid=7
 LOCAL = '0 0 127.0.0.1:2379 127.0.0.1:6000 users:(("etcd",pid=7,fd=9))\n0 0 127.0.0.1:6000 127.0.0.1:2379 users:(({}))'
 
 
-def plain_clients_in(*arguments, **options):
-    """Return the plain clients of one member. The arguments are the script's output, etcd's port, and etcd's process ID."""
-    return plain_clients({"n1": read(*arguments, **options)}).get("n1", [])
+def plain_clients_in(output, **options):
+    """Return the plain clients of one member, from the script's output."""
+    return plain_clients({"n1": read(output, port=2379, pid=7, **options)}).get("n1", [])
 
 
 @pytest.mark.parametrize(
@@ -40,20 +40,17 @@ def plain_clients_in(*arguments, **options):
     ],
 )
 def test_a_client_is_named_unless_it_is_seen_to_use_tls(packets, sockets, expected):
-    assert (
-        plain_clients_in(f"@@before\n{sockets}\n@@packets\n{packets}\n@@after\n{sockets}\n", 2379, 7)
-        == expected
-    )
+    assert plain_clients_in(f"@@before\n{sockets}\n@@packets\n{packets}\n@@after\n{sockets}\n") == expected
 
 
 @pytest.mark.parametrize("edge", ["before", "after"])
 def test_a_connection_at_the_edge_of_the_watch_is_not_called_silent(edge):
-    assert plain_clients_in(f"@@{edge}\n{LOCAL.format('')}\n", 2379, 7) == []
+    assert plain_clients_in(f"@@{edge}\n{LOCAL.format('')}\n") == []
 
 
 def test_a_listener_that_stays_plain_is_not_watched():
     output = f"@@packets\nplain 127.0.0.1:2379 127.0.0.1:6000\n@@after\n{LOCAL.format('')}\n"
-    assert plain_clients_in(output, 2379, 7, http_addresses={"127.0.0.1"}) == []
+    assert plain_clients_in(output, http_addresses={"127.0.0.1"}) == []
 
 
 def test_a_watch_is_taken_to_use_tls_if_its_address_does_so_on_any_member():

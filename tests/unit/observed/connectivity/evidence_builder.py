@@ -38,10 +38,13 @@ def address_of(node):
 
 
 def issue(name, addresses=(), by=None, usages=(SERVER, CLIENT), days=365):
-    """Return a certificate and its key. Without `by` it is a CA."""
+    """Return a certificate and its key. `by` is such a pair of the issuer; without it, the result is a CA."""
     key = ec.generate_private_key(ec.SECP256R1())
     subject = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, name)])
-    issuer, signing_key = (by[0].certificate.subject, by[1]) if by else (subject, key)
+    issuer, signing_key = subject, key
+    if by:
+        ca_leaf, signing_key = by
+        issuer = ca_leaf.certificate.subject
     builder = x509.CertificateBuilder(issuer, subject, key.public_key(), x509.random_serial_number())
     builder = builder.not_valid_before(NOW - timedelta(days=9)).not_valid_after(NOW + timedelta(days=days))
     if by:
@@ -71,11 +74,12 @@ def _member(node):
         network=HostNetwork((ipaddress.ip_interface(f"{address}/24"),)),
         files={path: FileState("readable") for flag, path in flags.items() if flag.endswith("-file")},
     )
-    # `written_by` has the IDs of the cluster and of the member in its log.
+    # Its log names the cluster 0xC1 and the member 1.
     observed = replace(serving_host(node), clock=NOW.timestamp(), written_by=(0xC1, 1))
     setup = MemberSetup(node, flags, lambda flag: f"--{flag} in the unit", frozenset({address}))
-    bundles = {"/ca.pem": (CA[0],), "/peer.pem": (leaf,), "/server.pem": (leaf,)}
-    return MemberFacts(setup, observed, host, bundles, stored=LIST)  # `stored`: the member list in its data
+    ca_leaf, _ = CA
+    bundles = {"/ca.pem": (ca_leaf,), "/peer.pem": (leaf,), "/server.pem": (leaf,)}
+    return MemberFacts(setup, observed, host, bundles, stored=LIST)
 
 
 class Cluster:
@@ -92,33 +96,36 @@ class Cluster:
         self.rules = {}
 
     def change(self, node, **fields):
+        """Replace fields of a node's `MemberFacts`."""
         self.members[node] = replace(self.members[node], **fields)
 
-    def set(self, node, flag, value):
+    def set_flag(self, node, flag, value):
         """Set a flag of etcd. None removes the flag."""
         setup = self.members[node].setup
         flags = {name: text for name, text in {**setup.flags, flag: value}.items() if text is not None}
         self.change(node, setup=replace(setup, flags=flags))
 
-    def put(self, node, path, *issued):
+    def put_certificates(self, node, path, *issued):
         """Replace the certificates in a node's file."""
         self.change(node, bundles={**self.members[node].bundles, path: tuple(leaf for leaf, _ in issued)})
 
-    def on_host(self, node, **facts):
+    def change_host_facts(self, node, **facts):
+        """Replace fields of a node's `HostFacts`."""
         self.change(node, host=replace(self.members[node].host, **facts))
 
-    def observe(self, node, **state):
+    def change_observed(self, node, **state):
+        """Replace fields of a node's `HostState`."""
         self.change(node, observed=replace(self.members[node].observed, **state))
 
     def stall(self, *nodes):
         """Make these members stop answering, while their processes keep running."""
         for node in nodes:
-            self.observe(node, endpoint=None, members=None)
+            self.change_observed(node, endpoint=None, members=None)
 
     def crash(self, node, line, kind=None):
         """Make a member exit again and again, with this line in its log."""
         self.stall(node)
-        self.observe(
+        self.change_observed(
             node,
             unit=UnitState("activating", "auto-restart"),
             failure=Failure((line,), kind=kind, ended=True),
@@ -145,6 +152,7 @@ class Cluster:
         )
 
     def _attempt(self, members, path):
+        """Simulate a connection: it works if its route leads to a listener, unless `replies` says otherwise."""
         direct = IpRoute(as_address(path.url.host), as_address(address_of(path.source)))
         route = self.routes.get((path.source, path.url.host), direct)
         if route is None:

@@ -34,7 +34,7 @@ def long_timeouts(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 class Port:
-    """A host with one port, which calls `behave` after the handshake."""
+    """A host with one port, which calls `behave` after the handshake. Without `behave`, the port is closed."""
 
     name = "n1"
 
@@ -101,19 +101,19 @@ def test_silence_or_a_foreign_protocol_is_inconclusive(monkeypatch: pytest.Monke
 
     with monkeypatch.context() as patch:
         patch.setattr(acceptance, "DIAL_SECONDS", 0.2)
-        assert probe_port(silent) == Acceptance(None, "it did not respond in time")
+        assert probe_port(silent) == Acceptance(accepted=None, detail="it did not respond in time")
     finished.set()
     assert probe_port(answers_with(b"SSH-2.0-x\r\n")).accepted is None
-    assert probe_port(None) == Acceptance(None, "cannot connect: Connection refused")
+    assert probe_port(behave=None) == Acceptance(accepted=None, detail="cannot connect: Connection refused")
 
 
 def test_close_before_the_handshake_is_inconclusive() -> None:
     """Something else may listen there."""
 
-    class Rude(Port):
+    class ClosesAtOnce(Port):
         def _serve(self, tunnel: SshTunnel) -> None:
             tunnel.close()
 
-    host: Any = Rude(closes)
+    host: Any = ClosesAtOnce(closes)
     own = STORED.credential("n1", Kind.CLIENT)
     assert probe(host, "10.0.0.1", 2379, own, "h2").accepted is None

@@ -27,7 +27,9 @@ def cluster():
     """All members have started with the files that they have now."""
     cluster = Cluster()
     for node, member in cluster.members.items():
-        cluster.on_host(node, files=dict.fromkeys(member.host.files, FileState("readable", as_at_start=True)))
+        cluster.change_host_facts(
+            node, files=dict.fromkeys(member.host.files, FileState("readable", as_at_start=True))
+        )
     return cluster
 
 
@@ -37,7 +39,7 @@ def peer_cause_bases(cluster):
 
 def touch(cluster, node, path):
     """Mark a file as changed since etcd started."""
-    cluster.on_host(node, files={**cluster.members[node].host.files, path: FileState("readable")})
+    cluster.change_host_facts(node, files={**cluster.members[node].host.files, path: FileState("readable")})
 
 
 def edit_config(cluster):
@@ -46,7 +48,7 @@ def edit_config(cluster):
 
 
 def lose_links(cluster, node):
-    cluster.observe(node, wire=Wire(Served(), Served(), frozenset()))
+    cluster.change_observed(node, wire=Wire(Served(), Served(), links=frozenset()))
 
 
 def list_n2_at(cluster, *urls):
@@ -56,11 +58,13 @@ def list_n2_at(cluster, *urls):
 
 # Faults that we find in n2's files.
 OBJECTIONS = {
-    "another issuer": lambda cluster: cluster.put(
-        "n2", "/peer.pem", issue("n2", ["10.0.0.12"], issue("other"))
+    "another issuer": lambda cluster: cluster.put_certificates(
+        "n2", "/peer.pem", issue("n2", ["10.0.0.12"], by=issue("other"))
     ),
-    "another address": lambda cluster: cluster.put("n2", "/peer.pem", issue("n2", ["10.0.0.99"], CA)),
-    "another CA": lambda cluster: cluster.put("n2", "/ca.pem", issue("other")),
+    "another address": lambda cluster: cluster.put_certificates(
+        "n2", "/peer.pem", issue("n2", ["10.0.0.99"], by=CA)
+    ),
+    "another CA": lambda cluster: cluster.put_certificates("n2", "/ca.pem", issue("other")),
 }
 # Reasons why the running members no longer prove that those files work.
 DOUBTS = {
@@ -91,7 +95,7 @@ def test_a_key_that_we_cannot_read_counts_only_if_it_has_changed(cluster):
 
 
 def test_a_certificate_that_has_expired_since_is_still_judged(cluster):
-    cluster.put("n2", "/peer.pem", issue("n2", [address_of("n2")], CA, days=-1))
+    cluster.put_certificates("n2", "/peer.pem", issue("n2", [address_of("n2")], by=CA, days=-1))
     assert peer_cause_bases(cluster) == {Basis.CERTAIN}
 
 
@@ -102,15 +106,15 @@ def test_a_failed_attempt_counts_although_the_members_are_linked(cluster):
 
 def test_a_changed_file_that_we_cannot_parse_is_not_judged(cluster):
     for path in ("/peer.pem", "/ca.pem"):
-        cluster.put("n2", path)  # no certificate could be parsed
+        cluster.put_certificates("n2", path)  # no certificate could be parsed
         touch(cluster, "n2", path)
     assert cluster.advice() == []
 
 
 def test_a_missing_setting_for_the_ca_is_an_inference_until_a_connection_is_rejected(cluster):
-    cluster.set("n2", "peer-trusted-ca-file", None)
-    cluster.set("n2", "peer-client-cert-auth", "true")
-    cluster.put("n2", "/etc/ssl/certs/ca-certificates.crt", issue("a public CA"))
+    cluster.set_flag("n2", "peer-trusted-ca-file", None)
+    cluster.set_flag("n2", "peer-client-cert-auth", "true")
+    cluster.put_certificates("n2", "/etc/ssl/certs/ca-certificates.crt", issue("a public CA"))
     assert peer_cause_bases(cluster) == set()
     touch(cluster, "n2", "/etc/ssl/certs/ca-certificates.crt")
     assert peer_cause_bases(cluster) == {Basis.INFERRED}
@@ -137,8 +141,8 @@ def test_an_address_that_is_not_tried_is_judged_by_the_members_links(cluster):
 
 def test_auto_tls_ignores_a_leftover_ca(cluster):
     for node in NAMES:
-        cluster.set(node, "peer-cert-file", None)
-        cluster.set(node, "peer-auto-tls", "true")
-        cluster.set(node, "peer-trusted-ca-file", "/gone.pem")
-        cluster.on_host(node, files={"/gone.pem": FileState("missing")})
+        cluster.set_flag(node, "peer-cert-file", None)
+        cluster.set_flag(node, "peer-auto-tls", "true")
+        cluster.set_flag(node, "peer-trusted-ca-file", "/gone.pem")
+        cluster.change_host_facts(node, files={"/gone.pem": FileState("missing")})
     assert cluster.advice() == []

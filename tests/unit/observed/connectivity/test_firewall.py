@@ -26,6 +26,7 @@ def iptables_rules(*rules):
 
 
 @pytest.mark.parametrize(
+    # The rules of n3, the rules of n2, and each command with the node on which to run it.
     ("target_rules", "source_rules", "expected"),
     [
         ([], [], []),
@@ -76,6 +77,7 @@ def test_nftables_and_ipv6_chains_get_matching_rules():
     six = list(opening_commands(HostRules("n2", "fd00::2"), HostRules("n3", "fd00::3", rules=rules), 2380))
     accept = "ip6 saddr fd00::2 ip6 daddr fd00::3 tcp dport 2380 accept"
     assert six == [("n3", "sudo ip6tables -I INPUT -s fd00::2 -d fd00::3 -p tcp --dport 2380 -j ACCEPT")]
+
     four = list(opening_commands(HostRules("n2", N2), HostRules("n3", N3, rules=rules), 2380))
     assert four == [
         ("n3", f"sudo nft insert rule inet filter input ip saddr {N2} ip daddr {N3} tcp dport 2380 accept")

@@ -26,6 +26,13 @@ def host(tmp_path):
     return Programs(tmp_path)
 
 
+def run_host_script(host, *files, pid, data_dir, unit=""):
+    """Return the script's output, with this process's user as etcd's. The process ID 0 says that etcd is stopped."""
+    former_data_dir = ""
+    _, output, _ = host.run("connectivity/host", os.getuid(), pid, unit, data_dir, former_data_dir, *files)
+    return output
+
+
 @contextmanager
 def process_between_pauses():
     """Start a process, with pauses so that its start time differs clearly from the times of files."""
@@ -50,10 +57,8 @@ def test_host_script_shows_listeners_files_and_a_proxy_without_its_password(host
         ) as process,
     ):
         port = server.getsockname()[1]
-        # The arguments: etcd's user, its process, its unit, its data directory, a former one, and the files.
-        _, output, _ = host.run(
-            "connectivity/host", os.getuid(), process.pid, "etcd.service", tmp_path, "", *paths
-        )
+        output = run_host_script(host, *paths, pid=process.pid, data_dir=tmp_path, unit="etcd.service")
+
     facts = host_facts.parse(output, paths)
     assert facts.proxies == {"HTTPS_PROXY": "proxy.test:3128"}
     assert "secret" not in output
@@ -104,21 +109,24 @@ def test_host_script_tells_whether_a_file_is_unchanged_since_etcd_started(host, 
     file = tmp_path / "current/ca.pem"
     with process_between_pauses() as process:
         change(file)
-        _, output, _ = host.run("connectivity/host", os.getuid(), process.pid, "", tmp_path, "", file)
+        output = run_host_script(host, file, pid=process.pid, data_dir=tmp_path)
     assert host_facts.parse(output, [str(file)]).files[str(file)].as_at_start == is_same
 
 
 @runs("connectivity/host")
 def test_no_file_of_a_stopped_member_counts_as_unchanged_since_its_start(host, tmp_path):
-    # The process ID 0 says that etcd is stopped.
-    _, output, _ = host.run("connectivity/host", os.getuid(), 0, "", tmp_path, "", "/etc/passwd")
+    output = run_host_script(host, "/etc/passwd", pid=0, data_dir=tmp_path)
     assert not host_facts.parse(output, ["/etc/passwd"]).files["/etc/passwd"].as_at_start
 
 
 @runs("connectivity/dial_as_etcd")
 def test_dial_script_exits_with_0_only_if_the_port_is_open(host):
     def dial(port):
-        return host.run("connectivity/dial_as_etcd", os.getuid(), os.getpid(), "localhost", port, 5)[0]
+        seconds = 5
+        code, _, _ = host.run(
+            "connectivity/dial_as_etcd", os.getuid(), os.getpid(), "localhost", port, seconds
+        )
+        return code
 
     with socket.create_server(("127.0.0.1", 0)) as server:
         port = server.getsockname()[1]
@@ -161,7 +169,9 @@ def test_routes_script_shows_addresses_sources_and_missing_routes(host):
         '[ "$4" = 10.0.0.2 ] && echo "$4 dev eth0 src 10.0.0.1 uid 0" || echo "RTNETLINK answers: no" >&2',
     )
     names = ["known.test", "unknown.test", "10.9.0.1"]
-    assert routes.parse(host.run("connectivity/routes", os.getuid(), 0, *names)[1], names) == {
+    no_process = 0
+    _, output, _ = host.run("connectivity/routes", os.getuid(), no_process, *names)
+    assert routes.parse(output, names) == {
         "known.test": (routes.IpRoute(as_address("10.0.0.2"), as_address("10.0.0.1")),),
         "unknown.test": (),
         "10.9.0.1": (routes.IpRoute(as_address("10.9.0.1"), exists=False),),
@@ -196,7 +206,7 @@ def test_a_refusal_counts_only_while_the_same_process_listens(monkeypatch, pid_a
     cluster = Cluster()
     cluster.replies["n1", "n2", Port.PEER] = Reach.REFUSED
     evidence = cluster.evidence()
-    evidence = replace(evidence, members={"n2": replace(evidence.members["n2"], host=listening(7))})
+    evidence = replace(evidence, members={"n2": replace(evidence.members["n2"], host=listening(pid=7))})
     monkeypatch.setattr(host_facts, "ask", lambda *_: listening(pid_afterwards))
     attempts = gather._without_exited(Fleet({"n2": None}), evidence, evidence.attempts)
     assert [attempt.outcome for attempt in attempts if not attempt.works] == [outcome]

@@ -53,8 +53,8 @@ def test_the_pattern_finds_either_end_of_a_port() -> None:
     assert all(re.search(grep([2380]), line) for line in (TCP, dialled, TCP6))
     assert not re.search(grep([2379]), TCP)
     assert not re.search(grep([2380]), listening)
-    assert re.search(grep([2379, 2380], "0A"), listening)
-    assert not re.search(grep([2379, 2380], "0A"), TCP)
+    assert re.search(grep([2379, 2380], state="0A"), listening)
+    assert not re.search(grep([2379, 2380], state="0A"), TCP)
 
 
 @pytest.mark.parametrize(
@@ -71,15 +71,20 @@ def test_only_the_state_column_makes_a_socket_established(line: str) -> None:
 
 def test_endpoint_in_both_tables_is_the_certain_source() -> None:
     mine = end("10.0.0.1", 5000)
-    # The arguments: this client's local ends, the remote ends that the server sees, and the local ends of all clients.
-    assert source_of([mine], [mine, end("10.0.0.3", 6000)], []) == Source(frozenset({mine.address}))
+    # `dialled` has this client's local ends, `accepted` the remote ends that the server sees, and `explained` the
+    # local ends of all clients.
+    assert source_of(dialled=[mine], accepted=[mine, end("10.0.0.3", 6000)], explained=[]) == Source(
+        frozenset({mine.address})
+    )
 
 
 def test_unmatched_endpoint_is_taken_as_the_nat_source() -> None:
     mine = end("10.0.0.1", 5000)
     other = end("10.0.0.3", 6000)
     translated = end("192.0.2.1", 44444)
-    assert source_of([mine], [translated, other], [mine, other]) == Source(frozenset({translated.address}))
+    assert source_of(dialled=[mine], accepted=[translated, other], explained=[mine, other]) == Source(
+        frozenset({translated.address})
+    )
 
 
 def test_incomplete_tables_without_nat_never_give_another_hosts_address_as_the_source():
@@ -88,7 +93,11 @@ def test_incomplete_tables_without_nat_never_give_another_hosts_address_as_the_s
     others_to_a_third = end("10.0.0.2", 7000)
     absent_or_present = [([], [each]) for each in (mine, others, mine, others)]
     for dialled, also_dialled, first, second in product(*absent_or_present):
-        source = source_of(dialled, [*first, *second], [*dialled, *also_dialled, others_to_a_third])
+        source = source_of(
+            dialled=dialled,
+            accepted=[*first, *second],
+            explained=[*dialled, *also_dialled, others_to_a_third],
+        )
         assert source.addresses <= {mine.address}
 
 
@@ -96,7 +105,9 @@ def test_a_node_that_does_nat_for_the_dialler_is_found_by_the_port():
     mine = end("10.0.0.4", 5000)
     gateway = end("10.0.0.2", 6000)
     translated = end("10.0.0.2", 5000)
-    assert source_of([mine], [translated, gateway], [mine, gateway]) == Source(frozenset({gateway.address}))
+    assert source_of(dialled=[mine], accepted=[translated, gateway], explained=[mine, gateway]) == Source(
+        frozenset({gateway.address})
+    )
 
 
 def test_preserved_port_picks_between_two_nat_sources() -> None:
@@ -104,8 +115,10 @@ def test_preserved_port_picks_between_two_nat_sources() -> None:
     mine = end("10.0.0.1", 5000)
     one = end("192.0.2.1", 5000)
     two = end("192.0.2.2", 7000)
-    assert source_of([mine], [one, two], [mine]) == Source(frozenset({one.address}))
-    both = source_of([end("10.0.0.1", 1)], [one, two], [])
+    assert source_of(dialled=[mine], accepted=[one, two], explained=[mine]) == Source(
+        frozenset({one.address})
+    )
+    both = source_of(dialled=[end("10.0.0.1", 1)], accepted=[one, two], explained=[])
     assert both == Source(frozenset({one.address, two.address}), certain=False)
 
 

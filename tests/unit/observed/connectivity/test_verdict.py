@@ -23,7 +23,7 @@ from etcdctl_remote.observed.diagnosis.next_start import Limit
 from etcdctl_remote.observed.state import Data
 from etcdctl_remote.operations.status import connection_causes
 from etcdctl_remote.remote.runners import Unit
-from tests.unit.observed.host_states import LIST, NAMES, member
+from tests.unit.observed.host_states import IDS, LIST, NAMES, member
 
 from .evidence_builder import CA, CLIENT, Cluster, address_of, issue
 
@@ -50,7 +50,7 @@ def test_a_working_cluster_has_no_cause(cluster):
 def test_the_same_wrong_listener_on_all_members_is_one_cause_and_no_firewall(cluster):
     cluster.stall(*NAMES)
     for node in NAMES:
-        cluster.set(node, "listen-peer-urls", "https://127.0.0.1:2380")
+        cluster.set_flag(node, "listen-peer-urls", "https://127.0.0.1:2380")
     assert cluster.advice() == [
         "n1 is known to its peers at https://10.0.0.11:2380, but listens only on https://127.0.0.1:2380. It is the "
         "same on n2 and n3. Correct --listen-peer-urls in the unit, then run `restart`"
@@ -61,14 +61,14 @@ def test_blocked_listening_port_is_blamed_on_the_host_that_has_the_firewall_rule
     cluster.rules["n2"] = firewall.read(["iptables -A OUTPUT -p tcp --dport 2380 -j DROP"])
     cluster.replies["n2", "n1", Port.PEER] = Reach.TIMEOUT
     command = "`sudo iptables -I OUTPUT -s 10.0.0.12 -d 10.0.0.11 -p tcp --dport 2380 -j ACCEPT`"
-    assert assert_one_advice(
-        cluster, "port 2380 of n1 cannot be reached from n2", "drops", command
-    ).startswith("n2: ")
+    line = assert_one_advice(cluster, "port 2380 of n1 cannot be reached from n2", "drops", command)
+    assert line.startswith("n2: ")
 
 
 def test_a_client_port_is_closed_only_if_no_other_host_gets_in(cluster):
     cluster.replies["n1", "n3", Port.CLIENT] = Reach.REFUSED
     assert cluster.advice() == []
+
     cluster.replies["n2", "n3", Port.CLIENT] = Reach.REFUSED
     summary, fix = cluster.advice()
     assert (summary.code, fix.code) == ("client-port-closed", "client-port-closed")
@@ -77,7 +77,7 @@ def test_a_client_port_is_closed_only_if_no_other_host_gets_in(cluster):
 
 def test_a_stopped_member_is_no_cause_of_the_connections_to_it(cluster):
     cluster.stall("n2")
-    cluster.observe("n2", unit=replace(cluster.members["n2"].observed.unit, pid=0))
+    cluster.change_observed("n2", unit=replace(cluster.members["n2"].observed.unit, pid=0))
     assert cluster.advice() == []
 
 
@@ -91,7 +91,7 @@ def test_a_stopped_member_is_no_cause_of_the_connections_to_it(cluster):
     ],
 )
 def test_a_wrong_client_url_is_blamed_and_not_the_certificate(cluster, url, words):
-    cluster.set("n2", "advertise-client-urls", url)
+    cluster.set_flag("n2", "advertise-client-urls", url)
     cluster.change("n2", stored=())
     assert_one_advice(cluster, "n2 advertises", "--advertise-client-urls", words)
 
@@ -129,7 +129,7 @@ def test_a_name_is_blamed_on_the_host_where_it_resolves_wrongly(cluster, route, 
     ],
 )
 def test_a_wrong_certificate_explains_its_failed_handshakes(cluster, path, flag, addresses, options, words):
-    cluster.put("n2", path, issue("n2", addresses, **options))
+    cluster.put_certificates("n2", path, issue("n2", addresses, **options))
     if path == "/peer.pem":
         cluster.replies |= {("n2", other, Port.PEER): Reach.CLOSED for other in ("n1", "n3")}
     assert_one_advice(cluster, f"n2: {path} ({flag} in the unit)", words)
@@ -137,15 +137,15 @@ def test_a_wrong_certificate_explains_its_failed_handshakes(cluster, path, flag,
 
 def test_a_rebuilt_host_with_a_new_ca_of_the_old_name_is_one_cause(cluster):
     namesake = issue("the CA")
-    cluster.put("n3", "/ca.pem", namesake)
+    cluster.put_certificates("n3", "/ca.pem", namesake)
     for path in ("/peer.pem", "/server.pem"):
-        cluster.put("n3", path, issue("n3", [address_of("n3")], namesake))
+        cluster.put_certificates("n3", path, issue("n3", [address_of("n3")], by=namesake))
     cluster.replies |= {(*pair, Port.PEER): Reach.REJECTED for pair in permutations(NAMES, 2) if "n3" in pair}
     assert_one_advice(cluster, "n3 has another CA", "/ca.pem", "same name", "replace n3's certificates")
 
 
 def test_a_second_ca_beside_the_usual_one_is_no_fault(cluster):
-    cluster.put("n3", "/ca.pem", CA, issue("the next CA"))
+    cluster.put_certificates("n3", "/ca.pem", CA, issue("the next CA"))
     assert cluster.advice() == []
 
 
@@ -159,7 +159,7 @@ def test_a_source_address_that_the_peer_certificate_lacks_is_named(cluster):
 
 
 def test_a_rejection_of_good_certificates_names_the_restriction(cluster):
-    cluster.set("n2", "peer-cert-allowed-cn", "etcd")
+    cluster.set_flag("n2", "peer-cert-allowed-cn", "etcd")
     cluster.replies["n1", "n2", Port.PEER] = Reach.REJECTED
     assert_one_advice(
         cluster, "n2 rejects", "--peer-cert-allowed-cn in the unit is etcd on n2, but not set on n1"
@@ -169,17 +169,19 @@ def test_a_rejection_of_good_certificates_names_the_restriction(cluster):
 @pytest.mark.parametrize(("exceptions", "blamed"), [("", True), ("10.0.0.0/24", False), ("10.0.0.11", True)])
 def test_a_proxy_is_blamed_unless_all_peers_are_excepted(cluster, exceptions, blamed):
     cluster.stall("n2")
-    cluster.on_host("n2", proxies={"https_proxy": "proxy.test:3128", "NO_PROXY": exceptions})
-    assert ["https_proxy" in line for line in cluster.advice()] == [True] * blamed  # one line, or none
+    cluster.change_host_facts("n2", proxies={"https_proxy": "proxy.test:3128", "NO_PROXY": exceptions})
+    assert ["https_proxy" in line for line in cluster.advice()] == ([True] if blamed else [])
 
 
 def test_leaked_connections_name_the_limit_and_who_holds_them(cluster):
-    limits = {"LimitNOFILE": Limit("/etc/x.conf", "LimitNOFILE=1024", 1024)}
-    cluster.on_host(
+    limits = {"LimitNOFILE": Limit("/etc/x.conf", "LimitNOFILE=1024", size=1024)}
+    cluster.change_host_facts(
         "n1", file_limit=1024, open_files=900, limits=limits, connections={2379: Counter({"10.0.0.7": 873})}
     )
     assert cluster.advice() == []
-    cluster.on_host("n1", connections={2379: Counter({"10.0.0.7": 1000})})
+
+    # One client now holds nearly all files, and the member stops answering.
+    cluster.change_host_facts("n1", connections={2379: Counter({"10.0.0.7": 1000})})
     cluster.replies |= {(source, "n1", Port.CLIENT): Reach.SILENT for source in NAMES}
     assert_one_advice(cluster, "LimitNOFILE=1024 in /etc/x.conf", "10.0.0.7 holds 1000")
 
@@ -190,7 +192,8 @@ def test_a_file_that_cannot_be_loaded_explains_the_exit(cluster):
     assert_one_advice(
         cluster, "/peer.key (--peer-key-file in the unit) is not the key of /peer.pem", "run `start`"
     )
-    cluster.on_host("n2", files={"/peer.key": FileState("denied")})
+
+    cluster.change_host_facts("n2", files={"/peer.key": FileState("denied")})
     assert_one_advice(cluster, "cannot be read by etcd's user")
 
 
@@ -211,34 +214,34 @@ def test_a_file_that_cannot_be_loaded_explains_the_exit(cluster):
     ],
 )
 def test_an_exit_names_the_setting_that_the_log_mentions(cluster, flag, value, line):
-    cluster.set("n2", flag, value)
+    cluster.set_flag("n2", flag, value)
     cluster.crash("n2", line)
     assert_one_advice(cluster, line, f"--{flag} in the unit is {value} on n2, but not set on n1")
 
 
 @pytest.mark.parametrize("kind", [Topic.DATA, Topic.OWN])
 def test_a_harmless_difference_is_not_blamed_for_an_exit(cluster, kind):
-    cluster.set("n2", "max-wals", "1")
+    cluster.set_flag("n2", "max-wals", "1")
     cluster.crash("n2", "data-dir used by this member must be removed", kind)
     assert cluster.advice() == []
 
 
 def test_a_difference_that_the_log_does_not_mention_is_left_to_the_evidence(cluster):
-    cluster.set("n2", "max-wals", "1")
+    cluster.set_flag("n2", "max-wals", "1")
     cluster.crash("n2", "something that no rule has seen")
     assert cluster.advice() == []
 
 
 def test_a_taken_port_names_the_process(cluster):
     cluster.crash("n2", "bind: address already in use")
-    cluster.on_host("n2", listeners=(ListeningSocket(None, 2380, "nginx"),))
+    cluster.change_host_facts("n2", listeners=(ListeningSocket(address=None, port=2380, process="nginx"),))
     assert_one_advice(cluster, "the process nginx listens on port 2380")
 
 
 def test_another_members_name_at_the_first_start_blames_the_name(cluster):
-    cluster.set("n2", "name", "n1")
+    cluster.set_flag("n2", "name", "n1")
     cluster.crash("n2", "--initial-cluster has n1=https://10.0.0.11:2380 but missing from", Topic.SETUP)
-    cluster.observe("n2", data=Data.EMPTY, written_by=None)
+    cluster.change_observed("n2", data=Data.EMPTY, written_by=None)
     assert_one_advice(cluster, "Correct --name in the unit, then")
 
 
@@ -248,16 +251,16 @@ def test_data_of_another_cluster_is_moved_aside_by_a_command_only_if_it_never_se
 ):
     for node in ("n1", "n2"):
         cluster.change(node, stored=(*LIST[:2], UNSTARTED[2]))
-    cluster.set("n3", "initial-cluster-token", "other")
+    cluster.set_flag("n3", "initial-cluster-token", "other")
     # n3's log names another cluster than the others' 0xC1.
-    cluster.observe("n3", written_by=(0xC2, 1))
+    cluster.change_observed("n3", written_by=(0xC2, 1))
     cluster.change("n3", stored=own_list)
     line = assert_one_advice(cluster, "n3 has begun another cluster", "--initial-cluster-token", "not enough")
     assert ("`sudo sh -c" in line) == has_command
 
 
 def test_a_former_member_is_never_advised_to_start_without_its_data(cluster):
-    cluster.observe("n3", written_by=(0xC2, 1))
+    cluster.change_observed("n3", written_by=(0xC2, 1))
     assert cluster.advice() == []
 
 
@@ -274,35 +277,36 @@ def test_without_a_cause_the_tests_are_listed(cluster):
 )
 def test_a_wrong_peer_url_moves_data_aside_only_if_no_member_can_have_keys(cluster, stored, restored, moves):
     cluster.stall(*NAMES)
-    cluster.set("n2", "initial-advertise-peer-urls", "https://10.0.0.99:2380")
+    cluster.set_flag("n2", "initial-advertise-peer-urls", "https://10.0.0.99:2380")
     listed = tuple(
-        replace(each, peer_urls=("https://10.0.0.99:2380",)) if each.id == 0xA2 else each for each in stored
+        replace(each, peer_urls=("https://10.0.0.99:2380",)) if each.id == IDS["n2"] else each
+        for each in stored
     )
     for node in NAMES:
         cluster.change(node, stored=listed)
-        cluster.on_host(node, has_snapshot=restored)
+        cluster.change_host_facts(node, has_snapshot=restored)
         founders = cluster.members[node].setup.flags["initial-cluster"]
-        cluster.set(node, "initial-cluster", founders.replace("10.0.0.12", "10.0.0.99"))
+        cluster.set_flag(node, "initial-cluster", founders.replace("10.0.0.12", "10.0.0.99"))
     # Advice to move the data aside says that a corrected setting is "not enough".
     assert ("not enough" in assert_one_advice(cluster, "10.0.0.99", "--initial-advertise-peer-urls")) == moves
 
     # The settings are corrected now, but the data still has the wrong URL.
     for node in NAMES:
-        cluster.set(node, "initial-cluster", founders)
-    cluster.set("n2", "initial-advertise-peer-urls", "https://10.0.0.12:2380")
+        cluster.set_flag(node, "initial-cluster", founders)
+    cluster.set_flag("n2", "initial-advertise-peer-urls", "https://10.0.0.12:2380")
     assert sum("`sudo" in line for line in cluster.advice()) == (len(NAMES) if moves else 0)
 
 
 def test_tokens_that_hold_each_members_name_differ(cluster):
     for node in NAMES:
         cluster.change(node, stored=UNSTARTED)
-        cluster.set(node, "initial-cluster-token", "token-n3" if node == "n3" else "token-n1")
-    cluster.observe("n3", written_by=(0xC2, 1))
+        cluster.set_flag(node, "initial-cluster-token", "token-n3" if node == "n3" else "token-n1")
+    cluster.change_observed("n3", written_by=(0xC2, 1))
     assert_one_advice(cluster, "is token-n3 on n3, but token-n1 on n1", "not enough")
 
 
 def test_an_exit_is_not_blamed_on_settings_that_were_edited_after_it(cluster):
-    cluster.set("n2", "initial-cluster-state", "new")
+    cluster.set_flag("n2", "initial-cluster-state", "new")
     cluster.crash("n2", "cannot fetch cluster info from peer urls")
     cluster.change("n2", setup=replace(cluster.members["n2"].setup, runner=Unit("etcd.service", edited=True)))
     assert "is new" not in assert_one_advice(cluster, "has not loaded the edited etcd.service", "`start")
@@ -311,8 +315,8 @@ def test_an_exit_is_not_blamed_on_settings_that_were_edited_after_it(cluster):
 def test_a_member_does_not_start_empty_beside_restored_ones(cluster):
     for node in NAMES:
         cluster.change(node, stored=UNSTARTED)
-    cluster.on_host("n1", has_snapshot=True)
-    cluster.observe("n3", written_by=(0xC2, 1))
+    cluster.change_host_facts("n1", has_snapshot=True)
+    cluster.change_observed("n3", written_by=(0xC2, 1))
     assert "`sudo" not in assert_one_advice(cluster, "`replace-node --name n3`")
 
 
@@ -330,21 +334,19 @@ def test_a_rejection_that_no_rule_explains_is_still_reported(cluster):
 def test_a_server_certificate_that_the_system_trusts_is_no_fault(cluster):
     public = issue("a public CA")
     for node in NAMES:
-        cluster.put(node, "/server.pem", issue(node, [address_of(node)], public))
+        cluster.put_certificates(node, "/server.pem", issue(node, [address_of(node)], by=public))
     # Neither "Replace" nor "replace" is in the advice.
     assert "eplace" not in assert_one_advice(cluster, "a public CA", UNCONFIRMED)
     for node in NAMES:
-        cluster.put(node, SYSTEM_CAS[0], public)
+        cluster.put_certificates(node, SYSTEM_CAS[0], public)
     assert cluster.advice() == []
 
 
 def test_the_table_shows_no_link_whose_certificate_the_peers_reject(cluster):
-    cluster.put("n3", "/peer.pem", issue("n1", [address_of("n1")], CA))
+    cluster.put_certificates("n3", "/peer.pem", issue("n1", [address_of("n1")], by=CA))
     cluster.replies["n3", "n1", Port.PEER] = Reach.CLOSED
     evidence = cluster.evidence()
     links = connection_causes._links(Connectivity(evidence, tuple(find_causes(evidence))))
-    assert (links["n1", "n3"], links["n3", "n1"], links["n3", "n2"]) == (
-        Reach.REJECTED,
-        Reach.REJECTED,
-        Reach.OK,
-    )
+    assert links["n1", "n3"] == Reach.REJECTED
+    assert links["n3", "n1"] == Reach.REJECTED
+    assert links["n3", "n2"] == Reach.OK

@@ -51,6 +51,7 @@ def long_timeouts(monkeypatch: pytest.MonkeyPatch) -> None:
 def request_version(
     context: ssl.SSLContext | None, answer: bytes | None, own: Credential | None = None
 ) -> tuple[Served, str]:
+    """Ask a server that gives `answer`, or stays silent if that is None. Without a context, the server has no TLS."""
     with tls_server(context, answer) as port:
         return request_port(LoopbackHost(), "127.0.0.1", port, own or OURS.client("n2"), "/version")  # type: ignore[arg-type]
 
@@ -82,8 +83,10 @@ def gzip_response(body: bytes) -> bytes:
 
 def test_a_compressed_answer_is_unpacked_up_to_the_limit() -> None:
     """A few kilobytes from a member must not fill the memory."""
-    assert request_version(server_context(), gzip_response(gzip.compress(METRICS.encode())))[1] == METRICS
-    assert len(request_version(server_context(), gzip_response(gzip.compress(b"x" * 2 * LIMIT)))[1]) == LIMIT
+    _, text = request_version(server_context(), gzip_response(gzip.compress(METRICS.encode())))
+    assert text == METRICS
+    _, text = request_version(server_context(), gzip_response(gzip.compress(b"x" * 2 * LIMIT)))
+    assert len(text) == LIMIT
 
 
 def test_a_damaged_compressed_answer_is_an_error() -> None:
@@ -99,7 +102,7 @@ def test_served_chain_after_the_leaf_is_returned(version: ssl.TLSVersion) -> Non
     longer = Credential(own.certificate_pem + behind, own.key_pem)
     serves = replace(OURS, credentials={**OURS.credentials, slot: longer})
     served, _ = request_version(server_context(serves, version=version), http_response("hello"))
-    assert (served.carried, served.accepted) == (behind, True)  # `carried`: the chain after the leaf
+    assert (served.carried, served.accepted) == (behind, True)
 
 
 @VERSIONS
@@ -117,8 +120,10 @@ def test_refused_client_certificate_is_reported(version: ssl.TLSVersion) -> None
 
 def test_the_peer_port_refuses_the_client_certificate() -> None:
     own = OURS.credential("n2", Kind.PEER)
-    assert request_version(server_context(port="peer"), http_response("x"), own)[0].accepted
-    assert request_version(server_context(port="peer"), http_response("x"))[0].refused
+    with_peer_certificate, _ = request_version(server_context(port="peer"), http_response("x"), own)
+    assert with_peer_certificate.accepted
+    with_client_certificate, _ = request_version(server_context(port="peer"), http_response("x"))
+    assert with_client_certificate.refused
 
 
 def test_an_expired_server_certificate_is_seen() -> None:
@@ -158,13 +163,13 @@ def test_closed_port_is_not_a_refusal_of_the_certificate() -> None:
 def test_dropped_packets_name_the_firewall():
     """A host may block connections to its own port, while all members reach each other."""
 
-    class Walled:
+    class FirewalledHost:
         name = "n1"
 
         def dial(self, address, port, seconds):
             raise TimeoutError
 
-    served, _ = request_port(Walled(), "10.0.0.1", 2380, None, "/version")
+    served, _ = request_port(FirewalledHost(), "10.0.0.1", 2380, None, "/version")
     assert served.error == "n1 cannot connect to 10.0.0.1 port 2380: timed out; check its firewall"
 
 
@@ -175,7 +180,7 @@ def test_close_without_a_response_is_not_accepted() -> None:
 
 
 def test_close_before_the_handshake_is_an_error_not_a_refusal() -> None:
-    served, _ = request_version(None, b"")
+    served, _ = request_version(context=None, answer=b"")
     assert not served.accepted
     assert served.error
     assert not served.refused
@@ -183,7 +188,7 @@ def test_close_before_the_handshake_is_an_error_not_a_refusal() -> None:
 
 @pytest.mark.parametrize("answer", [b"SSH-2.0-OpenSSH_9.2\r\n", b"HTTP/1.1 400 Bad Request\r\n\r\n"])
 def test_port_without_tls_gives_an_error_and_no_certificate(answer: bytes) -> None:
-    served, _ = request_version(None, answer)
+    served, _ = request_version(context=None, answer=answer)
     assert not served.accepted
     assert not served.certificate
     assert served.error
@@ -197,7 +202,7 @@ def test_non_http_response_gives_an_error_and_the_certificate() -> None:
 
 def test_silent_port_times_out(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(wire, "DIAL_SECONDS", 0.2)
-    served, _ = request_version(None, None)
+    served, _ = request_version(context=None, answer=None)
     assert (served.accepted, served.error, served.certificate) == (False, "no response in 0.2 s", b"")
 
 
@@ -205,7 +210,7 @@ def test_port_that_is_silent_after_the_handshake_times_out_with_its_certificate(
     """Only the wait for the response is cut short: a busy machine may need long for the handshake."""
     monkeypatch.setattr(wire, "DIAL_SECONDS", 120.0)
     monkeypatch.setattr(Stream, "begin", lambda stream: stream._plain.tunnel.settimeout(0.01))
-    served, _ = request_version(server_context(), None)
+    served, _ = request_version(server_context(), answer=None)
     assert (served.accepted, served.error) == (False, "no response in 120 s")
     assert served.certificate
 
@@ -270,5 +275,5 @@ def test_a_failure_of_any_kind_closes_the_tunnel(monkeypatch: pytest.MonkeyPatch
     monkeypatch.setattr(SshTunnel, "close", note)
     request_version(server_context(), http_response("x"))
     request_version(server_context(), http_response("x"), OTHERS.client("n2"))
-    request_version(None, b"")
+    request_version(context=None, answer=b"")
     assert closed == [True] * 3

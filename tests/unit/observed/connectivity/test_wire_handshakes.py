@@ -42,7 +42,7 @@ class ServingHost(CannedHost):
         serve.maximum_version = self.newest
 
         def member() -> None:
-            answer(theirs, serve, 5)
+            answer(theirs, serve, timeout=5)
             theirs.close()
 
         threading.Thread(target=member, daemon=True).start()
@@ -85,7 +85,7 @@ def test_both_ports_show_their_certificate_and_accept_the_nodes() -> None:
 
 def test_server_certificates_are_seen_without_a_client_certificate() -> None:
     """TLS 1.3 sends the server's certificate first, so we see both it and the refusal."""
-    wire = probe_ports(CLUSTER, None, as_host(ServingHost("n1")))
+    wire = probe_ports(CLUSTER, generation=None, host=as_host(ServingHost("n1")))
     assert (fingerprint(wire.client), fingerprint(wire.peer)) == (
         stored_fingerprint(Kind.SERVER),
         stored_fingerprint(Kind.PEER),
@@ -102,9 +102,11 @@ def test_mismatched_client_key_does_not_hide_the_server_certificate() -> None:
 
 def test_tls_1_2_shows_no_certificate_without_a_client_certificate() -> None:
     """In TLS 1.2, the handshake does not complete until the server has accepted our certificate."""
-    wire = probe_ports(CLUSTER, None, as_host(ServingHost("n1", newest=ssl.TLSVersion.TLSv1_2)))
+    wire = probe_ports(
+        CLUSTER, generation=None, host=as_host(ServingHost("n1", newest=ssl.TLSVersion.TLSv1_2))
+    )
     assert wire.client.certificate == b""
     assert wire.client.error
-    assert probe_ports(
-        CLUSTER, generation(), as_host(ServingHost("n1", newest=ssl.TLSVersion.TLSv1_2))
-    ).client.accepted
+
+    wire = probe_ports(CLUSTER, generation(), as_host(ServingHost("n1", newest=ssl.TLSVersion.TLSv1_2)))
+    assert wire.client.accepted

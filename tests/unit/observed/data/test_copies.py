@@ -1,6 +1,6 @@
 """Copies of the data are sorted into histories, and ranked only within one.
 
-The number after a copy's name is its revision. The second argument of `rank` is the cluster ID that the hosts last had.
+`last_id` is the cluster ID that the hosts last had.
 """
 
 from __future__ import annotations
@@ -18,70 +18,83 @@ def names(ranking):
 
 def test_a_member_beats_a_backup_of_its_own_revision_and_loses_to_a_higher_one():
     """The member's log may have changes of users and leases, which raise no revision."""
-    assert rank([backup("b", 50), member("n1", 50)]).best.name == "n1"
-    assert rank([backup("b", 51), member("n1", 50)]).best.name == "b"
+    assert rank([backup("b", revision=50), member("n1", revision=50)]).best.name == "n1"
+    assert rank([backup("b", revision=51), member("n1", revision=50)]).best.name == "b"
 
 
 def test_the_later_term_beats_a_longer_log_that_was_never_committed():
-    cut_off = replace(member("n1", 50), position=(2, 90), revision=80)  # term 2, index 90
-    assert names(rank([cut_off, member("n2", 55, term=3)])) == [["n2", "n1"]]
+    cut_off = replace(member("n1", revision=50), position=(2, 90), revision=80)  # term 2, index 90
+    assert names(rank([cut_off, member("n2", revision=55, term=3)])) == [["n2", "n1"]]
 
 
 def test_a_later_term_that_lacks_committed_entries_is_another_history():
-    ranking = rank([member("n1", 50), member("n2", 5, term=3)])
+    ranking = rank([member("n1", revision=50), member("n2", revision=5, term=3)])
     assert ranking.best is None
     assert "`recover --node n1`" in advise_rebuild(ranking)
     assert "`recover --node n2`" in advise_rebuild(ranking)
 
 
 def test_the_sides_of_a_split_are_not_ranked_against_each_other():
-    ranking = rank([member("n1", 50, side="n1"), member("n2", 40, side="n2")])
+    ranking = rank([member("n1", revision=50, side="n1"), member("n2", revision=40, side="n2")])
     assert (names(ranking), ranking.best) == ([["n1"], ["n2"]], None)
 
 
 def test_a_backup_from_before_a_restore_is_listed_but_is_no_choice():
-    ranking = rank([backup("before", 900, hour=1), member("n1", 50, hour=2, cluster_id=NEW_ID)], NEW_ID)
+    ranking = rank(
+        [backup("before", revision=900, hour=1), member("n1", revision=50, hour=2, cluster_id=NEW_ID)],
+        last_id=NEW_ID,
+    )
     assert (names(ranking), ranking.best.name) == ([["n1"], ["before"]], "n1")
 
 
 def test_without_members_the_id_that_the_hosts_last_had_decides():
-    copies = [backup("before", 900, hour=1), backup("after", 50, hour=2, cluster_id=NEW_ID)]
-    assert rank(copies, NEW_ID).best.name == "after"
+    copies = [backup("before", revision=900, hour=1), backup("after", revision=50, hour=2, cluster_id=NEW_ID)]
+    assert rank(copies, last_id=NEW_ID).best.name == "after"
     assert rank(copies).best is None
 
 
 def test_a_host_that_has_missed_a_restore_does_not_hide_the_backups_since():
-    since = backup("since", 900, hour=2, cluster_id=NEW_ID)
+    since = backup("since", revision=900, hour=2, cluster_id=NEW_ID)
     for last_written, last_id in ((1, OLD_ID), (3, NEW_ID)):
-        ranking = rank([member("n3", 50, hour=last_written), since], last_id)
+        ranking = rank([member("n3", revision=50, hour=last_written), since], last_id)
         assert ranking.best is None
         assert "`restore --from since`" in advise_rebuild(ranking)
 
 
 def test_an_accepted_drop_of_the_revision_begins_a_new_history():
     ranking = rank(
-        [backup("before", 900, hour=1), timer_backup("n1:before", 950, hour=2), backup("accepted", 9, hour=3)]
+        [
+            backup("before", revision=900, hour=1),
+            timer_backup("n1:before", revision=950, hour=2),
+            backup("accepted", revision=9, hour=3),
+        ]
     )
     assert (names(ranking), ranking.best.name) == ([["accepted"], ["n1:before", "before"]], "accepted")
 
 
 def test_an_unaccepted_drop_of_the_revision_leaves_the_older_backup_best():
     # This backup was taken from members that had lost the cluster's history.
-    fallen = backup("fallen", 9, hour=3, side=AFTER_LOSS, usable=False)
-    assert rank([backup("before", 900, hour=1), fallen]).best.name == "before"
+    fallen = backup("fallen", revision=9, hour=3, side=AFTER_LOSS, usable=False)
+    assert rank([backup("before", revision=900, hour=1), fallen]).best.name == "before"
 
 
 def test_a_timer_backup_stays_best_although_its_hosts_clock_is_slightly_behind():
-    assert rank([timer_backup("n1:b", 51, hour=0.99), backup("b", 50, hour=1)]).best.name == "n1:b"
+    assert (
+        rank([timer_backup("n1:b", revision=51, hour=0.99), backup("b", revision=50, hour=1)]).best.name
+        == "n1:b"
+    )
 
 
 def test_data_that_an_undo_has_moved_aside_is_no_rival_of_the_members():
     undone = replace(
-        member("n1:moved-aside.1-undone", 900, hour=5, cluster_id=NEW_ID), kind=CopyKind.MOVED_ASIDE
+        member("n1:moved-aside.1-undone", revision=900, hour=5, cluster_id=NEW_ID), kind=CopyKind.MOVED_ASIDE
     )
-    assert rank([member("n1", 10), undone], OLD_ID).best.name == "n1"
+    assert rank([member("n1", revision=10), undone], last_id=OLD_ID).best.name == "n1"
 
 
 def test_among_equal_damaged_members_the_one_with_a_whole_log_is_the_best():
-    copies = [member("n1", 10, damaged=True), member("n3", 10, damaged=True, complete=False)]
+    copies = [
+        member("n1", revision=10, damaged=True),
+        member("n3", revision=10, damaged=True, complete=False),
+    ]
     assert rank(copies).best.name == "n1"

@@ -15,14 +15,15 @@ from etcdctl_remote import scripts
 from etcdctl_remote.observed.data.directory import read_contents
 from etcdctl_remote.observed.state import Data
 from tests.shells import runs, sh
-from tests.unit.observed.bolt import PAGE, database, log
+from tests.unit.observed.bolt import CHECKSUM, ENTRY, METADATA, PAGE, SNAPSHOT, VOTE, database, log
 
 pytestmark = runs()
 
 FIRST = "0000000000000000-0000000000000000.wal"
 SECOND = "0000000000000001-0000000000000040.wal"
-# A log with only its head: checksum, metadata and an empty snapshot. Type 2 would add an entry, and 3 a vote.
-HEAD = log(4, 1, 5, size=64 << 10)
+# The records with which every log begins. Its snapshot is empty.
+HEAD_RECORDS = (CHECKSUM, METADATA, SNAPSHOT)
+HEAD = log(*HEAD_RECORDS, size=64 << 10)
 
 
 AS_ORDINARY_USER: dict[str, Any] = {} if os.geteuid() else {"user": "nobody"}
@@ -70,11 +71,11 @@ def create_files(folder: Path, files: dict[str, bytes | None]) -> Path:
         ({f"member/wal/{FIRST}": HEAD}, Data.NO_LOG),
         ({f"member/wal/{FIRST}": b""}, Data.NO_LOG),
         ({"member/snap/db": database(), f"member/wal/{FIRST}": HEAD}, Data.NO_LOG),
-        ({"member/snap/db": database(), f"member/wal/{FIRST}": log(4, 1, 5, 3)}, Data.MEMBER),
-        ({"member/snap/db": database(), f"member/wal/{FIRST}": log(4, 1, 5, 2)}, Data.MEMBER),
+        ({"member/snap/db": database(), f"member/wal/{FIRST}": log(*HEAD_RECORDS, VOTE)}, Data.MEMBER),
+        ({"member/snap/db": database(), f"member/wal/{FIRST}": log(*HEAD_RECORDS, ENTRY)}, Data.MEMBER),
         ({"member/snap/db": database(), f"member/wal/{SECOND}": HEAD}, Data.MEMBER),
         ({f"member/wal/{FIRST}": HEAD, f"member/wal/{SECOND}": HEAD}, Data.MEMBER),
-        ({f"member/wal/{FIRST}": log(4, 1, 5, *[2] * 40)}, Data.MEMBER),
+        ({f"member/wal/{FIRST}": log(*HEAD_RECORDS, *[ENTRY] * 40)}, Data.MEMBER),
         ({f"member/wal/{FIRST}": None}, Data.MEMBER),
         ({f"member/wal/{FIRST}": HEAD, "notes": b"mine"}, Data.NO_LOG),
     ],
@@ -91,8 +92,12 @@ def test_first_start_leftovers_are_distinguished_from_member_data(
         ({"member/snap/db": database()}, {}, (Data.NO_LOG, Data.EMPTY)),
         ({"member/snap/db": database()}, {f"wal/{FIRST}": HEAD}, (Data.NO_LOG, Data.NO_LOG)),
         ({}, {f"wal/{FIRST}": HEAD}, (Data.NO_LOG, Data.NO_LOG)),
-        ({}, {f"wal/{FIRST}": log(4, 1, 5, 2)}, (Data.EMPTY, Data.MEMBER)),
-        ({"member/snap/db": database()}, {f"wal/{FIRST}": log(4, 1, 5, 2)}, (Data.MEMBER, Data.MEMBER)),
+        ({}, {f"wal/{FIRST}": log(*HEAD_RECORDS, ENTRY)}, (Data.EMPTY, Data.MEMBER)),
+        (
+            {"member/snap/db": database()},
+            {f"wal/{FIRST}": log(*HEAD_RECORDS, ENTRY)},
+            (Data.MEMBER, Data.MEMBER),
+        ),
         ({"member/snap/db": database()}, {"notes": b"mine"}, (Data.NO_LOG, Data.OTHER)),
     ],
 )

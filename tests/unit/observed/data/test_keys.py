@@ -9,12 +9,15 @@ from etcdctl_remote.observed.data.keys import Selection, to_base64
 
 
 class Member:
+    """A member that answers range requests, and records the limit of each."""
+
     def __init__(self, values):
         self.values = values
         self.limits = []
 
     def ask(self, path, body):
-        self.limits.append(limit := body["limit"])
+        limit = body["limit"]
+        self.limits.append(limit)
         left = [key for key in self.values if key >= b64decode(body["key"])]
         page = [{"key": to_base64(key), "value": to_base64(self.values[key])} for key in left[:limit]]
         return {"kvs": page, "more": len(left) > limit}

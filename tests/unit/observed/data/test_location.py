@@ -22,8 +22,8 @@ from tests.unit.observed.script_host import NODE, SYSTEMCTL
 
 pytestmark = runs()
 
-MINE = (0xC1, 0xA1)  # the IDs of the cluster and of the member
-OTHERS = (0xC2, 0xA1)
+OUR_IDS = (0xC1, 0xA1)  # the IDs of the cluster and of the member
+OTHER_IDS = (0xC2, 0xA1)
 
 
 def create_member_data(place: Path, ids: tuple[int, int], log: Path | None = None) -> None:
@@ -32,7 +32,8 @@ def create_member_data(place: Path, ids: tuple[int, int], log: Path | None = Non
     (place / "member" / "snap" / "db").write_bytes(b"something")
     log = log / "wal" if log else place / "member" / "wal"
     log.mkdir(parents=True)
-    head, _ = wal.encode_record(wal.METADATA, protobuf.message({1: ids[1], 2: ids[0]}), 0)
+    cluster_id, member_id = ids
+    head, _ = wal.encode_record(wal.METADATA, protobuf.message({1: member_id, 2: cluster_id}), before=0)
     (log / "0000000000000000-0000000000000000.wal").write_bytes(head + b"entries" * 1000)
 
 
@@ -56,8 +57,10 @@ def observe_host(
     stub.chmod(0o755)
     config = tmp_path / "config"
     config.mkdir()
-    (config / "identity").write_bytes(Identity("demo", f"{MINE[0]:x}", f"{MINE[1]:x}", "n1").encode())
+    cluster_id, member_id = OUR_IDS
+    (config / "identity").write_bytes(Identity("demo", f"{cluster_id:x}", f"{member_id:x}", "n1").encode())
     (config / "member").symlink_to("identity")
+
     lines = [
         f"AssertPathIsSymbolicLink=|!{config}/member",
         f"AssertPathExistsGlob=|{guard or tmp_path / 'data/member'}/wal/*.wal",
@@ -72,6 +75,7 @@ def observe_host(
         (tmp_path / "mine.conf").write_text(
             f"[Service]\nExecStart=\nExecStart=/usr/local/bin/etcd \\\n  {dropin}\n"
         )
+
     paths = Layout(config=str(config), data=inventory or f"{tmp_path}/data", wal=None, bin="/nowhere")
     cluster = ClusterSpec("demo", Version(3, 6, 14), (NODE,), Path("i.yaml"), paths=paths)
     observation = command(cluster, Question(NODE, ()))
@@ -94,20 +98,16 @@ def observe_host(
     "wrong_place", ["nothing", "an empty directory", "another's member", "a log of its own"]
 )
 def test_data_is_found_although_the_unit_names_another_directory(tmp_path: Path, wrong_place: str) -> None:
-    create_member_data(tmp_path / "data", MINE)
+    create_member_data(tmp_path / "data", OUR_IDS)
     if wrong_place == "another's member":
-        create_member_data(tmp_path / "wrong", OTHERS)
+        create_member_data(tmp_path / "wrong", OTHER_IDS)
     elif wrong_place == "an empty directory":
         (tmp_path / "wrong").mkdir()
     log = f"{tmp_path}/log" if wrong_place == "a log of its own" else ""
-    host = observe_host(tmp_path, f"{tmp_path}/{'data' if log else 'wrong'}", log)
+    host = observe_host(tmp_path, unit_data_dir=f"{tmp_path}/{'data' if log else 'wrong'}", log=log)
     assert host.installed is not None
-    assert (host.installed.data, host.installed.wal, host.data, host.former_directories) == (
-        f"{tmp_path}/data",
-        "",
-        Data.MEMBER,
-        (),
-    )
+    assert (host.installed.data, host.installed.wal) == (f"{tmp_path}/data", "")
+    assert (host.data, host.former_directories) == (Data.MEMBER, ())
     assert host.wrong_dir == WrongDataDir(f"{tmp_path}/data and {log}" if log else f"{tmp_path}/wrong")
     assert host.missing[-1] == "the right --data-dir or --wal-dir in etcd.service"
     assert str(missing_files(host)).endswith(
@@ -116,8 +116,10 @@ def test_data_is_found_although_the_unit_names_another_directory(tmp_path: Path,
 
 
 def test_drop_in_with_a_wrong_data_directory_gets_advice_to_remove_it(tmp_path: Path) -> None:
-    create_member_data(tmp_path / "data", MINE)
-    host = observe_host(tmp_path, f"{tmp_path}/data", dropin=f"--name=n1 --data-dir={tmp_path}/wrong")
+    create_member_data(tmp_path / "data", OUR_IDS)
+    host = observe_host(
+        tmp_path, unit_data_dir=f"{tmp_path}/data", dropin=f"--name=n1 --data-dir={tmp_path}/wrong"
+    )
     assert host.installed is not None
     assert (host.installed.data, host.data) == (f"{tmp_path}/data", Data.MEMBER)
     assert host.wrong_dir == WrongDataDir(f"{tmp_path}/wrong", f"{tmp_path}/mine.conf")
@@ -128,35 +130,31 @@ def test_drop_in_with_a_wrong_data_directory_gets_advice_to_remove_it(tmp_path: 
 
 
 def test_data_is_found_although_unit_and_inventory_both_changed(tmp_path: Path) -> None:
-    create_member_data(tmp_path / "data", MINE)
-    host = observe_host(tmp_path, f"{tmp_path}/new", inventory=f"{tmp_path}/new")
+    create_member_data(tmp_path / "data", OUR_IDS)
+    host = observe_host(tmp_path, unit_data_dir=f"{tmp_path}/new", inventory=f"{tmp_path}/new")
     assert host.installed is not None
     assert (host.installed.data, host.data) == (f"{tmp_path}/data", Data.MEMBER)
 
 
 def test_member_data_in_the_new_directory_wins_over_the_old_copy(tmp_path: Path) -> None:
-    create_member_data(tmp_path / "data", MINE)
-    create_member_data(tmp_path / "wrong", MINE)
-    host = observe_host(tmp_path, f"{tmp_path}/wrong")
+    create_member_data(tmp_path / "data", OUR_IDS)
+    create_member_data(tmp_path / "wrong", OUR_IDS)
+    host = observe_host(tmp_path, unit_data_dir=f"{tmp_path}/wrong")
     assert host.installed is not None
     assert (host.installed.data, host.data, host.wrong_dir) == (f"{tmp_path}/wrong", Data.MEMBER, None)
     assert host.former_directories == (f"{tmp_path}/data",)
 
 
 def test_marker_is_found_although_the_unit_names_other_certificates(tmp_path: Path) -> None:
-    create_member_data(tmp_path / "data", MINE)
-    host = observe_host(tmp_path, f"{tmp_path}/data", certificates="/wrong")
+    create_member_data(tmp_path / "data", OUR_IDS)
+    host = observe_host(tmp_path, unit_data_dir=f"{tmp_path}/data", certificates="/wrong")
     assert host.installed is not None
     assert (host.installed.config, host.marker is not None) == (f"{tmp_path}/config", True)
 
 
 def test_another_members_data_is_not_taken_for_the_missing_data(tmp_path: Path) -> None:
-    create_member_data(tmp_path / "data", OTHERS)
-    host = observe_host(tmp_path, f"{tmp_path}/wrong")
+    create_member_data(tmp_path / "data", OTHER_IDS)
+    host = observe_host(tmp_path, unit_data_dir=f"{tmp_path}/wrong")
     assert host.installed is not None
-    assert (host.installed.data, host.data, host.wrong_dir, host.former_directories) == (
-        f"{tmp_path}/wrong",
-        Data.ABSENT,
-        None,
-        (),
-    )
+    assert (host.installed.data, host.data) == (f"{tmp_path}/wrong", Data.ABSENT)
+    assert (host.wrong_dir, host.former_directories) == (None, ())

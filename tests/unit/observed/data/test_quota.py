@@ -24,12 +24,10 @@ NODE = NodeSpec("n1", "h1", settings={"quota-backend-bytes": str(4 * GIB)})
 
 def test_quota_setting_maps_to_default_value_or_no_limit() -> None:
     """0 or no value means etcd's default, and a negative value means no limit."""
-    assert [parse_quota("0"), parse_quota("8589934592"), parse_quota("-1"), parse_quota("?")] == [
-        2 * GIB,
-        8 * GIB,
-        None,
-        None,
-    ]
+    assert parse_quota("0") == 2 * GIB
+    assert parse_quota("8589934592") == 8 * GIB
+    assert parse_quota("-1") is None
+    assert parse_quota("?") is None
 
 
 def test_quota_of_the_running_process_wins_over_the_inventory() -> None:

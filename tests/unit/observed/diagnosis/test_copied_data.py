@@ -15,16 +15,18 @@ from tests.unit.observed.host_states import IDS, LIST, cluster_spec, serving_hos
 @pytest.mark.parametrize("unreachable", [{}, {"n3": "no route"}])
 def test_a_running_copy_is_named_first_and_counts_for_no_member(unreachable):
     members = (*LIST[:2], replace(LIST[2], name="n2"))
+    answers_as = {"n1": "n1", "n2": "n3", "n3": "n3"}
     hosts = {
         name: replace(
-            serving_host(name, members, member_id=IDS[runs]), marker=Marker("demo", 0xC1, IDS[name], name)
+            serving_host(name, members, member_id=IDS[member]), marker=Marker("demo", 0xC1, IDS[name], name)
         )
-        # Each host, and the member as which it answers.
-        for name, runs in {"n1": "n1", "n2": "n3", "n3": "n3"}.items()
+        for name, member in answers_as.items()
         if name not in unreachable
     }
+
     state = without_copies(cluster_spec(), ClusterState(hosts, unreachable))
     report = status(cluster_spec(), state, {})
+
     assert report.advice[0].startswith("n2 runs a copy of n3's data")
     assert [row.node for row in report.members] == ["n1", "n2", "n3"]
     assert not quorum_view(state).find("n2").counts_for_quorum

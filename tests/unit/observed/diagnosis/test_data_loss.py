@@ -22,6 +22,8 @@ def test_without_its_programs_a_member_must_not_be_restarted() -> None:
         "run `deploy` to put back what is missing"
     )
     assert f"n3 {message}" in status(cluster_spec(), state, {}).advice
+
+    # The same holds without a quorum.
     alone = ClusterState(
         {
             **{name: stopped_host(name) for name in ("n1", "n2")},
@@ -46,7 +48,8 @@ def test_member_that_is_still_starting_must_not_be_restarted() -> None:
     assert "Do not restart it" in message
     assert "systemctl restart" not in message
     assert "database" not in message
-    # `received` is the size of the database that a starting member has.
+
+    # The size of its database is named if it is known.
     large = ClusterState({**healthy_hosts(), "n3": replace(loading, received=2 << 30)})
     assert "loading a database of 2 GiB" in describe_unhealthy(cluster_spec(), large, "n3")
 

@@ -18,7 +18,12 @@ def timeouts_of(*names, **changes):
     Without `changes`, each member has applied two more entries, but its revision is still 5: it has skipped the write.
     """
     during = {name: serving_host(name, **{"raft_applied": 102, **changes}) for name in NAMES}
-    return WriteTimeouts(ClusterState(healthy_hosts()), ClusterState(during), names, dict.fromkeys(names, ""))
+    return WriteTimeouts(
+        before=ClusterState(healthy_hosts()),
+        during=ClusterState(during),
+        waiting=names,
+        cut_logs=dict.fromkeys(names, ""),
+    )
 
 
 @pytest.mark.parametrize(

@@ -22,6 +22,7 @@ def test_status_and_members_advise_the_same(tmp_path) -> None:
     world.stop("n3")
     world.machines["n3"].log = None
     state = world.observe()
+
     (diagnosis,) = diagnose(desired.cluster, state)
     assert (diagnosis.row.node, diagnosis.fault) == ("n3", Fault.DATA_GONE)
     assert "`replace-node --name n3`" in diagnosis.advice
@@ -41,5 +42,5 @@ def test_stray_member_with_a_nodes_name_is_advised_for_removal_by_id(tmp_path) -
 
 def test_a_new_node_out_of_reach_is_not_to_be_replaced(tmp_path) -> None:
     state = replace(membership_world(desired_cluster(tmp_path)).observe(), unreachable={"n4": "no route"})
-    (diagnosis,) = diagnose(desired_cluster(tmp_path, 4).cluster, state)
+    (diagnosis,) = diagnose(desired_cluster(tmp_path, size=4).cluster, state)
     assert (diagnosis.fault, diagnosis.advice) == (Fault.DOWN, "the state of n4 is unknown: no route")

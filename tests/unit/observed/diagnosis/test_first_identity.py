@@ -11,7 +11,7 @@ from etcdctl_remote.remote.runners import OUR_UNIT
 from tests.unit.observed.host_states import healthy_hosts
 
 DEFAULT_IDS = (0xCDF818194E3A8C32, 0x8E9E05C52164694D)  # cluster and member of an etcd without flags
-IDENTITY = FirstIdentity("n3", "n3", OUR_UNIT, "/data", "", v3_keys=0)
+IDENTITY = FirstIdentity(node="n3", member="n3", runner=OUR_UNIT, data="/data", wal="", v3_keys=0)
 
 
 def host(listed, ids=DEFAULT_IDS):

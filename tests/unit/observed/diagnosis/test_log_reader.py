@@ -24,6 +24,7 @@ FAILED = entry("etcd.service: Failed with result 'exit-code'.", systemd=True)
 
 
 def explain_node(node, journal):
+    """Return the symptom and the fix. Both are empty if the journal shows no failure."""
     failure = find_failure(node, journal)
     return (failure.symptom, failure.fix) if failure else ("", "")
 
@@ -79,9 +80,10 @@ def test_damage_is_explained_with_its_file(message, file):
 
 
 def test_every_cause_has_a_case() -> None:
-    journals = [lines for _, lines, *_ in ETCD] + [[entry(t) for t in texts] for _, texts, *_ in SYSTEMD]
-    journals.append([entry(message) for message in DAMAGED_FILES])
-    lines = [line for journal in journals for text in journal if (line := parse(text))]
+    entries = [line for _, lines, *_ in ETCD for line in lines]
+    entries += [entry(text) for _, texts, *_ in SYSTEMD for text in texts]
+    entries += [entry(message) for message in DAMAGED_FILES]
+    lines = [line for text in entries if (line := parse(text))]
     unused = [
         cause.pattern.pattern
         for cause in KNOWN
@@ -92,22 +94,27 @@ def test_every_cause_has_a_case() -> None:
 
 
 def test_errors_of_older_starts_are_ignored() -> None:
-    old = entry("flag provided but not defined: -old", "a")  # "a", "b" and "c" are three starts
-    between = entry("hello", "b")
-    last = entry("hello again", "c")
+    old = entry("flag provided but not defined: -old", start="a")
+    between = entry("hello", start="b")
+    last = entry("hello again", start="c")
     assert explain_node("n1", [old, between, last]) == ("", "")
 
 
 def test_start_without_output_yet_is_explained_by_the_previous_start() -> None:
     """systemd restarts etcd after five seconds, and the newest start may not have logged anything yet."""
     failed = [
-        entry("flag provided but not defined: -x", "a"),
-        entry("etcd.service: Main process exited, code=exited, status=2/INVALIDARGUMENT", "a", systemd=True),
-        entry("etcd.service: Failed with result 'exit-code'.", "a", systemd=True),
+        entry("flag provided but not defined: -x", start="a"),
+        entry(
+            "etcd.service: Main process exited, code=exited, status=2/INVALIDARGUMENT",
+            start="a",
+            systemd=True,
+        ),
+        entry("etcd.service: Failed with result 'exit-code'.", start="a", systemd=True),
     ]
-    begun = entry("Starting etcd.service - etcd member n1 of cluster demo...", "b", systemd=True)
-    repeated = entry("etcd.service: Scheduled restart job, restart counter is at 1.", "a", systemd=True)
-    assert "--x" in explain_node("n1", [*failed, repeated, begun])[0]
+    begun = entry("Starting etcd.service - etcd member n1 of cluster demo...", start="b", systemd=True)
+    repeated = entry("etcd.service: Scheduled restart job, restart counter is at 1.", start="a", systemd=True)
+    symptom, _ = explain_node("n1", [*failed, repeated, begun])
+    assert "--x" in symptom
     assert explain_node("n1", [*failed, begun]) == ("", ""), "a person has started it, and may have mended it"
 
 
@@ -117,10 +124,10 @@ def test_a_running_member_has_no_complaints_from_its_earlier_starts() -> None:
         zap("fatal", "a wrong setting"),
         FAILED,
         repeated,
-        entry("Starting etcd...", "b", systemd=True),
+        entry("Starting etcd...", start="b", systemd=True),
     ]
-    assert complaints(journal, 0, runs=True) == ()
-    assert [each.text for each in complaints(journal, 0, runs=False)] == ["fatal: a wrong setting"]
+    assert complaints(journal, now=0, runs=True) == ()
+    assert [each.text for each in complaints(journal, now=0, runs=False)] == ["fatal: a wrong setting"]
 
 
 def test_a_start_that_systemd_declines_is_not_explained_by_the_one_before() -> None:
@@ -136,9 +143,9 @@ def test_lines_without_an_invocation_id_are_used_too() -> None:
         "n1",
         [
             json.dumps({"MESSAGE": "odd.conf:2: Special user nobody configured, this is not safe!"}),
-            entry("Starting etcd.service...", "a", systemd=True),
+            entry("Starting etcd.service...", start="a", systemd=True),
             json.dumps({"MESSAGE": "flag provided but not defined: -enable-v2"}),
-            entry("etcd.service: Failed with result 'exit-code'.", "a", systemd=True),
+            entry("etcd.service: Failed with result 'exit-code'.", start="a", systemd=True),
         ],
     )
     assert "--enable-v2" in message
@@ -152,9 +159,9 @@ def test_messages_of_a_clean_stop_are_not_taken_for_a_cause() -> None:
             "leadership transfer failed",
             "etcdserver: request timed out, leader transfer took too long",
         ),
-        entry("etcd.service: Deactivated successfully.", "a", systemd=True),
+        entry("etcd.service: Deactivated successfully.", start="a", systemd=True),
     ]
-    begun = entry("Starting etcd.service - etcd member n1 of cluster demo...", "b", systemd=True)
+    begun = entry("Starting etcd.service - etcd member n1 of cluster demo...", start="b", systemd=True)
     assert explain_node("n1", [*stopped, begun]) == ("", "")
     assert explain_node("n1", []) == ("", "")
 
@@ -180,9 +187,12 @@ def test_lines_that_are_no_entries_are_left_out() -> None:
     assert [parse(odd) for odd in ("[]", "7", '{"MESSAGE": 7}', '{"MESSAGE": [999]}')] == [None] * 4
     assert parse("{}") is None
     assert parse("{broken") is None
+
+    # journalctl writes a message that is not UTF-8 as a list of bytes.
     binary = parse(json.dumps({"MESSAGE": [104, 105, 255]}))
     assert binary is not None
     assert binary.text == "hi\ufffd"
+
     half = parse(entry('{"level":"fatal","msg":"cut'))
     assert half is not None
     assert half.fields == {}
@@ -196,11 +206,29 @@ def test_the_error_names_each_node_with_cause_and_fix() -> None:
                 "n1", unit=UnitState(active="failed"), failure=find_failure("n1", [taken, FAILED])
             ),
             "n2": HostState("n2"),
-            "n3": HostState("n3", members=(), endpoint=Endpoint(1, 3, "3.6.14", 3, 1, 1, 1, 1, 1, False, 1)),
+            "n3": HostState(
+                "n3",
+                members=(),
+                endpoint=Endpoint(
+                    cluster_id=1,
+                    member_id=3,
+                    version="3.6.14",
+                    leader=3,
+                    raft_term=1,
+                    raft_index=1,
+                    raft_applied=1,
+                    db_size=1,
+                    db_in_use=1,
+                    learner=False,
+                    revision=1,
+                ),
+            ),
         },
         unreachable={"n4": "no route to host"},
     )
+
     problem = explain(cluster_spec(), state, "Start all members together: n1: etcd is failed")
+
     assert isinstance(problem, Failed)
     assert problem.message.startswith("Start all members together")
     assert "another process listens" in problem.hosts["n1"]
@@ -253,6 +281,8 @@ def test_the_host_sends_no_info_lines_and_no_stack(tmp_path):
     ]
     kept = [entry("panic: assertion failed: Page expected to be: 3"), FAILED]
     lines = [zap("info", "fine"), kept[0], *map(entry, stack), kept[1]]
+
+    # journalctl and etcd write JSON without spaces.
     compact = [
         json.dumps(json.loads(line), separators=(",", ":")).replace('\\": \\"', '\\":\\"') for line in lines
     ]
@@ -260,6 +290,7 @@ def test_the_host_sends_no_info_lines_and_no_stack(tmp_path):
     (tmp_path / "journalctl").write_text(f"#!/bin/sh\ncat {tmp_path}/journal\n")
     (tmp_path / "journalctl").chmod(0o755)
     host = LocalHost("n1", f"{tmp_path}:/usr/bin:/bin")
+
     assert read_failure(HostState("n1"), host).means.startswith("its data directory is damaged: the database")
     (command,) = host.asked
     assert (command.writes, command.args, command.timeout) == (False, ("400",), 20)  # 400 lines

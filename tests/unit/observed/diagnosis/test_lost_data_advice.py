@@ -15,7 +15,12 @@ from etcdctl_remote.observed.state import HostState
 @pytest.mark.parametrize(("size", "task"), [(1, "restore"), (2, "recover"), (3, "replace-node")])
 def test_the_task_for_a_broken_disk_depends_on_the_number_of_members(logged, size, task):
     listed = tuple(f"n{number}=https://10.0.0.{number}:2380" for number in range(1, size + 1))
-    host = HostState("n1", installed=UnitConfig("/var/lib/etcd", None, "", "", "", listed=listed))
+    host = HostState(
+        "n1",
+        installed=UnitConfig(
+            data="/var/lib/etcd", wal=None, config="", etcdctl="", endpoint="", listed=listed
+        ),
+    )
     fix = failure_in(host, [json.dumps({"MESSAGE": logged})]).fix
     assert f"run `{task}" in fix
     assert ("replace-node" in fix) == (size == 3)

@@ -42,7 +42,8 @@ OWN = with_other_cluster().hosts["n1"].cluster_id
 def with_markers(state: ClusterState, **ids: int | None) -> ClusterState:
     """Return the state with these cluster IDs in the hosts' markers."""
     hosts = {
-        name: replace(state.hosts[name], marker=Marker("demo", id or 0, 1, name)) for name, id in ids.items()
+        name: replace(state.hosts[name], marker=Marker("demo", cluster_id=id or 0, member_id=1, name=name))
+        for name, id in ids.items()
     }
     return ClusterState({**state.hosts, **hosts})
 
@@ -50,18 +51,15 @@ def with_markers(state: ClusterState, **ids: int | None) -> ClusterState:
 @pytest.mark.parametrize(
     ("state", "expected"),
     [
-        (with_other_cluster("n3"), OWN),  # most members serve it
+        # Most members serve it.
+        (with_other_cluster("n3"), OWN),
         (with_other_cluster("n3", serving=False), None),
-        (
-            with_markers(with_other_cluster("n3", serving=False), n1=OWN, n2=OWN, n3=OWN),
-            OWN,
-        ),  # n3 began another by mistake
+        # n3 began another cluster by mistake.
+        (with_markers(with_other_cluster("n3", serving=False), n1=OWN, n2=OWN, n3=OWN), OWN),
         # Most members began another cluster, so their keys must decide.
         (with_markers(with_other_cluster("n1", "n2"), n1=OWN, n2=OWN, n3=OWN), None),
-        (
-            with_markers(with_other_cluster("n1"), n1=OTHER, n2=OWN, n3=OWN),
-            None,
-        ),  # recovered on n1, and the lost ones came back
+        # The cluster was recovered on n1, and the lost members came back.
+        (with_markers(with_other_cluster("n1"), n1=OTHER, n2=OWN, n3=OWN), None),
         (with_markers(with_other_cluster("n1", serving=False), n1=OTHER, n2=OWN, n3=OWN), None),
         (with_other_cluster(), None),
     ],
@@ -69,7 +67,7 @@ def with_markers(state: ClusterState, **ids: int | None) -> ClusterState:
 def test_inventorys_cluster_is_identified_only_when_certain(
     state: ClusterState, expected: int | None
 ) -> None:
-    assert inventory_cluster_id(state, 3) == expected  # the inventory has 3 nodes
+    assert inventory_cluster_id(state, nodes=3) == expected
 
 
 def test_status_advises_replacing_the_member_of_the_other_cluster() -> None:
@@ -85,9 +83,15 @@ def test_stopped_member_of_another_cluster_is_recognised_by_its_wal() -> None:
     host = stopped_host("n3", written_by=(OTHER, 3))  # the IDs of cluster and member in its log
     state = ClusterState({**state.hosts, "n3": host})
     assert "`replace-node --name n3`" in describe_other_data(state, host)
+
+    # The same holds while it is starting.
     waiting = replace(host, unit=replace(host.unit, active="activating", pid=7))
     assert describe_other_data(state, waiting) == describe_other_data(state, host)
+
+    # Data of the running cluster is no finding.
     assert not describe_other_data(state, replace(host, written_by=(OWN or 0, 3)))
+
+    # If most members have the other data, the running cluster may be the wrong one.
     alone = ClusterState(
         {"n1": state.hosts["n1"], "n2": stopped_host("n2", written_by=(OTHER, 2)), "n3": host}
     )
@@ -95,4 +99,5 @@ def test_stopped_member_of_another_cluster_is_recognised_by_its_wal() -> None:
         "on n1 only. Check whether the running cluster has your keys: `etcdctl --node n1"
         in describe_other_data(alone, host)
     )
+
     assert [line for line in status(cluster_spec(), state, {}).advice if "has data of cluster bad" in line]

@@ -19,7 +19,7 @@ from tests.unit.observed.host_states import RUNNING, UNIT_CONFIG, cluster_spec, 
 pytestmark = runs()
 
 CLUSTER = cluster_spec()
-FLAGS = flags(CLUSTER, CLUSTER.node("n1"), Membership("t0", "existing", {}))
+FLAGS = flags(CLUSTER, CLUSTER.node("n1"), Membership(token="t0", state="existing", pki={}))
 ARGUMENTS = tuple(f"--{name}={value}" for name, value in FLAGS.items())
 DIGEST = "d" * 64
 HOST = replace(
@@ -30,11 +30,12 @@ UNIT = "etc/etcd.service"
 DROP_IN = "etc/etcd.service.d/m.conf"
 VENDOR_DROP_IN = "lib/etcd.service.d/m.conf"
 ETCD = f"/usr/local/bin/etcd {' '.join(ARGUMENTS)}"
-START = "ExecStart=\nExecStart="
+START = "ExecStart=\nExecStart="  # how a drop-in replaces the command
 FORCE = "ETCD_FORCE_NEW_CLUSTER=true"
 
 
 def run_observation(root, files):
+    """Write the unit and these files below `root`, and return the output of the script that observes a host."""
     systemctl = "#!/bin/sh\necho UnitPath=ROOT/control ROOT/etc ROOT/lib"
     for name, text in {UNIT: UNIT_TEXT, "bin/systemctl": systemctl, **files}.items():
         (root / name).parent.mkdir(parents=True, exist_ok=True)

@@ -22,6 +22,7 @@ from etcdctl_remote.remote.runners import KUBEADM_ETCD, Container, Unit
 from tests.attached_commands import refused_commands
 from tests.simulation.builders import deployed_world, desired_cluster
 
+# What runs the members, and their data directory.
 RUNNERS = {
     "unit": (Unit("theirs.service"), "/data"),
     "kubeadm": (KUBEADM_ETCD, "/data"),
@@ -55,13 +56,14 @@ FAULTS = {
     "frozen": lambda host: as_silent(host, frozen="signal"),
     "masked": lambda host: as_stopped(host, enabled="masked"),
     "disabled": lambda host: replace(host, unit=replace(host.unit, enabled="disabled")),
-    "full": lambda host: replace(as_stopped(host), disk=Disk("/", 1 << 30, 0)),
+    "full": lambda host: replace(as_stopped(host), disk=Disk("/", size=1 << 30, free=0)),
     "emptied": lambda host: replace(as_stopped(host), data=Data.EMPTY, marker=None, written_by=None),
     "runs emptied": lambda host: replace(host, data=Data.EMPTY, marker=None, written_by=None),
     "damaged": lambda host: as_crashed(host, "panic: walpb: crc mismatch"),
     "wrong flag": lambda host: as_crashed(host, "flag provided but not defined: -nope"),
     "older": lambda host: replace(host, endpoint=replace(host.endpoint, version="3.5.1")),
 }
+# Each gives the entries that replace the last one of the member list.
 MEMBER_LIST_CHANGES = {
     "learner": lambda last: [replace(last, learner=True)],
     "unstarted": lambda last: [replace(last, name="", client_urls=())],
@@ -72,15 +74,25 @@ MEMBER_LIST_CHANGES = {
 
 @pytest.fixture(scope="module")
 def healthy(tmp_path_factory):
+    """Return an attached cluster of three, and its healthy state."""
     desired = desired_cluster(tmp_path_factory.mktemp("cluster"))
     return replace(desired.cluster, managed=False), deployed_world(desired).observe()
 
 
 def with_faults(state, kind, *faults):
-    """Give each host its fault, as the observer of attached clusters would see it."""
+    """Give n1, n2 and n3 one of the `FAULTS` each, as members that are attached and run by one of the `RUNNERS`."""
     runner, data = RUNNERS[kind]
     # Any `connect` marks a member as attached. `by_hand`: only its owner stops and starts it.
-    config = UnitConfig(data, "", "", "", "", runner=runner, connect=print, by_hand=kind == "k3s")
+    config = UnitConfig(
+        data=data,
+        wal="",
+        config="",
+        etcdctl="",
+        endpoint="",
+        runner=runner,
+        connect=print,
+        by_hand=kind == "k3s",
+    )
     observed = {
         name: FAULTS[fault](replace(host, installed=config))
         for (name, host), fault in zip(state.hosts.items(), faults, strict=True)
@@ -102,7 +114,7 @@ def with_members(state, members):
 
 def advice(cluster, state):
     """Yield what `status`, `members` and `may` say."""
-    yield from status(cluster, state, {"n1": 3}).advice
+    yield from status(cluster, state, cert_days={"n1": 3}).advice
     yield from (each.advice for each in diagnose(cluster, state))
     for act in quorum_gate.Act:
         yield from quorum_gate.may([quorum_gate.Intent(act, "n3")], state).refusals
@@ -164,7 +176,9 @@ def test_members_with_different_data(healthy, kind):
     cluster, state = healthy
     wording = wording_of(cluster, with_faults(state, kind, "none", "none", "none"))
     for first, serving in product((("n1",), ("n1", "n2")), ({"n1", "n3"}, {"n1", "n2", "n3"})):
-        compared = comparison.Comparison("demo", 3, groups=(first, ("n3",)), serving=serving, wording=wording)
+        compared = comparison.Comparison(
+            "demo", voters=3, groups=(first, ("n3",)), serving=serving, wording=wording
+        )
         assert_allowed(kind, [comparison.advise(compared)])
 
 
@@ -185,7 +199,7 @@ def test_members_with_different_data(healthy, kind):
 )
 def test_one_fault_gets_one_line_with_its_released_code(healthy, kind, fault, code, command):
     cluster, state = healthy
-    (line,) = status(cluster, with_faults(state, kind, "none", "none", fault), {}).advice
+    (line,) = status(cluster, with_faults(state, kind, "none", "none", fault), cert_days={}).advice
     assert line.code == code
     assert command in line
 
@@ -199,10 +213,12 @@ def test_an_emptied_member_is_never_started_by_hand(healthy):
 def test_the_data_of_a_removed_member_does_not_count_towards_a_quorum(healthy):
     cluster, before = healthy
     state = with_faults(before, "unit", "stopped", "emptied", "none")
-    assert "`start`" in status(cluster, state, {}).advice[0]
+    assert "`start`" in status(cluster, state, cert_days={}).advice[0]
+
+    # n3 knows that n1 was removed.
     survivor = replace(state.hosts["n3"], own_members=tuple(m for m in before.members if m.name != "n1"))
     state = replace(state, hosts={**state.hosts, "n3": survivor})
-    assert "`recover`" in status(cluster, state, {}).advice[0]
+    assert "`recover`" in status(cluster, state, cert_days={}).advice[0]
 
 
 @pytest.mark.parametrize("kind", RUNNERS)
@@ -213,10 +229,10 @@ def test_a_cluster_that_may_be_new_is_told_what_keeps_it_from_starting(healthy, 
     blank = {"data": Data.ABSENT, "marker": None, "written_by": None}
     state = replace(state, hosts={name: replace(host, **blank) for name, host in state.hosts.items()})
 
-    never_ran = status(replace(cluster, cluster_id=None), state, {}).advice
+    never_ran = status(replace(cluster, cluster_id=None), state, cert_days={}).advice
     warning, fix = never_ran[0].split(" If it is new, ")
     assert "has ever served, start nothing" in warning
     assert fix.startswith("fix what keeps n1, n2, n3 from running")
     assert "`restore" not in " ".join(never_ran)
     assert "not lost" not in " ".join(never_ran)
-    assert "`restore --from latest`" in status(replace(cluster, cluster_id=7), state, {}).advice[0]
+    assert "`restore --from latest`" in status(replace(cluster, cluster_id=7), state, cert_days={}).advice[0]

@@ -19,7 +19,9 @@ def restored_alone(name, revision):
 
 
 def test_each_row_shows_its_own_side():
-    state = without_split(ClusterState({"n1": restored_alone("n1", 5), "n2": restored_alone("n2", 9)}))
+    state = without_split(
+        ClusterState({"n1": restored_alone("n1", revision=5), "n2": restored_alone("n2", revision=9)})
+    )
     status = status_of(state.hosts)
     assert [row.error for row in status.members[:2]] == [
         "n1 serves at revision 5 in a cluster of 1",
@@ -31,7 +33,7 @@ def test_each_row_shows_its_own_side():
 
 
 def test_two_nodes_that_lead_to_one_machine_are_no_split():
-    host = restored_alone("n1", 5)
+    host = restored_alone("n1", revision=5)
     assert not several_serve_alone(ClusterState({"n1": host, "n2": replace(host, node="n2")}))
 
 

@@ -34,6 +34,7 @@ from tests.unit.memory_folders import in_memory
 
 UNIT = "/etc/systemd/system/etcd.service"
 MEMBERS = tuple(Member(i, f"n{i}", (f"https://10.0.0.{i}:2380",), ("https://x:2379",)) for i in (1, 2, 3))
+CLUSTER_ID = 9
 CRASHING = UnitState("activating", "auto-restart", result="exit-code")
 
 
@@ -42,10 +43,28 @@ def member(number, *facts, **changes):
     host = HostState(
         f"n{number}",
         unit=UnitState("active", "running", "enabled", pid=7, flags=("--name=x",)),
-        installed=UnitConfig("/var/lib/etcd", "", "/etc/etcd", "/usr/local/bin/etcdctl", "https://x:2379"),
+        installed=UnitConfig(
+            data="/var/lib/etcd",
+            wal="",
+            config="/etc/etcd",
+            etcdctl="/usr/local/bin/etcdctl",
+            endpoint="https://x:2379",
+        ),
         data=Data.MEMBER,
-        marker=Marker("demo", 9, number, f"n{number}"),
-        endpoint=Endpoint(9, number, "3.6.14", 1, 2, 5, 5, 100, 100, False, 3),
+        marker=Marker("demo", CLUSTER_ID, number, f"n{number}"),
+        endpoint=Endpoint(
+            cluster_id=CLUSTER_ID,
+            member_id=number,
+            version="3.6.14",
+            leader=1,
+            raft_term=2,
+            raft_index=5,
+            raft_applied=5,
+            db_size=100,
+            db_in_use=100,
+            learner=False,
+            revision=3,
+        ),
         members=MEMBERS,
         next_start=read_next_start(["user=etcd", "group=etcd", *facts]),
     )
@@ -64,6 +83,10 @@ def leaderless(number, **changes):
 def state_with(*hosts):
     """Return the state of a healthy cluster in which these hosts replace those of the same name."""
     return ClusterState({host.node: host for host in (member(1), member(2), member(3), *hosts)})
+
+
+def open_gate(state):
+    """A gate returns its refusal, or None. This one never refuses."""
 
 
 def status_text(state):
@@ -95,8 +118,9 @@ def test_an_obstacle_is_a_warning_in_status_and_refuses_a_restart(words):
     assert first == "demo is degraded: see n2 below"
     assert last.startswith("→ n2 is running but would not start again: ")
     assert words in last
+
     with pytest.raises(Refused, match="n2 would not start again") as refused:
-        restart_stages("n2", state, (), lambda _: None, lambda _: None)
+        restart_stages("n2", state, (), stayed=open_gate, back=open_gate)
     assert words in refused.value.hosts["n2"]
 
 
@@ -105,14 +129,15 @@ def test_a_limit_that_may_be_enough_only_warns():
     first, *_, last = status_text(state).splitlines()
     assert first.startswith("demo is healthy")
     assert last.startswith("→ n2 may not start again: /d/a.conf sets MemoryMax=24M")
-    assert restart_stages("n2", state, (), lambda _: None, lambda _: None)[-1].gate(state) is None
+    *_, restart = restart_stages("n2", state, (), stayed=open_gate, back=open_gate)
+    assert restart.gate(state) is None
 
 
 @pytest.mark.parametrize(
     ("changed", "needs_reload", "refused"), [(800, False, False), (950, False, True), (800, True, True)]
 )
 def test_a_limit_with_which_the_member_has_started_is_no_obstacle(changed, needs_reload, refused):
-    # etcd started at second 900. `changed` is when the drop-in was last changed.
+    # etcd started at second 1000 - 100. `changed` is when the drop-in was last changed.
     host = member(2, "limit=/d/a.conf|MemoryMax=8M", f"changed=/d/a.conf|{changed}")
     host = replace(host, clock=1000.0, unit=replace(host.unit, age=100.0, needs_reload=needs_reload))
     assert bool(obstacles(host)) == refused
@@ -121,9 +146,9 @@ def test_a_limit_with_which_the_member_has_started_is_no_obstacle(changed, needs
 def test_an_obstacle_that_the_plan_removes_must_be_gone_before_the_restart():
     state = state_with(member(2, "denied=/etc/etcd/pki/current/peer.key"))
     prepare, restart = restart_stages(
-        "n2", state, [CreateUser("n2", "etcd", "/")], lambda _: None, lambda _: None
+        "n2", state, [CreateUser("n2", "etcd", "/")], stayed=open_gate, back=open_gate
     )
-    assert prepare.gate(state) is None  # the gate returns its refusal, or None
+    assert prepare.gate(state) is None
     assert "n2 would not start again" in restart.gate(state)
     assert restart.gate(state_with()) is None
 
@@ -150,7 +175,8 @@ def test_a_kill_for_memory_names_the_limit_and_its_file():
 
 
 def test_low_inodes_are_a_warning_and_no_inodes_a_fault():
-    few, none = (status_text(state_with(member(2, inodes=Disk("/", 1000, free)))) for free in (30, 0))
+    few = status_text(state_with(member(2, inodes=Disk("/", size=1000, free=30))))
+    none = status_text(state_with(member(2, inodes=Disk("/", size=1000, free=0))))
     assert few.startswith("demo is healthy\n")
     assert "only 30 of 1000 inodes left (`df -i /`)" in few
     assert "has no inodes left" in none
@@ -185,6 +211,7 @@ def test_running_members_that_cannot_be_asked_are_not_called_down():
     report = status(cluster_spec(), state_with(*lacking), {})
     assert (report.tolerates, status_document(report)["state"]) == (None, "unknown")
     assert [line[:13] for line in report.advice] == ["n1 is running", "n2 is running", "n3 is running"]
+
     refusing = (
         member(n, endpoint=None, members=None, endpoint_error="certificate has expired") for n in (1, 2, 3)
     )
@@ -204,10 +231,12 @@ def test_damage_in_an_old_log_leads_to_start_and_not_to_recover():
     logged = Failure(
         ("panic",), "its data directory is damaged", "replace it", Topic.DATA, ended=True, at=1000.0
     )
-    fresh, old = (
-        status_text(state_with(leaderless(1), *(down(n, failure=logged, clock=clock) for n in (2, 3))))
-        for clock in (1004.0, 5000.0)
-    )
+
+    def status_at(clock):
+        return status_text(state_with(leaderless(1), *(down(n, failure=logged, clock=clock) for n in (2, 3))))
+
+    fresh = status_at(1004.0)
+    old = status_at(5000.0)
     assert "`recover`" in fresh
     assert "`start`" in old
     assert "recover" not in old
@@ -221,16 +250,16 @@ def test_etcd_starts_without_etcdctl():
     )
 
 
-def survivor(number, index, cluster_id=9):
-    # The log ends at this index, in term 2.
-    tail = Tail(2, index, HardState(2), 0, 0, number, cluster=cluster_id)
-    return Survivor(f"n{number}", tail, "0.wal", datetime(2030, 1, 1, tzinfo=UTC), 100)
+def survivor(number, index, cluster_id=CLUSTER_ID):
+    """Return a member whose log ends at this index."""
+    tail = Tail(term=2, index=index, state=HardState(term=2), end=0, crc=0, member=number, cluster=cluster_id)
+    return Survivor(f"n{number}", tail, last="0.wal", written=datetime(2030, 1, 1, tzinfo=UTC), size=100)
 
 
 def test_a_recovery_from_a_named_member_reports_the_entries_of_a_damaged_one():
     state = state_with(leaderless(1), down(2, "database=damaged"), down(3, "database=damaged"))
-    logs = {each.node: each for each in (survivor(1, 10), survivor(2, 15), survivor(3, 10))}
-    note = loss_note(state, 3, Choice(logs, logs["n1"]))
+    logs = {each.node: each for each in (survivor(1, index=10), survivor(2, index=15), survivor(3, index=10))}
+    note = loss_note(state, size=3, choice=Choice(logs, logs["n1"]))
     assert "still on n2 (log entries: 5); its data is damaged, but `recover --node n2` may keep them" in note
 
 
@@ -245,11 +274,15 @@ def test_cloned_host_is_called_a_copy_only_if_the_original_is_healthy():
     clone = replace(down(1), node="n4")
     assert describe_clone(state_with(clone), "n4").startswith("is a copy of n1")
     assert describe_clone(state_with(clone), "n1") == ""
+
+    # The original has lost its data.
     assert describe_clone(state_with(clone, down(1, data=Data.EMPTY)), "n4") == ""
+
     assert describe_clone(state_with(member(2, marker=member(1).marker)), "n2") == ""
     assert describe_clone(state_with(replace(member(1), node="n3")), "n3") == "", (
         "both nodes lead to one machine"
     )
+
     swapped = state_with(replace(member(1), node="n2"), replace(member(2), node="n1"))
     assert describe_clone(swapped, "n2") == ""
 

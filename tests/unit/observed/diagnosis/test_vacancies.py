@@ -29,6 +29,7 @@ def test_status_advises_replacing_a_lost_member_with_the_new_node(names: tuple[s
 
 
 @pytest.mark.parametrize(
+    # The nodes of the inventory, the hosts that answer, and those that are unreachable.
     ("names", "hosts", "lost"),
     [
         (("n1", "n2", "n3", "n4"), hosts_without(n4=BLANK_HOST), ""),

@@ -18,16 +18,16 @@ from tests.simulation.fake_hosts import LocalHost
 from tests.unit.observed.failed_starts import entry, zap
 
 DROP_IN = "/etc/systemd/system/etcd.service.d/a.conf"
-CONFIG = UnitConfig("/var/lib/etcd", "", "", "", "")
+CONFIG = UnitConfig(data="/var/lib/etcd", wal="", config="", etcdctl="", endpoint="")
 READ_ONLY = Excerpt(etcd=("open /var/lib/etcd/.touch: read-only file system",))
-TOUCH = NamedPath("/var/lib/etcd/.touch", "/var/lib/etcd", "etcd:etcd", "700")
+TOUCH = NamedPath("/var/lib/etcd/.touch", entry="/var/lib/etcd", owner="etcd:etcd", mode="700")
 
 
 def member(node, *lines, **fields):
     """Return the evidence on a member that has exited, and whose drop-in has these lines."""
     options = (UnitOption(*line.split("=", 1), DROP_IN, number) for number, line in enumerate(lines, 1))
     observed = HostState(node, installed=CONFIG, failure=Failure((), ended=True))
-    return HostEvidence(observed, None, in_force(options), **fields)
+    return HostEvidence(observed, setup=None, options=in_force(options), **fields)
 
 
 def texts(all_clues, label):
@@ -69,16 +69,16 @@ def test_a_plain_last_line_is_shown_although_no_rule_knows_it():
         entry("etcd.service: Failed with result 'exit-code'.", systemd=True),
     ]
     assert excerpt(journal, HostState("n3")) == Excerpt(
-        ("Failed with result 'exit-code'.",), ("the moon is full",)
+        systemd=("Failed with result 'exit-code'.",), etcd=("the moon is full",)
     )
 
 
 def test_a_failed_start_is_no_evidence_once_the_next_has_got_further():
     failed = [
-        entry(f"etcd.service: {text}", "a", systemd=True)
+        entry(f"etcd.service: {text}", start="a", systemd=True)
         for text in ("Main process exited, code=exited, status=217/USER", "Scheduled restart job")
     ]
-    journal = [*failed, entry("Starting etcd.service...", "b", systemd=True)]
+    journal = [*failed, entry("Starting etcd.service...", start="b", systemd=True)]
     host = HostState("n3", data=Data.MEMBER, failure=find_failure("n3", journal))
     assert excerpt(journal, host).could_not_run
     assert excerpt(journal, replace(host, unit=UnitState("activating", pid=7, age=20))) == Excerpt()
@@ -102,7 +102,7 @@ def test_only_the_values_of_listed_options_leave_the_host(tmp_path):
     (tmp_path / "systemctl").write_text(f'#!/bin/sh\ncase "$*" in *FragmentPath*) echo {unit} ;; esac\n')
     (tmp_path / "systemctl").chmod(0o755)
     host = LocalHost("n1", f"{tmp_path}:/usr/bin:/bin")
-    evidence = gather.read_working(host, HostState("n1", installed=CONFIG), None)
+    evidence = gather.read_working(host, HostState("n1", installed=CONFIG), setup=None)
     assert list(map(str, evidence.options)) == [
         "User=etcd",
         "ExecStart=…",

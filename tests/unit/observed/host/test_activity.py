@@ -25,6 +25,7 @@ STARTED = "UserspaceTimestampMonotonic={usec}"
 
 
 @pytest.mark.parametrize(
+    # `up` is the kernel's uptime, and `booted` the expected one. Both are seconds.
     ("up", "ticks", "usec", "booted"),
     [
         ("61191.73", "24", "1500000", 61190.23),  # a machine
@@ -46,7 +47,7 @@ def test_uptime_is_computed_for_machines_and_containers(
 
 
 def test_missing_activity_output_means_unknown() -> None:
-    assert read_activity([]) == HostActivity(None, "", "")
+    assert read_activity([]) == HostActivity(booted=None, halting="", packaging="")
     assert parse("n1", "\n@@end\n").booted is None
 
 
@@ -93,6 +94,7 @@ def test_holders_of_package_manager_locks_are_named() -> None:
     assert read_activity(lines).packaging == (
         f"apt-get (process 77) holds {front}; dpkg (process 78) holds {back}; an unknown process holds {back}"
     )
+
     both = read_activity([f"lock={front}|77|aptitude", f"lock={back}|77|aptitude"])
     assert both.packaging == f"aptitude (process 77) holds {front} and {back}"
     assert read_activity(["pid=/run/dnf.pid|9|dnf"]).packaging == "dnf (process 9) holds /run/dnf.pid"
@@ -130,11 +132,14 @@ def test_only_a_lock_that_is_held_counts(tmp_path: Path) -> None:
     other.touch()
     with path.open("r+") as file:
         assert lock_holders(path) == []
+
         fcntl.flock(file, fcntl.LOCK_EX)
         assert lock_holders(path) == []
         fcntl.flock(file, fcntl.LOCK_UN)
+
         fcntl.lockf(file, fcntl.LOCK_SH)
         assert lock_holders(path) == []
+
         fcntl.lockf(file, fcntl.LOCK_EX)
         own = Path("/proc/self/comm").read_text(encoding="utf-8").strip()
         assert lock_holders(path) == [f"lock={path}|{os.getpid()}|{own}"]

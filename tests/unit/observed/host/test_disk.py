@@ -22,7 +22,7 @@ DF = [
 
 
 def test_the_fuller_disk_counts() -> None:
-    assert disk(DF) == Disk("/var/lib/etcd", 400 << 20, 0)
+    assert disk(DF) == Disk("/var/lib/etcd", size=400 << 20, free=0)
     assert disk(["df: /var/lib/etcd: No such file or directory"]) is None
 
 
@@ -38,6 +38,8 @@ def test_full_disk_is_reported_as_the_cause_of_crashes() -> None:
     )
     assert "then run `start`" in advice[0]
     assert "/var/lib/etcd on n3 is full" in describe_unhealthy(cluster_spec(), state, "n3")
+
+    # On a full disk, etcd reports intact data as damaged.
     journal = ['{"MESSAGE": "{\\"level\\":\\"fatal\\",\\"msg\\":\\"failed to recover v3 backend\\"}"}']
     logged = replace(crashing, failure=replace(find_failure("n3", journal), ended=True))
     problem = explain(cluster_spec(), ClusterState({**healthy_hosts(), "n3": logged}), "not serving")

@@ -88,9 +88,8 @@ def test_a_place_gives_its_key_back(parts):
 
 @pytest.mark.parametrize("sample", SAMPLES, ids=lambda sample: sample.kind)
 def test_protobuf_and_json_say_the_same(sample):
-    from_protobuf, from_json = (
-        replace(read_object(each.entry), digest=b"") for each in (sample, sample.but(as_json=True))
-    )
+    from_protobuf = replace(read_object(sample.entry), digest=b"")
+    from_json = replace(read_object(sample.but(as_json=True).entry), digest=b"")
     assert from_protobuf == from_json
     assert (from_protobuf.kind, from_protobuf.uid) == (sample.kind.encode(), sample.uid.encode())
 
@@ -108,9 +107,9 @@ def test_an_encrypted_value_shows_only_the_name_of_its_key():
 def test_a_damaged_value_raises_nothing(sample, data):
     value = sample.value
     start = data.draw(st.integers(0, len(value)))
-    damaged = (
-        value[:start] + data.draw(st.binary(max_size=12)) + value[start + data.draw(st.integers(0, 99)) :]
-    )
+    inserted = data.draw(st.binary(max_size=12))
+    removed = data.draw(st.integers(0, 99))
+    damaged = value[:start] + inserted + value[start + removed :]
     assert isinstance(read_object(KeyValue(sample.key, damaged)).uid, bytes)
 
 

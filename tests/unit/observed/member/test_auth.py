@@ -37,10 +37,10 @@ def denied_everywhere(name: str = "denied") -> ClusterState:
     """Return a state in which all three hosts give this answer, each with its own member ID."""
     host = recorded_host(name)
     ids = {member.name: member.id for member in recorded_host("denied").members or ()}
-    hosts = {
-        node: replace(host, node=node, listed_by=host.listed_by and (host.listed_by[0], ids[node]))
-        for node in NODES
-    }
+    hosts = {node: replace(host, node=node) for node in NODES}
+    if host.listed_by:  # the IDs of cluster and member in the header of the member list
+        cluster_id, _ = host.listed_by
+        hosts = {node: replace(each, listed_by=(cluster_id, ids[node])) for node, each in hosts.items()}
     return ClusterState(hosts)
 
 
@@ -70,12 +70,13 @@ def test_denied_status_is_not_taken_for_a_lost_quorum() -> None:
     assert (state.has_quorum, state.tolerates, state.uncertain, state.denied) == (True, 1, (), NODES)
     assert len(state.cluster_ids) == 1
     assert all(state.node_of(member) == member.name for member in state.members)
+
     silent = denied_everywhere("denied-no-quorum")
     assert (silent.has_quorum, silent.tolerates, silent.uncertain) == (False, None, NODES)
 
 
 def test_status_explains_the_denial_and_gives_advice() -> None:
-    report = status(cluster(), denied_everywhere(), {})
+    report = status(cluster(), denied_everywhere(), cert_days={})
     assert (report.tolerates, report.leader, report.version) == (1, None, None)
     for row in report.members:
         assert (row.role, row.unresponsive, row.denied, row.raft_term) == ("voter", False, True, None)
@@ -83,6 +84,7 @@ def test_status_explains_the_denial_and_gives_advice() -> None:
             "etcd's auth is enabled and denies `endpoint status` to the certificate "
             f"etcdctl-{row.node} (user name not found)"
         )
+
     (advice,) = report.advice
     assert "n1, n2, n3" in advice
     assert "etcdctl.sh --user root user add etcdctl-n1 --no-password`" in advice
@@ -109,7 +111,7 @@ def test_the_user_is_the_certificates_common_name(node: str) -> None:
 
 
 def test_other_errors_are_no_denial() -> None:
-    listed = (Member(2, "n1", ("p",), ("c",)),)
+    listed = (Member(id=2, name="n1", peer_urls=("p",), client_urls=("c",)),)
     for error in ("context deadline exceeded", "etcdserver: no leader", "dial tcp: connection refused", ""):
         host = HostState("n1", endpoint_error=error, members=listed, listed_by=(1, 2))
         assert (host.denied, host.health.serves_reads) == ({}, False)

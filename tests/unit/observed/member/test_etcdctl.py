@@ -37,28 +37,66 @@ STATUS_WITH_ALARM = {
     '"errors":["memberID:15077012241364510018  alarm:NOSPACE"],"dbSizeInUse":1224704,'
     '"storageVersion":"3.7.0","dbSizeQuota":1048576,"downgradeInfo":{}}}]',
 }
-# The fields: cluster ID, member ID, version, leader; then term, raft index, applied index, size, size in use, learner,
-# revision, errors.
 ENDPOINTS = {
     "3.4": Endpoint(
-        2631374622657682990, 11525266799836537009, "3.4.23", 11525266799836537009,
-        2, 14, 14, 1826816, 1826816, False, 8, ("memberID:11525266799836537009 alarm:NOSPACE ",),
+        cluster_id=2631374622657682990,
+        member_id=11525266799836537009,
+        version="3.4.23",
+        leader=11525266799836537009,
+        raft_term=2,
+        raft_index=14,
+        raft_applied=14,
+        db_size=1826816,
+        db_in_use=1826816,
+        learner=False,
+        revision=8,
+        errors=("memberID:11525266799836537009 alarm:NOSPACE ",),
     ),
     "3.5": Endpoint(
-        7520572625155070378, 16481994070185819801, "3.5.33", 16481994070185819801,
-        2, 15, 15, 2228224, 1830912, False, 7, ("memberID:16481994070185819801 alarm:NOSPACE ",),
+        cluster_id=7520572625155070378,
+        member_id=16481994070185819801,
+        version="3.5.33",
+        leader=16481994070185819801,
+        raft_term=2,
+        raft_index=15,
+        raft_applied=15,
+        db_size=2228224,
+        db_in_use=1830912,
+        learner=False,
+        revision=7,
+        errors=("memberID:16481994070185819801 alarm:NOSPACE ",),
     ),
     "3.6": Endpoint(
-        15396102115517207231, 18345667825416254370, "3.6.14", 18345667825416254370,
-        2, 15, 15, 1826816, 1826816, False, 8, ("memberID:18345667825416254370 alarm:NOSPACE ",),
+        cluster_id=15396102115517207231,
+        member_id=18345667825416254370,
+        version="3.6.14",
+        leader=18345667825416254370,
+        raft_term=2,
+        raft_index=15,
+        raft_applied=15,
+        db_size=1826816,
+        db_in_use=1826816,
+        learner=False,
+        revision=8,
+        errors=("memberID:18345667825416254370 alarm:NOSPACE ",),
         storage="3.6.0",
     ),
     "3.7": Endpoint(
-        17577281218704458792, 15077012241364510018, "3.7.1", 15077012241364510018,
-        2, 15, 15, 1228800, 1224704, False, 7, ("memberID:15077012241364510018  alarm:NOSPACE",),
+        cluster_id=17577281218704458792,
+        member_id=15077012241364510018,
+        version="3.7.1",
+        leader=15077012241364510018,
+        raft_term=2,
+        raft_index=15,
+        raft_applied=15,
+        db_size=1228800,
+        db_in_use=1224704,
+        learner=False,
+        revision=7,
+        errors=("memberID:15077012241364510018  alarm:NOSPACE",),
         storage="3.7.0",
     ),
-}  # fmt: skip
+}
 
 # The member itself, and a learner that was added but never started: no name, no client URLs.
 LISTS = {
@@ -114,9 +152,19 @@ def test_omitted_status_fields_are_read_as_zero() -> None:
         '"errors":["etcdserver: no leader"]}}]'
     )
     assert etcdctl.endpoint(text) == Endpoint(
-        11061409699085444362, 7698742359351758462, "3.6.14", 0, 2, 8, 0, 0, 0, False, 0,
-        ("etcdserver: no leader",),
-    )  # fmt: skip
+        cluster_id=11061409699085444362,
+        member_id=7698742359351758462,
+        version="3.6.14",
+        leader=0,
+        raft_term=2,
+        raft_index=8,
+        raft_applied=0,
+        db_size=0,
+        db_in_use=0,
+        learner=False,
+        revision=0,
+        errors=("etcdserver: no leader",),
+    )
 
 
 def test_learner_flag_is_parsed() -> None:
@@ -141,7 +189,9 @@ def test_member_list_is_parsed_and_sorted_by_id(line: str) -> None:
     assert [member.id for member in members] == sorted(member.id for member in members)
     (learner,) = [member for member in members if member.learner]
     (voter,) = [member for member in members if not member.learner]
-    assert learner == Member(learner.id, "", ("http://127.0.0.1:1",), (), learner=True)
+    assert learner == Member(
+        learner.id, name="", peer_urls=("http://127.0.0.1:1",), client_urls=(), learner=True
+    )
     assert not learner.started
     assert voter.name == "n1"
     assert voter.started
@@ -149,6 +199,7 @@ def test_member_list_is_parsed_and_sorted_by_id(line: str) -> None:
 
 
 @pytest.mark.parametrize(
+    # `expected` is whether it is healthy, the milliseconds that it took, and the error.
     ("text", "expected"),
     [
         ('[{"endpoint":"http://127.0.0.1:1","health":true,"took":"1.383097ms"}]', (True, 1.383097, "")),
@@ -353,7 +404,7 @@ def test_error_line_never_fails(stderr: str) -> None:
 def test_argv_has_the_nodes_endpoint_and_certificates() -> None:
     node = NodeSpec("n1", "h1", address="fd00::1")
     cluster = ClusterSpec(
-        "demo", Version(3, 6, 14), (node,), Path("i.yaml"), paths=Layout("/opt/bin", "/srv/etcd")
+        "demo", Version(3, 6, 14), (node,), Path("i.yaml"), paths=Layout(bin="/opt/bin", config="/srv/etcd")
     )
     assert etcdctl.argv(cluster, node) == (
         "/opt/bin/etcdctl",

@@ -22,6 +22,7 @@ def missing_links(state):
 
 
 @pytest.mark.parametrize(
+    # `state_with_links` takes the IDs of the peers that a node reports. `expected` has pairs of node and missing ID.
     ("state", "expected"),
     [
         (state_with_links({}), set()),
@@ -32,7 +33,7 @@ def missing_links(state):
         (state_with_links({"n1": frozenset((3,))}, age=CONNECT_SECONDS - 1), set()),
         (state_with_links({"n1": frozenset((3,))}, age=None), set()),
     ],
-    ids=["none", "one", "several", "untold", "to one that is down", "just started", "of unknown age"],
+    ids=["none", "one", "several", "links unknown", "to one that is down", "just started", "of unknown age"],
 )
 def test_missing_links_are_probed_only_between_settled_serving_members(state, expected):
     assert missing_links(state) == expected
@@ -42,10 +43,11 @@ def test_missing_links_are_probed_only_between_settled_serving_members(state, ex
 class MappingHost(LoopbackHost):
     """A host that maps each dialled address to the port of a test's server."""
 
-    doors: dict[str, int] = field(default_factory=dict)
+    ports_by_address: dict[str, int] = field(default_factory=dict)
 
     def dial(self, address, port, timeout):
-        return super().dial(address, self.doors.get(address, 1), timeout)  # nothing listens on port 1
+        closed_port = 1
+        return super().dial(address, self.ports_by_address.get(address, closed_port), timeout)
 
 
 def test_link_counts_if_the_right_peer_accepts_a_new_connection():
@@ -55,7 +57,7 @@ def test_link_counts_if_the_right_peer_accepts_a_new_connection():
     ):
         # In the second case, n3's address answers with n1's certificate.
         for ports_by_address, links in (({N2: two}, {2}), ({N3: another}, set())):
-            host = MappingHost("n1", doors=ports_by_address)
+            host = MappingHost("n1", ports_by_address=ports_by_address)
             state = LinkProbe(Fleet({"n1": host})).correct_links(OURS, state_with_links({"n1": frozenset()}))
             assert state.hosts["n1"].wire.links == links
             assert sorted(address for address, _ in host.dialled) == [N2, N3]
@@ -89,5 +91,7 @@ def test_gate_accepts_a_link_proven_by_a_probe():
         tls_server(peer_port("n2"), http_response("{}")) as two,
         tls_server(peer_port("n3"), http_response("{}")) as three,
     ):
-        hosts = {name: MappingHost(name, doors={N1: one, N2: two, N3: three}) for name in ("n1", "n3")}
+        hosts = {
+            name: MappingHost(name, ports_by_address={N1: one, N2: two, N3: three}) for name in ("n1", "n3")
+        }
         assert not may(restart, LinkProbe(Fleet(hosts)).correct_links(OURS, state)).refusals
