@@ -11,7 +11,13 @@ from etcdctl_remote.etcd_api import gateway
 
 
 @pytest.mark.parametrize(
-    ("answer_seconds", "expected"), [(0.01, [2.8, 0.25]), (0.3, [2.8, 2.4]), (0.5, [2.8])]
+    # `expected` has the timeouts that are set on the tunnel. The first is 4 × 0.7 s.
+    ("answer_seconds", "expected"),
+    [
+        (0.01, [2.8, 0.25]),  # the minimum
+        (0.3, [2.8, 2.4]),  # 4 × 2 × 0.3 s
+        (0.5, [2.8]),  # twice the answer's time is more than the handshake's
+    ],
 )
 def test_one_slow_handshake_does_not_inflate_the_timeout(
     monkeypatch: pytest.MonkeyPatch, answer_seconds: float, expected: list[float]
@@ -36,6 +42,8 @@ def test_one_slow_handshake_does_not_inflate_the_timeout(
     monkeypatch.setattr(gateway, "begin_response", lambda incoming: takes(answer_seconds, answer))
     tunnel: Any = SimpleNamespace(settimeout=timeouts.append)
     client = gateway.Gateway(tunnel, Any, "10.0.0.1")  # type: ignore[arg-type]
+
     client.ask(gateway.STATUS, {})
     client.ask(gateway.STATUS, {})
+
     assert timeouts == pytest.approx(expected)

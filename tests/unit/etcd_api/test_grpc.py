@@ -44,6 +44,8 @@ class FakeTunnel:
 
 @pytest.fixture
 def member(monkeypatch):
+    """Return a function that connects to a member which sends these pieces of bytes, each after `seconds`."""
+
     def connect(pieces, seconds=0, **options):
         tunnel = FakeTunnel(pieces, seconds)
         for module in (grpc, stream):
@@ -63,7 +65,10 @@ def answer(value):
     body = protobuf.message({2: protobuf.message({5: value})})
     frames = [
         frame.HeadersFrame(1, encode({":status": "200"}), flags=["END_HEADERS"]),
-        *(frame.DataFrame(1, each) for each in split_bytes(struct.pack(">BI", 0, len(body)) + body, 16384)),
+        *(
+            frame.DataFrame(1, each)
+            for each in split_bytes(struct.pack(">BI", 0, len(body)) + body, size=16384)
+        ),
         frame.HeadersFrame(1, encode({"grpc-status": "0"}), flags=["END_HEADERS", "END_STREAM"]),
     ]
     return b"".join(each.serialize() for each in frames)
@@ -88,18 +93,18 @@ def test_an_invalid_frame_is_not_taken_for_a_stop(member):
 
 def test_a_large_answer_may_take_minutes(member):
     value = bytes(1_500_000)
-    assert value_from(member(split_bytes(answer(value), 10_000), seconds=1)) == to_base64(value)
+    assert value_from(member(split_bytes(answer(value), size=10_000), seconds=1)) == to_base64(value)
 
 
 def test_a_member_may_be_silent_only_while_a_large_request_travels(member):
     # The member has 10 s, and a call gets one more second for every 8000 bytes that it transfers.
-    assert value_from(member([answer(b"x")], seconds=16), bytes(60_000)) == to_base64(b"x")
+    assert value_from(member([answer(b"x")], seconds=16), key=bytes(60_000)) == to_base64(b"x")
     with pytest.raises(TimeoutError):
         value_from(member([answer(b"x")], seconds=16))
 
 
 @pytest.mark.parametrize(
-    "pieces", [split_bytes(answer(bytes(100_000)), 1000), [PING] * 20], ids=["data", "pings"]
+    "pieces", [split_bytes(answer(bytes(100_000)), size=1000), [PING] * 20], ids=["data", "pings"]
 )
 def test_a_trickle_times_out(member, pieces):
     with pytest.raises(TimeoutError, match="not finished after 15 s"):
@@ -108,4 +113,4 @@ def test_a_trickle_times_out(member, pieces):
 
 def test_an_answer_beyond_the_limit_is_refused(member):
     with pytest.raises(ConnectionError, match="larger than 1 MiB"):
-        value_from(member(split_bytes(answer(bytes(1 << 20)), 65536), limit=1 << 20))
+        value_from(member(split_bytes(answer(bytes(1 << 20)), size=65536), limit=1 << 20))

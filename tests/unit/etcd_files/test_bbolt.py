@@ -10,29 +10,50 @@ from etcdctl_remote.errors import Damaged
 from etcdctl_remote.etcd_files.revisions import Revisions
 from tests.unit.observed.bolt import PAGE, database
 
+ROOT_PAGE = 3
+# The kinds of pages.
+BRANCH = 1
+LEAF = 2
+
 
 def with_root(page):
-    """Return an empty database whose root, page 3, is replaced."""
-    return database()[: 3 * PAGE] + page.ljust(PAGE, b"\0")
+    """Return an empty database whose root page is replaced."""
+    return database()[: ROOT_PAGE * PAGE] + page.ljust(PAGE, b"\0")
 
 
-def page_header(kind, count, overflow=0):
-    """Return the header of page 3. `kind` is 1 for a branch and 2 for a leaf."""
-    return struct.pack("<QHHI", 3, kind, count, overflow)
+def page_header(kind, entries, overflow=0):
+    """Return the header of the root page."""
+    return struct.pack("<QHHI", ROOT_PAGE, kind, entries, overflow)
+
+
+def branch_entry(child_page):
+    return struct.pack("<IIQ", 0, 0, child_page)
+
+
+def leaf_entry(flags, offset, key_size, value_size):
+    return struct.pack("<IIII", flags, offset, key_size, value_size)
 
 
 @pytest.mark.parametrize(
-    # A branch's entry ends with its child's page. A leaf's entry has flags, offset, key size and value size.
     ("data", "message"),
     [
         (b"", "no valid meta page"),
         (database(), "no bucket for keys"),
-        (database()[: 3 * PAGE], "ends before its last page"),
-        (with_root(page_header(1, 1) + struct.pack("<IIQ", 0, 0, 3)), "page 3 is used twice"),
-        (with_root(page_header(1, 1) + struct.pack("<IIQ", 0, 0, 1 << 60)), "outside the file"),
-        (with_root(page_header(2, 0, 0xFFFFFFFF)), "wrong header"),
-        (with_root(page_header(2, 0xFFFF)), "more entries than fit"),
-        (with_root(page_header(2, 1) + struct.pack("<IIII", 1, 16, 0xFFFFFFFF, 0)), "outside its place"),
+        (database()[: ROOT_PAGE * PAGE], "ends before its last page"),
+        (
+            with_root(page_header(BRANCH, entries=1) + branch_entry(child_page=ROOT_PAGE)),
+            "page 3 is used twice",
+        ),
+        (with_root(page_header(BRANCH, entries=1) + branch_entry(child_page=1 << 60)), "outside the file"),
+        (with_root(page_header(LEAF, entries=0, overflow=0xFFFFFFFF)), "wrong header"),
+        (with_root(page_header(LEAF, entries=0xFFFF)), "more entries than fit"),
+        (
+            with_root(
+                page_header(LEAF, entries=1)
+                + leaf_entry(flags=1, offset=16, key_size=0xFFFFFFFF, value_size=0)
+            ),
+            "outside its place",
+        ),
     ],
     ids=lambda value: value if isinstance(value, str) else "",
 )

@@ -1,6 +1,5 @@
 """Find the end of a member's log, however its last write ended.
 
-The records of a test's log are `entry(term, index)`, `state(term, vote, commit)` and `snapshot(index, term)`.
 `log.text` has only the records, and `log.file` also the zeros that etcd reserves after them.
 """
 
@@ -37,9 +36,9 @@ def tail(file: bytes, piece: int = 1 << 20) -> Tail:
 
 def log_with_entries(entries: int = 5) -> Log:
     """Return a log in which only the first entry is marked as committed."""
-    log = Log().entry(2, 1).state(2, 7, 1)
+    log = Log().entry(term=2, index=1).state(term=2, vote=7, commit=1)
     for index in range(2, entries + 1):
-        log.entry(2, index, b"written %d" % index * index)
+        log.entry(term=2, index=index, data=b"written %d" % index * index)
     return log
 
 
@@ -50,8 +49,15 @@ def test_crc32c_matches_the_standard_check_value() -> None:
 
 def test_tail_includes_uncommitted_entries() -> None:
     log = log_with_entries()
-    # The last entry has term 2 and index 5, although the commit index is 1.
-    assert tail(log.file) == Tail(2, 5, HardState(2, 7, 1), len(log.text), log.crc, MEMBER, cluster=1 << 63)
+    assert tail(log.file) == Tail(
+        term=2,
+        index=5,
+        state=HardState(term=2, vote=7, commit=1),
+        end=len(log.text),
+        crc=log.crc,
+        member=MEMBER,
+        cluster=1 << 63,
+    )
     assert tail(log.text) == tail(log.file), "also where nothing is reserved behind it"
 
 
@@ -59,9 +65,9 @@ def test_appended_commit_records_are_read_back_as_valid_records() -> None:
     log = log_with_entries()
     log_tail = tail(log.file)
     changed = log.text + log_tail.commit_records + b"\xff" * 64
-    assert changed.startswith(log.promotion(2, 6).state(2, 7, 6).text)
+    assert changed.startswith(log.promotion(term=2, index=6).state(term=2, vote=7, commit=6).text)
     assert tail(changed) == replace(
-        log_tail, index=6, state=HardState(2, 7, 6), end=len(log.text), crc=log.crc
+        log_tail, index=6, state=HardState(term=2, vote=7, commit=6), end=len(log.text), crc=log.crc
     )
 
 
@@ -73,26 +79,32 @@ def test_tail_is_the_same_for_any_chunk_size(piece: int, entries: int) -> None:
 
 
 def test_overwriting_entry_discards_later_entries() -> None:
-    assert tail(log_with_entries(9).entry(3, 4).file).index == 4
+    assert tail(log_with_entries(9).entry(term=3, index=4).file).index == 4
 
 
 def test_snapshot_record_beyond_the_entries_sets_the_last_index() -> None:
-    log_tail = tail(log_with_entries().snapshot(34, 3).state(3, 0, 34).file)
+    log_tail = tail(log_with_entries().snapshot(index=34, term=3).state(term=3, vote=0, commit=34).file)
     assert (log_tail.term, log_tail.index, log_tail.state.commit) == (3, 34, 34)
     # A snapshot at an index within the entries does not move the end.
-    own = tail(log_with_entries(9).state(2, 7, 9).snapshot(6, 2).file)
+    own = tail(log_with_entries(9).state(term=2, vote=7, commit=9).snapshot(index=6, term=2).file)
     assert (own.term, own.index) == (2, 9)
 
 
 def test_empty_new_segment_takes_the_last_index_from_the_previous_one() -> None:
     before = log_with_entries()
-    last = Log(before.crc).state(2, 7, 4)
+    last = Log(before.crc).state(term=2, vote=7, commit=4)
     log_tail = tail(last.file)
     assert (log_tail.index, log_tail.entries) == (0, False)
+
     joined = log_tail.after(tail(before.file))
     assert (joined.term, joined.index) == (2, 5)
-    assert (joined.end, joined.crc, joined.state) == (len(last.text), last.crc, HardState(2, 7, 4))
-    own = tail(last.snapshot(3, 2).file)
+    assert (joined.end, joined.crc, joined.state) == (
+        len(last.text),
+        last.crc,
+        HardState(term=2, vote=7, commit=4),
+    )
+
+    own = tail(last.snapshot(index=3, term=2).file)
     assert own.after(tail(before.file)).index == 5, "a snapshot of its own is no end"
 
 
@@ -100,7 +112,10 @@ def test_empty_new_segment_takes_the_last_index_from_the_previous_one() -> None:
 def test_partly_written_last_record_is_ignored(kind: str) -> None:
     whole = log_with_entries()
     longer = copy(whole)
-    longer.entry(2, 6, b"written 6" * 9) if kind == "entry" else longer.state(2, 7, 5)
+    if kind == "entry":
+        longer.entry(term=2, index=6, data=b"written 6" * 9)
+    else:
+        longer.state(term=2, vote=7, commit=5)
     for cut in range(len(whole.text), len(longer.text) - 8):  # the last bytes may be padding
         assert tail(longer.text[:cut] + bytes(4096)) == tail(whole.file), f"cut at {cut}"
 
@@ -109,7 +124,7 @@ def test_records_after_a_torn_sector_are_ignored() -> None:
     """After a power cut, one sector is empty and later ones are not. Records that etcd would not read do not count."""
     log = log_with_entries(3)
     whole = copy(log)
-    log.entry(2, 4, b"w" * 2000).entry(2, 5).entry(2, 6)
+    log.entry(term=2, index=4, data=b"w" * 2000).entry(term=2, index=5).entry(term=2, index=6)
     sector = len(whole.text) // 512 * 512 + 1024  # a sector inside entry 4
     torn = log.text[:sector] + bytes(512) + log.text[sector + 512 :]
     assert tail(torn + bytes(4096)) == tail(whole.file)
@@ -117,21 +132,30 @@ def test_records_after_a_torn_sector_are_ignored() -> None:
 
 
 def test_value_of_zeros_is_not_taken_for_a_torn_write() -> None:
-    assert tail(log_with_entries(3).entry(2, 4, bytes(5000)).entry(2, 5).file).index == 5
+    assert (
+        tail(log_with_entries(3).entry(term=2, index=4, data=bytes(5000)).entry(term=2, index=5).file).index
+        == 5
+    )
 
 
 def test_reading_stops_at_the_size_limit(monkeypatch: pytest.MonkeyPatch) -> None:
     whole = log_with_entries()
     assert tail(whole.text + struct.pack("<q", MAX_FILE_BYTES) + b"x" * 99) == tail(whole.file)
+
+    # A valid record beyond the limit is not read either.
     monkeypatch.setattr(wal, "MAX_FILE_BYTES", len(whole.text))
     reading = Reading()
-    reading.take(copy(whole).entry(2, 6).text)
+    reading.take(copy(whole).entry(term=2, index=6).text)
     assert reading.ended
     assert reading.tail == tail(whole.file)
 
 
 def test_empty_or_preallocated_file_has_no_entries() -> None:
-    assert tail(b"") == tail(bytes(64)) == Tail(0, 0, HardState(), 0, 0, 0, entries=False)
+    assert (
+        tail(b"")
+        == tail(bytes(64))
+        == Tail(term=0, index=0, state=HardState(), end=0, crc=0, member=0, entries=False)
+    )
 
 
 def send_log(data: Path, back: int) -> list[bytes]:
@@ -166,10 +190,11 @@ def test_newest_wal_file_is_sent_with_its_name(tmp_path: Path) -> None:
         [b"1.wal", b"1.wal\n"],
         [b"0.wal", b"0.wal\n"],
     ]
-    assert send_log(tmp_path, 2) == [b""]
+    assert send_log(tmp_path, back=2) == [b""]
+
     (tmp_path / "none").mkdir()
     with pytest.raises(subprocess.CalledProcessError):
-        send_log(tmp_path / "none", 0)
+        send_log(tmp_path / "none", back=0)
 
 
 @pytest.mark.parametrize("pipe", ["wal/0.wal", "snap/db"])
@@ -180,8 +205,8 @@ def test_named_pipe_in_place_of_a_file_does_not_block(tmp_path: Path, pipe: str)
     os.mkfifo(tmp_path / "member" / pipe)
     if pipe == "snap/db":
         (tmp_path / "member/wal/0.wal").write_text("log")
-        assert send_log(tmp_path, 0)[0].split()[1:] == [b"0"]
-        assert send_log(tmp_path, 0)[1:] == [b"0.wal", b"log"]
+        assert send_log(tmp_path, back=0)[0].split()[1:] == [b"0"]
+        assert send_log(tmp_path, back=0)[1:] == [b"0.wal", b"log"]
     else:
         with pytest.raises(subprocess.CalledProcessError):
-            send_log(tmp_path, 0)
+            send_log(tmp_path, back=0)

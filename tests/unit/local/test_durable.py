@@ -12,6 +12,7 @@ import pytest
 from etcdctl_remote.local import durable
 
 F_FULLFSYNC = 51
+DESCRIPTOR = 7
 
 
 @pytest.mark.parametrize(
@@ -23,17 +24,17 @@ def test_sync_uses_f_fullfsync_on_macos_and_falls_back_to_fsync(error_number, ca
     """A file system without the call gets `fsync`; that fallback must not hide an error of the disk."""
     actual_calls = []
 
-    def control(descriptor, command):
-        assert (descriptor, command) == (7, F_FULLFSYNC)
+    def fake_fcntl(descriptor, command):
+        assert (descriptor, command) == (DESCRIPTOR, F_FULLFSYNC)
         actual_calls.append("full")
         if error_number:
             raise OSError(error_number, os.strerror(error_number))
 
     monkeypatch.setattr(fcntl, "F_FULLFSYNC", F_FULLFSYNC, raising=False)
-    monkeypatch.setattr(fcntl, "fcntl", control)
+    monkeypatch.setattr(fcntl, "fcntl", fake_fcntl)
     monkeypatch.setattr(os, "fsync", lambda descriptor: actual_calls.append("fsync"))
     with pytest.raises(OSError, match="Input/output") if error_number == errno.EIO else nullcontext():
-        durable.sync(7)
+        durable.sync(DESCRIPTOR)
     assert actual_calls == calls
 
 

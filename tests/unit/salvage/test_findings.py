@@ -17,6 +17,7 @@ KEYS = ("a", "b", "c")
 
 @pytest.fixture
 def examine_member(tmp_path):
+    """Return a function that writes a member's files and examines them. It takes the fields of `MemberData`."""
     folders = (tmp_path / str(number) for number in count())
     return lambda keys=KEYS, **fields: examine(
         MemberData(keys, **fields).write(next(folders)), lambda size: None
@@ -32,24 +33,25 @@ def test_the_end_of_a_lease_may_raise_the_revision(examine_member):
 
 @pytest.mark.parametrize("lost", ["", "database"])
 @pytest.mark.parametrize(
+    # The cluster begins with the members 1, 2 and 3. `uncommitted` counts the entries at the end of the log.
     ("change", "uncommitted", "members"),
     [((ADD, 4), 1, {1, 2, 3, 4}), ((REMOVE, 3), 1, {1, 2, 3}), ((REMOVE, 3), 0, {1, 2})],
 )
 def test_a_member_counts_from_its_addition_until_its_removal_is_committed(
     examine_member, lost, change, uncommitted, members
 ):
-    assert (
-        examine_member(later=(change_member(*change),), uncommitted=uncommitted, lost=lost).members()
-        == members
-    )
+    examined = examine_member(later=(change_member(*change),), uncommitted=uncommitted, lost=lost)
+    assert examined.members() == members
 
 
 def test_a_removal_that_a_later_leader_has_overwritten_does_not_count(tmp_path):
     kind, removal = change_member(REMOVE, 2)
     # The removal is entry 8 of term 2. The leader of term 3 writes another entry 8, and commits it.
-    log = Log().add(ENTRY, message(kind, 2, 8, removal)).entry(3, 8).state(3, 0, 8)
+    log = (
+        Log().add(ENTRY, message(kind, 2, 8, removal)).entry(term=3, index=8).state(term=3, vote=0, commit=8)
+    )
     (tmp_path / "0.wal").write_bytes(log.file)
-    assert MemberLog([tmp_path / "0.wal"]).members_after(7, frozenset({1, 2})) == {1, 2}
+    assert MemberLog([tmp_path / "0.wal"]).members_after(index=7, members=frozenset({1, 2})) == {1, 2}
 
 
 @pytest.mark.parametrize(
@@ -70,6 +72,5 @@ def test_no_write_is_lost_only_if_a_second_member_has_a_beginning_of_the_log(
     examine_member, other, is_witness
 ):
     chosen = examine_member(lost="database")
-    assert (
-        has_every_write(chosen, {"n1": chosen, "n2": examine_member(**{"member": 2, **other})}) is is_witness
-    )
+    second = examine_member(**{"member": 2, **other})
+    assert has_every_write(chosen, {"n1": chosen, "n2": second}) is is_witness

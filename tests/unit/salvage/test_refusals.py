@@ -17,6 +17,12 @@ from etcdctl_remote.etcd_files.database_check import check_state
 from etcdctl_remote.etcd_files.wal_entries import MemberLog
 from etcdctl_remote.operations.recovery.salvage_copy import CopyRequest, salvage_copy
 
+CONSISTENT_INDEX = 9
+
+
+def ignore_progress(done):
+    pass
+
 
 def database(path, values):
     """Write a database with one key. `values` maps each revision to the key's value."""
@@ -25,7 +31,9 @@ def database(path, values):
         (revision.to_bytes(8) + b"_" + bytes(8), message({1: b"/key", 3: revision, 5: value}))
         for revision, value in values.items()
     ]
-    return write_database(path, {b"key": keys, b"meta": [(b"consistent_index", (9).to_bytes(8))]})
+    return write_database(
+        path, {b"key": keys, b"meta": [(b"consistent_index", CONSISTENT_INDEX.to_bytes(8))]}
+    )
 
 
 @pytest.fixture
@@ -46,6 +54,7 @@ def refusal(tmp_path, monkeypatch):
 
 
 def archive(folder, *names):
+    """Return a tar archive that has the database under each of these names."""
     with tarfile.open(folder / "data.tar", "w") as tar:
         for name in names:
             tar.add(folder / "data/member/snap/db", name)
@@ -85,23 +94,28 @@ def test_zeros_that_clients_wrote_are_no_damage(tmp_path, ending):
     state = database(
         tmp_path / "db", {revision: b"x" * (2000 + revision) + ending for revision in range(2, 700)}
     )
-    assert check_state(tmp_path / "db", state, int).index == 9  # `int` ignores the progress
+    assert check_state(tmp_path / "db", state, ignore_progress).index == CONSISTENT_INDEX
 
 
 def test_a_sector_of_zeros_in_a_value_and_a_missing_revision_are_damage(tmp_path):
     path = tmp_path / "db"
     with pytest.raises(Malformed, match="revision 3 is missing"):
-        check_state(path, database(path, {2: b"a", 4: b"b"}), int)
+        check_state(path, database(path, {2: b"a", 4: b"b"}), ignore_progress)
+
     state = database(path, {2: b"x" * 3000})
     with path.open("r+b") as file:
         file.seek(2 * 4096 + 1024)  # inside the value, on page 2
         file.write(bytes(512))
     with pytest.raises(Malformed, match="page 2 has a sector of zeros"):
-        check_state(path, state, int)
+        check_state(path, state, ignore_progress)
 
 
 def entry(term, index, data=b""):
     return wal.ENTRY, message({1: 0, 2: term, 3: index, 4: data})
+
+
+def hard_state(term, commit):
+    return wal.STATE, message({1: term, 3: commit})
 
 
 def extent_of(path, *records):
@@ -116,13 +130,21 @@ def extent_of(path, *records):
 
 
 def test_an_entry_that_a_new_leader_may_have_replaced_in_damaged_records_is_not_used(tmp_path):
-    committed = (entry(1, 1), entry(2, 2), (wal.STATE, message({1: 2, 3: 2})))  # term 2, commit index 2
-    extent = extent_of(tmp_path / "wal", *committed, entry(2, 3), entry(3, 3, b"spoil"), entry(3, 4))
+    committed = (entry(term=1, index=1), entry(term=2, index=2), hard_state(term=2, commit=2))
+    extent = extent_of(
+        tmp_path / "wal",
+        *committed,
+        entry(term=2, index=3),
+        entry(term=3, index=3, data=b"spoil"),
+        entry(term=3, index=4),
+    )
     assert extent.stretches == (range(1, 3), range(4, 5))  # the indexes of the usable entries: all but 3
 
 
 def test_a_damaged_record_before_the_first_election_may_be_that_of_a_restore(tmp_path):
-    committed = (entry(1, 1), (wal.STATE, message({1: 1, 3: 1})))
+    committed = (entry(term=1, index=1), hard_state(term=1, commit=1))
     # `began_empty`: the log proves that the cluster had no data before entry 1, and so was not restored.
-    assert extent_of(tmp_path / "wal", *committed, entry(2, 2)).began_empty
-    assert not extent_of(tmp_path / "wal", *committed, (wal.SNAPSHOT, b"spoil"), entry(2, 2)).began_empty
+    assert extent_of(tmp_path / "wal", *committed, entry(term=2, index=2)).began_empty
+    assert not extent_of(
+        tmp_path / "wal", *committed, (wal.SNAPSHOT, b"spoil"), entry(term=2, index=2)
+    ).began_empty

@@ -118,13 +118,15 @@ def test_the_codes_of_errors_are_unchanged() -> None:
 
 
 def test_the_codes_of_risks_refusals_and_advice_are_unchanged() -> None:
-    assert {*arguments("Coded", 0), *arguments("coded", 0), *arguments("reports", 0)} == split_codes(
-        SENTENCES
-    )
+    assert {
+        *arguments("Coded", position=0),
+        *arguments("coded", position=0),
+        *arguments("reports", position=0),
+    } == split_codes(SENTENCES)
 
 
 def test_the_names_of_checks_are_unchanged() -> None:
-    assert {*arguments("Finding", 1), *arguments("finding", 0)} == split_codes(CHECKS)
+    assert {*arguments("Finding", position=1), *arguments("finding", position=0)} == split_codes(CHECKS)
 
 
 def test_the_verdicts_on_certificates_are_unchanged() -> None:

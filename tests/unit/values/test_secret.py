@@ -16,6 +16,7 @@ from etcdctl_remote.errors import UsageError
 from etcdctl_remote.plan.events import StepFailed
 from etcdctl_remote.plan.journal import Journal
 from etcdctl_remote.values.secret import redact
+from tests import exit_codes
 
 PLAIN = (
     "https://10.0.0.1:2379,https://[fd00::1]:2379",
@@ -49,10 +50,12 @@ def test_a_login_is_shown_nowhere(text: str, expected: str, tmp_path: Path) -> N
         output = Output(form, stdout=out, stderr=err)  # type: ignore[arg-type]
         output.note(text)
         output.result(text, {"seen": [text]})
+
     journal = Journal(tmp_path / "journal")
     journal.start("restore", "demo", {"from": text, "all": [text]})
     journal(StepFailed("n1", text, text))
-    journal.end(1, text)
+    journal.end(exit_codes.FAILED, text)
+
     written = (tmp_path / "journal").read_text("utf-8")
     assert json.loads(written.splitlines()[-1])["message"] == expected
     for shown in (out.getvalue(), err.getvalue(), written):
