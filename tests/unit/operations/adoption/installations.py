@@ -51,7 +51,8 @@ def installation(number=1, version="3.5.37", advertised="", **flags):
     """Member nN at 10.0.0.N, without TLS. Underscores in `flags` stand for dashes."""
     address = f"10.0.0.{number}"
     name = f"n{number}"
-    member = Member(number, name, *((f"http://{advertised or address}:{port}",) for port in (2380, 2379)))
+    url = f"http://{advertised or address}"
+    member = Member(id=number, name=name, peer_urls=(f"{url}:2380",), client_urls=(f"{url}:2379",))
     all_flags = {
         "name": name,
         "data-dir": "/var/lib/etcd",

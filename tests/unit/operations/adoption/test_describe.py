@@ -15,13 +15,13 @@ from tests.unit import untrusted_input
 
 from .installations import cluster_of, installation
 
-ADDED = ("initial-", "advertise-client-urls")  # prefixes of flags that our unit has in any case
+ALWAYS_SET = ("initial-", "advertise-client-urls")  # prefixes of flags that our unit has in any case
 
 
 def command_line(cluster, name="n1"):
     """The flags that our unit gives the member, with lists in any order."""
     unit_flags = flags(cluster, cluster.node(name), Membership("token", "existing", {}))
-    return as_sets({key: value for key, value in unit_flags.items() if not key.startswith(ADDED)})
+    return as_sets({key: value for key, value in unit_flags.items() if not key.startswith(ALWAYS_SET)})
 
 
 def as_sets(flag_values):
@@ -104,11 +104,9 @@ def test_the_key_fits_the_cipher_suites_unless_the_inventory_names_one(suites, k
     text = (
         f"cluster: prod\nversion: 3.6.18\nnodes: {{n1: 10.0.0.1}}\nsettings: {{cipher-suites: '{names}'}}\n"
     )
-    assert (
-        cluster_of(installation(cipher_suites=names)).pki.key
-        == parse_described(text, Path("i")).pki.key
-        == key
-    )
+    assert cluster_of(installation(cipher_suites=names)).pki.key == key
+    assert parse_described(text, Path("i")).pki.key == key
+
     named = parse_described(text + "pki: {key: ecdsa-p384}", Path("i"))
     # An ECDSA key fits no RSA suite.
     assert any("TLS 1.2 cannot connect" in line for line in named.warnings) is (suites == "RSA")

@@ -26,7 +26,8 @@ def test_all_obstacles_of_a_member_are_listed_without_a_line_number():
         "patroni.service requires",
         "describe it: /var/lib is a system",  # no `FILE:LINE` comes before the reason
     )
-    assert [words in line for words, line in zip(expected, lines, strict=True)] == [True] * 4
+    for words, line in zip(expected, lines, strict=True):
+        assert words in line
 
 
 def test_a_stored_peer_url_of_localhost_is_reported_with_the_command_to_fix_it():

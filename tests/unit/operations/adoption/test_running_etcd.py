@@ -17,17 +17,16 @@ def test_etcd_behind_a_shell_with_a_replaced_program_is_found():
         script_output(
             program="/usr/bin/etcd (deleted)",
             parent="6\n",  # a shell, which is the unit's main process; etcd is process 7
-            show=SHOW.replace("=7", "=6") + "EnvironmentFiles=/etc/etcd.env (ignore_errors=no)\n",
+            show=SHOW.replace("MainPID=7", "MainPID=6")
+            + "EnvironmentFiles=/etc/etcd.env (ignore_errors=no)\n",
             cwd="/srv",
             environment="ETCD_CONFIG_FILE=etcd.yaml",
             runtime="GOMAXPROCS=2\0GOGC=$(id)\0",  # the second value is unsafe, and is dropped
         )
     )
-    assert (etcd.program, etcd.config_file, etcd.runtime) == (
-        "/usr/bin/etcd",
-        "/srv/etcd.yaml",
-        ("GOMAXPROCS=2",),
-    )
+    assert etcd.program == "/usr/bin/etcd"
+    assert etcd.config_file == "/srv/etcd.yaml"
+    assert etcd.runtime == ("GOMAXPROCS=2",)
     assert etcd.environment_files() == ["/etc/etcd.env"]
 
 
@@ -46,7 +45,10 @@ def test_etcd_behind_a_shell_with_a_replaced_program_is_found():
             ),
             "service of its own",
         ),
-        (script_output(unit="ssh.service", show=SHOW.replace("=7", "=3")), "service of its own"),
+        (
+            script_output(unit="ssh.service", show=SHOW.replace("MainPID=7", "MainPID=3")),
+            "service of its own",
+        ),
         (script_output(words="etcd\0--frob\0"), "--frob is unknown"),
     ],
     ids=lambda value: value if "@@" not in value else "",
@@ -56,7 +58,7 @@ def test_a_host_that_cannot_be_adopted_is_refused_with_its_reason(text, refusal)
         read_installation(text)
 
 
-KEYS = (
+FACT_NAMES = (
     "program",
     "unit",
     "cwd",
@@ -74,7 +76,7 @@ KEYS = (
 
 
 @untrusted_input.few_examples
-@given(st.dictionaries(st.sampled_from(KEYS), untrusted_input.TEXT, max_size=2))
+@given(st.dictionaries(st.sampled_from(FACT_NAMES), untrusted_input.TEXT, max_size=2))
 def test_any_answer_gives_printable_facts_or_a_refusal(changed):
     try:
         etcd = read_installation(script_output(**changed))

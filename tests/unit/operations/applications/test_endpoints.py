@@ -41,21 +41,25 @@ class RefusingHost:
         raise ConnectionRefusedError
 
 
-def facts(address, *ports):
-    listeners = "".join(f"LISTEN 0 1 *:{port} *:*\n" for port in ports)
+def facts(address, listening_on):
+    listeners = "".join(f"LISTEN 0 1 *:{port} *:*\n" for port in listening_on)
     network = (
         f"2: eth0 inet {address}/24 scope global eth0\n3: docker0 inet 172.17.0.1/16 scope global docker0"
     )
     return host_facts.parse(f"@@network\n{network}\n@@listeners\n{listeners}", ())
 
 
-def follow(url, **options):
+def try_endpoint(url, **options):
     """Test one endpoint from db1 (10.0.0.21). Return the fault, and the addresses that were dialled."""
     host = RefusingHost()
     flags = {"listen-client-urls": "https://10.0.0.1:2379", "listen-peer-urls": "https://10.0.0.1:2380"}
     setup = MemberSetup("n1", flags, "--{}".format)
-    member = MemberDemands(setup, urls_in("https://10.0.0.1:2379"), host=facts("10.0.0.1", 2379, 2380, 8443))
-    source = ApplicationHost(host, facts("10.0.0.21", 4001), datetime.now(UTC), "prod", [member], Fleet({}))
+    member = MemberDemands(
+        setup, urls_in("https://10.0.0.1:2379"), host=facts("10.0.0.1", listening_on=(2379, 2380, 8443))
+    )
+    source = ApplicationHost(
+        host, facts("10.0.0.21", listening_on=(4001,)), datetime.now(UTC), "prod", [member], Fleet({})
+    )
     setting = Setting("hosts", "p.yml:1")
     (trial,) = source.follow([ClientEndpoint(*urls_in(url), setting, setting)], **options)
     return trial.fault, host.dialled
@@ -71,9 +75,10 @@ def follow(url, **options):
     ],
 )
 def test_an_endpoint_that_may_be_a_proxy_is_reported_and_not_tried(url):
-    fault, dialled = follow(url)
-    # A fault that is not decisive is only a warning.
-    assert (fault.problem.code, fault.basis.is_decisive, dialled) == ("foreign-endpoint", False, [])
+    fault, dialled = try_endpoint(url)
+    assert fault.problem.code == "foreign-endpoint"
+    assert not fault.basis.is_decisive  # so it is only a warning
+    assert dialled == []
 
 
 @pytest.mark.parametrize(
@@ -87,23 +92,26 @@ def test_an_endpoint_that_may_be_a_proxy_is_reported_and_not_tried(url):
     ],
 )
 def test_an_endpoint_that_cannot_work_is_reported_without_a_connection(url, words):
-    fault, dialled = follow(url)
-    assert (words in fault.problem, fault.basis.is_decisive, dialled) == (True, True, [])
+    fault, dialled = try_endpoint(url)
+    assert words in fault.problem
+    assert fault.basis.is_decisive
+    assert dialled == []
 
 
 @pytest.mark.parametrize("url", ["https://unknown.example:2379", "https://localhost:2379"])
 def test_a_container_may_have_other_names_and_addresses(url):
-    fault, _ = follow(url, own_network=True)
+    fault, _ = try_endpoint(url, own_network=True)
     assert not fault.basis.is_decisive
 
 
 def test_a_name_that_resolves_slowly_is_only_a_warning():
-    fault, _ = follow("https://slow.example:2379")
-    assert ("only after seconds" in fault.problem, fault.basis.is_decisive) == (True, False)
+    fault, _ = try_endpoint("https://slow.example:2379")
+    assert "only after seconds" in fault.problem
+    assert not fault.basis.is_decisive
 
 
 def test_a_member_is_tried_at_the_address_of_its_name():
-    fault, dialled = follow("https://n1.example:2379")
+    fault, dialled = try_endpoint("https://n1.example:2379")
     assert (fault.problem.code, dialled) == ("client-port-closed", ["10.0.0.1:2379"])
 
 

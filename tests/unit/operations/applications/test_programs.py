@@ -48,6 +48,10 @@ def process(pid, command, parent=1, **overrides):
     return section(f"process {pid}", facts | overrides)
 
 
+def origins_in_use(output):
+    return [program.origin for program in in_use(parse(output))]
+
+
 def pod(**container):
     volumes = [{"name": "pki", "hostPath": {"path": "/srv/pki"}}]
     mounts = [{"name": "pki", "mountPath": "/etc/pki"}]
@@ -66,7 +70,7 @@ def pod(**container):
 def test_a_process_has_its_arguments_user_and_groups(command):
     (program,) = parse(process(7, command))
     assert (program.name, program.origin, program.arguments) == ("patroni", "process 7", ("/etc/patroni",))
-    assert program.reader == Reader("105", ("106", "106", "999"), 7)  # UID, groups, PID
+    assert program.reader == Reader(user="105", groups=("106", "106", "999"), pid=7)
 
 
 @pytest.mark.parametrize(
@@ -77,18 +81,16 @@ def test_another_program_with_patroni_in_its_arguments_is_ignored(command):
 
 
 def test_a_running_program_counts_with_its_own_arguments_and_not_with_those_of_its_unit():
-    output = unit("sql.service", "patroni /new.yml", "active", "MainPID=7") + process(
-        7, "patroni /old.yml", service="sql.service"
-    )
+    output = unit("sql.service", "patroni /new.yml", "active", "MainPID=7")
+    output += process(7, "patroni /old.yml", service="sql.service")
     (program,) = parse(output)
     assert (program.origin, program.arguments) == ("sql.service", ("/old.yml",))
 
 
 def test_a_users_process_does_not_stand_for_a_system_unit_of_the_same_name():
-    output = unit("sql.service", "patroni /a.yml", "active", "MainPID=7") + process(
-        9, "patroni /b", service="sql.service"
-    )
-    assert [each.origin for each in in_use(parse(output))] == ["sql.service", "process 9"]
+    output = unit("sql.service", "patroni /a.yml", "active", "MainPID=7")
+    output += process(9, "patroni /b", service="sql.service")
+    assert origins_in_use(output) == ["sql.service", "process 9"]
 
 
 def test_a_setuid_program_and_a_patroni_that_only_prints_settings_are_ignored():
@@ -105,13 +107,10 @@ def test_stopped_units_count_only_if_none_is_more_likely_in_use():
     packaged = unit("patroni.service", "patroni /a.yml", "inactive", "UnitFileState=enabled")
     failed = unit("sql.service", "patroni /b.yml", "failed")
     api_server = unit("kube.service", "/opt/kube-apiserver")
-    assert [each.origin for each in in_use(parse(packaged + failed + api_server))] == [
-        "sql.service",
-        "kube.service",
-    ]
-    assert [each.origin for each in in_use(parse(packaged + failed + process(7, "patroni /c.yml")))] == [
-        "process 7"
-    ]
+    running = process(7, "patroni /c.yml")
+
+    assert origins_in_use(packaged + failed + api_server) == ["sql.service", "kube.service"]
+    assert origins_in_use(packaged + failed + running) == ["process 7"]
     assert [each.state for each in in_use(parse(packaged))] == [ProgramState.ENABLED]
 
 
@@ -138,8 +137,9 @@ def test_a_static_pod_sees_only_its_volumes_and_stands_for_its_process():
 
 def test_a_process_in_a_container_is_read_through_its_root_and_once():
     facts = {"contained": "yes", "own_network": "yes"}
-    # Process 8 is a child of process 7.
-    (program,) = parse(process(7, "patroni /a.yml", **facts) + process(8, "patroni /a.yml", 7, **facts))
+    (program,) = parse(
+        process(7, "patroni /a.yml", **facts) + process(8, "patroni /a.yml", parent=7, **facts)
+    )
     assert (program.view.on_host("/a.yml"), program.own_network) == ("/proc/7/root/a.yml", True)
 
 
@@ -176,8 +176,10 @@ def test_the_script_finds_a_process_a_unit_by_its_drop_in_and_a_manifest(tmp_pat
         "systemctl", f"""case $* in *' kube.service') printf '%s\\n' {" ".join(show)} '{command}';; esac"""
     )
     (tmp_path / "api.yaml").write_text("spec: {containers: [{command: [kube-apiserver, --v=2]}]}")
+
     with running_patroni(tmp_path) as pid:
         _, output, _ = host.run("applications/find", tmp_path, tmp_path)
+
     programs = {program.origin: program for program in parse(output)}
     patroni = programs[f"process {pid}"]
     assert (patroni.arguments, patroni.environment) == ((str(tmp_path),), {"PATRONI_ETCD3_HOST": "n1"})

@@ -57,7 +57,11 @@ def test_patronis_endpoints(tmp_path, section, expected):
     assert (urls(settings), settings.follows_members) == (expected, "proxy" not in section)
 
 
-@pytest.mark.parametrize("encode", [str.encode, lambda text: text.replace("\n", "\r\n").encode("utf-8-sig")])
+@pytest.mark.parametrize(
+    "encode",
+    [str.encode, lambda text: text.replace("\n", "\r\n").encode("utf-8-sig")],
+    ids=["plain", "CRLF and BOM"],
+)
 def test_a_setting_has_its_file_and_line(tmp_path, encode):
     settings = read_patroni(
         tmp_path, encode("scope: a\n\netcd:\n  host: a\n  cert: both.pem\netcd3: {host: b}")
@@ -74,11 +78,8 @@ def test_the_files_of_a_directory_are_merged_by_name_and_variables_win(tmp_path)
     variables = {"PATRONI_ETCD3_HOSTS": "'b:1', c", "PATRONI_ETCD3_CA": "ignored"}
     (settings,) = patroni.read(files_of(tmp_path, str(tmp_path), environment=variables))
     assert (urls(settings), settings.endpoints.name) == ("http://b:1,http://c:2379", "PATRONI_ETCD3_HOSTS")
-    assert (settings.ca.value, settings.ca.place, settings.certificate.value) == (
-        "two",
-        f"{tmp_path}/2.yaml:2",
-        "",
-    )
+    assert (settings.ca.value, settings.ca.place) == ("two", f"{tmp_path}/2.yaml:2")
+    assert settings.certificate.value == ""  # `cert: null` has removed it
 
 
 def test_a_link_that_leads_nowhere_is_skipped_and_named_if_the_section_is_missing(tmp_path):
@@ -243,5 +244,7 @@ def test_a_key_is_compared_with_its_certificate_and_never_leaves_the_host(tmp_pa
     assert "it does not exist" in fault("none")
     assert "it is a directory" in fault(".")
     assert "in no volume of its pod" in fault("both.pem", view=FileView(root=None))
+
+    # The certificate has left the host, but the key has not.
     assert pem.splitlines()[1].decode() in host.output
     assert key.splitlines()[1].decode() not in host.output

@@ -25,7 +25,7 @@ URL = Url("https", "10.0.0.1", 2379)
 CA = Certificate("etcd CA")
 SERVED = Certificate("server", CA, (URL.host,))
 CLIENT = Certificate("client", CA)
-ON = ApiAnswer(ApiState.ANSWERS)
+ANSWERS = ApiAnswer(ApiState.ANSWERS)
 
 
 def bundle(certificate):
@@ -34,7 +34,8 @@ def bundle(certificate):
 
 def member(served=SERVED, v2=ApiState.OFF, flags=None, **demands):
     port = ClientPort(
-        Reply(Reach.OK, certificate=served.pem()), {Api.GRPC: ON, Api.GATEWAY: ON, Api.V2: ApiAnswer(v2)}
+        Reply(Reach.OK, certificate=served.pem()),
+        {Api.GRPC: ANSWERS, Api.GATEWAY: ANSWERS, Api.V2: ApiAnswer(v2)},
     )
     setup = MemberSetup("n1", {"client-cert-auth": "true", **(flags or {})}, "--{}".format)
     return MemberDemands(
@@ -51,8 +52,14 @@ def first_fault(*members, chain=None, trusted=CA, users=None, **changes):
     settings = replace(EtcdSettings("app", Api.GRPC, urls=(URL,), **named), **changes)
     members = members or (member(),)
     host = ApplicationHost(None, HostFacts(), datetime.now(UTC), "prod", members, Fleet({}))
-    # No fault, the CAs, no unread CAs, the chain, the key was compared, loaded only for https.
-    tls = ClientTlsFiles(None, bundle(trusted), False, chain or bundle(CLIENT), True, False)
+    tls = ClientTlsFiles(
+        fault=None,
+        trusted=bundle(trusted),
+        has_more_cas=False,
+        chain=chain or bundle(CLIENT),
+        key_was_compared=True,
+        is_always_loaded=False,
+    )
     return ApplicationAccess(
         settings, tls, ReachedMember(host, URL, members[0], members[0].port), users
     ).first_fault()
@@ -90,11 +97,14 @@ def test_a_server_certificate_that_the_application_rejects():
 
 
 def test_an_intermediate_ca_is_enough_for_go_and_a_warning_for_python():
-    intermediate = Certificate("issuing", CA, usages=(), extensions=(x509.BasicConstraints(True, None),))
+    intermediate = Certificate(
+        "issuing", CA, usages=(), extensions=(x509.BasicConstraints(ca=True, path_length=None),)
+    )
     reached = member(replace(SERVED, issuer=intermediate))
     assert first_fault(reached, trusted=intermediate) is None  # as a Go program
     fault = first_fault(reached, trusted=intermediate, needs_root_ca=True)  # as a Python program
-    assert ("lacks the root CA" in fault.problem, fault.basis.is_decisive) == (True, False)
+    assert "lacks the root CA" in fault.problem
+    assert not fault.basis.is_decisive
 
 
 def test_a_move_to_v3_is_advised_only_if_no_member_may_serve_v2():

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+from dataclasses import replace
 from datetime import UTC, datetime
 from urllib.parse import urlsplit
 
@@ -61,11 +62,15 @@ def test_other_tasks_neither_connect_nor_write_a_file(tmp_path, monkeypatch):
 
 def test_a_defragmentation_must_end_before_kubelet_gives_up():
     # kubelet kills a member that fails its probe for 70 s; `stall` is the defragmentation's time in seconds.
-    config = UnitConfig("", "", "", "", "", runner=StaticPod(KUBEADM_MANIFEST, patience=70))
+    config = UnitConfig(
+        data="", wal="", config="", etcdctl="", endpoint="", runner=StaticPod(KUBEADM_MANIFEST, patience=70)
+    )
     state = ClusterState({"n1": HostState("n1", installed=config)})
-    refuse_beyond_probe([Defragment("n1", (), "", 1, 1, stall=70)], state)
+    step = Defragment("n1", client=(), data="", size=1, used=1, stall=70)
+
+    refuse_beyond_probe([step], state)
     with pytest.raises(Refused, match="kubelet kills"):
-        refuse_beyond_probe([Defragment("n1", (), "", 1, 1, stall=71)], state)
+        refuse_beyond_probe([replace(step, stall=71)], state)
 
 
 def test_the_key_of_a_member_whose_certificate_is_a_ca_is_not_read():
@@ -74,8 +79,9 @@ def test_the_key_of_a_member_whose_certificate_is_a_ca_is_not_read():
 
     class Host:
         def run(self, command):
-            parts.append(command.args[2])  # what the script is asked to read from the files
-            return command_result(f"{base64.b64encode(ca.certificate).decode()}\n" * len(command.args[3:]))
+            _, _, part, *files = command.args  # `part` is what the script is asked to read from the files
+            parts.append(part)
+            return command_result(f"{base64.b64encode(ca.certificate).decode()}\n" * len(files))
 
     flags = {"data-dir": "/d", "cert-file": "/ca.crt", "key-file": "/ca.key", "trusted-ca-file": "/ca.crt"}
     member = Located(FoundEtcd(Unit("etcd.service"), flags), urlsplit("https://127.0.0.1:2379"))

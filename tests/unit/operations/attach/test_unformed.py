@@ -28,6 +28,7 @@ from tests.simulation.rebuilds import Operator, new_operator
 
 HOSTS = ("h1", "h2", "h3")
 URLS = tuple(f"http://10.0.0.{number}:2380" for number in (1, 2, 3))
+SAME_URLS = URLS[:1] * 3
 NAMES = ("n1", "n2", "n3")
 ADDRESSES = {"n1": "10.0.0.1", "n2": "10.0.0.2", "n3": "10.0.0.3"}
 
@@ -48,14 +49,15 @@ def attach_members(tmp_path, monkeypatch):
     No host is contacted.
     """
 
-    def run(flags, ids=(0, 0, 0), hosts=HOSTS, **etcd_fields):
+    def run(flags, cluster_ids=(0, 0, 0), hosts=HOSTS, **etcd_fields):
         endpoint = urlsplit("http://127.0.0.1:2379")
         members = {
             host: AttachedMember(FoundEtcd(Unit("etcd.service"), each, **etcd_fields), endpoint, Access())
             for host, each in zip(hosts, flags, strict=True)
         }
         markers = {
-            host: Marker("prod", id, 1, host) if id else None for host, id in zip(hosts, ids, strict=True)
+            host: Marker("prod", cluster_id, member_id=1, name=host) if cluster_id else None
+            for host, cluster_id in zip(hosts, cluster_ids, strict=True)
         }
         state = ClusterState({host: HostState(host, marker=marker) for host, marker in markers.items()})
         observer = SimpleNamespace(version=lambda state: Version(3, 6, 18))
@@ -73,15 +75,16 @@ def attach_members(tmp_path, monkeypatch):
 
 
 @pytest.mark.parametrize(
+    # `nodes` has the name and the advertised address of each node in the written inventory.
     ("flags", "nodes"),
     [
         (settings(), ADDRESSES),
         (settings(names=("n1",) * 3), ADDRESSES),
         (settings(names=("n2", "n2", "n3")), ADDRESSES),
         (settings(names=("etcd",) * 3, listed=("etcd",) * 3), {"h1": "h1", "h2": "h2", "etcd": "10.0.0.3"}),
-        (settings(urls=URLS[:1] * 3), {"n1": "10.0.0.1", "n2": "h2", "n3": "h3"}),
-        (settings(urls=URLS[:1] * 3, listed_urls=URLS[:1] * 3), dict(zip(NAMES, HOSTS, strict=True))),
-        (settings(names=("n1",) * 3, urls=URLS[:1] * 3), dict(zip(HOSTS, HOSTS, strict=True))),
+        (settings(urls=SAME_URLS), {"n1": "10.0.0.1", "n2": "h2", "n3": "h3"}),
+        (settings(urls=SAME_URLS, listed_urls=SAME_URLS), dict(zip(NAMES, HOSTS, strict=True))),
+        (settings(names=("n1",) * 3, urls=SAME_URLS), dict(zip(HOSTS, HOSTS, strict=True))),
         (settings(listed_urls=(*URLS[:2], "http://10.0.0.9:2380")), {**ADDRESSES, "n3": "h3"}),
     ],
     ids=[
@@ -111,15 +114,15 @@ def test_hosts_behind_forwarded_ports_keep_their_own_addresses(attach_members):
     assert [node.address for node in result.cluster.nodes] == list(ADDRESSES.values())
 
 
-@pytest.mark.parametrize(("ids", "chosen"), [((1, 2, 3), None), ((1, 2, 0), None), ((1, 2, 2), 2)])
-def test_peers_get_a_cluster_id_only_from_a_majority(attach_members, ids, chosen):
-    assert attach_members(settings(), ids).cluster.cluster_id == chosen
+@pytest.mark.parametrize(("cluster_ids", "chosen"), [((1, 2, 3), None), ((1, 2, 0), None), ((1, 2, 2), 2)])
+def test_peers_get_a_cluster_id_only_from_a_majority(attach_members, cluster_ids, chosen):
+    assert attach_members(settings(), cluster_ids).cluster.cluster_id == chosen
 
 
 def test_hosts_of_different_clusters_are_still_refused(attach_members):
     alone = ("http://localhost:2380",) * 3
     with pytest.raises(Refused, match="different clusters"):
-        attach_members(settings(urls=alone, listed_urls=alone), (1, 2, 3))
+        attach_members(settings(urls=alone, listed_urls=alone), cluster_ids=(1, 2, 3))
 
 
 def test_an_empty_directory_that_no_etcd_uses_is_still_refused(attach_members):
