@@ -12,15 +12,14 @@ from etcdctl_remote.plan.steps.node import RestartEtcd
 
 
 def restart_order(plan: Plan) -> list[str]:
-    return [step.host for stage in plan.stages for step in stage.steps if isinstance(step, RestartEtcd)]
+    return [step.host for step in plan.steps if isinstance(step, RestartEtcd)]
 
 
 def moves_and_restarts(plan: Plan) -> list[tuple[str, str]]:
     """List each step that moves or restarts a member, with its node, in the plan's order."""
-    steps = [step for stage in plan.stages for step in stage.steps]
     return [
         (type(step).__name__, step.target if isinstance(step, MoveMember) else step.host)
-        for step in steps
+        for step in plan.steps
         if isinstance(step, MoveMember | RestartEtcd)
     ]
 

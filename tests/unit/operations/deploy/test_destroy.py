@@ -64,16 +64,18 @@ def test_data_is_deleted_only_with_delete_data(tmp_path: Path) -> None:
     world = deployed_world(desired)
     destruction = plan_destroy(desired, world, delete_data=True)
     assert destruction.notes[0] == "data directories are DELETED"
-    shown = _with_dangers(desired.cluster, destruction, delete_data=True).with_dangers(
-        [Coded("outage", "added by a shared duty")]
-    )
+
+    # The deletion is the last of the losses, even if a danger is added later.
+    shown = _with_dangers(desired.cluster, destruction, delete_data=True)
+    shown = shown.with_dangers([Coded("outage", "added by a shared duty")])
     assert losses(shown)[-2:] == [
         "this permanently stops demo and removes it from all its hosts",
         "data directories are DELETED",
     ]
-    assert "DELETED" not in str(
-        losses(_with_dangers(desired.cluster, plan_destroy(desired, world), delete_data=False))
-    )
+
+    keeping_data = _with_dangers(desired.cluster, plan_destroy(desired, world), delete_data=False)
+    assert "DELETED" not in str(losses(keeping_data))
+
     run(destruction, world)
     assert all(machine.deleted == [["first"]] and not machine.aside for machine in world.machines.values())
 
@@ -87,7 +89,9 @@ def test_the_plan_says_only_once_that_the_cluster_stops(tmp_path):
 
 
 def test_log_files_are_kept_and_the_plan_says_so(tmp_path: Path) -> None:
-    assert len(plan_destroy(desired_cluster(tmp_path), deployed_world(desired_cluster(tmp_path))).notes) == 1
+    without_log_files = plan_destroy(desired_cluster(tmp_path), deployed_world(desired_cluster(tmp_path)))
+    assert len(without_log_files.notes) == 1  # only the note about the data
+
     desired = desired_cluster(tmp_path, settings="log-outputs: /var/log/etcd/etcd.log")
     world = deployed_world(desired)
     destruction = plan_destroy(desired, world)
@@ -118,7 +122,9 @@ def test_data_is_moved_aside_with_the_identity_of_its_member(tmp_path: Path, los
     desired = desired_cluster(tmp_path)
     state = deployed_world(desired).observe(installed_paths(desired.cluster))
     intact = state.hosts["n2"]
-    paths = {path: state for path, state in intact.paths.items() if (path, lost) != (IDENTITY, "identity")}
+    paths = dict(intact.paths)
+    if lost == "identity":
+        del paths[IDENTITY]
     host = replace(intact, paths=paths, marker=None if lost == "marker" else intact.marker)
     state = replace(state, hosts={**state.hosts, "n2": host})
     destruction = plan(desired.cluster, state, DATES, token=desired.generation.token, delete_data=False)
@@ -127,23 +133,25 @@ def test_data_is_moved_aside_with_the_identity_of_its_member(tmp_path: Path, los
 
 
 @pytest.mark.parametrize("delete_data", [False, True])
-@pytest.mark.parametrize("torn", [0, 2, 5, 8])
+@pytest.mark.parametrize("paths_removed", [0, 2, 5, 8])
 def test_destroy_killed_after_any_step_is_finished_by_a_rerun(
-    tmp_path: Path, delete_data: bool, torn: int
+    tmp_path: Path, delete_data: bool, paths_removed: int
 ) -> None:
     desired = desired_cluster(tmp_path)
     total = plan_destroy(desired, deployed_world(desired), delete_data=delete_data).changes
-    for cut in range(total):
+    for kill_step in range(total):
         world = deployed_world(desired)
-        world.steps_until_kill = cut  # kills the run after this many steps
-        world.torn = torn  # a killed `Remove` step still deletes this many paths
+        world.steps_until_kill = kill_step
+        world.torn = paths_removed  # a killed `Remove` step still deletes this many paths
         with pytest.raises(Crash):
             run(plan_destroy(desired, world, delete_data=delete_data), world)
         world.steps_until_kill = None
         run(plan_destroy(desired, world, delete_data=delete_data), world)
-        assert all(is_uninstalled(machine) for machine in world.machines.values()), f"killed at step {cut}"
+        assert all(is_uninstalled(machine) for machine in world.machines.values()), (
+            f"killed at step {kill_step}"
+        )
         kept = [machine.deleted if delete_data else machine.aside for machine in world.machines.values()]
-        assert kept == [[["first"]]] * 3
+        assert kept == [[["first"]]] * 3  # on each host one folder, which holds the key `first`
         assert not plan_destroy(desired, world, delete_data=delete_data)
 
 
@@ -157,15 +165,15 @@ def test_data_survives_every_interruption(tmp_path: Path) -> None:
 def test_destroy_removes_an_interrupted_deploy(tmp_path: Path) -> None:
     """A host is ours as soon as it has its identity file, long before its member has a marker."""
     desired = desired_cluster(tmp_path)
-    for cut in range(planner.plan(desired, blank_world(desired).observe()).changes):
+    for kill_step in range(planner.plan(desired, blank_world(desired).observe()).changes):
         world = blank_world(desired)
-        world.steps_until_kill = cut
+        world.steps_until_kill = kill_step
         with pytest.raises(Crash):
             run(planner.plan(desired, world.observe()), world)
         world.steps_until_kill = None
         ours = [machine for machine in world.machines.values() if IDENTITY in machine.paths]
         run(plan_destroy(desired, world), world)
-        assert all(is_uninstalled(machine) for machine in ours), f"deploy was killed at step {cut}"
+        assert all(is_uninstalled(machine) for machine in ours), f"deploy was killed at step {kill_step}"
         assert not any(machine.running for machine in world.machines.values())
 
 
@@ -203,7 +211,7 @@ def test_host_that_was_never_deployed_to_is_left_alone(tmp_path: Path) -> None:
     world = deployed_world(desired)
     world.machines["n3"] = Machine("n3", world.machines["n3"].peer, releases={"3.6.14"})
     destruction = plan_destroy(desired, world)
-    assert {step.host for stage in destruction.stages for step in stage.steps} == {"n1", "n2"}
+    assert {step.host for step in destruction.steps} == {"n1", "n2"}
 
 
 def test_another_cluster_of_the_same_name_is_refused(tmp_path: Path) -> None:
@@ -238,7 +246,7 @@ def test_foreign_files_in_the_data_directory_stay(tmp_path: Path, delete_data: b
     state = world.observe(installed_paths(desired.cluster))
     state = replace(state, hosts={**state.hosts, "n2": replace(state.hosts["n2"], data=data)})
     destruction = plan(desired.cluster, state, DATES, token=desired.generation.token, delete_data=delete_data)
-    steps = [str(step) for stage in destruction.stages for step in stage.steps if step.host == "n2"]
+    steps = [str(step) for step in destruction.steps if step.host == "n2"]
     assert steps
     assert not any("/var/lib/etcd" in step for step in steps)
     assert any(note.startswith("n2: /var/lib/etcd is kept") for note in destruction.notes)
@@ -252,8 +260,10 @@ def test_database_without_a_wal_is_moved_aside_only_under_our_unit(tmp_path: Pat
     host = replace(state.hosts["n2"], data=Data.NO_LOG)
     state = replace(state, hosts={**state.hosts, "n2": host})
     destruction = plan(desired.cluster, state, DATES, token=desired.generation.token, delete_data=False)
-    steps = [str(step) for stage in destruction.stages for step in stage.steps if step.host == "n2"]
+    steps = [str(step) for step in destruction.steps if step.host == "n2"]
     assert any(step.startswith("move /var/lib/etcd aside") for step in steps)
+
+    # Without our unit, nothing proves that the database is ours.
     state = replace(state, hosts={**state.hosts, "n2": replace(host, installed=None)})
     with pytest.raises(Refused) as caught:
         plan(desired.cluster, state, DATES, token=desired.generation.token, delete_data=True)
@@ -270,13 +280,9 @@ def test_separate_wal_directory_is_moved_aside_with_the_data(tmp_path: Path) -> 
         if host.installed
     }
     state = replace(state, hosts=hosts)
-    moved = [
-        step.path
-        for step in plan(cluster, state, DATES, token=desired.generation.token, delete_data=False)
-        .stages[-1]
-        .steps
-        if isinstance(step, MoveAside) and step.host == "n1"
-    ]
+    destruction = plan(cluster, state, DATES, token=desired.generation.token, delete_data=False)
+    n1_steps = [step for step in destruction.stages[-1].steps if step.host == "n1"]
+    moved = [step.path for step in n1_steps if isinstance(step, MoveAside)]
     assert moved == ["/var/lib/etcd", "/wal"]
 
 

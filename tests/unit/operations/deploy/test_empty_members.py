@@ -15,9 +15,10 @@ REFUSAL = r"n3 has none of the cluster's data.*\n.*`replace-node --name n3`"
 
 
 def two_restored(installation, folder, monkeypatch):
-    rescuer = new_rescuer(installation, folder, monkeypatch)
-    rescuer.apply_fates(Fate.RESTORED_BY_HAND, Fate.RESTORED_BY_HAND, Fate.EMPTIED)
-    return rescuer
+    """Return the operator of a cluster in which n1 and n2 were restored by hand, and n3 has no data."""
+    operator = new_rescuer(installation, folder, monkeypatch)
+    operator.apply_fates(Fate.RESTORED_BY_HAND, Fate.RESTORED_BY_HAND, Fate.EMPTIED)
+    return operator
 
 
 def leave_failed_first_start(world):
@@ -28,28 +29,28 @@ def leave_failed_first_start(world):
 
 @pytest.mark.parametrize(("task", "has_log"), [("start", False), ("start", True), ("restart", True)])
 def test_a_crashing_attached_member_is_refused(task, has_log, tmp_path, monkeypatch):
-    rescuer = two_restored("attached", tmp_path, monkeypatch)
-    rescuer.world.machines["n3"].looping = True  # systemd restarts its etcd again and again
+    operator = two_restored("attached", tmp_path, monkeypatch)
+    operator.world.machines["n3"].looping = True  # systemd restarts its etcd again and again
     if has_log:
-        leave_failed_first_start(rescuer.world)
+        leave_failed_first_start(operator.world)
     with pytest.raises(Refused, match=REFUSAL):
-        getattr(rescuer, task)()
-    assert rescuer.advised_command() == "replace-node --name n3"
+        getattr(operator, task)()
+    assert operator.advised_command() == "replace-node --name n3"
 
 
 def test_deploy_refuses_a_host_that_has_lost_its_marker_too(tmp_path, monkeypatch):
-    rescuer = two_restored("ours", tmp_path, monkeypatch)
+    operator = two_restored("ours", tmp_path, monkeypatch)
     monkeypatch.setattr(deploy, "package_warnings", lambda *args: ())
-    del rescuer.world.machines["n3"].paths[MARKER]
+    del operator.world.machines["n3"].paths[MARKER]
     with pytest.raises(Refused, match=REFUSAL):
-        deploy.deploy(rescuer.session(), unattended_consent([], dry_run=True))
-    assert rescuer.advised_command() == "replace-node --name n3"
+        deploy.deploy(operator.session(), unattended_consent([], dry_run=True))
+    assert operator.advised_command() == "replace-node --name n3"
 
 
 def test_the_restored_members_start_without_it(tmp_path, monkeypatch):
-    rescuer = two_restored("attached", tmp_path, monkeypatch)
-    rescuer.world.stop_all()
-    leave_failed_first_start(rescuer.world)
-    assert rescuer.start().left_out == ("n3",)
-    rescuer.obey(rescuer.advised_command())
-    assert rescuer.world.holds() == [list(WRITES[:STALE_WRITES])] * 3  # the keys in each host's data
+    operator = two_restored("attached", tmp_path, monkeypatch)
+    operator.world.stop_all()
+    leave_failed_first_start(operator.world)
+    assert operator.start().left_out == ("n3",)
+    operator.obey(operator.advised_command())
+    assert operator.world.holds() == [list(WRITES[:STALE_WRITES])] * 3  # the keys in each host's data

@@ -16,7 +16,7 @@ from tests.simulation.builders import deployed_world, desired_cluster
 
 
 @pytest.fixture
-def change(tmp_path):
+def tls_change(tmp_path):
     """Return a function that gives the desired state with one `tls`, and a cluster that runs with another."""
     base = desired_cluster(tmp_path)
     state = deployed_world(base).observe()
@@ -35,8 +35,8 @@ def change(tmp_path):
     return change
 
 
-def test_peers_first_get_their_files_and_stay_on_http(change):
-    desired, state = change(TlsSpec("off", "off"), TlsSpec("off", "on"))
+def test_peers_first_get_their_files_and_stay_on_http(tls_change):
+    desired, state = tls_change(TlsSpec("off", "off"), TlsSpec("off", "on"))
     assert enable_tls.moves_peers(desired, state)
     first = enable_tls.with_peers_on_http(desired)
     flags = first.spec(desired.cluster.node("n1"), state.hosts["n1"], formed=True).flags
@@ -46,20 +46,20 @@ def test_peers_first_get_their_files_and_stay_on_http(change):
     } <= flags
 
 
-def test_a_cluster_with_tls_moves_no_peers(change):
-    desired, state = change(TlsSpec(), TlsSpec())
+def test_a_cluster_with_tls_moves_no_peers(tls_change):
+    desired, state = tls_change(TlsSpec(), TlsSpec())
     assert not enable_tls.moves_peers(desired, state)
 
 
 @pytest.mark.parametrize(("running_tls", "desired_tls"), [("off", "both"), ("both", "on"), ("on", "off")])
-def test_other_tasks_leave_a_change_of_tls_to_deploy(change, running_tls, desired_tls):
-    desired, state = change(TlsSpec(running_tls), TlsSpec(desired_tls))
+def test_other_tasks_leave_a_change_of_tls_to_deploy(tls_change, running_tls, desired_tls):
+    desired, state = tls_change(TlsSpec(running_tls), TlsSpec(desired_tls))
     assert "run `deploy` first" in tls_differs(desired, state)["n1"]
     assert not any(tls_differs(replace(desired, enables_tls=True), state).values())
 
 
-def test_a_member_can_be_replaced_half_way_through_a_change(change):
-    desired, state = change(TlsSpec("off"), TlsSpec("both"))
+def test_a_member_can_be_replaced_half_way_through_a_change(tls_change):
+    desired, state = tls_change(TlsSpec("off"), TlsSpec("both"))
     assert tls_differs_everywhere(desired, state)
     half = replace(state, hosts={**state.hosts, "n1": as_deployed(desired, state).hosts["n1"]})
     assert tls_differs_everywhere(desired, half) == {}
@@ -69,6 +69,6 @@ def test_a_member_can_be_replaced_half_way_through_a_change(change):
     ("running_tls", "desired_tls", "codes"),
     [("on", "both", ["no-tls"]), ("both", "off", ["no-tls"]), ("both", "on", [])],
 )
-def test_a_step_back_from_tls_needs_the_clusters_name(change, running_tls, desired_tls, codes):
-    plan = enable_tls.with_notes(Plan("deploy"), *change(TlsSpec(running_tls), TlsSpec(desired_tls)))
+def test_a_step_back_from_tls_needs_the_clusters_name(tls_change, running_tls, desired_tls, codes):
+    plan = enable_tls.with_notes(Plan("deploy"), *tls_change(TlsSpec(running_tls), TlsSpec(desired_tls)))
     assert [danger.code for danger in plan.dangers] == codes

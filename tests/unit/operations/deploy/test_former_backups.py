@@ -15,7 +15,7 @@ from tests.unit.backups.manifests import manifest, store
 def test_status_of_blank_hosts_points_to_existing_backups_first(tmp_path: Path) -> None:
     blank = CannedHost("n1", {"observe": command_result("\n@@data\nabsent\n@@end\n")})
     places = ("s3://bucket/etcd", str(tmp_path / "not mounted/backups"), str(tmp_path / "backups"))
-    spec = replace(cluster_spec(1), backup=BackupSpec(to=places))
+    spec = replace(cluster_spec(size=1), backup=BackupSpec(to=places))
     assert not any("restore" in line for line in status(fake_session(blank, spec=spec)).advice)
     store(Folder(tmp_path / "backups"), manifest())
     first = status(fake_session(blank, spec=spec)).advice[0]
@@ -26,7 +26,7 @@ def test_status_of_blank_hosts_points_to_existing_backups_first(tmp_path: Path) 
 def test_an_untested_backup_is_advised_by_its_name(tmp_path):
     """`restore --from latest` would refuse it."""
     blank = CannedHost("n1", {"observe": command_result("\n@@data\nabsent\n@@end\n")})
-    spec = replace(cluster_spec(1), backup=BackupSpec(to=(str(tmp_path / "backups"),)))
+    spec = replace(cluster_spec(size=1), backup=BackupSpec(to=(str(tmp_path / "backups"),)))
     untested = manifest(drilled=None)
     store(Folder(tmp_path / "backups"), untested)
     assert f"`restore --from {untested.name}`" in status(fake_session(blank, spec=spec)).advice[0]

@@ -10,6 +10,7 @@ import pytest
 from etcdctl_remote.desired.inventory.init import SshFlags
 from etcdctl_remote.errors import UsageError
 from etcdctl_remote.operations.deploy import init as operation
+from tests import exit_codes
 from tests.unit.program import run
 
 FLAGS = ("--cluster", "demo", "--node", "n1=10.0.0.11")
@@ -32,7 +33,7 @@ def test_an_inventory_that_would_be_refused_is_not_written(tmp_path: Path) -> No
     process = run(
         "init", "--cluster", "demo", "--node", "n1=127.0.0.1", "--node", "n2=127.0.0.2", folder=tmp_path
     )
-    assert (process.returncode, list(tmp_path.iterdir())) == (2, [])
+    assert (process.returncode, list(tmp_path.iterdir())) == (exit_codes.USAGE, [])
     assert "--node n2=127.0.0.2: 127.0.0.2 is a loopback address" in process.stderr
     assert run("init", *FLAGS, folder=tmp_path).returncode == 0
 
@@ -62,7 +63,7 @@ def test_a_full_disk_leaves_no_file(tmp_path: Path, monkeypatch: pytest.MonkeyPa
 
 def test_missing_folder_is_a_usage_error(tmp_path: Path) -> None:
     process = run("init", "-i", "sub dir/b.yaml", *FLAGS, folder=tmp_path)
-    assert (process.returncode, process.stdout) == (2, "")
+    assert (process.returncode, process.stdout) == (exit_codes.USAGE, "")
     assert process.stderr.splitlines() == [
         "error: sub dir/b.yaml cannot be written: No such file or directory",
         "  → choose another path with --inventory, in a folder that exists and is writable",

@@ -13,10 +13,10 @@ from tests.simulation.fake_hosts import cluster_spec
 @pytest.mark.parametrize(
     ("dates", "chosen"),
     [
-        (["5", "5", "15"], {"n1": "5", "n2": "5", "n3": "5"}),
-        (["5", "5", "6"], {"n1": "5", "n2": "5", "n3": "6"}),
-        (["5", "5", "1"], {"n1": "5", "n2": "5"}),
-        (["1", "2", "3"], None),
+        ([["5"], ["5"], ["1", "5"]], {"n1": "5", "n2": "5", "n3": "5"}),
+        ([["5"], ["5"], ["6"]], {"n1": "5", "n2": "5", "n3": "6"}),
+        ([["5"], ["5"], ["1"]], {"n1": "5", "n2": "5"}),
+        ([["1"], ["2"], ["3"]], None),
     ],
     ids=[
         "beside a replaced member's",
@@ -26,10 +26,12 @@ from tests.simulation.fake_hosts import cluster_spec
     ],
 )
 def test_only_the_date_of_a_majority_counts(dates, chosen):
-    """Each item of `dates` is one host, and each digit is the date of a folder there: "15" means the dates 1 and 5."""
+    """`dates` has the dates of the moved-aside folders on n1, n2 and n3."""
     moved = {
-        f"n{number}": dict.fromkeys(own, Identity("demo", "c", "1", f"n{number}"))
-        for number, own in enumerate(dates, 1)
+        f"n{number}": dict.fromkeys(
+            host_dates, Identity("demo", cluster_id="c", member_id="1", name=f"n{number}")
+        )
+        for number, host_dates in enumerate(dates, 1)
     }
     last = next(destroys(cluster_spec(), ClusterState({}), moved), None)
     assert (last and {name: date for name, (date, _) in last.aside.items()}) == chosen

@@ -15,9 +15,17 @@ from etcdctl_remote.observed.state import ClusterState, Data, quorum
 from etcdctl_remote.plan.permit import refuse_closed_gates, risks
 from etcdctl_remote.plan.quorum_gate import Risk
 from tests.simulation.builders import deployed_world, desired_cluster
-from tests.simulation.cluster import Crash, run
+from tests.simulation.cluster import ClusterWorld, Crash, run
 from tests.simulation.rebuilds import new_operator
 from tests.unit.operations.plan_steps import plan_restart, restart_order
+
+
+def start_counts(world: ClusterWorld) -> dict[str, int]:
+    return {name: machine.starts for name, machine in world.machines.items()}
+
+
+def starts_since(world: ClusterWorld, before: dict[str, int]) -> dict[str, int]:
+    return {name: count - before[name] for name, count in start_counts(world).items()}
 
 
 @pytest.mark.parametrize("size", [1, 2, 3, 5])
@@ -25,12 +33,12 @@ def test_every_member_restarts_once_and_the_leader_last(tmp_path: Path, size: in
     desired = desired_cluster(tmp_path, size)
     world = deployed_world(desired)
     world.reset_run()
-    before = {name: machine.starts for name, machine in world.machines.items()}
+    before = start_counts(world)
     leader = world.leader
-    plan = plan_restart(desired, world.observe(), ())
+    plan = plan_restart(desired, world.observe(), nodes=())
     run(plan, world)
     assert restart_order(plan)[-1] == leader
-    assert {n: m.starts - before[n] for n, m in world.machines.items()} == dict.fromkeys(before, 1)
+    assert starts_since(world, before) == dict.fromkeys(before, 1)
     assert world.lowest_alive == (size - 1 if size > 2 else 0)  # the fewest members that served at any time
     assert world.machines["n1"].log == world.acknowledged
 
@@ -38,20 +46,18 @@ def test_every_member_restarts_once_and_the_leader_last(tmp_path: Path, size: in
 def test_a_leader_that_cannot_hand_over_is_not_restarted(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path)
     world = deployed_world(desired)
-    before = {name: machine.starts for name, machine in world.machines.items()}
+    before = start_counts(world)
     world.keeps_leader = True  # etcd ignores requests to transfer the leadership
     with pytest.raises(CommandFailed, match="context deadline exceeded"):
-        run(plan_restart(desired, world.observe(), ()), world)
-    assert {n: m.starts - before[n] for n, m in world.machines.items()} == {"n1": 0, "n2": 1, "n3": 1}
+        run(plan_restart(desired, world.observe(), nodes=()), world)
+    assert starts_since(world, before) == {"n1": 0, "n2": 1, "n3": 1}
     assert world.leader == "n1"
 
 
 def test_only_the_named_members_restart(tmp_path: Path) -> None:
-    desired = desired_cluster(tmp_path, 5)
-    assert restart_order(plan_restart(desired, deployed_world(desired).observe(), ("n4", "n2"))) == [
-        "n2",
-        "n4",
-    ]
+    desired = desired_cluster(tmp_path, size=5)
+    plan = plan_restart(desired, deployed_world(desired).observe(), nodes=("n4", "n2"))
+    assert restart_order(plan) == ["n2", "n4"]
 
 
 @pytest.mark.parametrize(
@@ -61,7 +67,7 @@ def test_restart_risks_depend_on_the_cluster_size(
     tmp_path: Path, size: int, expected_risks: tuple[Risk, ...]
 ) -> None:
     desired = desired_cluster(tmp_path, size)
-    assert risks(plan_restart(desired, deployed_world(desired).observe(), ())) == expected_risks
+    assert risks(plan_restart(desired, deployed_world(desired).observe(), nodes=())) == expected_risks
 
 
 def with_host_fields(state: ClusterState, node: str, **host_fields: Any) -> ClusterState:
@@ -83,7 +89,7 @@ def test_restart_refuses_members_that_would_not_start_again(
     for node in ("n1", "n3"):
         state = with_host_fields(state, node, **host_fields)
     with pytest.raises(Refused) as caught:
-        plan_restart(desired, state, ())
+        plan_restart(desired, state, nodes=())
     assert set(caught.value.hosts) == {"n1", "n3"}
     assert refusal in caught.value.hosts["n1"]
 
@@ -93,7 +99,7 @@ def test_restart_refuses_a_stopped_member_and_advises_start(tmp_path: Path) -> N
     world = deployed_world(desired)
     world.machines["n2"].running = False
     with pytest.raises(Refused) as caught:
-        plan_restart(desired, world.observe(), ())
+        plan_restart(desired, world.observe(), nodes=())
     assert "`start`" in caught.value.hosts["n2"]
 
 
@@ -104,52 +110,54 @@ def test_restart_is_refused_when_stopped_members_prevent_a_quorum(tmp_path: Path
     world.machines["n2"].running = world.machines["n3"].running = False
     world.settle()
     with pytest.raises(Refused, match="has no quorum while etcd is stopped on n2, n3") as caught:
-        plan_restart(desired, world.observe(), ("n1",))
+        plan_restart(desired, world.observe(), nodes=("n1",))
     assert "`start`" in (caught.value.hint or "")
+
+    # All members run, but none answers.
     state = deployed_world(desired).observe()
     for name in state.hosts:
         state = with_host_fields(state, name, endpoint=None, members=None)
-    assert restart_order(plan_restart(desired, state, ("n1",))) == ["n1"]
+    assert restart_order(plan_restart(desired, state, nodes=("n1",))) == ["n1"]
 
 
 def test_restart_stops_when_another_member_goes_down_after_planning(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path)
     world = deployed_world(desired)
-    plan = plan_restart(desired, world.observe(), ())
-    before = {name: machine.starts for name, machine in world.machines.items()}
+    plan = plan_restart(desired, world.observe(), nodes=())
+    before = start_counts(world)
     world.machines["n3"].running = False
     world.settle()
     with pytest.raises(
         Refused, match=f"only 1 of 3 voters would be available, but a quorum needs {quorum(3)}"
     ):
         run(plan, world)
-    assert {name: machine.starts for name, machine in world.machines.items()} == before
+    assert start_counts(world) == before
 
 
 def test_a_rerun_after_a_kill_at_any_step_restarts_every_member_again(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path)
-    for cut in range(plan_restart(desired, deployed_world(desired).observe(), ()).changes):
+    for kill_step in range(plan_restart(desired, deployed_world(desired).observe(), nodes=()).changes):
         world = deployed_world(desired)
-        world.reset_run(steps_until_kill=cut)
+        world.reset_run(steps_until_kill=kill_step)
         with pytest.raises(Crash):
-            run(plan_restart(desired, world.observe(), ()), world)
+            run(plan_restart(desired, world.observe(), nodes=()), world)
         world.steps_until_kill = None
-        before = {name: machine.starts for name, machine in world.machines.items()}
-        run(plan_restart(desired, world.observe(), ()), world)
-        assert {n: m.starts - before[n] for n, m in world.machines.items()} == dict.fromkeys(before, 1), cut
-        assert world.lowest_alive == 2
+        before = start_counts(world)
+        run(plan_restart(desired, world.observe(), nodes=()), world)
+        assert starts_since(world, before) == dict.fromkeys(before, 1), kill_step
+        assert world.lowest_alive == 2  # never more than one member was down
 
 
 def test_a_member_that_does_not_serve_restarts_first(tmp_path: Path) -> None:
     """A killed run may just have restarted n3. No serving member may stop while n3 is down."""
     desired = desired_cluster(tmp_path)
     state = with_host_fields(deployed_world(desired).observe(), "n3", endpoint=None, members=None)
-    assert restart_order(plan_restart(desired, state, ())) == ["n3", "n2", "n1"]
+    assert restart_order(plan_restart(desired, state, nodes=())) == ["n3", "n2", "n1"]
 
 
 def without_quorum(world, active):
     """Return an `observe` in which no member answers until all have restarted, as with a wrong setting on each."""
-    before = {name: machine.starts for name, machine in world.machines.items()}
+    before = start_counts(world)
 
     def observe(dials=()):
         state = world.observe({}, dials)
@@ -164,13 +172,19 @@ def without_quorum(world, active):
     return observe
 
 
+def state_without_quorum(desired):
+    """Return a state in which systemd reports all members as active, but none answers."""
+    observe = without_quorum(deployed_world(desired), active="active")
+    return observe()
+
+
 @pytest.mark.parametrize(("active", "expected_risks"), [("activating", ()), ("active", (Risk.OUTAGE,))])
 def test_members_without_a_quorum_restart_together(tmp_path, active, expected_risks):
     """If systemd reports them as active, they may serve clients although they do not answer us."""
     desired = desired_cluster(tmp_path)
     world = deployed_world(desired)
     observe = without_quorum(world, active)
-    plan = plan_restart(desired, observe(), ())
+    plan = plan_restart(desired, observe(), nodes=())
     assert risks(plan) == expected_risks
     run(plan, world, observe=observe)
     assert observe().serving.keys() == world.machines.keys()
@@ -179,13 +193,13 @@ def test_members_without_a_quorum_restart_together(tmp_path, active, expected_ri
 def test_some_members_that_cannot_be_asked_do_not_restart_together(tmp_path):
     desired = desired_cluster(tmp_path)
     with pytest.raises(Refused, match="does not report whether it has a quorum"):
-        plan_restart(desired, without_quorum(deployed_world(desired), "active")(), ("n1", "n2"))
+        plan_restart(desired, state_without_quorum(desired), nodes=("n1", "n2"))
 
 
 def test_the_members_of_a_split_cluster_do_not_restart_together(tmp_path):
     desired = desired_cluster(tmp_path)
     with pytest.raises(Refused, match="the cluster is split") as refused:
-        plan_restart(desired, without_answers(deployed_world(desired).observe()), ())
+        plan_restart(desired, without_answers(deployed_world(desired).observe()), nodes=())
     assert refused.value.code == "several-clusters"
 
 
@@ -196,29 +210,29 @@ def test_the_members_of_a_split_cluster_do_not_restart_together(tmp_path):
 )
 def test_members_do_not_restart_together_if_one_could_not_be_asked(tmp_path, host_fields):
     desired = desired_cluster(tmp_path)
-    state = with_host_fields(without_quorum(deployed_world(desired), "active")(), "n2", **host_fields)
+    state = with_host_fields(state_without_quorum(desired), "n2", **host_fields)
     with pytest.raises(Refused, match="could not be asked") as refused:
-        plan_restart(desired, state, ())
+        plan_restart(desired, state, nodes=())
     assert list(refused.value.hosts) == ["n2"]
 
 
 def test_members_that_deny_our_login_do_not_restart_together(tmp_path):
     desired = desired_cluster(tmp_path)
-    state = without_quorum(deployed_world(desired), "active")()
+    state = state_without_quorum(desired)
     state = with_host_fields(state, "n1", members_error="etcdserver: permission denied")
     with pytest.raises(Refused):
-        refuse_closed_gates(plan_restart(desired, state, ()))
+        refuse_closed_gates(plan_restart(desired, state, nodes=()))
 
 
 @pytest.mark.parametrize("active", ["activating", "active"])
 def test_a_quorum_that_has_come_back_is_not_interrupted(tmp_path, active):
     desired = desired_cluster(tmp_path)
     world = deployed_world(desired)
-    plan = plan_restart(desired, without_quorum(world, active)(), ())
+    plan = plan_restart(desired, without_quorum(world, active)(), nodes=())
     world.reset_run()
     with pytest.raises(Refused, match="have elected a leader"):
         run(plan, world)
-    assert world.lowest_alive == 3
+    assert world.lowest_alive == 3  # no member has stopped
 
 
 @pytest.mark.parametrize("crashing", [("n2",), ("n2", "n3"), ("n1", "n2", "n3")])

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.engine.rollout import planner as converge
+from etcdctl_remote.engine.rollout import planner as deploy_planner
 from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.errors import Refused, Unreachable
 from etcdctl_remote.observed.host.unit_state import UnitState
@@ -39,7 +39,7 @@ def stop_plan(desired: DesiredState, world: ClusterWorld) -> Plan:
 
 
 def step_hosts(plan: Plan) -> list[str]:
-    return [step.host for stage in plan.stages for step in stage.steps]
+    return [step.host for step in plan.steps]
 
 
 @pytest.mark.parametrize("size", [1, 2, 3, 5])
@@ -59,10 +59,10 @@ def test_stop_and_start_keep_the_data_and_are_idempotent(tmp_path: Path, size: i
 
 def test_stop_and_start_killed_after_any_step_are_finished_by_a_rerun(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path)
-    for cut in range(3):
+    for kill_step in range(3):
         world = deployed_world(desired)
         for planner in (stop_plan, start_plan):
-            world.steps_until_kill = cut  # kills the run after this many steps
+            world.steps_until_kill = kill_step
             with pytest.raises(Crash):
                 run(planner(desired, world), world)
             world.steps_until_kill = None
@@ -131,7 +131,11 @@ def test_all_are_started_together(tmp_path: Path) -> None:
     run(stop_plan(desired, world), world)
     (stage,) = start_plan(desired, world).stages
     peers = [f"https://{node.advertised}:2380" for node in desired.cluster.nodes]
-    assert stage.steps == tuple(StartEtcd(f"n{n + 1}", after=tuple(peers[:n])) for n in range(3))
+    assert stage.steps == (
+        StartEtcd("n1", after=()),
+        StartEtcd("n2", after=(peers[0],)),
+        StartEtcd("n3", after=(peers[0], peers[1])),
+    )
 
 
 @pytest.mark.parametrize(("members", "named"), [(1, 3), (3, 5)])
@@ -142,11 +146,14 @@ def test_nodes_not_yet_added_do_not_prevent_starting_the_members(
     desired, world = growing_cluster(tmp_path, members, named)
     world.stop_all()
     state = observe(desired, world)
+
+    # `status` and `deploy` both advise `start`.
     advice = status(desired.cluster, state, {}).advice
     assert advice[0] == "no member responds: run `start`"
     with pytest.raises(Refused) as caught:
-        converge.plan(desired, state)
+        deploy_planner.plan(desired, state)
     assert caught.value.hint == "run `start`"
+
     plan = start_plan(desired, world)
     assert step_hosts(plan) == [f"n{i}" for i in range(1, members + 1)]
     run(plan, world)
@@ -155,25 +162,26 @@ def test_nodes_not_yet_added_do_not_prevent_starting_the_members(
 
 def test_stopped_member_is_started_when_the_cluster_has_a_quorum(tmp_path: Path) -> None:
     """The member list may be longer than the inventory. A serving member proves that there is a quorum."""
-    desired, world = growing_cluster(tmp_path, 5, 5)
+    desired, world = growing_cluster(tmp_path, start=5, end=5)
     world.stop("n1")
     state = observe(desired, world)
     few = replace(desired.cluster, nodes=desired.cluster.nodes[:3])
-    two = {name: state.hosts[name] for name in ("n1", "n2")}
-    plan = plan_start(few, replace(state, hosts=two, unreachable={"n3": "timed out"}))
+    reachable = {name: state.hosts[name] for name in ("n1", "n2")}
+    plan = plan_start(few, replace(state, hosts=reachable, unreachable={"n3": "timed out"}))
     assert step_hosts(plan) == ["n1"]
 
 
 def test_start_skips_a_foreign_host_and_is_marked_incomplete(tmp_path: Path) -> None:
-    desired, world = growing_cluster(tmp_path, 3, 3)
+    desired, world = growing_cluster(tmp_path, start=3, end=3)
     world.stop("n1")
     state = observe(desired, world)
-    two = {name: state.hosts[name] for name in ("n1", "n2")}
+    reachable = {name: state.hosts[name] for name in ("n1", "n2")}
     why = {"n3": "etcd 3.5.30 of another installation runs here"}
     plan = plan_start(
-        desired.cluster, replace(state, hosts=two, unreachable=why, foreign_hosts=frozenset(why))
+        desired.cluster, replace(state, hosts=reachable, unreachable=why, foreign_hosts=frozenset(why))
     )
-    assert (step_hosts(plan), plan.incomplete) == (["n1"], True)
+    assert step_hosts(plan) == ["n1"]
+    assert plan.incomplete
     assert "n3 is not started: etcd 3.5.30 of another installation runs here" in plan.notes
 
 
@@ -189,10 +197,15 @@ def test_a_member_without_its_data_is_not_started(tmp_path: Path) -> None:
         "n2 is not started: /var/lib/etcd does not exist: a member without its data must be replaced, never started "
         '(docs/troubleshooting.md, "A member lost its data")',
     )
-    assert (plan.notes, plan.left_out, plan.incomplete) == (lost, ("n2",), True)
+    assert (plan.notes, plan.left_out) == (lost, ("n2",))
+    assert plan.incomplete
+
+    # A second run has no steps, but says the same.
     run(plan, world)
     again = start_plan(desired, world)
-    assert (bool(again), again.notes, again.left_out, again.incomplete) == (False, lost, ("n2",), True)
+    assert not again
+    assert (again.notes, again.left_out) == (lost, ("n2",))
+    assert again.incomplete
     assert not world.machines["n2"].running
     assert world.has_quorum()
 
@@ -235,6 +248,7 @@ def test_an_etcd_set_up_by_hand_is_not_touched(tmp_path: Path) -> None:
     with pytest.raises(Refused) as caught:
         stop_plan(desired, world)
     assert set(caught.value.hosts) == {"n2"}
+
     world.stop_all()
     plan = start_plan(desired, world)
     assert step_hosts(plan) == ["n1", "n3"]
@@ -268,14 +282,17 @@ def test_an_unreachable_host_does_not_prevent_a_start(tmp_path: Path) -> None:
     world = deployed_world(desired)
     world.stop_all()
     state = observe(desired, world)
-    two = {name: host for name, host in state.hosts.items() if name != "n3"}
-    plan = plan_start(desired.cluster, replace(state, hosts=two, unreachable={"n3": "no route to host"}))
-    assert [step.host for stage in plan.stages for step in stage.steps] == ["n1", "n2"]
+    reachable = {name: host for name, host in state.hosts.items() if name != "n3"}
+    plan = plan_start(
+        desired.cluster, replace(state, hosts=reachable, unreachable={"n3": "no route to host"})
+    )
+    assert [step.host for step in plan.steps] == ["n1", "n2"]
     assert plan.notes == (
         "n3 is not started: no route to host; it may or may not be running. "
         "Make the host reachable, then run `start` again",
     )
-    assert (plan.left_out, plan.incomplete) == (("n3",), False)
+    assert plan.left_out == ("n3",)
+    assert not plan.incomplete
 
 
 def test_a_running_member_whose_data_was_removed_is_named(tmp_path: Path) -> None:
@@ -283,7 +300,9 @@ def test_a_running_member_whose_data_was_removed_is_named(tmp_path: Path) -> Non
     state = observe(desired, deployed_world(desired))
     emptied = replace(state.hosts["n1"], data=Data.ABSENT)
     plan = plan_start(desired.cluster, replace(state, hosts={**state.hosts, "n1": emptied}))
-    assert (bool(plan), plan.left_out, plan.incomplete) == (False, (), False)
+    assert not plan
+    assert plan.left_out == ()
+    assert not plan.incomplete
     (note,) = plan.notes
     assert note.startswith(
         "n1 is running, but /var/lib/etcd does not exist: a member without its data must be replaced"
@@ -310,7 +329,8 @@ def test_a_running_member_without_its_data_still_votes(tmp_path: Path) -> None:
     down["n2"] = replace(down["n2"], data=Data.ABSENT)
     without_quorum = replace(state, hosts={"n1": alone, **down})
     plan = plan_start(desired.cluster, without_quorum)
-    assert (step_hosts(plan), plan.left_out, plan.incomplete) == (["n3"], ("n2",), True)
+    assert (step_hosts(plan), plan.left_out) == (["n3"], ("n2",))
+    assert plan.incomplete
     advice = status(desired.cluster, without_quorum, {}).advice
     assert advice[0].startswith("n1 is running, but ")
     assert advice[-1].endswith("See `logs --node n3`, then run `start`")
@@ -321,7 +341,9 @@ def test_start_is_incomplete_if_a_running_member_is_unhealthy(tmp_path: Path) ->
     state = observe(desired, deployed_world(desired))
     hangs = replace(state.hosts["n3"], endpoint=None, members=None, listed_by=None)
     plan = plan_start(desired.cluster, replace(state, hosts={**state.hosts, "n3": hangs}))
-    assert (bool(plan), plan.left_out, plan.incomplete) == (False, (), True)
+    assert not plan
+    assert plan.left_out == ()
+    assert plan.incomplete
     assert plan.notes[0].startswith("n3 is running but unhealthy: etcd does not respond (active). See `logs")
 
 
@@ -335,7 +357,8 @@ def test_member_without_its_wal_is_not_started(tmp_path: Path, wal: Data) -> Non
     assert host.installed
     emptied = replace(host, installed=replace(host.installed, wal="/wal"), wal=wal)
     plan = plan_start(desired.cluster, replace(state, hosts={**state.hosts, "n2": emptied}))
-    assert (step_hosts(plan), plan.incomplete) == (["n1", "n3"], True)
+    assert step_hosts(plan) == ["n1", "n3"]
+    assert plan.incomplete
     assert plan.notes[0].startswith("n2 is not started: /wal ")
 
 
@@ -358,7 +381,9 @@ def test_start_skips_blank_masked_or_unknown_hosts(tmp_path: Path) -> None:
         (replace(stopped, unit=UnitState(enabled="masked")), "etcd.service is masked:"),
     ):
         plan = plan_start(desired.cluster, replace(state, hosts={**state.hosts, "n2": host}))
-        assert (bool(plan), plan.left_out, plan.incomplete) == (False, ("n2",), True)
+        assert not plan
+        assert plan.left_out == ("n2",)
+        assert plan.incomplete
         assert plan.notes[0].startswith(f"n2 is not started: {why}")
 
 
@@ -399,7 +424,7 @@ def test_start_loads_the_edited_unit_of_a_member_that_runs_between_two_crashes(t
         endpoint=None,
         members=None,
         unit=replace(host.unit, active="activating", crashes=3),
-        installed=replace(host.installed, runner=Unit("theirs.service", edited)),
+        installed=replace(host.installed, runner=Unit("theirs.service", edited=edited)),
     )
     plan = plan_start(desired.cluster, replace(state, hosts={**state.hosts, "n2": crashing}))
     assert [step.host for step in plan.steps] == (["n2"] if edited else [])

@@ -23,6 +23,7 @@ def test_only_a_member_on_none_of_the_hosts_is_found(tmp_path, stopped):
     moved = replace(cluster, nodes=(*cluster.nodes[:2], replace(cluster.nodes[2], address="192.0.2.99")))
     assert unlisted_members(moved, state) == {}  # n3 has another address, but its host is still seen
 
+    # Now no observed host has the member n3.
     state = replace(state, hosts={name: state.hosts[name] for name in ("n1", "n2")})
     assert unlisted_members(replace(cluster, ports=replace(cluster.ports, peer=1)), state) == {}
     for inventory in (moved, replace(cluster, nodes=cluster.nodes[:2])):

@@ -16,16 +16,19 @@ from tests.unit.observed.host_states import (
 )
 
 
-def findings(*slow, **changed):
-    hosts = {**healthy_hosts(), **changed}
+def findings(*causes, **changed_hosts):
+    """Return the code and node of each finding, given the causes of slowness that the rules have found."""
+    hosts = {**healthy_hosts(), **changed_hosts}
     return [
-        (each.rule.code, each.node) for each in with_outages(cluster_spec(*hosts), ClusterState(hosts), slow)
+        (each.rule.code, each.node)
+        for each in with_outages(cluster_spec(*hosts), ClusterState(hosts), causes)
     ]
 
 
 def test_outage_comes_first_and_a_symptom_after_what_may_explain_it():
-    ongoing = FoundCause(CauseKind("slow-disk", ""), "n3", Sign("", ""))
-    ended = FoundCause(CauseKind("paused", ""), "n1", Sign("", "", 5.0))  # it has a time, so it has ended
+    ongoing = FoundCause(CauseKind("slow-disk", title=""), "n3", Sign(numbers="", help=""))
+    # A cause whose sign has a time has ended.
+    ended = FoundCause(CauseKind("paused", title=""), "n1", Sign(numbers="", help="", at=5.0))
     assert findings(ongoing, ended, n2=stopped_host("n2"), n3=HANGING_HOST) == [
         ("stopped", "n2"),
         ("slow-disk", "n3"),

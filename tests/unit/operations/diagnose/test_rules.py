@@ -16,7 +16,7 @@ NOW = 1000.0
 
 def samples(**counters):
     """Return samples of counters that were 0 one second ago."""
-    return Samples({}, {"uptime": 1, **counters})
+    return Samples(first={}, second={"uptime": 1, **counters})
 
 
 def log_of(*events):
@@ -25,8 +25,9 @@ def log_of(*events):
 
 
 def evidence(**nodes):
-    members = (MemberEvidence(f"n{n}", f"a{n}", **nodes.get(f"n{n}", {})) for n in (1, 2, 3))
-    return Evidence(cluster_spec(), tuple(members), 0.0, NOW)
+    """Return the evidence of n1 to n3, whose IDs are a1 to a3. `nodes` has fields of `MemberEvidence` by node."""
+    members = (MemberEvidence(f"n{n}", id=f"a{n}", **nodes.get(f"n{n}", {})) for n in (1, 2, 3))
+    return Evidence(cluster_spec(), tuple(members), since=0.0, now=NOW)
 
 
 def cause_codes(**nodes):
@@ -74,7 +75,7 @@ def test_weak_evidence_gives_no_cause(member):
 
 def test_an_idle_member_that_was_throttled_while_it_was_slow_is_found_afterwards():
     counters = {"nr_throttled": 450, "nr_periods": 900, **QUOTA}
-    host = Samples(counters, {**counters, "uptime": 1})
+    host = Samples(first=counters, second={**counters, "uptime": 1})
     assert cause_codes(n1={"host": host, "log": log_of((5, EventKind.LATE_HEARTBEAT))}) == [
         ("cpu-limit", "n1")
     ]
@@ -86,7 +87,7 @@ def test_a_kill_for_memory_is_found_afterwards():
 
 
 @pytest.mark.parametrize(
-    ("own", "codes"),
+    ("own_log", "codes"),
     [
         (log_of((120, EventKind.PEER_LOST)), [("paused", "n1")]),
         (log_of((102, EventKind.CAMPAIGN)), [("bad-link", "n1")]),
@@ -96,8 +97,8 @@ def test_a_kill_for_memory_is_found_afterwards():
     ],
     ids=["silent", "campaigning", "lost power", "log cut short", "log unread"],
 )
-def test_an_absence_is_explained_by_the_members_own_log(own, codes):
-    assert cause_codes(n1={"log": own}, n2={"log": MISSES_N1}, n3={"log": MISSES_N1}) == codes
+def test_an_absence_is_explained_by_the_members_own_log(own_log, codes):
+    assert cause_codes(n1={"log": own_log}, n2={"log": MISSES_N1}, n3={"log": MISSES_N1}) == codes
 
 
 def test_a_stalled_sync_is_no_pause_and_an_earlier_one_is_not_hidden():
@@ -110,18 +111,16 @@ def test_a_stalled_sync_is_no_pause_and_an_earlier_one_is_not_hidden():
     assert cause_codes(n1={"log": log_of(*stall, pause)}) == [("paused", "n1"), ("slow-disk", "n1")]
 
 
-def lossy_links(*to):
-    """Return evidence that a node sends a fifth of its segments again, on its links to the nodes with these numbers."""
-    ends = [f"10.0.0.9:1,10.0.0.{n}:2380" for n in to]
+def lossy_link(to):
+    """Return evidence that a node sends a fifth of its segments again, on its link to the node with this number."""
+    ends = f"10.0.0.9:1,10.0.0.{to}:2380"
     counters = {"rtt": 1, "minrtt": 1, "data_segs_out": 100, "retrans": 20}
-    return {
-        "host": samples(**{f"peer.{name}:{end}": value for end in ends for name, value in counters.items()})
-    }
+    return {"host": samples(**{f"peer.{name}:{ends}": value for name, value in counters.items()})}
 
 
 def test_the_node_that_all_bad_links_share_is_named_and_a_single_link_once():
-    assert cause_codes(n1=lossy_links(3), n2=lossy_links(3)) == [("bad-link", "n3")]
-    assert cause_codes(n2=lossy_links(3), n3=lossy_links(2)) == [("bad-link", "n3")]
+    assert cause_codes(n1=lossy_link(to=3), n2=lossy_link(to=3)) == [("bad-link", "n3")]
+    assert cause_codes(n2=lossy_link(to=3), n3=lossy_link(to=2)) == [("bad-link", "n3")]
 
 
 def test_the_timeline_has_each_election_once_and_groups_slow_requests_into_periods():
@@ -137,7 +136,7 @@ def test_the_timeline_has_each_election_once_and_groups_slow_requests_into_perio
 
 
 @pytest.mark.parametrize(
-    ("files", "age", "database", "large"),
+    ("wal_files", "age", "database_bytes", "is_large"),
     [
         (6, 60, 20_480, True),
         (9, 10**6, 20_480, True),
@@ -148,10 +147,10 @@ def test_the_timeline_has_each_election_once_and_groups_slow_requests_into_perio
     ],
     ids=["just filled", "never deleted", "old cluster", "new cluster", "large database", "database not seen"],
 )
-def test_only_an_unusual_log_is_a_finding(files, age, database, large):
+def test_only_an_unusual_log_is_a_finding(wal_files, age, database_bytes, is_large):
     # `FILE` is the size of one WAL file; etcd keeps five of them, and prepares a sixth.
-    member = {"wal": WalSize(files * FILE, age), "metrics": samples(database=database)}
-    assert cause_codes(n1=member) == ([("large-log", "n1")] if large else [])
+    member = {"wal": WalSize(wal_files * FILE, age), "metrics": samples(database=database_bytes)}
+    assert cause_codes(n1=member) == ([("large-log", "n1")] if is_large else [])
 
 
 def test_ordinary_logins_and_watches_are_no_finding():
