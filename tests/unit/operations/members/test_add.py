@@ -17,6 +17,7 @@ from etcdctl_remote.operations.members import arguments
 from etcdctl_remote.operations.members.add import missing_nodes, plan, with_unreachable
 from etcdctl_remote.operations.members.join import CatchUp
 from etcdctl_remote.operations.members.new_hosts import refuse_unfit_nodes
+from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.plan.steps.node import RestartEtcd, StopEtcd
 from tests.simulation.builders import INVENTORY, desired_cluster
 from tests.simulation.cluster import Crash, run
@@ -29,6 +30,12 @@ def add_missing_nodes(desired: DesiredState, world: MembershipWorld) -> None:
     state = world.observe()
     refuse_unfit_hosts(desired, state, missing_nodes(desired, state))
     run(plan(desired, state, missing_nodes(desired, state)), world)
+
+
+def without_promotion(addition: Plan) -> Plan:
+    """Return the part of the plan after which the new member runs, but is still a learner."""
+    stages = tuple(stage for stage in addition.stages if not stage.title.startswith(("Promote", "Write")))
+    return replace(addition, stages=stages)
 
 
 def assert_converged(desired: DesiredState, world: MembershipWorld) -> None:
@@ -45,7 +52,7 @@ def test_nodes_become_members_one_after_the_other(tmp_path: Path, start: int, en
     desired, world = growing_cluster(tmp_path, start, end)
     before = {name: machine.starts for name, machine in world.machines.items() if machine.running}
     addition = plan(desired, world.observe(), [f"n{i}" for i in range(start + 1, end + 1)])
-    assert not any(isinstance(s, RestartEtcd | StopEtcd) for stage in addition.stages for s in stage.steps)
+    assert not any(isinstance(step, RestartEtcd | StopEtcd) for step in addition.steps)
     run(addition, world)
     assert_converged(desired, world)
     assert world.most_learners == 1
@@ -57,9 +64,9 @@ def test_nodes_become_members_one_after_the_other(tmp_path: Path, start: int, en
 def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path, start: int, end: int) -> None:
     desired, world = growing_cluster(tmp_path, start, end)
     total = plan(desired, world.observe(), missing_nodes(desired, world.observe())).changes
-    for cut in range(total):
-        world = membership_world(desired_cluster(tmp_path, start), [desired])
-        world.steps_until_kill = cut  # kills the run after this many steps
+    for kill_step in range(total):
+        world = membership_world(desired_cluster(tmp_path, start), extra=[desired])
+        world.steps_until_kill = kill_step
         with pytest.raises(Crash):
             add_missing_nodes(desired, world)
         world.steps_until_kill = None
@@ -71,7 +78,7 @@ def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path, start: int
 @pytest.mark.parametrize("running", [False, True], ids=["between two tries", "in a try"])
 def test_add_finishes_on_a_host_rebooted_before_it_became_a_member(tmp_path: Path, running: bool) -> None:
     """Its unit is enabled, so systemd keeps starting etcd, which exits because it is no member yet."""
-    desired, world = growing_cluster(tmp_path, 3, 4)
+    desired, world = growing_cluster(tmp_path, start=3, end=4)
     addition = plan(desired, world.observe(), ["n4"])
     run(replace(addition, stages=addition.stages[:1]), world)
     machine = world.machines["n4"]
@@ -84,7 +91,7 @@ def test_add_finishes_on_a_host_rebooted_before_it_became_a_member(tmp_path: Pat
 
 def test_a_voter_that_was_added_by_hand_is_started(tmp_path: Path) -> None:
     """Without `--learner` it is a voter at once, so no promotion is needed."""
-    desired, world = growing_cluster(tmp_path, 3, 4)
+    desired, world = growing_cluster(tmp_path, start=3, end=4)
     world.roster[0x77] = MemberEntry(
         0x77, "", desired.cluster.peer_url(desired.cluster.node("n4")), started=False
     )
@@ -95,28 +102,23 @@ def test_a_voter_that_was_added_by_hand_is_started(tmp_path: Path) -> None:
 
 
 def test_an_added_member_that_lost_its_data_is_replaced(tmp_path: Path) -> None:
-    desired, world = growing_cluster(tmp_path, 3, 4)
+    desired, world = growing_cluster(tmp_path, start=3, end=4)
     addition = plan(desired, world.observe(), ["n4"])
-    run(
-        replace(
-            addition, stages=tuple(s for s in addition.stages if not s.title.startswith(("Promote", "Write")))
-        ),
-        world,
-    )
-    former = world.member_id_on["n4"]  # its member ID
+    run(without_promotion(addition), world)
+    old_id = world.member_id_on["n4"]
     world.stop("n4")
     world.machines["n4"].log = None
     with pytest.raises(Refused) as caught:
         add_missing_nodes(desired, world)
     assert "`replace-node --name n4`" in caught.value.hosts["n4"]
-    run(plan_replacement(desired, world.observe(), "n4", ""), world)
+    run(plan_replacement(desired, world.observe(), "n4", by=""), world)
     assert_converged(desired, world)
-    assert former not in world.roster
-    assert world.member_id_on["n4"] != former
+    assert old_id not in world.roster
+    assert world.member_id_on["n4"] != old_id
 
 
 def test_deploy_refuses_new_nodes_and_advises_add_node(tmp_path: Path) -> None:
-    desired, world = growing_cluster(tmp_path, 3, 5)
+    desired, world = growing_cluster(tmp_path, start=3, end=5)
     with pytest.raises(Refused) as caught:
         planner.plan(desired, world.observe())
     assert "`add-node --name n4`" in caught.value.hosts["n4"]
@@ -126,7 +128,7 @@ def test_deploy_refuses_new_nodes_and_advises_add_node(tmp_path: Path) -> None:
 
 
 def test_host_with_existing_data_cannot_be_added(tmp_path: Path) -> None:
-    desired, world = growing_cluster(tmp_path, 3, 4)
+    desired, world = growing_cluster(tmp_path, start=3, end=4)
     add_missing_nodes(desired, world)
     del world.roster[world.member_id_on["n4"]]
     world.stop("n4")
@@ -137,15 +139,14 @@ def test_host_with_existing_data_cannot_be_added(tmp_path: Path) -> None:
 
 def test_the_address_of_another_member_is_refused(tmp_path: Path) -> None:
     """etcd would refuse a second member at that address, but only after the installation."""
-    desired, world = growing_cluster(tmp_path, 3, 4)
-    id = 0x77
-    world.roster[id] = MemberEntry(id, "old", desired.cluster.peer_url(desired.cluster.node("n4")))
+    desired, world = growing_cluster(tmp_path, start=3, end=4)
+    world.roster[0x77] = MemberEntry(0x77, "old", desired.cluster.peer_url(desired.cluster.node("n4")))
     with pytest.raises(Refused, match=r"is the address of member 77 \(old\)"):
         refuse_unfit_nodes(desired, world.observe(), ["n4"])
 
 
 def test_add_stops_if_data_appears_on_the_host_after_planning(tmp_path: Path) -> None:
-    desired, world = growing_cluster(tmp_path, 3, 4)
+    desired, world = growing_cluster(tmp_path, start=3, end=4)
     addition = plan(desired, world.observe(), ["n4"])
     world.machines["n4"].log = ["somebody's"]
     with pytest.raises(Refused, match="its data directory must be empty"):
@@ -155,7 +156,7 @@ def test_add_stops_if_data_appears_on_the_host_after_planning(tmp_path: Path) ->
 
 def test_add_is_refused_while_another_learner_exists(tmp_path: Path) -> None:
     """etcd allows one learner at a time."""
-    desired, world = growing_cluster(tmp_path, 3, 4)
+    desired, world = growing_cluster(tmp_path, start=3, end=4)
     world.roster[0x99] = MemberEntry(0x99, "", "https://10.9.9.9:2380", learner=True, started=False)
     with pytest.raises(Refused, match=r"99 is a learner, .*: run `remove-node --name 99` before you add n4"):
         add_missing_nodes(desired, world)
@@ -169,36 +170,35 @@ def test_unknown_names_change_nothing(tmp_path: Path) -> None:
         arguments.refuse_unknown_names(path, "n2", "n9")
 
 
-@pytest.mark.parametrize("marker", [Marker("", 0, 0, ""), None], ids=["was ready", "is starting"])
+@pytest.mark.parametrize(
+    "marker", [Marker("", cluster_id=0, member_id=0, name=""), None], ids=["was ready", "is starting"]
+)
 @pytest.mark.parametrize("own_log", [True, False])
 def test_a_learner_without_identity_gets_it_only_from_its_own_log(tmp_path: Path, marker, own_log) -> None:
-    desired, world = growing_cluster(tmp_path, 3, 4)
+    desired, world = growing_cluster(tmp_path, start=3, end=4)
     addition = plan(desired, world.observe(), ["n4"])
     run(replace(addition, stages=addition.stages[:3]), world)
     state = world.observe()
-    fourth = state.hosts["n4"]
+    learner = state.hosts["n4"]
     path = desired.cluster.paths.identity
-    ids = fourth.cluster_id, fourth.member_id if own_log else 7  # 7: another member's log
-    others = {name: state for name, state in fourth.paths.items() if name != path}
-    state = replace(
-        state, hosts={**state.hosts, "n4": replace(fourth, marker=marker, written_by=ids, paths=others)}
+    id_in_log = learner.member_id if own_log else 7  # 7: another member's log
+    other_paths = {name: found for name, found in learner.paths.items() if name != path}
+    without_identity = replace(
+        learner, marker=marker, written_by=(learner.cluster_id, id_in_log), paths=other_paths
     )
-    written = [
-        file for step in plan(desired, state, ["n4"]).stages[0].steps for file in getattr(step, "files", ())
-    ]
-    identity = Identity("demo", f"{ids[0]:x}", f"{ids[1]:x}", "n4").encode()
+    state = replace(state, hosts={**state.hosts, "n4": without_identity})
+
+    first_stage = plan(desired, state, ["n4"]).stages[0]
+
+    written = [file for step in first_stage.steps for file in getattr(step, "files", ())]
+    identity = Identity("demo", f"{learner.cluster_id:x}", f"{id_in_log:x}", "n4").encode()
     assert [(file.path, file.content) for file in written] == ([(path, identity)] if own_log else [])
 
 
 def test_learner_catch_up_progress_is_reported(tmp_path: Path) -> None:
-    desired, world = growing_cluster(tmp_path, 3, 4)
+    desired, world = growing_cluster(tmp_path, start=3, end=4)
     addition = plan(desired, world.observe(), ["n4"])
-    run(
-        replace(
-            addition, stages=tuple(s for s in addition.stages if not s.title.startswith(("Promote", "Write")))
-        ),
-        world,
-    )
+    run(without_promotion(addition), world)
     state = world.observe()
 
     def progress_at_bytes(received_bytes: int, at: float) -> str | None:
@@ -221,15 +221,15 @@ def test_learner_catch_up_progress_is_reported(tmp_path: Path) -> None:
         return catch_up(replace(state, hosts=hosts, taken_at=at))
 
     catch_up = CatchUp("n4")
-    assert progress_at_bytes(0, 9.0) == "n4: etcd does not respond yet"
-    assert progress_at_bytes(20 << 20, 10.0) == "n4 has received 20 MiB of the database's 400 MiB"
-    assert progress_at_bytes(100 << 20, 12.0) == (
+    assert progress_at_bytes(0, at=9.0) == "n4: etcd does not respond yet"
+    assert progress_at_bytes(20 << 20, at=10.0) == "n4 has received 20 MiB of the database's 400 MiB"
+    assert progress_at_bytes(100 << 20, at=12.0) == (
         "n4 has received 100 MiB of the database's 400 MiB, 40 MiB per second, about 8 s left"
     )
-    assert progress_at_bytes(400 << 20, 20.0) == "n4 has received the database (400 MiB) and is loading it"
-    assert progress_at_entries(100, 21.0) == "n4 has applied 100 of 90000 entries"
+    assert progress_at_bytes(400 << 20, at=20.0) == "n4 has received the database (400 MiB) and is loading it"
+    assert progress_at_entries(100, at=21.0) == "n4 has applied 100 of 90000 entries"
     assert (
-        progress_at_entries(40100, 23.0)
+        progress_at_entries(40100, at=23.0)
         == "n4 has applied 40100 of 90000 entries, 20000 per second, about 2 s left"
     )
     assert catch_up(state) is None
@@ -237,7 +237,7 @@ def test_learner_catch_up_progress_is_reported(tmp_path: Path) -> None:
 
 def test_add_is_refused_while_too_few_voters_are_healthy(tmp_path: Path) -> None:
     """One of three is down, and a cluster of four needs all three. Nothing is installed, and the error gives advice."""
-    desired, world = growing_cluster(tmp_path, 3, 4)
+    desired, world = growing_cluster(tmp_path, start=3, end=4)
     world.stop("n3")
     with pytest.raises(
         Refused, match=r"etcd adds a member only if 3 of 3 voters are healthy \(unhealthy: n3\)"
@@ -247,7 +247,7 @@ def test_add_is_refused_while_too_few_voters_are_healthy(tmp_path: Path) -> None
 
 
 @pytest.mark.parametrize(
-    ("version", "refused"),
+    ("version", "is_refused"),
     [
         ("3.4.43", True),
         ("3.5.29", True),
@@ -258,10 +258,10 @@ def test_add_is_refused_while_too_few_voters_are_healthy(tmp_path: Path) -> None
     ],
 )
 def test_older_releases_need_every_voter_healthy_to_add_a_member(
-    tmp_path: Path, version: str, refused: bool
+    tmp_path: Path, version: str, is_refused: bool
 ) -> None:
     """One of five is down: four are a majority of six, which is enough since 3.5.30 and 3.6.11."""
-    desired, world = growing_cluster(tmp_path, 5, 6)
+    desired, world = growing_cluster(tmp_path, start=5, end=6)
     world.stop("n5")
     state = world.observe()
     hosts = {
@@ -270,26 +270,27 @@ def test_older_releases_need_every_voter_healthy_to_add_a_member(
     }
     (install, *_) = plan(desired, state, ["n6"]).stages
     assert install.gate
-    assert bool(install.gate(replace(state, hosts=hosts))) == refused
+    assert bool(install.gate(replace(state, hosts=hosts))) == is_refused
 
 
 def test_unreachable_new_node_is_reported_as_left_out(tmp_path: Path) -> None:
-    desired, world = growing_cluster(tmp_path, 3, 5)
+    desired, world = growing_cluster(tmp_path, start=3, end=5)
     state = world.observe()
     gone = {"n3": "n3: timed out", "n5": "n5: no route to host"}
     lost = replace(state, hosts={n: h for n, h in state.hosts.items() if n not in gone}, unreachable=gone)
     addition = with_unreachable(plan(desired, lost, missing_nodes(desired, lost)), desired.cluster, lost)
-    assert (addition.left_out, addition.incomplete) == (("n5",), True)
+    assert addition.left_out == ("n5",)
+    assert addition.incomplete
     assert "n5 is left out: n5: no route to host" in addition.notes
 
 
 def test_add_is_refused_while_a_member_has_no_valid_peer_url(tmp_path: Path) -> None:
     """A joining member gets all peer URLs, and etcd compares them. So the invalid member must be removed first."""
-    desired, world = growing_cluster(tmp_path, 3, 4)
+    desired, world = growing_cluster(tmp_path, start=3, end=4)
     state = world.observe()
-    odd = replace(state.members[0], id=0xBAD, name="bad", peer_urls=(), odd=True)
+    invalid = replace(state.members[0], id=0xBAD, name="bad", peer_urls=(), odd=True)
     hosts = {
-        name: replace(host, members=(*host.members, odd)) if host.members else host
+        name: replace(host, members=(*host.members, invalid)) if host.members else host
         for name, host in state.hosts.items()
     }
     first = plan(desired, replace(state, hosts=hosts), ["n4"]).stages[0]

@@ -31,11 +31,11 @@ from tests.simulation.membership import MemberEntry, MembershipWorld, membership
 from tests.unit.operations.members.inventories import HEAD, THREE_NODES
 
 # Inventories in which n2 cannot be edited: it defines an anchor that n3 uses, or its address is folded.
-SHARED = (
+WITH_ANCHOR = (
     HEAD + "  n1: 10.0.0.1\n  n2: {address: 10.0.0.2, settings: &own {heartbeat-interval: 100}}\n"
     "  n3: {address: 10.0.0.3, settings: *own}\n"
 )
-FOLDED = HEAD + "  n1: 10.0.0.1\n  n2: >-\n    10.0.0.2\n  n3: 10.0.0.3\n"
+WITH_FOLDED_ADDRESS = HEAD + "  n1: 10.0.0.1\n  n2: >-\n    10.0.0.2\n  n3: 10.0.0.3\n"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -91,13 +91,13 @@ def open_session(desired: DesiredState, world: MembershipWorld, *lost: str) -> I
 
 
 TASKS: list[tuple[str, Callable[..., Plan], tuple[str, ...]]] = [
-    (SHARED, remove_node, ("n2",)),
-    (SHARED, replace_node, ("n2", "n3")),
-    (FOLDED, readdress_to_address, ("n2", "10.0.0.9")),
+    (WITH_ANCHOR, remove_node, ("n2",)),
+    (WITH_ANCHOR, replace_node, ("n2", "n3")),
+    (WITH_FOLDED_ADDRESS, readdress_to_address, ("n2", "10.0.0.9")),
 ]
 
 
-@pytest.mark.parametrize(("text", "task", "arguments"), TASKS)
+@pytest.mark.parametrize(("text", "task", "arguments"), TASKS, ids=["remove", "replace", "readdress"])
 def test_an_edit_that_cannot_be_made_is_refused_first(
     make_deployment: Callable[..., Deployment],
     text: str,
@@ -116,12 +116,14 @@ def test_an_edit_that_cannot_be_made_is_refused_first(
 def test_a_node_that_is_no_member_leaves_the_inventory_only_if_agreed_to(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path)
     desired.cluster.source.write_text(THREE_NODES)
-    world = membership_world(desired_cluster(tmp_path, 2), [desired])
+    world = membership_world(desired_cluster(tmp_path, size=2), extra=[desired])
     asker = DecliningOperator()
     with pytest.raises(Declined):
         remove_node(open_session(desired, world), Consent(lambda plan: None, asker), "n3")
     assert asker.asked == ["Continue as the notes describe?"]
     assert desired.cluster.source.read_text() == THREE_NODES
+
+    # Now the operator agrees.
     remove_node(open_session(desired, world), unattended_consent([]), "n3")
     assert [node.name for node in reader.load(desired.cluster.source).nodes] == ["n1", "n2"]
 
@@ -145,10 +147,12 @@ def test_removed_nodes_certificates_are_dropped_from_the_store(
     state = deployment.session().observe()
     remaining = {name: host for name, host in state.hosts.items() if name != "n2"}
     left = {
-        name: replace(host, members=tuple(m for m in host.members or () if m.name != "n2"))
+        name: replace(host, members=tuple(member for member in host.members or () if member.name != "n2"))
         for name, host in remaining.items()
     }
+
     remove_from_inventory(deployment.session(), replace(state, hosts=left), deployment.cluster.node("n2"))
+
     after = deployment.session().certs.load()
     assert before
     assert after
@@ -157,7 +161,7 @@ def test_removed_nodes_certificates_are_dropped_from_the_store(
 
 
 def test_remove_node_checks_peer_links_while_planning(tmp_path: Path) -> None:
-    desired = desired_cluster(tmp_path, 5)
+    desired = desired_cluster(tmp_path, size=5)
     desired.cluster.source.write_text(THREE_NODES + "  n4: 10.0.0.4\n  n5: 10.0.0.5\n")
     world = membership_world(desired)
     session = open_session(desired, world)
@@ -168,7 +172,7 @@ def test_remove_node_checks_peer_links_while_planning(tmp_path: Path) -> None:
 def test_node_stays_in_the_inventory_while_a_member_has_its_name(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path)
     desired.cluster.source.write_text(THREE_NODES)
-    world = membership_world(desired_cluster(tmp_path, 2), [desired])
+    world = membership_world(desired_cluster(tmp_path, size=2), extra=[desired])
     world.roster[0x77] = MemberEntry(0x77, "n3", "https://10.9.9.9:2380")
     with pytest.raises(Failed, match=r"n3 stays in inventory\.yaml: .*member 77 at https://10\.9\.9\.9:2380"):
         remove_from_inventory(open_session(desired, world), world.observe(), desired.cluster.node("n3"))

@@ -35,7 +35,7 @@ def with_node_fields(cluster: ClusterSpec, name: str, /, **changes: str | None) 
 
 def cluster_with_rebuilt_host(tmp_path: Path) -> tuple[DesiredState, MembershipWorld]:
     """n5's host is lost. The inventory has a blank host with the same name and another address."""
-    desired = desired_cluster(tmp_path, 5)
+    desired = desired_cluster(tmp_path, size=5)
     world = membership_world(desired)
     world.stop("n5")
     del world.member_id_on["n5"]
@@ -47,10 +47,10 @@ def cluster_with_rebuilt_host(tmp_path: Path) -> tuple[DesiredState, MembershipW
 
 def test_replacing_a_host_rebuilt_at_a_new_address_drops_the_old_member(tmp_path: Path) -> None:
     desired, world = cluster_with_rebuilt_host(tmp_path)
-    run(plan_replacement(desired, world.observe(), "n5", ""), world)  # without `--with`
-    assert sorted(e.name for e in world.roster.values()) == ["n1", "n2", "n3", "n4", "n5"]
+    run(plan_replacement(desired, world.observe(), "n5", by=""), world)  # without `--with`
+    assert sorted(entry.name for entry in world.roster.values()) == ["n1", "n2", "n3", "n4", "n5"]
     assert world.entry("n5") is not None
-    assert {e.peer for e in world.voters()} >= {"https://10.0.0.77:2380"}
+    assert {entry.peer for entry in world.voters()} >= {"https://10.0.0.77:2380"}
 
 
 def test_removing_a_host_rebuilt_at_a_new_address_drops_the_old_member(tmp_path: Path) -> None:
@@ -59,6 +59,7 @@ def test_removing_a_host_rebuilt_at_a_new_address_drops_the_old_member(tmp_path:
     node = desired.cluster.node("n5")
     reason = membership.why_unconfirmed(state, partial(listed_as, desired.cluster, state, node), but="n5")
     assert "at https://10.0.0.5:2380 is still in the member list" in (reason or "")
+
     run(plan_removal(desired, state, "n5"), world)
     assert len(world.roster) == 4
     state = world.observe()
@@ -91,8 +92,8 @@ def test_unreachable_renamed_node_is_refused_as_ambiguous(tmp_path: Path) -> Non
 
 def test_node_with_a_copy_of_another_members_disk_is_refused(tmp_path: Path) -> None:
     """n6 is a copy of n1's disk. Neither may be removed in place of the other."""
-    desired = desired_cluster(tmp_path, 5)
-    six_nodes = desired_cluster(tmp_path, 6)
+    desired = desired_cluster(tmp_path, size=5)
+    six_nodes = desired_cluster(tmp_path, size=6)
     state = membership_world(desired).observe()
     first = state.hosts["n1"]
     idle = replace(first.unit, active="inactive", sub="dead", pid=0)
@@ -110,7 +111,9 @@ def test_matching_member_id_with_another_name_and_address_is_refused(tmp_path: P
     state = membership_world(desired).observe()
     cluster = with_node_fields(desired.cluster, "n3", name="db3", address="10.0.0.33")
     host = replace(
-        state.hosts["n3"], node="db3", marker=Marker("demo", 1, state.hosts["n3"].member_id or 0, "db3")
+        state.hosts["n3"],
+        node="db3",
+        marker=Marker("demo", cluster_id=1, member_id=state.hosts["n3"].member_id or 0, name="db3"),
     )
     hosts = {name: host for name, host in state.hosts.items() if name != "n3"}
     with pytest.raises(Refused) as caught:

@@ -34,7 +34,8 @@ def test_readdress_of_all_members_keeps_every_acknowledged_write(
 
 
 @pytest.mark.parametrize(
-    ("blank", "stride"),
+    # The run is killed after every `stride`-th step.
+    ("n3_is_blank", "stride"),
     [
         (True, 9),
         pytest.param(True, 1, marks=pytest.mark.long),
@@ -42,29 +43,35 @@ def test_readdress_of_all_members_keeps_every_acknowledged_write(
     ],
 )
 def test_readdress_killed_after_any_step_is_finished_by_a_rerun(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, blank: bool, stride: int
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, n3_is_blank: bool, stride: int
 ) -> None:
     deployment = moved_deployment(tmp_path, monkeypatch)
-    if blank:
+    if n3_is_blank:
         deployment.world.stop("n3")
         deployment.world.machines["n3"] = Machine("n3", deployment.world.machines["n3"].peer)
     before = deepcopy(vars(deployment.world))
     certs = tmp_path / "before"
     shutil.copytree(deployment.store.root, certs, symlinks=True)
-    for cut in range(0, readdress(deployment, tmp_path, dry_run=True).changes, stride):
+
+    for kill_step in range(0, readdress(deployment, tmp_path, dry_run=True).changes, stride):
+        # Return the hosts and the certificate store to their state before the move.
         vars(deployment.world).update(deepcopy(before))
         shutil.rmtree(deployment.store.root)
         shutil.copytree(certs, deployment.store.root, symlinks=True)
-        deployment.world.steps_until_kill = cut  # kills the run after this many steps
+
+        deployment.world.steps_until_kill = kill_step
         with pytest.raises(Crash):
             readdress(deployment, tmp_path)
         deployment.world.steps_until_kill = None
         if deployment.world.has_quorum():
             deployment.world.write("between")
+
         acknowledged = list(deployment.world.acknowledged)
         readdress(deployment, tmp_path)
-        assert deployment.world.holds() == [acknowledged] * 3, f"killed at step {cut}"
-        assert all(machine.ready for machine in deployment.world.machines.values()), f"killed at step {cut}"
+        assert deployment.world.holds() == [acknowledged] * 3, f"killed at step {kill_step}"
+        assert all(machine.ready for machine in deployment.world.machines.values()), (
+            f"killed at step {kill_step}"
+        )
 
 
 def test_readdress_is_refused_if_a_host_has_data_of_an_older_cluster(
@@ -80,6 +87,8 @@ def test_readdress_is_refused_if_a_host_has_data_of_an_older_cluster(
     with pytest.raises(Refused, match="data of different clusters or histories") as caught:
         readdress(deployment, tmp_path)
     assert sorted(re.findall("`(.*?)`", caught.value.hint)) == ["recover --node n2", "recover --node n3"]
+
+    # Follow the advice, with a node that has the newer data.
     recover.recover(
         proven_session(deployment), unattended_consent(deployment.shown, confirm="demo"), tmp_path, "n2"
     )
@@ -91,7 +100,7 @@ def test_outdated_unit_does_not_make_a_minority_count_as_a_quorum(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """n1 was unreachable while n4 and n5 joined, so its unit lists three members. But two of five are no majority."""
-    deployment = moved_deployment(tmp_path, monkeypatch, 5)
+    deployment = moved_deployment(tmp_path, monkeypatch, size=5)
     world = deployment.world
     for name in ("n3", "n4", "n5"):
         world.stop(name)
@@ -100,25 +109,30 @@ def test_outdated_unit_does_not_make_a_minority_count_as_a_quorum(
     assert unit.text
     short = unit.text.replace(",n4=https://10.0.0.4:2380,n5=https://10.0.0.5:2380", "")
     assert short != unit.text
-    world.machines["n1"].paths["/etc/systemd/system/etcd.service"] = type(unit)("file", text=short)
+    world.machines["n1"].paths["/etc/systemd/system/etcd.service"] = PathState("file", text=short)
     with pytest.raises(Refused, match="only 2 of 5 members of demo have their data") as caught:
         readdress(deployment, tmp_path)
     assert "`recover --node n2`" in caught.value.hint
 
 
-@pytest.mark.parametrize("hours", [0, 2])
+@pytest.mark.parametrize("hours_ago", [0, 2])
 def test_rerun_after_a_kill_at_the_very_end_restarts_no_member(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, hours: int
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, hours_ago: int
 ) -> None:
     deployment = moved_deployment(tmp_path, monkeypatch)
     readdress(deployment, tmp_path)
-    began = datetime.now(UTC) - timedelta(hours=hours)
+
+    # Leave the note and the moved-aside data of a run that has not recorded its end.
+    began = datetime.now(UTC) - timedelta(hours=hours_ago)
     path = deployment.cluster.paths.restore_note
     for machine in deployment.world.machines.values():
         machine.paths[path] = PathState("file", text=f"{stamp_of(began)} readdress\n")
         machine.paths[f"{DATA}/moved-aside.{stamp_of(began)}/whole"] = PathState("other")
     starts = deployment.starts()
-    plan = [readdress(deployment, tmp_path) for _ in range(2)][-1]
+
+    readdress(deployment, tmp_path)
+    plan = readdress(deployment, tmp_path)
+
     assert "every member already has the address given in inventory.yaml" in plan.notes
     assert deployment.starts() == starts
 

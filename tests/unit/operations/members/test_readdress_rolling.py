@@ -26,7 +26,7 @@ from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.remote.fleet import Fleet
 from tests.simulation.builders import desired_cluster
-from tests.simulation.cluster import Crash, run
+from tests.simulation.cluster import Crash, Machine, run
 from tests.simulation.consent import unattended_consent
 from tests.simulation.deployment import SimulatedSession
 from tests.simulation.execution import NamedHost
@@ -35,8 +35,6 @@ from tests.simulation.membership import MembershipWorld, lose_data, membership_w
 from tests.unit.operations.members.inventories import THREE_NODES
 from tests.unit.operations.members.replacement_plans import plan_replacement
 from tests.unit.operations.plan_steps import moves_and_restarts
-
-NAMES = ("n1", "n2", "n3", "n4", "n5")
 
 
 def before_move(tmp_path: Path, size: int = 3, **addresses: str) -> tuple[DesiredState, MembershipWorld]:
@@ -54,10 +52,23 @@ def with_addresses(desired: DesiredState, **addresses: str) -> DesiredState:
     return replace(desired, cluster=replace(desired.cluster, nodes=nodes), moving=frozenset(addresses))
 
 
-ALL = {"n1": "10.1.0.1", "n2": "10.1.0.2", "n3": "10.1.0.3"}
+def copy_store_beside_inventory(folder: Path, desired: DesiredState) -> None:
+    """Put the certificates that `desired_cluster` has made where a session looks for them."""
+    shutil.copytree(folder / "certs", folder / "kept", symlinks=True)
+    shutil.copytree(folder / "kept", Store.beside(desired.cluster).root, symlinks=True)
 
 
-@pytest.mark.parametrize("moving", [ALL, {"n2": "10.1.0.2"}, {"n1": "fd00::1", "n3": "fd00::3"}])
+def open_session(desired: DesiredState, world: MembershipWorld) -> SimulatedSession:
+    fleet = Fleet({name: NamedHost(name) for name in world.machines})  # type: ignore[misc]
+    return SimulatedSession(
+        desired.cluster, fleet, None, UserInterface(), access=StoreAccess(proven=True), world=world
+    )
+
+
+ALL_MOVED = {"n1": "10.1.0.1", "n2": "10.1.0.2", "n3": "10.1.0.3"}
+
+
+@pytest.mark.parametrize("moving", [ALL_MOVED, {"n2": "10.1.0.2"}, {"n1": "fd00::1", "n3": "fd00::3"}])
 def test_each_moving_member_is_updated_in_the_list_and_then_restarted(
     tmp_path: Path, moving: dict[str, str]
 ) -> None:
@@ -75,7 +86,7 @@ def test_each_moving_member_is_updated_in_the_list_and_then_restarted(
     assert (world.lowest_alive or 0) >= 2  # the fewest members that served at any time
 
 
-@pytest.mark.parametrize("moving", [{"n3": "10.1.0.3"}, ALL])
+@pytest.mark.parametrize("moving", [{"n3": "10.1.0.3"}, ALL_MOVED])
 def test_blank_host_must_be_replaced_before_members_move(tmp_path: Path, moving: dict[str, str]) -> None:
     desired, world = before_move(tmp_path, **moving)
     lose_data(world, "n3", all_of_it=True)
@@ -85,8 +96,8 @@ def test_blank_host_must_be_replaced_before_members_move(tmp_path: Path, moving:
             plan(variant, world.observe())
         reason = caught.value.hosts["n3"]
         assert reason.startswith(f"was member {world.member_id_on['n3']:x}, but /var/lib/etcd does not exist")
-        assert reason.split("`")[1] == "replace-node --name n3"
-    run(plan_replacement(desired, world.observe(), "n3", ""), world)
+        assert reason.split("`")[1] == "replace-node --name n3"  # the first command that it names
+    run(plan_replacement(desired, world.observe(), "n3", by=""), world)
     run(plan(desired, world.observe()), world)
     assert not plan(desired, world.observe())
     assert all(machine.log == world.acknowledged for machine in world.machines.values())
@@ -95,8 +106,8 @@ def test_blank_host_must_be_replaced_before_members_move(tmp_path: Path, moving:
 def test_member_moves_from_an_ip_address_to_a_dns_name_and_back(tmp_path: Path) -> None:
     plain, world = before_move(tmp_path, n3="10.0.0.3")
     node = replace(plain.cluster.node("n3"), advertise="n3.example.net")
-    dialled = replace(plain, cluster=replace(plain.cluster, nodes=(*plain.cluster.nodes[:2], node)))
-    for desired, url in ((dialled, "https://n3.example.net:2380"), (plain, "https://10.0.0.3:2380")):
+    with_dns_name = replace(plain, cluster=replace(plain.cluster, nodes=(*plain.cluster.nodes[:2], node)))
+    for desired, url in ((with_dns_name, "https://n3.example.net:2380"), (plain, "https://10.0.0.3:2380")):
         run(plan(desired, world.observe()), world)
         assert not plan(desired, world.observe())
         assert world.roster[world.member_id_on["n3"]].peer == url
@@ -104,17 +115,17 @@ def test_member_moves_from_an_ip_address_to_a_dns_name_and_back(tmp_path: Path) 
 
 @pytest.mark.slow
 def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path) -> None:
-    desired, start = before_move(tmp_path, **ALL)
-    for cut, world in enumerate(killed_runs(start, lambda world: plan(desired, world.observe()))):
+    desired, start = before_move(tmp_path, **ALL_MOVED)
+    for kill_step, world in enumerate(killed_runs(start, lambda world: plan(desired, world.observe()))):
         world.write("between")
         run(plan(desired, world.observe()), world)
-        assert not plan(desired, world.observe()), f"not converged after a kill at step {cut}"
+        assert not plan(desired, world.observe()), f"not converged after a kill at step {kill_step}"
         assert all(machine.log == world.acknowledged for machine in world.machines.values())
 
 
 def test_two_members_can_swap_addresses(tmp_path: Path) -> None:
     """etcd lists no address twice, so a member whose address another takes gets a dummy URL until its own turn."""
-    desired, world = before_move(tmp_path, 5, n1="10.0.0.2", n2="10.0.0.1")
+    desired, world = before_move(tmp_path, size=5, n1="10.0.0.2", n2="10.0.0.1")
     world.stop("n1")
     world.stop("n2")
     run(plan(desired, world.observe()), world)
@@ -125,11 +136,11 @@ def test_two_members_can_swap_addresses(tmp_path: Path) -> None:
 
 
 def test_deploy_advises_readdress_before_adding_nodes(tmp_path: Path) -> None:
-    desired, world = before_move(tmp_path, 1, n1="10.1.0.1")
-    three = desired_cluster(tmp_path, 3)
+    desired, world = before_move(tmp_path, size=1, n1="10.1.0.1")
+    three = desired_cluster(tmp_path, size=3)
     nodes = (*desired.cluster.nodes, *three.cluster.nodes[1:])
     for node in nodes[1:]:
-        world.machines[node.name] = type(world.machines["n1"])(node.name, desired.cluster.peer_url(node))
+        world.machines[node.name] = Machine(node.name, desired.cluster.peer_url(node))
     with pytest.raises(Refused) as caught:
         plan(
             replace(desired, cluster=replace(desired.cluster, nodes=nodes), moving=frozenset()),
@@ -148,7 +159,7 @@ def test_loopback_error_in_the_inventory_advises_readdress(tmp_path: Path) -> No
 
 
 def test_without_a_quorum_deploy_start_and_recover_advise_readdress(tmp_path: Path) -> None:
-    desired, world = before_move(tmp_path, **ALL)
+    desired, world = before_move(tmp_path, **ALL_MOVED)
     state = world.observe()
     hosts = {
         name: replace(
@@ -185,14 +196,10 @@ def test_readdress_advises_replace_node_for_a_blank_host(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, name: str
 ) -> None:
     monkeypatch.setattr(readdress_rolling, "read_source_addresses", lambda *args: {})
-    desired, world = before_move(tmp_path, **ALL)
-    shutil.copytree(tmp_path / "certs", tmp_path / "kept", symlinks=True)
-    shutil.copytree(tmp_path / "kept", Store.beside(desired.cluster).root, symlinks=True)
+    desired, world = before_move(tmp_path, **ALL_MOVED)
+    copy_store_beside_inventory(tmp_path, desired)
     lose_data(world, "n3", all_of_it=True)
-    fleet = Fleet({name: NamedHost(name) for name in world.machines})  # type: ignore[misc]
-    session = SimulatedSession(
-        desired.cluster, fleet, None, UserInterface(), access=StoreAccess(proven=True), world=world
-    )
+    session = open_session(desired, world)
     with pytest.raises(Refused) as caught:
         follow_inventory(session, unattended_consent([]), tmp_path, name)
     assert "`replace-node --name n3`" in str(caught.value), str(caught.value)
@@ -209,14 +216,12 @@ def test_certificates_name_the_old_address_until_all_is_done(
         monkeypatch.setattr(module, name, lambda *args, **kwargs: {})
     monkeypatch.setattr(readdress_rolling, "with_package_warnings", lambda move, *args: move)
     desired, world = before_move(tmp_path, n2="10.1.0.2")
-    shutil.copytree(tmp_path / "certs", tmp_path / "kept", symlinks=True)
-    shutil.copytree(tmp_path / "kept", Store.beside(desired.cluster).root, symlinks=True)
+    copy_store_beside_inventory(tmp_path, desired)
     shown: list[Plan] = []
-    fleet = Fleet({name: NamedHost(name) for name in world.machines})  # type: ignore[misc]
-    session = SimulatedSession(
-        desired.cluster, fleet, None, UserInterface(), access=StoreAccess(proven=True), world=world
-    )
-    move = follow_inventory(session, unattended_consent(shown), tmp_path, "")
+    session = open_session(desired, world)
+
+    move = follow_inventory(session, unattended_consent(shown), tmp_path, name="")
+
     assert [move.title] == [plan.title for plan in shown] == ["move n2 to 10.1.0.2"]
     assert world.roster[world.member_id_on["n2"]].peer == "https://10.1.0.2:2380"
     generation = session.certs.load()
@@ -225,7 +230,8 @@ def test_certificates_name_the_old_address_until_all_is_done(
     assert "10.1.0.2" in names
     assert "10.0.0.2" not in names
     assert world.failed_reconnections == []  # after every step, all members could have reconnected
-    again = follow_inventory(session, unattended_consent(shown), tmp_path, "")
+
+    again = follow_inventory(session, unattended_consent(shown), tmp_path, name="")
     assert not again
     assert "every member already has the address given in inventory.yaml" in again.notes
 
@@ -244,25 +250,27 @@ def test_a_new_address_is_in_the_inventory_before_the_first_step(
     ):
         monkeypatch.setattr(module, name, lambda *args, **kwargs: {})
     monkeypatch.setattr(readdress_rolling, "with_package_warnings", lambda move, *args: move)
-    for cut in itertools.count():
-        (tmp_path / str(cut)).mkdir()
-        session, world = deployed_on_disk(tmp_path / str(cut))
+    for kill_step in itertools.count():
+        (tmp_path / str(kill_step)).mkdir()
+        session, world = deployed_on_disk(tmp_path / str(kill_step))
         source = session.cluster.source
         move = readdress_to_address.readdress_to_address(
             session, unattended_consent([], dry_run=True), "n2", "10.1.0.2"
         )
         assert source.read_text() == THREE_NODES
-        if cut == move.changes:
+        if kill_step == move.changes:
             break
-        world.steps_until_kill = cut  # kills the run after this many steps
+
+        world.steps_until_kill = kill_step
         with pytest.raises(Crash):
             readdress_to_address.readdress_to_address(session, unattended_consent([]), "n2", "10.1.0.2")
         assert source.read_text() == THREE_NODES.replace("10.0.0.2", "10.1.0.2")
+
         world.steps_until_kill = None
         again = replace(session, cluster=reader.load(source))
-        follow_inventory(again, unattended_consent([]), tmp_path, "")
+        follow_inventory(again, unattended_consent([]), tmp_path, name="")
         assert world.roster[world.member_id_on["n2"]].peer == "https://10.1.0.2:2380"
-        assert not plan(DesiredState(again.cluster, again.certs.prepare(), {}), world.observe()), cut
+        assert not plan(DesiredState(again.cluster, again.certs.prepare(), {}), world.observe()), kill_step
 
 
 def test_the_inventory_stays_until_the_certificates_are_signed(
@@ -293,10 +301,6 @@ def deployed_on_disk(folder: Path) -> tuple[SimulatedSession, MembershipWorld]:
     """Three members, with their inventory and their certificates on disk."""
     desired = desired_cluster(folder)
     desired.cluster.source.write_text(THREE_NODES)
-    shutil.copytree(folder / "certs", folder / "kept", symlinks=True)
-    shutil.copytree(folder / "kept", Store.beside(desired.cluster).root, symlinks=True)
+    copy_store_beside_inventory(folder, desired)
     world = membership_world(desired)
-    fleet = Fleet({name: NamedHost(name) for name in world.machines})
-    return SimulatedSession(
-        desired.cluster, fleet, None, UserInterface(), access=StoreAccess(proven=True), world=world
-    ), world
+    return open_session(desired, world), world

@@ -23,12 +23,15 @@ def test_readdress_refuses_learners_non_members_and_taken_addresses(tmp_path: Pa
     moved = with_address(desired.cluster, "n2", NEW)
     refuse_non_voter(moved, world.observe(), "n2")
     refuse_taken(moved, world.observe(), ["n2"])
+
     world.roster[0x77] = MemberEntry(0x77, "old", f"https://{NEW}:2380")
     with pytest.raises(Refused, match=f"https://{NEW}:2380 is the address of member 77; nothing was changed"):
         refuse_taken(moved, world.observe(), ["n2"])
+
     world.roster[world.member_id_on["n2"]].learner = True
     with pytest.raises(UsageError, match="n2 is a learner; nothing was changed"):
         refuse_non_voter(moved, world.observe(), "n2")
+
     del world.roster[0x77], world.roster[world.member_id_on["n2"]]
     with pytest.raises(UsageError, match="n2 is not a member; nothing was changed"):
         refuse_non_voter(moved, world.observe(), "n2")

@@ -61,6 +61,7 @@ def world(desired):
 
 
 def rejoin(desired, world, by="n1", confirm="demo"):
+    """Run `replace-node --name n1`. `by` is the node of the new member."""
     fleet = Fleet({name: RejoinHost(name, world) for name in world.machines})
     session = replace(attached_session(desired.cluster, world), fleet=fleet)
     return with_ending(replace_node, session, unattended_consent([], confirm=confirm), "n1", by)
@@ -91,7 +92,7 @@ def test_a_run_that_is_killed_at_any_step_is_finished_by_the_next(desired, world
     fault(world)
     for steps in range(rejoin(desired, deepcopy(world)).changes):
         killed = deepcopy(world)
-        killed.steps_until_kill = steps  # kills the run after this many steps
+        killed.steps_until_kill = steps
         with pytest.raises(Crash):
             rejoin(desired, killed)
         killed.steps_until_kill = None
@@ -113,7 +114,7 @@ def assert_rejoined(before, after):
     assert before.member_id_on["n1"] not in after.roster
     assert new.paths.keys() - {Layout.OWN} == old.paths.keys()
     assert new.unit == old.unit
-    assert old.log is None or new.aside[0][: len(old.log)] == old.log
+    assert old.log is None or new.aside[0][: len(old.log)] == old.log  # the old data was moved aside
     assert not after.outages  # no step has cost the quorum
     assert not after.tools  # the uploaded programs are gone
     assert not after.stopped_api_servers | after.stale_api_servers
@@ -158,7 +159,7 @@ def test_no_member_is_removed_whose_settings_have_another_peer_url(desired, worl
 def test_no_member_is_removed_without_room_for_the_new_data(desired, world, monkeypatch):
     host = world._host
     monkeypatch.setattr(
-        world, "_host", lambda *args: replace(host(*args), disk=Disk("/", 1 << 30, 200 << 20))
+        world, "_host", lambda *args: replace(host(*args), disk=Disk("/", size=1 << 30, free=200 << 20))
     )
     with pytest.raises(Refused, match=r"/ has 200 MiB free.*: free up [\d.]+ MiB there"):
         rejoin(desired, world)
@@ -177,6 +178,7 @@ def give_wal_dir(monkeypatch):
 
 
 def refusal(desired, world):
+    """Return the refusal of `replace-node`, after checking that it has changed nothing."""
     before = deepcopy(world)
     with pytest.raises(Refused) as refused:
         rejoin(desired, world)
@@ -213,7 +215,9 @@ def test_no_commands_are_printed_that_would_give_up_newer_data(desired, world, m
     state = world.observe()
     monkeypatch.setattr(Observer, "last_seen", state)
     (cluster_id,) = state.cluster_ids
-    record = NewerMember("n1", cluster_id, world.member_id_on["n1"], "", 9, datetime.now(UTC))
+    record = NewerMember(
+        "n1", cluster_id, world.member_id_on["n1"], log_id="", revision=9, at=datetime.now(UTC)
+    )
     Journal(beside(desired.cluster.source))(record)
     assert refusal(desired, world).code == "newer-data"
 

@@ -26,16 +26,21 @@ from tests.simulation.cluster import Crash, run
 from tests.simulation.membership import MemberEntry, MembershipWorld, membership_world
 from tests.unit.operations.members.removal_plans import AT, plan_removal, without_node
 
+ANY_NODE = ""
+"""No node is named, so `move-leader` or `promote` chooses."""
+
 
 def assert_removed(desired: DesiredState, world: MembershipWorld, name: str) -> None:
     """Assert that the member is gone from the list, its host and the units, its data is kept, and the others converged."""
     left = replace(desired, cluster=without_node(desired.cluster, name))
     machine = world.machines[name]
-    assert sorted(e.peer for e in world.roster.values()) == sorted(
+    assert sorted(entry.peer for entry in world.roster.values()) == sorted(
         map(left.cluster.peer_url, left.cluster.nodes)
     )
     assert not machine.running
-    assert (machine.log, machine.aside, machine.unit) == (None, [machine.aside[0]], "")
+    assert machine.log is None
+    assert len(machine.aside) == 1
+    assert machine.unit == ""
     state = world.observe()
     hosts = {node: host for node, host in state.hosts.items() if node != name}
     assert not planner.plan(left, replace(state, hosts=hosts))
@@ -64,10 +69,10 @@ def test_any_member_can_be_removed_without_restarting_the_others(
 def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path, leader: str) -> None:
     desired = desired_cluster(tmp_path)
     total = plan_removal(desired, membership_world(desired).observe(), "n1").changes
-    for cut in range(total):
+    for kill_step in range(total):
         world = membership_world(desired)
         world.leader = leader
-        world.steps_until_kill = cut  # kills the run after this many steps
+        world.steps_until_kill = kill_step
         with pytest.raises(Crash):
             run(plan_removal(desired, world.observe(), "n1"), world)
         world.steps_until_kill = None
@@ -108,7 +113,7 @@ def test_member_is_matched_by_its_whole_address_not_a_prefix(tmp_path: Path) -> 
     text = (
         'cluster: demo\nversion: "3.6.14"\nnodes: {a: 10.0.0.21, b: 10.0.0.2, c: 10.0.0.22, d: 10.0.0.212}\n'
     )
-    base = desired_cluster(tmp_path, 1)
+    base = desired_cluster(tmp_path, size=1)
     cluster = reader.parse(text, tmp_path / "inventory.yaml")
     other = tmp_path / "other"
     other.mkdir()
@@ -122,7 +127,7 @@ def test_member_is_matched_by_its_whole_address_not_a_prefix(tmp_path: Path) -> 
 
 
 def test_last_voter_cannot_be_removed(tmp_path: Path) -> None:
-    desired = desired_cluster(tmp_path, 1)
+    desired = desired_cluster(tmp_path, size=1)
     world = membership_world(desired)
     with pytest.raises(UsageError, match="n1 is the only voter"):
         plan_removal(desired, world.observe(), "n1")
@@ -165,9 +170,9 @@ def test_ambiguous_or_unknown_member_names_are_refused(tmp_path: Path) -> None:
         world.roster[id] = MemberEntry(id, "old", f"https://10.9.9.{id}:2380")
     with pytest.raises(UsageError, match="2 members are named old"):
         plan_removal(desired, world.observe(), "old")
-    own = world.member_id_on["n2"]  # its member ID
+    n2_id = world.member_id_on["n2"]
     with pytest.raises(UsageError, match="is the node n2"):
-        plan_removal(desired, world.observe(), f"{own:x}")
+        plan_removal(desired, world.observe(), f"{n2_id:x}")
     with pytest.raises(UsageError, match="no node or member is named n9; nothing was changed"):
         plan_removal(desired, world.observe(), "n9")
 
@@ -190,20 +195,22 @@ def test_move_leader_transfers_to_the_named_member_or_a_follower(tmp_path: Path)
     world.leader = "n1"
     run(move_leader.plan(desired.cluster, world.observe(), "n3"), world)
     assert world.leader == "n3"
-    run(move_leader.plan(desired.cluster, world.observe(), ""), world)
+    run(move_leader.plan(desired.cluster, world.observe(), ANY_NODE), world)
     assert world.leader != "n3"
+
+    # A move to the leader has no steps.
     transfer = move_leader.plan(desired.cluster, world.observe(), world.leader or "")
     assert not transfer
     assert "is already the leader" in transfer.notes[0]
     assert isinstance(transfer.notes[0], Fact)
+
+    # A stopped member is refused if it is named, and is passed over otherwise.
     world.leader = "n1"
     world.stop("n2")
     with pytest.raises(Refused, match="n2 is unhealthy, so it cannot become the leader"):
         move_leader.plan(desired.cluster, world.observe(), "n2")
-    steps = [
-        s for stage in move_leader.plan(desired.cluster, world.observe(), "").stages for s in stage.steps
-    ]
-    assert [(s.host, s.to) for s in steps if isinstance(s, MoveLeader)] == [("n1", "n3")]
+    steps = move_leader.plan(desired.cluster, world.observe(), ANY_NODE).steps
+    assert [(step.host, step.to) for step in steps if isinstance(step, MoveLeader)] == [("n1", "n3")]
 
 
 @pytest.mark.parametrize("fields", [{"halting": "reboot at noon"}, {"packaging": "dpkg"}])
@@ -215,14 +222,18 @@ def test_leadership_is_not_moved_to_a_host_about_to_go_down(tmp_path: Path, fiel
     state = replace(before, hosts={**before.hosts, "n3": replace(before.hosts["n3"], **fields)})  # type: ignore[arg-type]
     with pytest.raises(Refused, match=r"n3.*, so it should not become the leader; nothing was changed"):
         move_leader.plan(desired.cluster, state, "n3")
-    steps = [s for stage in move_leader.plan(desired.cluster, state, "").stages for s in stage.steps]
-    assert [s.to for s in steps if isinstance(s, MoveLeader)] == ["n2"]
+    steps = move_leader.plan(desired.cluster, state, ANY_NODE).steps
+    assert [step.to for step in steps if isinstance(step, MoveLeader)] == ["n2"]
+
+    # The gate notices a host that begins to go down after the plan was made.
     gate = move_leader.plan(desired.cluster, before, "n3").stages[0].gate
     assert gate
     assert "n3" in (gate(state) or "")
+
+    # Both followers are about to go down.
     hosts = {name: host if name == "n1" else replace(host, **fields) for name, host in before.hosts.items()}  # type: ignore[arg-type]
     with pytest.raises(Refused, match=r"no other voter is ready to take over: .*n2"):
-        move_leader.plan(desired.cluster, replace(before, hosts=hosts), "")
+        move_leader.plan(desired.cluster, replace(before, hosts=hosts), ANY_NODE)
 
 
 def test_move_leader_waits_for_a_host_that_just_booted(tmp_path: Path) -> None:
@@ -236,8 +247,8 @@ def test_move_leader_waits_for_a_host_that_just_booted(tmp_path: Path) -> None:
             later, hosts={**later.hosts, **{n: replace(later.hosts[n], booted=4.0) for n in names}}
         )
 
-    assert move_leader.plan(desired.cluster, state_after_boot("n3"), "").stages[0].steps[0].to == "n2"
-    for to in ("", "n3"):
+    assert move_leader.plan(desired.cluster, state_after_boot("n3"), ANY_NODE).stages[0].steps[0].to == "n2"
+    for to in (ANY_NODE, "n3"):
         gate = move_leader.plan(desired.cluster, state_after_boot("n2", "n3"), to).stages[0].gate
         reason = gate(state_after_boot("n2", "n3"))
         assert isinstance(reason, Transient)
@@ -249,10 +260,12 @@ def test_only_learners_are_promoted(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path)
     world = membership_world(desired)
     assert "n2 is already a voter" in promote.plan(desired.cluster, world.observe(), "n2").notes
-    assert "there is no learner" in promote.plan(desired.cluster, world.observe(), "").notes
+    assert "there is no learner" in promote.plan(desired.cluster, world.observe(), ANY_NODE).notes
+
     world.roster[world.member_id_on["n3"]].learner = True
-    run(promote.plan(desired.cluster, world.observe(), ""), world)
+    run(promote.plan(desired.cluster, world.observe(), ANY_NODE), world)
     assert not world.roster[world.member_id_on["n3"]].learner
+
     del world.roster[world.member_id_on["n3"]]
     world.stop("n3")
     with pytest.raises(UsageError, match="n3 is not a member"):
@@ -268,22 +281,26 @@ def test_promote_skips_an_unreachable_host_and_updates_it_later(tmp_path: Path) 
         state, hosts={name: state.hosts[name] for name in ("n1", "n3")}, unreachable={"n2": "timed out"}
     )
     plan = promote.plan(desired.cluster, away, "n3")
-    assert (plan.left_out, plan.incomplete) == (("n2",), True)
+    assert plan.left_out == ("n2",)
+    assert plan.incomplete
     assert "n2 is left out, so its unit keeps the old member list: timed out" in plan.notes
     run(plan, world)
+
+    # n2 is back, and its unit lacks n3.
     machine = world.machines["n2"]
     old = machine.unit.replace(",n3=https://10.0.0.3:2380", "")
     machine.paths[Layout.UNIT] = replace(machine.paths[Layout.UNIT], text=old)
     later = promote.plan(desired.cluster, world.observe({"n2": (Layout.UNIT,)}), "n3")
-    assert (later.left_out, later.incomplete) == ((), False)
-    assert [str(step) for stage in later.stages for step in stage.steps] == [f"write {Layout.UNIT}"]
+    assert later.left_out == ()
+    assert not later.incomplete
+    assert [str(step) for step in later.steps] == [f"write {Layout.UNIT}"]
     run(later, world)
     assert not promote.plan(desired.cluster, world.observe({"n2": (Layout.UNIT,)}), "n3")
 
 
 def test_every_member_is_listed_with_its_role_and_a_fix(tmp_path: Path) -> None:
-    desired = desired_cluster(tmp_path, 5)
-    world = membership_world(desired_cluster(tmp_path, 4), [desired])
+    desired = desired_cluster(tmp_path, size=5)
+    world = membership_world(desired_cluster(tmp_path, size=4), extra=[desired])
     world.leader = "n1"
     world.roster[world.member_id_on["n2"]].learner = True
     world.roster[world.member_id_on["n4"]].peer = world.machines["n4"].peer = "https://10.0.0.44:2380"
@@ -329,8 +346,11 @@ def test_removing_an_unreachable_member_that_may_still_vote_is_a_risk(tmp_path: 
     world.leader = "n1"
     state = world.observe()
     ids = {name: host.member_id or 0 for name, host in state.hosts.items()}
-    links = frozenset([ids["n2"], *([ids["n3"]] if linked else [])])
-    hosts = {name: replace(host, wire=Wire(Served(), Served(), links)) for name, host in state.hosts.items()}
+    links = frozenset({ids["n2"], ids["n3"]} if linked else {ids["n2"]})
+    hosts = {
+        name: replace(host, wire=Wire(client=Served(), peer=Served(), links=links))
+        for name, host in state.hosts.items()
+    }
     lost = replace(state, hosts={"n1": hosts["n1"], "n2": state.hosts["n2"]}, unreachable={"n3": "timed out"})
     plan = plan_removal(desired, lost, "n3")
     assert (
@@ -341,7 +361,7 @@ def test_removing_an_unreachable_member_that_may_still_vote_is_a_risk(tmp_path: 
 
 
 def test_follower_can_be_removed_while_the_leaders_host_is_unreachable(tmp_path: Path) -> None:
-    desired = desired_cluster(tmp_path, 5)
+    desired = desired_cluster(tmp_path, size=5)
     world = membership_world(desired)
     world.leader = "n5"
     state = world.observe()

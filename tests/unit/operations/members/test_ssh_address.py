@@ -47,20 +47,20 @@ def test_ssh_follows_the_new_address_unless_host_is_set_explicitly(
     assert ("must not be removed" in note) == (not follows and cluster.node("n2").host == OLD)
 
 
-def host_with_boot_id(boot: str) -> CannedHost:
-    return CannedHost("n2", {"read the boot id": command_result(f"{boot}\n")})
+def host_with_boot_id(boot_id: str) -> CannedHost:
+    return CannedHost("n2", {"read the boot id": command_result(f"{boot_id}\n")})
 
 
-@pytest.mark.parametrize("boot", ["a", "b"])
+@pytest.mark.parametrize("boot_id", ["a", "b"], ids=["the same machine", "another machine"])
 def test_move_is_refused_if_the_new_address_reaches_another_machine(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, boot: str
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, boot_id: str
 ) -> None:
     closed: list[bool] = []
-    fleet = Fleet({"n2": host_with_boot_id(boot)}, [lambda: closed.append(True)])  # type: ignore[dict-item]
+    fleet = Fleet({"n2": host_with_boot_id(boot_id)}, [lambda: closed.append(True)])  # type: ignore[dict-item]
     monkeypatch.setattr(Fleet, "connect", lambda *_, **__: (fleet, {}))
     cluster = cluster_with_node(tmp_path, OLD)
     session = fake_session(host_with_boot_id("a"), spec=cluster)
-    if boot == "a":
+    if boot_id == "a":
         ssh_address.refuse_out_of_reach(session, cluster.node("n2"), OLD, NEW)
     else:
         with pytest.raises(
@@ -82,6 +82,8 @@ def test_move_is_refused_if_ssh_cannot_reach_the_new_address(
         ssh_address.refuse_out_of_reach(
             fake_session(host_with_boot_id("a"), spec=cluster), cluster.node("n2"), OLD, NEW
         )
+
+    # With an explicit `host`, SSH does not use the new address.
     explicit_host = cluster_with_node(tmp_path, f"{{host: {OLD}, address: {OLD}}}")
     ssh_address.refuse_out_of_reach(
         fake_session(host_with_boot_id("a"), spec=explicit_host), explicit_host.node("n2"), OLD, NEW

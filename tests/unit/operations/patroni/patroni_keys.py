@@ -11,6 +11,7 @@ PREFIX = b"/service/sql/"
 
 
 def member(role="replica", timeline=2, wal=100, **fields):
+    """Return the value of a member's key. `wal` is its position in PostgreSQL's log."""
     return {"conn_url": "postgres://db", "role": role, "timeline": timeline, "xlog_location": wal, **fields}
 
 
@@ -22,7 +23,7 @@ def keys(members, prefix=PREFIX, **named):
         KeyValue(
             prefix + name.encode(),
             (value if isinstance(value, str) else json.dumps(value)).encode(),
-            name.startswith(("leader", "members/")),  # whether the key has a lease
+            leased=name.startswith(("leader", "members/")),
         )
         for name, value in values.items()
     ]

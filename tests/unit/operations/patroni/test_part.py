@@ -6,7 +6,7 @@ import pytest
 
 from etcdctl_remote.engine.change import ChangeRun
 from etcdctl_remote.engine.session.user_interface import UserInterface
-from etcdctl_remote.operations.patroni import part as module
+from etcdctl_remote.operations.patroni import part
 from etcdctl_remote.plan.step import Plan
 from tests.simulation.consent import unattended_consent
 from tests.simulation.fake_hosts import fake_session
@@ -25,9 +25,9 @@ def test_the_promotion_is_announced_once_before_it_happens(monkeypatch, shows_pl
         events.append("promoted")
         return Plan("")
 
-    monkeypatch.setattr(module, "resume", resume)
-    monkeypatch.setattr(module, "with_resume_notes", lambda session, plan: plan.with_notes(["announced"]))
+    monkeypatch.setattr(part, "resume", resume)
+    monkeypatch.setattr(part, "with_resume_notes", lambda session, plan: plan.with_notes(["announced"]))
     session = replace(fake_session(), ui=UserInterface(tell=events.append))
     consent = replace(unattended_consent([], confirm="demo"), show=lambda plan: events.extend(plan.notes))
-    ChangeRun(session, consent, [module.PatroniPart(session, revives=True)]).run_in_order(start)
+    ChangeRun(session, consent, [part.PatroniPart(session, revives=True)]).run_in_order(start)
     assert events == ["announced", "promoted"]

@@ -34,11 +34,12 @@ def test_a_pair_that_fails_is_named(patroni, etcd, expected):
 def test_debians_build_of_etcd_counts_as_a_later_version():
     patroni = Version(4, 0, 7)
     etcd = Version(3, 5, 16)
-    assert [len(list(failures(patroni, etcd, debians=debians))) for debians in (False, True)] == [0, 1]
+    assert list(failures(patroni, etcd, debians=False)) == []
+    assert len(list(failures(patroni, etcd, debians=True))) == 1
 
 
 @pytest.mark.parametrize(
-    ("client", "etcd", "step", "notes"),
+    ("client", "etcd", "step", "times_advised"),
     [
         ("kind: patroni", "3.4.23", RestartEtcd, 1),
         ("kind: patroni", "3.5.37", RestartEtcd, 0),
@@ -46,7 +47,7 @@ def test_debians_build_of_etcd_counts_as_a_later_version():
         ("prefix: /app/", "3.4.23", RestartEtcd, 0),
     ],
 )
-def test_a_pause_is_advised_only_before_etcd_3_4_restarts_under_patroni(client, etcd, step, notes):
+def test_a_pause_is_advised_only_before_etcd_3_4_restarts_under_patroni(client, etcd, step, times_advised):
     hosts = {
         "n1": SimpleNamespace(endpoint=SimpleNamespace(version=etcd)),
         "n2": SimpleNamespace(endpoint=None),
@@ -54,4 +55,4 @@ def test_a_pause_is_advised_only_before_etcd_3_4_restarts_under_patroni(client, 
     cluster = parse_inventory(extra=f"clients: {{pg: {{{client}}}}}\n")
     session = SimpleNamespace(cluster=cluster, contact=SimpleNamespace(listening=hosts))
     lines = restart_notes(session, Plan("", (Stage("", (step("n1"),)),)))
-    assert "".join(lines).count("`patronictl pause --wait`") == notes
+    assert "".join(lines).count("`patronictl pause --wait`") == times_advised

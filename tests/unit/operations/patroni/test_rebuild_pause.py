@@ -16,7 +16,7 @@ BOTH = {"a": member("primary"), "b": member()}
 def requests(folder, old, today, later=dict):
     """Return the writes to the snapshot, from Patroni's keys in the backup, at the plan, and after the question."""
     (folder / "db").touch()
-    return list(Pause(OldKeys(1, scopes=old), today, folder, later).requests(folder / "db"))
+    return list(Pause(OldKeys(revision=1, scopes=old), today, folder, later).requests(folder / "db"))
 
 
 @pytest.mark.parametrize(
@@ -33,5 +33,7 @@ def test_patroni_is_paused_for_all_known_members(tmp_path, old, today, awaited):
 
 
 def test_pause_that_the_operator_sets_after_the_plan_stays_theirs(tmp_path):
-    writes = requests(tmp_path, scopes(BOTH), scopes(BOTH), lambda: scopes(BOTH, config={"pause": True}))
+    writes = requests(
+        tmp_path, old=scopes(BOTH), today=scopes(BOTH), later=lambda: scopes(BOTH, config={"pause": True})
+    )
     assert request("put", PREFIX + b"config", b'{"pause": true}') in writes

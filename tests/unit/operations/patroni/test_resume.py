@@ -13,8 +13,8 @@ from tests.unit.operations.patroni.patroni_keys import PREFIX, member, scopes
 
 STREAMING = member(replication_state="streaming")
 STANDBY = {"standby_cluster": {"host": "far"}}
-NO_PRIMARY = PauseRecord([b"a", b"b"])  # at the pause, a and b were members, and neither led
-B_LED = PauseRecord([b"a", b"b"], b"b", timeline=2)
+NO_PRIMARY = PauseRecord(members=[b"a", b"b"])  # at the pause, a and b were members, and neither led
+B_LED = PauseRecord([b"a", b"b"], primary=b"b", timeline=2)
 
 
 def failover_key(members, waited=21, record=NO_PRIMARY, **named):
@@ -32,9 +32,13 @@ def test_an_old_configuration_does_not_turn_a_primary_into_a_standby():
     assert not scopes({"a": member("primary"), "b": STREAMING}, leader="a", config=STANDBY)[PREFIX].led
 
 
-@pytest.mark.parametrize("other", [STREAMING, member(wal=99), member(timeline=1, wal=900)])
+@pytest.mark.parametrize(
+    "other",
+    [STREAMING, member(wal=99), member(timeline=1, wal=900)],
+    ids=["streaming", "less WAL", "older timeline"],
+)
 def test_a_demoted_primary_is_asked_to_lead_after_all_had_time_to_report(other):
-    assert failover_key({"a": other, "b": member()}, 19) is None
+    assert failover_key({"a": other, "b": member()}, waited=19) is None
     assert failover_key({"a": other, "b": member()}) == ("failover", {"member": "b"})
 
 
@@ -65,14 +69,14 @@ def test_replica_of_an_absent_primary_is_not_promoted(recorded):
 
 def test_only_a_single_member_is_promoted_without_its_timeline():
     assert (
-        failover_request(scopes({"a": member(timeline=None)})[PREFIX], PauseRecord([b"a"]), 21).value
+        failover_request(scopes({"a": member(timeline=None)})[PREFIX], PauseRecord([b"a"]), waited=21).value
         == b'{"member": "a"}'
     )
     assert failover_key({"a": member(timeline=None), "b": member()}) is None
 
 
 def test_no_member_is_promoted_if_none_was_known():
-    assert failover_request(scopes({"b": member()})[PREFIX], PauseRecord([]), 21) is None
+    assert failover_request(scopes({"b": member()})[PREFIX], PauseRecord([]), waited=21) is None
 
 
 def test_the_pause_stays_while_there_are_two_primaries():
