@@ -37,6 +37,7 @@ def world_after_loss(desired: DesiredState, gone: int = 2) -> SnapshotWorld:
 
 
 def refuse_if_alive(desired: DesiredState, state: ClusterState, node: str) -> None:
+    """Raise the refusals of `recover` for a cluster that serves or can be started. `node` is its `--node`."""
     refuse_quorum(desired.cluster, state)
     if not node:
         refuse_startable(desired.cluster, state)
@@ -58,5 +59,5 @@ def plan_recovery(desired: DesiredState, world: SnapshotWorld, at: datetime = AT
     state = observe_for_restore(desired, world)
     if note := resume.note_to_continue(ours(desired, world), state, {}):
         state = resume.with_old_data(state, note, read_moved_aside(desired.cluster, note, world.observe))
-    refuse_if_alive(desired, state, "")
+    refuse_if_alive(desired, state, node="")
     return plan_from_logs(desired, state, survivor_logs(world, state), at)

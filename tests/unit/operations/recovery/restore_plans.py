@@ -35,12 +35,14 @@ from tests.simulation.snapshots import SnapshotWorld
 
 BACKUP = FetchedBackup(Path("demo.db"), "demo.db")
 AT = datetime(2026, 11, 21, 5, 0, 0, tzinfo=UTC)
-LATER, LAST = (AT + timedelta(hours=hours) for hours in (2, 3))
+LATER = AT + timedelta(hours=2)
+LAST = AT + timedelta(hours=3)
 
 
 def survivor(node: str, index: int, term: int = 2) -> Survivor:
     """Return the log of a member that ends at this index and term."""
-    return Survivor(node, Tail(term, index, HardState(term, 0, 1), 100, 0, int(node[1:])), "0.wal", AT, 1000)
+    tail = Tail(term, index, HardState(term, vote=0, commit=1), end=100, crc=0, member=int(node[1:]))
+    return Survivor(node, tail, last="0.wal", written=AT, size=1000)
 
 
 def log_end(world: SnapshotWorld, name: str, place: str) -> tuple[int, int]:
@@ -77,7 +79,7 @@ def rebuild_job(
     desired: DesiredState, state: ClusterState, snapshot: Path, at: datetime = AT, task: str = "restore"
 ) -> Rebuild:
     """Set up a rebuild as the operations do when no log can be read."""
-    command = restore_command_with_bump(desired.cluster, state, None, at)
+    command = restore_command_with_bump(desired.cluster, state, revision=None, at=at)
     installation = installation_observing(desired, state)
     return Rebuild(
         task, installation, state, snapshot, command, at, note_to_continue(installation, state, {})

@@ -17,18 +17,16 @@ from tests.simulation.damaged_cluster import STALE_WRITES, WRITES, Fate
 from tests.simulation.disasters import WITHOUT_QUORUM, new_rescuer
 from tests.simulation.rebuilds import WORLDS
 
-(
-    CURRENT,
-    STALE,
-    DAMAGED,
-    STALE_DAMAGED,
-    WITHOUT_LOG,
-    EMPTIED,
-    GONE,
-    STARTED_EMPTY,
-    ROLLED_BACK,
-    RESTORED_BY_HAND,
-) = Fate
+CURRENT = Fate.CURRENT
+STALE = Fate.STALE
+DAMAGED = Fate.DAMAGED
+STALE_DAMAGED = Fate.STALE_DAMAGED
+WITHOUT_LOG = Fate.WITHOUT_LOG
+EMPTIED = Fate.EMPTIED
+GONE = Fate.GONE
+STARTED_EMPTY = Fate.STARTED_EMPTY
+ROLLED_BACK = Fate.ROLLED_BACK
+RESTORED_BY_HAND = Fate.RESTORED_BY_HAND
 LOSSLESS = "No acknowledged write is lost"
 # Numbers of writes in a backup. A stale member has `STALE_WRITES`, and a current one has more than `NEWEST`.
 OLDER = STALE_WRITES - 1
@@ -43,9 +41,9 @@ BACKUPS = ((0, 0), (OLDER, 0), (NEWER, 0), (0, NEWER), (NEWER, NEWEST), (NEWEST,
 class Disaster:
     installation: str
     fates: tuple[Fate, ...]
-    stored: int = 0
+    backup_writes: int = 0
     """How many writes the stored backup has; 0 if there is none."""
-    timed: int = 0
+    timer_writes: int = 0
     """The same for the timer's backup."""
     stopped: bool = False
     """Whether the members that have started empty were stopped again."""
@@ -54,23 +52,25 @@ class Disaster:
     writes: int = 0
     """How many keys clients write between any two commands, while there is a quorum."""
     outage: bool = False
-    """Whether all members stop after the first of those writes, before the operator has obeyed."""
+    """Whether all members stop after the first of those writes, before the operator has followed the advice."""
 
     def __str__(self):
         fates = (fate.name.lower() for fate in self.fates)
         flags = (name for name in ("stopped", "unconfirmed", "writes", "outage") if getattr(self, name))
-        return "-".join((self.installation, *fates, str(self.stored), str(self.timed), *flags))
+        return "-".join((self.installation, *fates, str(self.backup_writes), str(self.timer_writes), *flags))
 
     @property
     def timer_host(self):
         """A host that could have taken the timer's backup, and still has it."""
-        able = (n for n, fate in enumerate(self.fates, 1) if fate is not GONE and fate.writes >= self.timed)
+        able = (
+            n for n, fate in enumerate(self.fates, 1) if fate is not GONE and fate.writes >= self.timer_writes
+        )
         return next((f"n{number}" for number in able), "")
 
     @property
     def newest(self):
         """How many writes the best copy of the data has."""
-        return max(self.stored, self.timed, *(fate.gives for fate in self.fates))
+        return max(self.backup_writes, self.timer_writes, *(fate.gives for fate in self.fates))
 
     @property
     def acknowledged(self):
@@ -87,7 +87,9 @@ class Disaster:
         """
         older = [fate for fate in self.fates if fate in (STALE, ROLLED_BACK, RESTORED_BY_HAND)]
         serves = sum(bool(fate.started_by) for fate in older) > 1
-        without_baseline = (self.timed and serves) or (self.unconfirmed and self.installation == "ours")
+        without_baseline = (self.timer_writes and serves) or (
+            self.unconfirmed and self.installation == "ours"
+        )
         return len(older) > 1 and (without_baseline or older.count(RESTORED_BY_HAND) == 1)
 
     @property
@@ -96,7 +98,7 @@ class Disaster:
         if self.installation == "ours":
             fits = STARTED_EMPTY not in self.fates and bool(self.timer_host)
         else:
-            fits = not self.timed and set(self.fates) != {GONE}
+            fits = not self.timer_writes and set(self.fates) != {GONE}
         return fits and (STARTED_EMPTY in self.fates or not self.stopped)
 
 
@@ -107,9 +109,9 @@ def all_disasters():
         # n1 and n2 elect a leader before n3 starts, so the worst members come first.
         disasters = (Disaster(installation, mix[::-1], *pair, stopped=stopped) for pair in BACKUPS)
         possible = [disaster for disaster in disasters if disaster.is_possible]
-        yield from possible[:1] + possible[-1:] if beats_all_backups else possible
+        yield from (possible[:1] + possible[-1:]) if beats_all_backups else possible
         if possible and not beats_all_backups:
-            yield replace(possible[0], stored=NEWER, unconfirmed=True)
+            yield replace(possible[0], backup_writes=NEWER, unconfirmed=True)
         if possible:
             yield replace(possible[0], writes=len(WRITES))
         if possible and not stopped and sum(bool(fate.started_by) for fate in mix) > 1:
@@ -117,10 +119,10 @@ def all_disasters():
 
 
 # The disasters that every run tests, each with the tasks that `status` must advise, in their order.
-QUICK = {
-    Disaster("ours", (STALE, DAMAGED, DAMAGED), stored=NEWER): ["recover"],
-    Disaster("ours", (STALE, EMPTIED, EMPTIED), stored=NEWER, timed=NEWEST): ["restore"],
-    Disaster("attached", (STARTED_EMPTY, STARTED_EMPTY, CURRENT), stored=NEWER): ["recover"],
+EXPECTED_TASKS = {
+    Disaster("ours", (STALE, DAMAGED, DAMAGED), backup_writes=NEWER): ["recover"],
+    Disaster("ours", (STALE, EMPTIED, EMPTIED), backup_writes=NEWER, timer_writes=NEWEST): ["restore"],
+    Disaster("attached", (STARTED_EMPTY, STARTED_EMPTY, CURRENT), backup_writes=NEWER): ["recover"],
     Disaster("attached", (STARTED_EMPTY, STALE, CURRENT)): ["recover"],
     Disaster("attached", (STALE, GONE, GONE)): ["recover"],
     Disaster("attached", (STARTED_EMPTY, STARTED_EMPTY, STALE_DAMAGED), stopped=True): ["recover"],
@@ -133,42 +135,42 @@ QUICK = {
         "ours", (RESTORED_BY_HAND, RESTORED_BY_HAND, WITHOUT_LOG), writes=FEWER_THAN_LOST, outage=True
     ): ["recover"],
 }
-ALL = list(all_disasters())
+ALL_DISASTERS = list(all_disasters())
 SAMPLE_STRIDE = 37  # every 37th disaster is marked as slow, and the others as long
-NUMBERS = itertools.count()
+KEY_NUMBERS = itertools.count()
 
 
 def cause_disaster(disaster, folder, monkeypatch):
-    rescuer = new_rescuer(disaster.installation, folder, monkeypatch)
-    if disaster.stored:
-        rescuer.back_up(disaster.stored, agreement=WITHOUT_QUORUM if disaster.unconfirmed else None)
-    if disaster.timed:
-        rescuer.back_up(disaster.timed, disaster.timer_host)
-    rescuer.apply_fates(*disaster.fates)
+    operator = new_rescuer(disaster.installation, folder, monkeypatch)
+    if disaster.backup_writes:
+        operator.back_up(disaster.backup_writes, agreement=WITHOUT_QUORUM if disaster.unconfirmed else None)
+    if disaster.timer_writes:
+        operator.back_up(disaster.timer_writes, disaster.timer_host)
+    operator.apply_fates(*disaster.fates)
     if disaster.stopped:
-        rescuer.world.stop_all()
-    return rescuer
+        operator.world.stop_all()
+    return operator
 
 
-def write_and_check_health(rescuer, count, written):
+def write_and_check_health(operator, count, written):
     """Let clients write, and add their keys to `written`. Afterwards, `health` must not pass different revisions."""
-    world = rescuer.world
+    world = operator.world
     for _ in range(count if world.has_quorum() else 0):
-        written.append(f"later{next(NUMBERS)}")
+        written.append(f"later{next(KEY_NUMBERS)}")
         world.write(written[-1])
-    if len({len(keys) for keys in world.served().values()}) > 1:
-        assert {"data-differs", "newer-data", "revision-fell"} & {
-            code_of(each.error) for each in rescuer.health().endpoints
-        }
+    key_counts = {len(keys) for keys in world.served().values()}
+    if len(key_counts) > 1:
+        codes = {code_of(each.error) for each in operator.health().endpoints}
+        assert codes & {"data-differs", "newer-data", "revision-fell"}
 
 
-def obey(rescuer, command, disaster):
+def run_advised(operator, command, disaster):
     """Run a task. `start` may find afterwards that the members differ, but only where it could not know before."""
     restored = disaster.fates.count(RESTORED_BY_HAND)
     applies_old_log_again = restored == 1
     differed_before_their_stop = restored and (disaster.stopped or disaster.outage)
     try:
-        return rescuer.obey(command)
+        return operator.obey(command)
     except Failed as failure:
         may_differ = command == "start" and (applies_old_log_again or differed_before_their_stop)
         if not (may_differ and failure.code == "data-differs"):
@@ -176,28 +178,31 @@ def obey(rescuer, command, disaster):
         return Plan(command)
 
 
-def rescue(disaster, folder, monkeypatch):
-    """Obey `status` until it advises no more, check the result, and return the plan of each command."""
-    rescuer = cause_disaster(disaster, folder, monkeypatch)
+def follow_advice(disaster, folder, monkeypatch):
+    """Follow `status` until it advises no more, check the result, and return the plan of each command."""
+    operator = cause_disaster(disaster, folder, monkeypatch)
     plans = {}
     written = []
     if disaster.outage:
-        rescuer.status()
-        write_and_check_health(rescuer, disaster.writes, written)
-        rescuer.world.stop_all()
-    while command := rescuer.advised_command():
+        operator.status()
+        write_and_check_health(operator, disaster.writes, written)
+        operator.world.stop_all()
+
+    while command := operator.advised_command():
         assert command not in plans, "the advice leads in a circle"
         if not disaster.newest and command == "restore --from latest":
             return plans  # no copy is known, so only a backup from elsewhere can help
-        write_and_check_health(rescuer, disaster.writes, written)
-        plans[command] = obey(rescuer, command, disaster)
+        write_and_check_health(operator, disaster.writes, written)
+        plans[command] = run_advised(operator, command, disaster)
         if plans[command].dangers:  # the operator has confirmed that the clients' writes may be lost
-            kept = set().union(*rescuer.world.served().values())
+            kept = set().union(*operator.world.served().values())
             written = [key for key in written if key in kept]
-        write_and_check_health(rescuer, disaster.writes, written)
+        write_and_check_health(operator, disaster.writes, written)
+
+    # All members serve the best copy, and what clients have written since.
     if disaster.newest:
-        assert rescuer.world.has_quorum()
-        (served,) = set(map(tuple, rescuer.world.served().values()))
+        assert operator.world.has_quorum()
+        (served,) = set(map(tuple, operator.world.served().values()))
         least = (
             max(fate.gives for fate in disaster.fates) if disaster.may_overlook_backup else disaster.newest
         )
@@ -208,18 +213,18 @@ def rescue(disaster, folder, monkeypatch):
     return plans
 
 
-@pytest.mark.parametrize("disaster", QUICK, ids=str)
+@pytest.mark.parametrize("disaster", EXPECTED_TASKS, ids=str)
 def test_a_known_disaster_takes_no_more_tasks_than_it_needs(disaster, tmp_path, monkeypatch):
-    plans = rescue(disaster, tmp_path, monkeypatch)
-    assert [command.split()[0] for command in plans] == QUICK[disaster]
+    plans = follow_advice(disaster, tmp_path, monkeypatch)
+    assert [command.split()[0] for command in plans] == EXPECTED_TASKS[disaster]
 
 
 def test_start_does_not_let_a_stale_majority_overwrite_the_newest_log(tmp_path, monkeypatch):
-    rescuer = new_rescuer("ours", tmp_path, monkeypatch)
-    rescuer.apply_fates(STALE, STALE, CURRENT)
+    operator = new_rescuer("ours", tmp_path, monkeypatch)
+    operator.apply_fates(STALE, STALE, CURRENT)
     with pytest.raises(Refused, match=r"n3 has writes that a majority lacks.*\n.*`recover`"):
-        rescuer.obey("start")
-    assert not rescuer.world.members()
+        operator.obey("start")
+    assert not operator.world.members()
 
 
 @pytest.mark.parametrize(
@@ -234,15 +239,15 @@ def test_start_does_not_let_a_stale_majority_overwrite_the_newest_log(tmp_path, 
     ids=["backup", "damaged member"],
 )
 def test_a_move_to_new_addresses_gives_up_no_better_copy(fates, refusal, tmp_path, monkeypatch):
-    rescuer = new_rescuer("ours", tmp_path, monkeypatch)
-    rescuer.back_up(NEWER)
-    rescuer.apply_fates(*fates)
+    operator = new_rescuer("ours", tmp_path, monkeypatch)
+    operator.back_up(NEWER)
+    operator.apply_fates(*fates)
     with pytest.raises(Refused, match=refusal):
-        readdress_rebuild(rescuer.session(), unattended_consent([], confirm="demo"), tmp_path)
+        readdress_rebuild(operator.session(), unattended_consent([], confirm="demo"), tmp_path)
 
 
 def test_a_salvage_says_that_nothing_is_lost_if_a_majority_has_whole_logs(tmp_path, monkeypatch):
-    plans = rescue(Disaster("ours", (STALE, DAMAGED, GONE)), tmp_path, monkeypatch)
+    plans = follow_advice(Disaster("ours", (STALE, DAMAGED, GONE)), tmp_path, monkeypatch)
     assert LOSSLESS in str(plans["recover"].notes)
 
 
@@ -250,9 +255,9 @@ def test_a_salvage_says_that_nothing_is_lost_if_a_majority_has_whole_logs(tmp_pa
     "disaster",
     [
         pytest.param(each, marks=pytest.mark.long if number % SAMPLE_STRIDE else pytest.mark.slow)
-        for number, each in enumerate(ALL)
+        for number, each in enumerate(ALL_DISASTERS)
     ],
     ids=str,
 )
 def test_the_advice_ends_with_the_newest_state_of_any_copy(disaster, tmp_path, monkeypatch):
-    rescue(disaster, tmp_path, monkeypatch)
+    follow_advice(disaster, tmp_path, monkeypatch)

@@ -14,12 +14,16 @@ from tests.simulation.rebuilds import WORLDS, Operator, new_operator
 
 
 def simulated_salvage(session, state, folder, request, evidence):
+    """Return a snapshot of n1's keys. The additional key `salvaged` shows that a cluster was built from it."""
     path = folder / "salvaged.db"
     path.touch()
-    session.world.snapshots[path] = [*session.world.data_at("n1", state.installed["n1"].data)[1], "salvaged"]
-    proof = DrillResult(Content(3, 0, 3, 0), (), auth=False, where="laptop", seconds=0)
-    result = Salvaged(path, Outcome.EVERYTHING, proof, (), had_all_writes=True)
-    return SalvagedMember("n1", 1, 1, session.cluster.version, result)
+    _, keys = session.world.data_at("n1", state.installed["n1"].data)
+    session.world.snapshots[path] = [*keys, "salvaged"]
+    proof = DrillResult(
+        Content(revision=3, compacted=0, keys=3, hash=0), alarms=(), auth=False, where="laptop", seconds=0
+    )
+    result = Salvaged(path, Outcome.EVERYTHING, proof, later_keys=(), had_all_writes=True)
+    return SalvagedMember("n1", cluster_id=1, member_id=1, version=session.cluster.version, result=result)
 
 
 def salvage(operator):

@@ -1,4 +1,8 @@
-"""Whole runs of restore, undo and recover that are killed or fail, on our installation and on an attached one."""
+"""Whole runs of restore, undo and recover that are killed or fail, on our installation and on an attached one.
+
+The cluster has the keys `first` and `second`. The default backup has only `first`, and the backup `other` only `other`.
+`kill_before` takes the beginning of a stage's title.
+"""
 
 from __future__ import annotations
 
@@ -168,10 +172,12 @@ def test_an_undo_of_a_restore_that_was_still_preparing_does_not_undo_the_one_bef
     operator.world.write("since")
     operator.kill_before(title, lambda each: each.restore("other"))
     operator.wait(days=3)
-    nothing = operator.undo()
+    empty_undo = operator.undo()
     operator.assert_serves("first", "since")
-    assert not nothing.dangers
-    assert "a further `restore --undo` would reach the restore of old, which started 3 d ago" in nothing.notes
+    assert not empty_undo.dangers
+    assert (
+        "a further `restore --undo` would reach the restore of old, which started 3 d ago" in empty_undo.notes
+    )
     assert "this undoes the restore of old, which started 3 d ago" in operator.undo().notes
     operator.assert_serves("first", "second")
 
@@ -243,7 +249,8 @@ def test_a_record_that_was_written_before_any_change_hides_no_earlier_restore(op
 def test_start_says_that_the_old_data_serves_if_only_a_minority_was_swapped(operator):
     steps = operator.copy().restore().steps
     # Kill the restore right after the first host has swapped its data.
-    operator.kill(Operator.restore, 1 + [type(step) for step in steps].index(SwapData))
+    first_swap = [type(step) for step in steps].index(SwapData)
+    operator.kill(Operator.restore, steps=first_swap + 1)
     for name in ("n2", "n3"):
         operator.world.start(name)
     assert any(note.startswith("the data is from before") for note in operator.start().notes)
@@ -274,6 +281,8 @@ def test_a_killed_undo_by_renames_is_reported_as_an_undo(operator, monkeypatch, 
     note = operator.note()
     assert str(note).startswith("the undo of the restore")
     assert "`restore --undo` to finish it" in advice(note)
+
+    # Both `start` and another undo end it.
     started = operator.copy()
     started.start()
     assert "undo" not in str(started.note())

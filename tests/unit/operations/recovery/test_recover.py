@@ -92,12 +92,14 @@ def test_second_recovery_raises_revisions_by_time_not_cumulatively(tmp_path: Pat
 @pytest.mark.slow
 def test_recover_killed_after_any_step_is_finished_by_a_rerun(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path)
-    for cut, world in enumerate(
+    for kill_step, world in enumerate(
         killed_runs(world_after_loss(desired), lambda world: plan_recovery(desired, world))
     ):
         if not world.has_quorum():
             run(plan_recovery(desired, world, AT + timedelta(minutes=1)), world)
-        assert world.holds() == [["first"]] * 3, f"killed at step {cut}"
+        assert world.holds() == [["first"]] * 3, f"killed at step {kill_step}"
+
+        # An undo is refused while the cluster serves. Once it is stopped, only n1 gets data back.
         at = AT + timedelta(minutes=2)
         with pytest.raises(
             Refused, match="only n1 had data of demo: an undo would leave the cluster without a quorum"
@@ -105,49 +107,40 @@ def test_recover_killed_after_any_step_is_finished_by_a_rerun(tmp_path: Path) ->
             undo_renames.plan(ours(desired, world), observe_for_restore(desired, world), at)
         world.stop_all()
         run(undo_renames.plan(ours(desired, world), observe_for_restore(desired, world), at), world)
-        assert world.holds() == [["first"], None, None], f"killed at step {cut}"
+        assert world.holds() == [["first"], None, None], f"killed at step {kill_step}"
 
 
 @pytest.mark.long
 def test_killed_recover_keeps_the_newest_data_of_two_survivors(tmp_path: Path) -> None:
-    desired = desired_cluster(tmp_path, 5)
+    desired = desired_cluster(tmp_path, size=5)
     start = world_after_loss(desired, gone=3)
     start.stop("n2")
     start.machines["n1"].log = ["first", "second"]
-    for cut, world in enumerate(killed_runs(start, lambda world: plan_recovery(desired, world))):
+    for kill_step, world in enumerate(killed_runs(start, lambda world: plan_recovery(desired, world))):
         if not world.has_quorum():
             run(plan_recovery(desired, world, AT + timedelta(minutes=1)), world)
-        assert world.holds() == [["first", "second"]] * 5, f"killed at step {cut}"
+        assert world.holds() == [["first", "second"]] * 5, f"killed at step {kill_step}"
 
 
 def test_recover_is_refused_while_a_quorum_exists_or_can_be_started(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path)
-    for name, world, refusal, hint in (
-        (
-            "serves",
-            world_after_loss(desired, gone=1),
-            "has a quorum, so there is nothing to recover",
-            "replace-node",
-        ),
-        (
-            "could",
-            world_after_loss(desired, gone=0),
-            "3 of 3 members of demo still have their data",
-            "`start`",
-        ),
-    ):
-        if name == "could":
-            world.stop_all()
-        with pytest.raises(Refused, match=refusal) as caught:
-            refuse_if_alive(desired, observe_for_restore(desired, world), "")
-        assert hint in caught.value.hint
+
+    serving = world_after_loss(desired, gone=1)
+    with pytest.raises(Refused, match="has a quorum, so there is nothing to recover") as caught:
+        refuse_if_alive(desired, observe_for_restore(desired, serving), node="")
+    assert "replace-node" in caught.value.hint
+
     stopped = world_after_loss(desired, gone=0)
     stopped.stop_all()
-    refuse_if_alive(desired, observe_for_restore(desired, stopped), "n1")
+    with pytest.raises(Refused, match="3 of 3 members of demo still have their data") as caught:
+        refuse_if_alive(desired, observe_for_restore(desired, stopped), node="")
+    assert "`start`" in caught.value.hint
+    refuse_if_alive(desired, observe_for_restore(desired, stopped), node="n1")  # a named node overrules that
+
     state = world_after_loss(desired).observe()
     silent = replace(state.hosts["n1"], endpoint=None, members=None)
     with pytest.raises(Refused, match="etcd runs on n1, but does not report whether demo has a quorum"):
-        refuse_if_alive(desired, replace(state, hosts={**state.hosts, "n1": silent}), "")
+        refuse_if_alive(desired, replace(state, hosts={**state.hosts, "n1": silent}), node="")
 
 
 @pytest.mark.parametrize(
@@ -162,7 +155,7 @@ def test_advice_names_a_silent_member_only_if_no_other_host_may_have_data(tmp_pa
         "n3": replace(state.hosts["n3"], data=data),
     }
     with pytest.raises(Refused) as caught:
-        refuse_if_alive(desired, replace(state, hosts=hosts), "")
+        refuse_if_alive(desired, replace(state, hosts=hosts), node="")
     assert f"`recover --node {named}`" in caught.value.hint
 
 
@@ -180,6 +173,8 @@ def test_rerun_after_a_kill_during_the_start_starts_the_remaining_members(tmp_pa
         (machine.paths[path].text or "").endswith(" serving\n")
         for machine in deployment.world.machines.values()
     )
+
+    # Once the run is closed, there is nothing to continue.
     close_run(OurInstallation(deployment.session()), deployment.world)
     with pytest.raises(Refused, match="has a quorum, so there is nothing to recover"):
         recover.recover(deployment.session(), unattended_consent([], confirm="demo"), tmp_path)
@@ -187,10 +182,12 @@ def test_rerun_after_a_kill_during_the_start_starts_the_remaining_members(tmp_pa
 
 def test_recover_stops_if_the_quorum_returns_after_planning(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path)
-    first = plan_recovery(desired, world_after_loss(desired)).stages[1]
-    assert first.gate
-    assert first.gate(world_after_loss(desired).observe()) is None
-    assert "have elected a leader since" in str(first.gate(world_after_loss(desired, gone=1).observe()))
+    record_stage = plan_recovery(desired, world_after_loss(desired)).stages[1]
+    assert record_stage.gate
+    assert record_stage.gate(world_after_loss(desired).observe()) is None
+    assert "have elected a leader since" in str(
+        record_stage.gate(world_after_loss(desired, gone=1).observe())
+    )
 
 
 @pytest.mark.parametrize("error_type", [Failed, KeyboardInterrupt])
@@ -216,7 +213,7 @@ def test_undo_hint_is_printed_only_once_an_undo_is_possible(
         executed.append(recovery)
 
     monkeypatch.setattr(SimulatedSession, "execute", execute)
-    monkeypatch.setattr(recover, "read_logs", lambda session, state: {"n1": survivor("n1", 9)})
+    monkeypatch.setattr(recover, "read_logs", lambda session, state: {"n1": survivor("n1", index=9)})
     monkeypatch.setattr(apply, "acquire_archives", lambda *args: {})
     with pytest.raises(Exit), report_problems("text", changes=True):
         recover.recover(deployment.session(), unattended_consent([], confirm="demo"), tmp_path)
@@ -231,7 +228,7 @@ def test_recover_is_refused_if_the_database_exceeds_the_quota(
     for name in ("n2", "n3"):
         deployment.world.stop(name)
         deployment.world.machines[name].log = None
-    large = replace(survivor("n1", 9), size=2 << 30)
+    large = replace(survivor("n1", index=9), size=2 << 30)
     monkeypatch.setattr(recover, "read_logs", lambda session, state: {"n1": large})
     with pytest.raises(
         Refused, match=r"the database of n1 is 2 GiB, .* of 2 GiB would reject all writes"
@@ -246,9 +243,9 @@ def test_plan_warns_to_keep_members_dropped_from_the_inventory_off(tmp_path: Pat
     desired = desired_cluster(tmp_path)
     state = observe_for_restore(desired, world_after_loss(desired))
     first, *others = desired.cluster.nodes
-    new = tuple(replace(node, address=f"10.9.0.{at}") for at, node in enumerate(others))
+    new = tuple(replace(node, address=f"10.9.0.{number}") for number, node in enumerate(others))
     moved = replace(desired, cluster=replace(desired.cluster, nodes=(first, *new)))
-    logs = {"n1": survivor("n1", 9)}
+    logs = {"n1": survivor("n1", index=9)}
     for recovery in (
         plan_from_logs(moved, state, logs),
         plan_restore(moved, state, BACKUP),
@@ -264,17 +261,20 @@ def test_running_member_outside_the_inventory_is_refused(
     deployment.world.stop("n1")
     state = deployment.world.observe()
     state = replace(state, hosts={"n1": state.hosts["n1"]})
-    theirs = '[{"id":1,"peerURLs":["https://10.0.0.1:2380"],"name":"n1"}]'
-    for answer in ("", theirs.replace("0.1:", "0.11:")):  # no answer, and a list without any of our members
+    member_list = '[{"id":1,"peerURLs":["https://10.0.0.1:2380"],"name":"n1"}]'
+    list_without_our_members = member_list.replace("0.1:", "0.11:")
+    for answer in ("", list_without_our_members):
         monkeypatch.setattr(
             other_members, "request_peer_url", lambda *args, answer=answer: (Served(), answer)
         )
         other_members.refuse_running(OurInstallation(replace(deployment.session(), cluster=alone)), state)
+
+    # Now n3 answers with a list that has our member n1.
     urls: list[str] = []
 
     def request_peer_url(host: Host, url: str, own: Credential, path: str) -> tuple[Served, str]:
         urls.append(url)
-        return Served(), theirs if "10.0.0.3" in url else ""
+        return Served(), member_list if "10.0.0.3" in url else ""
 
     monkeypatch.setattr(other_members, "request_peer_url", request_peer_url)
     with pytest.raises(Refused, match=r"not in the inventory would keep running as a second demo: n3;"):
@@ -286,7 +286,7 @@ def test_data_of_an_interrupted_run_is_kept_once_a_leader_was_elected(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The run was interrupted, but its members elected a leader. Their log shows that: a restored one starts at term 1."""
-    config = UnitConfig(str(tmp_path), "", "", "", "")
+    config = UnitConfig(data=str(tmp_path), wal="", config="", etcdctl="", endpoint="")
     state = ClusterState({"n1": HostState("n1", installed=config, data=Data.MEMBER), "n2": HostState("n2")})
     note = RestoreNote("20261121T050000", ("n1", "n2"), done=False, task="recover")
     monkeypatch.setattr(resume, "interrupted_run", lambda *args: note)
@@ -296,10 +296,10 @@ def test_data_of_an_interrupted_run_is_kept_once_a_leader_was_elected(
     session = fake_session(LocalHost("n1"), LocalHost("n2"))
     log = tmp_path / "member/wal/0.wal"
     log.parent.mkdir(parents=True)
-    log.write_bytes(Log().entry(1, 1).entry(1, 2).file)  # entry(term, index): no election yet
+    log.write_bytes(Log().entry(term=1, index=1).entry(term=1, index=2).file)  # no election yet
     earlier, before = resume.find_data_to_recover(OurInstallation(session), state)
     assert (earlier, before.hosts["n1"].installed.data) == (note, f"{tmp_path}/moved-aside.{note.stamp}")
-    log.write_bytes(Log().entry(1, 1).entry(2, 2).file)  # term 2: a leader was elected
+    log.write_bytes(Log().entry(term=1, index=1).entry(term=2, index=2).file)  # term 2: a leader was elected
     assert resume.find_data_to_recover(OurInstallation(session), state) == (None, state)
 
 
@@ -312,6 +312,8 @@ def test_third_recover_keeps_writes_made_between_two_interrupted_runs(
     minutes = iter(range(10))
 
     class Clock(datetime):
+        """A clock that advances by a minute at each reading, so that each run has its own stamp."""
+
         @classmethod
         def now(cls, tz: tzinfo | None = None) -> datetime:
             return datetime.now(tz) + timedelta(minutes=next(minutes))

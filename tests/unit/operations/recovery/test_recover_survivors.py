@@ -44,7 +44,12 @@ from tests.unit.operations.recovery.restore_plans import (
 def test_survivor_with_the_newest_log_is_chosen_unless_a_node_is_named() -> None:
     """As in a Raft election, the later term wins, and then the higher index."""
     logs = {
-        log.node: log for log in (survivor("n1", 900), survivor("n2", 20, term=3), survivor("n3", 19, term=3))
+        log.node: log
+        for log in (
+            survivor("n1", index=900),
+            survivor("n2", index=20, term=3),
+            survivor("n3", index=19, term=3),
+        )
     }
     assert furthest(logs).node == "n2"
     assert require_log(logs, "n1").node == "n1"
@@ -62,8 +67,15 @@ def test_survivor_with_the_newest_log_is_chosen_unless_a_node_is_named() -> None
     ],
 )
 def test_damaged_survivor_data_is_reported_as_damaged(tmp_path: Path, why: str, kind: type[Failed]) -> None:
-    places = ("/var/lib/etcd", "", "/opt/etcd/v3.6.14")
-    step = SnapshotFromData("n1", *places, "0.wal", survivor("n1", 9).tail, tmp_path / "recovered.db")
+    step = SnapshotFromData(
+        "n1",
+        data="/var/lib/etcd",
+        wal="",
+        programs="/opt/etcd/v3.6.14",
+        last="0.wal",
+        tail=survivor("n1", index=9).tail,
+        into=tmp_path / "recovered.db",
+    )
     with pytest.raises(Failed) as caught:
         step.run(CannedHost("n1", {"copy": command_result(stderr=why, exit=1)}), lambda executed, total: None)  # type: ignore[arg-type]
     assert type(caught.value) is kind
@@ -72,7 +84,7 @@ def test_damaged_survivor_data_is_reported_as_damaged(tmp_path: Path, why: str, 
 
 
 def test_hint_after_damaged_data_names_the_next_best_survivor(tmp_path: Path) -> None:
-    logs = {log.node: log for log in (survivor("n1", 9), survivor("n2", 7))}
+    logs = {log.node: log for log in (survivor("n1", index=9), survivor("n2", index=7))}
     with (
         pytest.raises(Unreadable) as caught,
         hint_next_best(logs, logs["n1"]),
@@ -81,6 +93,8 @@ def test_hint_after_damaged_data_names_the_next_best_survivor(tmp_path: Path) ->
         raise Unreadable("n1: its data is damaged")
     assert caught.value.hint.startswith("run `recover --node n2` to use the data of n2, up to entry 7;")
     assert caught.value.hint.endswith("or restore a backup with `restore --from latest`")
+
+    # There is no other survivor.
     with pytest.raises(Unreadable) as caught, hint_next_best({"n1": logs["n1"]}, logs["n1"]):
         raise Unreadable("n1: its data is damaged")
     assert caught.value.hint.startswith("run `recover --salvage`")
@@ -89,23 +103,29 @@ def test_hint_after_damaged_data_names_the_next_best_survivor(tmp_path: Path) ->
 def test_loss_note_says_which_writes_may_be_lost(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path)
     state = observe_for_restore(desired, world_after_loss(desired))
-    assert loss_note(state, 3, Choice({"n1": survivor("n1", 9)}, survivor("n1", 9))) == (
+    assert loss_note(
+        state, size=3, choice=Choice({"n1": survivor("n1", index=9)}, survivor("n1", index=9))
+    ) == (
         "any writes that the other 2 members acknowledged after entry 9 of n1 (2026-11-21 05:00:00 UTC) will be lost"
     )
+
+    # The inventory has only n1 left.
     fewer = replace(desired, cluster=replace(desired.cluster, nodes=desired.cluster.nodes[:1]))
     alone = replace(state, hosts={"n1": state.hosts["n1"]})
-    logs = {"n1": survivor("n1", 9)}
+    logs = {"n1": survivor("n1", index=9)}
     recovery = plan_from_logs(fewer, alone, logs)
     assert any(
-        "n2 (https://10.0.0.2:2380), n3 (https://10.0.0.3:2380). Keep each one off" in n
-        for n in recovery.notes
+        "n2 (https://10.0.0.2:2380), n3 (https://10.0.0.3:2380). Keep each one off" in note
+        for note in recovery.notes
     )
 
 
 def test_loss_note_names_the_nodes_that_have_newer_writes(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path)
     state = observe_for_restore(desired, world_after_loss(desired))
-    logs = {log.node: log for log in (survivor("n1", 9), survivor("n2", 30), survivor("n3", 30))}
+    logs = {
+        log.node: log for log in (survivor("n1", index=9), survivor("n2", index=30), survivor("n3", index=30))
+    }
     assert loss_note(state, len(desired.cluster.nodes), Choice(logs, logs["n1"])) == (
         "writes after entry 9 of n1 (2026-11-21 05:00:00 UTC) will be lost, although they are still on n2 and n3 "
         "(log entries: 21); to keep them, run `recover --node n3`"
@@ -113,7 +133,7 @@ def test_loss_note_names_the_nodes_that_have_newer_writes(tmp_path: Path) -> Non
     assert "any writes that the other" in loss_note(
         state, len(desired.cluster.nodes), Choice(logs, logs["n2"])
     )
-    logs["n3"] = survivor("n3", 8, term=3)
+    logs["n3"] = survivor("n3", index=8, term=3)
     assert " (log entries of the later term 3)" in loss_note(
         state, len(desired.cluster.nodes), Choice(logs, logs["n1"])
     )
@@ -123,23 +143,23 @@ def test_a_growing_log_of_another_history_never_outranks_the_chosen_one(tmp_path
     """Members that have started empty elect a new leader while they stop, and so get a later term."""
     deployment = new_deployment(tmp_path)
     state = deployment.world.observe()
-    planned_logs = {"n1": survivor("n1", 5), "n3": survivor("n3", 30)}
+    planned_logs = {"n1": survivor("n1", index=5), "n3": survivor("n3", index=30)}
     monkeypatch.setattr(
-        from_survivor, "read_logs", lambda *args: {**planned_logs, "n1": survivor("n1", 6, term=3)}
+        from_survivor, "read_logs", lambda *args: {**planned_logs, "n1": survivor("n1", index=6, term=3)}
     )
     choice = Choice(planned_logs, planned_logs["n3"], named=True)
     with pytest.raises(Failed, match="the log of n1 has grown"):
         from_survivor._recheck_choice(deployment.session(), state, choice)
     choice = replace(choice, apart=["n1"])  # n1 belongs to another history
     assert from_survivor._recheck_choice(deployment.session(), state, choice).node == "n3"
-    assert loss_note(state, 3, choice).endswith("loses the writes that only n1 took")
+    assert loss_note(state, size=3, choice=choice).endswith("loses the writes that only n1 took")
 
 
 def test_plan_reports_the_loss_for_the_named_node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     deployment = new_deployment(tmp_path)
     deployment.world.stop_all()
     monkeypatch.setattr(
-        recover, "read_logs", lambda *args: {"n1": survivor("n1", 9), "n2": survivor("n2", 30)}
+        recover, "read_logs", lambda *args: {"n1": survivor("n1", index=9), "n2": survivor("n2", index=30)}
     )
     recovery = recover.recover(deployment.session(), unattended_consent([], dry_run=True), tmp_path, "n1")
     assert any(
@@ -148,16 +168,25 @@ def test_plan_reports_the_loss_for_the_named_node(tmp_path: Path, monkeypatch: p
     )
 
 
-@pytest.mark.parametrize("apart", [False, True])
-def test_wal_is_read_from_its_directory_and_a_missing_wal_is_reported(tmp_path: Path, apart: bool) -> None:
-    place = tmp_path / ("log" if apart else "data/member") / "wal"
+@pytest.mark.parametrize("has_wal_dir", [False, True])
+def test_wal_is_read_from_its_directory_and_a_missing_wal_is_reported(
+    tmp_path: Path, has_wal_dir: bool
+) -> None:
+    place = tmp_path / ("log" if has_wal_dir else "data/member") / "wal"
     place.mkdir(parents=True)
     for name in ("data", "none"):
         (tmp_path / name).mkdir(exist_ok=True)
-    before = Log().entry(2, 1).entry(2, 2)  # entry(term, index)
+    before = Log().entry(term=2, index=1).entry(term=2, index=2)
     (place / "0.wal").write_bytes(before.file)
-    (place / "1.wal").write_bytes(Log(before.crc).state(2, 0, 1).file)  # the last file has no entry
-    config = UnitConfig(str(tmp_path / "data"), str(tmp_path / "log") if apart else "", "", "", "")
+    # The last file has no entry.
+    (place / "1.wal").write_bytes(Log(before.crc).state(term=2, vote=0, commit=1).file)
+    config = UnitConfig(
+        data=str(tmp_path / "data"),
+        wal=str(tmp_path / "log") if has_wal_dir else "",
+        config="",
+        etcdctl="",
+        endpoint="",
+    )
     with_data = HostState("n1", installed=config, data=Data.MEMBER)
     state = ClusterState(
         {
@@ -171,6 +200,7 @@ def test_wal_is_read_from_its_directory_and_a_missing_wal_is_reported(tmp_path: 
         fake_session(LocalHost("n1"), LocalHost("n2"), LocalHost("n3")),
         ui=UserInterface(tell=messages.append),
     )
+
     logs = read_logs(session, state)
     assert {name: (log.tail.index, log.last) for name, log in logs.items()} == {"n1": (2, "1.wal")}
     assert len(messages) == 1
@@ -178,20 +208,20 @@ def test_wal_is_read_from_its_directory_and_a_missing_wal_is_reported(tmp_path: 
     assert f"there is no log in {tmp_path}/none/member/wal" in messages[0]
 
 
-@pytest.mark.parametrize("answers", ["out", "err"])
-def test_endless_log_output_is_reported_without_filling_memory(tmp_path: Path, answers: str) -> None:
+@pytest.mark.parametrize("endless_stream", ["out", "err"])
+def test_endless_log_output_is_reported_without_filling_memory(tmp_path: Path, endless_stream: str) -> None:
     class Endless(CannedHost):
         def stream(self, command: Command, stdin: object, out: Take, err: Take) -> int:
             for _ in range(1000):
-                (out if answers == "out" else err)(b"x" * (1 << 20))
+                (out if endless_stream == "out" else err)(b"x" * (1 << 20))
             return 1
 
-    config = UnitConfig(str(tmp_path), "", "", "", "")
+    config = UnitConfig(data=str(tmp_path), wal="", config="", etcdctl="", endpoint="")
     messages: list[str] = []
     session = replace(fake_session(Endless("n1")), ui=UserInterface(tell=messages.append))
     tracemalloc.start()
     assert not read_logs(session, ClusterState({"n1": HostState("n1", installed=config, data=Data.MEMBER)}))
-    peak_bytes = tracemalloc.get_traced_memory()[1]
+    _, peak_bytes = tracemalloc.get_traced_memory()
     tracemalloc.stop()
     assert len(messages) == 1
     assert len(messages[0]) < 4000
@@ -202,11 +232,11 @@ def test_unreadable_log_is_refused_unless_a_node_is_named(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """That log may be the newest, so no other is chosen silently. A named node is used without it."""
-    deployment = new_deployment(tmp_path, 5)
+    deployment = new_deployment(tmp_path, size=5)
     for name in ("n3", "n4", "n5"):
         deployment.world.stop(name)
         deployment.world.machines[name].log = None
-    monkeypatch.setattr(recover, "read_logs", lambda session, state: {"n1": survivor("n1", 9)})
+    monkeypatch.setattr(recover, "read_logs", lambda session, state: {"n1": survivor("n1", index=9)})
     monkeypatch.setattr(apply, "acquire_archives", lambda *args: {})
     with pytest.raises(
         Refused, match=r"^the log of n2 could not be read, and it may have the newest"

@@ -1,4 +1,7 @@
-"""The planners of restore and its undo, against a simulated cluster."""
+"""The planners of restore and its undo, against a simulated cluster.
+
+The backup has the key `first`. The cluster wrote `second` after the backup, and writes `third` after the restore.
+"""
 
 from __future__ import annotations
 
@@ -74,7 +77,7 @@ def test_restore_serves_the_backup_and_undo_brings_the_old_data_back(tmp_path: P
 def test_restore_killed_after_any_step_is_finished_by_a_rerun(tmp_path: Path, live: bool) -> None:
     desired = desired_cluster(tmp_path)
     start = world_with_backup(desired, live=live)
-    for cut, world in enumerate(killed_runs(start, lambda world: observe_and_plan(desired, world))):
+    for kill_step, world in enumerate(killed_runs(start, lambda world: observe_and_plan(desired, world))):
         if world.has_quorum() and world.holds() == [["first"]] * 3:  # the task then only finishes the run
             state = observe_for_restore(desired, world)
             run(
@@ -85,10 +88,10 @@ def test_restore_killed_after_any_step_is_finished_by_a_rerun(tmp_path: Path, li
             )
         else:
             run(observe_and_plan(desired, world, AT + timedelta(minutes=1)), world)
-        assert world.holds() == [["first"]] * 3, f"killed at step {cut}"
+        assert world.holds() == [["first"]] * 3, f"killed at step {kill_step}"
         if live:
             run_undo(desired, world, AT + timedelta(minutes=2))
-            assert world.holds() == [["first", "second"]] * 3, f"killed at step {cut}"
+            assert world.holds() == [["first", "second"]] * 3, f"killed at step {kill_step}"
 
 
 @pytest.mark.long
@@ -102,6 +105,8 @@ def test_undo_killed_after_any_step_is_finished_by_a_rerun(tmp_path: Path) -> No
         run_undo(desired, world, LAST)
         assert world.holds() == [["first", "second"]] * 3
         assert world.has_quorum()
+
+    # A restore after the killed undo can be undone too.
     for world in killed_undos():
         if ["first", "second"] not in world.holds():
             continue
@@ -114,8 +119,9 @@ def test_undo_killed_after_any_step_is_finished_by_a_rerun(tmp_path: Path) -> No
 def test_undo_of_a_killed_second_restore_returns_the_data_last_in_use(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path)
     for world in killed_runs(restored_world(desired), lambda world: observe_and_plan(desired, world, LATER)):
-        if all(machine.running for machine in world.machines.values()) and ["first"] not in world.holds():
-            continue
+        all_run = all(machine.running for machine in world.machines.values())
+        if all_run and ["first"] not in world.holds():
+            continue  # the restore has neither stopped nor switched a member
         run_undo(desired, world, LAST)
         assert world.holds() == [["first", "third"]] * 3
         assert world.has_quorum()
@@ -153,7 +159,7 @@ def test_rerun_of_an_almost_finished_undo_keeps_new_writes(tmp_path: Path) -> No
 
 def test_interrupted_undo_is_reported_with_advice_to_rerun_undo(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path)
-    count = 0
+    unfinished_undos = 0
     for world in killed_runs(restored_world(desired), lambda world: plan_undo(desired, world, LATER)):
         state = observe_for_restore(desired, world)
         last_restore = unfinished_note(desired.cluster, state)
@@ -161,8 +167,8 @@ def test_interrupted_undo_is_reported_with_advice_to_rerun_undo(tmp_path: Path) 
             assert str(last_restore).startswith("the undo of the restore that started on")
             assert "run `restore --undo` to finish it" in advice(last_restore)
             assert "`restore` again" not in advice(last_restore)
-            count += 1
-    assert count
+            unfinished_undos += 1
+    assert unfinished_undos
 
 
 def test_undo_gives_the_old_data_to_a_host_added_after_the_restore(tmp_path: Path) -> None:
@@ -176,7 +182,7 @@ def test_undo_gives_the_old_data_to_a_host_added_after_the_restore(tmp_path: Pat
 def test_half_finished_restore_is_refused_until_every_host_is_switched(tmp_path: Path) -> None:
     """Some hosts have the backup, and others the newer data. The majority would win, although nobody chose that."""
     desired = desired_cluster(tmp_path)
-    refused = 0
+    refusals = 0
     for world in killed_runs(world_with_backup(desired), lambda world: observe_and_plan(desired, world)):
         state = observe_for_restore(desired, world)
         if state.has_quorum or all(held == world.holds()[0] for held in world.holds()):
@@ -185,8 +191,8 @@ def test_half_finished_restore_is_refused_until_every_host_is_switched(tmp_path:
         with pytest.raises(Refused, match="has not reached every host") as caught:
             refuse_half_swapped(ours(desired, world), state)
         assert "`restore --undo`" in caught.value.hint
-        refused += 1
-    assert refused
+        refusals += 1
+    assert refusals
     world = restored_world(desired)
     refuse_half_swapped(ours(desired, world), observe_for_restore(desired, world))
 
@@ -219,9 +225,13 @@ def test_undo_by_renames_is_refused_if_a_host_has_no_earlier_data(tmp_path: Path
         with pytest.raises(Refused, match="no data from before the last restore of demo on n3") as caught:
             undo_renames.plan(ours(desired, each), observe_for_restore(desired, each), LATER)
         assert "take n3 out of the inventory" in caught.value.hint
+
+    # A majority has no earlier data.
     with pytest.raises(Refused, match="last restore of demo on n2, n3") as caught:
         plan_undo(desired, without_old_data(world_in_use(), "n2", "n3"), LATER)
     assert "backup.list" in caught.value.hint
+
+    # There was no restore.
     with pytest.raises(Refused, match="no host of demo has a record of a restore"):
         plan_undo(desired, world_with_backup(desired), LATER)
 
@@ -253,11 +263,14 @@ def test_prepared_data_is_removed_everywhere_if_one_host_has_no_room(
         cleanup_on_failure(PermissiveSession(**vars(fake_session())), job),
     ):
         raise Refused("n2: no room")
-    ((stage,),) = (plan.stages for plan in executed)
+    (cleanup,) = executed
+    (stage,) = cleanup.stages
     assert stage.hosts == ("n1", "n2", "n3")
     assert {path for step in stage.steps if isinstance(step, Remove) for path in step.paths} == {
         "/var/lib/etcd/etcdctl-remote.restored"
     }
+
+    # Without a failure, nothing is removed.
     with cleanup_on_failure(PermissiveSession(**vars(fake_session())), job):
         pass
     assert len(executed) == 1

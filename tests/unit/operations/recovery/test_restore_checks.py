@@ -45,6 +45,8 @@ def test_restore_refuses_hosts_of_another_cluster_or_with_unknown_data(tmp_path:
             refuse_unrestorable(desired, replace(state, hosts={**state.hosts, "n2": strange}))
         assert list(caught.value.hosts) == ["n2"]
         assert reason in caught.value.hosts["n2"]
+
+    # Our own member may have lost its data.
     for lost in (Data.NO_LOG, Data.ABSENT, Data.EMPTY):
         refuse_unrestorable(desired, replace(state, hosts={**state.hosts, "n2": replace(host, data=lost)}))
 
@@ -60,8 +62,8 @@ def test_data_comparison_is_skipped_with_a_note_when_auth_denies_it(tmp_path: Pa
     verify_members(
         replace(fake_session(), ui=UserInterface(tell=messages.append)),
         replace(state, hosts=denied),
-        None,
-        (),
+        backup=None,
+        command=(),
     )
     assert messages == ["the members' data was not compared: etcd auth denies access to it"]
 
@@ -89,6 +91,8 @@ def test_snapshot_that_lists_only_unknown_members_is_refused(
         restore(deployment.session(), unattended_consent([]), replace(BACKUP, members=strangers), tmp_path)
     assert caught.value.hosts == strangers
     assert "Add `--foreign`" in caught.value.hint
+
+    # With `--foreign`, the task gets as far as observing the hosts.
     with pytest.raises(pytest.fail.Exception, match="it goes on"):
         restore(
             deployment.session(),
@@ -96,6 +100,7 @@ def test_snapshot_that_lists_only_unknown_members_is_refused(
             replace(BACKUP, members=strangers, foreign=True),
             tmp_path,
         )
+
     # One known name or one known address is enough, and a snapshot without members is not refused.
     for members in (
         {**strangers, "n2": "https://10.9.0.3:2380"},
@@ -130,12 +135,16 @@ def test_data_comparison_is_skipped_if_the_revision_was_compacted(tmp_path: Path
     gone = command_result(stderr="Error: etcdserver: mvcc: required revision has been compacted", exit=1)
     hosts = [CannedHost(name, {"count the keys": gone}) for name in state.hosts]
     messages: list[str] = []
-    verify_members(replace(fake_session(*hosts), ui=UserInterface(tell=messages.append)), state, None, ())
+    verify_members(
+        replace(fake_session(*hosts), ui=UserInterface(tell=messages.append)), state, backup=None, command=()
+    )
     assert messages == ["the members' data was not compared: revision 1 is already compacted"]
+
+    # Any other error fails the task.
     for host in hosts:
         host.answers = {"count the keys": command_result(stderr="context deadline exceeded", exit=1)}
     with pytest.raises(Failed, match="count the keys"):
-        verify_members(fake_session(*hosts), state, None, ())
+        verify_members(fake_session(*hosts), state, backup=None, command=())
 
 
 def test_plan_warns_when_the_backups_origin_is_not_verified(tmp_path: Path) -> None:
@@ -151,9 +160,9 @@ def test_plan_warns_when_the_backups_origin_is_not_verified(tmp_path: Path) -> N
         refuse_other_cluster(desired.cluster, replace(BACKUP, members={"x": "https://[:::]:2380"}))
 
 
-@pytest.mark.parametrize("newer", [0, 1])
-def test_plan_warns_of_a_newer_snapshot_without_a_manifest(tmp_path, newer):
+@pytest.mark.parametrize("minors_ahead", [0, 1])
+def test_plan_warns_of_a_newer_snapshot_without_a_manifest(tmp_path, minors_ahead):
     desired = desired_cluster(tmp_path)
-    source = replace(BACKUP, manifest=None, minor=desired.cluster.version.minor + newer)
+    source = replace(BACKUP, manifest=None, minor=desired.cluster.version.minor + minors_ahead)
     notes = plan_restore(desired, world_with_backup(desired).observe(), source).notes
-    assert sum("was written by etcd" in note for note in notes) == newer
+    assert sum("was written by etcd" in note for note in notes) == minors_ahead

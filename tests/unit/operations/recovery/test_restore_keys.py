@@ -17,6 +17,7 @@ from etcdctl_remote.operations.recovery.restore_keys import risky_patroni_keys
 from etcdctl_remote.plan.steps.keys import WriteKeys
 from tests.unit.operations.patroni.patroni_keys import PREFIX, keys, member, scopes
 
+# The keys in the backup, or at the chosen revision.
 FORMER = [
     KeyValue(b"gone", b"1", modified=3),
     KeyValue(b"same", b"1"),
@@ -24,11 +25,15 @@ FORMER = [
     KeyValue(b"had-lease", b"1", leased=True),
     KeyValue(b"has-lease", b"1"),
 ]
-# The cluster's keys: each with the hash of its value, whether it has a lease, and its revision, 9.
+# The cluster's keys, each with the hash of its value.
 PRESENT = [
-    KeyValue(key, sha256(value).digest(), key == b"has-lease", 9)
+    KeyValue(key, sha256(value).digest(), leased=key == b"has-lease", modified=9)
     for key, value in {b"same": b"1", b"changed": b"2", b"has-lease": b"2", b"new": b"2"}.items()
 ]
+
+
+def by_key(entries):
+    return {each.key: each for each in entries}
 
 
 def plan(request, former, present, patroni_keys=()):
@@ -37,8 +42,7 @@ def plan(request, former, present, patroni_keys=()):
 
 def plan_all_keys(former=FORMER, source=5, overwrite=False):
     """Plan to restore every key of `former` over `PRESENT`. `source` is a revision or a backup."""
-    both = ({each.key: each for each in entries} for entries in (former, PRESENT))
-    return plan(KeyRequest(Selection(), source, overwrite), *both)
+    return plan(KeyRequest(Selection(), source, overwrite), by_key(former), by_key(PRESENT))
 
 
 def test_by_default_only_missing_keys_without_a_lease_are_created():
@@ -65,8 +69,8 @@ def test_a_backup_of_unknown_origin_needs_the_name():
 
 
 def test_a_mistyped_key_beside_a_good_one_is_named():
-    request = KeyRequest(Selection((b"go", b"/x/"), (b"gone", b"typo")), 5)  # prefixes, then keys
-    key_plan = plan(request, {b"gone": FORMER[0]}, {})
+    request = KeyRequest(Selection(prefixes=(b"go", b"/x/"), keys=(b"gone", b"typo")), source=5)
+    key_plan = plan(request, former={b"gone": FORMER[0]}, present={})
     assert key_plan.notes[1] == "revision 5 has nothing for /x/ typo: check the spelling"
 
 
@@ -93,9 +97,7 @@ def test_the_question_lists_the_first_keys(width):
     ],
 )
 def test_no_key_comes_back_that_could_change_patronis_primary(running, config, restored):
-    former = {
-        each.key: each for each in keys({}, config=config, sync={"leader": "a"}, failover={"member": "a"})
-    }
-    own = set(risky_patroni_keys(former, scopes({"b": member()}) if running else {}))
-    key_plan = plan(KeyRequest(Selection(), 5), former, {}, own)
+    former = by_key(keys({}, config=config, sync={"leader": "a"}, failover={"member": "a"}))
+    risky = set(risky_patroni_keys(former, scopes({"b": member()}) if running else {}))
+    key_plan = plan(KeyRequest(Selection(), source=5), former, present={}, patroni_keys=risky)
     assert {each.key.removeprefix(PREFIX) for step in key_plan.steps for each in step.keys} == restored

@@ -68,24 +68,27 @@ def test_revisions_only_go_up(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path)
     state = world_with_backup(desired).observe()
     down = replace(state, hosts={name: replace(host, endpoint=None) for name, host in state.hosts.items()})
-    first = first_revision(desired, state, 1000, AT)
+    first = first_revision(desired, state, revision=1000, at=AT)
     written = first + 2 * 3600 * 1500  # 1500 writes a second, for the two hours until LATER
-    assert first_revision(desired, down, 1000, LATER) > written
-    assert first_revision(desired, down, written, LATER) >= written + JUMP
+    assert first_revision(desired, down, revision=1000, at=LATER) > written
+    assert first_revision(desired, down, revision=written, at=LATER) >= written + JUMP
 
+    # A member's revision counts if it is ahead of the clock.
     host = state.hosts["n1"]
     assert host.endpoint
     far = replace(host, endpoint=replace(host.endpoint, revision=1 << 51))
     assert (
-        first_revision(desired, replace(state, hosts={**state.hosts, "n1": far}), 1000, AT)
+        first_revision(desired, replace(state, hosts={**state.hosts, "n1": far}), revision=1000, at=AT)
         == (1 << 51) + JUMP
     )
-    assert first_revision(desired, state, 1000, AT + timedelta(seconds=10)) >= first + JUMP, (
+
+    # A restore only 10 s later still begins a whole jump higher.
+    assert first_revision(desired, state, revision=1000, at=AT + timedelta(seconds=10)) >= first + JUMP, (
         "the first was undone"
     )
     assert (
-        first_revision(desired, state, None, AT + timedelta(seconds=10))
-        >= first_revision(desired, state, None, AT) + JUMP
+        first_revision(desired, state, revision=None, at=AT + timedelta(seconds=10))
+        >= first_revision(desired, state, revision=None, at=AT) + JUMP
     )
 
 
@@ -95,10 +98,14 @@ def test_implausible_revision_reported_by_one_member_is_ignored(tmp_path: Path) 
     state = world_with_backup(desired).observe()
     host = state.hosts["n1"]
     assert host.endpoint
-    odd = replace(host, endpoint=replace(host.endpoint, revision=(1 << 63) - 8))
-    claimed = replace(state, hosts={**state.hosts, "n1": odd})
-    assert first_revision(desired, claimed, 1000, AT) == first_revision(desired, state, 1000, AT)
-    assert first_revision(desired, claimed, None, AT) == first_revision(desired, state, None, AT)
+    implausible = replace(host, endpoint=replace(host.endpoint, revision=(1 << 63) - 8))
+    claimed = replace(state, hosts={**state.hosts, "n1": implausible})
+    assert first_revision(desired, claimed, revision=1000, at=AT) == first_revision(
+        desired, state, revision=1000, at=AT
+    )
+    assert first_revision(desired, claimed, revision=None, at=AT) == first_revision(
+        desired, state, revision=None, at=AT
+    )
     plan = plan_restore(desired, claimed, BACKUP)
     assert any(
         note.startswith("n1 reports revision 9223372036854775800, which is impossibly") for note in plan.notes
@@ -119,7 +126,7 @@ def test_plan_warns_when_the_release_cannot_raise_revisions(
 ) -> None:
     desired = desired_cluster(tmp_path)
     old = replace(desired, cluster=replace(desired.cluster, version=Version.parse(version)))
-    command = restore_command_with_bump(old.cluster, ClusterState({}), 1, AT)
+    command = restore_command_with_bump(old.cluster, ClusterState({}), revision=1, at=AT)
     assert command[0] == f"/opt/etcd/v{version}/{tool}"
     assert ("--mark-compacted" in command) == can_raise
     plan = plan_restore(old, world_with_backup(desired).observe(), BACKUP)

@@ -54,13 +54,13 @@ class TimedWorld(SnapshotWorld):
             written = self.led_at.get((name, machine.token))
             term = RESTORED + bool(written)  # a restored log's term, which the first election raises
             if machine.log is not None:
-                tail = Tail(term, 9, HardState(term, 0, 1), 100, 0, 7)
-                logs[name] = Survivor(name, tail, "0.wal", written or self.at, 1)
+                tail = Tail(term, index=9, state=HardState(term, vote=0, commit=1), end=100, crc=0, member=7)
+                logs[name] = Survivor(name, tail, last="0.wal", written=written or self.at, size=1)
         return logs
 
 
 @dataclass
-class Story:
+class Scenario:
     """An operator's actions, and the data that an undo has been promised to bring back."""
 
     desired: DesiredState
@@ -69,9 +69,9 @@ class Story:
     """The keys that an undo must bring back, according to the plan of the last restore."""
     count: Iterator[int] = field(default_factory=lambda: iter(range(1000)))
 
-    def completes(self, action_plan: Plan, cut: int | None) -> bool:
+    def completes(self, action_plan: Plan, kill_step: int | None) -> bool:
         """Run a plan, and return whether it completed without being killed."""
-        self.world.steps_until_kill = cut  # kills the run after this many steps
+        self.world.steps_until_kill = kill_step
         try:
             run(action_plan, self.world)
         except Crash:
@@ -80,7 +80,7 @@ class Story:
             self.world.steps_until_kill = None
         return True
 
-    def restore(self, cut: int | None) -> None:
+    def restore(self, kill_step: int | None) -> None:
         state = observe_for_restore(self.desired, self.world)
         at = self.world.at
         earlier = note_to_continue(ours(self.desired, self.world), state, self.world.logs())
@@ -89,27 +89,31 @@ class Story:
         )
         before = list(self.world.acknowledged) if state.has_quorum else None
         resumes = any("was interrupted" in note for note in restore_plan.notes)
-        ended = self.completes(restore_plan, cut)
-        self.promised = (self.promised if resumes else before) if ended else None
+        ended = self.completes(restore_plan, kill_step)
+        if not ended:
+            self.promised = None
+        elif not resumes:
+            self.promised = before
 
-    def undo(self, cut: int | None) -> None:
+    def undo(self, kill_step: int | None) -> None:
         cluster = self.desired.cluster
         undo_plan = plan_undo(self.desired, self.world, self.world.at)
-        back, last = undo_plan.stages[:-1], undo_plan.stages[-1:]
-        if not self.completes(replace(undo_plan, stages=back), cut):
+        data_stages = undo_plan.stages[:-1]
+        last_stage = undo_plan.stages[-1:]
+        if not self.completes(replace(undo_plan, stages=data_stages), kill_step):
             return
         run(
             plan_start(cluster, observe_for_restore(self.desired, self.world), self.desired.generation),
             self.world,
         )
-        run(replace(undo_plan, stages=last), self.world)
+        run(replace(undo_plan, stages=last_stage), self.world)
         close_run(ours(self.desired, self.world), self.world)
         assert len({machine.token for machine in self.world.machines.values()}) == 1
-        if self.promised and back:
+        if self.promised and data_stages:
             assert self.world.acknowledged[: len(self.promised)] == self.promised
         self.promised = None
 
-    def start(self, cut: int | None) -> None:
+    def start(self, kill_step: int | None) -> None:
         cluster = self.desired.cluster
         state = observe_for_restore(self.desired, self.world)
         refuse_half_swapped(ours(self.desired, self.world), state)
@@ -117,21 +121,21 @@ class Story:
             ours(self.desired, self.world), state, plan_start(cluster, state, self.desired.generation)
         )
         before = {name for name, machine in self.world.machines.items() if machine.running}
-        self.completes(start_plan, cut)
+        self.completes(start_plan, kill_step)
         machines = self.world.machines.values()
         running = [each for each in machines if each.running and (each.ready or each.name not in before)]
         assert len({machine.token for machine in running}) <= 1, "it starts no member of a second cluster"
 
-    def boot(self, cut: int | None) -> None:
+    def boot(self, kill_step: int | None) -> None:
         self.world.stop_all()
         for name, machine in self.world.machines.items():
             if machine.log is not None:
                 self.world.start(name)
 
-    def stop(self, cut: int | None) -> None:
+    def stop(self, kill_step: int | None) -> None:
         self.world.stop_all()
 
-    def write(self, cut: int | None) -> None:
+    def write(self, kill_step: int | None) -> None:
         if self.world.has_quorum():
             self.world.write(f"key {next(self.count)}")
 
@@ -156,15 +160,15 @@ def desired(tmp_path_factory: pytest.TempPathFactory) -> DesiredState:
 def test_no_write_is_lost_in_any_sequence_of_restores_undos_and_kills(
     desired: DesiredState, actions: list[tuple[str, int, int | None]]
 ) -> None:
-    story = Story(desired, TimedWorld(**vars(world_with_backup(desired))))
+    scenario = Scenario(desired, TimedWorld(**vars(world_with_backup(desired))))
     written = {"first", "second"}
-    for action, minutes, cut in actions:
-        story.world.at += timedelta(minutes=minutes)
+    for action, minutes, kill_step in actions:
+        scenario.world.at += timedelta(minutes=minutes)
         try:
-            getattr(story, action)(cut)
+            getattr(scenario, action)(kill_step)
         except Refused:
             continue
-        written |= set(story.world.acknowledged)
-        logs = [machine.log for machine in story.world.machines.values()]
-        logs += [log for _, log in story.world.kept.values()]
+        written |= set(scenario.world.acknowledged)
+        logs = [machine.log for machine in scenario.world.machines.values()]
+        logs += [log for _, log in scenario.world.kept.values()]
         assert written <= {key for log in logs for key in log or ()}

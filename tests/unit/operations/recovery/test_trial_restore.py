@@ -54,7 +54,7 @@ def trial(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, events: list[Event]) 
             if isinstance(outcome, Problem):
                 raise outcome
             assert outcome.content
-            return DrillResult(outcome.content, (), False, "laptop", 1.0)
+            return DrillResult(outcome.content, alarms=(), auth=False, where="laptop", seconds=1.0)
 
         monkeypatch.setattr(DrillSite, "restore", restore)
         monkeypatch.setattr(DrillSite, "possible", True)
@@ -78,6 +78,7 @@ def test_backup_that_does_not_match_its_manifest_is_refused(trial: Trial) -> Non
     ):
         assert result
         assert result.content == recorded.content
+
     for false_content in (
         replace(recorded.content, keys=57),
         replace(recorded.content, revision=1),
@@ -110,7 +111,8 @@ def test_our_own_backup_is_tested_if_its_manifest_proves_too_little(trial: Trial
 
 
 def test_backup_with_an_alarm_is_tested_again_so_that_the_plan_names_it(trial: Trial, tmp_path: Path) -> None:
-    write_database(tmp_path / "x.db", {**VERSION_BUCKET, b"alarm": [(b"\x08\x01\x10\x01", b"")]})
+    nospace_alarm = b"\x08\x01\x10\x01"  # protobuf: member 1, alarm type 1
+    write_database(tmp_path / "x.db", {**VERSION_BUCKET, b"alarm": [(nospace_alarm, b"")]})
     with pytest.raises(Refused, match="the drill ran"):
         trial(Refused("the drill ran"), manifest(), doubt="")
 
@@ -126,7 +128,7 @@ def test_hash_mismatch_is_tolerated_for_a_backup_of_another_release(trial: Trial
     recorded = manifest()
     assert recorded.content
     older = replace(recorded, version="3.5.16", content=replace(recorded.content, hash=1))
-    assert trial(recorded, older)
+    assert trial(recorded, recorded=older)
     with pytest.raises(Refused):
         trial(recorded, replace(older, content=replace(recorded.content, hash=1, keys=57)))
 

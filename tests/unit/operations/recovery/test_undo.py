@@ -1,4 +1,7 @@
-"""A whole undo: which member's old data is used, and what happens if that is damaged."""
+"""A whole undo: which member's old data is used, and what happens if that is damaged.
+
+The old data has the key `first`, and the restored data only `since`.
+"""
 
 from __future__ import annotations
 
@@ -45,7 +48,7 @@ class DamagedWorld(SnapshotWorld):
 
     damaged: set[str] = field(default_factory=set)
     fails: dict[type[Step], Problem] = field(default_factory=dict)
-    torn: str = ""
+    killed_in_swap: str = ""
     """The host whose swap is interrupted by a kill: it then has its marker, but no data."""
 
     def _do(self, step: Step) -> None:
@@ -54,14 +57,19 @@ class DamagedWorld(SnapshotWorld):
         if type(step) in self.fails:
             raise self.fails[type(step)]
         super()._do(step)
-        if isinstance(step, SwapData) and step.host == self.torn:
-            self.torn = ""
+        if isinstance(step, SwapData) and step.host == self.killed_in_swap:
+            self.killed_in_swap = ""
             self.machines[step.host].log = None
             raise Crash
 
 
 def restored_deployment(
-    folder: Path, monkeypatch: pytest.MonkeyPatch, *damaged: str, size: int = 3, empty: Collection[str] = ()
+    folder: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    *,
+    damaged: Collection[str] = (),
+    size: int = 3,
+    empty: Collection[str] = (),
 ) -> tuple[Deployment, DamagedWorld]:
     """Return a cluster that was restored from an empty backup and written to since. The hosts in `empty` had no old data."""
     deployment = new_deployment(folder, size)
@@ -87,7 +95,7 @@ def restored_deployment(
 def test_undo_uses_another_members_data_if_one_copy_is_damaged(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    deployment, world = restored_deployment(tmp_path, monkeypatch, "n3")  # n3's old data is damaged
+    deployment, world = restored_deployment(tmp_path, monkeypatch, damaged=["n3"])
     undo.undo(deployment.session(), unattended_consent([], confirm="demo"), tmp_path)
     assert world.holds() == [["first"]] * 3  # the keys in each host's data
     assert any(
@@ -98,7 +106,7 @@ def test_undo_uses_another_members_data_if_one_copy_is_damaged(
 def test_undo_changes_nothing_if_a_majority_of_copies_is_damaged(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    deployment, world = restored_deployment(tmp_path, monkeypatch, "n2", "n3")
+    deployment, world = restored_deployment(tmp_path, monkeypatch, damaged=["n2", "n3"])
     with pytest.raises(Unreadable) as caught:
         undo.undo(deployment.session(), unattended_consent([], confirm="demo"), tmp_path)
     assert "backup.list" in caught.value.hint
@@ -135,7 +143,7 @@ def test_undo_is_refused_unless_a_majority_of_logs_is_readable(
 def kill_undo_during_swap(folder: Path, monkeypatch: pytest.MonkeyPatch) -> tuple[Deployment, DamagedWorld]:
     """Kill an undo when the last host has its marker, but no data yet."""
     deployment, world = restored_deployment(folder, monkeypatch)
-    world.torn = "n3"
+    world.killed_in_swap = "n3"
     with pytest.raises(Crash):
         undo.undo(deployment.session(), unattended_consent([], confirm="demo"), folder)
     assert world.holds() == [["first"], ["first"], None]
@@ -161,7 +169,7 @@ def test_rerun_of_an_undo_killed_during_the_swap_keeps_new_writes(
     world.write("fourth")
     if not serves:
         world.stop_all()
-        monkeypatch.setattr(undo.resume, "read_logs", lambda *args: {"n1": survivor("n1", 9)})
+        monkeypatch.setattr(undo.resume, "read_logs", lambda *args: {"n1": survivor("n1", index=9)})
     undo.undo(deployment.session(), unattended_consent([], confirm="demo"), tmp_path)
     assert world.holds() == [["first", "fourth"], ["first", "fourth"], None]
     assert world.has_quorum()
@@ -176,6 +184,8 @@ def test_undo_killed_before_the_swap_leaves_the_restored_data_in_place(
         undo.undo(deployment.session(), unattended_consent([], confirm="demo"), tmp_path)
     world.steps_until_kill = None
     assert world.holds() == [["since"]] * 3
+
+    # `start` ends the undo, and keeps the restore's note.
     session = deployment.session()
     path = deployment.cluster.paths.restore_note
 
@@ -197,7 +207,10 @@ def test_undo_killed_before_the_swap_leaves_the_restored_data_in_place(
             PrepareData,
             Refused("n1: it cannot be restored there: /var/lib/etcd has 9 KiB free, 99 KiB are needed"),
         ),
-        (SnapshotFromData, Incomplete("n3", "save all it holds", "etcdserver: user name not found", 0)),
+        (
+            SnapshotFromData,
+            Incomplete("n3", about="save all it holds", why="etcdserver: user name not found", size=0),
+        ),
     ],
     ids=["no room", "no root of etcd's auth"],
 )
@@ -210,10 +223,10 @@ def test_undo_falls_back_to_renames_if_the_data_cannot_be_rebuilt(
     undo.undo(deployment.session(), unattended_consent(shown, confirm="demo"), tmp_path)
     assert world.holds() == [["first"]] * 3
     assert world.has_quorum()
-    first, second = ("\n".join(plan.notes) for plan in shown)
-    assert "restart every client that watches keys" not in first
-    assert "restart every client that watches keys" in second
-    assert problem.message.partition(": ")[2] in second
+    rebuild_notes, rename_notes = ("\n".join(plan.notes) for plan in shown)
+    assert "restart every client that watches keys" not in rebuild_notes
+    assert "restart every client that watches keys" in rename_notes
+    assert problem.message.partition(": ")[2] in rename_notes
     assert "restart every client that watches keys" in deployment.messages[-1]
 
 
@@ -243,8 +256,11 @@ def test_undo_does_not_fall_back_to_renames_while_patroni_runs(tmp_path, monkeyp
     ("old", "reason"),
     [
         (OldKeys(), "could be downloaded and read"),
-        (OldKeys(2, cluster=StoredCluster(frozenset({"https://gone:2380"}))), "lacks: https://gone:2380"),
-        (OldKeys(2, cluster=StoredCluster(auth=True)), "older root password"),
+        (
+            OldKeys(revision=2, cluster=StoredCluster(frozenset({"https://gone:2380"}))),
+            "lacks: https://gone:2380",
+        ),
+        (OldKeys(revision=2, cluster=StoredCluster(auth=True)), "older root password"),
     ],
 )
 def test_data_that_may_be_outdated_is_not_renamed_back(tmp_path, monkeypatch, old, reason):

@@ -6,14 +6,13 @@ from hypothesis import strategies as st
 
 from tests.simulation.kube_values import Stored, definition
 
+SHOP = Stored("Namespace", "shop")
+ROOT_CA = Stored("ConfigMap", "kube-root-ca.crt")
+KUBE_SYSTEM = Stored("Namespace", "kube-system")
 # The namespace `shop`, and the two objects that Kubernetes creates in every namespace.
-BASE = [
-    Stored("Namespace", "shop"),
-    Stored("ServiceAccount", "default"),
-    Stored("ConfigMap", "kube-root-ca.crt"),
-]
+BASE = [SHOP, Stored("ServiceAccount", "default"), ROOT_CA]
 # Objects of the cluster that are not in `shop`. The definition is that of the custom resource Widget.
-OUTSIDE = [Stored("Namespace", "kube-system"), Stored("Namespace", "bank"), definition()]
+OUTSIDE = [KUBE_SYSTEM, Stored("Namespace", "bank"), definition()]
 KINDS = [
     "ConfigMap",
     "Secret",
@@ -42,7 +41,8 @@ def generated_objects(draw, encrypted):
     """Return a namespace with objects of any kinds. Each may be owned by earlier ones, and many share a name."""
     objects = {}
     for _ in range(draw(st.integers(1, 14))):
-        kind, name = draw(st.sampled_from(KINDS)), draw(st.sampled_from("abcd"))
+        kind = draw(st.sampled_from(KINDS))
+        name = draw(st.sampled_from("abcd"))
         owners = (
             draw(st.lists(st.sampled_from(list(objects.values())), max_size=2, unique=True))
             if objects

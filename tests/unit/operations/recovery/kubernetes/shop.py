@@ -7,7 +7,6 @@ from etcdctl_remote.operations.recovery.restore_keys import describe_success
 from tests.simulation.kube_values import Stored
 from tests.unit.operations.recovery.kubernetes.namespaces import BASE, OUTSIDE
 
-SHOP = BASE[0]
 WEB = Stored("Deployment", "web")
 WEB_1 = Stored("ReplicaSet", "web-1", owners=(WEB,))
 WIDGET = Stored("Widget", "w")

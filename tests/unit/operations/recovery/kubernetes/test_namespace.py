@@ -32,12 +32,14 @@ from tests.unit.operations.recovery.kubernetes.shop import (
 
 @settings(suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow])
 @given(generated_objects(encrypted=st.just("")), st.none() | st.integers(0, 6))
-def test_every_object_is_restored_with_one_write_even_after_a_kill_at_any_transaction(kube, objects, budget):
+def test_every_object_is_restored_with_one_write_even_after_a_kill_at_any_transaction(
+    kube, objects, transactions_until_kill
+):
     kube.etcd = KubeEtcd()
     backup = kube.start(*OUTSIDE, *objects)
     before = kube.etcd.objects
     kube.delete_namespace()
-    kube.etcd.transactions_until_kill = budget  # kills the task after this many transactions
+    kube.etcd.transactions_until_kill = transactions_until_kill
     with suppress(Crash):
         kube.restore(backup)
     kube.etcd.transactions_until_kill = None
@@ -83,7 +85,10 @@ def test_the_plan_counts_by_kind_and_warns_of_role_bindings_and_unfinished_jobs(
     bindings, job = losses(plan)
     assert bindings.endswith(": RoleBinding/admins")
     assert job == "the Job migrate was unfinished, and will run again"
-    assert (written_keys(kube), kube.waits, plan.dangers, plan.incomplete) == ([], [], (), False)
+    assert written_keys(kube) == []
+    assert kube.waits == []
+    assert plan.dangers == ()
+    assert not plan.incomplete
 
 
 def test_a_second_run_says_that_it_counts_only_a_part(kube):
@@ -112,7 +117,7 @@ def test_a_namespace_that_is_too_large_is_refused_with_advice_to_restore_by_pref
 
 def test_nothing_outside_the_namespace_is_written(kube):
     claim, volume = claim_and_volume("data")
-    outside = (volume, Stored("ClusterRoleBinding", "shop"), Stored("ConfigMap", "shop", "bank"))
+    outside = (volume, Stored("ClusterRoleBinding", "shop"), Stored("ConfigMap", "shop", namespace="bank"))
     backup = back_up_and_delete(kube, claim, *outside)
     kube.etcd.delete(*outside)
     plan = kube.restore(backup)

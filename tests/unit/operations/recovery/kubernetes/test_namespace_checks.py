@@ -1,4 +1,8 @@
-"""What `restore --namespace` refuses, warns of, or leaves out."""
+"""What `restore --namespace` refuses, warns of, or leaves out.
+
+`each.but(life="new")` is an object that was created again, and so has another UID. `NoTerminal` shows that a plan
+needs the cluster's name as its confirmation.
+"""
 
 from __future__ import annotations
 
@@ -10,12 +14,11 @@ from etcdctl_remote.console.run.plans import PlanView, losses
 from etcdctl_remote.errors import NoTerminal, Refused
 from etcdctl_remote.plan.step import Fact
 from tests.simulation.kube_values import Stored, claim_and_volume, definition, service
-from tests.unit.operations.recovery.kubernetes.namespaces import BASE, OUTSIDE
+from tests.unit.operations.recovery.kubernetes.namespaces import BASE, KUBE_SYSTEM, OUTSIDE, ROOT_CA, SHOP
 from tests.unit.operations.recovery.kubernetes.shop import (
     OTHER_SECRET,
     PART,
     SECRET,
-    SHOP,
     WEB,
     WEB_1,
     WIDGET,
@@ -49,7 +52,7 @@ def test_a_terminating_namespace_is_refused_with_what_it_waits_for(kube):
 
 def test_a_backup_from_before_kubernetes_was_installed_anew_needs_foreign(kube):
     backup = back_up_and_delete(kube)
-    kube.etcd.put(OUTSIDE[0].but(life="new"))  # kube-system, created again with a new UID
+    kube.etcd.put(KUBE_SYSTEM.but(life="new"))  # created again with a new UID
     with pytest.raises(Refused, match="another Kubernetes cluster") as refusal:
         kube.restore(backup)
     assert "`--foreign`" in refusal.value.hint
@@ -78,11 +81,11 @@ def test_an_encryption_key_that_no_live_value_uses_needs_the_clusters_name(kube)
 )
 def test_only_live_values_of_the_same_resource_show_that_a_value_can_be_read(kube, key, expected):
     settings = Stored("ConfigMap", "settings", encrypted="old")
-    others = (settings.but(namespace="bank"), BASE[2].but(namespace="bank"), OTHER_SECRET)
-    (danger,) = kube.restore(
-        back_up_and_delete(kube, SECRET.but(encrypted=key), settings, *others), dry_run=True
-    ).dangers
-    assert (danger.code, danger.startswith(expected)) == ("unknown-encryption-key", True)
+    others = (settings.but(namespace="bank"), ROOT_CA.but(namespace="bank"), OTHER_SECRET)
+    backup = back_up_and_delete(kube, SECRET.but(encrypted=key), settings, *others)
+    (danger,) = kube.restore(backup, dry_run=True).dangers
+    assert danger.code == "unknown-encryption-key"
+    assert danger.startswith(expected)
 
 
 def test_a_namespace_whose_owner_is_gone_is_refused_until_it_is_created_by_hand(kube):
@@ -95,7 +98,8 @@ def test_a_namespace_whose_owner_is_gone_is_refused_until_it_is_created_by_hand(
     assert written_keys(kube) == []
     kube.etcd.put(SHOP.but(life="new"))
     kube.restore(backup, overwrite=True, confirm="demo")
-    assert (kube.contents()[SHOP.key].life, WEB.key in kube.contents()) == ("new", True)
+    assert kube.contents()[SHOP.key].life == "new"
+    assert WEB.key in kube.contents()
 
 
 def test_a_claim_whose_owner_was_created_again_makes_the_run_incomplete(kube):
@@ -104,23 +108,33 @@ def test_a_claim_whose_owner_was_created_again_makes_the_run_incomplete(kube):
     backup = back_up_and_delete(kube, database, claim)
     kube.etcd.put(SHOP.but(life="new"), database.but(life="new"))
     plan = kube.restore(backup)
-    assert (plan.incomplete, plan.left_out) == (True, ("PersistentVolumeClaim/data",))
+    assert plan.incomplete
+    assert plan.left_out == ("PersistentVolumeClaim/data",)
     assert losses(plan) == ["left out, because their owners do not come back: PersistentVolumeClaim/data"]
 
 
-@pytest.mark.parametrize(("selection", "home"), [("shop", ""), (b"/registry/statefulsets/", "shop/")])
-def test_an_overwrite_that_orphans_objects_is_a_danger(kube, selection, home):
+@pytest.mark.parametrize(
+    ("selection", "shown_namespace"), [("shop", ""), (b"/registry/statefulsets/", "shop/")]
+)
+def test_an_overwrite_that_orphans_objects_is_a_danger(kube, selection, shown_namespace):
     database = Stored("StatefulSet", "db")
     backup = kube.start(*OUTSIDE, *BASE, database, WEB)
     new = database.but(life="new")
     claim, volume = claim_and_volume("data", life="new", owners=(new,))
-    of_claim, shared = Stored("ConfigMap", "a", owners=(claim,)), Stored("ConfigMap", "b", owners=(new, WEB))
+    of_claim = Stored("ConfigMap", "a", owners=(claim,))
+    shared = Stored("ConfigMap", "b", owners=(new, WEB))
     kube.etcd.put(new, claim, volume, of_claim, shared)
+
     plan = kube.restore(backup, selection, overwrite=True, confirm="demo")
+
     (danger,) = (each for each in plan.dangers if each.code == "deletes-dependents")
     assert danger.startswith("1 ConfigMap, 1 PersistentVolumeClaim will lose their owners")
-    assert f": ConfigMap/{home}a, PersistentVolumeClaim/{home}data. They may keep running" in danger
+    assert (
+        f": ConfigMap/{shown_namespace}a, PersistentVolumeClaim/{shown_namespace}data. They may keep running"
+        in danger
+    )
     assert losses(plan)[0].startswith("the PersistentVolume disk-data may lose its claim")
+
     assert kube.etcd.collected == []  # the garbage collector notices only after a restart
     kube.etcd.restart_controllers()
     assert {each.key for each in kube.etcd.collected} == {claim.key, volume.key, of_claim.key}
@@ -142,33 +156,37 @@ def test_one_pod_that_loses_its_owner_stays_and_the_danger_names_the_safe_altern
 
 def test_the_plan_says_which_checks_the_encryption_prevents(kube):
     job = Stored("Job", "migrate", encrypted="key1")
-    assert (
-        kube.restore(back_up_and_delete(kube, job, job.but(namespace="bank")))
-        .notes[-1]
-        .endswith("warn of them: 1 jobs")
-    )
+    plan = kube.restore(back_up_and_delete(kube, job, job.but(namespace="bank")))
+    assert plan.notes[-1].endswith("warn of them: 1 jobs")
 
 
 @pytest.mark.parametrize(
     ("ip", "port", "taken"), [("10.96.0.9", 0, "address 10.96.0.9"), ("10.96.0.8", 30001, "port 30001")]
 )
 def test_a_service_whose_address_is_taken_comes_only_once_that_is_free(kube, ip, port, taken):
-    web = service("web", "10.96.0.9", 30001)
+    web = service("web", ip="10.96.0.9", port=30001)
     backup = back_up_and_delete(
-        kube, web, service("headless", "None"), service("headless", "None", namespace="bank")
+        kube, web, service("headless", ip="None"), service("headless", ip="None", namespace="bank")
     )
-    kube.etcd.put(thief := service("new", ip, port, namespace="bank"))
+    kube.etcd.put(other_service := service("new", ip, port, namespace="bank"))
     plan = kube.restore(backup)
-    assert (plan.incomplete, plan.left_out, web.key in kube.contents()) == (True, ("Service/web",), False)
+    assert plan.incomplete
+    assert plan.left_out == ("Service/web",)
+    assert web.key not in kube.contents()
     assert f"the Service bank/new has the {taken} now" in losses(plan)[0]
     assert last_line(plan).startswith("not all objects could be restored. The others are back")
     assert kube.restore(backup).incomplete
-    kube.etcd.delete(thief)
+
+    kube.etcd.delete(other_service)
     assert not kube.restore(backup).incomplete
     assert web.key in kube.contents()
 
 
-@pytest.mark.parametrize("live_definition", [None, definition().but(deleting=True), definition(version="v2")])
+@pytest.mark.parametrize(
+    "live_definition",
+    [None, definition().but(deleting=True), definition(version="v2")],
+    ids=["gone", "being deleted", "another version"],
+)
 def test_a_custom_resource_and_its_dependents_wait_for_their_definition(kube, live_definition):
     backup = back_up_and_delete(kube, WIDGET, PART)
     if live_definition:
@@ -176,10 +194,12 @@ def test_a_custom_resource_and_its_dependents_wait_for_their_definition(kube, li
     else:
         kube.etcd.delete(definition())
     plan = kube.restore(backup)
-    assert (plan.incomplete, plan.left_out) == (True, ("Widget/w",))
+    assert plan.incomplete
+    assert plan.left_out == ("Widget/w",)
     assert "widgets.example.com" in losses(plan)[0]
     assert plan.notes[-1].endswith("their owners do not come back: ConfigMap/part")
     assert set(written_keys(kube)) == {each.key for each in BASE}
+
     kube.etcd.put(definition())
     assert not kube.restore(backup).incomplete
     assert PART.key in kube.contents()
@@ -191,7 +211,7 @@ def test_a_namespace_that_was_created_again_keeps_what_it_has(kube):
     kube.etcd.control()
     by_hand = kube.contents()
     plan = kube.restore(backup)
-    assert kube.contents() == by_hand | {each.key: each for each in (BASE[2], WIDGET, PART)}
+    assert kube.contents() == by_hand | {each.key: each for each in (ROOT_CA, WIDGET, PART)}
     assert plan.notes[-2].endswith("`--overwrite`: Deployment/web, Namespace/shop, ServiceAccount/default")
     assert plan.notes[-1].endswith("do not come back: ReplicaSet/web-1")
 
@@ -199,7 +219,9 @@ def test_a_namespace_that_was_created_again_keeps_what_it_has(kube):
         kube.restore(backup, overwrite=True)
     kube.restore(backup, overwrite=True, confirm="demo")
     assert [each.name for each in kube.contents().values() if each.life != "old"] == []
-    assert (WEB_1.key in kube.contents(), len(kube.contents()), kube.etcd.collected) == (True, 8, [])
+    assert WEB_1.key in kube.contents()
+    assert len(kube.contents()) == 8  # the backup's seven objects, and the ConfigMap `new`
+    assert kube.etcd.collected == []
 
 
 def test_overwriting_a_new_claim_warns_of_its_volume(kube):

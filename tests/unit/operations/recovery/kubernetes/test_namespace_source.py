@@ -9,9 +9,8 @@ import pytest
 from etcdctl_remote.errors import UsageError
 from tests.simulation.kube_values import Stored
 from tests.unit.operations.backups.backup_files import flip_bit
-from tests.unit.operations.recovery.kubernetes.namespaces import BASE, OUTSIDE
+from tests.unit.operations.recovery.kubernetes.namespaces import BASE, OUTSIDE, SHOP
 from tests.unit.operations.recovery.kubernetes.shop import (
-    SHOP,
     WEB,
     WEB_1,
     back_up_and_delete,
@@ -27,6 +26,7 @@ def test_the_newest_sound_backup_with_the_active_namespace_is_named(kube):
     terminating = kube.backup()
     kube.delete_namespace()
     *_, latest = (kube.backup() for _ in range(11))
+
     for backup, expected in (
         (latest, "has no namespace shop"),
         (terminating, "only while it was being deleted"),

@@ -10,7 +10,7 @@ from etcdctl_remote.observed.kubernetes.objects import read_objects
 from etcdctl_remote.operations.recovery.kubernetes.order import waves
 from etcdctl_remote.plan.steps.keys import KEYS, fits
 from tests.simulation.kube_values import Stored, claim_and_volume, definition, service
-from tests.unit.operations.recovery.kubernetes.namespaces import BASE, generated_objects
+from tests.unit.operations.recovery.kubernetes.namespaces import BASE, SHOP, generated_objects
 
 
 def in_waves(objects, others=()):
@@ -34,7 +34,7 @@ def test_the_phases_follow_each_other():
     claim, volume = claim_and_volume("data")
     phases = [
         [definition(), *BASE, Stored("ServiceAccount", "builder")],
-        [claim, service("web", "10.96.0.9"), Stored("Endpoints", "web")],
+        [claim, service("web", ip="10.96.0.9"), Stored("Endpoints", "web")],
         [volume],
         [Stored("ConfigMap", "b"), widget, Stored("ConfigMap", "a", owners=(widget,))],
         [Stored("Secret", "web", encrypted="key1")],
@@ -53,7 +53,7 @@ def test_no_object_is_written_before_its_owners_or_its_namespace(objects):
     place = {key: number for number, key in enumerate(flat)}
     assert place[claim.key] < place[volume.key]
     for each in objects:
-        needed = [*each.owners, *(BASE[:1] if each.home else ())]
+        needed = [*each.owners, *([SHOP] if each.home else [])]
         assert all(place[other.key] < place[each.key] for other in needed)
 
 
@@ -64,21 +64,22 @@ def test_only_an_owner_with_an_owner_is_followed_by_a_pause(objects):
     }
     for each in objects:
         after_owners = max((wave[owner.key] + bool(owner.owners) for owner in each.owners), default=0)
-        assert wave[each.key] == (
-            wave[each.but(kind="Service").key] if each.kind == "Endpoints" else after_owners
-        )
+        if each.kind == "Endpoints":
+            assert wave[each.key] == wave[each.but(kind="Service").key]
+        else:
+            assert wave[each.key] == after_owners
 
 
 @given(st.lists(st.integers(0, 20), max_size=12), st.integers(0, 20_000))
-def test_a_workload_shares_a_transaction_with_its_replica_sets_within_the_limits(histories, size):
+def test_a_workload_shares_a_transaction_with_its_replica_sets_within_the_limits(replica_set_counts, size):
     objects = []
-    for name, history in enumerate(histories):
+    for name, count in enumerate(replica_set_counts):
         objects.append(owner := Stored("Deployment", f"d{name}", body={"padding": "x" * size}))
         objects += [
-            owner.but(kind="ReplicaSet", name=f"d{name}-{old}", owners=(owner,)) for old in range(history)
+            owner.but(kind="ReplicaSet", name=f"d{name}-{old}", owners=(owner,)) for old in range(count)
         ]
-    number = transaction_of(objects)
-    assert all(number[each.key] == number[owner.key] for each in objects for owner in each.owners)
+    transaction = transaction_of(objects)
+    assert all(transaction[each.key] == transaction[owner.key] for each in objects for owner in each.owners)
     entries = {each.key: each.entry for each in objects}
     assert all(fits([entries[key] for key in batch]) for batch in in_batches(objects))
 

@@ -8,7 +8,13 @@ from etcdctl_remote.console.run.plans import losses
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.operations.recovery.kubernetes.effects import MAX_WARNINGS
 from tests.simulation.kube_values import Stored, claim_and_volume, definition, service
-from tests.unit.operations.recovery.kubernetes.namespaces import BASE, OUTSIDE, after_the_plan
+from tests.unit.operations.recovery.kubernetes.namespaces import (
+    BASE,
+    KUBE_SYSTEM,
+    OUTSIDE,
+    SHOP,
+    after_the_plan,
+)
 
 WEB = Stored("StatefulSet", "web")
 
@@ -21,29 +27,33 @@ def test_a_whole_registry_comes_back_with_claims_before_their_volumes(kube):
     before = kube.etcd.objects
     kube.etcd.delete(*gone)
     plan = kube.restore(backup, b"/registry/")
-    # All is back, nothing was garbage-collected, the task waited once for 30 s, and it warned of nothing.
-    assert (kube.etcd.objects, kube.etcd.collected, kube.waits, losses(plan)) == (before, [], [30], [])
+    assert kube.etcd.objects == before
+    assert kube.etcd.collected == []  # by the garbage collector
+    assert kube.waits == [30]  # one wait of 30 s
+    assert losses(plan) == []
     assert [str(step) for step in plan.steps] == [f"create {len(gone)} keys"]
 
 
 def test_every_finding_is_a_warning_and_no_key_is_left_out(kube):
-    claim, _ = lost = claim_and_volume("lost")
-    _, volume = released = claim_and_volume("released")
+    # The backup has a claim without its volume, and a volume without its claim.
+    claim, missing_volume = claim_and_volume("lost")
+    missing_claim, volume = claim_and_volume("released")
     gone = [
-        *(service("web", "10.96.0.9"), Stored("Widget", "w"), Stored("Secret", "db", encrypted="old")),
+        *(service("web", ip="10.96.0.9"), Stored("Widget", "w"), Stored("Secret", "db", encrypted="old")),
         *(Stored("ClusterRoleBinding", "root"), Stored("Job", "migrate"), claim, volume),
-        *(Stored("ConfigMap", "a", owners=(WEB,)), Stored("ConfigMap", "b", "nowhere")),
+        *(Stored("ConfigMap", "a", owners=(WEB,)), Stored("ConfigMap", "b", namespace="nowhere")),
         Stored("Namespace", "going", deleting=True),
     ]
-    kube.etcd.put(OUTSIDE[0], *BASE, *gone)
+    kube.etcd.put(KUBE_SYSTEM, *BASE, *gone)
     backup = kube.backup()
-    kube.etcd.delete(*gone, *lost, *released)
+    kube.etcd.delete(*gone, claim, missing_volume, missing_claim, volume)
     kube.etcd.put(
-        OUTSIDE[0].but(life="new"), BASE[0].but(deleting=True), service("new", "10.96.0.9", namespace="bank")
+        KUBE_SYSTEM.but(life="new"), SHOP.but(deleting=True), service("new", ip="10.96.0.9", namespace="bank")
     )
     plan = kube.restore(backup, b"/registry/", dry_run=True)
     assert {each.key for each in plan.steps[0].keys} == {each.key for each in gone}
-    assert (plan.dangers, plan.incomplete) == ((), False)
+    assert plan.dangers == ()
+    assert not plan.incomplete
     expected = [
         "the namespace shop is terminating",
         "the namespace nowhere does not exist",
@@ -63,7 +73,7 @@ def test_every_finding_is_a_warning_and_no_key_is_left_out(kube):
 
 def test_keys_that_a_terminating_namespace_loses_again_fail_the_task(kube):
     backup = kube.start(*OUTSIDE, *BASE, WEB)
-    kube.etcd.put(BASE[0].but(deleting=True))
+    kube.etcd.put(SHOP.but(deleting=True))
     kube.etcd.control()
     with pytest.raises(Failed, match="StatefulSet/shop/web"):
         kube.restore(backup, b"/registry/statefulsets/")
@@ -118,7 +128,7 @@ def test_a_volume_whose_claim_will_be_deleted_again_is_warned_of(kube, cause):
     if cause == "owner":
         kube.etcd.delete(WEB)
     else:
-        kube.etcd.put(BASE[0].but(deleting=True))
+        kube.etcd.put(SHOP.but(deleting=True))
     warnings = losses(kube.restore(backup, b"/registry/persistentvolume", dry_run=True))
     assert any(line.startswith("the PersistentVolume disk-data will have no claim") for line in warnings)
 
@@ -128,11 +138,9 @@ def test_other_keys_need_no_wait(kube):
     backup = kube.start(*OUTSIDE)
     kube.etcd.commit({b"/registry/other-program/a/b": None})
     plan = kube.restore(backup, b"/")
-    assert (kube.etcd.transactions, kube.waits, len(plan.notes)) == (
-        [[b"/registry/other-program/a/b"]],
-        [],
-        1,
-    )
+    assert kube.etcd.transactions == [[b"/registry/other-program/a/b"]]
+    assert kube.waits == []
+    assert len(plan.notes) == 1
 
 
 def test_many_warnings_of_one_kind_are_counted_but_every_binding_is_named(kube):

@@ -1,4 +1,7 @@
-"""After its writes, `restore --namespace` checks which objects have stayed, and writes some of them once more."""
+"""After its writes, `restore --namespace` checks which objects have stayed, and writes some of them once more.
+
+`kube.meanwhile` has what happens in the cluster during each of the task's waits. `kube.waits` has their seconds.
+"""
 
 from __future__ import annotations
 
@@ -28,8 +31,9 @@ from tests.unit.operations.recovery.kubernetes.shop import (
 def test_an_encrypted_value_that_came_before_its_owner_is_written_once_more(kube):
     secret = SECRET.but(owners=(WEB,))
     kube.restore(back_up_and_delete(kube, WEB, secret, OTHER_SECRET))
-    # The garbage collector deleted the secret once. The task wrote it twice, and waited 30 s after each write.
-    assert (kube.etcd.collected, written_keys(kube).count(secret.key), kube.waits) == ([secret], 2, [30, 30])
+    assert kube.etcd.collected == [secret]  # by the garbage collector
+    assert written_keys(kube).count(secret.key) == 2
+    assert kube.waits == [30, 30]  # after each write
     assert secret.key in kube.contents()
 
 
@@ -86,7 +90,8 @@ def test_a_job_that_was_cleaned_up_does_not_run_again_and_is_no_failure(kube, ow
     plan = kube.restore(backup)
     (warning,) = kube.warnings
     assert warning.endswith("they are not written again: ConfigMap/input, Job/bill-1")
-    assert (written_keys(kube).count(job.key), kube.waits) == (1, [30])
+    assert written_keys(kube).count(job.key) == 1
+    assert kube.waits == [30]
     assert "removed 2 objects" in last_line(plan)
 
 
@@ -96,7 +101,8 @@ def test_a_job_that_was_collected_with_its_owner_is_a_failure_although_the_owner
     kube.meanwhile = [lambda: kube.etcd.delete(PART)]
     with pytest.raises(Failed, match="These were deleted again: Job/setup\n"):
         kube.restore(backup)
-    assert (PART.key in kube.contents(), written_keys(kube).count(job.key)) == (True, 1)
+    assert PART.key in kube.contents()
+    assert written_keys(kube).count(job.key) == 1
 
 
 def test_a_recreated_and_then_updated_secret_counts_as_written_by_someone_else(kube):
