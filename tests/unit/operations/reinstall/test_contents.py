@@ -27,7 +27,7 @@ from tests.simulation.member_files import (
 )
 
 
-def v2(method, path):
+def v2_request(method, path):
     """Return a log entry with a request of the v2 API. Its protobuf fields are the ID, the method and the path."""
     return REQUEST, message({1: 7, 2: method, 3: path})
 
@@ -36,14 +36,15 @@ def v2(method, path):
 HARMLESS = (
     publish(9),
     revoke_lease(),
-    v2(b"PUT", b"/0/members/1/attributes"),
-    v2(b"QGET", b""),
+    v2_request(b"PUT", b"/0/members/1/attributes"),
+    v2_request(b"QGET", b""),
     (REQUEST, message({10: message({1: 0})})),  # the list of alarms, which `status` asks for
     (REQUEST, b""),
 )
+# Log entries that prove that somebody has used the cluster.
 USES = (
     put("key"),
-    v2(b"PUT", b"/1/key"),
+    v2_request(b"PUT", b"/1/key"),
     (REQUEST, message({6: message({3: message({2: message({1: b"in a transaction"})})})})),
     (REQUEST, message({1100: message({1: b"root"})})),  # adds the user root
 )

@@ -39,18 +39,19 @@ def other_etcd(node="n1", etcd=ETCD, **flags):
 def test_wrong_addresses_and_names_neither_hide_nor_invent_a_member_elsewhere(
     wrong_addresses, with_log, same_name, outsider
 ):
+    """`outsider` is the name of a listed member that is on none of the hosts; empty if there is no such member."""
     names = {node: "etcd" if same_name else node for node in NODES}
-    urls = {
-        node: f"https://{f'10.9.9.{node[1:]}' if node in wrong_addresses else address}:2380"
-        for node, address in NODES.items()
-    }
-    members = [ListedMember(names[node], urls_in(urls[node]), int(node[1:])) for node in NODES]
-    members += [ListedMember(outsider, urls_in("https://10.9.9.9:2380"), 9)] if outsider else []
+    addresses = NODES | {node: f"10.9.9.{node[1:]}" for node in wrong_addresses}
+    urls = {node: f"https://{address}:2380" for node, address in addresses.items()}
+    members = [ListedMember(names[node], urls_in(urls[node]), id=int(node[1:])) for node in NODES]
+    members += [ListedMember(outsider, urls_in("https://10.9.9.9:2380"), id=9)] if outsider else []
     founders = ",".join(f"{member.name}={member.urls[0]}" for member in members)
     examined = [
         ExaminedEtcd(
             other_etcd(node, name=names[node], **{"initial-cluster": founders}),
-            MemberContents("", int(node[1:]), tuple(members)) if node in with_log else MemberContents(),
+            MemberContents(use="", member_id=int(node[1:]), members=tuple(members))
+            if node in with_log
+            else MemberContents(),
         )
         for node in NODES
     ]

@@ -7,6 +7,7 @@ from dataclasses import replace
 import pytest
 
 from etcdctl_remote.errors import Failed
+from tests import exit_codes
 from tests.simulation.endings import commands_in
 from tests.simulation.reinstall import OldInstallation, failed_site
 from tests.simulation.terminal import TYPED
@@ -22,9 +23,11 @@ def terminal(tmp_path, monkeypatch):
 def assert_replaced(terminal):
     world = terminal.world
     assert world.has_quorum()
-    assert [(old.running, old.has_unit, len(old.aside)) for old in world.old.values()] == [
-        (False, False, 1)
-    ] * 3
+    assert len(world.old) == 3
+    for old in world.old.values():
+        assert not old.running
+        assert not old.has_unit
+        assert len(old.aside) == 1
     assert terminal.run("plan").code == 0
 
 
@@ -75,10 +78,15 @@ def test_data_that_cannot_be_seen_is_not_taken_for_unused(terminal, change, reas
 
 
 @pytest.mark.parametrize(
-    ("unseen", "birth", "code"), [(["n3"], 1, 0), (["n2", "n3"], 0, 0), (["n2", "n3"], 1, 4)]
+    ("unseen", "birth", "code"),
+    [
+        pytest.param(["n3"], 1, 0, id="a minority is unseen"),
+        pytest.param(["n2", "n3"], 0, 0, id="a majority is unseen, and there was no leader"),
+        pytest.param(["n2", "n3"], 1, exit_codes.REFUSED, id="a majority is unseen, and there was a leader"),
+    ],
 )
 def test_members_that_are_not_found_must_not_have_been_able_to_write(terminal, unseen, birth, code):
-    """With `birth` 0, the log of n1 has never had a leader. Exit code 4 is a refusal."""
+    """With `birth` 0, the log of n1 has never had a leader."""
     old = terminal.world.old
     old["n1"].data = replace(old["n1"].data, birth=birth)
     old.update({name: OldInstallation(None, running=False, has_unit=False) for name in unseen})
@@ -100,11 +108,8 @@ def test_a_key_that_arrives_before_the_stop_starts_the_units_that_ran(terminal):
     world.old["n1"].running = False
     terminal.at_step = lambda title: give_key(world, "n3") if title.startswith("before n3: stop") else None
     assert terminal.run(f"{REPLACE} -o json").json()["error_code"] == "not-replaceable"
-    assert [(old.running, old.has_unit, old.aside) for old in world.old.values()] == [
-        (False, True, []),
-        (True, True, []),
-        (True, True, []),
-    ]
+    assert [old.running for old in world.old.values()] == [False, True, True]
+    assert all(old.has_unit and old.aside == [] for old in world.old.values())
 
 
 def test_nothing_is_moved_under_a_unit_that_was_started_again(terminal):

@@ -1,4 +1,7 @@
-"""After an interrupted upgrade or downgrade, every member serves again, and a rerun continues."""
+"""After an interrupted upgrade or downgrade, every member serves again, and a rerun continues.
+
+`world.broken` has pairs of a node and a release that exits at once on that node.
+"""
 
 from __future__ import annotations
 
@@ -10,7 +13,7 @@ from etcdctl_remote.desired.inventory.model import Version
 from etcdctl_remote.engine.rollout.checks.safety import refuse_unfit_hosts
 from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.errors import CommandFailed, Failed, Problem, Refused, Unreachable
-from etcdctl_remote.operations.releases import upgrade as up
+from etcdctl_remote.operations.releases import upgrade as upgrade_module
 from etcdctl_remote.operations.status.versions import look_up_versions
 from etcdctl_remote.plan.steps.install import InstallRelease
 from etcdctl_remote.plan.steps.node import RestartEtcd
@@ -26,7 +29,9 @@ from tests.unit.operations.releases.upgrades import (
     downgrade,
     hosts_with_step,
     kill_after_step,
+    linked_program,
     release_world,
+    restart_count,
     upgrade,
 )
 
@@ -34,14 +39,21 @@ EARLY = Version(3, 7, 3)
 """A release that crashes on log entries of 3.5. So an upgrade first makes a checkpoint: a downgrade, cancelled at once."""
 
 
-def crash_after_restart_of(deployment: Deployment, node: str, other: str) -> None:
+def move_to_3_6(deployment: Deployment, task: str) -> None:
+    if task == "upgrade":
+        upgrade(deployment, NEW)
+    else:
+        downgrade(deployment, "3.6")
+
+
+def crash_during_run(deployment: Deployment, node: str, after_restart_of: str) -> None:
     """Make one node's etcd crash for good once another has restarted."""
     world = release_world(deployment)
     original = world._do
 
     def do(step: object) -> None:
         original(step)  # type: ignore[arg-type]
-        if isinstance(step, RestartEtcd) and step.host == other:
+        if isinstance(step, RestartEtcd) and step.host == after_restart_of:
             world.stop(node)
 
     world._do = do  # type: ignore[method-assign]
@@ -53,7 +65,7 @@ def test_member_left_down_by_a_killed_run_blocks_reruns_until_fixed(
 ) -> None:
     deployment = deploy_release("3.5.37")
     world = release_world(deployment)
-    world.broken = {(node, "3.6.18")}  # this release exits at once on that node
+    world.broken = {(node, "3.6.18")}
     kill_after_step(deployment, node, lambda: upgrade(deployment, NEW))
     world.done.clear()
     for run in (lambda: upgrade(deployment, NEW), lambda: downgrade(deployment, "3.5")):
@@ -61,6 +73,7 @@ def test_member_left_down_by_a_killed_run_blocks_reruns_until_fixed(
             run()
         assert f"`replace-node --name {node}`" in error.value.hint
     assert world.done == []  # no step has run
+
     world.broken = set()
     world.start(node)
     upgrade(deployment, NEW)
@@ -125,6 +138,7 @@ def test_rerun_rolls_back_a_failed_member_if_there_is_no_quorum(
     ):
         upgrade(deployment, NEW)
     assert all(machine.ready for machine in world.machines.values())
+
     world.broken = set()
     upgrade(deployment, NEW)
     assert set(world.runs.values()) == {NEW}
@@ -143,7 +157,7 @@ def test_member_that_was_only_stopped_is_not_rolled_back(
     with pytest.raises(Refused, match="not every member of demo is healthy") as error:
         upgrade(deployment, NEW)
     assert "run `start` to start stopped members" in error.value.hint
-    assert "v3.6.18/" in (world.machines["n1"].paths["/usr/local/bin/etcd"].target or "")
+    assert "v3.6.18/" in linked_program(deployment, "n1")
     for name in world.machines:
         world.start(name)
     upgrade(deployment, NEW)
@@ -162,7 +176,8 @@ def test_member_that_fails_with_both_releases_keeps_the_new_release(
         Failed, match=r"n1 did not come back with etcd 3\.6\.18: .*; the rollback to 3\.5\.37 failed too: "
     ):
         upgrade(deployment, NEW)
-    assert "v3.6.18/" in (world.machines["n1"].paths["/usr/local/bin/etcd"].target or "")
+    assert "v3.6.18/" in linked_program(deployment, "n1")
+
     world.broken = set()
     world.start("n1")
     upgrade(deployment, NEW)
@@ -183,6 +198,7 @@ def test_rerun_of_a_killed_downgrade_rolls_back_the_failed_member(
         Failed, match=rf"{node} was rolled back to {start} and is healthy\. It did not come back"
     ):
         downgrade(deployment, older.line)
+
     world.broken = set()
     downgrade(deployment, older.line)
     assert (set(world.runs.values()), world.downgrade) == ({older}, "")
@@ -193,9 +209,9 @@ def test_member_dying_between_restarts_fails_with_each_nodes_version(
     deploy_release: DeploymentFactory, task: str
 ) -> None:
     deployment = deploy_release("3.5.37" if task == "upgrade" else "3.7.5")
-    crash_after_restart_of(deployment, "n3", "n2")
+    crash_during_run(deployment, "n3", after_restart_of="n2")
     with pytest.raises(Failed) as error:
-        upgrade(deployment, NEW) if task == "upgrade" else downgrade(deployment, "3.6")
+        move_to_3_6(deployment, task)
     world = release_world(deployment)
     old = str(world.runs["n3"])
     assert not isinstance(error.value, Refused)
@@ -203,10 +219,11 @@ def test_member_dying_between_restarts_fails_with_each_nodes_version(
     assert f"etcd {old} on n1 n3" in error.value.message
     assert "nothing was changed" not in error.value.message
     assert "`start`" in error.value.hint
-    assert f"v{old}/" in (world.machines["n3"].paths["/usr/local/bin/etcd"].target or "")
-    del world._do
+    assert f"v{old}/" in linked_program(deployment, "n3")
+
+    del world._do  # ends the crashes
     world.start("n3")
-    upgrade(deployment, NEW) if task == "upgrade" else downgrade(deployment, "3.6")
+    move_to_3_6(deployment, task)
     assert_runs_release(deployment, NEW)
 
 
@@ -223,11 +240,11 @@ def test_run_fails_if_its_changes_keep_being_reverted(deploy_release: Deployment
             machine.paths["/etc/etcd"] = replace(machine.paths["/etc/etcd"], mode=0o2750)
 
     world.settle = settle  # type: ignore[method-assign]
-    world.reset_run(150)  # an endless loop would be killed after 150 steps
+    world.reset_run(steps_until_kill=150)  # ends an endless loop
     with pytest.raises(Failed, match="were reverted right after they were made") as error:
-        upgrade(deployment, NEW) if task == "upgrade" else downgrade(deployment, "3.6")
+        move_to_3_6(deployment, task)
     assert set(error.value.hosts) == {"n1", "n2", "n3"}
-    assert len(hosts_with_step(deployment, "restart etcd")) == 3
+    assert restart_count(deployment) == 3
 
 
 @pytest.mark.parametrize(("start", "target"), [("3.7.5", "3.7.5"), ("3.6.18", "3.6.18")])
@@ -238,10 +255,13 @@ def test_downgrade_that_restarted_no_member_can_be_cancelled(
     run = (lambda: downgrade(deployment, "3.6")) if start == "3.7.5" else (lambda: upgrade(deployment, EARLY))
     kill_after_step(deployment, "n1", run, EnableDowngrade)
     assert release_world(deployment).downgrade
+
+    # `versions` and `deploy` both name the command that cancels it.
     (advice,) = [line for line in look_up_versions(deployment.session()).advice if "in progress" in line]
     assert f"`upgrade --to {target}`" in advice
     plan = reload_inventory(deployment).deploy()
     assert (bool(plan), plan.notes[-1]) == (False, advice)
+
     upgrade(deployment, Version.parse(target))
     assert hosts_with_step(deployment, "restart etcd") == []
     assert_runs_release(deployment, Version.parse(target))
@@ -306,12 +326,18 @@ def test_downgrade_reverts_a_bad_patch_release(deploy_release: DeploymentFactory
         upgrade(deployment, good)
     for message in (str(refused.value), str(older.value), look_up_versions(deployment.session()).advice[0]):
         assert "`downgrade --to 3.6.13`" in message
+
+    # The advised downgrade works, but does not lead back to the newer patch.
     consent = unattended_consent(deployment.shown, confirm="demo")
-    plan = up.upgrade(deployment.session(), consent, up.UpgradeRequest(good, older_patch=True))
+    plan = upgrade_module.upgrade(
+        deployment.session(), consent, upgrade_module.UpgradeRequest(good, older_patch=True)
+    )
     assert plan.title == "downgrade demo: 3.6.18 → 3.6.13"
     assert_runs_release(deployment, good)
     with pytest.raises(Refused, match="is an upgrade"):
-        up.upgrade(deployment.session(), consent, up.UpgradeRequest(NEW, older_patch=True))
+        upgrade_module.upgrade(
+            deployment.session(), consent, upgrade_module.UpgradeRequest(NEW, older_patch=True)
+        )
 
 
 def fail_step(deployment: Deployment, node: str, kind: type, problem: Problem) -> None:
@@ -332,7 +358,7 @@ def test_failed_command_reports_each_nodes_version_and_how_to_continue(
 ) -> None:
     """systemd refuses a restart: the host is about to reboot."""
     deployment = deploy_release("3.5.37")
-    refused = CommandFailed("n3", "restart etcd.service", 4, "Transaction is destructive.")
+    refused = CommandFailed("n3", "restart etcd.service", exit_status=4, stderr="Transaction is destructive.")
     fail_step(deployment, "n3", RestartEtcd, refused)
     with pytest.raises(Failed) as caught:
         upgrade(deployment, NEW)
@@ -367,7 +393,9 @@ def test_error_mentions_an_enabled_downgrade_even_before_any_restart(
     deploy_release: DeploymentFactory,
 ) -> None:
     deployment = deploy_release("3.7.5")
-    fail_step(deployment, "n2", RestartEtcd, CommandFailed("n2", "restart etcd.service", 1, "no"))
+    fail_step(
+        deployment, "n2", RestartEtcd, CommandFailed("n2", "restart etcd.service", exit_status=1, stderr="no")
+    )
     with pytest.raises(
         Failed, match=r"current state: etcd 3.7.5 on n1 n2 n3, and a downgrade to 3.6\S* is in progress"
     ):

@@ -10,7 +10,7 @@ import pytest
 from etcdctl_remote.desired.inventory.model import Version
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import Failed, Refused
-from etcdctl_remote.operations.releases import upgrade as up
+from etcdctl_remote.operations.releases import upgrade as upgrade_module
 from etcdctl_remote.plan.steps.node import RestartEtcd
 from tests.simulation.consent import unattended_consent
 from tests.simulation.deployment import Deployment, DeploymentFactory
@@ -22,6 +22,7 @@ from tests.unit.operations.releases.upgrades import (
     downgrade,
     hosts_with_step,
     kill_after_step,
+    linked_program,
     release_world,
     upgrade,
 )
@@ -56,6 +57,7 @@ def test_rollback_restores_the_old_files_not_undeployed_settings(
     ):
         upgrade(deployment, NEW)
     assert all(machine.ready for machine in deployment.world.machines.values())
+
     edit(deployment, FATAL_SETTING, "max-concurrent-streams: 900")
     upgrade(deployment, NEW)
     assert_runs_release(deployment, NEW)
@@ -72,10 +74,11 @@ def test_corrected_inventory_revives_the_failed_member_of_two(
     with pytest.raises(Failed, match=r"the rollback to 3\.5\.37 failed too") as first:
         upgrade(deployment, NEW)
     assert "fix the inventory. Then run the same command again" in first.value.hint
+
     edit(deployment, FATAL_SETTING, "max-concurrent-streams: 900")
     run = (lambda: upgrade(deployment, NEW)) if task == "upgrade" else (lambda: downgrade(deployment, "3.5"))
     with pytest.raises(Failed, match=r"was rolled back to 3\.5\.37 and is healthy"):
-        run()
+        run()  # this run only revives n2
     run()
     assert set(release_world(deployment).runs.values()) == {NEW if task == "upgrade" else OLD}
 
@@ -137,7 +140,8 @@ def test_single_member_keeps_the_new_release_once_its_version_rose(deploy_releas
     ) as error:
         upgrade(deployment, NEW)
     assert "`logs --node n1`" in error.value.hint
-    assert "v3.6.18/" in (release_world(deployment).machines["n1"].paths["/usr/local/bin/etcd"].target or "")
+    assert "v3.6.18/" in linked_program(deployment, "n1")
+
     release_world(deployment).broken = set()
     with pytest.raises(Failed, match=r"it is now healthy on 3\.6\.18"):
         upgrade(deployment, NEW)
@@ -147,10 +151,10 @@ def test_single_member_keeps_the_new_release_once_its_version_rose(deploy_releas
 
 def downgrade_patch(deployment: Deployment, version: Version) -> None:
     """Run `downgrade --to` with an older patch release."""
-    up.upgrade(
+    upgrade_module.upgrade(
         reload_inventory(deployment).session(),
         unattended_consent(deployment.shown, confirm="demo"),
-        up.UpgradeRequest(version, older_patch=True),
+        upgrade_module.UpgradeRequest(version, older_patch=True),
     )
 
 
@@ -175,6 +179,7 @@ def test_killed_patch_downgrade_is_rolled_back_to_the_inventory_version(
     ):
         downgrade_patch(deployment, older)
     assert world.machines["n1"].ready
+
     world.broken = set()
     downgrade_patch(deployment, older)
     assert set(world.runs.values()) == {older}
@@ -192,6 +197,7 @@ def test_member_failing_after_a_finished_upgrade_is_not_rolled_back(
     with pytest.raises(Refused, match="not every member"):
         upgrade(deployment, NEW)
     assert world.runs["n2"] == OLD
+
     world.broken = set()
     world.start("n2")
     snapshot_count = len(world.snapshots)
@@ -246,6 +252,8 @@ def test_host_going_down_during_its_restart_fails_and_a_rerun_finishes(
     with pytest.raises(Failed, match="the transaction is destructive"):
         upgrade(deployment, NEW)
     assert any("rolling it back" in line for line in deployment.messages) != bool(halting)
+
+    # The host is back.
     world._do = do
     world.observe = observe
     world.start("n2")

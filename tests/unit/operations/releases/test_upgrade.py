@@ -1,4 +1,7 @@
-"""Upgrades and downgrades, with a kill at any step, and a rollback if a release fails."""
+"""Upgrades and downgrades, with a kill at any step, and a rollback if a release fails.
+
+`world.broken` has pairs of a node and a release that exits at once there. `world.ends` lists such exits.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +19,7 @@ from etcdctl_remote.errors import (
     UsageError,
 )
 from etcdctl_remote.operations.releases import checkpoint, restarts
-from etcdctl_remote.operations.releases import upgrade as up
+from etcdctl_remote.operations.releases import upgrade as upgrade_module
 from etcdctl_remote.plan.step import Plan, Stage
 from tests.simulation.cluster import Crash
 from tests.simulation.consent import unattended_consent
@@ -29,6 +32,7 @@ from tests.unit.operations.releases.upgrades import (
     downgrade,
     hosts_with_step,
     release_world,
+    restart_count,
     upgrade,
 )
 
@@ -47,7 +51,7 @@ def test_one_run_upgrades_through_all_intermediate_versions(
     deployment = deploy_release(start)
     plan = upgrade(deployment)
     assert len(deployment.shown) == 1, "asked once"
-    assert len(hosts_with_step(deployment, "restart etcd")) == 3 * stops
+    assert restart_count(deployment) == 3 * stops  # three members
     assert len(deployment.world.done) == plan.changes
     assert len(release_world(deployment).snapshots) == 1
     assert release_world(deployment).ends == []  # no process exited right after its start
@@ -84,19 +88,17 @@ def test_upgrade_killed_after_any_step_is_finished_by_a_rerun(
     deploy_release: DeploymentFactory, start: str, target: Version
 ) -> None:
     step_count = upgrade(deploy_release(start), target, dry_run=True).changes
-    for budget in range(0, step_count, 4 if start == "3.6.18" else 11):
+    stride = 4 if start == "3.6.18" else 11
+    for kill_step in range(0, step_count, stride):
         deployment = deploy_release(start)
-        deployment.world.reset_run(budget)  # kills the run after this many steps
+        deployment.world.reset_run(steps_until_kill=kill_step)
         with pytest.raises(Crash):
             upgrade(deployment, target)
         deployment.world.reset_run()
-        runs = set(map(str, release_world(deployment).runs.values()))
-        assert (
-            reload_inventory(deployment).cluster.version in release_world(deployment).runs.values()
-            or len(runs) == 1
-        )
+        running = set(release_world(deployment).runs.values())
+        assert reload_inventory(deployment).cluster.version in running or len(running) == 1
         upgrade(deployment, target)
-        assert release_world(deployment).ends == [], budget
+        assert release_world(deployment).ends == [], kill_step
         assert_runs_release(deployment, target)
 
 
@@ -119,7 +121,7 @@ def test_pause_restarts_one_member_per_run(deploy_release: DeploymentFactory) ->
     deployment = deploy_release("3.5.37")
     for number in range(1, 7):  # three members, to 3.6 and then to 3.7
         upgrade(deployment, pause=True)
-        assert len(hosts_with_step(deployment, "restart etcd")) == number
+        assert restart_count(deployment) == number
     assert_runs_release(deployment, NEWEST)
 
 
@@ -137,6 +139,7 @@ def test_member_that_fails_on_the_new_release_is_rolled_back(
     assert str(release_world(deployment).runs[node]) == "3.5.37"
     assert all(machine.ready for machine in deployment.world.machines.values())
     assert reload_inventory(deployment).cluster.version == Version(3, 5, 37)
+
     release_world(deployment).broken = set()
     release_world(deployment).ends = []
     upgrade(deployment)
@@ -156,7 +159,9 @@ def test_a_checkpoint_that_fails_leaves_no_downgrade(deploy_release: DeploymentF
     release_world(deployment).mute = True  # members write no snapshot of their log
     with pytest.raises(CommandFailed, match="no snapshot within 15 s"):
         upgrade(deployment, EARLY)
-    assert (release_world(deployment).downgrade, hosts_with_step(deployment, "restart etcd")) == ("", [])
+    assert release_world(deployment).downgrade == ""
+    assert restart_count(deployment) == 0
+
     release_world(deployment).mute = False
     upgrade(deployment, EARLY)
     assert_runs_release(deployment, EARLY)
@@ -167,7 +172,7 @@ def test_a_checkpoint_that_fails_leaves_no_downgrade(deploy_release: DeploymentF
     [
         (Locked("n1: the cluster is locked"), 1, Locked),
         (ConnectionLost("n1: lost the SSH connection"), 2, Unreachable),
-        (CommandFailed("n1", "wait", 1, "no snapshot"), 2, Failed),
+        (CommandFailed("n1", "wait", exit_status=1, stderr="no snapshot"), 2, Failed),
     ],
 )
 def test_failure_to_cancel_the_checkpoint_downgrade_is_reported(
@@ -205,17 +210,17 @@ def test_only_an_early_3_7_gets_a_checkpoint(
 ) -> None:
     deployment = deploy_release("3.5.37")
     upgrade(deployment, target)
-    assert (len(hosts_with_step(deployment, "start a downgrade to 3.5")), release_world(deployment).ends) == (
-        checkpoints,
-        [],
-    )
+    assert len(hosts_with_step(deployment, "start a downgrade to 3.5")) == checkpoints
+    assert release_world(deployment).ends == []
     assert_runs_release(deployment, target)
 
 
 def back_to_early(deployment: Deployment, *, pause: bool = False) -> Plan:
     consent = unattended_consent(deployment.shown, confirm=deployment.cluster.name)
-    return up.upgrade(
-        reload_inventory(deployment).session(), consent, up.UpgradeRequest(EARLY, pause, older_patch=True)
+    return upgrade_module.upgrade(
+        reload_inventory(deployment).session(),
+        consent,
+        upgrade_module.UpgradeRequest(EARLY, pause, older_patch=True),
     )
 
 
@@ -227,10 +232,8 @@ def test_going_back_to_an_early_3_7_makes_the_skipped_checkpoint_once(
     upgrade(deployment)
     back_to_early(deployment, pause=True)
     back_to_early(deployment)
-    assert (len(hosts_with_step(deployment, "start a downgrade to 3.6")), release_world(deployment).ends) == (
-        1,
-        [],
-    )
+    assert len(hosts_with_step(deployment, "start a downgrade to 3.6")) == 1
+    assert release_world(deployment).ends == []
     assert_runs_release(deployment, EARLY)
 
 
@@ -259,8 +262,10 @@ def test_member_list_is_rewritten_once_before_the_upgrade_to_3_6(
     (refresh,) = [number for number, step in enumerate(steps) if "refresh the member list" in step]
     assert steps[:refresh].count("restart etcd") == 3
     assert_runs_release(deployment, Version(3, 6, 18))
+
+    # The same upgrade without the rewrite.
     deployment = deploy_release("3.5.37")
-    monkeypatch.setattr(up, "_rewrite_members", lambda state: Plan("none"))
+    monkeypatch.setattr(upgrade_module, "_rewrite_members", lambda state: Plan("none"))
     with pytest.raises(Failed, match=r"was rolled back to 3\.5\.37"):
         upgrade(deployment)
     assert [end.partition(" ")[2] for end in release_world(deployment).ends] == [
@@ -280,7 +285,9 @@ def test_unsupported_settings_are_refused_before_any_change(deploy_release: Depl
     deployment = deploy_release("3.4.23", settings="enable-v2: false, debug: true")
     with pytest.raises(UsageError) as error:
         upgrade(deployment)
-    assert {"`enable-v2`", "`debug`"} & set(str(error.value).replace(":", " ").split()) == {"`debug`"}
+    words = str(error.value).replace(":", " ").split()
+    assert "`debug`" in words
+    assert "`enable-v2`" not in words
     assert deployment.world.done == []
 
 
@@ -326,16 +333,16 @@ def test_downgrade_goes_one_minor_version_at_a_time_down_to_3_5(deploy_release: 
 
 @pytest.mark.long
 def test_downgrade_killed_after_any_step_is_finished_by_a_rerun(deploy_release: DeploymentFactory) -> None:
-    for budget in range(0, 60, 3):
+    for kill_step in range(0, 60, 3):
         deployment = deploy_release("3.7.5")
-        deployment.world.reset_run(budget)
+        deployment.world.reset_run(steps_until_kill=kill_step)
         try:
             downgrade(deployment, "3.6")
         except Crash:
             deployment.world.reset_run()
             downgrade(deployment, "3.6")
         else:
-            assert budget > 10  # the loop has not ended before it tested some kills
+            assert kill_step > 10  # the loop has not ended before it tested some kills
             return
         assert_runs_release(deployment, Version(3, 6, 18))
     pytest.fail("the kills did not reach the end of the downgrade")
@@ -343,7 +350,7 @@ def test_downgrade_killed_after_any_step_is_finished_by_a_rerun(deploy_release: 
 
 def test_upgrade_reverts_a_half_finished_downgrade(deploy_release: DeploymentFactory) -> None:
     deployment = deploy_release("3.7.5")
-    deployment.world.reset_run(14)  # kills the run after 14 steps
+    deployment.world.reset_run(steps_until_kill=14)
     with pytest.raises(Crash):
         downgrade(deployment, "3.6")
     assert release_world(deployment).downgrade == "3.6"
@@ -387,4 +394,5 @@ def test_the_inventory_loses_enable_v2_with_3_6(deploy_release, other_setting):
     upgrade(deployment, Version(3, 6, 18))
     assert_runs_release(deployment, Version(3, 6, 18))
     text = deployment.cluster.source.read_text()
-    assert ("enable-v2" in text, "max-wals: 7" in text) == (False, bool(other_setting))
+    assert "enable-v2" not in text
+    assert ("max-wals: 7" in text) == bool(other_setting)

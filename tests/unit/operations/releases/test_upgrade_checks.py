@@ -14,7 +14,7 @@ from etcdctl_remote.desired.inventory.model import Version
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.observed.state import HostState
 from etcdctl_remote.operations.compare.member_lists import refuse_list_mismatch
-from etcdctl_remote.operations.releases import upgrade as up
+from etcdctl_remote.operations.releases import upgrade as upgrade_module
 from etcdctl_remote.operations.releases.release_change import plan_snapshot
 from tests.simulation.consent import unattended_consent
 from tests.simulation.deployment import Deployment, DeploymentFactory
@@ -33,14 +33,14 @@ def test_upgrade_to_a_release_to_avoid_requires_the_cluster_name(
     deploy_release: DeploymentFactory, target: str
 ) -> None:
     deployment = deploy_release("3.5.37" if target == "3.6.0" else "3.4.45")
-    request = up.UpgradeRequest(Version.parse(target))
+    request = upgrade_module.UpgradeRequest(Version.parse(target))
     with pytest.raises(UsageError, match="nobody to ask"):
-        up.upgrade(deployment.session(), unattended_consent(deployment.shown), request)
+        upgrade_module.upgrade(deployment.session(), unattended_consent(deployment.shown), request)
     assert deployment.world.done == []  # no step has run
     (note,) = [line for line in deployment.shown[0].notes if "should be avoided" in line]
     assert "a snapshot applied during a defragmentation corrupts data (#20650)" in note
-    assert up.upgrade(deployment.session(), unattended_consent([], dry_run=True), request)
-    up.upgrade(deployment.session(), unattended_consent([], confirm="demo"), request)
+    assert upgrade_module.upgrade(deployment.session(), unattended_consent([], dry_run=True), request)
+    upgrade_module.upgrade(deployment.session(), unattended_consent([], confirm="demo"), request)
     assert set(release_world(deployment).runs.values()) == {Version.parse(target)}
 
 
@@ -63,7 +63,9 @@ def test_inventory_whose_version_cannot_be_edited_is_refused_first(
         UsageError, match=rf"{source}:3: cannot edit this line.*nothing was changed on any host"
     ):
         upgrade(deployment) if task == "upgrade" else downgrade(deployment, "3.5")
-    assert (deployment.world.done, source.read_bytes(), deployment.shown) == ([], before, [])
+    assert deployment.world.done == []
+    assert source.read_bytes() == before
+    assert deployment.shown == []
 
 
 def test_feature_gates_are_translated_on_downgrade_and_upgrade(deploy_release: DeploymentFactory) -> None:
@@ -78,7 +80,8 @@ def test_feature_gates_are_translated_on_downgrade_and_upgrade(deploy_release: D
 
 def test_upgrade_succeeds_with_log_rotation_enabled(deploy_release: DeploymentFactory) -> None:
     log = "log-outputs: /var/log/etcd/etcd.log, enable-log-rotation: true"
-    assert_runs_release(deployment := deploy_release("3.6.18", settings=log), Version(3, 6, 18))
+    deployment = deploy_release("3.6.18", settings=log)
+    assert_runs_release(deployment, Version(3, 6, 18))
     upgrade(deployment)
     assert_runs_release(deployment, NEWEST)
 
@@ -112,6 +115,8 @@ def test_resumed_upgrade_keeps_its_snapshot_unless_that_is_old(deploy_release: D
     plan = upgrade(deployment, Version(3, 6, 18), pause=True)
     (path,) = release_world(deployment).snapshots
     assert any(f"keeping the snapshot taken at its start ({path})" in note for note in plan.notes)
+
+    # The name of a snapshot begins with its date. Make it years old.
     old = Path(path).name.replace(Path(path).name[:8], "20200102")
     Path(path).rename(Path(path).with_name(old))
     plan = upgrade(deployment, Version(3, 6, 18))
@@ -135,11 +140,13 @@ def test_upgrade_is_refused_if_members_have_different_member_lists(deploy_releas
     listed = state.hosts["n1"].members
     assert listed
     with_learner = (replace(listed[0], learner=True), *listed[1:])
-    odd = replace(state, hosts={**state.hosts, "n1": replace(state.hosts["n1"], members=with_learner)})
-    assert odd.members == listed, "what most say, whoever is asked first"
+    disagreeing = replace(
+        state, hosts={**state.hosts, "n1": replace(state.hosts["n1"], members=with_learner)}
+    )
+    assert disagreeing.members == listed, "what most say, whoever is asked first"
     refuse_list_mismatch(deployment.cluster, state)
     with pytest.raises(Refused, match="have different member lists") as caught:
-        refuse_list_mismatch(deployment.cluster, odd)
+        refuse_list_mismatch(deployment.cluster, disagreeing)
     assert "`replace-node --name n1` to copy the data from the other members" in caught.value.hint
     assert {name for name, why in caught.value.hosts.items() if "(learner)" in why} == {"n1"}
 
@@ -156,6 +163,7 @@ def test_without_a_known_leader_the_snapshot_comes_from_another_member(
     leaderless["n2"] = with_endpoint_fields(leaderless["n2"], raft_applied=999)
     assert replace(state, hosts=leaderless).leader is None
     assert plan_snapshot(deployment.cluster, replace(state, hosts=leaderless), datetime.now(UTC)).host == "n2"
+
     uninstalled = {name: replace(host, installed=None) for name, host in leaderless.items()}
     with pytest.raises(Refused, match="can provide a snapshot"):
         plan_snapshot(deployment.cluster, replace(state, hosts=uninstalled), datetime.now(UTC))
@@ -204,6 +212,7 @@ def test_upgrade_is_refused_if_members_hold_different_data(deploy_release: Deplo
     assert "`replace-node --name n3` to copy the data from the other members" in error.value.hint
     assert set(error.value.hosts) == {"n1", "n2", "n3"}
     assert set(release_world(deployment).runs.values()) == {Version(3, 5, 37)}
+
     deployment.diverged["n2"] = "another"
     with pytest.raises(Refused) as error:
         upgrade(deployment, Version(3, 6, 18))

@@ -7,8 +7,8 @@ from collections.abc import Callable
 import pytest
 
 from etcdctl_remote.desired.inventory.model import Version
-from etcdctl_remote.operations.releases import downgrade as down
-from etcdctl_remote.operations.releases import upgrade as up
+from etcdctl_remote.operations.releases import downgrade as downgrade_module
+from etcdctl_remote.operations.releases import upgrade as upgrade_module
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.plan.steps.node import RestartEtcd
 from tests.simulation.cluster import Crash
@@ -30,14 +30,18 @@ def upgrade(
     deployment: Deployment, target: Version = NEWEST, *, pause: bool = False, dry_run: bool = False
 ) -> Plan:
     consent = unattended_consent(deployment.shown, dry_run=dry_run, confirm=deployment.cluster.name)
-    return up.upgrade(reload_inventory(deployment).session(), consent, up.UpgradeRequest(target, pause))
+    return upgrade_module.upgrade(
+        reload_inventory(deployment).session(), consent, upgrade_module.UpgradeRequest(target, pause)
+    )
 
 
 def downgrade(deployment: Deployment, line: str) -> Plan:
     from etcdctl_remote.desired.etcd.upgrade_path import parse_downgrade_target
 
     consent = unattended_consent(deployment.shown, confirm=deployment.cluster.name)
-    return down.downgrade(reload_inventory(deployment).session(), consent, parse_downgrade_target(line))
+    return downgrade_module.downgrade(
+        reload_inventory(deployment).session(), consent, parse_downgrade_target(line)
+    )
 
 
 def assert_runs_release(deployment: Deployment, version: Version) -> None:
@@ -53,6 +57,15 @@ def assert_runs_release(deployment: Deployment, version: Version) -> None:
     assert not upgrade(deployment, version)
     assert world.done == []  # no step has run
     assert not reload_inventory(deployment).deploy()
+
+
+def restart_count(deployment: Deployment) -> int:
+    return len(hosts_with_step(deployment, "restart etcd"))
+
+
+def linked_program(deployment: Deployment, node: str) -> str:
+    """Return the target of the node's link to etcd, whose path names the release of its next start."""
+    return deployment.world.machines[node].paths["/usr/local/bin/etcd"].target or ""
 
 
 def hosts_with_step(deployment: Deployment, word: str) -> list[str]:
