@@ -11,10 +11,11 @@ from etcdctl_remote.errors import Unreachable, UsageError
 from etcdctl_remote.operations.status.logs import LogFilter, log_file_notes, streams
 from tests.simulation.fake_hosts import CannedHost, cluster_spec, fake_session
 
-GONE = Unreachable("n3: no route to host", "is it up?")
+NO_ROUTE = Unreachable("n3: no route to host", "is it up?")
 
 
 def line(at: int, message: object) -> str:
+    """Return a line of `journalctl -o json`. Its decoded entry is a tuple of the time, the node and the text."""
     return json.dumps({"__REALTIME_TIMESTAMP": str(at), "MESSAGE": message})
 
 
@@ -40,12 +41,12 @@ def test_broken_lines_are_left_out(broken: str) -> None:
 def test_lines_and_follow_are_passed_to_journalctl() -> None:
     host = CannedHost("n1")
     for follow in (False, True):
-        list(streams(fake_session(host), LogFilter(7, follow))["n1"])
+        list(streams(fake_session(host), LogFilter(lines=7, follow=follow))["n1"])
     read, followed = host.asked
     assert read.args[read.args.index("-n") :][:2] == ("-n", "7")
     assert "--follow" not in read.args
     assert "--follow" in followed.args
-    assert followed.timeout > 86400 > read.timeout
+    assert followed.timeout > 86400 > read.timeout  # a day
     assert not read.writes
     assert not followed.writes
 
@@ -63,7 +64,7 @@ def test_node_that_logs_only_to_a_file_is_reported_with_the_path() -> None:
 
 
 def test_node_option_selects_one_node_and_rejects_unknown_or_unreachable() -> None:
-    session = fake_session(CannedHost("n1"), CannedHost("n2"), unreachable={"n3": GONE})
+    session = fake_session(CannedHost("n1"), CannedHost("n2"), unreachable={"n3": NO_ROUTE})
     assert list(streams(session, LogFilter(), node="n2")) == ["n2"]
     with pytest.raises(UsageError, match="there is no node n9"):
         streams(session, LogFilter(), node="n9")
@@ -71,4 +72,4 @@ def test_node_option_selects_one_node_and_rejects_unknown_or_unreachable() -> No
         streams(session, LogFilter(), node="n3")
     assert list(caught.value.by_host) == ["n3"]
     with pytest.raises(Unreachable):
-        streams(fake_session(unreachable={"n3": GONE}), LogFilter())
+        streams(fake_session(unreachable={"n3": NO_ROUTE}), LogFilter())

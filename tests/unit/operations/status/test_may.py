@@ -46,6 +46,7 @@ def test_json_gives_codes_for_refusals_risks_and_members_that_do_not_count(tmp_p
     healthy = deployed_world(desired).observe()
 
     def answer(state: ClusterState) -> tuple[object, ...]:
+        """Return the codes of the refusals, of the risks, and of why each member does not count."""
         session = replace(replay_session(desired, state), fleet=Fleet(dict.fromkeys(state.hosts)))  # type: ignore[arg-type]
         document = verdict_document(may(session, "stop", ["n1"]))
         return (

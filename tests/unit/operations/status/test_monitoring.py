@@ -35,11 +35,9 @@ def test_the_job_scrapes_a_port_that_other_hosts_reach(tmp_path, lines, scheme, 
     written = write(parse_inventory(extra=f"{lines}\n"), tmp_path)
     (job,) = yaml.safe_load((tmp_path / "prometheus.yml").read_text())["scrape_configs"]
     first = json.loads((tmp_path / "targets.json").read_text())[0]
-    assert (job["scheme"], first["targets"][0].rpartition(":")[2], first["labels"]) == (
-        scheme,
-        port,
-        {"node": "n1"},
-    )
+    assert job["scheme"] == scheme
+    assert first["targets"][0].endswith(f":{port}")
+    assert first["labels"] == {"node": "n1"}
     assert written.lacks_certificate == ("tls_config" in job) == (scheme == "https")
 
 

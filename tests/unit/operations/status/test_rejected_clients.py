@@ -34,7 +34,7 @@ WRONG_USAGE = "certificate specifies an incompatible key usage"
 OWN_HOST = rejection_log(990, 999, address="127.0.0.1", reason=WRONG_USAGE)
 
 
-def warnings(last_task="", **logs):
+def warnings_and_cost(last_task="", **logs):
     """Return the warnings, and how many commands they cost. `last_task` is the time at which our last task ended."""
     commands = []
 
@@ -47,8 +47,13 @@ def warnings(last_task="", **logs):
     return rejected_clients(session, state, logs), len(commands)
 
 
+def warnings(last_task="", **logs):
+    lines, _ = warnings_and_cost(last_task, **logs)
+    return lines
+
+
 def test_one_client_gets_one_line_for_all_members():
-    (line,), _ = warnings(n1=rejection_log(950, 990), n2=rejection_log(960), n3=Log())
+    (line,) = warnings(n1=rejection_log(950, 990), n2=rejection_log(960), n3=Log())
     assert line.code == "client-rejected"
     assert line.startswith(
         f"n1, n2 rejected the client at 10.0.9.9 at least 3 times, last 10 s ago: {EXPIRED};"
@@ -84,15 +89,17 @@ def test_one_client_gets_one_line_for_all_members():
     ],
 )
 def test_other_logs_give_no_warning_and_cost_no_command(log):
-    assert warnings(n1=log) == ([], 0)
+    lines, command_count = warnings_and_cost(n1=log)
+    assert lines == []
+    assert command_count == 0
 
 
 def test_a_client_on_a_members_host_counts_where_etcd_names_the_port():
-    assert warnings(n1=rejection_log(990, 999, address="10.0.0.2"))[0]
+    assert warnings(n1=rejection_log(990, 999, address="10.0.0.2"))
 
 
 def test_a_client_on_the_members_own_host_is_named_with_that_host():
-    (line,), _ = warnings(n1=OWN_HOST)
+    (line,) = warnings(n1=OWN_HOST)
     assert "the client at 127.0.0.1 (on n1)" in line
     assert "`check --from 10.0.0.1`" in line
 
@@ -101,35 +108,38 @@ def test_a_reason_that_we_do_not_know_is_shown_as_etcd_gives_it():
     log = event_log(
         EventKind.REJECTED, 990, 999, **{"remote-addr": "10.0.9.9:1", "error": "tls: something `new`"}
     )
-    (line,), _ = warnings(n1=log)
+    (line,) = warnings(n1=log)
     assert "last 1.0 s ago: tls: something 'new'; `check` says what a client needs" in line
 
 
 def test_the_five_most_frequent_clients_are_named():
     logs = (rejection_log(*range(999 - count, 999), address=f"10.0.9.{count}") for count in range(2, 9))
-    lines, _ = warnings(n1=Log(tuple(event for log in logs for event in log.events)))
-    assert [line.split()[5] for line in lines] == [f"10.0.9.{count}" for count in (8, 7, 6, 5, 4)]
+    lines = warnings(n1=Log(tuple(event for log in logs for event in log.events)))
+    addresses = [line.split()[5] for line in lines]  # as in "n1 rejected the client at ADDRESS"
+    assert addresses == [f"10.0.9.{count}" for count in (8, 7, 6, 5, 4)]
 
 
 def test_a_client_that_crashes_every_five_minutes_is_named_between_its_starts():
-    assert warnings(n1=rejection_log(450, 451, 750, 751))[0]
+    assert warnings(n1=rejection_log(450, 451, 750, 751))
 
 
 def test_a_denied_write_that_every_member_logs_counts_once():
     log = event_log(EventKind.WRITE_DENIED, 990, 999, error="auth: user name is empty", request="put:<>")
-    (line,), _ = warnings(n1=log, n2=log, n3=log)
+    (line,) = warnings(n1=log, n2=log, n3=log)
     assert line.startswith("n1, n2, n3 rejected a client at least 2 times")
     assert "give that client a login" in line
 
 
 def test_rejections_until_the_end_of_our_last_task_are_left_out():
-    assert warnings("985", n1=rejection_log(980, 988, 999))[0] == []
+    assert warnings(last_task="985", n1=rejection_log(980, 988, 999)) == []
 
 
-@pytest.mark.parametrize(("times", "at"), [((100, 200), 200), ((100, 999), None)])
+@pytest.mark.parametrize(
+    ("times", "at"), [((100, 200), 200), ((100, 999), None)], ids=["has given up", "still tries"]
+)
 def test_diagnose_also_names_a_client_that_has_given_up(times, at):
     member = MemberEvidence("n2", log=rejection_log(*times, address="[fd00::9]"))
-    (cause,) = causes(Evidence(cluster_spec(), (member,), 0.0, NOW))
+    (cause,) = causes(Evidence(cluster_spec(), (member,), since=0.0, now=NOW))
     assert (cause.rule.code, cause.node, cause.sign.at) == ("client-rejected", "n2", at)
     ago = seconds(NOW - times[-1])
     assert (

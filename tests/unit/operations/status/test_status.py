@@ -6,7 +6,6 @@ import base64
 import json
 import shlex
 from collections.abc import Callable
-from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
@@ -30,23 +29,23 @@ from tests.simulation.fake_hosts import CannedHost, LocalHost, cluster_spec, com
 HEALTHY = command_result('[{"endpoint":"https://10.0.0.1:2379","health":true,"took":"1.383097ms"}]')
 ALARMED = command_result(
     '[{"endpoint":"x","health":false,"took":"3.05ms","error":"Active Alarm(s): NOSPACE "}]',
-    '{"level":"warn","msg":"x"}\nError: unhealthy cluster\n',
-    1,
+    stderr='{"level":"warn","msg":"x"}\nError: unhealthy cluster\n',
+    exit=1,
 )
-MISSING = command_result("", "etcdctl is not installed on this host: run `deploy`\n", 127)
-GONE = Unreachable("n3: no route to host", "is it up?")
+NO_ETCDCTL = command_result(stderr="etcdctl is not installed on this host: run `deploy`\n", exit=127)
+NO_ROUTE = Unreachable("n3: no route to host", "is it up?")
 
 
 # -- health ----------------------------------------------------------------------------------
 
 
 def test_every_endpoint_has_a_line() -> None:
-    spec = cluster_spec(4)
+    spec = cluster_spec(size=4)
     hosts = [
         CannedHost(name, {"health": answer})
-        for name, answer in (("n4", MISSING), ("n2", ALARMED), ("n1", HEALTHY))
+        for name, answer in (("n4", NO_ETCDCTL), ("n2", ALARMED), ("n1", HEALTHY))
     ]
-    report = health(fake_session(*hosts, unreachable={"n3": GONE}, spec=spec))
+    report = health(fake_session(*hosts, unreachable={"n3": NO_ROUTE}, spec=spec))
     assert [code_of(each.error) for each in report.endpoints] == [
         None,
         "unhealthy",
@@ -54,15 +53,26 @@ def test_every_endpoint_has_a_line() -> None:
         "unhealthy",
     ]
     assert report.endpoints == (
-        EndpointHealth("n1", "https://10.0.0.1:2379", True, 1.383097, "", asked_at="https://10.0.0.1:2379"),
-        EndpointHealth("n2", "https://10.0.0.2:2379", False, 3.05, "Active Alarm(s): NOSPACE "),
-        EndpointHealth("n3", "https://10.0.0.3:2379", False, None, "no route to host", asked=False),
+        EndpointHealth(
+            "n1",
+            "https://10.0.0.1:2379",
+            healthy=True,
+            took_ms=1.383097,
+            error="",
+            asked_at="https://10.0.0.1:2379",
+        ),
+        EndpointHealth(
+            "n2", "https://10.0.0.2:2379", healthy=False, took_ms=3.05, error="Active Alarm(s): NOSPACE "
+        ),
+        EndpointHealth(
+            "n3", "https://10.0.0.3:2379", healthy=False, took_ms=None, error="no route to host", asked=False
+        ),
         EndpointHealth(
             "n4",
             "https://10.0.0.4:2379",
-            False,
-            None,
-            "etcdctl is not installed on this host: run `deploy`",
+            healthy=False,
+            took_ms=None,
+            error="etcdctl is not installed on this host: run `deploy`",
             asked=False,
         ),
     )
@@ -72,12 +82,12 @@ def test_every_endpoint_has_a_line() -> None:
 @pytest.mark.parametrize(
     ("answer", "error"),
     [
-        (command_result("[]", "Error: nobody\n", 1), "nobody"),
+        (command_result("[]", stderr="Error: nobody\n", exit=1), "nobody"),
         (command_result("null"), "no answer"),
         (command_result('[{"health":'), "no answer"),
         (command_result("[{}]"), "no answer"),
-        (command_result("", "{broken", 1), "no answer"),
-        (command_result("\x00\xff[", "Error: \x1b[31mred", 1), "[31mred"),
+        (command_result(stderr="{broken", exit=1), "no answer"),
+        (command_result("\x00\xff[", stderr="Error: \x1b[31mred", exit=1), "[31mred"),
         (TimedOut("n1: health: nothing came in 15 s"), "health: nothing came in 15 s"),
         (ConnectionLost("n1: the link broke"), "the link broke"),
     ],
@@ -85,7 +95,9 @@ def test_every_endpoint_has_a_line() -> None:
 def test_invalid_health_answer_counts_as_unhealthy(answer: Result | Problem, error: str) -> None:
     report = health(
         fake_session(
-            CannedHost("n1", {"health": answer}), CannedHost("n2", {"health": HEALTHY}), spec=cluster_spec(2)
+            CannedHost("n1", {"health": answer}),
+            CannedHost("n2", {"health": HEALTHY}),
+            spec=cluster_spec(size=2),
         )
     )
     first, second = report.endpoints
@@ -96,57 +108,73 @@ def test_invalid_health_answer_counts_as_unhealthy(answer: Result | Problem, err
 def test_health_exits_as_unreachable_if_no_host_allows_the_check() -> None:
     barred = {"health": LoginFailed("n1: sudo asks for a password", "allow NOPASSWD")}
     with pytest.raises(Unreachable, match="the health check could not run on any host") as caught:
-        health(fake_session(CannedHost("n1", barred), unreachable={"n2": GONE}, spec=cluster_spec(2)))
+        health(
+            fake_session(CannedHost("n1", barred), unreachable={"n2": NO_ROUTE}, spec=cluster_spec(size=2))
+        )
     assert caught.value.hosts["n1"] == "sudo asks for a password"
     assert caught.value.hint == "is it up?; allow NOPASSWD"
+
+    # One host that allows the check is enough.
     first, second = health(
-        fake_session(CannedHost("n1", barred), CannedHost("n2", {"health": HEALTHY}), spec=cluster_spec(2))
+        fake_session(
+            CannedHost("n1", barred), CannedHost("n2", {"health": HEALTHY}), spec=cluster_spec(size=2)
+        )
     ).endpoints
-    assert (first.asked, first.error, second.healthy) == (False, "sudo asks for a password", True)
+    assert not first.asked
+    assert first.error == "sudo asks for a password"
+    assert second.healthy
 
 
 def test_health_only_reads() -> None:
     host = CannedHost("n2", {"health": HEALTHY})
-    health(fake_session(host, spec=cluster_spec(2), unreachable={"n1": GONE}))
+    health(fake_session(host, spec=cluster_spec(size=2), unreachable={"n1": NO_ROUTE}))
     (command,) = host.asked
     assert not command.writes
     assert "--endpoints=https://10.0.0.2:2379" in command.args
     assert command.args[-3:] == ("-w", "json", "endpoint")
 
 
-def answering_host(cluster_id: int, *errors: str, member: int = 1) -> CannedHost:
+def answering_host(cluster_id: int, *errors: str, member: int = 1, name: str = "n1") -> CannedHost:
     """Return a host whose member answers a read and reports its status."""
     statuses = [
         {"Status": {"header": {"cluster_id": cluster_id, "member_id": member}, "errors": list(errors)}}
     ]
     return CannedHost(
-        "n1", {"health": command_result(f"{HEALTHY.text}\n\n@@status\n{json.dumps(statuses)}\n")}
+        name, {"health": command_result(f"{HEALTHY.text}\n\n@@status\n{json.dumps(statuses)}\n")}
     )
 
 
 def test_member_with_an_active_alarm_is_unhealthy() -> None:
     """A read succeeds although writes are refused, and etcdctl 3.4 calls that healthy."""
-    report = health(fake_session(answering_host(7, "memberID:7  alarm:NOSPACE "), spec=cluster_spec(1)))
+    report = health(fake_session(answering_host(7, "memberID:7  alarm:NOSPACE "), spec=cluster_spec(size=1)))
     assert not report.healthy
     assert report.endpoints[0].error == "active alarm: NOSPACE; see `status`"
     assert report.endpoints[0].error.code == "unhealthy"
 
 
 def test_members_of_different_clusters_are_unhealthy() -> None:
-    second = replace(answering_host(0xB), name="n2")
-    report = health(fake_session(answering_host(0xA), second, spec=cluster_spec(2)))
+    second = answering_host(cluster_id=0xB, name="n2")
+    report = health(fake_session(answering_host(cluster_id=0xA), second, spec=cluster_spec(size=2)))
     assert [endpoint.healthy for endpoint in report.endpoints] == [False, False]
     assert report.endpoints[0].error == "the members are in different clusters (a: n1; b: n2)"
+
+    # Two members of one cluster are healthy.
     assert health(
         fake_session(
-            answering_host(0xA), replace(answering_host(0xA, member=2), name="n2"), spec=cluster_spec(2)
+            answering_host(cluster_id=0xA),
+            answering_host(cluster_id=0xA, member=2, name="n2"),
+            spec=cluster_spec(size=2),
         )
     ).healthy
 
 
 def test_two_hosts_that_answer_as_one_member_are_unhealthy() -> None:
     report = health(
-        fake_session(answering_host(0xA), replace(answering_host(0xA), name="n2"), spec=cluster_spec(2))
+        fake_session(
+            answering_host(cluster_id=0xA),
+            answering_host(cluster_id=0xA, name="n2"),
+            spec=cluster_spec(size=2),
+        )
     )
     assert {each.error for each in report.endpoints} == {"n1 and n2 answer as the same member; see `status`"}
 
@@ -158,13 +186,15 @@ def test_health_script_passes_with_a_good_read_and_an_empty_status(tmp_path: Pat
         f"#!/bin/sh\nfor last; do :; done\n[ $last = health ] && echo '{HEALTHY.text}' || echo null\n"
     )
     program.chmod(0o755)
-    assert health(fake_session(LocalHost("n1"), spec=cluster_spec(1, Layout(bin=str(tmp_path))))).healthy
+    assert health(
+        fake_session(LocalHost("n1"), spec=cluster_spec(size=1, paths=Layout(bin=str(tmp_path))))
+    ).healthy
 
 
 @pytest.mark.parametrize("operation", [health, status])
 def test_all_hosts_unreachable_is_an_error_with_each_reason(operation: Callable[[Session], object]) -> None:
     with pytest.raises(Unreachable) as caught:
-        operation(fake_session(unreachable={"n1": GONE, "n2": Unreachable("refused")}))
+        operation(fake_session(unreachable={"n1": NO_ROUTE, "n2": Unreachable("refused")}))
     assert caught.value.hosts == {"n1": "n3: no route to host", "n2": "refused"}
     assert caught.value.hint == "is it up?"
 
@@ -177,15 +207,18 @@ def test_status_has_a_row_for_silent_and_unreachable_hosts() -> None:
         fake_session(
             CannedHost("n1", {"observe": command_result("nonsense\n@@end\n")}),
             CannedHost("n2", {"observe": TimedOut("late")}),
-            unreachable={"n3": GONE},
+            unreachable={"n3": NO_ROUTE},
         )
     )
     assert [row.node for row in report.members] == ["n1", "n2", "n3"]
     assert report.members[2].error == "no route to host"
     assert report.tolerates is None, "two may serve on without n1"
     assert report.leader is None
+
     blank = {"observe": command_result("\n@@end\n")}
-    report = status(fake_session(CannedHost("n1", blank), CannedHost("n2", blank), unreachable={"n3": GONE}))
+    report = status(
+        fake_session(CannedHost("n1", blank), CannedHost("n2", blank), unreachable={"n3": NO_ROUTE})
+    )
     assert report.tolerates == -1  # there is no quorum
 
 
@@ -194,7 +227,7 @@ def test_a_broken_certificate_does_not_spoil_the_status() -> None:
     report = status(
         fake_session(
             CannedHost("n1", {"observe": command_result("\n@@end\n"), "read certificates": broken}),
-            spec=cluster_spec(1),
+            spec=cluster_spec(size=1),
         )
     )
     assert report.members[0].cert_days is None
@@ -205,7 +238,7 @@ def test_status_shows_days_until_the_first_certificate_expires() -> None:
         "observe": command_result("\n@@end\n"),
         "read certificates": certificates_answer(*(certificate(days) for days in (300, 20, 90))),
     }
-    report = status(fake_session(CannedHost("n1", answers), spec=cluster_spec(1)))
+    report = status(fake_session(CannedHost("n1", answers), spec=cluster_spec(size=1)))
     assert report.members[0].cert_days == 19  # 20 days, rounded down
 
 
@@ -264,7 +297,9 @@ def etcdctl(session: Session, arguments: str, node: str = "") -> Result:
 
 @runs("etcdctl/run")
 def test_output_and_exit_code_are_passed_on(echo_layout: Layout) -> None:
-    result = etcdctl(fake_session(LocalHost("n1"), spec=cluster_spec(1, echo_layout)), "get /a --prefix")
+    result = etcdctl(
+        fake_session(LocalHost("n1"), spec=cluster_spec(size=1, paths=echo_layout)), "get /a --prefix"
+    )
     assert (result.exit, result.stderr) == (7, b"to-stderr\n")
     assert passed_arguments(result) == ["get", "/a", "--prefix"]
 
@@ -277,13 +312,15 @@ ARGUMENT = st.text(
 @given(arguments=st.lists(ARGUMENT, min_size=1, max_size=4))
 @settings(deadline=None, max_examples=40)
 def test_no_shell_reads_the_arguments(echo_layout: Layout, arguments: list[str]) -> None:
-    result = etcdctl(fake_session(LocalHost("n1"), spec=cluster_spec(1, echo_layout)), shlex.join(arguments))
+    result = etcdctl(
+        fake_session(LocalHost("n1"), spec=cluster_spec(size=1, paths=echo_layout)), shlex.join(arguments)
+    )
     assert passed_arguments(result) == arguments
 
 
 def test_arguments_are_never_pasted_into_the_script() -> None:
     host = CannedHost("n1")
-    etcdctl(fake_session(host, spec=cluster_spec(1)), "put k '$(reboot)'")
+    etcdctl(fake_session(host, spec=cluster_spec(size=1)), "put k '$(reboot)'")
     (command,) = host.asked
     assert command.script == scripts.load("etcdctl/run")
     assert command.args[-3:] == ("put", "k", "$(reboot)")
@@ -303,11 +340,10 @@ def test_arguments_are_never_pasted_into_the_script() -> None:
 def test_the_users_flags_replace_ours(arguments: str, dropped: str) -> None:
     """etcdctl would use the last one anyway, or refuse both. Words after `--` are no flags."""
     host = CannedHost("n1")
-    etcdctl(fake_session(host, spec=cluster_spec(1)), arguments)
-    own = host.asked[0].args[2 : -len(shlex.split(arguments))]
-    assert {flag.split("=")[0] for flag in own} == {"--endpoints", "--cacert", "--cert", "--key"} - set(
-        dropped.split()
-    )
+    etcdctl(fake_session(host, spec=cluster_spec(size=1)), arguments)
+    our_flags = host.asked[0].args[2 : -len(shlex.split(arguments))]
+    all_of_ours = {"--endpoints", "--cacert", "--cert", "--key"}
+    assert {flag.split("=")[0] for flag in our_flags} == all_of_ours - set(dropped.split())
 
 
 @pytest.mark.parametrize(
@@ -404,7 +440,7 @@ def test_the_journal_gets_the_first_word_only(arguments: str, noted: str) -> Non
 )
 def test_refused_connection_suggests_another_node_without_retrying(arguments: str, hint: bytes) -> None:
     dial_error = b"dial tcp 10.0.0.1:2379: connect: connection refused\n"
-    down = CannedHost("n1", {"etcdctl": command_result("", dial_error.decode(), 1)})
+    down = CannedHost("n1", {"etcdctl": command_result(stderr=dial_error.decode(), exit=1)})
     other = CannedHost("n2")
     result = etcdctl(fake_session(down, other), arguments)
     assert (result.exit, result.stderr) == (1, dial_error + hint)
@@ -412,17 +448,19 @@ def test_refused_connection_suggests_another_node_without_retrying(arguments: st
 
 
 def test_missing_etcdctl_exits_127_with_advice_to_deploy(tmp_path: Path) -> None:
-    result = etcdctl(fake_session(LocalHost("n1"), spec=cluster_spec(1, Layout(bin=str(tmp_path)))), "get k")
+    result = etcdctl(
+        fake_session(LocalHost("n1"), spec=cluster_spec(size=1, paths=Layout(bin=str(tmp_path)))), "get k"
+    )
     assert (result.exit, result.stderr) == (127, b"etcdctl is not installed on this host: run `deploy`\n")
 
 
 def test_etcdctl_runs_on_the_named_or_first_reachable_node(tmp_path: Path) -> None:
-    session = fake_session(CannedHost("n3"), CannedHost("n2"), unreachable={"n1": GONE})
+    session = fake_session(CannedHost("n3"), CannedHost("n2"), unreachable={"n1": NO_ROUTE})
     assert choose(session, "") == "n2"
     assert choose(session, "n3") == "n3"
     with pytest.raises(Unreachable) as caught:
         choose(session, "n1")
-    assert caught.value is GONE
+    assert caught.value is NO_ROUTE
     with pytest.raises(UsageError, match=r"there is no node n9 in inventory\.yaml") as wrong:
         choose(session, "n9")
     assert wrong.value.hint == "choose one of n1, n2, n3"
@@ -431,7 +469,7 @@ def test_etcdctl_runs_on_the_named_or_first_reachable_node(tmp_path: Path) -> No
 @pytest.mark.parametrize("node", ["", "n1"])
 def test_etcdctl_fails_as_unreachable_without_a_reachable_node(node: str) -> None:
     with pytest.raises(Unreachable):
-        etcdctl(fake_session(unreachable={"n1": GONE}), "member list", node)
+        etcdctl(fake_session(unreachable={"n1": NO_ROUTE}), "member list", node)
 
 
 def test_leading_word_etcdctl_is_accepted_in_the_arguments() -> None:

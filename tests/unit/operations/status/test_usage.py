@@ -10,35 +10,68 @@ from etcdctl_remote.values import untrusted
 
 def tree_of(names, prefix=b"", depth=2):
     """Return the tree of these keys. Each has the given live size, 1 byte of history, and 2 writes."""
-    return tree(prefix, [Share(name, 1, size, 1, 2) for name, size in sorted(names.items())], depth)
+    return tree(
+        prefix,
+        [Share(name, keys=1, live=size, history=1, writes=2) for name, size in sorted(names.items())],
+        depth,
+    )
 
 
 def shape(share):
+    """Return a prefix, its live size, and the same for the prefixes below it."""
     return share.name, share.live, [shape(each) for each in share.below]
 
 
 def test_keys_count_for_each_prefix_down_to_the_depth():
     names = {b"/a/x/deep/1": 1, b"/a/y": 2, b"/a.": 4, b"/b/1": 8, b"plain": 16, b"c/1": 32}
     below = [(b"c/", 32, []), (b"/b/", 8, []), (b"/a/", 3, [(b"/a/x/", 1, [])])]
-    assert shape(tree_of(names)) == (b"", 63, below)
-    assert shape(tree_of({b"/a/x/deep/1": 1, b"/a/y": 2}, b"/a/", 1)) == (b"/a/", 3, [(b"/a/x/", 1, [])])
+    assert shape(tree_of(names)) == (b"", sum(names.values()), below)
+    assert shape(tree_of({b"/a/x/deep/1": 1, b"/a/y": 2}, prefix=b"/a/", depth=1)) == (
+        b"/a/",
+        3,
+        [(b"/a/x/", 1, [])],
+    )
 
 
 def test_only_the_largest_prefixes_are_kept_but_all_are_counted():
     root = tree_of({b"/%d/k" % size: size for size in range(100)})
     assert [each.live for each in root.below] == list(range(99, 99 - BRANCHES, -1))
-    assert (root.keys, root.live, root.history, root.writes) == (100, 4950, 100, 200)
+    assert (root.keys, root.live, root.history, root.writes) == (100, sum(range(100)), 100, 200)
 
 
 def test_a_hostile_name_is_shown_as_text():
     name = "/\x1b]0;title\x07 `destroy`\u202e/é".encode() + b"\xff"
-    key = Share(name, 1, 10, 0, 1)
-    shown = UsageView("db", Usage(10, 10, 0, 0, 1, tree_of({name: 10}), (key,), ())).text(plain)
+    key = Share(name, keys=1, live=10, history=0, writes=1)
+    shown = UsageView(
+        "db",
+        Usage(
+            size=10,
+            live=10,
+            history=0,
+            free=0,
+            revision=1,
+            tree=tree_of({name: 10}),
+            largest=(key,),
+            rewritten=(),
+        ),
+    ).text(plain)
     assert r"/\x1b]0;title\x07\x20\x60destroy\x60\xe2\x80\xae/é\xff" in shown
     assert untrusted.typed_key(untrusted.key(name + b"\\x41")) == name + b"\\x41"
 
 
 def test_the_canary_is_explained_only_where_it_shows():
     for name, explained in ((b"/etcdctl-remote/canary/a/1", True), (b"/app/canary/1", False)):
-        shown = UsageView("db", Usage(10, 10, 0, 0, 1, tree_of({name: 10}, depth=1), (), ())).text(plain)
+        shown = UsageView(
+            "db",
+            Usage(
+                size=10,
+                live=10,
+                history=0,
+                free=0,
+                revision=1,
+                tree=tree_of({name: 10}, depth=1),
+                largest=(),
+                rewritten=(),
+            ),
+        ).text(plain)
         assert ("test keys" in shown) == explained

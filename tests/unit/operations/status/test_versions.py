@@ -12,7 +12,7 @@ from etcdctl_remote.console.views.versions import versions_document, versions_ta
 from etcdctl_remote.desired.inventory.model import Version
 from etcdctl_remote.errors import ConnectionLost, Refused, Unreachable
 from etcdctl_remote.observed.state import HostState
-from etcdctl_remote.operations.releases import upgrade as up
+from etcdctl_remote.operations.releases import upgrade
 from etcdctl_remote.operations.status.versions import look_up_versions
 from etcdctl_remote.releases.newer_patches import PublishedPatches
 from tests.simulation.cluster import ClusterWorld
@@ -22,7 +22,7 @@ from tests.simulation.fake_hosts import CannedHost, cluster_spec, fake_session
 from tests.simulation.machine import Machine
 from tests.simulation.releases import ReleaseWorld, reload_inventory
 
-CLEAN = "to fix all advisories in the built-in list: "
+TO_FIX_ALL = "to fix all advisories in the built-in list: "
 SITE = PublishedPatches("https://mirror.example")
 
 
@@ -32,14 +32,16 @@ def test_report_lists_advisories_and_the_upgrade_commands(deploy_release: Deploy
     assert report.running == dict.fromkeys(("n1", "n2", "n3"), Version(3, 4, 23))
     assert report.advice == (
         "to fix known security holes: `upgrade --to 3.5.37`",
-        f"{CLEAN}`upgrade --to 3.7.5`, which goes through 3.5.37, 3.6.18",
+        f"{TO_FIX_ALL}`upgrade --to 3.7.5`, which goes through 3.5.37, 3.6.18",
     )
     assert any(hit.advisory.security for hit in report.hits)
     document = versions_document(report, SITE)
     assert document["newest"] == {"3.4": "3.4.45", "3.5": "3.5.37", "3.6": "3.6.18", "3.7": "3.7.5"}
     assert "CVE-2026-73500" in str(versions_table(report, SITE))
+
+    # After the advised upgrade, nothing is left to report.
     consent = unattended_consent(deployment.shown, dry_run=False, confirm=deployment.cluster.name)
-    up.upgrade(reload_inventory(deployment).session(), consent, up.UpgradeRequest(Version(3, 7, 5)))
+    upgrade.upgrade(reload_inventory(deployment).session(), consent, upgrade.UpgradeRequest(Version(3, 7, 5)))
     after = look_up_versions(reload_inventory(deployment).session())
     assert (after.hits, after.advice) == ((), ())
 
@@ -47,9 +49,9 @@ def test_report_lists_advisories_and_the_upgrade_commands(deploy_release: Deploy
 @pytest.mark.parametrize(
     ("running", "advice"),
     [
-        (("3.6.18", "3.6.18", "3.6.18"), f"{CLEAN}`upgrade --to 3.7.5`"),
-        (("3.6.18", "3.7.5", "3.7.5"), f"{CLEAN}`upgrade --to 3.7.5`"),
-        (("3.5.37", "3.5.37", "3.5.37"), f"{CLEAN}`upgrade --to 3.7.5`, which goes through 3.6.18"),
+        (("3.6.18", "3.6.18", "3.6.18"), f"{TO_FIX_ALL}`upgrade --to 3.7.5`"),
+        (("3.6.18", "3.7.5", "3.7.5"), f"{TO_FIX_ALL}`upgrade --to 3.7.5`"),
+        (("3.5.37", "3.5.37", "3.5.37"), f"{TO_FIX_ALL}`upgrade --to 3.7.5`, which goes through 3.6.18"),
     ],
 )
 def test_advisory_fixed_only_in_the_next_minor_version_gets_advice(
@@ -78,7 +80,7 @@ def test_paused_upgrade_is_reported_with_advice_to_continue(
 ) -> None:
     deployment = deploy_release(start)
     consent = unattended_consent(deployment.shown, confirm="demo")
-    up.upgrade(deployment.session(), consent, up.UpgradeRequest(Version.parse(target), pause=True))
+    upgrade.upgrade(deployment.session(), consent, upgrade.UpgradeRequest(Version.parse(target), pause=True))
     first, *others = look_up_versions(reload_inventory(deployment).session()).advice
     assert first == (
         f"the inventory asks for {start}, but members run {start} and {target}: {commands} brings all members to one version"
@@ -124,20 +126,24 @@ def test_release_candidate_is_shown_with_its_raw_version(
     assert isinstance(document, list)
     assert [node["runs"] for node in document if node["node"] in names] == [candidate] * len(names)
     assert candidate in str(versions_table(report, SITE))
+
+    # An upgrade refuses those members.
     consent = unattended_consent(deployment.shown, dry_run=True)
     with pytest.raises(Refused) as caught:
-        up.upgrade(reload_inventory(deployment).session(), consent, up.UpgradeRequest(Version(3, 7, 5)))
+        upgrade.upgrade(
+            reload_inventory(deployment).session(), consent, upgrade.UpgradeRequest(Version(3, 7, 5))
+        )
     assert set(caught.value.hosts) == set(names)
 
 
-@pytest.mark.parametrize("lost", [False, True])
+@pytest.mark.parametrize("lost", [False, True], ids=["no login", "connection lost"])
 def test_versions_fails_as_unreachable_if_no_host_is_seen(lost: bool) -> None:
     hosts = [CannedHost(f"n{i}", {"": ConnectionLost(f"n{i}: the link broke")}) for i in (1, 2, 3)]
     gone = {f"n{i}": Unreachable(f"n{i}: no route to host", "is it up?") for i in (1, 2, 3)}
     session = (
-        fake_session(*hosts, spec=cluster_spec(3))
+        fake_session(*hosts, spec=cluster_spec(size=3))
         if lost
-        else fake_session(unreachable=gone, spec=cluster_spec(3))
+        else fake_session(unreachable=gone, spec=cluster_spec(size=3))
     )
     with pytest.raises(Unreachable) as caught:
         look_up_versions(session)
@@ -146,7 +152,7 @@ def test_versions_fails_as_unreachable_if_no_host_is_seen(lost: bool) -> None:
 
 def test_unreachable_node_is_listed_in_no_advisory() -> None:
     deployment = Deployment(
-        cluster_spec(3), ClusterWorld({name: Machine(name, "") for name in ("n1", "n2", "n3")})
+        cluster_spec(size=3), ClusterWorld({name: Machine(name, "") for name in ("n1", "n2", "n3")})
     )
     deployment.lose("n2")
     report = look_up_versions(deployment.session())
@@ -154,11 +160,13 @@ def test_unreachable_node_is_listed_in_no_advisory() -> None:
     assert {name for hit in report.hits for name in hit.nodes} == {"n1", "n3"}
     assert [node.error for node in report.nodes] == ["", "no route to host", ""]
     assert report.advice == (), "n2 may run"
+
+    # All hosts are reachable, and no member runs.
     stopped = Deployment(
-        cluster_spec(3), ClusterWorld({name: Machine(name, "") for name in ("n1", "n2", "n3")})
+        cluster_spec(size=3), ClusterWorld({name: Machine(name, "") for name in ("n1", "n2", "n3")})
     )
     assert look_up_versions(stopped.session()).advice[-1] == (
-        f"{CLEAN}set `version` to 3.7.5 in the inventory (no member runs)"
+        f"{TO_FIX_ALL}set `version` to 3.7.5 in the inventory (no member runs)"
     )
 
 
@@ -181,6 +189,7 @@ def test_a_version_newer_than_the_table_is_never_called_clean(
 def test_the_answer_of_the_release_site_is_shown(deploy_release: DeploymentFactory) -> None:
     report = look_up_versions(deploy_release("3.7.5").session())
     assert "no newer patch was found at https://mirror.example" in str(versions_table(report, SITE))
+
     partly = replace(SITE, newer=(Version(3, 7, 7),), error="the server answered 503")
     assert versions_document(report, partly)["published"] == {
         "url": SITE.url,

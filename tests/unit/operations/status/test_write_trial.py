@@ -22,7 +22,7 @@ def test_the_last_cut_log_is_found_and_a_strange_name_is_not_shown(tmp_path):
 
 
 def test_a_test_write_that_auth_denies_is_no_fault_and_needs_no_lock():
-    host = CannedHost("n1", {"test a write": command_result("", "etcdserver: permission denied", 1)})
+    host = CannedHost("n1", {"test a write": command_result(stderr="etcdserver: permission denied", exit=1)})
     state = ClusterState({"n1": replace(serving_host("n1"), installed=UNIT_CONFIG)})
     assert write_faults(fake_session(host), state) == []
     assert [command.writes for command in host.asked] == [False]

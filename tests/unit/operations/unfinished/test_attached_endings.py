@@ -1,4 +1,8 @@
-"""Whichever advice is followed, a killed change of an attached cluster ends either finished or undone."""
+"""Whichever advice is followed, a killed change of an attached cluster ends either finished or undone.
+
+`terminal.run` runs a command line on simulated hosts, and `terminal.must` also requires its success. A kill point, or
+moment, is the saved state of a run that was killed there; `terminal.return_to` loads it.
+"""
 
 from __future__ import annotations
 

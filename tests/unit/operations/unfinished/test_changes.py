@@ -36,13 +36,15 @@ def operator(tmp_path, monkeypatch):
 
 @pytest.fixture
 def after_disaster(operator, monkeypatch):
+    """Return a function that deletes the data of all members but one, and returns the operator of that cluster."""
+
     def lose_all_but(deployment, survivor):
         world = World(**vars(deployment.world) | {"snapshots": operator.world.snapshots})
         for name in world.machines.keys() - {survivor}:
             world.stop(name)
             world.machines[name].log = None
-        # `agreed` is the cluster version, such as 3.5.
-        stored = old_keys.OldKeys(revision=2, cluster=StoredCluster(minor=int(world.agreed[2:])))
+        minor = int(world.agreed.removeprefix("3."))  # of the cluster version
+        stored = old_keys.OldKeys(revision=2, cluster=StoredCluster(minor=minor))
         monkeypatch.setattr(old_keys, "on_host", lambda *args: stored)
         return replace(operator, deployment=replace(reload_inventory(deployment), world=world))
 
@@ -134,8 +136,12 @@ def test_an_undo_of_newer_data_needs_no_upgrade_while_the_cluster_is_down(
     operator.restore("other")
     stored = old_keys.OldKeys(revision=2, cluster=StoredCluster(minor=NEW.minor))
     monkeypatch.setattr(old_keys, "on_host", lambda *args: stored)
+
+    # While the cluster serves, it must be upgraded first.
     with pytest.raises(Refused, match="run `upgrade"):
         operator.undo()
+
+    # Once it is down, the new version in the inventory is enough.
     for name in world.machines:
         world.stop(name)
     with pytest.raises(Refused, match=f'set `version: "{NEW.line}'):

@@ -1,4 +1,8 @@
-"""Whichever advised command the operator runs, a killed change ends either finished or undone."""
+"""Whichever advised command the operator runs, a killed change ends either finished or undone.
+
+`terminal.run` runs a command line on simulated hosts, and `terminal.must` also requires its success. A kill point, or
+moment, is the saved state of a run that was killed there; `terminal.return_to` loads it.
+"""
 
 from __future__ import annotations
 
@@ -88,7 +92,10 @@ def test_advice_ends_a_killed_change_after_a_member_has_lost_its_data(name, tmp_
 
 
 def hosts_of(case):
-    nodes = {f"n{number}" for number in range(1, case.size + 1)} | {case.new_node} - {""}
+    """Return the names of the case's nodes, and of the two hosts of clients."""
+    nodes = {f"n{number}" for number in range(1, case.size + 1)}
+    if case.new_node:
+        nodes.add(case.new_node)
     return [*sorted(nodes), "db1", "app1"]
 
 

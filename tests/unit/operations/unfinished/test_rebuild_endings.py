@@ -1,6 +1,9 @@
 """Whichever advised command the operator runs, a killed rebuild ends either finished or undone.
 
 The backups are older than `auth: true`, or than the clients' passwords. So a test fails if a rebuild skips its ending.
+
+`terminal.run` runs a command line on simulated hosts, and `terminal.must` also requires its success. A kill point, or
+moment, is the saved state of a run that was killed there; `terminal.return_to` loads it.
 """
 
 from __future__ import annotations
@@ -44,11 +47,11 @@ class RebuildWorld(SiteWorld, MembershipWorld, AddressWorld):
         """Fill the member list from the cluster that serves. Only the last repair of a test changes that list."""
         token = self.machines[self.leader].token
         for name, machine in self.machines.items():
-            id = member_id([machine.peer], token or machine.flag("initial-cluster-token"))
-            self.roster[id] = MemberEntry(id, name, machine.peer)
-            self.lived.add(id)
+            founder_id = member_id([machine.peer], token or machine.flag("initial-cluster-token"))
+            self.roster[founder_id] = MemberEntry(founder_id, name, machine.peer)
+            self.lived.add(founder_id)
             if machine.token == token:
-                self.member_id_on[name] = id
+                self.member_id_on[name] = founder_id
         self.cluster = cluster_id(list(self.roster))
 
     def _do(self, step):

@@ -24,14 +24,19 @@ from tests.simulation.deployment import Deployment, DeploymentFactory
 
 NOW = datetime(2026, 12, 20, 12, tzinfo=UTC)
 DAY = timedelta(days=1)
+CLUSTER_ID = 0xC1
 
 
 def add_history(deployment: Deployment) -> DatabaseWorld:
     """Give each member a file of 50 MiB: 10 of keys, and 40 of history."""
-    return add_databases(deployment, **{name: Database(50, 10, 40) for name in deployment.world.machines})
+    return add_databases(
+        deployment, **{name: Database(file=50, keys=10, history=40) for name in deployment.world.machines}
+    )
 
 
-def run(deployment: Deployment, request: CompactRequest, *, owner: str = "", confirm: str = "") -> Plan:
+def run_compact(
+    deployment: Deployment, request: CompactRequest, *, owner: str = "", confirm: str = ""
+) -> Plan:
     """Run `compact`. `owner` is the value of `compact_rev_key`, which a kube-apiserver writes; empty if there is none."""
     return compact(
         database_session(deployment, owner), unattended_consent(deployment.shown, confirm=confirm), request
@@ -41,21 +46,21 @@ def run(deployment: Deployment, request: CompactRequest, *, owner: str = "", con
 def test_compact_to_a_revision_drops_history_on_every_member(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
     world = add_history(deployment)
-    plan = run(deployment, CompactRequest(900))
-    assert [step.host for stage in plan.stages for step in stage.steps] == ["n1", "n2", "n3"]
+    plan = run_compact(deployment, CompactRequest(revision=900))
+    assert [step.host for step in plan.steps] == ["n1", "n2", "n3"]
     assert world.compacted == 900
     assert [(each.file, each.keys, each.history) for each in world.databases.values()] == [(50, 10, 0)] * 3
-    assert run(deployment, CompactRequest(900)).notes == (
+    assert run_compact(deployment, CompactRequest(revision=900)).notes == (
         "the history before revision 900 is already compacted",
     )
-    assert not run(deployment, CompactRequest(1))
+    assert not run_compact(deployment, CompactRequest(revision=1))
 
 
 def test_revision_beyond_the_current_revision_is_refused(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
     world = add_history(deployment)
     with pytest.raises(UsageError, match=f"the cluster is only at revision {REVISION}"):
-        run(deployment, CompactRequest(REVISION + 1))
+        run_compact(deployment, CompactRequest(revision=REVISION + 1))
     assert world.compacted == 0
 
 
@@ -65,9 +70,9 @@ def test_cluster_compacted_by_kube_apiserver_requires_the_cluster_name(
     deployment = make_deployment()
     world = add_history(deployment)
     with pytest.raises(UsageError, match="nobody to ask"):
-        run(deployment, CompactRequest(900), owner="850")
+        run_compact(deployment, CompactRequest(revision=900), owner="850")
     assert world.compacted == 0
-    notes = run(deployment, CompactRequest(900), owner="850", confirm="demo").notes
+    notes = run_compact(deployment, CompactRequest(revision=900), owner="850", confirm="demo").notes
     assert "a kube-apiserver uses this cluster (compact_rev_key exists)" in notes[0]
     assert world.compacted == 900
 
@@ -77,9 +82,11 @@ def test_kube_apiserver_is_detected_by_its_registry_keys(make_deployment: Deploy
     world = add_history(deployment)
     session = database_session(deployment, registry=True)
     with pytest.raises(UsageError, match="nobody to ask"):
-        compact(session, unattended_consent(deployment.shown), CompactRequest(900))
+        compact(session, unattended_consent(deployment.shown), CompactRequest(revision=900))
     assert world.compacted == 0
-    notes = compact(session, unattended_consent(deployment.shown, confirm="demo"), CompactRequest(900)).notes
+    notes = compact(
+        session, unattended_consent(deployment.shown, confirm="demo"), CompactRequest(revision=900)
+    ).notes
     assert "a kube-apiserver uses this cluster (/registry/ exists)" in notes[0]
 
 
@@ -87,15 +94,17 @@ def test_compact_by_age_needs_a_recorded_revision_of_that_age(make_deployment: D
     deployment = make_deployment()
     world = add_history(deployment)
     with pytest.raises(Refused, match="there is no record of which revision was current 1d ago") as caught:
-        run(deployment, CompactRequest(older_than=DAY))
+        run_compact(deployment, CompactRequest(older_than=DAY))
     assert "except a dry run records the current revision, and so does a drilled backup" in caught.value.hint
+
+    # The refused run has recorded a revision. Make that record a day old, for revision 700.
     journal = beside(deployment.cluster.source)
     lines = [json.loads(line) for line in journal.read_text().splitlines()]
     yesterday = (datetime.now(UTC) - DAY - timedelta(minutes=1)).isoformat()
     journal.write_text(
         "".join(f"{json.dumps({**line, 'at': yesterday, 'revision': 700})}\n" for line in lines)
     )
-    plan = run(deployment, CompactRequest(older_than=DAY))
+    plan = run_compact(deployment, CompactRequest(older_than=DAY))
     assert plan.title.startswith("compact demo to revision 700, reached by ")
     assert world.compacted == 700
 
@@ -105,26 +114,38 @@ def test_compact_by_age_is_refused_under_a_wrong_clock(
 ) -> None:
     deployment = make_deployment()
     world = add_history(deployment)
-    run(deployment, CompactRequest(1))
+    run_compact(deployment, CompactRequest(revision=1))
     record_count = beside(deployment.cluster.source).read_text().count('"event": "revision"')
     set_node_clocks(deployment, monkeypatch, *(-9e7,) * 3)  # all three are almost 3 years behind
     with pytest.raises(
         Refused, match="this clock decides which history is old enough; nothing was discarded"
     ):
-        run(deployment, CompactRequest(older_than=DAY))
+        run_compact(deployment, CompactRequest(older_than=DAY))
     assert world.compacted == 0
-    run(deployment, CompactRequest(900))
+    run_compact(deployment, CompactRequest(revision=900))
     assert world.compacted == 900
     assert beside(deployment.cluster.source).read_text().count('"event": "revision"') == record_count
 
 
-def write_backup(folder: Path, taken: datetime, revision: int | None, cluster_id: int = 0xC1) -> None:
+def write_backup(folder: Path, taken: datetime, revision: int | None, cluster_id: int = CLUSTER_ID) -> None:
     """Write a backup and its manifest."""
-    content = Content(revision, 1, 5, 7) if revision else None
+    content = Content(revision, compacted=1, keys=5, hash=7) if revision else None
     name = f"demo-{taken:%Y%m%dT%H%M%SZ}.db"
     checksum = "0" * 64
     manifest = Manifest(
-        name, "demo", cluster_id, "n1", 1, "3.6.14", taken, 1, checksum, 1, checksum, content, seconds=30.0
+        name,
+        cluster="demo",
+        cluster_id=cluster_id,
+        node="n1",
+        member_id=1,
+        version="3.6.14",
+        taken_at=taken,
+        size=1,
+        sha256=checksum,
+        stored_size=1,
+        stored_sha256=checksum,
+        content=content,
+        seconds=30.0,
     )
     (folder / name).touch()
     (folder / f"{name}.json").write_bytes(manifest.encode())
@@ -134,13 +155,13 @@ def test_drilled_backups_map_ages_to_revisions(make_deployment: DeploymentFactor
     cluster = make_deployment().cluster
     folder = Path(cluster.backup.to[0])
     folder.mkdir()
-    write_backup(folder, NOW - 3 * DAY, 100)
-    write_backup(folder, NOW - 2 * DAY, 200)
-    write_backup(folder, NOW - DAY, 300)
-    write_backup(folder, NOW - 4 * DAY, None)
-    write_backup(folder, NOW - 5 * DAY, 900, cluster_id=0xC2)
+    write_backup(folder, NOW - 3 * DAY, revision=100)
+    write_backup(folder, NOW - 2 * DAY, revision=200)
+    write_backup(folder, NOW - DAY, revision=300)
+    write_backup(folder, NOW - 4 * DAY, revision=None)  # not drilled
+    write_backup(folder, NOW - 5 * DAY, revision=900, cluster_id=CLUSTER_ID + 1)
     (folder / "other.json").write_text("{}")
-    marks = revision_times.read_marks(cluster, 0xC1)
+    marks = revision_times.read_marks(cluster, CLUSTER_ID)
     assert [mark.revision for mark in marks] == [100, 200, 300]
     # The backup of a day ago took 30 s, so its revision counts as a day old only 30 s later.
     assert revision_times.choose_mark(marks, DAY, NOW).revision == 200
@@ -153,17 +174,20 @@ def test_unsigned_backups_do_not_date_revisions_once_a_key_exists(make_deploymen
     cluster = make_deployment().cluster
     folder = Path(cluster.backup.to[0])
     folder.mkdir()
-    write_backup(folder, NOW - 3 * DAY, 100)
-    (mark,) = revision_times.read_marks(cluster, 0xC1)
+    write_backup(folder, NOW - 3 * DAY, revision=100)
+    (mark,) = revision_times.read_marks(cluster, CLUSTER_ID)
+
     store = Store.beside(cluster)
     store.save(store.prepare(cluster, NOW))
     store.ensure_backup_signer()
-    assert revision_times.read_marks(cluster, 0xC1) == ()
+    assert revision_times.read_marks(cluster, CLUSTER_ID) == ()
+
+    # Signed, the backup counts again.
     path = folder / f"{mark.by.removeprefix('the backup ')}.json"
     path.write_bytes(
         sign_manifest(Manifest.decode(path.read_bytes(), "x"), store.ensure_backup_signer()).encode()
     )
-    assert revision_times.read_marks(cluster, 0xC1) == (mark,)
+    assert revision_times.read_marks(cluster, CLUSTER_ID) == (mark,)
 
 
 def test_backdated_backup_does_not_make_a_higher_revision_older(make_deployment: DeploymentFactory) -> None:
@@ -171,10 +195,12 @@ def test_backdated_backup_does_not_make_a_higher_revision_older(make_deployment:
     cluster = make_deployment().cluster
     folder = Path(cluster.backup.to[0])
     folder.mkdir()
-    write_backup(folder, NOW - 2 * DAY, 200)
-    write_backup(folder, NOW - DAY / 2, 300)
-    write_backup(folder, NOW - 1000 * DAY, 400)
-    assert revision_times.choose_mark(revision_times.read_marks(cluster, 0xC1), DAY, NOW).revision == 200
+    write_backup(folder, NOW - 2 * DAY, revision=200)
+    write_backup(folder, NOW - DAY / 2, revision=300)
+    write_backup(folder, NOW - 1000 * DAY, revision=400)
+    assert (
+        revision_times.choose_mark(revision_times.read_marks(cluster, CLUSTER_ID), DAY, NOW).revision == 200
+    )
 
 
 def test_revision_records_from_before_a_manual_restore_are_ignored(
@@ -186,12 +212,12 @@ def test_revision_records_from_before_a_manual_restore_are_ignored(
     folder.mkdir()
     for days, revision in ((5, 100), (4, 900), (3, 120), (1, 150)):
         write_backup(folder, NOW - days * DAY, revision)
-    marks = revision_times.read_marks(cluster, 0xC1, current=160)
+    marks = revision_times.read_marks(cluster, CLUSTER_ID, current=160)
     assert [mark.revision for mark in marks] == [120, 150]
 
 
 def test_refusal_says_when_a_revision_of_that_age_will_be_known() -> None:
-    marks = [Mark(NOW - timedelta(hours=5), 10, "x"), Mark(NOW, 20, "y")]
+    marks = [Mark(NOW - timedelta(hours=5), revision=10, by="x"), Mark(NOW, revision=20, by="y")]
     with pytest.raises(Refused) as caught:
         revision_times.choose_mark(marks, DAY, NOW)
     assert "after 2026-12-21 07:00 UTC" in caught.value.hint

@@ -1,4 +1,7 @@
-"""Defragmentation: which members need it, in which order, within which budget, and what an interruption leaves."""
+"""Defragmentation: which members need it, in which order, within which budget, and what an interruption leaves.
+
+All sizes of a simulated `Database` are in MiB.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +26,7 @@ def sparse_database(**fields: int) -> Database:
     return Database(**{"file": 400, "keys": 100, **fields})  # type: ignore[arg-type]
 
 
-def run(
+def run_defrag(
     deployment: Deployment, *nodes: str, budget: float = 10, confirm: str = "", dry_run: bool = False
 ) -> Plan:
     consent = unattended_consent(deployment.shown, confirm=confirm, dry_run=dry_run)
@@ -31,7 +34,7 @@ def run(
 
 
 def defrag_order(plan: Plan) -> list[str]:
-    return [step.host for stage in plan.stages for step in stage.steps if isinstance(step, Defragment)]
+    return [step.host for step in plan.steps if isinstance(step, Defragment)]
 
 
 def file_sizes(world: DatabaseWorld) -> dict[str, int]:
@@ -45,13 +48,13 @@ def test_every_member_is_defragmented_and_the_leader_last(
     deployment = make_deployment(size)
     world = add_databases(deployment, **{f"n{n}": sparse_database() for n in range(1, size + 1)})
     leader = world.leader
-    plan = run(deployment, confirm="demo")
+    plan = run_defrag(deployment, confirm="demo")
     assert defrag_order(plan)[-1] == leader
     assert set(file_sizes(world).values()) == {100}
     assert world.lowest_alive == size - 1  # the fewest members that served at any time
     assert world.leading == (["n1"] if size == 1 else [])  # defragmented while it was the leader
     assert "n1: 400 MiB → 100 MiB; unavailable for 1.0 s" in deployment.messages
-    assert not run(deployment)
+    assert not run_defrag(deployment)
 
 
 @pytest.mark.parametrize(
@@ -61,25 +64,24 @@ def test_every_member_is_defragmented_and_the_leader_last(
 def test_the_directory_is_synced_where_etcd_does_not(
     make_deployment: DeploymentFactory, version: str, sync: bool
 ) -> None:
-    deployment = make_deployment(3)
-    add_databases(
-        deployment, n1=sparse_database(), n2=sparse_database(), n3=sparse_database()
-    ).version = version
-    assert [step.sync for step in steps(run(deployment, dry_run=True))] == [sync] * 3
+    deployment = make_deployment(size=3)
+    world = add_databases(deployment, n1=sparse_database(), n2=sparse_database(), n3=sparse_database())
+    world.version = version
+    assert [step.sync for step in steps(run_defrag(deployment, dry_run=True))] == [sync] * 3
 
 
 def test_only_members_with_enough_free_pages_are_defragmented(make_deployment: DeploymentFactory) -> None:
-    deployment = make_deployment(5)
+    deployment = make_deployment(size=5)
     world = add_databases(
         deployment,
-        n1=Database(90, 10),  # MiB of the file, and of its keys: the file is too small
-        n2=Database(1000, 600),  # only 40 % is free
+        n1=Database(file=90, keys=10),  # the file is too small
+        n2=Database(file=1000, keys=600),  # only 40 % is free
         n3=sparse_database(),
-        n4=Database(1700, 1500),  # only its free pages make it nearly full
-        n5=Database(2000, 1800),  # nearly full even without its free pages
+        n4=Database(file=1700, keys=1500),  # only its free pages make it nearly full
+        n5=Database(file=2000, keys=1800),  # nearly full even without its free pages
     )
     world.quota = 2048
-    plan = run(deployment, budget=60)
+    plan = run_defrag(deployment, budget=60)
     assert defrag_order(plan) == ["n3", "n4"]
     assert (
         "n1: 90 MiB, 88 % of it free: not worth defragmenting (needs at least 100 MiB and 45 % free)"
@@ -91,7 +93,7 @@ def test_only_members_with_enough_free_pages_are_defragmented(make_deployment: D
 def test_only_the_named_members_are_defragmented(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
     add_databases(deployment, n1=sparse_database(), n2=sparse_database())
-    assert defrag_order(run(deployment, "n2", "n3")) == ["n2"]
+    assert defrag_order(run_defrag(deployment, "n2", "n3")) == ["n2"]
 
 
 def test_member_whose_data_was_removed_is_refused(make_deployment: DeploymentFactory) -> None:
@@ -114,7 +116,7 @@ def test_estimate_above_the_budget_is_refused_before_any_change(make_deployment:
     deployment = make_deployment()
     world = add_databases(deployment, n1=sparse_database(), n2=sparse_database(file=2000, keys=900))
     with pytest.raises(Refused, match="longer than the allowed 10 s") as caught:
-        run(deployment)
+        run_defrag(deployment)
     assert caught.value.hosts == {"n2": "900 MiB to copy: up to 25 s"}
     assert "a little below the slowest speed seen" in caught.value.hint
     assert "`defrag --budget 25`" in caught.value.hint
@@ -126,26 +128,28 @@ def test_slow_first_member_stops_the_run_before_the_next(make_deployment: Deploy
     world = add_databases(deployment, n1=sparse_database(), n2=sparse_database(), n3=sparse_database())
     world.speed = 5.0  # MiB a second
     with pytest.raises(Refused, match="longer than the allowed 10 s") as caught:
-        run(deployment)
+        run_defrag(deployment)
     assert "the last run on n2 (20 s for 100 MiB), times 1.5" in caught.value.hint
     assert file_sizes(world) == {"n1": 400, "n2": 100, "n3": 400}
+
+    # The next run remembers that speed.
     with pytest.raises(Refused, match="longer than the allowed 10 s"):
-        run(deployment)
-    run(deployment, budget=40)
+        run_defrag(deployment)
+    run_defrag(deployment, budget=40)
     assert set(file_sizes(world).values()) == {100}
 
 
 def test_defrag_killed_after_any_step_is_finished_by_a_rerun(make_deployment: DeploymentFactory) -> None:
-    steps = 4  # three members, and one transfer of the leadership
-    for cut in range(steps):
+    step_count = 4  # three members, and one transfer of the leadership
+    for kill_step in range(step_count):
         deployment = make_deployment()
         world = add_databases(deployment, n1=sparse_database(), n2=sparse_database(), n3=sparse_database())
-        world.steps_until_kill = cut  # kills the run after this many steps
+        world.steps_until_kill = kill_step
         with pytest.raises(Crash):
-            run(deployment)
+            run_defrag(deployment)
         world.steps_until_kill = None
         remaining = [name for name, size in file_sizes(world).items() if size == 400]
-        assert sorted(defrag_order(run(deployment))) == remaining
+        assert sorted(defrag_order(run_defrag(deployment))) == remaining
         assert set(file_sizes(world).values()) == {100}
 
 
@@ -156,7 +160,7 @@ def test_defrag_is_refused_if_it_would_cost_the_quorum(make_deployment: Deployme
     with pytest.raises(
         Refused, match="without n2, only 1 of 3 voters would be available, but a quorum needs 2"
     ):
-        run(deployment)
+        run_defrag(deployment)
     assert file_sizes(world) == {"n1": 400, "n2": 400, "n3": 400}
 
 
@@ -167,10 +171,12 @@ def test_defrag_is_refused_without_disk_space_for_the_copy(make_deployment: Depl
     with pytest.raises(
         Refused, match="has 100 MiB free, but the database copy and the log need up to 164 MiB"
     ):
-        run(deployment)
+        run_defrag(deployment)
     assert file_sizes(world)["n2"] == 400
-    plan = run(deployment, "n2")
-    assert [type(step) for stage in plan.stages for step in stage.steps] == [RemoveCopies, Defragment]
+
+    # n2 has room once its leftover copies are removed.
+    plan = run_defrag(deployment, "n2")
+    assert [type(step) for step in plan.steps] == [RemoveCopies, Defragment]
     assert world.databases["n2"].left == 0
 
 
@@ -179,13 +185,13 @@ def test_leftover_copies_are_removed_even_without_a_defrag(
 ) -> None:
     """etcd 3.7 never removes them."""
     deployment = make_deployment()
-    world = add_databases(deployment, n2=Database(5, 5, left=800))  # 800 MiB of leftover copies
-    plan = run(deployment)
+    world = add_databases(deployment, n2=Database(file=5, keys=5, left=800))  # 800 MiB of leftover copies
+    plan = run_defrag(deployment)
     assert [str(step) for step in plan.stages[0].steps] == [
         "remove the files left by an interrupted defragmentation (800 MiB)"
     ]
     assert world.databases["n2"].left == 0
-    assert not run(deployment)
+    assert not run_defrag(deployment)
 
 
 def test_releases_with_the_defrag_inconsistency_bug_are_refused(make_deployment: DeploymentFactory) -> None:
@@ -194,9 +200,9 @@ def test_releases_with_the_defrag_inconsistency_bug_are_refused(make_deployment:
     world = add_databases(deployment, n1=sparse_database())
     world.version = "3.5.5"
     with pytest.raises(Refused, match="#14685"):
-        run(deployment)
+        run_defrag(deployment)
     world.version = "3.5.6"
-    assert defrag_order(run(deployment)) == ["n1"]
+    assert defrag_order(run_defrag(deployment)) == ["n1"]
 
 
 @pytest.mark.parametrize("suffix", ["+dfsg", "-rc.1", "-1+deb12u1"])
@@ -207,25 +213,26 @@ def test_vendor_suffix_in_the_version_is_ignored_for_the_release_check(
     world = add_databases(deployment, n1=sparse_database())
     world.version = f"3.5.5{suffix}"
     with pytest.raises(Refused, match="#14685") as caught:
-        run(deployment)
+        run_defrag(deployment)
     assert caught.value.hosts["n1"] == f"etcd 3.5.5{suffix}"
     world.version = f"3.5.16{suffix}"
-    assert defrag_order(run(deployment, dry_run=True)) == ["n1"]
+    assert defrag_order(run_defrag(deployment, dry_run=True)) == ["n1"]
     world.version = ""
-    assert defrag_order(run(deployment)) == ["n1"]
+    assert defrag_order(run_defrag(deployment)) == ["n1"]
 
 
 def test_a_dry_run_touches_nothing(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
     world = add_databases(deployment, n1=sparse_database(), n2=sparse_database(left=7))
-    plan = run(deployment, dry_run=True)
+    plan = run_defrag(deployment, dry_run=True)
     assert (defrag_order(plan), file_sizes(world)["n1"], world.databases["n2"].left) == (["n2", "n1"], 400, 7)
 
 
 def test_unhealthy_member_is_skipped_and_reported(make_deployment: DeploymentFactory) -> None:
-    deployment = make_deployment(5)
+    deployment = make_deployment(size=5)
     world = add_databases(deployment, n2=sparse_database(), n4=sparse_database())
     world.stop("n4")
-    plan = run(deployment, confirm="demo")
-    assert (defrag_order(plan), plan.left_out, plan.incomplete) == (["n2"], ("n4",), True)
+    plan = run_defrag(deployment, confirm="demo")
+    assert (defrag_order(plan), plan.left_out) == (["n2"], ("n4",))
+    assert plan.incomplete
     assert "n4 is skipped: etcd is inactive (dead, success)" in plan.notes

@@ -28,21 +28,23 @@ MEASURED = (
 """Sizes in use and their times: the slowest that we measured for each minor version, and reports of others."""
 
 
-@pytest.mark.parametrize(("source", "used", "took"), MEASURED, ids=[source for source, *_ in MEASURED])
+@pytest.mark.parametrize(
+    ("source", "used_bytes", "seconds"), MEASURED, ids=[source for source, *_ in MEASURED]
+)
 def test_estimate_without_measurements_uses_the_slowest_known_speed(
-    source: str, used: float, took: float
+    source: str, used_bytes: float, seconds: float
 ) -> None:
-    prediction = estimate("n1", int(used), ())
-    assert took <= prediction.seconds == START + used / MIN_BYTES_PER_SECOND
+    prediction = estimate("n1", int(used_bytes), ())
+    assert seconds <= prediction.seconds == START + used_bytes / MIN_BYTES_PER_SECOND
     assert "40 MB a second" in prediction.by
 
 
 def test_estimate_prefers_the_same_nodes_last_measurement() -> None:
     measurements = (
-        Measurement("n1", MIN_SAMPLE_BYTES * 10, 100.0),
-        Measurement("n1", MIN_SAMPLE_BYTES * 10, 2.0),
-        Measurement("n2", MIN_SAMPLE_BYTES * 10, 4.0),
-        Measurement("n1", 1000, 5.0),  # too few bytes to count
+        Measurement("n1", copied=MIN_SAMPLE_BYTES * 10, seconds=100.0),
+        Measurement("n1", copied=MIN_SAMPLE_BYTES * 10, seconds=2.0),
+        Measurement("n2", copied=MIN_SAMPLE_BYTES * 10, seconds=4.0),
+        Measurement("n1", copied=1000, seconds=5.0),  # too few bytes to count
     )
     # Twice the measured size takes twice the time: 2 * 2 s on n1, and 2 * 4 s on n2.
     assert estimate("n1", MIN_SAMPLE_BYTES * 20, measurements).seconds == pytest.approx(START + MARGIN * 4)
@@ -60,4 +62,4 @@ def test_measurements_are_read_from_the_journal() -> None:
         ),
         '{"run": "a", "event": "defragm',
     ]
-    assert read_measurements(entries(lines)) == (Measurement("n2", 4, 1.5),)
+    assert read_measurements(entries(lines)) == (Measurement("n2", copied=4, seconds=1.5),)

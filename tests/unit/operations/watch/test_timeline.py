@@ -15,18 +15,34 @@ from etcdctl_remote.operations.watch.timeline import EVENTS, STEPS, Counters, Me
 from etcdctl_remote.operations.watch.watch import Watch
 
 WHEN = datetime(2026, 1, 1, tzinfo=UTC)
-MEMBERS = tuple(Member(number, f"n{number}", (), ("url",)) for number in (1, 2, 3))
-STOPPED = MemberReading(0, error="etcd does not listen", down=True)
-SILENT = MemberReading(0, error="no answer")
+MEMBERS = tuple(Member(number, f"n{number}", peer_urls=(), client_urls=("url",)) for number in (1, 2, 3))
+STOPPED = MemberReading(at=0, error="etcd does not listen", down=True)
+SILENT = MemberReading(at=0, error="no answer")
 
 
 def up(number, at=0, leader=1, writes=0, started=1, **endpoint_fields):
     """Return the reading of member `number` at time `at`. `leader` is a member's number, or 0 if it knows no leader."""
-    status = replace(Endpoint(7, number, "3.6.18", leader, 2, 10, 10, 500, 100, False, 1), **endpoint_fields)
-    return MemberReading(at, status, MEMBERS, Counters(at, started, writes, {}, {}, 1000))
+    status = Endpoint(
+        cluster_id=7,
+        member_id=number,
+        version="3.6.18",
+        leader=leader,
+        raft_term=2,
+        raft_index=10,
+        raft_applied=10,
+        db_size=500,
+        db_in_use=100,
+        learner=False,
+        revision=1,
+    )
+    status = replace(status, **endpoint_fields)
+    return MemberReading(
+        at, status, MEMBERS, Counters(at, started, writes, fsync={}, round_trip={}, quota=1000)
+    )
 
 
 def advance(timeline, at, *readings):
+    """Give the timeline the readings of n1, n2 and so on at second `at`. Return its new events."""
     return timeline.advance({f"n{number}": each for number, each in enumerate(readings, 1)}, at, WHEN)
 
 
@@ -57,12 +73,12 @@ def test_each_change_is_one_event():
     timeline = Timeline()
     assert advance(timeline, 0, up(1), up(2), up(3)) == ["n1 is the leader", "the cluster is healthy"]
     assert advance(timeline, 1, up(1), up(2), up(3)) == []
-    assert advance(timeline, 3, up(1), up(2, 3, leader=2), up(3, 3, leader=2)) == [
+    assert advance(timeline, 3, up(1), up(2, at=3, leader=2), up(3, at=3, leader=2)) == [
         "n1 cannot be seen: no answer",
         "n2 is the leader",
         "the cluster is degraded",
     ]
-    assert advance(timeline, 4, *(up(number, 4, leader=2) for number in (1, 2, 3))) == [
+    assert advance(timeline, 4, *(up(number, at=4, leader=2) for number in (1, 2, 3))) == [
         "n1 is back, with etcd 3.6.18",
         "the cluster is healthy",
     ]
@@ -85,22 +101,23 @@ def test_events_and_history_stay_bounded_over_an_hour():
 @pytest.mark.parametrize("width", [80, 120])
 def test_the_screen_fits_and_shows_a_members_text_without_its_escapes(width):
     watch = Watch("demo", {})
-    advance(watch.timeline, 0, up(1, db_size=1 << 33), up(2, leader=0), MemberReading(0, error="\x1b[2Jgone"))
+    advance(
+        watch.timeline, 0, up(1, db_size=1 << 33), up(2, leader=0), MemberReading(at=0, error="\x1b[2Jgone")
+    )
     lines = frame(watch, ansi, width)
     assert max(map(cell_width, lines)) < width
-    assert (any("n3: gone" in line for line in lines), any("\x1b[2J" in line for line in lines)) == (
-        True,
-        False,
-    )
+    assert any("n3: gone" in line for line in lines)
+    assert not any("\x1b[2J" in line for line in lines)
 
 
 def test_a_graph_starts_at_zero_and_keeps_noise_low():
-    assert (graph([0, None, 5, 10], 5, 1), graph([0.001, 0.002], 2, 0.01)) == ("·▁·▅█", "▂▂")
+    assert graph([0, None, 5, 10], points=5, floor=1) == "·▁·▅█"
+    assert graph([0.001, 0.002], points=2, floor=0.01) == "▂▂"
 
 
 def test_a_long_error_is_shown_whole_and_the_graphs_are_explained():
     watch = Watch("demo", {})
-    advance(watch.timeline, 0, up(1), up(2), MemberReading(0, error="word " * 30 + "end"))
+    advance(watch.timeline, 0, up(1), up(2), MemberReading(at=0, error="word " * 30 + "end"))
     lines = frame(watch, ansi, 80)
     assert max(map(cell_width, lines)) < 80
     assert "word end" in "".join(lines)
