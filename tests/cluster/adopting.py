@@ -77,9 +77,8 @@ def traffic(lab, installer, folder, *, wait=0.2, pause=PAUSE):
         for node in lab.nodes:
             words = installers.etcdctl(node, installer, "get", "--prefix", f"{mode}/").split()
             stored = dict(zip(words[::2], words[1::2], strict=True))
-            assert [
-                number for number, _ in log.acked if stored.get(f"{mode}/{number}") != log.value(number)
-            ] == []
+            lost = [number for number, _ in log.acked if stored.get(f"{mode}/{number}") != log.value(number)]
+            assert lost == []
 
 
 _LISTING = r"""cd / && find etc usr/local opt var/lib/etcdctl-remote -xdev -printf '%p %y %m %u:%g %l\n' 2>/dev/null | sort

@@ -74,13 +74,13 @@ def installed(lab, node, *, newest):
     systemctl disable -q --now prometheus patroni; rm -rf /srv/mirror"""
     execute(node, script, *PACKAGES)
     for program in kubernetes():
-        write(node, f"/opt/{program.name}", program.read_bytes(), 0o755)
+        write(node, f"/opt/{program.name}", program.read_bytes(), mode=0o755)
     if newest:
         write(node, "/opt/patroni.tar", _newest_patroni())
         execute(node, "mkdir /opt/newest && tar -C /opt/newest -xf /opt/patroni.tar")
         main = "import sys\nsys.path.insert(0, '/opt/newest')\nfrom patroni.__main__ import main\n"
         main += "if __name__ == '__main__':\n    main()\n"  # Patroni's helper processes import this file
-        write(node, "/usr/local/bin/patroni", f"#!/usr/bin/python3\n{main}".encode(), 0o755)
+        write(node, "/usr/local/bin/patroni", f"#!/usr/bin/python3\n{main}".encode(), mode=0o755)
     try:
         yield execute(node, "PATH=/usr/local/bin:$PATH patroni --version").strip()
     finally:
@@ -107,9 +107,8 @@ def start(lab, node):
         lambda: execute(node, f"{KUBECTL}/readyz; :") == "ok",
         lambda: execute(node, "journalctl -u kube-apiserver -n 30"),
     )
-    assert "active" in execute(node, "systemctl is-active scraper; :").split(), execute(
-        node, "journalctl -u scraper -n 30"
-    )
+    scraper_state = execute(node, "systemctl is-active scraper; :").split()
+    assert "active" in scraper_state, execute(node, "journalctl -u scraper -n 30")
 
 
 def _configure_patroni(node, files):
@@ -184,11 +183,13 @@ def assert_working(node, name, since):
     )
     log = patroni_log(node)
     assert "demot" not in log.lower(), log[: log.lower().index("demot") + 500][-9000:]
+
     body = f'{{"metadata": {{"name": "after-{time.monotonic_ns()}"}}}}'
     create = (
         f"{KUBECTL}/api/v1/namespaces/default/configmaps -H 'Content-Type: application/json' -d \"$1\"; :"
     )
     until(lambda: "resourceVersion" in execute(node, create, body), f"the API server writes after {name}")
+
     times = [since, *(at for at in write_times(node) if at > since), time.time()]
     return max(after - before for before, after in pairwise(times))
 
@@ -200,6 +201,8 @@ def target_health(node):
 
 
 def packages(os, node, cache_name="applications", names=PACKAGES):
+    """Return the .deb files of these packages and of the dependencies that the node lacks. They are downloaded once."""
+
     def fetch(work):
         (work / "status").write_text(execute(node, "cat /var/lib/dpkg/status"))
         options = ("-y", "--download-only", "--no-install-recommends", f"-oDir::State::status={work}/status")
@@ -209,6 +212,8 @@ def packages(os, node, cache_name="applications", names=PACKAGES):
 
 
 def kubernetes(cache_name="kubernetes", package="kubernetes-server", names=("kube-apiserver", "kubeadm")):
+    """Return the paths of these programs from a package of conda-forge. They are downloaded once."""
+
     def fetch(work):
         if not shutil.which("micromamba"):
             pytest.skip("Kubernetes comes from conda-forge, and there is no micromamba here")

@@ -17,6 +17,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 from threading import Event, Thread
+from typing import NamedTuple
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import LabNode
@@ -37,6 +38,7 @@ _BACKLOG = 16
 _EXIT = 4
 _ALWAYS = 2
 _SUCCESS = 104
+_EQUAL = 0x40000000
 _EXEC = {"x86_64": (59, 322), "aarch64": (221, 281)}
 """The numbers of execve and execveat."""
 _HEADER = struct.Struct("=IHHII")
@@ -90,10 +92,10 @@ def why_no_audit(node: LabNode) -> str:
         return f"nobody has looked up the system calls of {platform.machine()}"
     try:
         with _audit_socket() as audit:
-            _, enabled, _, pid, *_ = audit.status()
+            status = audit.status()
     except OSError as error:
         return f"the audit says {error}"
-    return "somebody uses the audit" if pid or enabled else ""
+    return "somebody uses the audit" if status.pid or status.enabled else ""
 
 
 def _poll_locally(recorded: RecordedArguments, ended: Event) -> None:
@@ -125,16 +127,16 @@ def _audit() -> Iterator[_Audit]:
     """Have the kernel report every program that starts during the block."""
     with _audit_socket() as audit:
         rule = _rule()
-        *_, backlog, lost, _ = audit.status()
-        audit.set(1, os.getpid(), 1 << 16)
+        before = audit.status()
+        audit.set(enabled=1, pid=os.getpid(), backlog=1 << 16)
         with suppress(FileExistsError):  # a killed run may have left the rule
             audit.ask(_ADD_RULE, rule)
         try:
             yield audit
         finally:
             audit.ask(_DELETE_RULE, rule)
-            audit.set(0, 0, backlog)
-        assert audit.status()[6] == lost, "the kernel could not tell of all"
+            audit.set(enabled=0, pid=0, backlog=before.backlog_limit)
+        assert audit.status().lost == before.lost, "the kernel could not tell of all"
 
 
 def _rule() -> bytes:
@@ -146,7 +148,23 @@ def _rule() -> bytes:
         calls[number // 32] |= 1 << number % 32
     fields[0] = _SUCCESS
     values[0] = 1
-    return _RULE.pack(_EXIT, _ALWAYS, 1, *calls, *fields, *values, *[0x40000000] * 64, 0)
+    operators = [_EQUAL] * 64
+    field_count = 1
+    text_length = 0
+    return _RULE.pack(_EXIT, _ALWAYS, field_count, *calls, *fields, *values, *operators, text_length)
+
+
+class _Status(NamedTuple):
+    """The first fields of `struct audit_status`."""
+
+    mask: int
+    enabled: int
+    failure: int
+    pid: int
+    rate_limit: int
+    backlog_limit: int
+    lost: int
+    backlog: int
 
 
 class _Audit:
@@ -174,10 +192,8 @@ class _Audit:
             if stamp and float(stamp[1]) > last:
                 return
 
-    def status(self) -> tuple[int, ...]:
-        """Return the audit's status: mask, enabled, failure, pid, rate, backlog limit, lost, backlog."""
-        fields: tuple[int, ...] = _STATUS.unpack_from(self.ask(_GET))
-        return fields
+    def status(self) -> _Status:
+        return _Status(*_STATUS.unpack_from(self.ask(_GET)))
 
     def set(self, enabled: int, pid: int, backlog: int) -> None:
         """Turn the audit on or off, and set the process that receives its messages."""

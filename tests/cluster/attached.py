@@ -9,6 +9,7 @@ from dataclasses import replace
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import each
 from etcdctl_remote.plan.journal_entries import beside
+from tests import exit_codes
 from tests.attached_commands import refused_commands
 from tests.waiting import until
 
@@ -24,7 +25,7 @@ def run(lab, command, code=0):
 
 def run_advised(lab, command):
     """Run an advised task, and answer its question."""
-    return _check_run(command, run_and_confirm(lab, *command.split()), 0)
+    return _check_run(command, run_and_confirm(lab, *command.split()), code=0)
 
 
 def _check_run(command, done, code):
@@ -70,7 +71,7 @@ def follow_status(lab):
 
 def save_stopped(lab):
     """Save the data of a stopped cluster, and return the backup's name. It is unconfirmed, so the task exits 1."""
-    output = run(lab, "backup", 1).out
+    output = run(lab, "backup", code=exit_codes.FAILED).out
     assert "test restore passed" in output
     return output.partition(":")[0]
 
@@ -98,13 +99,16 @@ def run_read_only_tasks(lab):
         "alarms",
     )
     runs = {task.split()[0]: run(lab, task) for task in (*tasks, "backup", "backup.verify", "overview")}
+
     assert "test restore passed" in runs["backup"].out
     assert len({line.split()[0] for line in runs["health"].out.splitlines()}) == len(lab.nodes)
     assert len(runs["logs"].out.splitlines()) == 3 * len(lab.nodes)
+
     runs["diagnose"] = drive.run(lab, "diagnose")
     print(runs["diagnose"])
     assert "is elected leader" in runs["diagnose"].out
     watch_until_healthy(lab)
+
     assert (adopting.files(lab), processes(lab)) == before
     stored = {path.name for path in (lab.inventory.parent / "certs").rglob("*") if path.is_file()}
     assert stored <= {".gitignore", ".lock", "backups.key"}

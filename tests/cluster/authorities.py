@@ -35,17 +35,23 @@ def replace_ca(lab: Lab, which: str) -> None:
     before = certificate_hashes(lab)
     starts = drive.start_counts(lab)
     issuers_before = issuers(lab)
+
     drive.must(lab, "rotate-certs", "--ca-only", which, "-y", "--confirm", lab.name)
+
+    # Each member has restarted twice.
     plan = next(entry for entry in last_run(lab) if entry["event"] == "plan")
     planned = restarts_in(plan["stages"])
     assert sorted(planned) == sorted([node.name for node in lab.nodes] * 2)
     assert restart_counts(lab, starts) == {2}
+
+    # Only this CA's files and issuer have changed.
     assert changed_files(before, certificate_hashes(lab)) == {node.name: FILES[which] for node in lab.nodes}
     after = issuers(lab)
     (other,) = PORTS.keys() - {which}
     assert after[PORTS[other]] == issuers_before[PORTS[other]]
     assert not after[PORTS[which]] & issuers_before[PORTS[which]]
     assert len(after[PORTS[which]]) == 1
+
     drive.assert_converged(lab)
     drive.must(lab, "health")
 
@@ -139,7 +145,7 @@ def _await_port(port: int, process: subprocess.Popen[bytes]) -> None:
     deadline = time.monotonic() + PATIENCE
     while time.monotonic() < deadline and process.poll() is None:
         try:
-            socket.create_connection(("127.0.0.1", port), 1).close()
+            socket.create_connection(("127.0.0.1", port), timeout=1).close()
         except OSError:
             time.sleep(0.05)
         else:
@@ -179,5 +185,6 @@ def peer_status_from(lab: Lab, source: LabNode, member: LabNode, credentials: tu
 
     etcd demands that the source address matches the certificate.
     """
-    with tunnel(lab, source, member, 2380) as port:
-        return https_get("127.0.0.1", port, credentials)[0]
+    with tunnel(lab, source, member, PORTS["peer"]) as port:
+        status, _ = https_get("127.0.0.1", port, credentials)
+    return status

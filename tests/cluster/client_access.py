@@ -16,7 +16,7 @@ def run_printed_etcdctl(
     words = shlex.split(line)
     assert words[0] == "etcdctl"
     if node:
-        words[1] = f"--endpoints=https://{node.address}:2379"
+        words[1] = f"--endpoints=https://{node.address}:2379"  # replaces the list of all endpoints
     command = [str(programs / "etcdctl"), "--command-timeout=3s", *words[1:]]
     return subprocess.run(command, capture_output=True, text=True, timeout=30, check=False)
 

@@ -11,10 +11,10 @@ from pathlib import Path
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab
-from tests.lab.writer import PAUSE, Client, WriteLog, equip, trust, writing
+from tests.lab.writer import PAUSE, Client, WriteLog, equip, give_ca_bundle, writing
 from tests.waiting import PATIENCE
 
-__all__ = ["equip", "trust", "writing"]
+__all__ = ["equip", "give_ca_bundle", "writing"]
 
 REFUSALS = {"TLSV1_ALERT_UNKNOWN_CA", "SSLV3_ALERT_BAD_CERTIFICATE"}
 """The TLS alerts for a certificate from an untrusted CA. Any other error does not count as a refusal."""
@@ -57,7 +57,7 @@ def acceptance_by_member(lab: Lab, folder: Path) -> dict[str, bool]:
 
 
 def _accepts_client(url: str, folder: Path) -> bool:
-    client = Client(folder, "fresh", [])
+    client = Client(folder, mode="fresh", urls=[])
     deadline = time.monotonic() + PATIENCE
     while True:
         try:

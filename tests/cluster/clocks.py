@@ -13,18 +13,18 @@ _WRONG = """
 import datetime, sys, time
 from etcdctl_remote.pki.authority import Authority
 Authority.create("x", "ecdsa-p256", 1, datetime.datetime.now(datetime.UTC))  # cryptography remembers which class it is
-right, told, off = datetime.datetime, time.time, datetime.timedelta(seconds={})
+right, real_time, off = datetime.datetime, time.time, datetime.timedelta(seconds={})
 
-class Kind(type):
-    def __instancecheck__(cls, one):
-        return isinstance(one, right)
+class AcceptsRealDatetimes(type):
+    def __instancecheck__(cls, value):
+        return isinstance(value, right)
 
-class Wrong(right, metaclass=Kind):
+class Wrong(right, metaclass=AcceptsRealDatetimes):
     @classmethod
     def now(cls, tz=None):
         return right.now(tz) + off
 
-datetime.datetime, time.time = Wrong, lambda: told() + off.total_seconds()
+datetime.datetime, time.time = Wrong, lambda: real_time() + off.total_seconds()
 for name, module in list(sys.modules.items()):
     if name.startswith("etcdctl_remote.") and getattr(module, "datetime", None) is right:
         module.datetime = Wrong

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from etcdctl_remote.lab.model import Lab
+from tests import exit_codes
 from tests.released import Installed
 from tests.waiting import until
 
@@ -16,15 +17,16 @@ from . import drive, folders, invariants
 from .killing import KILLED
 
 MAIN = drive.PROGRAM[1:]
+"""The arguments with which any Python runs the program that it has installed."""
 ETCD = "3.5.16"
 """A version of etcd that all our releases know. Debian has it, so it need not be built."""
 READING = ("plan", "status", "health", "members", "versions", "alarms", "certs", "backup.list", "audit")
 SLOWER = {"settings": "{heartbeat-interval: 200, election-timeout: 2000}"}
 EXIT_CASES = (
-    (5, SLOWER, ("plan",)),
+    (exit_codes.CHANGES, SLOWER, ("plan",)),
     (0, SLOWER, ("deploy", "--dry-run")),
-    (4, {"paths": "{data: /srv/etcd}"}, ("deploy", "-y")),
-    (2, {}, ("destroy", "--confirm", "another")),
+    (exit_codes.REFUSED, {"paths": "{data: /srv/etcd}"}, ("deploy", "-y")),
+    (exit_codes.USAGE, {}, ("destroy", "--confirm", "another")),
 )
 """Each case has the expected exit code, a change of the inventory, and the task."""
 STOPPED = "stop etcd"
@@ -68,7 +70,8 @@ def member_ids(lab: Lab) -> dict[str, str]:
 
 def await_learner(lab: Lab, name: str) -> None:
     """Wait until a learner has published its name. A killed run has not waited for that."""
-    until(lambda: f"{name}*" in invariants.member_list(lab.nodes[0]), f"the learner {name}", pause=0.2)
+    starred = f"{name}*"  # `member_list` marks learners with a star
+    until(lambda: starred in invariants.member_list(lab.nodes[0]), f"the learner {name}", pause=0.2)
 
 
 def assert_finished(lab: Lab, precious: str) -> None:
@@ -93,7 +96,7 @@ def share_store(lab: Lab, folder: Path) -> None:
 def deploy_without_restart(lab: Lab, release: Installed, folder: Path) -> None:
     """Deploy with this checkout, through a copy of the released `tasks.py`: only `etcdctl.sh` and the record change."""
     shutil.copy(release.source / "tasks.py", folder)
-    with drive.untouched(lab, r"/var/lib(/etcd|$)|/usr/local/bin(/etcdctl\.sh)?$"):
+    with drive.untouched(lab, but=r"/var/lib(/etcd|$)|/usr/local/bin(/etcdctl\.sh)?$"):
         drive.must(lab, "deploy", "-y", program=(*drive.INVOKE, "--search-root", str(folder)))
         drive.assert_converged(lab)
 

@@ -57,7 +57,7 @@ CONFIGURATIONS = {
         INSTALLERS["kubespray"], version="3.6.18", name="etcd-{name}", settings=KUBESPRAY | {"enable-v2": "true"}
     ),
     "binary-kubernetes": Installer(
-        "3.5.37", "file", "/etc/etcd/etcd.config.yml", "root", clients=ALSO_HTTP, tools=("etcdctl",), **TLS,
+        "3.5.37", "file", "/etc/etcd/etcd.config.yml", user="root", clients=ALSO_HTTP, tools=("etcdctl",), **TLS,
         ca_name="etcd",
         settings=SAMPLE | {"wal-dir": "/var/lib/etcd/wal", "auto-tls": True, "peer-auto-tls": True, "enable-v2": True,
                            "peer-client-cert-auth": None, "debug": False, "log-outputs": ["default"]},

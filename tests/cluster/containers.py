@@ -179,20 +179,30 @@ def go_through_trouble(lab, setup):
     assert setup.data in adopting.attach(lab).out
     attached.await_healthy(lab)
     owners_files = attached.owners_files(lab)
+
+    # A full database.
     fill_database(lab)
     assert attached.follow_status(lab) == "alarms.resolve"
     attached.run(lab, "backup")
     etcdctl(lab, "put precious later")
+
+    # A stop.
     each(lab.nodes, lambda node: execute(node, setup.stop))
     assert "etcd" in attached.run(lab, "logs").out
     assert attached.follow_status(lab) == "start"
+
+    # A restore.
     restored = attached.run(lab, f"restore --from latest --confirm {lab.name}")
     assert precious_value(lab) == "kept"
     cluster_id = json.loads(etcdctl(lab, "get none -w json"))["header"]["cluster_id"]
     assert yaml.safe_load(lab.inventory.read_text())["cluster_id"] == f"{cluster_id:x}"
     assert "`restore --undo`" in restored.out + restored.err
+
+    # Its undo.
     attached.run(lab, f"restore --undo --confirm {lab.name}")
     assert precious_value(lab) == "later"
+
+    # The owner's files are unchanged, and no path of the container has appeared on the host.
     attached.await_healthy(lab)
     assert attached.owners_files(lab) == owners_files
     execute(lab.nodes[0], "[ ! -e /etcd-data ] && [ ! -e /data ]")

@@ -105,7 +105,8 @@ class ControlPlane:
 
     def _is_ready(self):
         with suppress(OSError, http.client.HTTPException):
-            return self.request("GET", "/readyz")[0] == 200
+            status, _ = self.request("GET", "/readyz")
+            return status == 200
         return False
 
     def request(self, method, path, body=None):

@@ -24,7 +24,7 @@ calls: Counter[str] = Counter()
 
 
 def spy_on(owner, name, record) -> None:
-    """Wrap a function, so that `note` gets the result and the arguments of every call."""
+    """Wrap a function, so that `record` gets the result and the arguments of every call."""
     real = getattr(owner, name)
 
     def wrapper(*args, **options):

@@ -22,8 +22,8 @@ def put(lab):
     etcd commits a value a little later, and may serve it from a buffer until the next write.
     """
     drive.put(lab.nodes[0], KEY, GOOD)
-    stored = 'grep -ac "$1" /var/lib/etcd/member/snap/db || true'
-    until(lambda: all(int(execute(node, stored, GOOD)) for node in lab.nodes[:3]))
+    count_in_file = 'grep -ac "$1" /var/lib/etcd/member/snap/db || true'
+    until(lambda: all(int(execute(node, count_in_file, GOOD)) for node in lab.nodes[:3]))
     drive.put(lab.nodes[0], "/app/next", "x" * 2000)  # bbolt may keep a bucket of less than 1 KiB in memory
 
 

@@ -122,7 +122,7 @@ def document() -> bytes:
 
 def delete(gateway: GatewayClient, prefix: str, until: str = "") -> None:
     """Delete the keys below a prefix, or only those before `until`. Their history stays until a compaction."""
-    end = f"{prefix}/{until}" if until else f"{prefix}0"
+    end = f"{prefix}/{until}" if until else f"{prefix}0"  # "0" is the character after "/"
     gateway(
         "/v3/kv/deleterange", {"key": to_base64(f"{prefix}/".encode()), "range_end": to_base64(end.encode())}
     )

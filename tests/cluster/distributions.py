@@ -96,7 +96,7 @@ def start(node, distribution):
         "advertise-client-urls": "https://127.0.0.1:2379",
         "quota-backend-bytes": 8 << 20,
     }
-    if distribution.data.endswith("/db/etcd"):
+    if distribution.data.endswith("/db/etcd"):  # k3s and RKE2
         settings["listen-metrics-urls"] = "http://127.0.0.1:2381"
         settings["listen-client-http-urls"] = "https://127.0.0.1:2382"
     security = _write_certificates(node, distribution.tls)
@@ -131,9 +131,10 @@ def remove(node, distribution):
 
 def _write_certificates(node, folder):
     """Write a CA and a server certificate to the node, and return etcd's settings for them."""
-    ca = issue("etcd-server-ca", [])
+    ca = issue("etcd-server-ca", names=[])
+    ca_certificate, _ = as_pem(ca)
     certificate, key = as_pem(issue("etcd-server", ["127.0.0.1"], ca))
-    write(node, f"{folder}/server-ca.crt", as_pem(ca)[0])
+    write(node, f"{folder}/server-ca.crt", ca_certificate)
     write(node, f"{folder}/server-client.crt", certificate)
     write(node, f"{folder}/server-client.key", key)
     return {

@@ -56,9 +56,11 @@ ERROR = {"error", "error_code", "hint", "hosts", "host_codes"}
 _NEED_NO_INVENTORY = ("init", "lab.", "salvage", "overview")
 _TASKS = "|".join(re.escape(name) for name in namespace.task_names if not name.startswith(_NEED_NO_INVENTORY))
 _BLOCK = re.compile(r"(?<=\n\n)→ .*(?:\n  .*)*")
+"""One piece of advice of `status`: a line with an arrow, and the indented lines below it."""
 _STRAY = re.compile(r"Enter PEM pass phrase|^\S+\.py:[0-9]+: \w*Warning: ", re.M)
 """Prompts and warnings that libraries print, which must not reach the user."""
 _PRINTED = re.compile(rf"`(?:{_TASKS})(?: -[^`]*)?`")
+"""A task in backticks that needs an inventory, with its flags."""
 
 # One line for each path: type, permissions, modification time, and checksum or link target. Files above 1 MiB (programs,
 # etcd's logs and databases: 190 MB a node) are not hashed. Their size and their ctime (%C), which nobody can set, stand
@@ -106,7 +108,8 @@ def start(
 ) -> Started:
     """Start the program on a lab's inventory, with no terminal."""
     inventory_path = inventory or lab.inventory
-    command = [*program, *words, "--file" if words[0] == "overview" else "-i", str(inventory_path)]
+    inventory_flag = "--file" if words[0] == "overview" else "-i"
+    command = [*program, *words, inventory_flag, str(inventory_path)]
     path = os.pathsep.join(filter(None, [str(ROOT), os.environ.get("PYTHONPATH", "")]))
     temporary = secrets.temporary(inventory_path)
     process = Started(
@@ -230,7 +233,8 @@ def must(lab: Lab, *words: str, program: Sequence[str] = PROGRAM, inventory: Pat
 
 def deploy(lab: Lab) -> Done:
     """Deploy without a question. One or two members tolerate no failure, so that also needs `--confirm`."""
-    return must(lab, "deploy", "-y", *(("--confirm", lab.name) if len(lab.nodes) < 3 else ()))
+    confirm = ("--confirm", lab.name) if len(lab.nodes) < 3 else ()
+    return must(lab, "deploy", "-y", *confirm)
 
 
 def document(lab: Lab, *words: str) -> Any:
@@ -253,11 +257,11 @@ def site_packages() -> Path:
 def edit(lab: Lab, **sections: str) -> None:
     """Add or replace top-level keys of the inventory, each one line of YAML."""
     lines = []
-    skip = False
+    in_replaced_section = False
     for line in lab.inventory.read_text(encoding="utf-8").splitlines():
         if not line.startswith(" "):
-            skip = line.partition(":")[0] in sections
-        if not skip:
+            in_replaced_section = line.partition(":")[0] in sections
+        if not in_replaced_section:
             lines.append(line)
     lines += [f"{key}: {value}" for key, value in sections.items()]
     lab.inventory.write_text("\n".join(lines) + "\n", encoding="utf-8")
@@ -306,7 +310,7 @@ def pids(lab: Lab) -> dict[str, int]:
     return {node.name: int(pid) for node, pid in zip(lab.nodes, outputs, strict=True)}
 
 
-STARTS = r"""journalctl --sync; journalctl -q -u etcd.service --no-pager -o cat | awk '
+COUNT_STARTS = r"""journalctl --sync; journalctl -q -u etcd.service --no-pager -o cat | awk '
 /^panic: failed to find local ID in cluster members/ { removed = 1 }
 /the member has been permanently removed from the cluster/ { removed = 1 }
 /^etcd.service: Scheduled restart job/ { again = removed }
@@ -320,17 +324,17 @@ def start_counts(lab: Lab) -> dict[str, int]:
     A member that has been removed ends by itself, but not always with exit code 0: it panics if it is asked for its
     status just then, or reports "listener failed". systemd's retries of such a former member do not count.
     """
-    counts = each(lab.nodes, lambda node: execute(node, STARTS))
+    counts = each(lab.nodes, lambda node: execute(node, COUNT_STARTS))
     return {node.name: int(count) for node, count in zip(lab.nodes, counts, strict=True)}
 
 
 def in_one_term(lab: Lab, observe: Callable[[], Observation]) -> tuple[str, Observation]:
     """Call `observe` until no election interrupts it, as a busy machine causes some. Return the leader and the result."""
     for _ in range(10):
-        before = _leader_and_terms(lab)
+        leader, terms = _leader_and_terms(lab)
         observation = observe()
-        if before[0] and _leader_and_terms(lab) == before:
-            return before[0], observation
+        if leader and _leader_and_terms(lab) == (leader, terms):
+            return leader, observation
     raise AssertionError("they elect anew all the time")
 
 
@@ -394,7 +398,8 @@ def folder(path: Path) -> dict[str, str]:
 
 def differences(before: Mapping[str, str], after: Mapping[str, str]) -> str:
     """Return a diff of two listings; empty if they are equal."""
-    return "\n".join(difflib.unified_diff(_lines(before), _lines(after), "before", "after", "", "", 0, ""))
+    diff = difflib.unified_diff(_lines(before), _lines(after), "before", "after", n=0, lineterm="")
+    return "\n".join(diff)
 
 
 def _lines(listing: Mapping[str, str]) -> list[str]:
@@ -420,16 +425,18 @@ def untouched(lab: Lab, but: str = "") -> Iterator[None]:
 
     A running member may write to its data directory at any time.
     """
-    before = all_files(lab), pids(lab)
+
+    def watched_files() -> dict[str, str]:
+        return {path: line for path, line in all_files(lab).items() if not but or not re.search(but, path)}
+
+    files_before = watched_files()
+    pids_before = pids(lab)
     yield
-    after = all_files(lab), pids(lab)
-    listings = [
-        {path: line for path, line in snapshot[0].items() if not but or not re.search(but, path)}
-        for snapshot in (before, after)
-    ]
-    changes = differences(*listings)
+    files_after = watched_files()
+    pids_after = pids(lab)
+    changes = differences(files_before, files_after)
     assert changes == "", changes
-    assert after[1] == before[1]
+    assert pids_after == pids_before
 
 
 def assert_fails(

@@ -37,9 +37,12 @@ class Elections:
 def elections(lab: Lab, since: float) -> Elections:
     entries = [(node.name, line) for node in lab.nodes for line in _lines(node, since)]
     terms = frozenset(int(match[1]) for _, line in entries if (match := BECAME_LEADER.match(line)))
-    handed = frozenset(int(match[1]) + 1 for _, line in entries if (match := TRANSFER_RECEIVED.match(line)))
+    # A transfer is logged with the old term, and its election begins the next.
+    transferred = frozenset(
+        int(match[1]) + 1 for _, line in entries if (match := TRANSFER_RECEIVED.match(line))
+    )
     followers = tuple(sorted(name for name, line in entries if STOPPED_AS_FOLLOWER.match(line)))
-    return Elections(terms, terms & handed, followers)
+    return Elections(terms, terms & transferred, followers)
 
 
 def _lines(node: LabNode, since: float) -> Iterator[str]:
@@ -47,9 +50,7 @@ def _lines(node: LabNode, since: float) -> Iterator[str]:
     for line in execute(node, JOURNAL).splitlines():
         entry = json.loads(line)
         message = entry["MESSAGE"]
-        if (
-            int(entry["__REALTIME_TIMESTAMP"]) > since * 1e6
-            and isinstance(message, str)
-            and message[:1] == "{"
-        ):
+        is_recent = int(entry["__REALTIME_TIMESTAMP"]) > since * 1e6
+        is_from_etcd = isinstance(message, str) and message.startswith("{")
+        if is_recent and is_from_etcd:
             yield str(json.loads(message)["msg"])

@@ -8,6 +8,7 @@ from dataclasses import replace
 import pyrage
 
 from etcdctl_remote.lab.hosts import execute
+from tests import exit_codes
 
 from . import drive
 
@@ -33,7 +34,7 @@ def run_with_confirm(lab, *words, **options):
 def assert_refused(lab, code, *words):
     """Run a task that must be refused with this code, and return its error."""
     done = drive.run(lab, *words, "-o", "json")
-    assert (done.code, done.json().get("error_code")) == (4, code), done
+    assert (done.code, done.json().get("error_code")) == (exit_codes.REFUSED, code), done
     return done.json()
 
 

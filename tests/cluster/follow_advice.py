@@ -21,6 +21,7 @@ from etcdctl_remote.errors import Failed
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab
 from etcdctl_remote.tasks import namespace
+from tests import exit_codes
 
 from . import drive
 
@@ -35,8 +36,10 @@ READ_ONLY_TASKS = {
     "logs",
     "may",
     "members",
+    "plan",
+    "status",
+    "versions",
 }
-READ_ONLY_TASKS |= {"plan", "status", "versions"}
 """Tasks that change nothing."""
 SHELL = frozenset(
     [
@@ -60,6 +63,7 @@ LOCAL_PREFIXES = ("ssh-keygen -R ", "ssh ")
 """Prefixes of the commands that run on the operator's computer."""
 PLACEHOLDER = re.compile(r"\b(?!INPUT|OUTPUT|ACCEPT|CONT)[A-Z]{2,}\b")
 LIMIT = 3
+"""How many advised commands a repair may take."""
 _HOW_TO_CONFIRM = re.compile(r"to confirm, give (--confirm \S+(?: --[a-z-]+)*)")
 
 
@@ -123,9 +127,8 @@ def next_command(message: Iterable[str], lab: Lab, done: Collection[str] = ()) -
     """Pick the message's first command that changes something and has not run yet, or else its first read-only one."""
     names = [node.name for node in lab.nodes]
     candidates = [command for command in _commands(message, names) if command.text not in done]
-    return next(
-        (command for command in candidates if not command.is_read_only), candidates[0] if candidates else None
-    )
+    changing = [command for command in candidates if not command.is_read_only]
+    return next(iter(changing or candidates), None)
 
 
 def _commands(message: Iterable[str], nodes: list[str]) -> Iterator[Command]:
@@ -145,15 +148,11 @@ def _current_advice(transcript: Transcript) -> list[str]:
         return error_lines(done)
     if advice := done.json()["advice"]:
         return list(advice)
-    for task, expected_code in (("health", 0), ("plan", 0)):
+    for task, next_task in (("health", "status"), ("plan", "deploy")):
         done = drive.run(transcript.lab, task)
         transcript.said.append(f"$ {task}\n{done.out}{done.err}")
-        if done.code != expected_code:
-            return (
-                error_lines(done)
-                if "error:" in done.err
-                else [f"`{'deploy' if task == 'plan' else 'status'}`"]
-            )
+        if done.code:
+            return error_lines(done) if "error:" in done.err else [f"`{next_task}`"]
     return []
 
 
@@ -188,7 +187,7 @@ def run_and_confirm(lab: Lab, *words: str, env: Mapping[str, str] | None = None)
 def confirming_flags(done: drive.Done) -> list[str]:
     """Return the flags that a task without a terminal names in place of its question; none if it has not asked."""
     match = _HOW_TO_CONFIRM.search(done.err)
-    return match[1].split() if match and done.code in (2, 4) else []
+    return match[1].split() if match and done.code in (exit_codes.USAGE, exit_codes.REFUSED) else []
 
 
 def _run_locally(words: list[str]) -> list[str]:

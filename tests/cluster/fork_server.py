@@ -40,6 +40,7 @@ class ForkedProcess(subprocess.Popen[str]):
 
     def _execute_child(self, *arguments: Any) -> None:
         """Request a fork instead of starting a process. The rest of `Popen` works unchanged."""
+        # The positions are those in the signature of `Popen._execute_child`.
         args = arguments[0]
         folder = arguments[5]
         environment = arguments[6]
@@ -47,7 +48,8 @@ class ForkedProcess(subprocess.Popen[str]):
         if args[0] != sys.executable or args[1:3] == ["-m", "invoke"]:
             super()._execute_child(*arguments)  # type: ignore[misc]
             return
-        self.pid = request_fork(args[1:], str(folder), environment, [streams[end] for end in (0, 3, 5)])
+        child_stdin, _, _, child_stdout, _, child_stderr = streams
+        self.pid = request_fork(args[1:], str(folder), environment, [child_stdin, child_stdout, child_stderr])
         self._child_created = True
         self._close_pipe_fds(*streams)  # type: ignore[attr-defined]
 

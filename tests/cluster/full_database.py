@@ -21,13 +21,16 @@ def resolve_both_causes(lab: Lab, gateway: GatewayClient) -> None:
 
 def resolve_old_revisions(lab: Lab, gateway: GatewayClient) -> None:
     """Fill the database by rewriting one megabyte. `alarms.resolve` alone must then free the space."""
-    overfill(gateway, "again", 1)
+    overfill(gateway, prefix="again", megabytes=1)
     assert {alarm["alarm"] for alarm in drive.document(lab, "alarms")["alarms"]} == {"NOSPACE"}
     output = drive.must(lab, "status").out
     assert output.startswith(f"{lab.name} is degraded: writes are refused\n"), output
     assert "tolerates" not in output
+
     drive.assert_line(drive.must(lab, "alarms.resolve", "-y"), "must list their keys again")
-    database_load.fill(gateway, 1, "again")
+
+    # Writes work again, and the task has left no key of its own.
+    database_load.fill(gateway, megabytes=1, prefix="again")
     assert drive.document(lab, "alarms")["alarms"] == []
     assert execute(lab.nodes[0], "etcdctl.sh get etcdctl-remote --prefix --keys-only").strip() == ""
 
@@ -42,6 +45,7 @@ def resolve_too_many_keys(lab: Lab, gateway: GatewayClient) -> None:
             break
     assert done.code == exit_codes.FAILED, done
     drive.assert_line(done, "delete keys", "quota-backend-bytes")
+
     for prefix in ("fill", "again", *prefixes):
         database_load.delete(gateway, prefix)
     drive.must(lab, "alarms.resolve", "-y")

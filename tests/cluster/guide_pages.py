@@ -53,12 +53,16 @@ def steps(page):
 
 
 def commands(text):
+    # The split gives three parts for each command: its places, its text, and the output that follows.
     _, *parts = _COMMAND.split(text)
     return [Command(*parts[at : at + 3]) for at in range(0, len(parts), 3)]
 
 
 def _cron_command(line):
-    return Command("cron", f"export {line}" if line[0].isalpha() else line.split(maxsplit=5)[5])
+    sets_variable = line[0].isalpha()
+    if sets_variable:
+        return Command("cron", f"export {line}")
+    return Command("cron", line.split(maxsplit=5)[5])  # the command follows five fields for the time
 
 
 def mismatches(page, transcript):

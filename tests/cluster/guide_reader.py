@@ -41,8 +41,8 @@ class Reader:
 
     def deploy_first_cluster(self):
         init = next(guide_pages.steps(page("first-cluster.md")))
-        for command in (init, Command("", "etcdctl-remote deploy")):
-            output = self._run("", self._for_lab(command).text)
+        for command in (init, Command(places="", text="etcdctl-remote deploy")):
+            output = self._run(place="", command=self._for_lab(command).text)
             assert output.endswith("[exit 0]\n"), output
 
     def follow(self, name, transcript, before=lambda command: None):
@@ -108,7 +108,7 @@ class Reader:
     def _type(self, command):
         """Type a command, and return the final screen, with the exit code as its last line."""
         (self.home / "command").write_text(command, "utf-8")
-        self.screen.run("")
+        self.screen.run("")  # clears the screen
         self.screen.type('bash -o pipefail ~/command; echo "[exit $?]"', "Enter")
         answered = ""
         deadline = time.monotonic() + 4 * PATIENCE

@@ -39,7 +39,7 @@ def one_batch() -> None:
 
 def by_the_way() -> None:
     """Restart all members at once, in a stage that has no permit."""
-    _replace_stages(restart, lambda original: _at_once(original, None))
+    _replace_stages(restart, lambda original: _at_once(original, gate=None))
 
 
 def missed_removal() -> None:

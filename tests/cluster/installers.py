@@ -46,13 +46,16 @@ class Installer:
     """Whether all members have one certificate for everything."""
     clients: str = "{scheme}://{address}:2379,{scheme}://127.0.0.1:2379"
     peers: str = "{scheme}://{address}:2380"
+    """`clients` and `peers` are the URLs on which etcd listens."""
     settings: dict = field(default_factory=dict)
     tools: tuple = ("etcdctl", "etcdutl")
     afterwards: str = ":"
+    """Shell commands that run when all files are in place, before the first start."""
     nodes: int = 3
     service: str = "Type=notify"
     """Lines for the unit's `[Service]` section."""
     counts_processors: bool = False
+    """Whether the unit starts etcd through bash, to set GOMAXPROCS."""
     name: str = "{name}"
     advertised: str = "{address}"
     first_data: bool = False
@@ -71,7 +74,7 @@ INSTALLERS = {
         afterwards="mkdir -p /opt/etcd; echo download >/opt/etcd/etcd.tar.gz",
     ),
     "etcdadm": Installer(
-        "3.5.37", "environment", "/etc/etcd/etcd.env", "root", "/opt/bin", ca="/etc/etcd/pki/ca.crt",
+        "3.5.37", "environment", "/etc/etcd/etcd.env", user="root", bin="/opt/bin", ca="/etc/etcd/pki/ca.crt",
         ca_key="/etc/etcd/pki/ca.key", leaves="/etc/etcd/pki", tools=("etcdctl",),
         settings={"strict-reconfig-check": "true"}, afterwards="echo 'export A=b' >/etc/etcd/etcdctl.env",
     ),
@@ -85,7 +88,7 @@ INSTALLERS = {
         afterwards="chown -R k8s /opt/k8s /etc/etcd",
     ),
     "kubespray": Installer(
-        "3.5.37", "environment", "/etc/etcd.env", "root", ca="/etc/ssl/etcd/ssl/ca.pem",
+        "3.5.37", "environment", "/etc/etcd.env", user="root", ca="/etc/ssl/etcd/ssl/ca.pem",
         ca_key="/etc/ssl/etcd/ssl/ca-key.pem", leaves="/etc/ssl/etcd/ssl",
         settings={"auto-compaction-retention": "8", "metrics": "basic", "listen-metrics-urls": "http://127.0.0.1:2381"},
         afterwards=f"""printf '#!/bin/sh\\necho theirs\\n' >/usr/local/bin/etcdctl.sh; chmod 755 /usr/local/bin/etcdctl.sh
@@ -153,12 +156,12 @@ def etcdctl_flags(node, installer):
 
 
 def _serves(node, installer):
-    return "healthy" in execute(node, 'systemctl is-active -q "$1" && echo healthy; :', installer.unit) and (
-        etcdctl(node, installer, "put", "precious", "kept").strip() == "OK"
-    )
+    is_active = "healthy" in execute(node, 'systemctl is-active -q "$1" && echo healthy; :', installer.unit)
+    return is_active and etcdctl(node, installer, "put", "precious", "kept").strip() == "OK"
 
 
 def _stem(installer, kind):
+    """Return the path of the `server` or `peer` certificate, without `.pem`."""
     return f"{installer.leaves}/{'etcd' if installer.shared else kind}"
 
 
@@ -166,12 +169,8 @@ def _install_package(node, installer, packages):
     """Install it as Debian does, which starts a cluster of one."""
     debian_packages.offer(node, packages)
     execute(node, "apt-get update -qq && apt-get install -qq -y etcd-server etcd-client >/dev/null 2>&1")
-    execute(
-        node,
-        "systemctl stop etcd"
-        if installer.first_data
-        else "systemctl stop etcd; rm -rf /var/lib/etcd/default",
-    )
+    wipe = "" if installer.first_data else "; rm -rf /var/lib/etcd/default"
+    execute(node, f"systemctl stop etcd{wipe}")
 
 
 def _install(lab, node, installer, files):
@@ -205,11 +204,13 @@ def _fill_in(pattern, node):
 
 
 def _in_sections(settings):
+    """Turn flags into the keys of a configuration file, where TLS settings have a section for each port."""
     config = {}
     for name, value in settings.items():
         key = name.removeprefix("peer-")
         if key in ("cert-file", "key-file", "trusted-ca-file", "client-cert-auth", "auto-tls"):
-            section = config.setdefault(f"{'client' if key == name else 'peer'}-transport-security", {})
+            port = "peer" if name.startswith("peer-") else "client"
+            section = config.setdefault(f"{port}-transport-security", {})
             section[key] = True if value == "true" else value
         else:
             config[name] = value
@@ -233,7 +234,8 @@ def _settings(lab, node, installer):
         "initial-cluster-token": "etcd-cluster-0",
         "initial-cluster-state": "new",
     }
-    for prefix, kind in (("", "server"), ("peer-", "peer")) if installer.ca else ():
+    kind_by_prefix = {"": "server", "peer-": "peer"} if installer.ca else {}
+    for prefix, kind in kind_by_prefix.items():
         stem = _stem(installer, kind)
         tls = {"cert-file": f"{stem}.pem", "key-file": f"{stem}-key.pem", "trusted-ca-file": installer.ca}
         defaults |= {prefix + name: value for name, value in (tls | {"client-cert-auth": "true"}).items()}
@@ -243,9 +245,8 @@ def _settings(lab, node, installer):
 def _unit(installer, settings):
     program = f"{installer.bin}/etcd"
     flags = " \\\n  ".join(f'--{name}="{value}"' for name, value in settings.items())
-    start = {"flags": f"{program} {flags}", "file": f"{program} --config-file {installer.config}"}.get(
-        installer.style, program
-    )
+    starts = {"flags": f"{program} {flags}", "file": f"{program} --config-file {installer.config}"}
+    start = starts.get(installer.style, program)
     if installer.counts_processors:
         start = f'/bin/bash -c "GOMAXPROCS=$(nproc) {start}"'
     service = f"{installer.service}\nUser={installer.user}\nExecStart={start}\nRestart=always\nRestartSec=5"
@@ -259,17 +260,18 @@ def _certificates(lab, installer, folder):
     folder.mkdir(exist_ok=True)
     if not installer.ca:
         return {node.name: {} for node in lab.nodes}
-    ca = issue(installer.ca_name, [])
-    (folder / "ca.crt").write_bytes(as_pem(ca)[0])
-    (folder / "ca.key").write_bytes(as_pem(ca)[1])
-    (folder / "client.pem").write_bytes(b"".join(as_pem(issue("apiserver", [], ca))))
+    ca = issue(installer.ca_name, names=[])
+    ca_certificate, ca_key = as_pem(ca)
+    (folder / "ca.crt").write_bytes(ca_certificate)
+    (folder / "ca.key").write_bytes(ca_key)
+    (folder / "client.pem").write_bytes(b"".join(as_pem(issue("apiserver", names=[], ca=ca))))
     local = ["127.0.0.1", "etcd.example.org", *(["localhost"] if "localhost" in installer.clients else [])]
     shared = issue("etcd", [*local, *(node.address for node in lab.nodes)], ca)
     files_by_node = {}
     for node in lab.nodes:
-        files = {installer.ca: as_pem(ca)[0]} | (
-            {installer.ca_key: as_pem(ca)[1]} if installer.ca_key else {}
-        )
+        files = {installer.ca: ca_certificate}
+        if installer.ca_key:
+            files[installer.ca_key] = ca_key
         for kind, names in (("server", [*local, node.address]), ("peer", [node.address])):
             stem = _stem(installer, kind)
             pair = shared if installer.shared else issue(node.name, names, ca)
@@ -279,13 +281,18 @@ def _certificates(lab, installer, folder):
 
 
 def issue(name, names, ca=None):
-    key = rsa.generate_private_key(65537, 2048)
+    """Return a certificate and its key. `ca` is such a pair too; without it, the result is a self-signed CA."""
+    key = rsa.generate_private_key(public_exponent=65537, key_size=2048)
     now = datetime.datetime.now(datetime.UTC)
     subject = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, name)])
+    if ca:
+        ca_certificate, signing_key = ca
+        issuer = ca_certificate.subject
+    else:
+        signing_key = key
+        issuer = subject
     builder = (
-        x509.CertificateBuilder(
-            ca[0].subject if ca else subject, subject, key.public_key(), x509.random_serial_number()
-        )
+        x509.CertificateBuilder(issuer, subject, key.public_key(), x509.random_serial_number())
         .not_valid_before(now - datetime.timedelta(days=1))
         .not_valid_after(now + datetime.timedelta(days=3650))
         .add_extension(x509.BasicConstraints(ca=ca is None, path_length=None), critical=True)
@@ -299,12 +306,11 @@ def issue(name, names, ca=None):
             for san in names
         ]
         builder = builder.add_extension(x509.SubjectAlternativeName(sans), critical=False)
-    return builder.sign(ca[1] if ca else key, hashes.SHA256()), key
+    return builder.sign(signing_key, hashes.SHA256()), key
 
 
 def as_pem(pair):
+    certificate, key = pair
     pem = serialization.Encoding.PEM
-    plain = serialization.NoEncryption()
-    return pair[0].public_bytes(pem), pair[1].private_bytes(
-        pem, serialization.PrivateFormat.TraditionalOpenSSL, plain
-    )
+    pkcs1 = serialization.PrivateFormat.TraditionalOpenSSL
+    return certificate.public_bytes(pem), key.private_bytes(pem, pkcs1, serialization.NoEncryption())

@@ -27,10 +27,12 @@ def ask_member(node: LabNode, *words: str) -> Any:
 def member_list(node: LabNode) -> dict[str, str]:
     """Return the member list by name, with the peer URL of each; a learner's name ends in a star."""
     members = ask_member(node, "member", "list")["members"]
-    return {
-        m.get("name", f"{m['ID']:x}") + ("*" if m.get("isLearner", False) else ""): m["peerURLs"][0]
-        for m in members
-    }
+    return {_starred_name(member): member["peerURLs"][0] for member in members}
+
+
+def _starred_name(member: Mapping[str, Any]) -> str:
+    name = member.get("name", f"{member['ID']:x}")  # a member that has never started has no name
+    return f"{name}*" if member.get("isLearner", False) else name
 
 
 def assert_consistent(nodes: Iterable[LabNode]) -> None:
@@ -65,7 +67,7 @@ def assert_writes_kept(node: LabNode, logs: Mapping[str, WriteLog]) -> int:
     for mode, log in logs.items():
         reply = ask_member(node, "get", "--prefix", f"{mode}/")
         stored = {_text(kv["key"]): _text(kv.get("value", "")) for kv in reply.get("kvs", ())}
-        lost = [n for n, _ in log.acked if stored.get(f"{mode}/{n}") != log.value(n)]
+        lost = [number for number, _ in log.acked if stored.get(f"{mode}/{number}") != log.value(number)]
         assert not lost, f"{mode}: {len(lost)} acknowledged writes are lost: {lost[:5]}"
         total += len(log.acked)
     return total

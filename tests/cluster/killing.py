@@ -19,7 +19,9 @@ from tests.journals import read, runs
 from . import drive
 
 CUT = (sys.executable, "-m", "tests.cluster.kill_at_step")
+"""The program, killed at the point that its first three arguments name: see `kill_at_step.py`."""
 KILLED = -9
+"""The exit code after SIGKILL."""
 When = Literal["before", "during", "after"]
 _EARLY: tuple[When, ...] = ("before", "during")
 
@@ -75,11 +77,8 @@ def last_plan(lab: Lab) -> list[dict[str, Any]]:
 
 def restarts_in(stages: list[dict[str, Any]]) -> list[str]:
     """Return the order in which a plan restarts members, and assert that no stage restarts more than one."""
-    rolling = [
-        steps
-        for steps in (stage["steps"] for stage in stages)
-        if any(step["step"] == "restart etcd" for step in steps)
-    ]
+    all_steps = [stage["steps"] for stage in stages]
+    rolling = [steps for steps in all_steps if any(step["step"] == "restart etcd" for step in steps)]
     assert all(len({step["host"] for step in steps}) == 1 for steps in rolling)
     return [step["host"] for steps in rolling for step in steps if step["step"] == "restart etcd"]
 

@@ -162,9 +162,9 @@ def _configure(node):
 def _install(node):
     debian_packages.offer(node, applications.packages(OS, node, "containerd", PACKAGES))
     execute(node, _INSTALL, *PACKAGES)
-    kubelet = applications.kubernetes("kubelet", "kubernetes-node", ["kubelet"])
+    kubelet = applications.kubernetes("kubelet", package="kubernetes-node", names=["kubelet"])
     for program in (*applications.kubernetes(), *kubelet):
-        write(node, f"/opt/{program.name}", program.read_bytes(), 0o755)
+        write(node, f"/opt/{program.name}", program.read_bytes(), mode=0o755)
     execute(node, _IMAGE, "/usr/bin/catatonit", "1", '["catatonit", "-P"]')
     execute(node, _IMAGE, "/opt/kube-apiserver", f"v{KUBERNETES}", "[]")
 

@@ -26,6 +26,7 @@ def delayed(node: LabNode, milliseconds: float) -> Iterator[None]:
     wire = ensure_program("wirefilter", "vde-wirefilter")
     link = _outer_end(node)
     network = (INTERFACES / link / "master").resolve().name
+    # Packets go: the node's link → `bridge` → the tap `near` → the delay → the tap `beyond` → the lab's network.
     near, beyond, bridge = (f"{letter}{link[-10:]}" for letter in "nbf")
     with ExitStack() as stack:
         folder = stack.enter_context(tempfile.TemporaryDirectory(prefix="lab-far-"))
@@ -39,14 +40,14 @@ def delayed(node: LabNode, milliseconds: float) -> Iterator[None]:
         stack.callback(sh, ["ip", "link", "set", link, "master", network])
         sh(["ip", "link", "set", bridge, "up"])
         # A container engine may drop or masquerade packets that are not from one of its own bridges.
-        for rule in (
+        for table, *rule in (
             ["filter", "FORWARD", "-i", bridge, "-j", "ACCEPT"],
             ["raw", "PREROUTING", "-i", bridge, "-j", "NOTRACK"],
         ):
-            sh(["iptables", "-w", "-t", rule[0], "-I", *rule[1:]])
-            stack.callback(sh, ["iptables", "-w", "-t", rule[0], "-D", *rule[1:]])
+            sh(["iptables", "-w", "-t", table, "-I", *rule])
+            stack.callback(sh, ["iptables", "-w", "-t", table, "-D", *rule])
         sockets = Path(folder, "switch")
-        delay = f"{milliseconds / 2:g}"
+        delay = f"{milliseconds / 2:g}"  # for each direction
         stack.enter_context(
             _run_in_background([switch, "--hub", "--tap", near, "--sock", str(sockets)], Path(folder))
         )

@@ -18,13 +18,14 @@ from typing import Any
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, LabNode, each
 from etcdctl_remote.plan.journal_entries import beside
+from tests import exit_codes
 from tests.journals import read
 from tests.lab import faults
 
 from . import clients, drive, short_deadlines
 from .killing import CUT, KILLED, last_run
 from .matrix_tasks import (
-    HEALTHY,
+    AWAIT_ANSWER,
     TASKS,
     Task,
     await_healthy,
@@ -36,11 +37,11 @@ from .matrix_tasks import (
 
 CELL = "cell"
 """The name of the report property that carries a verdict, as JSON: task, fault, text."""
-ELECTION = 1.0
+ELECTION_TIMEOUT = 1.0
 """Seconds: etcd's election timeout in this lab."""
-STOPPED = (1, 3, 4)
+STOPPED = (exit_codes.FAILED, exit_codes.UNREACHABLE, exit_codes.REFUSED)
 """The exit codes of a run that met a fault: a step failed, a host is unreachable, or the gate refused."""
-LONGEST = 400
+LONGEST_RUN = 400
 """Seconds a run may take: it waits five minutes for a member that was restarted."""
 LOCK_RELEASE = 40.0
 """Seconds until a host releases the lock of a silent run: thirty, plus a margin for a busy machine."""
@@ -48,9 +49,10 @@ AWAIT_UNLOCKED = f"""n=0; until flock -n /run/etcdctl-remote.lock true
 do n=$((n+1)); [ $n -lt {LOCK_RELEASE:.0f} ] || exit 1; sleep 1; done"""
 """Waits until the lock is released, also on a host that has left the inventory. The next task would be refused otherwise."""
 EXITS = """journalctl -u etcd -o short-precise | grep -E 'systemd|panic|fatal|removed|IsLocal' | tail -n 50 | cut -c-300"""
+"""Prints the lines of the journal that tell why etcd has exited."""
 PACE = 0.1
 """Seconds between a client's writes. Each makes a new connection, and shorter gaps do not matter here."""
-BRIEF = 5.0
+BRIEF_FAULT = 5.0
 """Seconds that a transient fault lasts."""
 SERVES = """n=0; until etcdctl.sh --command-timeout=2s put probe 1 >/dev/null 2>&1
 do n=$((n+1)); [ $n -lt 30 ] || exit 1; sleep 0.2; done"""
@@ -76,7 +78,7 @@ class Fault:
     parts: bool = False
     """Whether it partitions the node from the others. A joining etcd then exits, and systemd restarts it."""
     each: bool = False
-    """Whether the task is run once for each step, with a fault after that step on its host. See `IN_TURN`."""
+    """Whether the task is run once for each step, with a fault after that step on its host. See `STEP_FAULTS`."""
 
     def __str__(self) -> str:
         return self.name
@@ -90,6 +92,7 @@ class Verdict:
     fault: str
     code: int
     seen: str
+    """What the operator saw; empty if the run succeeded."""
     steps: int = 0
     """How many steps the run completed under the fault."""
 
@@ -110,7 +113,7 @@ RESTORE_DISK = """run=$(systemctl is-active etcd); systemctl stop etcd 2>/dev/nu
 rm -rf /var/lib/etcd.big; cp -a /var/lib/etcd /var/lib/etcd.big; umount /var/lib/etcd
 rmdir /var/lib/etcd; mv /var/lib/etcd.big /var/lib/etcd
 [ "$run" = inactive ] || { systemctl reset-failed etcd; systemctl start --no-block etcd; }"""
-AWAIT_HEALTHY = f"systemctl is-enabled -q etcd 2>/dev/null || exit 0; ({HEALTHY}) || :"
+AWAIT_HEALTHY = f"systemctl is-enabled -q etcd 2>/dev/null || exit 0; ({AWAIT_ANSWER}) || :"
 """Waits until a member is healthy, for a limited time. A node whose unit is not enabled is skipped."""
 AWAIT_PEER_LINKS = """n=0; while ss -Hti state established '( sport = :2380 or dport = :2380 )' | grep -q backoff:
 do n=$((n+1)); [ $n -lt 130 ] || exit 1; sleep 1; done"""
@@ -149,7 +152,7 @@ def _partition(lab: Lab, node: LabNode) -> None:
 
 def _partition_briefly(lab: Lab, node: LabNode) -> None:
     faults.close(node, 2380)
-    time.sleep(BRIEF)
+    time.sleep(BRIEF_FAULT)
     faults.rejoin(lab)
 
 
@@ -182,25 +185,27 @@ def _restore_disks(lab: Lab, node: LabNode) -> None:
 
 def _freeze(lab: Lab, node: LabNode) -> None:
     with faults.frozen(node, "etcd.service"):
-        time.sleep(2 * ELECTION)
+        time.sleep(2 * ELECTION_TIMEOUT)
 
 
-NONE = Fault("no fault")
+NO_FAULT = Fault("no fault")
 """Not a column of its own: `run_with_fault_after_each_step` begins with such a run."""
 PARTITIONED = Fault("2380 partitioned", _partition, _rejoin_peers, parts=True)
 REBOOTED = Fault("node rebooted", _reboot, starts=1)
 KILLED_TOOL = Fault("kill -9")
-IN_TURN = (KILLED_TOOL, Fault("cable pulled", _pull_cable, _rejoin), REBOOTED)
+STEP_FAULTS = (KILLED_TOOL, Fault("cable pulled", _pull_cable, _rejoin), REBOOTED)
 """The faults that strike after a step. They take turns by step, and each task starts with a different one."""
 FAULTS = (
     Fault("SSH cut", _cut_ssh),
     Fault("one other node down", _power_off, _power_on, early=True, starts=1),
     REBOOTED,
     Fault("2380 partitioned for 5 s", _partition_briefly, parts=True),
-    Fault("disk full", _fill_disk, _restore_disks, _shrink_disks, starts=None),
+    Fault("disk full", _fill_disk, _restore_disks, ready=_shrink_disks, starts=None),
     Fault("etcd stopped for 2 election timeouts", _freeze),
     PARTITIONED,
-    Fault("disk full from the start", _fill_disk, _restore_disks, _shrink_disks, early=True, starts=None),
+    Fault(
+        "disk full from the start", _fill_disk, _restore_disks, ready=_shrink_disks, early=True, starts=None
+    ),
     Fault("struck after each step", each=True),
 )
 REAL_DEADLINES = {(task, PARTITIONED.name) for task in ("restart", "rotate-certs", "defrag")}
@@ -234,16 +239,22 @@ def run_cell(lab: Lab, task: Task, fault: Fault, folder: Path, point: int | None
             struck = ""
         else:
             done, struck = _run_under_fault(lab, task, fault, point)
-        allowed = [0, *(() if fault is NONE else STOPPED), *([KILLED] if fault is KILLED_TOOL else ())]
+        allowed = [0] if fault is NO_FAULT else [0, *STOPPED]
+        if fault is KILLED_TOOL:
+            allowed.append(KILLED)
         assert done.code in allowed, done
         assert last_run(lab)[-1].get("code") != "bug", done
         failure = _describe_failure(lab, done)
         steps = sum(entry["event"] == "done" for entry in last_run(lab))
-        if fault is NONE:  # check what the canary reported to the operator
+        if fault is NO_FAULT:  # check what the canary reported to the operator
             losses = [entry["lost"] for entry in last_run(lab) if entry["event"] == "canary"]
             assert losses == ([0] if task.disturbs else [])
+
+        # The members that neither the fault nor the task has touched still accept writes, if they have a quorum.
         if not task.thin or struck in ("", task.subject):
             assert_serving(lab, but=(struck, task.subject, task.leaves))
+
+        # Repair the fault, and finish the task.
         fault.heal(lab, lab.node(struck or task.other))
         await_healthy(lab, but=(task.subject, task.leaves))
         if done.code != 0:
@@ -251,6 +262,8 @@ def run_cell(lab: Lab, task: Task, fault: Fault, folder: Path, point: int | None
                 _assert_no_extra_starts(lab, task, fault, starts, struck)
                 starts = drive.start_counts(lab)
             run_again(lab, task)
+
+    # No write is lost, no start was needless, and nothing is left behind.
     await_healthy(lab)
     _assert_no_extra_starts(lab, task, fault, starts, struck)
     assert clients.lost_writes(inventory_lab(lab), logs) == []
@@ -275,37 +288,35 @@ def run_again(lab: Lab, task: Task) -> None:
 
 def run_with_fault_after_each_step(lab: Lab, task: Task, fault: Fault, folder: Path) -> Verdict:
     """Run a task without a fault, and then once for each of its steps, with a fault after that step."""
-    points = range(run_cell(lab, task, NONE, folder).steps)
+    points = range(run_cell(lab, task, NO_FAULT, folder).steps)
     first = TASKS.index(task)
-    step_faults = [IN_TURN[(first + point) % len(IN_TURN)] for point in points]
-    exit_codes = [
+    step_faults = [STEP_FAULTS[(first + point) % len(STEP_FAULTS)] for point in points]
+    codes = [
         run_cell(lab, task, step_fault, folder, point).code for point, step_fault in enumerate(step_faults)
     ]
-    stopped = sum(code != 0 for code in exit_codes)
-    killed = [
-        code for code, step_fault in zip(exit_codes, step_faults, strict=True) if step_fault is KILLED_TOOL
-    ]
+    stopped = sum(code != 0 for code in codes)
+    killed = [code for code, step_fault in zip(codes, step_faults, strict=True) if step_fault is KILLED_TOOL]
     assert any(killed) or not killed, f"{task}: no run was killed at {list(points)}"
-    summary = f": cut off after {stopped} of {len(exit_codes)} steps; run again, it completed each time"
-    return Verdict(task.name, fault.name, max(map(abs, exit_codes)), summary if stopped else "")
+    summary = f": cut off after {stopped} of {len(codes)} steps; run again, it completed each time"
+    return Verdict(task.name, fault.name, max(map(abs, codes)), summary if stopped else "")
 
 
 def _run_under_fault(lab: Lab, task: Task, fault: Fault, point: int | None) -> tuple[drive.Done, str]:
     """Run a task while a fault strikes. Return the run, and the name of the struck node or an empty string."""
     words = task.command_line(lab)
     node = lab.node(task.other)
-    if fault is NONE:
-        return drive.finish(drive.start(lab, *words), LONGEST), ""
+    if fault is NO_FAULT:
+        return drive.finish(drive.start(lab, *words), LONGEST_RUN), ""
     program = drive.PROGRAM if (task.name, fault.name) in REAL_DEADLINES else short_deadlines.PROGRAM
     if fault.early:
         fault.strike(lab, node)
-        return drive.finish(drive.start(lab, *words, program=program), LONGEST), node.name
+        return drive.finish(drive.start(lab, *words, program=program), LONGEST_RUN), node.name
     journal = beside(lab.inventory)
     earlier_lines = len(read(journal)) if journal.is_file() else 0
     process = drive.start(lab, *words, program=program)
     struck = _await_step(lab, task.step if point is None else point, process, earlier_lines) or node.name
     fault.strike(lab, lab.node(struck))
-    return drive.finish(process, LONGEST), struck
+    return drive.finish(process, LONGEST_RUN), struck
 
 
 def _await_step(lab: Lab, step: str | int, process: drive.Started, earlier_lines: int) -> str | None:
@@ -367,14 +378,15 @@ def _assert_no_extra_starts(
     A joining member is exempt if it was partitioned or rebooted: its etcd exits, and systemd restarts it.
     """
     for name, count in drive.start_counts(lab).items():
-        fault_starts = fault.starts if name == struck else 0
-        if name == struck == task.subject and (fault.starts or (fault.parts and task.begins)):
+        is_struck_subject = name == struck == task.subject
+        is_exempt = is_struck_subject and (fault.starts or (fault.parts and task.begins))
+        if is_exempt or fault.starts is None:
             continue
-        if fault_starts is not None and fault.starts is not None:
-            limit = task.restarts + fault_starts + (task.begins if name == task.subject else 0)
-            assert count - before[name] <= limit, (
-                f"{name} was started {count - before[name]} times:\n{execute(lab.node(name), EXITS)}"
-            )
+        fault_starts = fault.starts if name == struck else 0
+        subject_starts = task.begins if name == task.subject else 0
+        assert count - before[name] <= task.restarts + fault_starts + subject_starts, (
+            f"{name} was started {count - before[name]} times:\n{execute(lab.node(name), EXITS)}"
+        )
 
 
 def _describe_failure(lab: Lab, done: drive.Done) -> str:
@@ -422,10 +434,13 @@ def table(verdicts: Iterable[Sequence[str]], before: str, *, version: str) -> st
 
 
 def _table_word(text: str) -> str:
-    return "done" if text.startswith("completed") else "stop" if text.startswith("stopped") else "**FAILED**"
+    if text.startswith("completed"):
+        return "done"
+    return "stop" if text.startswith("stopped") else "**FAILED**"
 
 
 def _results(page: str) -> dict[tuple[str, str], str]:
+    """Read the table of a page, by task and fault. Its first row names the faults, and its second is a rule."""
     rows = [[part.strip() for part in line.split("|")[1:-1]] for line in page.splitlines() if line[:1] == "|"]
     return {
         (task, fault): result

@@ -13,18 +13,18 @@ from etcdctl_remote.lab.model import Lab, each
 from . import drive
 from .killing import CUT, KILLED
 
-BASE = ("n1", "n2", "n3")
+BASE_NODES = ("n1", "n2", "n3")
 VERSION = "3.6.18"
-NEXT = "3.7.5"
-LINE = VERSION.rpartition(".")[0]
-HEALTHY = """n=0; until systemctl is-active -q etcd && etcdctl.sh --command-timeout=2s endpoint health >/dev/null 2>&1
+NEXT_VERSION = "3.7.5"
+MINOR_VERSION = VERSION.rpartition(".")[0]
+AWAIT_ANSWER = """n=0; until systemctl is-active -q etcd && etcdctl.sh --command-timeout=2s endpoint health >/dev/null 2>&1
 do n=$((n+1)); [ $n -lt 150 ] || exit 1; sleep 0.2; done"""
-ADDRESS = """printf '%s\\n' '[Unit]' Before=etcd.service '[Service]' Type=oneshot RemainAfterExit=yes \
+ADD_ADDRESS = """printf '%s\\n' '[Unit]' Before=etcd.service '[Service]' Type=oneshot RemainAfterExit=yes \
   "ExecStart=/bin/sh -c 'ip addr show to $1 | grep -q . || ip addr add $1/24 dev eth0'" \
   '[Install]' WantedBy=multi-user.target >/etc/systemd/system/lab-address.service
 systemctl daemon-reload; systemctl enable -q --now lab-address"""
 """Adds an address to a node, also after each boot."""
-ORDER = """gateway=$(ip route show default | cut -d' ' -f3); old=$1; shift
+REPLACE_ADDRESSES = """gateway=$(ip route show default | cut -d' ' -f3); old=$1; shift
 ip addr del "$old/24" dev eth0; for each; do ip addr add "$each/24" dev eth0 2>/dev/null; done
 [ -z "$gateway" ] || ip route replace default via "$gateway" """
 """Removes the first given address from a node and adds the others. Outgoing connections use the first of those."""
@@ -73,7 +73,8 @@ class Task:
     def command_line(self, lab: Lab, *, again: bool = False) -> tuple[str, ...]:
         """Return the command line with its placeholders filled in. With `again`, return that of the second run."""
         placeholders = {"@": lab.name, "@220": second_address(lab)}
-        return tuple(placeholders.get(word, word) for word in ((again and self.again) or self.words))
+        words = self.again if again and self.again else self.words
+        return tuple(placeholders.get(word, word) for word in words)
 
     def __str__(self) -> str:
         return self.name
@@ -84,7 +85,7 @@ class Task:
 
 def base(lab: Lab) -> Lab:
     """Return the lab with only its first three nodes."""
-    return replace(lab, nodes=tuple(node for node in lab.nodes if node.name in BASE))
+    return replace(lab, nodes=tuple(node for node in lab.nodes if node.name in BASE_NODES))
 
 
 def inventory_lab(lab: Lab) -> Lab:
@@ -112,7 +113,7 @@ def add_to_inventory(lab: Lab, name: str) -> None:
 def await_healthy(lab: Lab, but: Collection[str] = ()) -> None:
     """Wait until every member answers a linearizable read."""
     members = [node for node in inventory_lab(lab).nodes if node.name not in but]
-    each(members, lambda node: execute(node, HEALTHY))
+    each(members, lambda node: execute(node, AWAIT_ANSWER))
 
 
 def second_address(lab: Lab) -> str:
@@ -130,7 +131,7 @@ def change_a_setting(lab: Lab) -> None:
     drive.edit(lab, settings=f"{{snapshot-count: {next(_SETTINGS)}}}")
 
 
-WASTE = """set -e; for n in 1 2 3; do
+WASTE_SPACE = """set -e; for n in 1 2 3; do
   head -c 1000000 /dev/urandom | base64 -w0 | etcdctl.sh put waste >/dev/null; done
 etcdctl.sh del waste >/dev/null
 etcdctl.sh compact --physical "$(etcdctl.sh get waste -w json | grep -o '"revision":[0-9]*' | cut -d: -f2)" >/dev/null"""
@@ -138,7 +139,7 @@ etcdctl.sh compact --physical "$(etcdctl.sh get waste -w json | grep -o '"revisi
 
 def leave_free_pages(lab: Lab) -> None:
     """Leave free pages in every database, so that `defrag` has something to do."""
-    execute(lab.nodes[0], WASTE)
+    execute(lab.nodes[0], WASTE_SPACE)
 
 
 def _list_fourth(lab: Lab) -> None:
@@ -179,7 +180,7 @@ def _replace_fourth_with_third(lab: Lab) -> None:
 
 
 def _add_second_address(lab: Lab) -> None:
-    execute(lab.node("n3"), ADDRESS, second_address(lab))
+    execute(lab.node("n3"), ADD_ADDRESS, second_address(lab))
     known_hosts = lab.known_hosts
     old = lab.node("n3").address
     new = second_address(lab)
@@ -194,7 +195,7 @@ def _leave_first_address(lab: Lab) -> None:
     new = second_address(lab)
     drive.assert_converged(lab)
     assert f"  n3: {{address: {new}, names: [{old}]}}\n" in lab.inventory.read_text(encoding="utf-8")
-    execute(lab.node("n3"), ORDER, old, new)
+    execute(lab.node("n3"), REPLACE_ADDRESSES, old, new)
     drive.must(lab, "restart", "-y", "--node", "n3")
     await_healthy(lab)
     drive.edit_node(lab, "n3", new)
@@ -205,7 +206,7 @@ def _leave_first_address(lab: Lab) -> None:
 def _return_to_first_address(lab: Lab) -> None:
     old = lab.node("n3").address
     new = second_address(lab)
-    execute(lab.node("n3"), ORDER, new, old, new)
+    execute(lab.node("n3"), REPLACE_ADDRESSES, new, old, new)
     await_healthy(lab)
     drive.must(lab, "readdress", "-y", "--name", "n3", "--address", old)
     drive.assert_converged(lab)
@@ -214,37 +215,48 @@ def _return_to_first_address(lab: Lab) -> None:
 def ensure_version(lab: Lab, version: str) -> None:
     """Upgrade or downgrade the cluster to a version, if needed. The order of `TASKS` makes that rare."""
     if f'version: "{version}"' not in lab.inventory.read_text(encoding="utf-8"):
-        words = ("upgrade", "--to", NEXT) if version == NEXT else ("downgrade", "--to", LINE)
+        words = (
+            ("upgrade", "--to", NEXT_VERSION)
+            if version == NEXT_VERSION
+            else ("downgrade", "--to", MINOR_VERSION)
+        )
         drive.must(lab, *words, "-y")
 
 
 THIRD = ("--name", "n3")
 FOURTH = ("--name", "n4")
 ROTATE = ("rotate-certs", "-y")
-MOVES = ("readdress", *THIRD, "--address", "@220", "-y")
-REMOVES = ("remove-node", *THIRD, "-y", "--confirm", "@")
-RESTARTS = "restart etcd"
+READDRESS_THIRD = ("readdress", *THIRD, "--address", "@220", "-y")
+REMOVE_THIRD = ("remove-node", *THIRD, "-y", "--confirm", "@")
+RESTART_STEP = "restart etcd"
 TASKS = (
-    Task("deploy", ("deploy", "-y"), change_a_setting, RESTARTS, 1),
-    Task("rotate-certs", (*ROTATE, "--force"), do_nothing, "certificates", again=ROTATE, disturbs=False),
-    Task("restart", ("restart", "-y"), do_nothing, RESTARTS, 1, resumes=False),
+    Task("deploy", ("deploy", "-y"), change_a_setting, step=RESTART_STEP, restarts=1),
+    Task("rotate-certs", (*ROTATE, "--force"), do_nothing, step="certificates", again=ROTATE, disturbs=False),
+    Task("restart", ("restart", "-y"), do_nothing, step=RESTART_STEP, restarts=1, resumes=False),
     Task(
         "reboot",
         ("reboot", "--run", "sleep 1", "--within", "1m", "-y"),
         do_nothing,
-        "run your command",
-        2,
+        step="run your command",
+        restarts=2,
         resumes=False,
     ),
-    Task("upgrade", ("upgrade", "--to", NEXT, "-y"), do_nothing, RESTARTS, 1),
-    Task("downgrade", ("downgrade", "--to", LINE, "-y"), do_nothing, RESTARTS, 1, version=NEXT),
-    Task("defrag", ("defrag", "--free", "1", "--size", "1", "-y"), leave_free_pages, "defragment"),
-    Task("move-leader", ("move-leader", "-y"), do_nothing, "transfer leadership"),
+    Task("upgrade", ("upgrade", "--to", NEXT_VERSION, "-y"), do_nothing, step=RESTART_STEP, restarts=1),
+    Task(
+        "downgrade",
+        ("downgrade", "--to", MINOR_VERSION, "-y"),
+        do_nothing,
+        step=RESTART_STEP,
+        restarts=1,
+        version=NEXT_VERSION,
+    ),
+    Task("defrag", ("defrag", "--free", "1", "--size", "1", "-y"), leave_free_pages, step="defragment"),
+    Task("move-leader", ("move-leader", "-y"), do_nothing, step="transfer leadership"),
     Task(
         "add-node",
         ("add-node", *FOURTH, "-y"),
         _list_fourth,
-        "start etcd",
+        step="start etcd",
         undo=_remove_fourth,
         subject="n4",
         begins=1,
@@ -253,16 +265,23 @@ TASKS = (
         "promote",
         ("promote", *FOURTH, "-y"),
         _leave_fourth_as_learner,
-        "to a voter",
+        step="to a voter",
         undo=_remove_fourth,
         subject="n4",
     ),
-    Task("remove-node", REMOVES, do_nothing, "from the member list", undo=_add_third_again, leaves="n3"),
+    Task(
+        "remove-node",
+        REMOVE_THIRD,
+        do_nothing,
+        step="from the member list",
+        undo=_add_third_again,
+        leaves="n3",
+    ),
     Task(
         "replace-node",
         ("replace-node", *THIRD, "-y"),
         _wipe_third,
-        "start etcd",
+        step="start etcd",
         subject="n3",
         begins=1,
         thin=True,
@@ -271,7 +290,7 @@ TASKS = (
         "replace-node --with",
         ("replace-node", *THIRD, "--with", "n4", "-y"),
         _list_fourth,
-        "start etcd",
+        step="start etcd",
         undo=_replace_fourth_with_third,
         subject="n4",
         leaves="n3",
@@ -279,10 +298,10 @@ TASKS = (
     ),
     Task(
         "readdress",
-        MOVES,
+        READDRESS_THIRD,
         _add_second_address,
-        RESTARTS,
-        1,
+        step=RESTART_STEP,
+        restarts=1,
         undo=_return_to_first_address,
         subject="n3",
         settle=_leave_first_address,

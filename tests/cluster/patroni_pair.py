@@ -89,8 +89,8 @@ class Pair:
         member.ask("select count(pg_terminate_backend(pid, 5000)) from pg_stat_replication")
         text = "select string_agg(md5(random()::text), '') from generate_series(1, 5000)"
         self.commit(primary, f"insert into kept select ({text}) from generate_series(1, 40)")  # noqa: S608
-        rows = sorted(int(server.ask("select count(*) from kept")) for server in self.members.values())
-        assert rows[1] - rows[0] >= 40
+        fewer, more = sorted(int(server.ask("select count(*) from kept")) for server in self.members.values())
+        assert more - fewer >= 40
 
     def commit(self, name, statement):
         subprocess.run(
@@ -109,12 +109,14 @@ class Pair:
         before = member.ask(question)
         promotions = other.log.count("promoted self")
         logged = len(member.log)
+
         yield
+
         until_demoted, demoted, _ = member.log[logged:].partition("Demoting self")
         assert not (running and demoted), until_demoted[-5000:]
         leads = f"INFO: no action. I am ({primary}), the leader with the lock"
         led = member.log.count(leads)
-        self.until(lambda: member.log.count(leads) > led + 1, 45)
+        self.until(lambda: member.log.count(leads) > led + 1, seconds=45)
         assert (self.primaries, member.ask(question)) == ([primary], before), self.log
         assert other.log.count("promoted self") == promotions, self.log
 
@@ -178,7 +180,7 @@ def _deploy(lab, base, declared, auth):
 
 
 def _configure(base, member, namespace, pace):
-    config = postgres.configuration(member, postgres.programs(), {})
+    config = postgres.configuration(member, postgres.programs(), section={})
     del config["etcd3"]
     config |= {"name": member.place.name, "namespace": namespace}
     config["bootstrap"]["dcs"] = pace

@@ -47,7 +47,8 @@ with open(place, "a", buffering=1) as seen:
 
 def programs() -> Path | str:
     """Return the folder of the newest PostgreSQL on this machine, or the reason why there is none."""
-    candidates = sorted(Path("/usr/lib/postgresql").glob("*/bin/initdb"), key=lambda path: int(path.parts[4]))
+    installed = Path("/usr/lib/postgresql").glob("*/bin/initdb")  # the * is the major version
+    candidates = sorted(installed, key=lambda path: int(path.parents[1].name))
     if not candidates:
         return "there is no PostgreSQL here: `scripts/setup matrix` installs it"
     return candidates[-1].parent
@@ -87,7 +88,7 @@ class Postgres:
         self.processes[0].wait()
         leads = self.log.count(_LEADS)
         self.processes[0] = start(self.place, self.programs / "patroni", [str(file)], "patroni.log")
-        until(lambda: self.log.count(_LEADS) > leads, 60, lambda: self.log)
+        until(lambda: self.log.count(_LEADS) > leads, seconds=60, log=lambda: self.log)
 
     @property
     def address(self) -> str:
@@ -154,10 +155,12 @@ def serving(base: Path, section: dict[str, Any]) -> Iterator[Postgres]:
     processes = server.processes
     processes.append(start(base, server.programs / "patroni", [str(base / "patroni.yaml")], "patroni.log"))
     try:
-        until(lambda: _LEADS in server.log, 60, lambda: server.log)
+        until(lambda: _LEADS in server.log, seconds=60, log=lambda: server.log)
         words = ["-c", _WRITER, str(base / "written"), server.address]
         processes.append(start(base, server.programs / "python", words, "writer.log"))
-        until(lambda: len(server.writes) > 20, 30, lambda: (base / "writer.log").read_text("utf-8"))
+        until(
+            lambda: len(server.writes) > 20, seconds=30, log=lambda: (base / "writer.log").read_text("utf-8")
+        )
         yield server
     finally:
         for process in reversed(processes):

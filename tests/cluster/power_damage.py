@@ -9,6 +9,7 @@ _DATABASE = "/var/lib/etcd/member/snap/db"
 EMPTY_DATABASE = f": >{_DATABASE}"
 OLD_DATABASE = f"cat /srv/old.db >{_DATABASE}"
 NO_LOG = "rm /var/lib/etcd/member/wal/*"
+# Of bbolt's two meta pages, the newer has the higher transaction ID at byte 64. Its root page's number is at byte 32.
 ZEROED_ROOT = f"""number() {{ od -An -tu8 -N8 -j"$1" {_DATABASE} | tr -d ' '; }}
 meta=0; [ "$(number 64)" -gt "$(number 4160)" ] || meta=4096
 dd if=/dev/zero of={_DATABASE} bs=4096 seek="$(number $((meta + 32)))" count=1 conv=notrunc 2>/dev/null"""

@@ -45,7 +45,7 @@ def assert_no_write_lost(lab: Lab, logs: Mapping[str, WriteLog], starts: Mapping
 def assert_only_new_ca_trusted(lab: Lab, folder: Path, old: Path) -> None:
     """Assert that all members accept the new CA's client and refuse the old CA's."""
     for client in (folder, old):
-        clients.trust(lab, client)
+        clients.give_ca_bundle(lab, client)
     assert all(clients.acceptance_by_member(lab, folder).values())
     assert not any(clients.acceptance_by_member(lab, old).values())
 
@@ -59,17 +59,21 @@ def replace_ca_under_load(lab: Lab, folder: Path, old: Path, wait: float = 0.2) 
     clients.equip(lab, folder)
     clients.equip(lab, old)
     starts = drive.start_counts(lab)
+
     with clients.writing(lab, folder, retry=True, wait=wait) as logs:
         drive.must(lab, "rotate-certs", "--ca", "--pause-before-leaves", "-y")
         for client in (folder, old):
-            clients.trust(lab, client)
+            clients.give_ca_bundle(lab, client)
+
         drive.must(lab, "rotate-certs", "--ca", "--pause-before-drop", "-y")
         assert all(clients.acceptance_by_member(lab, old).values()), (
             "the old CA's client is welcome until the last state"
         )
+
         clients.equip(lab, folder)
         move_leader(lab)
         drive.must(lab, "rotate-certs", "--ca", "-y")
+
     assert_no_write_lost(lab, logs, starts)
     assert_only_new_ca_trusted(lab, folder, old)
     return clients.summary(logs)

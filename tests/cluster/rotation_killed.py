@@ -36,6 +36,7 @@ def kill_leaf_rotation(lab: Lab, folder: Path, pair: Pair) -> str:
     clients.equip(lab, folder)
     pids = drive.pids(lab)
     points = pair.part(POINTS)
+
     with clients.writing(lab, folder) as logs:
         for number, when in points:
             before = served_serials(lab)
@@ -43,6 +44,7 @@ def kill_leaf_rotation(lab: Lab, folder: Path, pair: Pair) -> str:
             assert done.code == KILLED, done
             drive.must(lab, "rotate-certs", "-y")
             assert not set(served_serials(lab).values()) & set(before.values()), (number, when)
+
     assert drive.pids(lab) == pids
     assert_no_request_repeated(lab, logs)
     drive.assert_converged(lab)
@@ -57,6 +59,7 @@ def kill_ca_replacement(lab: Lab, folder: Path, old: Path, pair: Pair) -> str:
     starts = drive.start_counts(lab)
     before = served_serials(lab)
     kills: Counter[State] = Counter()
+
     with clients.writing(lab, folder, retry=True) as logs:
         step_number = pair.first
         while (done := run_and_kill(lab, step_number, "after", "rotate-certs", "--ca", "-y")).code == KILLED:
@@ -64,10 +67,11 @@ def kill_ca_replacement(lab: Lab, folder: Path, old: Path, pair: Pair) -> str:
             kills[phase] += 1
             assert kills.total() <= STEPS * 2, "it does not come to an end"
             clients.equip(lab, folder)
-            clients.trust(lab, old)
+            clients.give_ca_bundle(lab, old)
             assert phase is State.TRUST_NEW or all(clients.acceptance_by_member(lab, old).values()), phase
             step_number = steps_to_repeat(lab) + pair.every - 1
         assert done.code == 0, done
+
     assert set(kills) == set(State)
     assert kills.total() >= STEPS // pair.every
     assert not set(served_serials(lab).values()) & set(before.values())

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+# (path, options, visible, writable)
 SANDBOX_CASES: tuple[tuple[str, dict[str, str], bool, bool], ...] = (
     ("/srv/kv", {"ProtectSystem": "strict"}, True, True),
     ("/tmp/kv", {"PrivateTmp": "true"}, False, False),

@@ -42,7 +42,7 @@ def _deploy_and_save(lab: Lab) -> None:
     before = _files(lab)
     each(lab.nodes, lambda node: execute(node, SAVE))
     faults.reset(lab)
-    each(lab.nodes, lambda node: execute(node, preinstalled.TAKE, NEWEST))
+    each(lab.nodes, lambda node: execute(node, preinstalled.LINK_CACHED_RELEASE, NEWEST))
     _unpack_and_start(lab)
     changes = drive.differences(before, _files(lab))
     assert not changes, changes

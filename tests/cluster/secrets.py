@@ -32,16 +32,17 @@ ANY_PRIVATE_KEY = re.compile(rb"-----BEGIN [A-Z ]*PRIVATE KEY-----")
 WINDOW = 16
 """This many consecutive characters of a secret's base64 count as a leak."""
 STRIDE = 4
+"""A text is searched for such a window at every fourth character."""
 _BASE64 = re.compile(rb"[A-Za-z0-9+/]{%d,}" % WINDOW)
 _PASSWORD = re.compile(rb"\bp[0-9a-f]{40}\b")
-_FILES = "pki/[0-9a-f]{16}"
-_WRITING = r"(\.etcdctl-remote\.[0-9a-f]{12}/)?"
-_OWN_KEY = re.compile(rf"{_FILES}/{_WRITING}(server|peer|etcdctl|token|login)\.key")
+_CERTIFICATE_SET = "pki/[0-9a-f]{16}"
+_TEMPORARY_FOLDER = r"(\.etcdctl-remote\.[0-9a-f]{12}/)?"
+_OWN_KEY = re.compile(rf"{_CERTIFICATE_SET}/{_TEMPORARY_FOLDER}(server|peer|etcdctl|token|login)\.key")
 _EXPECTED_RIGHTS = {
-    re.compile(rf"|pki|{_FILES}"): "d 750",
+    re.compile(rf"|pki|{_CERTIFICATE_SET}"): "d 750",
     re.compile(r"member|pki/current"): "l 777",
     re.compile(
-        rf"identity|before-restore|backup\.sh|{_FILES}/((server|peer|etcdctl|(peer-)?ca)\.crt|(peer-)?ca\.crl)"
+        rf"identity|before-restore|backup\.sh|{_CERTIFICATE_SET}/((server|peer|etcdctl|(peer-)?ca)\.crt|(peer-)?ca\.crl)"
     ): "f 644",
     re.compile(r"etcdctl\.env"): "f 640",
     _OWN_KEY: "f 640",
@@ -105,8 +106,10 @@ def _secrets(pem: bytes) -> tuple[bytes, ...]:
 
 def _windows(secret: bytes) -> Iterator[bytes]:
     """Yield every run of `WINDOW` characters in a secret's base64, for each of the three alignments."""
-    for before in range(3):
-        text = base64.b64encode(bytes(before) + secret).rstrip(b"=")[4 * bool(before) : -1]
+    for padding in range(3):
+        # The characters at both ends also depend on the bytes around the secret, so they are left out.
+        start = 4 if padding else 0
+        text = base64.b64encode(bytes(padding) + secret).rstrip(b"=")[start:-1]
         yield from (text[at : at + WINDOW] for at in range(len(text) - WINDOW + 1))
 
 
@@ -127,11 +130,9 @@ class Keys:
         sealed = {path for folder in folders for path in folder.rglob("*.key.age")}
         secrets_by_path |= {path: _secrets(unseal(path.read_bytes())) for path in sealed}
         secrets = frozenset(chain.from_iterable(secrets_by_path.values()))
-        signing = frozenset(
-            chain.from_iterable(
-                secrets_by_path[path] for path in secrets_by_path if "ca" in path.parts[-3:-1]
-            )
-        )
+        # A CA's key is in ca/, or one folder deeper.
+        ca_paths = [path for path in secrets_by_path if "ca" in path.parts[-3:-1]]
+        signing = frozenset(chain.from_iterable(secrets_by_path[path] for path in ca_paths))
         return cls.of(secrets, signing)
 
     @classmethod
@@ -171,7 +172,7 @@ class NodeScan:
         """Parse the output of `SCAN`. Raises one of `SCAN_ERRORS` if it is incomplete."""
         *lines, end = listing.splitlines() or [""]
         modes, packed, journal = (base64.b64decode(line, validate=True) for line in lines)
-        if end != "end" or not packed.endswith(bytes(1024)):
+        if end != "end" or not packed.endswith(bytes(1024)):  # a tar ends with two blocks of zeros
             raise ValueError("the answer is cut off")
         listed = dict(line.rsplit("|", 1) for line in modes.decode(errors="replace").split("\0")[:-1])
         files = {}
@@ -212,37 +213,41 @@ def wrong_rights(modes: dict[str, str]) -> Iterator[str]:
     root = next(iter(modes), "")
     if f"{root}/pki" not in modes:
         return  # another tool's directory, or emptied: it has no key of ours
-    sets = {path: about for path, about in modes.items() if re.fullmatch(f"{re.escape(root)}/{_FILES}", path)}
+    sets = {
+        path: rights
+        for path, rights in modes.items()
+        if re.fullmatch(f"{re.escape(root)}/{_CERTIFICATE_SET}", path)
+    }
     # If a member ran as root before, its previous set of certificates still belongs to root.
     former = tuple(
-        path for path, about in sets.items() if about.endswith(":root") and modes[root] in sets.values()
+        path for path, rights in sets.items() if rights.endswith(":root") and modes[root] in sets.values()
     )
-    for path, about in modes.items():
+    for path, rights in modes.items():
         group = "root" if path.startswith(former) else modes[root].rpartition(":")[2]
-        expected = expected_rights(Path(path).relative_to(root), about, group)
+        expected = expected_rights(Path(path).relative_to(root), rights, group)
         if Path(path).name == "token.key":
             expected = f"f 400 {group}:{group}"
-        if _is_root_only(Path(path), about, modes):
+        if _is_root_only(Path(path), rights, modes):
             expected = "f 600 root:root"
-        if about != expected:
-            yield f"{path} is {about!r}, wanted {expected!r}"
+        if rights != expected:
+            yield f"{path} is {rights!r}, wanted {expected!r}"
 
 
-def _is_root_only(path: Path, about: str, modes: dict[str, str]) -> bool:
+def _is_root_only(path: Path, rights: str, modes: dict[str, str]) -> bool:
     """Whether a file is meant for root alone: `login.key` always, and `etcdctl.key` optionally beside a `token.key`.
 
     Tests with auth assert the mode of `etcdctl.key` themselves.
     """
     auth = str(path.with_name("token.key")) in modes
-    return path.name == "login.key" or (path.name == "etcdctl.key" and auth and about.startswith("f 600"))
+    return path.name == "login.key" or (path.name == "etcdctl.key" and auth and rights.startswith("f 600"))
 
 
-def expected_rights(path: Path, about: str, group: str) -> str:
+def expected_rights(path: Path, rights: str, group: str) -> str:
     """Return the expected type, mode and owner of a path. Only root may enter a run's temporary folder."""
     if path.name.startswith(".etcdctl-remote."):
         return "d 700 root:root"
     if any(parent.name.startswith(".etcdctl-remote.") for parent in path.parents):
-        return about
+        return rights
     name = "" if path == Path() else str(path)
     expected = next((rights for pattern, rights in _EXPECTED_RIGHTS.items() if pattern.fullmatch(name)), None)
     if expected is None:
@@ -283,13 +288,13 @@ def laptop_complaints(lab: Lab, keys: Keys) -> Iterator[str]:
 
 def open_to_others(folder: Path) -> list[str]:
     """List the paths that are not private to the folder's owner. Certificates that an external CA returned are exempt."""
-    modes = {True: 0o700, False: 0o600}
     paths = [path for path in (folder, *folder.rglob("*")) if path.exists() and not path.is_symlink()]
     ours = [path for path in paths if (path.parent.name, path.suffix) != ("requests", ".crt")]
     return [
         f"{path} {stat.filemode(path.stat().st_mode)} {path.owner()}"
         for path in ours
-        if path.stat().st_mode & 0o7777 != modes[path.is_dir()] or path.owner() != folder.owner()
+        if path.stat().st_mode & 0o7777 != (0o700 if path.is_dir() else 0o600)
+        or path.owner() != folder.owner()
     ]
 
 
@@ -300,7 +305,7 @@ def scan_and_stop(labs: Sequence[Lab]) -> None:
     """Search labs for leaks after a test, and stop etcd on them, because the idle clusters would use up a core."""
     places = [(lab, node) for lab in labs for node in lab.hosts]
     keys = {lab.name: Keys.below(stores(lab)) for lab in labs}
-    scans = each(places, lambda place: scan_and_stop_node(place[1]))
+    scans = each([node for _, node in places], scan_and_stop_node)
     problems = [
         f"{node.container}: {problem}"
         for (lab, node), scan in zip(places, scans, strict=True)

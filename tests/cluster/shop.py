@@ -13,7 +13,7 @@ from .control_plane import ControlPlane
 
 until = partial(waiting.until, pause=0.5)
 
-LATER = 90
+SETTLING_SECONDS = 90
 """Seconds after the end of a restore at which its objects are compared."""
 DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
 VOLUMES = "/api/v1/persistentvolumes"
@@ -137,11 +137,12 @@ class Shop:
         for number in range(300):
             name = f"part-{number}"
             widget = self.add_custom("Widget", name)
-            self.add("configmaps", name, widget, data={"number": str(number)})
-            self.add("secrets", name, widget, stringData={"password": f"{self.name}-{number}"})
+            self.add("configmaps", name, owner=widget, data={"number": str(number)})
+            self.add("secrets", name, owner=widget, stringData={"password": f"{self.name}-{number}"})
             if number < 10:
                 self.add_deployment(name, owner=widget)
-                self.add_service(name, widget)
+                self.add_service(name, owner=widget)
+        # 20 Deployments, 20 Services and the external one, and one StatefulSet.
         expected_counts = {"replicasets": 20, "endpoints": 21, "controllerrevisions": 1}
         until(
             lambda: all(
@@ -156,7 +157,7 @@ class Shop:
         claim = {"resources": {"requests": {"storage": "1Gi"}}, **_STORAGE}
         claims = {"volumeClaimTemplates": [{"metadata": {"name": "data"}, "spec": claim}]}
         database = self.add("statefulsets", "db", spec=_workload("db", 1) | claims)
-        self.add("secrets", "db", database, stringData={"password": self.name})
+        self.add("secrets", "db", owner=database, stringData={"password": self.name})
 
     def _add_external_service(self):
         self.add("services", "mail", spec={"ports": [{"port": 25}]})
@@ -169,7 +170,8 @@ class Shop:
         for resource in _API:
             items = self.get(resource)["items"] if self.plane.exists(self.path(resource)) else ()
             for item in items:
-                if resource not in ("pods", "endpointslices") or "ownerReferences" not in item["metadata"]:
+                is_replaced = resource in ("pods", "endpointslices") and "ownerReferences" in item["metadata"]
+                if not is_replaced:
                     objects[f"{resource}/{item['metadata']['name']}"] = item
         return objects
 
@@ -203,13 +205,14 @@ class Restored:
 
         A controller may have replaced a ReplicaSet or a ControllerRevision, but then the task must have named it.
         """
-        time.sleep(max(0, self.ended + LATER - time.monotonic()))
+        time.sleep(max(0, self.ended + SETTLING_SECONDS - time.monotonic()))
         after = self.shop.identities()
         assert after.keys() == self.before.keys()
         replaced = {name for name, identity in self.before.items() if after[name] != identity}
         line = "".join(re.findall("their controllers have replaced these objects: .*", self.said))
         named = re.findall(r"(ReplicaSet|ControllerRevision)/([\w-]+)", line)
         assert replaced == {f"{kind.lower()}s/{name}" for kind, name in named}
+
         with_owners = {
             name
             for name, item in self.shop.lasting_objects().items()
@@ -217,6 +220,7 @@ class Restored:
         }
         assert len(with_owners - replaced) >= 600
         assert self.shop.get("persistentvolumeclaims", "data-db-0")["status"]["phase"] == "Bound"
+
         again = "with" if "Write them once more" in self.said else "without"
         return (
             f"{len(after) - len(replaced)} of {len(after)} objects have their UIDs, "

@@ -25,9 +25,10 @@ class Direction:
     """One direction of the line, for all hosts together."""
 
     bits: float
+    """The bandwidth, in bits a second."""
     counted: Counter[str] = field(default_factory=Counter)
     """Bytes of each node, SSH's own included."""
-    _free: float = 0.0
+    _free_at: float = 0.0
     _lock: threading.Lock = field(default_factory=threading.Lock)
 
     @property
@@ -38,8 +39,8 @@ class Direction:
         """Return when the last of these bytes is on the line."""
         with self._lock:
             self.counted[node] += size
-            self._free = max(self._free, time.monotonic()) + 8 * size / self.bits
-            return self._free
+            self._free_at = max(self._free_at, time.monotonic()) + 8 * size / self.bits
+            return self._free_at
 
 
 @dataclass
@@ -101,16 +102,19 @@ class Line:
             while data := source.recv(direction.piece):
                 arrival = direction.sent(node.name, len(data)) + self.round_trip / 2
                 under_way.put((arrival, data, round_trip_number()))
-        under_way.put((0.0, b"", 0))
+        under_way.put((0.0, b"", 0))  # no data marks the end
         delivering.join()
 
 
 def _deliver(under_way: queue.Queue[tuple[float, bytes, int]], sink: socket.socket, on_arrival) -> None:
     with suppress(OSError):
-        while (piece := under_way.get())[1]:
-            time.sleep(max(0.0, piece[0] - time.monotonic()))
-            on_arrival(piece[2])
-            sink.sendall(piece[1])
+        while True:
+            arrival, data, round_trip_number = under_way.get()
+            if not data:
+                break
+            time.sleep(max(0.0, arrival - time.monotonic()))
+            on_arrival(round_trip_number)
+            sink.sendall(data)
         sink.shutdown(socket.SHUT_WR)
 
 

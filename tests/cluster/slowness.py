@@ -25,7 +25,7 @@ dd if=/var/lib/etcd/member/snap/db iflag=nocache count=0 status=none; systemctl 
 """The new process reads its database from the disk, so that the pages count against its own memory."""
 THROTTLE = """group=/sys/fs/cgroup/blkio$(sed -n 's/^[0-9]*:blkio://p' /proc/1/cgroup); group=${group%/init.scope}
 echo "$2 $3" >"$group/blkio.throttle.$1" """
-UNLIMITED = """systemctl set-property --runtime etcd "$1"
+REMOVE_LIMIT = """systemctl set-property --runtime etcd "$1"
 rm -rf /run/systemd/system.control/etcd.service.d; systemctl daemon-reload"""
 
 
@@ -51,7 +51,7 @@ def load(lab, context):
     def use(node):
         while not ended.is_set():
             with (
-                closing(GatewayClient(node, context, 5)) as gateway,
+                closing(GatewayClient(node, context, timeout=5)) as gateway,
                 suppress(OSError, http.client.HTTPException, AssertionError),
             ):
                 while not ended.wait(0.05):
@@ -93,24 +93,23 @@ def stalling_disk(lab, node):
 
 
 @contextmanager
-def _limited(node, name, value, none):
+def _limited(node, name, value, unlimited):
     execute(node, 'systemctl set-property --runtime etcd "$1"', f"{name}={value}")
     try:
         yield
     finally:
-        execute(node, UNLIMITED, f"{name}={none}")
+        execute(node, REMOVE_LIMIT, f"{name}={unlimited}")
 
 
 def cpu_limit(lab, node):
-    return _limited(node, "CPUQuota", "1%", "")
+    return _limited(node, "CPUQuota", "1%", unlimited="")
 
 
 def memory_limit(lab, node):
     """Limit etcd's memory so that its heap fits, but its database does not."""
-    heap = int(
-        execute(node, "sed -n 's/^RssAnon://p' /proc/$(systemctl show -P MainPID etcd)/status").split()[0]
-    )
-    return _limited(node, "MemoryMax", f"{heap + 50_000}K", "infinity")
+    rss_anon = execute(node, "sed -n 's/^RssAnon://p' /proc/$(systemctl show -P MainPID etcd)/status")
+    heap_kb = int(rss_anon.split()[0])
+    return _limited(node, "MemoryMax", f"{heap_kb + 50_000}K", unlimited="infinity")
 
 
 @contextmanager
@@ -171,13 +170,13 @@ def cut_link(lab, node):
 
 
 def slow_link(lab, node):
-    return latency.delayed(node, 150)
+    return latency.delayed(node, milliseconds=150)
 
 
 @contextmanager
 def far_away(lab, node):
     """Add 150 ms of latency to a node. Its etcd restarts, so that none of its connections has ever been faster."""
-    with latency.delayed(node, 150):
+    with latency.delayed(node, milliseconds=150):
         leads = drive.document(lab, "status")["leader"] == node.name
         execute(node, "systemctl restart etcd")
         if leads:

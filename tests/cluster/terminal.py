@@ -92,7 +92,7 @@ def run_with_inventory(
         os.close(master)
         if process.poll() is None and time.monotonic() > began + timeout:
             process.kill()
-    done = drive.Done(process.wait(PATIENCE), shown, "", time.monotonic() - began)
+    done = drive.Done(process.wait(PATIENCE), out=shown, err="", seconds=time.monotonic() - began)
     drive.assert_no_leak(inventory, temporary, done)
     return drive.without_inventory(inventory, done)
 
@@ -117,8 +117,12 @@ def _converse(master: int, answers: list[tuple[str, str | Callable[[], str]]], d
             assert not answers, f"never asked for {answers[0][0]!r}\n{shown}"
             return SIGN_OF_LIFE.sub("", shown)
         shown += piece.decode(errors="replace")
-        if answers and (prompt := re.compile(answers[0][0]).search(shown, position)):
+        if not answers:
+            continue
+        question, answer = answers[0]
+        if prompt := re.compile(question).search(shown, position):
             position = prompt.end()
-            typed = answers.pop(0)[1]
-            os.write(master, (typed if isinstance(typed, str) else typed()).encode() + b"\n")
+            del answers[0]
+            typed = answer if isinstance(answer, str) else answer()
+            os.write(master, typed.encode() + b"\n")
     raise AssertionError(f"still running; shown so far:\n{shown}")

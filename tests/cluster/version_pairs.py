@@ -20,6 +20,7 @@ class Pair:
     os: str
     first: int
     every: int
+    """This pair takes the point with the index `first`, and from there each `every`-th."""
 
     def part(self, points: Sequence[Point]) -> Sequence[Point]:
         return points[self.first :: self.every]
@@ -29,7 +30,7 @@ class Pair:
 
 
 PAIRS = tuple(
-    Pair(version, os, (first + shift) % len(BUILT_WITH_GO), len(BUILT_WITH_GO))
+    Pair(version, os, first=(first + shift) % len(BUILT_WITH_GO), every=len(BUILT_WITH_GO))
     for first, version in enumerate(BUILT_WITH_GO)
     for shift, os in enumerate(SUITES)
 )
