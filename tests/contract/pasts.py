@@ -29,6 +29,14 @@ DATABASE = "member/snap/db"
 # With these flags etcd does not commit its database, so new writes are only in the log.
 LAZY = ("--backend-batch-interval=1h", "--backend-batch-limit=100000")
 FLAGS = ("--snapshot-count=50", "--bcrypt-cost=4")
+# The numbers of these fields in etcd's protobuf message KeyValue.
+MOD_REVISION = 3
+VALUE = 5
+LEASE = 6
+
+
+def no_progress(count=0):
+    pass
 
 
 def to_base64(value):
@@ -47,7 +55,7 @@ class Past:
     programs: Path
     folder: Path
     random: Random
-    states: dict = field(default_factory=lambda: {1: {}})
+    states: dict = field(default_factory=lambda: {1: {}})  # an empty etcd is at revision 1
     """By revision: each key's value, last revision and lease, as etcd reported them."""
     leases: list = field(default_factory=list)
     auth: bool = False
@@ -98,6 +106,7 @@ class Past:
         self.log_in()
 
     def put(self, key: bytes = b"", **fields: object) -> dict[str, object]:
+        """Return the body of a put with a random value, by default to one of 60 keys. Nothing is sent."""
         key = key or b"/key/%02d" % self.random.randrange(60)
         value = self.random.randbytes(self.random.choice((20, 300, 500, 500, 3000))).hex().encode()
         return {"key": to_base64(key), "value": to_base64(value), **fields}
@@ -128,7 +137,7 @@ class Past:
         elif kind == "lease":
             self.leases.append(int(self.ask("lease/grant", TTL=3600)["ID"]))
             self.ask("kv/put", **self.put(lease=self.leases[-1]))
-        elif kind == "revoke" and self.leases[1:]:
+        elif kind == "revoke" and len(self.leases) > 1:
             self.ask("lease/revoke", ID=self.leases.pop(0))
         else:
             self.ask("kv/put", **self.put())
@@ -198,16 +207,16 @@ def record_history(programs, folder, kind):
 
 def salvage_data(past, data, folder, *, partial=False, backups=()):
     """Salvage a data directory. Return the result, or None if nothing can be salvaged."""
-    findings = examine(find_member_files(data), int)  # `int` is a progress callback that does nothing
+    findings = examine(find_member_files(data), no_progress)
     for backup in backups:
-        add_backup(findings, backup, int)
+        add_backup(findings, backup, no_progress)
     method = findings.method(partial=partial)
     print(*findings.lines, findings.extent, method, sep="\n")
     if method.outcome is Outcome.NOTHING:
         return None
     folder.mkdir()
     return salvage(
-        findings, method, TemporaryEtcd.here(past.programs), folder, lambda *stage: nullcontext(int)
+        findings, method, TemporaryEtcd.here(past.programs), folder, lambda *stage: nullcontext(no_progress)
     )
 
 
@@ -215,7 +224,7 @@ def keys_in(snapshot):
     keys = {}
     for revision in Revisions(snapshot):
         fields = dict(protobuf.fields(revision.encoded))
-        keys[revision.key] = (fields.get(5), fields.get(3), fields.get(6, 0))  # value, last revision, lease
+        keys[revision.key] = (fields.get(VALUE), fields.get(MOD_REVISION), fields.get(LEASE, 0))
         if revision.deleted:
             del keys[revision.key]
     return keys

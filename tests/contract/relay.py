@@ -14,7 +14,7 @@ RESET = struct.pack("ii", 1, 0)
 
 @dataclass
 class Relay:
-    """Forwards connections to a port of `host`. It counts the bytes sent there, or with `back` those received."""
+    """Forwards connections to a port of `host`. It counts the bytes sent there, or on request those received."""
 
     target: int
     cuts: list[int] = field(default_factory=list)
@@ -50,8 +50,8 @@ class Relay:
             far = socket.create_connection((self.host, self.target))
             with self._lock:
                 self._open += [near, far]
-            for ends in ((near, far, not self.back), (far, near, self.back)):
-                threading.Thread(target=self._pump, args=ends, daemon=True).start()
+            for source, sink, counted in ((near, far, not self.back), (far, near, self.back)):
+                threading.Thread(target=self._pump, args=(source, sink, counted), daemon=True).start()
 
     def _pump(self, source: socket.socket, sink: socket.socket, counted: bool) -> None:
         with suppress(OSError):

@@ -46,7 +46,8 @@ def test_accounts_are_created_narrowed_and_removed(programs, tmp_path, version):
                 return accounts.read(member, [LOGIN])
 
         def apply(changes):
-            for step in admin.Admin("n1", connect, read()).stages("", changes)[0].steps:
+            stages = admin.Admin("n1", connect, read()).stages(title="", changes=changes)
+            for step in stages[0].steps:
                 step.run(LoopbackHost(), lambda done, total: None)
 
         def may_put(key):
@@ -60,22 +61,27 @@ def test_accounts_are_created_narrowed_and_removed(programs, tmp_path, version):
         with closing(admin.connect_http_as_node(session, "n1")) as gateway:
             assert not accounts.auth_is_on(gateway)
         assert etcd.etcdctl("user", "add", "theirs:x")
+
+        # Create the accounts, and turn auth on.
         desired = [*ADMINS, app(READWRITE, "/a/", "/ü/")]
         apply([*plan_grants(desired, read()), ENABLE])
-        assert (read().enabled, read().logins, list(plan_grants(desired, read()))) == (True, {LOGIN}, [])
-        assert [may_put(key) for key in ("/a/x", "/ü/x", "/a0", "/a")] == [True, True, False, False]
+        assert (read().enabled, read().logins) == (True, {LOGIN})
+        assert list(plan_grants(desired, read())) == []
+        assert [may_put(key) for key in ("/a/x", "/ü/x")] == [True, True]
+        assert [may_put(key) for key in ("/a0", "/a")] == [False, False]  # just outside the prefix
 
+        # Narrow the application's access to reading.
         desired = [*ADMINS, app(READ, "/a/")]
         apply(plan_grants(desired, read()))
-        assert (may_put("/a/x"), may_put("/ü/x"), list(plan_grants(desired, read()))) == (False, False, [])
+        assert (may_put("/a/x"), may_put("/ü/x")) == (False, False)
+        assert list(plan_grants(desired, read())) == []
 
+        # Turn auth off, and remove our accounts. The one that we did not create stays.
         apply([DISABLE, *plan_deletions(read().users, read(), ())])
         remaining = read()
-        assert (remaining.enabled, list(remaining.users), set(remaining.roles) - {"root"}) == (
-            False,
-            ["theirs"],
-            set(),
-        )
+        assert remaining.enabled is False
+        assert list(remaining.users) == ["theirs"]
+        assert set(remaining.roles) - {"root"} == set()
 
 
 def test_token_from_before_a_restore_is_replaced(programs, tmp_path):
@@ -92,5 +98,5 @@ def test_token_from_before_a_restore_is_replaced(programs, tmp_path):
                 return member.ask("/v3/auth/user/list", {})
 
         with pytest.raises(TimeoutError):
-            ask(0.2)  # etcd waits for that index
-        assert ask(PATIENCE) == {"users": ["root"]}
+            ask(wait=0.2)  # etcd waits for that index
+        assert ask(wait=PATIENCE) == {"users": ["root"]}

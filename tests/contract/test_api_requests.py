@@ -17,7 +17,7 @@ from tests.contract.tls_member import running_member
 
 pytestmark = pytest.mark.contract
 
-SMALL = 1 << 18
+ANSWER_LIMIT = 1 << 18
 """The size limit for answers. A snapshot must pass although it is larger."""
 
 
@@ -37,36 +37,41 @@ def test_requests_through_the_api(programs, tmp_path, version):
     with running_member(programs(version), tmp_path, version) as etcd:
         session = etcd.session([])
         host = GuardedHost()
-        member = ByApi(host, lambda host, wait: admin.connect_as_node(session, "n1", SMALL), "ask")
+        member = ByApi(
+            host, lambda host, wait: admin.connect_as_node(session, "n1", limit=ANSWER_LIMIT), about="ask"
+        )
 
         def ask(path, body):
             with closing(member.connect(host, 0)) as connection:
                 connection.ask(path, body)
 
         for key in ("/a/1", "/a/2", "/a0", "/a0", "/a0"):
-            ask("/v3/kv/put", {"key": to_base64(key), "value": to_base64("x" * SMALL)})
-        assert [member.count(prefix, prefix=True) for prefix in ("", "/a/")] == [3, 2]
-        assert member.hash(0) == etcdctl.hashkv(etcd.etcdctl("endpoint", "hashkv", "-w", "json"))
-        before = snapshot.fetch(host, member.connect, tmp_path / "before", lambda size: None, 0)
+            ask("/v3/kv/put", {"key": to_base64(key), "value": to_base64("x" * ANSWER_LIMIT)})
+        assert member.count("", prefix=True) == 3
+        assert member.count("/a/", prefix=True) == 2
+        assert member.hash(revision=0) == etcdctl.hashkv(etcd.etcdctl("endpoint", "hashkv", "-w", "json"))
+        before = snapshot.fetch(host, member.connect, tmp_path / "before", lambda size: None, size=0)
 
+        # Without the lock, a compaction is refused.
         host.locked = False
         with pytest.raises(Refused):
-            member.compact(6)  # five puts have led to revision 6
+            member.compact(revision=6)  # five puts have led to revision 6
         assert member.count("/a/1", revision=2) == 1  # the refused compaction has kept the history
-        host.locked = True
-        member.compact(6)
-        member.compact(6)  # repeating it is no error
-        member.defragment()
-        assert (
-            snapshot.fetch(host, member.connect, tmp_path / "after", lambda size: None, 0).size < before.size
-        )
 
-        # Activate the alarm NOSPACE.
+        # With it, a compaction and a defragmentation shrink the database.
+        host.locked = True
+        member.compact(revision=6)
+        member.compact(revision=6)  # repeating it is no error
+        member.defragment()
+        after = snapshot.fetch(host, member.connect, tmp_path / "after", lambda size: None, size=0)
+        assert after.size < before.size
+
+        # Activate the alarm NOSPACE. `disarm` clears the alarms, but fails if the one named by `never` is active.
         ask(ALARM, {"action": 1, "memberID": member.members()[0].id, "alarm": 1})
         with pytest.raises(CommandFailed, match="NOSPACE is active"):
-            member.disarm("NOSPACE")
+            member.disarm(never="NOSPACE")
         with pytest.raises(CommandFailed, match="space exceeded"):
             member.try_write()
-        member.disarm("CORRUPT")
+        member.disarm(never="CORRUPT")
         member.try_write()
         assert member.count("", prefix=True) == 3

@@ -114,6 +114,7 @@ def test_large_small_and_empty_objects_round_trip(
     small.write_bytes(b"small")
     empty.touch()
     files = {NAME: source, f"{NAME}.json": small, "empty": empty}
+
     for name, path in files.items():
         sent: list[int] = []
         store.put(name, path, sent.append)
@@ -124,8 +125,11 @@ def test_large_small_and_empty_objects_round_trip(
         assert (tmp_path / "back").read_bytes() == path.read_bytes()
         assert store.checksum(name) == hashlib.sha256(path.read_bytes()).hexdigest()
         (tmp_path / "back").unlink()
-    bucket(server, "/deeper").put("other", small, ignore_progress)
+
+    # An object below a deeper prefix is not listed.
+    bucket(server, below="/deeper").put("other", small, ignore_progress)
     assert store.sizes() == {name: path.stat().st_size for name, path in sorted(files.items())}
+
     for _ in range(2):  # removing it twice is no error
         store.remove(NAME)
     assert NAME not in store.sizes()
@@ -143,7 +147,7 @@ def test_upload_refuses_to_overwrite_a_different_object(
     for path, another in ((source, other), (other, source)):
         name = path.name
         store.put(name, path, ignore_progress)
-        store.put(name, path, ignore_progress)
+        store.put(name, path, ignore_progress)  # the same content again is no error
         with pytest.raises(Refused, match=f"a different file named {name} already exists"):
             store.put(name, another, ignore_progress)
         store.get(name, tmp_path / f"{name}.back", ignore_progress)
@@ -159,7 +163,7 @@ def test_upload_works_on_a_bucket_with_object_lock(
     small.write_bytes(b"small")
     path = source if large else small
     sent = list[int]()
-    store = bucket(server, f"/{path.name}", within=LOCKED)
+    store = bucket(server, below=f"/{path.name}", within=LOCKED)
     store.put("one", path, sent.append)
     assert sum(sent) == path.stat().st_size
     store.put("two", small, ignore_progress)
@@ -186,15 +190,16 @@ def test_transfers_survive_dropped_connections(
 def test_store_outage_leaves_no_partial_file_and_a_retry_succeeds(
     server: int, bucket: Open, source: Path, tmp_path: Path
 ) -> None:
+    upload = Relay(server, dies=2 * PART)
     with pytest.raises(Unreachable, match=r"cannot be .*: Connection refused"):
-        bucket(Relay(server, dies=2 * PART).port, patience=QUICK).put(NAME, source, ignore_progress)
+        bucket(upload.port, patience=QUICK).put(NAME, source, ignore_progress)
     store = bucket(server)
     assert store.sizes() == {}
     store.put(NAME, source, ignore_progress)
+
+    download = Relay(server, dies=2 * PART, back=True)
     with pytest.raises(Unreachable):
-        bucket(Relay(server, dies=2 * PART, back=True).port, patience=QUICK).get(
-            NAME, tmp_path / "back", ignore_progress
-        )
+        bucket(download.port, patience=QUICK).get(NAME, tmp_path / "back", ignore_progress)
     assert sorted(path.name for path in tmp_path.glob("*back*")) == []
 
 

@@ -66,19 +66,22 @@ def test_file_round_trips_with_mode_600_and_full_progress(
     store = folder_on(server)
     sent = list[int]()
     assert store.sizes() == {}
+
     store.put(NAME, source, sent.append)
     assert sum(sent) == SIZE
     assert store.sizes() == {NAME: SIZE}
     assert (server.folder / "backups" / NAME).read_bytes() == source.read_bytes()
     assert S_IMODE((server.folder / "backups").stat().st_mode) == 0o700
     assert S_IMODE((server.folder / "backups" / NAME).stat().st_mode) == 0o600
+
     sent.clear()
     store.get(NAME, tmp_path / "back", sent.append)
     assert sum(sent) == SIZE
     assert (tmp_path / "back").read_bytes() == source.read_bytes()
     assert store.checksum(NAME) == hashlib.sha256(source.read_bytes()).hexdigest()
+
     store.remove(NAME)
-    store.remove(NAME)
+    store.remove(NAME)  # removing it twice is no error
     assert files_on(server) == []
 
 
@@ -90,12 +93,16 @@ def test_upload_refuses_to_overwrite_a_different_file(start: Start, ssh_config: 
     other = tmp_path / "other"
     first.write_bytes(b"one")
     other.write_bytes(b"")
+
     store.put(NAME, first, ignore_progress)
-    store.put(NAME, first, ignore_progress)
+    store.put(NAME, first, ignore_progress)  # the same content again is no error
     with pytest.raises(Refused, match=f"a different file named {NAME} already exists"):
         store.put(NAME, other, ignore_progress)
+
     store.put("empty", other, ignore_progress)
-    assert store.sizes() == {NAME: 3, "empty": 0}
+    assert store.sizes() == {NAME: len(b"one"), "empty": 0}
+
+    # A failed download leaves no file.
     with pytest.raises(Failed, match="none cannot be fetched: No such file"):
         store.get("none", tmp_path / "none", ignore_progress)
     assert sorted(path.name for path in tmp_path.glob("*none*")) == []
@@ -145,13 +152,15 @@ def test_server_outage_leaves_no_final_file_and_a_retry_succeeds(
     with pytest.raises(Unreachable, match=r"127\.0\.0\.1"):
         store.put(NAME, source, die)
     assert files_on(server) == [f".{NAME}.part"]
+
     server.start()
     store.put(NAME, source, ignore_progress)
     assert files_on(server) == [NAME]
+
     with pytest.raises(Unreachable):
         store.get(NAME, tmp_path / "back", die)
     assert not (tmp_path / "back").exists()
-    server.start()
+    server.start()  # for the fixture to stop
 
 
 def test_upload_removes_only_stale_partial_backups(start: Start, ssh_config: Path, tmp_path: Path) -> None:
@@ -199,6 +208,7 @@ def test_missing_sftp_subsystem_or_parent_folder_is_reported(
     with pytest.raises(Failed, match="does not support SFTP") as caught:
         folder_on(server).sizes()
     assert "Subsystem sftp" in caught.value.hint
+
     server = start("nas", SUBSYSTEM)
     configure_ssh(ssh_config, server)
     with pytest.raises(Failed, match="cannot be stored: No such file"):

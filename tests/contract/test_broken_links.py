@@ -52,10 +52,13 @@ def test_frozen_peer_is_noticed_in_time(server: Sshd, host: SshHost, when: str) 
     else:
         step = command_that_triggers(lambda: freeze(server, host))
     began = time.monotonic()
-    sends = replace(step, script=f"{step.script} & cat >/dev/null; wait")
-    command, data = (sends, b"x" * 100_000_000) if when == "while it sends" else (step, b"")
+    data = b""
+    if when == "while it sends":
+        step = replace(step, script=f"{step.script} & cat >/dev/null; wait")
+        data = b"x" * 100_000_000
+
     with pytest.raises(ConnectionLost, match="no response for 2 s"):
-        host.run(command, data)
+        host.run(step, data)
     assert time.monotonic() - began < PATIENCE
 
 
@@ -66,7 +69,7 @@ def test_default_timeout_detects_a_frozen_peer_before_the_lock_expires() -> None
     assert patience.lost_after + patience.ask_after / 3 <= SILENCE - 10
 
 
-class Ticks(threading.Event):
+class FakeClock(threading.Event):
     """A clock for the watchdog. It stands still while the peer is being asked, and ends after a hundred ticks."""
 
     left = 100
@@ -84,9 +87,12 @@ def test_silent_command_on_a_responsive_peer_completes(host: SshHost, tmp_path) 
     os.mkfifo(pipe)
     stream = host.lines(replace(SLEEP, script=f"echo begun; cat {pipe}"))
     assert next(stream) == "begun"
-    watched = replace(host.link, host="watched", patience=QUICK, _over=Ticks())
+
+    # Run a second watchdog on the same link, with the fake clock.
+    watched = replace(host.link, host="watched", patience=QUICK, _over=FakeClock())
     watched.watch()
     assert (watched.lost, watched._over.left) == ("", 0)  # not lost after all 100 ticks
+
     pipe.write_text("done")
     assert list(stream) == ["done"]
 
@@ -108,7 +114,7 @@ CALLS = {
     "hold": lambda host: host.hold(SLEEP),
     "dial": lambda host: host.dial("127.0.0.1", host.link.server.port, PATIENCE),
     "lines": lambda host: next(host.lines(SLEEP)),
-    "stream": lambda host: host.stream(SLEEP, None, print, print),
+    "stream": lambda host: host.stream(SLEEP, stdin=None, out=print, err=print),
     "relay": lambda host: host.relay("127.0.0.1", host.link.server.port),
     "listen": lambda host: host.listen_back(),
     "sftp": open_sftp,
@@ -156,6 +162,8 @@ def test_a_link_that_was_reported_lost_is_not_used_again_although_the_host_answe
     held = host.hold(replace(SLEEP, script="echo held; cat"))
     stream = host.lines(replace(SLEEP, script=f"echo one; {SLEEP.script}"))
     assert next(stream) == "one"
+
+    # paramiko drops the stream's channel, as at a cut. The connection itself still works.
     for channel in host.link.transport._channels.values():
         if channel is not held.channel:
             channel._unlink()
@@ -249,6 +257,9 @@ def test_late_message_for_a_finished_command_keeps_the_connection_open(
         send(message)
 
     monkeypatch.setattr(transport, "_send_user_message", send_late)
-    channel.sendall(b"x") if late == "input" else channel.shutdown_write()
+    if late == "input":
+        channel.sendall(b"x")
+    else:
+        channel.shutdown_write()
     monkeypatch.undo()
     assert host.run(Command("echo on", root=False, writes=False)).text == "on\n"

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import signal
 import time
 from collections.abc import Iterator
@@ -35,7 +36,7 @@ from tests.waiting import PATIENCE, until
 
 pytestmark = [pytest.mark.contract, pytest.mark.slow]
 
-RESTARTS = Plan("restart", (Stage("Restart n1", (RestartEtcd("n1"),)),))
+RESTART_PLAN = Plan("restart", (Stage("Restart n1", (RestartEtcd("n1"),)),))
 
 
 def await_writes(canary: Canary, count: int = 5) -> None:
@@ -67,36 +68,37 @@ def long_read_back(monkeypatch: pytest.MonkeyPatch) -> None:
 
 def current_report(canary: Canary) -> CanaryReport:
     """Return the report that the canary would give now."""
-    return canary._tally.report(None, 1.0, "")
+    return canary._tally.report(lost=None, election_timeout=1.0, why="")
 
 
 @pytest.mark.usefixtures("long_timeouts")
 def test_healthy_member_loses_no_writes_and_canary_keys_are_removed(etcd: TlsMember) -> None:
     etcd.etcdctl("put", "mine", "stays")
     events: list[Event] = []
-    with with_canary(etcd.session(events), RESTARTS) as canary:
-        await_writes(canary, 20)
+    with with_canary(etcd.session(events), RESTART_PLAN) as canary:
+        await_writes(canary, count=20)
+
     report = final_report(events)
     assert report == canary.report
     assert report.acknowledged >= 20
     assert (report.lost, report.stale, report.leader_changes, report.why) == (0, 0, 0, "")
     assert report.stops == {"n1": 0.0}  # seconds of downtime
     assert report.longest_gap > 0
-    assert report.election_timeout == 0.5
+    assert report.election_timeout == 0.5  # as in `NODES`
     assert etcd.left() == ["mine"]
 
 
 def test_writes_are_read_back_across_pages(etcd: TlsMember, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(operation, "PAGE", 3)
     events: list[Event] = []
-    with with_canary(etcd.session(events), RESTARTS) as canary:
-        await_writes(canary, 10)
+    with with_canary(etcd.session(events), RESTART_PLAN) as canary:
+        await_writes(canary, count=10)
     assert final_report(events).lost == 0
 
 
 def test_deleted_and_changed_keys_count_as_lost_writes(etcd: TlsMember) -> None:
     events: list[Event] = []
-    with with_canary(etcd.session(events), RESTARTS) as canary:
+    with with_canary(etcd.session(events), RESTART_PLAN) as canary:
         await_writes(canary)
         keys = etcd.etcdctl("get", PREFIX, "--prefix", "--keys-only").split()
         etcd.etcdctl("del", keys[0])
@@ -108,7 +110,7 @@ def test_deleted_and_changed_keys_count_as_lost_writes(etcd: TlsMember) -> None:
 def test_paused_member_is_measured_as_a_gap_without_lost_writes(etcd: TlsMember) -> None:
     events: list[Event] = []
     began = time.monotonic()
-    with with_canary(etcd.session(events), RESTARTS) as canary:
+    with with_canary(etcd.session(events), RESTART_PLAN) as canary:
         await_writes(canary)
         etcd.process.send_signal(signal.SIGSTOP)
         until(lambda: min(current_report(canary).longest_gap, current_report(canary).stops["n1"] or 0) > 1.2)
@@ -116,10 +118,11 @@ def test_paused_member_is_measured_as_a_gap_without_lost_writes(etcd: TlsMember)
         await_writes(canary)
         until(lambda: not canary._tally._nodes["n1"].missed)
         took = time.monotonic() - began
+
     report = final_report(events)
     assert report.lost == 0
     assert 1.2 <= report.longest_gap < took
-    assert report.timeouts == -(-report.longest_gap // 0.5)  # election timeouts of 0.5 s, rounded up
+    assert report.timeouts == math.ceil(report.longest_gap / 0.5)  # the election timeout is 0.5 s
     assert 1.2 <= (report.stops["n1"] or 0) < took
 
 
@@ -128,14 +131,16 @@ def test_member_paused_until_the_end_leaves_lost_writes_unknown(
 ) -> None:
     monkeypatch.setattr(operation, "FINISH_SECONDS", 0.5)
     events: list[Event] = []
-    with with_canary(etcd.session(events), RESTARTS) as canary:
+    with with_canary(etcd.session(events), RESTART_PLAN) as canary:
         await_writes(canary)
         etcd.process.send_signal(signal.SIGSTOP)
         until(lambda: current_report(canary).longest_gap > 0.6)
+        # Record how long the canary waits for its writer at the end.
         waited = []
         join = canary._writer.join
         monkeypatch.setattr(canary._writer, "join", lambda seconds: (waited.append(seconds), join(seconds)))
     etcd.process.send_signal(signal.SIGCONT)
+
     report = final_report(events)
     assert waited == [operation.FINISH_SECONDS + 1]
     assert report.lost is None
@@ -161,7 +166,7 @@ def auth_on(etcd: TlsMember, *users: str) -> Iterator[None]:
 
 def test_canary_reports_that_auth_denies_it_and_writes_nothing(etcd: TlsMember) -> None:
     events: list[Event] = []
-    with auth_on(etcd), with_canary(etcd.session(events), RESTARTS) as canary:
+    with auth_on(etcd), with_canary(etcd.session(events), RESTART_PLAN) as canary:
         until(lambda: "auth" in canary.trouble)
     assert final_report(events).acknowledged == 0
 
@@ -170,8 +175,9 @@ def test_canary_reports_that_auth_denies_it_and_writes_nothing(etcd: TlsMember) 
 def test_canary_works_with_auth_on(etcd: TlsMember) -> None:
     events: list[Event] = []
     before = etcd.left()
-    with auth_on(etcd, "etcdctl-n1"), with_canary(etcd.session(events), RESTARTS) as canary:
-        await_writes(canary, 20)
+    with auth_on(etcd, "etcdctl-n1"), with_canary(etcd.session(events), RESTART_PLAN) as canary:
+        await_writes(canary, count=20)
+
     report = final_report(events)
     assert (report.lost, report.stale, report.why) == (0, 0, "")
     assert [key for key in etcd.left() if key not in before] == []
@@ -193,7 +199,7 @@ def test_canary_does_not_delay_the_shutdown_of_a_member(etcd, monkeypatch):
     monkeypatch.setattr(Gateway, "ask", record_use)
     monkeypatch.setattr(operation, "READ_PAUSE", 600.0)
     monkeypatch.setattr(operation, "FINISH_SECONDS", 0.5)  # no member is left to read from
-    with with_canary(etcd.session([]), RESTARTS) as canary:
+    with with_canary(etcd.session([]), RESTART_PLAN) as canary:
         (member,) = canary._members
         until(lambda: member.open("read"))
         assert set(member._open.values()) <= used
@@ -206,7 +212,7 @@ def test_canary_works_without_the_gateway(programs: Release, tmp_path: Path) -> 
     version = FOR_TESTS[0]
     with running_member(programs(version), tmp_path, version, "--enable-grpc-gateway=false") as member:
         events: list[Event] = []
-        with with_canary(member.session(events), RESTARTS) as canary:
+        with with_canary(member.session(events), RESTART_PLAN) as canary:
             await_writes(canary)
         assert (final_report(events).lost, final_report(events).why, member.left()) == (0, "", [])
 
@@ -217,14 +223,14 @@ def test_canary_reports_a_refused_connection_without_waiting(
     cluster = ClusterSpec("demo", Version(3, 6, 14), NODES, tmp_path / "inventory.yaml")
     events: list[Event] = []
     session = Session(
-        replace(cluster, ports=PortsSpec(free_port(), 2)),
+        replace(cluster, ports=PortsSpec(client=free_port(), peer=2)),
         Fleet({"n1": LoopbackHost()}),  # type: ignore[dict-item]
         None,
         UserInterface(listen=events.append, canary=True),
     )
     monkeypatch.setattr(operation, "START_SECONDS", 0.1)
     began = time.monotonic()
-    with with_canary(session, RESTARTS) as canary:
+    with with_canary(session, RESTART_PLAN) as canary:
         until(lambda: canary.trouble)
     assert time.monotonic() - began < operation.FINISH_SECONDS / 2
     assert "refused" in final_report(events).why

@@ -34,10 +34,13 @@ def test_api_that_denies_access_still_counts_as_answering(tmp_path, programs, ve
     usual = [ApiState.ANSWERS, ApiState.ANSWERS, ApiState.OFF]
     with running_member(programs(version), tmp_path, version) as member:
         client = client_of(member)
-        assert (states(client), client.needs_login()) == (usual, False)
+        assert states(client) == usual
+        assert client.needs_login() is False
+
         for words in ("user add root:x", "user grant-role root root", "auth enable"):
             assert member.etcdctl(*words.split())
-        assert (states(client), client.needs_login()) == (usual, True)
+        assert states(client) == usual
+        assert client.needs_login() is True
 
 
 @pytest.mark.parametrize("version", ["3.4.23", "3.5.37"])

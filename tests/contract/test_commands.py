@@ -32,7 +32,8 @@ from tests.waiting import PATIENCE, until
 from .connections import Connect, Start
 from .sshd import Sshd
 
-ODD = 'it\'s "odd" $HOME `id` \\n %s !x * \t\n and ünïcode; end'
+SHELL_SYNTAX = 'it\'s "odd" $HOME `id` \\n %s !x * \t\n and ünïcode; end'
+"""A text that any shell would change if it read it."""
 
 
 @pytest.fixture
@@ -89,7 +90,7 @@ def test_input_may_be_closed_once_run_returns(host: SshHost) -> None:
 
 
 def test_arguments_are_never_read_by_a_shell(host: SshHost) -> None:
-    assert host.run(command('printf %s "$1"', ODD)).text == ODD
+    assert host.run(command('printf %s "$1"', SHELL_SYNTAX)).text == SHELL_SYNTAX
 
 
 @pytest.mark.parametrize("shell", ["sh", "bash", "dash", "zsh", "tcsh", "fish"])
@@ -99,8 +100,8 @@ def test_command_runs_the_same_in_every_login_shell(start: Start, connect: Conne
         pytest.skip(f"{shell} is not installed: `scripts/setup test` installs it")
     server = start("shell", f'ForceCommand echo Welcome to this host; {path} -c "$SSH_ORIGINAL_COMMAND"')
     host = connect(server).hosts["n1"]
-    result = host.run(command('printf %s "$1"; umask; exit 9', ODD), check=False)
-    assert (result.exit, result.text) == (9, ODD + "0022\n")
+    result = host.run(command('printf %s "$1"; umask; exit 9', SHELL_SYNTAX), check=False)
+    assert (result.exit, result.text) == (9, SHELL_SYNTAX + "0022\n")  # the argument, and the umask
 
 
 def test_command_does_not_inherit_the_login_environment(start: Start, connect: Connect) -> None:
@@ -162,12 +163,12 @@ def test_read_only_refuses_to_write_and_names_the_command(server: Sshd, connect:
     assert not marker.exists()
 
 
-WAIT = 'until [ -e "$1" ]; do sleep 0.05; done'
+AWAIT_FILE = 'until [ -e "$1" ]; do sleep 0.05; done'
 
 
 def test_lines_come_as_they_are_written(host: SshHost, tmp_path: Path) -> None:
     marker = tmp_path / "heard"
-    stream = host.lines(command(f"echo a; {WAIT}; echo b; printf ü", str(marker)))
+    stream = host.lines(command(f"echo a; {AWAIT_FILE}; echo b; printf ü", str(marker)))
     assert next(stream) == "a"
     marker.touch()
     assert list(stream) == ["b", "ü"]
@@ -192,7 +193,7 @@ def test_stream_delivers_stdout_and_stderr_as_they_arrive(host: SshHost, tmp_pat
     out = bytearray()
     err = bytearray()
     marker = tmp_path / "heard"
-    script = f"echo a; echo alas >&2; {WAIT}; sleep 0.5; cat; exit 7"
+    script = f"echo a; echo alas >&2; {AWAIT_FILE}; sleep 0.5; cat; exit 7"
 
     def take(data: bytes) -> None:
         out.extend(data)
@@ -201,7 +202,8 @@ def test_stream_delivers_stdout_and_stderr_as_they_arrive(host: SshHost, tmp_pat
     request = command(script, str(marker), timeout=0.1)  # a stream outlives its timeout
     assert host.stream(request, io.BytesIO(b"given"), take, err.extend) == 7
     assert (out, err) == (b"a\ngiven", b"alas\n")
-    assert host.stream(command("cat; exit 5"), None, take, err.extend) == 5
+
+    assert host.stream(command("cat; exit 5"), stdin=None, out=take, err=err.extend) == 5
 
 
 @pytest.mark.parametrize("input_kind", ["nothing", "an end", "no end"])
@@ -233,6 +235,8 @@ def test_a_stream_takes_input_of_any_size(host: SshHost) -> None:
     output = bytearray()
     assert host.stream(command("cat"), io.BytesIO(data), output.extend, output.extend) == 0
     assert output == data
+
+    # A command may end without reading its input.
     assert host.stream(command("exit 7"), io.BytesIO(data), output.extend, output.extend) == 7
     # 137 is 128 + SIGKILL.
     assert host.stream(command("kill -9 $$"), io.BytesIO(data), output.extend, lambda _: None) == 137

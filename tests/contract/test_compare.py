@@ -9,6 +9,7 @@ import subprocess
 from contextlib import ExitStack
 from dataclasses import dataclass, replace
 from pathlib import Path
+from typing import NamedTuple
 
 import pytest
 
@@ -102,7 +103,8 @@ def observe(members):
 
 def logs(**ids):
     """Return a log for each node, which differs from the others only in its member ID."""
-    return {name: Survivor(name, Tail(2, 9, None, 0, 0, id), "", None, 0) for name, id in ids.items()}
+    tails = {name: Tail(term=2, index=9, state=None, end=0, crc=0, member=id) for name, id in ids.items()}
+    return {name: Survivor(name, tail, last="", written=None, size=0) for name, tail in tails.items()}
 
 
 def compare_members(members, meanwhile=lambda: None):
@@ -116,16 +118,19 @@ def test_damage_after_a_compaction_is_found_although_etcd_saved_a_hash(members):
     # An empty etcd is at revision 1, so the second put has revision 3.
     write(members, "put a 1", "put a GOOD", "compact --physical 3")
     assert compare_members(members).ok
+
     members[2].overwrite(b"GOOD", b"EVIL")
     comparison = compare_members(members)
-    assert (comparison.differing, comparison.keys) == (("n3",), {"n3": (Difference(b"a", 3),)})
+    assert comparison.differing == ("n3",)
+    assert comparison.keys == {"n3": (Difference(b"a", revision=3),)}
 
 
 def test_member_that_lost_its_last_write_differs(members):
     write(members, "put a 1")
     write(members[1:], "put b 2")
     comparison = compare_members(members)
-    assert (comparison.differing, comparison.keys) == (("n1",), {"n1": (Difference(b"b", 3, "n1"),)})
+    assert comparison.differing == ("n1",)
+    assert comparison.keys == {"n1": (Difference(b"b", revision=3, missing_on="n1"),)}
 
 
 def test_large_databases_are_compared_by_snapshots_of_different_moments(members, monkeypatch):
@@ -133,17 +138,29 @@ def test_large_databases_are_compared_by_snapshots_of_different_moments(members,
     monkeypatch.setattr(stall, "LONGEST_STALL", 0)
     write(members, "put kept GOOD", "put a 1", "put a 2", "put gone 1", "del gone")
     write(members[1:2], "compact --physical 6")
+
+    # n3 is written to and compacted between the observation and the comparison.
     later = ("put a 3", "compact --physical 7")
-    comparison = compare_members(members, lambda: write(members[2:], *later))
+    comparison = compare_members(members, meanwhile=lambda: write(members[2:], *later))
     assert (comparison.ok, comparison.evidence["n3"]) == (True, "snapshot at revision 7")
+
+    # The others catch up, and n1 is damaged.
     write(members[:2], later[0])
     members[0].overwrite(b"GOOD", b"EVIL")
     comparison = compare_members(members)
-    assert (comparison.differing, comparison.keys) == (("n1",), {"n1": (Difference(b"kept", 2),)})
+    assert comparison.differing == ("n1",)
+    assert comparison.keys == {"n1": (Difference(b"kept", revision=2),)}
+
+
+class BackupComparison(NamedTuple):
+    majority: tuple[str, ...]
+    differing: tuple[str, ...]
+    downloaded: list[str]
+    """The members whose database was downloaded."""
 
 
 def compare_as_backup_does(members, spared):
-    """Compare with a snapshot of n3. Return the majority, the differing members, and those whose database was downloaded.
+    """Compare with a snapshot of n3.
 
     The members in `spared` seem too large to be asked for a hash. n1 counts as the leader.
     """
@@ -158,7 +175,7 @@ def compare_as_backup_does(members, spared):
         replace(session, ui=UserInterface(tell=messages.append)), state, "n3", saved
     )
     assert saved.exists()
-    return (
+    return BackupComparison(
         comparison.majority,
         comparison.differing,
         re.findall(r"downloading the database of (\w+)", "\n".join(messages)),
@@ -169,36 +186,51 @@ def test_backup_downloads_databases_only_until_a_majority_agrees(members, monkey
     monkeypatch.setattr(stall, "SMALL", 0)
     everyone = ("n1", "n2", "n3")
     write(members, "put a GOOD", f"put b {'x' * 2000}")
-    assert compare_as_backup_does(members, spared=()) == (everyone, (), [])
-    assert compare_as_backup_does(members, spared=["n1"]) == (("n2", "n3"), (), [])
-    assert compare_as_backup_does(members, spared=everyone) == (("n2", "n3"), (), ["n2"])
+    assert compare_as_backup_does(members, spared=()) == BackupComparison(
+        majority=everyone, differing=(), downloaded=[]
+    )
+    assert compare_as_backup_does(members, spared=["n1"]) == BackupComparison(
+        majority=("n2", "n3"), differing=(), downloaded=[]
+    )
+    assert compare_as_backup_does(members, spared=everyone) == BackupComparison(
+        majority=("n2", "n3"), differing=(), downloaded=["n2"]
+    )
+
     members[2].overwrite(b"GOOD", b"EVIL")
-    assert compare_as_backup_does(members, spared=["n3"]) == (("n1", "n2"), ("n3",), ["n2"])
-    assert compare_as_backup_does(members, spared=["n1"]) == (("n1", "n2"), ("n3",), ["n2", "n1"])
-    assert compare_as_backup_does(members, spared=everyone) == (("n1", "n2"), ("n3",), ["n2", "n1"])
+    assert compare_as_backup_does(members, spared=["n3"]) == BackupComparison(
+        majority=("n1", "n2"), differing=("n3",), downloaded=["n2"]
+    )
+    assert compare_as_backup_does(members, spared=["n1"]) == BackupComparison(
+        majority=("n1", "n2"), differing=("n3",), downloaded=["n2", "n1"]
+    )
+    assert compare_as_backup_does(members, spared=everyone) == BackupComparison(
+        majority=("n1", "n2"), differing=("n3",), downloaded=["n2", "n1"]
+    )
 
 
 def test_backup_reads_a_member_whose_hash_fails_although_a_majority_agrees(members):
     write(members, "put a 1")
     write(members[1:], "put b 2")
-    assert compare_as_backup_does(members, spared=()) == (("n2", "n3"), ("n1",), ["n1"])
+    assert compare_as_backup_does(members, spared=()) == BackupComparison(
+        majority=("n2", "n3"), differing=("n1",), downloaded=["n1"]
+    )
 
 
 def test_key_that_is_missing_below_the_compaction_is_found(members):
     write(members[:2], "put a 1", "put b 1", "put b 2")
     write(members[2:], "put b 0", "put b 1", "put b 2", "compact --physical 4")
-    assert Difference(b"a", 2, "n3") in compare_members(members).keys["n3"]
+    assert Difference(b"a", revision=2, missing_on="n3") in compare_members(members).keys["n3"]
 
 
-@pytest.mark.parametrize(("key", "odd"), [(b"EARLY", ("n2",)), (b"LATER", ())])
-def test_stopped_member_decides_a_tie_only_if_it_has_the_revision(members, key, odd):
+@pytest.mark.parametrize(("damaged_value", "differing"), [(b"EARLY", ("n2",)), (b"LATER", ())])
+def test_stopped_member_decides_a_tie_only_if_it_has_the_revision(members, damaged_value, differing):
     write(members, "put a EARLY")
     write(members[1:], "put b LATER")
     for member in members:
         member.stop()
-    members[1].overwrite(key, b"WRONG")
+    members[1].overwrite(damaged_value, b"WRONG")
     comparison = compare_members(members)
-    assert (comparison.differs, comparison.differing) == (True, odd)
+    assert (comparison.differs, comparison.differing) == (True, differing)
 
 
 def test_database_with_a_damaged_structure_differs(members):
@@ -206,10 +238,9 @@ def test_database_with_a_damaged_structure_differs(members):
     members[0].stop()
     members[0].overwrite((3).to_bytes(8) + b"_", (1).to_bytes(8) + b"_")  # turn revision 3 into 1
     comparison = compare_members(members)
-    assert (comparison.differing, comparison.evidence["n1"]) == (
-        ("n1",),
-        "its database is damaged: a revision is out of order",
-    )
+    assert comparison.differing == ("n1",)
+    assert comparison.evidence["n1"] == "its database is damaged: a revision is out of order"
+
     assert list(keep_agreeing_logs(*observe(members), logs(n1=1, n2=2, n3=3))) == ["n2", "n3"]
     with pytest.raises(Refused):  # n2 has a copy of n3's directory
         keep_agreeing_logs(*observe(members), logs(n1=1, n2=3, n3=3))
@@ -220,9 +251,9 @@ def test_member_that_cannot_be_compared_may_only_leave(members):
     members[0].client = ("false",)  # n1 can be neither asked nor read
     members[0].data = "/nonexistent"
     with pytest.raises(Refused, match="could not be compared") as refused:
-        refuse_different(session, state, "n2")
+        refuse_different(session, state, leaving="n2")
     assert list(refused.value.hosts) == ["n1"]
-    assert refuse_different(session, state, "n1").majority == ("n2", "n3")
+    assert refuse_different(session, state, leaving="n1").majority == ("n2", "n3")
 
 
 def test_database_file_that_changes_while_it_is_read_is_read_again(tmp_path):
@@ -249,7 +280,7 @@ def sides_of(members, **ids):
     for member in members:
         member.stop()
     session, state = observe(members)
-    sides = find_sides(session, state, logs(**ids), "n1")
+    sides = find_sides(session, state, logs(**ids), chosen="n1")
     return {side.node: side.describe(session.cluster, "n1") for side in sides}
 
 

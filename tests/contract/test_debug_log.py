@@ -38,7 +38,8 @@ def log(caplog):
 
 
 def test_a_login_names_each_offered_key_and_the_jump_host(log, start, connect, ssh_config, tmp_path):
-    bastion, server = start("bastion"), start("target")
+    bastion = start("bastion")
+    server = start("target")
     share_keys(bastion, server)
     wrong = make_key(tmp_path / "wrong")
     ssh_config.write_text(f"IdentityFile {wrong}\nIdentityFile {server.key}\n")
@@ -74,6 +75,7 @@ def test_every_way_to_run_a_script_logs_only_its_result(host, log):
     host.hold(Command(f"echo {SECRET}; cat", root=False)).close()
     with pytest.raises(TimedOut, match=SECRET):
         host.run(Command(f"echo {SECRET} >&2; sleep 9", about=SECRET, root=False, timeout=0.5))
+
     results = ["exit 3"] * 4 + ["answered, and is held", "TimedOut"]
     assert ends(log) == [f"n1 | script unnamed: {result}" for result in results]
 
@@ -110,12 +112,15 @@ def test_requests_name_their_host_but_no_key_or_password(host, log, programs, tm
         with closing(Gateway(dial(), observer.tls_context("n1", HTTP1), "127.0.0.1")) as gateway:
             gateway.ask(STATUS, {})
             gateway.get(f"/v2/keys/{SECRET}?value={SECRET}", "PUT")
+
+        # A gRPC request with a wrong password.
         for words in ("user add root:other", "user grant-role root root", "auth enable"):
             assert etcd.etcdctl(*words.split())
         token = Token(Login("root", Secret(SECRET.encode())))
         context = observer.tls_context("n1", HTTP2)
         with closing(Grpc(dial(), context, "127.0.0.1", PATIENCE, token)) as member, pytest.raises(Denied):
             member.ask("/v3/auth/user/list", {})
+
     assert [line for line in ends(log) if "connect to" not in line] == [
         "n1 | TLS handshake: TLSv1.3",
         "n1 | POST /v3/maintenance/status: HTTP 200",

@@ -90,16 +90,22 @@ def backup(original_backup: Backup, tmp_path: Path) -> Backup:
     return replace(original_backup, snapshot=folder / "saved.db", place=place)
 
 
-newest = pytest.mark.parametrize("original_backup", [NEWEST], indirect=True)
+only_newest_release = pytest.mark.parametrize("original_backup", [NEWEST], indirect=True)
 
 
 def test_drill_reports_revision_key_count_and_hash(backup: Backup) -> None:
     report = backup.drill()
-    assert (report.content.revision, report.content.compacted, report.content.keys) == (6, 3, 3)
+    assert report.content.revision == 6
+    assert report.content.compacted == 3
+    assert report.content.keys == 3
     assert (report.alarms, report.auth, report.where) == ((), False, "laptop")
+
     later = backup.drill(compact=5)
-    assert (later.content.revision, later.content.compacted, later.content.keys) == (6, 5, 3)
+    assert later.content.revision == 6
+    assert later.content.compacted == 5
+    assert later.content.keys == 3
     assert later.content.hash != report.content.hash
+
     assert members(backup.snapshot) == {"n1": "http://127.0.0.1:1"}
     assert backup.leftovers() == []
 
@@ -118,15 +124,19 @@ def write_stub(folder: Path, name: str, text: str) -> None:
     (folder / name).chmod(0o755)
 
 
-@newest
+@only_newest_release
 def test_full_disk_is_reported_as_no_room(
     backup: Backup, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     stubs = tmp_path / "bin"
     monkeypatch.setenv("PATH", str(stubs), prepend=":")
+
+    # `df` shows that the disk is too small.
     write_stub(stubs, "df", "printf '%s\\n' head '/dev/vdb 1 1 1024 1% /'")
     with pytest.raises(NoRoom, match=r"has 1024 KiB free, \d+ KiB are needed to restore saved\.db"):
         backup.drill()
+
+    # The disk fills up during the restore.
     (stubs / "df").unlink()
     write_stub(
         stubs,
@@ -138,7 +148,7 @@ def test_full_disk_is_reported_as_no_room(
     assert backup.leftovers() == []
 
 
-@newest
+@only_newest_release
 @pytest.mark.parametrize("killed", ["etcdutl", "etcd"])
 def test_killed_process_does_not_mark_the_snapshot_unrestorable(
     backup: Backup, tmp_path: Path, killed: str
@@ -186,7 +196,7 @@ def running_drill(backup: Backup, tmp_path: Path) -> Iterator[subprocess.Popen[b
         process.kill()
 
 
-@newest
+@only_newest_release
 def test_interrupted_drill_leaves_no_files_or_processes(
     backup: Backup, running_drill: subprocess.Popen[bytes]
 ) -> None:
@@ -195,21 +205,23 @@ def test_interrupted_drill_leaves_no_files_or_processes(
     assert backup.leftovers() == []
 
 
-@newest
+@only_newest_release
 def test_etcd_ends_with_a_killed_run_and_the_next_drill_removes_its_files(
     backup: Backup, running_drill: subprocess.Popen[bytes]
 ) -> None:
     (folder,) = backup.place.iterdir()
     assert backup.processes()
+
     running_drill.kill()
     running_drill.wait()
     until(lambda: not backup.processes(), "the end of the temporary etcd")
     assert folder.exists()
+
     assert backup.drill().content.keys == 3
     assert backup.leftovers() == []
 
 
-@newest
+@only_newest_release
 def test_pid_file_left_by_0_6_0_does_not_get_a_process_killed(backup: Backup) -> None:
     old_folder = backup.place / "drill.abcdef"
     old_folder.mkdir()
@@ -227,7 +239,7 @@ def test_a_drill_needs_only_the_tools_of_posix(backup: Backup, tmp_path: Path, m
     assert refused_calls(tools) == []
 
 
-@newest
+@only_newest_release
 def test_the_laptop_drill_script_passes_on_this_computer(backup: Backup) -> None:
     laptop_drill.restore_snapshot(backup.programs)
     laptop_drill.kill_guarded_run()

@@ -34,6 +34,8 @@ from .sshd import Sshd
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="only root takes the lock")
 
 NAMES = ("n1", "n2", "n3")
+LOCK_FILE = "@/run.lock"
+"""In commands for these hosts, `@/` stands for the host's own folder: see `HostInFolder`."""
 RUNS = 20
 SINCE = datetime(2026, 11, 5, 12, 30, tzinfo=UTC)
 LOCKED_MESSAGE = (
@@ -88,7 +90,7 @@ def test_only_one_of_twenty_concurrent_runs_gets_the_lock(
     def run(number: int) -> None:
         together.wait(PATIENCE)
         try:
-            with hold(fleets[number], f"run-{number}@laptop", "deploy", SINCE, "@/run.lock"):
+            with hold(fleets[number], who=f"run-{number}@laptop", task="deploy", now=SINCE, path=LOCK_FILE):
                 proceeded.append(number)
                 # Keep the lock until all other runs were refused.
                 assert all(ended.acquire(timeout=PATIENCE) for _ in range(RUNS - 1))
@@ -99,19 +101,23 @@ def test_only_one_of_twenty_concurrent_runs_gets_the_lock(
     with ThreadPoolExecutor(RUNS) as pool:
         for future in [pool.submit(run, number) for number in range(RUNS)]:
             future.result(2 * PATIENCE)
+
     assert (len(proceeded), len(refused)) == (1, RUNS - 1)
     for error in refused:
         match = re.fullmatch(LOCKED_MESSAGE, error.message)
         assert match, error.message
-        assert (match[1], int(match[2])) == ("n1", proceeded[0])
+        host, holder = match.groups()
+        assert (host, int(holder)) == ("n1", proceeded[0])
         assert error.exit_code == exit_codes.REFUSED
-    with hold(connect(), "bob", "deploy", path="@/run.lock") as lock:
+
+    # The lock is free again.
+    with hold(connect(), who="bob", task="deploy", path=LOCK_FILE) as lock:
         assert lock.alive()
 
 
 # -- a run that was killed or suspended --------------------------------------------------------
 
-LAPTOP = """
+LOCK_HOLDER = """
 import json, sys
 from etcdctl_remote.errors import Problem
 from etcdctl_remote.remote.host import Command
@@ -136,12 +142,12 @@ It prints `did it`, or an exit code and an error. Its lock does not expire for l
 """
 
 
-class Laptop:
+class FirstRun:
     """A run in another process, which holds the lock."""
 
     def __init__(self, hosts: list[Sshd]) -> None:
         pipe = subprocess.PIPE
-        words = [sys.executable, "-c", LAPTOP, json.dumps(ssh_settings(hosts))]
+        words = [sys.executable, "-c", LOCK_HOLDER, json.dumps(ssh_settings(hosts))]
         self.process = subprocess.Popen(words, stdin=pipe, stdout=pipe, text=True)
         assert self.hear() == "held"
 
@@ -162,9 +168,9 @@ class Laptop:
 
 
 @pytest.fixture
-def laptop(hosts: list[Sshd]) -> Iterator[Laptop]:
+def first_run(hosts: list[Sshd]) -> Iterator[FirstRun]:
     """Yield a run that holds the lock and has done one step."""
-    run = Laptop(hosts)
+    run = FirstRun(hosts)
     try:
         assert run.act("n1") == "did it"
         (hosts[0].folder / "made").unlink()
@@ -173,15 +179,15 @@ def laptop(hosts: list[Sshd]) -> Iterator[Laptop]:
         run.kill()
 
 
-def test_a_killed_run_frees_all_hosts_at_once(laptop: Laptop, connect: Callable[[], Fleet]) -> None:
+def test_a_killed_run_frees_all_hosts_at_once(first_run: FirstRun, connect: Callable[[], Fleet]) -> None:
     """After `kill -9` of the holder, another run gets the lock long before the heartbeat would time out."""
     fleet = connect()
     with pytest.raises(Locked, match="ann@laptop has been running restart since"):
-        hold(fleet, "bob", "deploy", path="@/run.lock").__enter__()
-    laptop.kill()
+        hold(fleet, who="bob", task="deploy", path=LOCK_FILE).__enter__()
+    first_run.kill()
 
     def takes_lock() -> bool:
-        with suppress(Locked), hold(fleet, "bob", "deploy", path="@/run.lock"):
+        with suppress(Locked), hold(fleet, who="bob", task="deploy", path=LOCK_FILE):
             return True
         return False
 
@@ -204,45 +210,51 @@ def is_free(host: Sshd) -> bool:
 
 
 def test_suspended_run_is_refused_after_another_run_takes_the_lock(
-    laptop: Laptop, connect: Callable[[], Fleet], hosts: list[Sshd]
+    first_run: FirstRun, connect: Callable[[], Fleet], hosts: list[Sshd]
 ) -> None:
-    laptop.process.send_signal(signal.SIGSTOP)
+    first_run.process.send_signal(signal.SIGSTOP)
     for host in hosts:
         kill_lock_holder(host)
-    with hold(connect(), "bob@desk", "upgrade", SINCE, "@/run.lock") as lock:
-        laptop.process.send_signal(signal.SIGCONT)
+    with hold(connect(), who="bob@desk", task="upgrade", now=SINCE, path=LOCK_FILE) as lock:
+        first_run.process.send_signal(signal.SIGCONT)
         for name, host in zip(NAMES, hosts, strict=True):
-            refusal = f"4 {name}: the cluster is locked: bob@desk has been running upgrade since 2026-11-05T12:30:00+00:00"
-            assert laptop.act(name) == refusal
+            refusal = f"{name}: the cluster is locked: bob@desk has been running upgrade since 2026-11-05T12:30:00+00:00"
+            assert first_run.act(name) == f"{exit_codes.REFUSED} {refusal}"
             assert not (host.folder / "made").exists()
         lock.require()
-    assert laptop.act("n2").startswith("3 n2: this run has lost the cluster's lock"), "nor afterwards"
+
+    # It cannot act after bob's run has ended either.
+    assert first_run.act("n2").startswith(
+        f"{exit_codes.UNREACHABLE} n2: this run has lost the cluster's lock"
+    )
     assert not (hosts[1].folder / "made").exists()
 
 
-def test_suspended_run_is_refused_on_a_host_that_freed_its_lock(laptop: Laptop, hosts: list[Sshd]) -> None:
-    laptop.process.send_signal(signal.SIGSTOP)
+def test_suspended_run_is_refused_on_a_host_that_freed_its_lock(
+    first_run: FirstRun, hosts: list[Sshd]
+) -> None:
+    first_run.process.send_signal(signal.SIGSTOP)
     kill_lock_holder(hosts[1])
-    laptop.process.send_signal(signal.SIGCONT)
+    first_run.process.send_signal(signal.SIGCONT)
     assert (
-        laptop.act("n2")
-        == "3 n2: this run has lost the cluster's lock, and makes no more changes on this host"
+        first_run.act("n2")
+        == f"{exit_codes.UNREACHABLE} n2: this run has lost the cluster's lock, and makes no more changes on this host"
     )
     assert not (hosts[1].folder / "made").exists()
 
 
 def test_suspended_run_with_closed_connections_changes_no_host(
-    laptop: Laptop, connect: Callable[[], Fleet], hosts: list[Sshd]
+    first_run: FirstRun, connect: Callable[[], Fleet], hosts: list[Sshd]
 ) -> None:
     """sshd closes them as with ClientAliveInterval. The next run gets the lock, and the resumed run reaches no host."""
-    laptop.process.send_signal(signal.SIGSTOP)
+    first_run.process.send_signal(signal.SIGSTOP)
     for host in hosts:
         host.signal_sessions(signal.SIGKILL)
         until(partial(is_free, host))
-    with hold(connect(), "bob@desk", "upgrade", SINCE, "@/run.lock"):
-        laptop.process.send_signal(signal.SIGCONT)
+    with hold(connect(), who="bob@desk", task="upgrade", now=SINCE, path=LOCK_FILE):
+        first_run.process.send_signal(signal.SIGCONT)
         for name, host in zip(NAMES, hosts, strict=True):
-            assert re.match(rf"3 {name}: .*connection", laptop.act(name))
+            assert re.match(rf"{exit_codes.UNREACHABLE} {name}: .*connection", first_run.act(name))
             assert not (host.folder / "made").exists()
 
 
@@ -252,9 +264,9 @@ def test_stale_run_is_refused_despite_same_user_task_and_start_time(
     """The same operator starts the same task in the same second, so only the random name tells the two runs apart."""
     fleet = connect()
     touch = Command('touch "$1"', ("@/made",))
-    with hold(fleet, "ann", "restart", SINCE, "@/run.lock") as former:
+    with hold(fleet, who="ann", task="restart", now=SINCE, path=LOCK_FILE) as former:
         stale = former.guard_fleet(fleet).hosts
-    with hold(fleet, "ann", "restart", SINCE, "@/run.lock") as lock:
+    with hold(fleet, who="ann", task="restart", now=SINCE, path=LOCK_FILE) as lock:
         for name, host in zip(NAMES, hosts, strict=True):
             with pytest.raises(Locked, match=f"{name}: the cluster is locked: ann has been running restart"):
                 stale[name].run(touch)
@@ -270,14 +282,16 @@ def test_command_is_not_run_after_its_safety_check_expired(
     marker = hosts[0].folder / "made"
     uptime = float(Path("/proc/uptime").read_text(encoding="ascii").split()[0])
     touch = Command(':>"$1"', ("@/made",), about="restart etcd")
-    with hold(fleet, "ann", "restart", path="@/run.lock") as lock:
+    with hold(fleet, who="ann", task="restart", path=LOCK_FILE) as lock:
         host = lock.guard_fleet(fleet).hosts["n1"]
         with pytest.raises(Overdue, match="n1: restart etcd: not run: its safety check had expired"):
-            FencedHost("n1", host, StartBy(uptime - 2)).run(touch)
+            FencedHost("n1", host, StartBy(by=uptime - 2)).run(touch)
         assert not marker.exists()
-        due = StartBy(uptime + 600)
+
+        due = StartBy(by=uptime + 600)
         FencedHost("n1", host, due).run(touch)
         marker.unlink()
+
         due.by = uptime - 2  # only the first command has the deadline
         FencedHost("n1", host, due).run(touch)
         assert marker.exists()

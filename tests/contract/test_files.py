@@ -20,6 +20,7 @@ import pytest
 from etcdctl_remote.desired.host.spec import DirSpec, FileSpec, LinkSpec
 from etcdctl_remote.errors import CommandFailed, ConnectionLost, UsageError
 from etcdctl_remote.remote import files
+from etcdctl_remote.remote.host import Command
 from etcdctl_remote.remote.ssh_host import SshHost
 from etcdctl_remote.values.secret import Secret
 from tests.waiting import PATIENCE, until
@@ -28,7 +29,8 @@ from .sshd import Sshd
 
 needs_root = pytest.mark.skipif(os.getuid() != 0, reason="changes owners, so it runs as root only")
 EVERY_BYTE = bytes(range(256)) * 33
-ODD = "a 'q' \"d\" $HOME `id` \\ !x *;é -n"
+SHELL_SYNTAX = "a 'q' \"d\" $HOME `id` \\ !x *;é -n"
+"""A name that any shell would change if it read it."""
 
 pytestmark = needs_root
 
@@ -37,7 +39,7 @@ def mode(path: Path) -> int:
     return stat.S_IMODE(path.stat().st_mode)
 
 
-def left_over(folder: Path) -> list[str]:
+def temporary_files(folder: Path) -> list[str]:
     """List the temporary files. Unlike `rglob`, `os.walk` skips a folder that a script removes meanwhile."""
     paths = [Path(parent, name) for parent, folders, names in os.walk(folder) for name in (*folders, *names)]
     return [str(path) for path in paths if ".etcdctl-remote." in path.name or ".part-" in path.name]
@@ -45,7 +47,7 @@ def left_over(folder: Path) -> list[str]:
 
 def await_cleaning(folder: Path) -> None:
     """Wait until a script whose connection was cut has removed its temporary files."""
-    until(lambda: not left_over(folder), lambda: left_over(folder))
+    until(lambda: not temporary_files(folder), lambda: temporary_files(folder))
 
 
 def digest(path: Path) -> str:
@@ -58,13 +60,14 @@ def test_many_files_dirs_and_links_in_one_round_trip(host: SshHost, tmp_path: Pa
     files.write(
         host,
         files=[
-            FileSpec(f"{root}/pki/key", Secret(EVERY_BYTE), 0o640, "root", "daemon"),
-            FileSpec(f"{root}/pki/empty", b"", 0o444, "nobody", "daemon"),
+            FileSpec(f"{root}/pki/key", Secret(EVERY_BYTE), 0o640, owner="root", group="daemon"),
+            FileSpec(f"{root}/pki/empty", b"", 0o444, owner="nobody", group="daemon"),
             FileSpec(f"{root}/unit", b"[Unit]\n"),
         ],
-        dirs=[DirSpec(str(root), 0o755), DirSpec(f"{root}/pki", 0o750, "root", "daemon")],
+        dirs=[DirSpec(str(root), 0o755), DirSpec(f"{root}/pki", 0o750, owner="root", group="daemon")],
         links=[LinkSpec(f"{root}/current", "pki"), LinkSpec(f"{root}/dangling", "/no/where")],
     )
+
     key = root / "pki/key"
     empty = root / "pki/empty"
     assert key.read_bytes() == EVERY_BYTE
@@ -75,11 +78,11 @@ def test_many_files_dirs_and_links_in_one_round_trip(host: SshHost, tmp_path: Pa
     assert (root / "current").readlink() == Path("pki")
     assert (root / "dangling").readlink() == Path("/no/where")
     assert began - 1 < (root / "unit").stat().st_mtime <= time.time()
-    assert left_over(root) == []
+    assert temporary_files(root) == []
 
 
 def test_paths_with_special_characters_are_written_literally(host: SshHost, tmp_path: Path) -> None:
-    for name in (ODD, "-rf", "two\nlines", "end\n", " "):
+    for name in (SHELL_SYNTAX, "-rf", "two\nlines", "end\n", " "):
         place = f"{tmp_path}/{name}"
         files.write(
             host, [FileSpec(f"{place}/{name}", b"x")], [DirSpec(place, 0o700)], [LinkSpec(f"{place}/l", name)]
@@ -117,7 +120,7 @@ def test_file_or_link_over_a_directory_fails(host: SshHost, tmp_path: Path) -> N
     with pytest.raises(CommandFailed):
         files.write(host, links=[LinkSpec(f"{tmp_path}/dir", "x")])
     assert list((tmp_path / "dir").iterdir()) == []
-    assert left_over(tmp_path) == []
+    assert temporary_files(tmp_path) == []
 
 
 def test_unknown_owner_fails_before_the_old_file_is_touched(host: SshHost, tmp_path: Path) -> None:
@@ -127,7 +130,7 @@ def test_unknown_owner_fails_before_the_old_file_is_touched(host: SshHost, tmp_p
     with pytest.raises(CommandFailed, match="no-such-user"):
         files.write(host, [FileSpec(str(old), b"new", owner="no-such-user")])
     assert old.read_text() == "old"
-    assert left_over(tmp_path) == []
+    assert temporary_files(tmp_path) == []
 
 
 def test_key_is_never_readable_by_others(host: SshHost, tmp_path: Path) -> None:
@@ -142,7 +145,10 @@ def test_key_is_never_readable_by_others(host: SshHost, tmp_path: Path) -> None:
     watcher = threading.Thread(target=watch)
     watcher.start()
     for _ in range(15):
-        files.write(host, [FileSpec(f"{tmp_path}/key", Secret(os.urandom(200_000)), 0o640, "root", "daemon")])
+        files.write(
+            host,
+            [FileSpec(f"{tmp_path}/key", Secret(os.urandom(200_000)), 0o640, owner="root", group="daemon")],
+        )
     stop.set()
     watcher.join()
     assert rights_of_others == {0}
@@ -151,7 +157,7 @@ def test_key_is_never_readable_by_others(host: SshHost, tmp_path: Path) -> None:
 def test_secret_is_in_no_argument(host: SshHost, tmp_path: Path) -> None:
     """Contents go over standard input: no process and no error shows them."""
     command, payload = files.build_write_command(
-        [FileSpec(f"{tmp_path}/key", Secret(b"hunter2"))], [], [], "0"
+        [FileSpec(f"{tmp_path}/key", Secret(b"hunter2"))], dirs=[], links=[], nonce="0"
     )
     assert b"hunter2" in payload
     assert "hunter2" not in repr(command)
@@ -160,32 +166,36 @@ def test_secret_is_in_no_argument(host: SshHost, tmp_path: Path) -> None:
 def test_interrupted_write_leaves_the_old_file(server: Sshd, host: SshHost, tmp_path: Path) -> None:
     old = tmp_path / "old"
     old.write_text("old")
-    command, payload = files.build_write_command([FileSpec(str(old), b"n" * 5_000_000)], [], [], "77")
+    command, payload = files.build_write_command(
+        [FileSpec(str(old), b"n" * 5_000_000)], dirs=[], links=[], nonce="77"
+    )
     held = host.hold(
-        type(command)("echo started; " + command.script, command.args, about=command.about, timeout=PATIENCE),
+        Command("echo started; " + command.script, command.args, about=command.about, timeout=PATIENCE),
         payload[: len(payload) // 2],
     )
     assert held.first_line == "started"
     server.signal_sessions(signal.SIGKILL)
     await_cleaning(tmp_path)
     assert old.read_text() == "old"
-    assert left_over(tmp_path) == []
+    assert temporary_files(tmp_path) == []
 
 
 def test_truncated_write_is_noticed(host: SshHost, tmp_path: Path) -> None:
     old = tmp_path / "old"
     old.write_text("old")
-    command, payload = files.build_write_command([FileSpec(str(old), b"n" * 5000)], [], [], "78")
+    command, payload = files.build_write_command(
+        [FileSpec(str(old), b"n" * 5000)], dirs=[], links=[], nonce="78"
+    )
     for wrong in (payload[:4000], payload.replace(b"nnnn", b"mmmm", 1)):
         result = host.run(command, wrong, check=False)
         assert result.exit == files.BAD_SUM
     assert old.read_text() == "old"
-    assert left_over(tmp_path) == []
+    assert temporary_files(tmp_path) == []
 
 
 def test_upload_is_verified_and_replaces_atomically(host: SshHost, tmp_path: Path) -> None:
     local = tmp_path / "local"
-    remote = tmp_path / "opt" / ODD / "release"
+    remote = tmp_path / "opt" / SHELL_SYNTAX / "release"
     local.write_bytes(os.urandom(3_000_001))
     sizes: list[int] = []
     for _ in range(2):
@@ -193,7 +203,7 @@ def test_upload_is_verified_and_replaces_atomically(host: SshHost, tmp_path: Pat
     assert remote.read_bytes() == local.read_bytes()
     assert mode(remote) == 0o644
     assert sum(sizes) == 2 * 3_000_001  # two uploads
-    assert left_over(tmp_path) == []
+    assert temporary_files(tmp_path) == []
 
 
 def test_upload_with_a_wrong_sum_leaves_the_old_file(host: SshHost, tmp_path: Path) -> None:
@@ -202,10 +212,10 @@ def test_upload_with_a_wrong_sum_leaves_the_old_file(host: SshHost, tmp_path: Pa
     local.write_bytes(b"new" * 100_000)
     remote.write_text("old")
     with pytest.raises(CommandFailed, match="arrived with a wrong checksum") as caught:
-        files.upload(host, local, str(remote), "0" * 64)
+        files.upload(host, local, str(remote), sha256="0" * 64)
     assert "run the task again" in caught.value.hint
     assert remote.read_text() == "old"
-    assert left_over(tmp_path) == []
+    assert temporary_files(tmp_path) == []
 
 
 def test_interrupted_upload_leaves_the_old_file(server: Sshd, host: SshHost, tmp_path: Path) -> None:
@@ -214,16 +224,16 @@ def test_interrupted_upload_leaves_the_old_file(server: Sshd, host: SshHost, tmp
     with local.open("wb") as file:
         file.truncate(400_000_000)
     remote.write_text("old")
-    sum_ = "0" * 64
+    any_checksum = "0" * 64
 
     def cut(_: int) -> None:
         server.signal_sessions(signal.SIGKILL)
 
     with pytest.raises(ConnectionLost):
-        files.upload(host, local, str(remote), sum_, sent=cut)
+        files.upload(host, local, str(remote), any_checksum, sent=cut)
     await_cleaning(tmp_path)
     assert remote.read_text() == "old"
-    assert left_over(tmp_path) == []
+    assert temporary_files(tmp_path) == []
 
 
 def test_full_disk_is_named(host: SshHost, tmp_path: Path) -> None:
@@ -293,19 +303,23 @@ def test_new_directory_owner_also_gets_the_files_of_the_old_owner(host: SshHost,
     """A user who was deleted and created again has another UID. Root's files and the targets of links keep their owner."""
     data = tmp_path / "data"
     outside = tmp_path / "outside"
+    old_owner = 4711
     for folder in (data, data / "member", outside):
         folder.mkdir()
     (data / "member" / "link").symlink_to(outside)
     (data / "root's").touch()
     for path in (data, data / "member", data / "member" / "link", outside):
-        os.chown(path, 4711, 4711, follow_symlinks=False)
-    files.write(host, dirs=[DirSpec(str(data), 0o700, "daemon", "daemon")])
+        os.chown(path, old_owner, old_owner, follow_symlinks=False)
+
+    files.write(host, dirs=[DirSpec(str(data), 0o700, owner="daemon", group="daemon")])
+
+    root = 0
     daemon = pwd.getpwnam("daemon").pw_uid
     owners = [
         path.lstat().st_uid
         for path in (data, data / "member", data / "member" / "link", data / "root's", outside)
     ]
-    assert owners == [daemon, daemon, daemon, 0, 4711]
+    assert owners == [daemon, daemon, daemon, root, old_owner]
 
 
 def test_the_parent_of_a_link_is_made_and_an_existing_one_left_alone(host: SshHost, tmp_path: Path) -> None:

@@ -23,9 +23,9 @@ from tests.unit.observed.bolt import database
 
 pytestmark = [pytest.mark.contract, pytest.mark.slow]
 
-HEAD = 80
+HEAD_BYTES = 80
 """The size in bytes of the records that every log begins with."""
-SHORTEST = 16
+SHORTEST_RECORD = 16
 """The minimum size in bytes of a record, including its frame."""
 
 
@@ -47,7 +47,7 @@ def set_aside_until(end: float, data: Path) -> None:
 def leave_a_bare_log(data: Path) -> None:
     """Make the data look as if the first start was interrupted after the log's first records."""
     segment = (data / SEGMENT).read_bytes()
-    (data / SEGMENT).write_bytes(segment[:HEAD].ljust(64 << 20, b"\0"))
+    (data / SEGMENT).write_bytes(segment[:HEAD_BYTES].ljust(64 << 20, b"\0"))
     (data / "member/snap/db").write_bytes(database())
 
 
@@ -101,6 +101,7 @@ def test_killed_first_start_is_recognised_and_etcd_starts_after_cleanup(
     programs, data = member
     with running_etcd(programs, data):
         wait_for(data / awaited_path)
+
     assert classify(data) in (Data.EMPTY, Data.NO_LOG, Data.MEMBER)
     set_aside(data)
     assert classify(data) in (Data.EMPTY, Data.MEMBER)
@@ -113,6 +114,8 @@ def test_data_directory_in_use_by_etcd_is_not_moved_aside(member: tuple[Path, Pa
     with running_etcd(programs, data):
         wait_for(data / "member/wal")
     leave_a_bare_log(data)
+
+    # An etcd has locked the database.
     with running_etcd(programs, data) as (process, _):
         end = time.monotonic() + SECONDS
         while subprocess.run(["flock", "-n", data / "member/snap/db", "true"], check=False).returncode == 0:
@@ -121,6 +124,8 @@ def test_data_directory_in_use_by_etcd_is_not_moved_aside(member: tuple[Path, Pa
             set_aside_until(end, data)
         assert f"stop the etcd that uses {data}" in refused.value.hint
         assert process.poll() is None
+
+    # systemd says that etcd runs, or may run.
     leave_a_bare_log(data)
     for active in ("activating", "active", "deactivating", ""):
         with pytest.raises(
@@ -129,7 +134,9 @@ def test_data_directory_in_use_by_etcd_is_not_moved_aside(member: tuple[Path, Pa
             set_aside(data, active)
     assert sorted(entry.name for entry in data.iterdir()) == ["member"]
     assert classify(data) is Data.NO_LOG
-    set_aside(data, "failed")
+
+    # The unit has failed, so nothing uses the data.
+    set_aside(data, active="failed")
     assert classify(data) is Data.EMPTY
     assert comes_up(programs, data)
 
@@ -140,11 +147,14 @@ def test_only_a_log_without_a_record_is_set_aside(member: tuple[Path, Path]) -> 
     segment = (data / SEGMENT).read_bytes()
     database_before = (data / "member/snap/db").read_bytes()
     head = head_of(segment)
-    assert HEAD - SHORTEST < head <= HEAD, "the script looks for records from this byte on"
+    assert HEAD_BYTES - SHORTEST_RECORD < head <= HEAD_BYTES, "the script looks for records from this byte on"
+
     # One record after the head makes it a member's data, which must stay.
-    (data / SEGMENT).write_bytes(segment[: head + SHORTEST].ljust(len(segment), b"\0"))
+    (data / SEGMENT).write_bytes(segment[: head + SHORTEST_RECORD].ljust(len(segment), b"\0"))
     set_aside(data)
     assert classify(data) is Data.MEMBER
+
+    # The head alone is moved aside, with the database.
     (data / SEGMENT).write_bytes(segment[:head].ljust(len(segment), b"\0"))
     assert classify(data) is Data.NO_LOG
     set_aside(data)

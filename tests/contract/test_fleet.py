@@ -60,6 +60,11 @@ def test_silent_hosts_are_waited_for_all_at_once(server: Sshd, monkeypatch: pyte
     )
     cluster = server.cluster("n1")
     messages = []
+
+    def count_dialled() -> int:
+        with_connection, _, _ = select.select(silent, [], [], 0)
+        return len(with_connection)
+
     with ThreadPoolExecutor() as pool:
         connecting = pool.submit(
             Fleet.connect,
@@ -69,13 +74,15 @@ def test_silent_hosts_are_waited_for_all_at_once(server: Sshd, monkeypatch: pyte
             tell=messages.append,
         )
         try:
-            until(lambda: messages and len(select.select(silent, [], [], 0)[0]) == 30, "not all were dialled")
+            until(lambda: messages and count_dialled() == len(silent), "not all were dialled")
         finally:
             for listener in silent:
                 listener.close()
+
     fleet, lost = connecting.result()
     fleet.close()
-    assert (list(fleet.hosts), lost.keys()) == (["n1"], {node.name for node in nodes})
+    assert list(fleet.hosts) == ["n1"]
+    assert lost.keys() == {node.name for node in nodes}
     # The first message is about the wait.
     assert sorted(messages[1:]) == sorted(f"{node.name} is unreachable" for node in nodes)
 
@@ -172,6 +179,7 @@ print([each.name for each in threading.enumerate() if not each.daemon], flush=Tr
 
 
 WORKS = ("remote", "local", "sending", "streaming", "done")
+"""The kinds of work that `PROGRAM` can do on each host. All but the last take minutes."""
 
 
 def long_command(work: str) -> str:
@@ -193,7 +201,7 @@ def test_ctrl_c_exits_130_without_waiting_for_running_work(server: Sshd, work: s
             until(lambda: is_sleeping(long_command(work)))
         running.send_signal(signal.SIGINT)
         _, errors = running.communicate(timeout=PATIENCE)
-    assert running.returncode == 130
+    assert running.returncode == exit_codes.INTERRUPTED
     assert "Traceback" not in errors
 
 
@@ -207,7 +215,7 @@ def test_second_interrupt_ends_at_once(server: Sshd) -> None:
         running.send_signal(signal.SIGINT)
         output, _ = running.communicate(timeout=PATIENCE)
     assert "ended in order" not in output
-    assert running.returncode == 130
+    assert running.returncode == exit_codes.INTERRUPTED
 
 
 def test_program_ends_promptly(server: Sshd) -> None:

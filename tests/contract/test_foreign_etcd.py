@@ -37,16 +37,22 @@ def test_foreign_etcd_is_detected_while_it_runs(programs: Release, tmp_path: Pat
     with running_etcd(programs(FOR_TESTS[0]), data) as (process, client):
         while not (foreign := find_foreign(data, tmp_path / "elsewhere")):
             assert process.poll() is None
+
+    # What was observed.
     assert (foreign.runs, foreign.version, bool(foreign.size)) == (True, FOR_TESTS[0], True)
     port = int(client.rpartition(":")[2])
     assert port in foreign.ports
     assert f"etcd {FOR_TESTS[0]} from another installation is running here and has data: " in str(foreign)
+
+    # It is in our way if it has our port, or its data lies within ours.
     beside = cluster_spec()  # our cluster with other ports and another data directory
-    same = replace(cluster_spec(), ports=PortsSpec(client=port))
-    assert (foreign.in_the_way(beside), foreign.in_the_way(same)) == (False, True)
+    same_port = replace(cluster_spec(), ports=PortsSpec(client=port))
+    assert foreign.in_the_way(beside) is False
+    assert foreign.in_the_way(same_port) is True
     above = replace(beside, paths=Layout(data=str(our_data)))  # our data directory contains theirs
     stopped = replace(foreign, runs=False, unit="kv.service")
     assert "is stopped here" in str(stopped)
     assert [foreign.in_the_way(above) for foreign in (foreign, stopped)] == [True, True]
     assert not stopped.in_the_way(beside)
+
     assert find_foreign(data, our_data) is None, "data that nothing starts is only a file of others"

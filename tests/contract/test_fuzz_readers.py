@@ -93,7 +93,7 @@ def log_mutator(data):
 
 
 def read_database(path):
-    collect_pages(path, path.with_name("partial"), int)  # `int` is a no-op progress callback
+    collect_pages(path, path.with_name("partial"), pasts.no_progress)
     with suppress(Damaged):
         Revisions(path).count_keys()
 
@@ -141,7 +141,7 @@ def test_no_traceback_no_endless_loop_and_bounded_memory(
             break
         path.write_bytes(mutate(Random(seed)))  # noqa: S311
         with bounded(seed):
-            findings = examine(MemberFiles({name: path}), int)
+            findings = examine(MemberFiles({name: path}), pasts.no_progress)
             outcomes.add((*describe(findings), findings.minor, findings.rank, len(findings.later_keys())))
             read(path)
     record_property(SUMMARY_LINE, f"fuzzed {name}: {seed} files, {len(outcomes)} different findings")

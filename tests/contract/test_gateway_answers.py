@@ -60,7 +60,7 @@ def test_gateway_status_matches_etcdctl_and_reuses_the_connection(
         host = CountingHost()
         connections = new_connections(etcd)
         port = etcd.cluster.ports.client
-        assert answers_of(etcd).endpoint.revision == 2
+        assert answers_of(etcd).endpoint.revision == 2  # an empty etcd is at revision 1
 
         def answers_match() -> bool:
             before = answers_of(etcd)
@@ -69,6 +69,7 @@ def test_gateway_status_matches_etcdctl_and_reuses_the_connection(
         until(answers_match)  # the size changes once the write is on the disk
         assert host.dialled == 1
 
+        # A frozen member gives no answer, and answers again once it continues.
         etcd.process.send_signal(signal.SIGSTOP)
         # Wait until all its threads have stopped, or one might still answer.
         os.waitpid(etcd.process.pid, os.WUNTRACED)
@@ -103,12 +104,17 @@ def test_with_auth_on_the_certificate_names_the_user(version: str, programs: Rel
         port = etcd.cluster.ports.client
         for words in ("user add root:x", "user grant-role root root", "auth enable"):
             assert etcd.etcdctl(*words.split())
+
+        # Opening a connection is enough to notice auth.
         ahead = new_connections(etcd)
         host = LoopbackHost()
         ahead.open_ahead(etcd.cluster, {host.name: host})
         ahead.reaches(host, ADDRESS, port)
         assert ahead.auth_seen
+
+        # No user has the certificate's name yet.
         assert (connections.ask(LoopbackHost(), ADDRESS, port), connections.auth_seen) == (None, True)  # type: ignore[arg-type]
+
         for words in ("add etcdctl-n1 --no-password", "grant-role etcdctl-n1 root"):
             assert etcd.etcdctl("--user=root:x", "user", *words.split())
         until(lambda: connections.ask(LoopbackHost(), ADDRESS, port) == answers_of(etcd))  # type: ignore[arg-type]

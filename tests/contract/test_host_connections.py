@@ -18,7 +18,7 @@ from .sshd import Sshd
 
 
 def connection_to(port: int, host: str = "127.0.0.1") -> Connection:
-    return Connection("n1", "n2", "peer", host, port)
+    return Connection(source="n1", target="n2", kind="peer", host=host, port=port)
 
 
 def test_open_refused_and_dropped_connections_are_each_reported(server: Sshd, connect: Connect) -> None:
@@ -39,6 +39,7 @@ def test_open_refused_and_dropped_connections_are_each_reported(server: Sshd, co
             assert not select.select([held], [], [], 0.2)[0], "it is open as long as the tables are read"
         with held:
             assert held.recv(1) == b"", "and no longer"
+
     lookup_error = outcomes.pop(unknown)
     assert "not known" in lookup_error or "resolution" in lookup_error
     assert outcomes == {opened: "open", lost: "", refused: "Connection refused"}

@@ -41,7 +41,7 @@ def test_changed_key_is_refused_with_both_fingerprints(
     text = str(caught.value)
     assert fingerprint(server.host_key) in text
     assert fingerprint(other) in text
-    assert f"{server.known_hosts}:2" in text
+    assert f"{server.known_hosts}:2" in text  # the line of the old key
     assert f"ssh-keygen -R '{server.name}' -f {server.known_hosts}" in text
 
 

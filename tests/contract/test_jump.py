@@ -16,7 +16,7 @@ from tests.contract.jump_hosts import jump_address, share_keys
 from .connections import Connect, Start, freeze
 from .sshd import USER, Sshd, make_key, public
 
-WHO = Command('echo "$1"', ("here",), writes=False, root=False)
+ECHO_HERE = Command('echo "$1"', ("here",), writes=False, root=False)
 
 
 def only_to(server: Sshd) -> str:
@@ -38,7 +38,7 @@ def test_two_hops_in_openssh_order(chain: tuple[Sshd, Sshd, Sshd], connect: Conn
     """`jump: [first, second]` connects to first, from there to second, and from there to the node."""
     first, second, target = chain
     fleet = connect(target, jump=(jump_address(first), jump_address(second)))
-    assert fleet.hosts["n1"].run(WHO).text == "here\n"
+    assert fleet.hosts["n1"].run(ECHO_HERE).text == "here\n"
 
 
 def test_hops_in_reverse_order_fail(chain: tuple[Sshd, Sshd, Sshd], connect: Connect) -> None:
@@ -56,13 +56,13 @@ def test_proxy_jump_of_the_ssh_config_is_used(
         f"Host 127.0.0.1\n  ProxyJump bastion,{jump_address(second)}\n"
     )
     fleet = connect(target)
-    assert fleet.hosts["n1"].run(WHO).text == "here\n"
+    assert fleet.hosts["n1"].run(ECHO_HERE).text == "here\n"
 
 
 def test_one_login_on_the_jump_host_for_all_nodes(chain: tuple[Sshd, Sshd, Sshd], connect: Connect) -> None:
     _, second, target = chain
     fleet = connect(target, *(f"n{number}" for number in range(6)), jump=(jump_address(second),))
-    assert len(fleet.each(lambda host: host.run(WHO).text)) == 6
+    assert len(fleet.each(lambda host: host.run(ECHO_HERE).text)) == 6
     assert len(second.sessions()) == 1
     assert len(target.sessions()) == 6
 
@@ -103,7 +103,7 @@ def test_frozen_target_is_detected_behind_a_responsive_jump_host(
     assert isinstance(host, SshHost)
     freeze(target, host)
     with pytest.raises(ConnectionLost, match="n1"):
-        host.run(WHO)
+        host.run(ECHO_HERE)
 
 
 def test_proxy_command_is_expanded_as_in_openssh(server: Sshd, connect: Connect, ssh_config: Path) -> None:
@@ -121,7 +121,7 @@ def test_proxy_command_is_expanded_as_in_openssh(server: Sshd, connect: Connect,
     relay.chmod(0o755)
     ssh_config.write_text(f"Host *\n  ProxyCommand \"{relay}\" %h %p '%%h'\n")
     host = connect(server).hosts["n1"]
-    assert host.run(WHO).text == "here\n"
+    assert host.run(ECHO_HERE).text == "here\n"
     assert not host.link.by_ssh
 
 

@@ -71,12 +71,14 @@ def test_keys_are_written_exactly_and_read_from_a_snapshot_as_etcd_has_them(prog
     ]
     with running_member(programs(version), tmp_path, version) as etcd:
         connect = partial(admin.connect_as_node, etcd.session([]), "n1", keys.LARGEST_ANSWER)
+        # Create the keys.
         results = write(connect, [*originals, KeyValue(b"/too-large", bytes(MAX_WRITE_BYTES))])
         before = read(connect)
         assert values(before.values()) == values(originals)
         assert results.revisions == {key: pair.created for key, pair in before.items()}
         assert results.skipped == {b"/too-large": SkipReason.TOO_LARGE}
 
+        # A key that has changed since it was read is not overwritten.
         etcd.etcdctl("put", "/app/1/001", "newer")
         etcd.etcdctl("del", "/app/1/004")
         write(connect, [replace(pair, value=b"again") for pair in list(before.values())[:150]])
@@ -89,6 +91,7 @@ def test_keys_are_written_exactly_and_read_from_a_snapshot_as_etcd_has_them(prog
         assert after[b"/app/2/299"] == before[b"/app/2/299"]
         assert read(connect, max(pair.modified for pair in before.values())) == before
 
+        # A snapshot has the same keys as the member, and shows which have a lease.
         with closing(connect()) as member:
             member.ask("/v3/lease/grant", {"ID": 7, "TTL": 600})
             member.ask("/v3/kv/put", {"key": to_base64(b"/lock"), "lease": 7})
@@ -98,11 +101,11 @@ def test_keys_are_written_exactly_and_read_from_a_snapshot_as_etcd_has_them(prog
         assert [pair.key for pair in backup_keys if pair.leased] == [b"/lock"]
         assert usage(path).history > 150_000
 
+        # After a compaction, the measured sizes agree with etcd's own.
         etcd.etcdctl("del", "/large")
         etcd.etcdctl("put", "/last", "x")
-        etcd.etcdctl(
-            "compact", "--physical", str(usage(save_snapshot(etcd, tmp_path / "second.db")).revision)
-        )
+        revision = usage(save_snapshot(etcd, tmp_path / "second.db")).revision
+        etcd.etcdctl("compact", "--physical", str(revision))
         until(lambda: has_released_pages(etcd), "etcd still counts the deleted value", pause=0.2)
         measured = usage(save_snapshot(etcd, tmp_path / "third.db"))
         status = status_of(etcd)
@@ -127,6 +130,7 @@ def test_a_damaged_file_is_refused_or_read_but_raises_nothing_else(programs, tmp
     for _ in range(1500):
         data = bytearray(sound[: rng.randrange(len(sound))] if rng.random() < 0.05 else sound)
         for _ in range(rng.choice((1, 3, 20))):
+            # Near the start of a page, where its header and its first entries are.
             at = rng.randrange(len(sound) // PAGE) * PAGE + rng.randrange(0, 96, 2)
             number = rng.choice((0, 1, 2, 0xFFFF, 0xFFFFFFFF, rng.randrange(64), rng.getrandbits(32)))
             with suppress(struct.error):

@@ -12,7 +12,7 @@ import threading
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
+from contextlib import AbstractContextManager, suppress
 from datetime import UTC, datetime
 from pathlib import Path
 
@@ -34,7 +34,7 @@ SINCE = datetime(2026, 11, 5, 12, 30, tzinfo=UTC)
 
 
 @pytest.fixture(autouse=True)
-def silence(monkeypatch: pytest.MonkeyPatch) -> None:
+def no_expiry(monkeypatch: pytest.MonkeyPatch) -> None:
     """Disable the lock's expiry, so that only the test's own action can free it."""
     monkeypatch.setattr(locks, "SILENCE", 3600.0)
 
@@ -44,6 +44,16 @@ def lock_path(server: Sshd) -> str:
     return str(server.folder / "lock")
 
 
+def holding_lock(server: Sshd, connect: Connect, *, who: str) -> AbstractContextManager[Lock]:
+    """Hold the lock for a `deploy`, over a new connection."""
+    return hold(connect(server), who, task="deploy", now=SINCE, path=lock_path(server))
+
+
+def try_to_lock(server: Sshd, connect: Connect, *, who: str) -> None:
+    """Ask for the lock, where the test expects a refusal."""
+    holding_lock(server, connect, who=who).__enter__()
+
+
 def has_waiter(path: Path) -> bool:
     """Whether a process waits for the lock on a file."""
     lines = Path("/proc/locks").read_text().splitlines()
@@ -51,20 +61,21 @@ def has_waiter(path: Path) -> bool:
 
 
 def test_second_run_is_refused_with_the_name_of_the_lock_holder(server: Sshd, connect: Connect) -> None:
-    first_run = connect(server)
-    theirs = connect(server)
-    with hold(first_run, "ann@laptop", "deploy", SINCE, lock_path(server)) as lock:
+    anns_fleet = connect(server)
+    bobs_fleet = connect(server)
+    with hold(anns_fleet, who="ann@laptop", task="deploy", now=SINCE, path=lock_path(server)) as lock:
         assert lock.alive()
         with pytest.raises(
             Refused, match=r"ann@laptop has been running deploy since 2026-11-05T12:30:00\+00:00"
         ) as caught:
-            hold(theirs, "bob@desk", "deploy", SINCE, lock_path(server)).__enter__()
+            hold(bobs_fleet, who="bob@desk", task="deploy", now=SINCE, path=lock_path(server)).__enter__()
         assert caught.value.exit_code == exit_codes.REFUSED
         lock.require()
         match = re.search(r"`sudo kill (\d+)` on n1 to free the lock", caught.value.hint)
         assert match is not None
+
     assert not lock.alive()
-    with hold(theirs, "bob@desk", "deploy", SINCE, lock_path(server)) as lock:
+    with hold(bobs_fleet, who="bob@desk", task="deploy", now=SINCE, path=lock_path(server)) as lock:
         assert lock.alive()
 
 
@@ -73,6 +84,7 @@ def test_refusal_names_a_new_holder_not_the_previous_holder(server: Sshd, connec
     path = Path(lock_path(server))
     # A lock file has the holder as JSON, and on its second line the holder's process ID.
     path.write_text('{"who": "old", "task": "stop", "since": "x"}\n1\n7\n', encoding="utf-8")
+    # This holder takes the lock at once, but writes its name only after a line of input.
     late = """exec 9<>"$1"; flock 9; read -r self _ </proc/self/stat; echo taken; read -r _
 printf '%s\n%s\n' '{"who": "ann", "task": "deploy", "since": "now"}' "$self" 1<>"$1"; read -r _"""
     with (
@@ -84,13 +96,17 @@ printf '%s\n%s\n' '{"who": "ann", "task": "deploy", "since": "now"}' "$self" 1<>
         assert holder.stdin
         assert holder.stdout
         assert holder.stdout.readline() == b"taken\n"
-        first_run = pool.submit(hold(connect(server), "bob", "deploy", SINCE, str(path)).__enter__)
+        bobs_attempt = pool.submit(
+            hold(connect(server), who="bob", task="deploy", now=SINCE, path=str(path)).__enter__
+        )
+
+        # Only when bob has waited for the lock and given up does the holder write its name.
         until(lambda: has_waiter(path))
         until(lambda: not has_waiter(path))
         holder.stdin.write(b"\n")
         holder.stdin.flush()
         with pytest.raises(Refused, match=r"ann has been running deploy since now"):
-            first_run.result()
+            bobs_attempt.result()
         holder.communicate(b"\n")
 
 
@@ -103,9 +119,9 @@ def test_two_nodes_on_the_same_host_are_a_usage_error(server: Sshd, connect: Con
 
 
 def test_killing_the_process_in_the_hint_frees_the_lock(server: Sshd, connect: Connect) -> None:
-    with hold(connect(server), "ann", "deploy", SINCE, lock_path(server)):
+    with holding_lock(server, connect, who="ann"):
         with pytest.raises(Refused) as caught:
-            hold(connect(server), "bob", "deploy", SINCE, lock_path(server)).__enter__()
+            try_to_lock(server, connect, who="bob")
         process = int(re.findall(r"kill (\d+)", caught.value.hint)[0])
         os.kill(process, signal.SIGTERM)
         await_lock(server, connect)
@@ -117,7 +133,7 @@ def await_loss(lock: Lock) -> None:
 
 
 def test_lock_is_released_when_the_connection_is_cut(server: Sshd, connect: Connect) -> None:
-    with hold(connect(server), "ann", "deploy", SINCE, lock_path(server)) as lock:
+    with holding_lock(server, connect, who="ann") as lock:
         server.signal_sessions(signal.SIGKILL)
         await_loss(lock)
         with pytest.raises(ConnectionLost, match="lock was lost"):
@@ -130,7 +146,7 @@ def test_ctrl_c_waits_for_no_frozen_host(
 ) -> None:
     monkeypatch.setattr(locks, "RELEASE", PATIENCE)
     fleet = connect(server)
-    holding = hold(fleet, "ann", "deploy", SINCE, lock_path(server))
+    holding = hold(fleet, who="ann", task="deploy", now=SINCE, path=lock_path(server))
     holding.__enter__()
     server.signal_sessions(signal.SIGSTOP)
     began = time.monotonic()
@@ -147,7 +163,7 @@ def test_lock_expires_without_heartbeats(
 ) -> None:
     """After a cut that sshd does not notice, or a suspend, the next run gets the lock and the former one gets an error."""
     monkeypatch.setattr(locks, "SILENCE", 0.5)
-    with hold(connect(server), "ann", "deploy", SINCE, lock_path(server)) as lock:
+    with holding_lock(server, connect, who="ann") as lock:
         await_lock(server, connect)
         await_loss(lock)
         with pytest.raises(ConnectionLost) as caught:
@@ -158,7 +174,7 @@ def test_lock_expires_without_heartbeats(
 def test_heartbeats_keep_the_lock(server: Sshd, connect: Connect, monkeypatch: pytest.MonkeyPatch) -> None:
     """The lock ends when its holder's `timeout` runs out. Each heartbeat must replace that process."""
     monkeypatch.setattr(locks, "BEAT", 0.1)
-    with hold(connect(server), "ann", "deploy", SINCE, lock_path(server)) as lock:
+    with holding_lock(server, connect, who="ann") as lock:
         holder = int(Path(lock_path(server)).read_text().splitlines()[1])
         timers = set()
 
@@ -168,7 +184,7 @@ def test_heartbeats_keep_the_lock(server: Sshd, connect: Connect, monkeypatch: p
 
         until(restarted_twice)
         with pytest.raises(Refused, match="ann has been running deploy"):
-            hold(connect(server), "bob", "deploy", SINCE, lock_path(server)).__enter__()
+            try_to_lock(server, connect, who="bob")
         assert lock.alive()
 
 
@@ -216,10 +232,12 @@ def test_lock_files_have_mode_600(server: Sshd, connect: Connect) -> None:
     check = beside(connect(server), "a check", str(path)).hosts["n1"]
     check.hold(Command("echo open; cat >/dev/null", about="listen")).close()
     assert modes(path, busy) == [0o600, 0o600]
+
     for file in (path, busy):
         file.chmod(0o644)
-    with hold(connect(server), "ann", "deploy", SINCE, str(path)) as lock:
+    with hold(connect(server), who="ann", task="deploy", now=SINCE, path=str(path)) as lock:
         assert modes(path, busy) == [0o600, 0o600]
+
         busy.unlink()
         lock.guard_fleet(connect(server)).hosts["n1"].run(Command(': >"$1"', (str(marker),)))
         assert modes(busy, marker) == [0o600, 0o644]
@@ -238,7 +256,7 @@ def test_hint_omits_a_recorded_pid_that_does_not_hold_the_lock(server: Sshd, con
     with path.open() as file:
         fcntl.flock(file, fcntl.LOCK_EX)
         with pytest.raises(Refused, match="the cluster is locked: another run") as caught:
-            hold(connect(server), "bob", "deploy", SINCE, str(path)).__enter__()
+            hold(connect(server), who="bob", task="deploy", now=SINCE, path=str(path)).__enter__()
     assert "kill" not in caught.value.hint
     assert "grep run/etcdctl-remote'` on n1 to see which process has the lock" in caught.value.hint
 
@@ -255,17 +273,17 @@ def test_hint_omits_the_reused_pid_of_a_finished_command(
     with busy.open() as file:
         fcntl.flock(file, fcntl.LOCK_SH)
         with pytest.raises(Refused, match="an unknown command") as caught:
-            hold(connect(server), "bob", "deploy", SINCE, lock_path(server)).__enter__()
+            try_to_lock(server, connect, who="bob")
     assert "kill" not in caught.value.hint
     assert "grep run/etcdctl-remote'` on n1 to find its process" in caught.value.hint
 
 
 def test_lock_file_with_garbage_still_blocks_a_second_run(server: Sshd, connect: Connect) -> None:
     """The kernel's lock decides, whatever the file contains."""
-    with hold(connect(server), "ann", "deploy", SINCE, lock_path(server)):
+    with holding_lock(server, connect, who="ann"):
         Path(lock_path(server)).write_text("garbage")
         with pytest.raises(Refused, match="another run"):
-            hold(connect(server), "bob", "deploy", SINCE, lock_path(server)).__enter__()
+            try_to_lock(server, connect, who="bob")
 
 
 # -- commands left by a dead run -------------------------------------------------------------
@@ -275,12 +293,12 @@ WORK = 'exec 8<>"$1"; echo $PPID >"$1.process"; read -r _ <&8; echo done >"$1.do
 
 
 @pytest.fixture
-def work(server: Sshd, connect: Connect) -> Iterator[tuple[Path, int]]:
+def orphaned_command(server: Sshd, connect: Connect) -> Iterator[tuple[Path, int]]:
     """Leave a command running after its run has died. Yield the pipe that ends it, and the process ID that it wrote."""
     pipe = server.folder / "pipe"
     os.mkfifo(pipe)
     os.mkfifo(f"{pipe}.process")
-    with hold(connect(server), "ann", "deploy", SINCE, lock_path(server)) as lock:
+    with holding_lock(server, connect, who="ann") as lock:
         host = lock.guard_fleet(connect(server)).hosts["n1"]
         run = threading.Thread(
             target=run_until_lost, args=(host, Command(WORK, (str(pipe),), about="unpack etcd"))
@@ -308,9 +326,9 @@ def finish(pipe: Path) -> None:
 
 
 def test_new_run_waits_for_the_command_of_a_dead_run(
-    server: Sshd, connect: Connect, work: tuple[Path, int]
+    server: Sshd, connect: Connect, orphaned_command: tuple[Path, int]
 ) -> None:
-    pipe, process = work
+    pipe, process = orphaned_command
     messages: list[str] = []
 
     def tell(line: str) -> None:
@@ -327,20 +345,22 @@ def test_new_run_waits_for_the_command_of_a_dead_run(
 
 
 def test_wait_for_the_command_of_a_dead_run_times_out_with_its_pid(
-    server: Sshd, connect: Connect, work: tuple[Path, int], monkeypatch: pytest.MonkeyPatch
+    server: Sshd, connect: Connect, orphaned_command: tuple[Path, int], monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    pipe, process = orphaned_command
     monkeypatch.setattr(locks, "PATIENCE", 0.0)
-    with pytest.raises(Refused, match=rf"unpack etcd, since .* \(process {work[1]}\)") as caught:
-        hold(connect(server), "bob", "deploy", SINCE, lock_path(server)).__enter__()
+    with pytest.raises(Refused, match=rf"unpack etcd, since .* \(process {process}\)") as caught:
+        try_to_lock(server, connect, who="bob")
     assert "wait until it finishes" in caught.value.hint
     assert "stop it with `sudo kill PROCESS` on n1" in caught.value.hint
-    os.kill(work[1], signal.SIGTERM)
+
+    os.kill(process, signal.SIGTERM)
     await_lock(server, connect)
-    assert not work[0].with_suffix(".done").exists()
+    assert not pipe.with_suffix(".done").exists()
 
 
 def test_read_only_command_does_not_take_the_busy_lock(
-    server: Sshd, connect: Connect, work: tuple[Path, int]
+    server: Sshd, connect: Connect, orphaned_command: tuple[Path, int]
 ) -> None:
     with hold(connect(server), "bob", "deploy", SINCE, f"{lock_path(server)}-other") as lock:
         host = lock.guard_fleet(connect(server)).hosts["n1"]
@@ -354,10 +374,10 @@ def test_command_is_refused_after_another_run_took_the_lock(
 ) -> None:
     marker = server.folder / "made"
     touch = Command('touch -- "$1"', (str(marker),), about="touch")
-    with hold(connect(server), "ann", "deploy", SINCE, lock_path(server)) as lost:
+    with holding_lock(server, connect, who="ann") as lost:
         host: Host = lost.guard_fleet(connect(server)).hosts["n1"]
         lost.held["n1"].close()
-        with hold(connect(server), "bob", "stop", SINCE, lock_path(server)) as lock:
+        with hold(connect(server), who="bob", task="stop", now=SINCE, path=lock_path(server)) as lock:
             with pytest.raises(Refused, match="bob has been running stop since"):
                 host.run(touch, check=check)
             assert not marker.exists()
@@ -374,16 +394,22 @@ def test_preflight_listeners_and_the_lock_exclude_each_other(server: Sshd, conne
     bob, eve = (
         beside(connect(server), f"a check by {who}", lock_path(server)).hosts["n1"] for who in ("bob", "eve")
     )
+
+    # No listener starts under a lock.
     with (
-        hold(connect(server), "ann", "deploy", SINCE, lock_path(server)),
+        holding_lock(server, connect, who="ann"),
         pytest.raises(Refused, match="ann has been running deploy since"),
     ):
         bob.hold(listen)
+
+    # No second listener starts, but other commands of a check run.
     held = bob.hold(listen)
-    messages = list[str]()
     with pytest.raises(Refused, match="still running: listen on 2380 for a check by bob, since"):
         eve.hold(listen)
     assert eve.run(Command("echo a file", about="measure the disk")).text == "a file\n"
+
+    # A run waits until the listener has ended.
+    messages = list[str]()
 
     def tell(line: str) -> None:
         messages.append(line)
@@ -396,7 +422,7 @@ def test_preflight_listeners_and_the_lock_exclude_each_other(server: Sshd, conne
 
 def test_command_waits_while_a_check_briefly_holds_the_busy_lock(server: Sshd, connect: Connect) -> None:
     with (
-        hold(connect(server), "ann", "deploy", SINCE, lock_path(server)) as lock,
+        holding_lock(server, connect, who="ann") as lock,
         ThreadPoolExecutor() as pool,
         Path(f"{lock_path(server)}.busy").open("a") as busy,
     ):
@@ -408,7 +434,7 @@ def test_command_waits_while_a_check_briefly_holds_the_busy_lock(server: Sshd, c
 
 
 def test_a_command_keeps_its_arguments_and_its_exit_code(server: Sshd, connect: Connect) -> None:
-    with hold(connect(server), "ann", "deploy", SINCE, lock_path(server)) as lock:
+    with holding_lock(server, connect, who="ann") as lock:
         host = lock.guard_fleet(connect(server)).hosts["n1"]
         result = host.run(Command('cat; printf "%s|" "$#" "$@"; exit 7', ("a b", "c")), b"in ", check=False)
         assert (result.exit, result.stdout, result.stderr) == (7, b"in 2|a b|c|", b"")
@@ -418,9 +444,9 @@ def await_lock(server: Sshd, connect: Connect) -> None:
     """Take the lock, as soon as it is free."""
     fleet = connect(server)
 
-    def first_run() -> bool:
-        with suppress(Refused), hold(fleet, "bob", "deploy", SINCE, lock_path(server)):
+    def takes_lock() -> bool:
+        with suppress(Refused), hold(fleet, who="bob", task="deploy", now=SINCE, path=lock_path(server)):
             return True
         return False
 
-    until(first_run)
+    until(takes_lock)

@@ -12,6 +12,7 @@ import pytest
 from etcdctl_remote import scripts
 from etcdctl_remote.engine.installation.attached.next_start import one_setting_a_line
 from etcdctl_remote.lab.releases import FOR_TESTS
+from etcdctl_remote.plan.steps.next_start import NOT_TRIED
 from tests.shells import runs, sh
 from tests.waiting import PATIENCE
 
@@ -77,7 +78,8 @@ def test_good_settings_pass_without_the_members_ports_and_files(tmp_path, progra
 )
 def test_bad_settings_fail_in_etcds_words(tmp_path, programs, version, settings, words):
     code, reason = trial(tmp_path, programs(version), **settings)
-    assert (code, words in reason) == (1, True), reason
+    assert code == 1, reason
+    assert words in reason
 
 
 @runs("attach/trial_etcd")
@@ -85,16 +87,17 @@ def test_bad_settings_fail_in_etcds_words(tmp_path, programs, version, settings,
     ("flag", "code"), [("--name=a", 0), ("--force-new-cluster", 1), ("--config-file=a", 1)]
 )
 def test_flags_that_could_affect_the_data_are_refused(tmp_path, programs, flag, code):
-    assert trial(tmp_path, programs("3.6.18"), [flag])[0] == code
+    exit_code, _ = trial(tmp_path, programs("3.6.18"), flags=[flag])
+    assert exit_code == code
 
 
 def test_a_script_is_not_run(tmp_path, tmp_path_factory):
     script = tmp_path_factory.mktemp("bin") / "etcd"
     script.write_text("#!/bin/sh\ntouch ran\n")
     script.chmod(0o755)
-    assert trial(tmp_path, script.parent) == (84, f"{script} is a script")
+    assert trial(tmp_path, script.parent) == (NOT_TRIED, f"{script} is a script")
 
 
 @pytest.mark.slow
 def test_the_older_name_of_log_outputs_passes(tmp_path, programs):
-    assert trial(tmp_path, programs("3.4.23"), ["--log-output=stdout"]) == (0, "")
+    assert trial(tmp_path, programs("3.4.23"), flags=["--log-output=stdout"]) == (0, "")

@@ -19,6 +19,8 @@ from .sshd import USER, make_key, public
 pytestmark = pytest.mark.slow
 
 HELLO = Command("echo hello", root=False, writes=False)
+NO_SSH_SETTINGS = {"user": None, "port": None, "key": None, "known_hosts": None}
+"""Empties the inventory's SSH settings, so that OpenSSH's configuration applies."""
 
 
 @pytest.fixture
@@ -51,7 +53,7 @@ def log_in_like_ssh(server, connect, **options):
         ["ssh", "-o", "BatchMode=yes", "127.0.0.1", "echo hello"], capture_output=True, text=True
     )
     assert plain.stdout == "hello\n", plain.stderr
-    host = connect(server, user=None, port=None, key=None, known_hosts=None, **options).hosts["n1"]
+    host = connect(server, **NO_SSH_SETTINGS, **options).hosts["n1"]
     assert host.run(HELLO).text == "hello\n"
     return host
 
@@ -115,7 +117,7 @@ def test_failed_login_names_every_unusable_key(server, connect, ssh_config, tmp_
     server.key.chmod(0o644)
     configure_ssh(server, ssh_config, *(f"IdentityFile {path}" for path in (locked, other, server.key)))
     with pytest.raises(LoginFailed) as caught:
-        connect(server, user=None, port=None, key=None, known_hosts=None)
+        connect(server, **NO_SSH_SETTINGS)
     assert f"the key {locked} needs a passphrase" in caught.value.message
     assert f"the key {server.key} is accessible to other users" in caught.value.message
     assert "refused ssh-ed25519" in caught.value.message
@@ -154,6 +156,8 @@ def test_cipher_mismatch_without_openssh_names_the_ciphers_of_both_sides(
     ssh_config.write_text("Ciphers aes256-ctr\n")
     with pytest.raises(Unreachable, match=r"logging in with ssh also failed: .* no matching cipher found"):
         connect(server)
+
+    # Without OpenSSH's client.
     monkeypatch.setenv("PATH", "/no/where")
     with pytest.raises(Unreachable) as caught:
         connect(server)
@@ -173,6 +177,7 @@ def test_host_certificate_is_accepted_only_from_a_known_ca(start, connect, ssh_c
     configure_ssh(server, ssh_config, f"IdentityFile {server.key}")
     server.known_hosts.write_text(f"@cert-authority * {public(ca)}\n")
     log_in_like_ssh(server, connect)
+
     server.known_hosts.write_text(f"@cert-authority * {public(make_key(tmp_path / 'other'))}\n")
     with pytest.raises(HostKeyRefused, match="is unknown"):
         connect(server)
@@ -189,6 +194,8 @@ def test_ssh_config_paths_may_have_tokens_variables_and_spaces(
     text = ssh_config.read_text().replace(str(server.known_hosts), f'"{tmp_path}/my keys/known %h"')
     ssh_config.write_text(text)
     log_in_like_ssh(server, connect)
+
+    # It also works without the fallback to ssh.
     monkeypatch.setattr("etcdctl_remote.remote.opening.log_in_with_ssh", lambda *_: "ssh is not asked")
     log_in_like_ssh(server, connect)
 
@@ -197,12 +204,11 @@ def test_accept_new_in_ssh_config_records_the_host_key(server, connect, ssh_conf
     """StrictHostKeyChecking applies unless the inventory sets `host_keys`. A read-only run records no key."""
     configure_ssh(server, ssh_config, f"IdentityFile {server.key}", "StrictHostKeyChecking accept-new")
     server.known_hosts.write_text("")
-    unset = {"user": None, "port": None, "key": None, "known_hosts": None}
     with pytest.raises(HostKeyRefused):
-        connect(server, host_keys="strict", **unset)
-    connect(server, read_only=True, **unset)
+        connect(server, host_keys="strict", **NO_SSH_SETTINGS)
+    connect(server, read_only=True, **NO_SSH_SETTINGS)
     assert server.known_hosts.read_text() == ""
-    connect(server, **unset)
+    connect(server, **NO_SSH_SETTINGS)
     assert public(server.host_key) in server.known_hosts.read_text()
 
 
@@ -214,7 +220,7 @@ def test_changed_host_key_is_refused_even_without_strict_checking(server, connec
         ssh_config.read_text().replace(f"{server.known_hosts}", f"{server.known_hosts} other")
     )
     with pytest.raises(HostKeyRefused, match="has changed"):
-        connect(server, user=None, port=None, key=None, known_hosts=None)
+        connect(server, **NO_SSH_SETTINGS)
     assert len(server.known_hosts.read_text().splitlines()) == 1
 
 
@@ -223,6 +229,7 @@ def test_host_key_listed_in_revoked_host_keys_is_refused(server, connect, ssh_co
     revoked.write_text(f"{public(server.key)}\n")
     configure_ssh(server, ssh_config, f"IdentityFile {server.key}", f"RevokedHostKeys {revoked}")
     log_in_like_ssh(server, connect)
+
     revoked.write_text(f"{public(server.host_key)}\n")
     with pytest.raises(HostKeyRefused, match="RevokedHostKeys"):
         connect(server)
@@ -240,7 +247,9 @@ def test_control_master_is_reused_and_a_frozen_peer_is_detected(server, connect,
     )
     subprocess.run(["ssh", "127.0.0.1", "true"], check=True, stderr=subprocess.DEVNULL)
     authorize(server)  # no key is accepted any more, so only the shared connection works
-    freeze(server, host := log_in_like_ssh(server, connect))
+    host = log_in_like_ssh(server, connect)
+
+    freeze(server, host)
     with pytest.raises(ConnectionLost, match="no response for"):
         host.run(HELLO)
 
@@ -274,7 +283,8 @@ def test_known_hosts_set_to_dev_null_connects_with_a_warning(server, connect, ss
 
 def test_openssh_fallback_works_with_a_long_temp_directory(start, connect, monkeypatch, tmp_path):
     """macOS has such a directory. The path of ssh's control socket would be too long, so the socket goes elsewhere."""
-    (long := tmp_path / ("long" * 25)).mkdir()
+    long = tmp_path / ("long" * 25)
+    long.mkdir()
     monkeypatch.setattr(tempfile, "tempdir", str(long))
     server = start("chacha", "Ciphers chacha20-poly1305@openssh.com")
     assert connect(server).hosts["n1"].run(HELLO).text == "hello\n"
@@ -302,6 +312,7 @@ def test_key_that_the_agent_refuses_to_sign_with_is_skipped(server, connect, ssh
     other = tmp_path / "other"
     authorize(server, public(bound), public(server.key))
     other.write_text(f"elsewhere.example {public(make_key(tmp_path / 'host'))}\n")
+    # The agent may use this key only for another host.
     agent(bound, "-h", "elsewhere.example", "-H", str(other))
     configure_ssh(server, ssh_config, f"IdentityFile {server.key}")
     log_in_like_ssh(server, connect)

@@ -25,14 +25,14 @@ from .processes import still_running
 from .sshd import Sshd
 
 MARK = f"endless-answer-{os.getpid()}"
-ANSWERS = ["cat /dev/zero", "cat /dev/zero >&2", "yes"]
+ENDLESS_SCRIPTS = ["cat /dev/zero", "cat /dev/zero >&2", "yes"]
 
 
 def endless(script: str) -> Command:
     return Command(f"{script} # {MARK}", about="the test", root=False, writes=False, timeout=600.0)
 
 
-@pytest.mark.parametrize("script", ANSWERS)
+@pytest.mark.parametrize("script", ENDLESS_SCRIPTS)
 def test_endless_command_output_is_stopped_at_16_mib(host: SshHost, script: str) -> None:
     with pytest.raises(Failed, match="n1: the test: stopped after more than 16 MiB") as caught:
         host.run(endless(script))
@@ -43,12 +43,14 @@ def test_endless_command_output_is_stopped_at_16_mib(host: SshHost, script: str)
 def test_stream_limits_the_line_length_but_not_the_total(host: SshHost) -> None:
     with pytest.raises(Failed, match="more than 16 MiB"):
         next(host.lines(endless("cat /dev/zero")))
+
+    # Three times the limit, in lines of 1000 bytes.
     count = 3 * MAX_OUTPUT_BYTES // 1000
     long = host.lines(Command(f"yes {'x' * 999} | head -n {count}", root=False, writes=False))
     assert sum(len(line) == 999 for line in long) == count
 
 
-@pytest.mark.parametrize("script", ANSWERS)
+@pytest.mark.parametrize("script", ENDLESS_SCRIPTS)
 def test_endless_first_line_of_a_held_command_is_stopped(host: SshHost, script: str) -> None:
     if script == "yes":  # its first line does end
         held = host.hold(endless(script))
@@ -91,7 +93,7 @@ def send_huge_packet(caller: socket.socket) -> None:
     ("send", "message"),
     [
         (send_endless_banner, "the server sends an endless banner"),
-        (send_huge_packet, "an oversized packet of 42949672"),
+        (send_huge_packet, "an oversized packet of 42949672"),  # the first digits of its size
     ],
 )
 def test_server_that_does_not_speak_ssh_fails_before_the_timeout(

@@ -44,6 +44,8 @@ RESTART = Plan("restart", (Stage("Restart n1", STEPS, permit_for_steps(STEPS, ac
 
 @dataclass
 class Cluster:
+    """One etcd, and the two fake Patronis `a` and `b` that use it."""
+
     port: int
     # The role of each Patroni that reaches etcd.
     connected: dict = field(default_factory=lambda: {"a": "primary", "b": "replica"})
@@ -110,7 +112,7 @@ def cluster(programs, tmp_path, monkeypatch):
         cluster.ask("lease/grant", ID=LEASE, TTL=600)
         cluster.put("config", json.dumps(CONFIG))
         cluster.put("initialize", "7")
-        cluster.put("leader", "a", LEASE)
+        cluster.put("leader", "a", lease=LEASE)
         cluster.report()
         yield cluster
 
@@ -133,7 +135,7 @@ def test_a_patroni_that_starts_while_the_plan_waits_is_paused(cluster, other_sco
     def start_patroni():
         cluster.put("config", json.dumps(CONFIG))
         cluster.put("initialize", "7")
-        cluster.put("leader", "a", LEASE)
+        cluster.put("leader", "a", lease=LEASE)
         cluster.report()
 
     assert not cluster.run(after_question=start_patroni).incomplete
@@ -206,6 +208,8 @@ def test_a_dry_run_of_start_announces_the_promotion_and_the_end_of_the_pause(clu
         cluster.run(error=Crash())
     (note,) = cluster.run(Plan("start"), dry_run=True, revives=True).notes
     assert note == "this task ends the pause of Patroni at /service/sql/, whose primary is a"
+
+    # The primary has stepped down meanwhile.
     cluster.connected["a"] = "replica"
     cluster.report()
     cluster.ask("lease/revoke", ID=LEASE)

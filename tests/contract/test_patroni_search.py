@@ -20,7 +20,7 @@ from tests.waiting import PATIENCE
 
 pytestmark = [pytest.mark.contract, pytest.mark.slow]
 
-OTHERS = [b"/jobs/%02d" % number for number in range(35)]
+UNRELATED_KEYS = [b"/jobs/%02d" % number for number in range(35)]
 
 
 @dataclass
@@ -61,15 +61,13 @@ class Member:
 @pytest.fixture
 def member(request, programs, tmp_path, monkeypatch):
     monkeypatch.setattr(keys, "NAMES_PAGE", 10)
-    with running_etcd(programs(getattr(request, "param", FOR_TESTS[0])), tmp_path / "data") as (
-        process,
-        client,
-    ):
+    version = getattr(request, "param", FOR_TESTS[0])
+    with running_etcd(programs(version), tmp_path / "data") as (process, client):
         assert wait_for_leader(process, client)
         host, port = client.split(":")
         with closing(Grpc(LoopbackHost().dial(host, int(port), PATIENCE), None, host, PATIENCE)) as etcd:
             member = Member(etcd)
-            member.put(*OTHERS, b"/registry/", b"/registry/leases/a/leader", b"/registry/\xff")
+            member.put(*UNRELATED_KEYS, b"/registry/", b"/registry/leases/a/leader", b"/registry/\xff")
             yield member
 
 
@@ -77,18 +75,21 @@ def test_patroni_is_found_in_every_other_namespace(member):
     prefixes = {b"/a/", b"/registry-a/", b"/registry.a/", b"/registry0/", b"/service/registry/", b"\xff/a/"}
     written = [key for prefix in prefixes for key in member.start_patroni(prefix)]
     assert member.find() == prefixes
-    assert member.listed == sorted([*OTHERS, *written])
+    assert member.listed == sorted([*UNRELATED_KEYS, *written])
 
 
 @pytest.mark.parametrize("member", FOR_TESTS, indirect=True)
 def test_a_later_search_lists_only_new_keys_even_after_a_compaction(member):
     assert member.find() == set()
+
     written = member.start_patroni(b"/jobs/10/")
-    member.put(*OTHERS, b"/registry/new")
-    member.etcd.ask("/v3/kv/compaction", {"revision": keys.present_revision(member)[1]})
+    member.put(*UNRELATED_KEYS, b"/registry/new")
+    _, revision = keys.present_revision(member)
+    member.etcd.ask("/v3/kv/compaction", {"revision": revision})
     assert member.find() == {b"/jobs/10/"}
     assert member.listed == written
     assert max(member.filtered) <= keys.NAMES_PAGE + len(written)
+
     member.put(b"/registry/newer")
     assert member.find() == {b"/jobs/10/"}
     assert member.listed == []

@@ -21,25 +21,25 @@ from tests.unit.operations.patroni.patroni_keys import keys, member, scopes
 
 pytestmark = [pytest.mark.contract, pytest.mark.slow]
 
-BOTH = {"a": member("primary"), "b": member()}
-ODD = "/a \"b'/ü/0/".encode()
+MEMBERS = {"a": member("primary"), "b": member()}
+UNUSUAL_PREFIX = "/a \"b'/ü/0/".encode()
 # The keys in the snapshot.
-OLD = [
-    *keys(BOTH, ODD, leader="a", sync={"leader": "a"}, failover={"member": "a"}, status=""),
-    *keys(BOTH, b"/s/paused/", leader="a"),
-    *keys(BOTH, b"/s/stopped/", leader="a"),
+SNAPSHOT_KEYS = [
+    *keys(MEMBERS, UNUSUAL_PREFIX, leader="a", sync={"leader": "a"}, failover={"member": "a"}, status=""),
+    *keys(MEMBERS, b"/s/paused/", leader="a"),
+    *keys(MEMBERS, b"/s/stopped/", leader="a"),
     KeyValue(b"/other/leader", b"a", leased=True),
     KeyValue(b"/other/config", b'{"ttl": 1}'),
 ]
 # Patroni's scopes in the running cluster, before the restore.
-TODAY = {
-    **scopes(BOTH, prefix=b"/s/paused/", leader="b", config={"pause": True}),
+CURRENT_SCOPES = {
+    **scopes(MEMBERS, prefix=b"/s/paused/", leader="b", config={"pause": True}),
     **scopes({}, prefix=b"/s/stopped/", sync={"leader": "b"}),
-    **scopes(BOTH, prefix=b"/s/new/", leader="b", config={"ttl": 99}),
+    **scopes(MEMBERS, prefix=b"/s/new/", leader="b", config={"ttl": 99}),
 }
 
 
-def save(release, folder, pairs=OLD):
+def save_snapshot(release, folder, pairs=SNAPSHOT_KEYS):
     with running_etcd(release, folder / "data") as (process, client):
         assert wait_for_leader(process, client)
 
@@ -57,22 +57,30 @@ def save(release, folder, pairs=OLD):
 @pytest.mark.parametrize("version", FOR_TESTS)
 def test_the_copy_has_patroni_paused_and_without_a_leader(version, programs, tmp_path):
     release = programs(version)
-    snapshot = save(release, tmp_path)
+    snapshot = save_snapshot(release, tmp_path)
     tool = max(release.glob("etcd?tl"))  # etcdutl if this release has it, or else etcdctl
-    pause = Pause(old_keys.in_file(snapshot), TODAY, tmp_path)
+    pause = Pause(old_keys.in_file(snapshot), CURRENT_SCOPES, tmp_path)
     step = EditSnapshot(
-        "n1", "edit", snapshot, pause.into, pause.requests, str(tmp_path / "data"), "root", str(tool)
+        host="n1",
+        title="edit",
+        snapshot=snapshot,
+        into=pause.into,
+        requests=pause.requests,
+        data=str(tmp_path / "data"),
+        user="root",
+        tool=str(tool),
     )
     step.run(LocalHost("n1"), ignore_progress)
 
     new = old_keys.in_file(pause.into)
     assert next(pause.notes()).startswith("1 key with a lease")
     assert new.leased == {b"/other/leader"}
-    assert {
+    config_and_other_keys = {
         prefix: (scope.config, scope.keys.keys() - {b"config", b"initialize"})
         for prefix, scope in new.scopes.items()
-    } == {
-        ODD: ({"ttl": 30, "pause": "on"}, {b"status"}),
+    }
+    assert config_and_other_keys == {
+        UNUSUAL_PREFIX: ({"ttl": 30, "pause": "on"}, {b"status"}),
         b"/s/paused/": ({"pause": True}, set()),
         b"/s/stopped/": ({"ttl": 30}, {b"sync"}),
         b"/s/new/": ({"ttl": 99, "pause": "on"}, set()),
@@ -81,18 +89,22 @@ def test_the_copy_has_patroni_paused_and_without_a_leader(version, programs, tmp
 
 
 def test_a_snapshot_is_walked_once_if_only_kubernetes_has_keys_like_patronis(programs, tmp_path, monkeypatch):
-    snapshot = save(programs(FOR_TESTS[0]), tmp_path, keys(BOTH, b"/registry/leases/", leader="a"))
+    snapshot = save_snapshot(
+        programs(FOR_TESTS[0]), tmp_path, keys(MEMBERS, b"/registry/leases/", leader="a")
+    )
     walks = []
     walk = Revisions.__iter__
     monkeypatch.setattr(Revisions, "__iter__", lambda revisions: walks.append(1) or walk(revisions))
     pause = Pause(old_keys.in_file(snapshot), {}, tmp_path)
     assert list(pause.requests(snapshot)) == []
-    assert (pause.old.count, len(pause.old.leased), len(walks)) == (5, 3, 1)
+    assert pause.old.count == 5
+    assert len(pause.old.leased) == 3
+    assert len(walks) == 1
 
 
 def test_patroni_is_recognised_in_data_whose_revisions_were_raised(programs, tmp_path):
     release = programs(FOR_TESTS[0])
-    snapshot = save(release, tmp_path)
+    snapshot = save_snapshot(release, tmp_path)
     raised = ("--bump-revision=1000", "--mark-compacted")
     subprocess.run(
         [release / "etcdutl", "snapshot", "restore", snapshot, "--data-dir", tmp_path / "new", *raised],

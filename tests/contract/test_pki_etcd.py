@@ -164,14 +164,14 @@ def test_health_needs_a_client_certificate(member: Member) -> None:
     status, answer = member.ask(member.client_port, "/health", member.generation.client("n2"), trust)
     assert (status, json.loads(answer)["health"]) == (200, "true")
     with pytest.raises((ssl.SSLError, ConnectionError)):
-        member.ask(member.client_port, "/health", None, trust)
+        member.ask(member.client_port, "/health", credential=None, trust=trust)
 
 
 def test_the_json_gateway_works(member: Member) -> None:
     """The gateway connects to etcd with the *server* certificate. Without client usage, the answer would be code 14."""
     trust = member.generation.ca_bundle
     credential = member.generation.client("n1")
-    status, answer = member.ask(member.client_port, "/v3/kv/range", credential, trust, '{"key": "AA=="}')
+    status, answer = member.ask(member.client_port, "/v3/kv/range", credential, trust, body='{"key": "AA=="}')
     assert status == 200, answer
     assert "header" in json.loads(answer)
 
@@ -211,8 +211,11 @@ def test_patroni_logs_in_where_auth_is_enabled(member: Member) -> None:
         ).certificate.credential
         return member.ask(port, path, credential, trust, body, token=token)
 
-    status, answer = ask_as("", "/v3/auth/authenticate", login)
-    assert (status, "CommonName" in answer) == (400, True)
+    # The default kind of certificate has a common name.
+    status, answer = ask_as(kind="", path="/v3/auth/authenticate", body=login)
+    assert status == 400
+    assert "CommonName" in answer
+
     for kind in ("patroni", "gateway"):
         status, answer = ask_as(kind, "/v3/auth/authenticate", login)
         assert status == 200, answer
@@ -305,9 +308,11 @@ def test_a_new_connection_tells_how_far_it_got(member: Member) -> None:
     as_peer = reply(Port.PEER, member.peer_port, "n1", Kind.PEER)
     assert [entry.started for entry in listed_by_peer_port(as_peer.body)] == [True]
     assert as_peer.chain[0].fingerprint == member.generation.leaf("n1", Kind.PEER).fingerprint
+
     assert reply(Port.CLIENT, member.client_port, "n1", Kind.CLIENT).outcome is Reach.OK
     assert reply(Port.CLIENT, free_port(), "n1", Kind.CLIENT).outcome is Reach.REFUSED
-    assert reply(Port.CLIENT, member.client_port, "n1", Kind.CLIENT, "http").outcome is Reach.CLOSED
+    assert reply(Port.CLIENT, member.client_port, "n1", Kind.CLIENT, scheme="http").outcome is Reach.CLOSED
+
     assert reply(Port.PEER, member.peer_port, "n1", Kind.CLIENT).outcome in (Reach.REJECTED, Reach.CLOSED)
     from_another_address = reply(Port.PEER, member.peer_port, "n2", Kind.PEER)
     assert from_another_address.outcome is Reach.CLOSED

@@ -21,7 +21,7 @@ from tests.waiting import PATIENCE
 pytestmark = [pytest.mark.contract, pytest.mark.slow]
 
 KEYS = 300
-TORN = 50 * 4096
+TEAR_OFFSET = 50 * 4096
 """The offset at which a torn file changes from one copy to the other. Both have about 100 pages in use."""
 
 
@@ -43,6 +43,8 @@ def test_raw_database_file_is_restored_when_intact_and_refused_when_torn(
     spool = tmp_path / "spool"
     for folder in (data, spool, tmp_path / "drills"):
         folder.mkdir(mode=0o700)
+
+    # Keep the database file as it is after a first run of etcd, and after a second.
     early = b""
     for value in "ab":
         with running_etcd(release, data) as (process, client):
@@ -57,9 +59,11 @@ def test_raw_database_file_is_restored_when_intact_and_refused_when_torn(
         stores, name = locate_backup(cluster_spec(), str(text))
         return Fetcher(cluster_spec(), stores, spool).take(name)
 
+    # A data directory is refused, but its database file is restored.
     with pytest.raises(UsageError, match="is a folder") as caught:
         fetch(data)
     assert f"`salvage --from {data} --out saved.db`" in caught.value.hint
+
     backup = fetch(data / "member/snap/db")
     assert backup.raw
     content = drill_locally(release, backup.path, tmp_path / "drills").content
@@ -67,11 +71,14 @@ def test_raw_database_file_is_restored_when_intact_and_refused_when_torn(
     assert (content.keys, content.revision) == (KEYS, 2 * KEYS + 1)
     assert (data / "member/snap/db").read_bytes() == late, "the file itself stays as it is"
 
+    # A file with parts of both cannot be restored.
     backup.path.unlink()
     (tmp_path / "torn").mkdir()
-    (tmp_path / "torn/db").write_bytes(late[:TORN] + early[TORN:])
+    (tmp_path / "torn/db").write_bytes(late[:TEAR_OFFSET] + early[TEAR_OFFSET:])
     with pytest.raises(Unrestorable, match=r"db cannot be restored \(this computer\): \S+"):
         drill_locally(release, fetch(tmp_path / "torn/db").path, tmp_path / "drills")
+
+    # A file that is no database at all is refused at once.
     (tmp_path / "torn/none").write_bytes(b"\1" * 4096)
     with pytest.raises(Damaged, match="not a complete snapshot"):
         Fetcher(cluster_spec(), [Folder(tmp_path / "torn")], spool).take("none")

@@ -33,8 +33,11 @@ from tests.waiting import PATIENCE, until
 
 pytestmark = [pytest.mark.contract, pytest.mark.slow]
 
-LAZY = ("--backend-batch-interval=1h", "--backend-batch-limit=100000")
+NO_COMMITS = ("--backend-batch-interval=1h", "--backend-batch-limit=100000")
 """Keeps etcd from committing to its database, so that after a crash the writes are only in the log."""
+WRITES = 200
+"""How many keys the fixture `survivor` writes."""
+SECTOR = 512
 FRAME = 8
 """Bytes before each record of a log."""
 
@@ -65,9 +68,11 @@ def longest_entry_run(log: bytes) -> tuple[int, int]:
     longest = (0, 0, 0)  # length, start, end
     begins = 0
     for kind, _, end in records(log):
-        begins = begins if kind == ENTRY else end
+        if kind != ENTRY:
+            begins = end
         longest = max(longest, (end - begins, begins, end))
-    return longest[1:]
+    _, start, end = longest
+    return start, end
 
 
 @dataclass
@@ -117,9 +122,9 @@ def survivor(request: pytest.FixtureRequest, programs: Release, tmp_path: Path) 
     with in_memory(tmp_path) as place:
         data = place / "data"
         data.mkdir(mode=0o700)
-        with running_etcd(release, data, *LAZY) as (process, client), ThreadPoolExecutor(16) as pool:
+        with running_etcd(release, data, *NO_COMMITS) as (process, client), ThreadPoolExecutor(16) as pool:
             assert wait_for_leader(process, client)
-            assert set(pool.map(lambda number: write(client, number), range(200))) == set(range(200))
+            assert set(pool.map(lambda number: write(client, number), range(WRITES))) == set(range(WRITES))
             process.kill()
         yield Survivor(release, data)
 
@@ -162,6 +167,7 @@ def test_recovery_from_a_learner_has_all_writes(version: str, programs: Release,
 
                 until(learner_has_writes)
                 learner.kill()
+
         survivor = Survivor(release, data)
         founder = replace(survivor, data=place / "n1")
         assert survivor.tail.cluster == founder.tail.cluster != 0, (
@@ -184,8 +190,8 @@ def peer_flags(peer: str) -> tuple[str, str]:
 
 def test_recovery_keeps_all_entries_before_a_hole_in_the_log(survivor: Survivor) -> None:
     begins, end = longest_entry_run(survivor.log)
-    hole = (begins + end) // 2 // 512 * 512  # the start of a sector in the middle of the run
-    survivor.cut(survivor.log[:hole] + bytes(512) + survivor.log[hole + 512 : end])
+    hole = (begins + end) // 2 // SECTOR * SECTOR  # the start of a sector in the middle of the run
+    survivor.cut(survivor.log[:hole] + bytes(SECTOR) + survivor.log[hole + SECTOR : end])
     tail = survivor.tail
     all_writes = writes_in(survivor.log[: tail.end])
     assert tail.index > tail.state.commit
@@ -199,29 +205,32 @@ def test_recovery_works_from_a_log_with_a_snapshot_and_no_entries(survivor: Surv
     tool = next(path for name in ("etcdutl", "etcdctl") if (path := survivor.programs / name).exists())
     words = ("snapshot", "restore", survivor.data.with_name("recovered.db"), "--data-dir", survivor.data)
     subprocess.run([tool, *words], check=True, capture_output=True)
+
+    # Rewrite the restored member's log without its entries.
     record_by_kind = {kind: data for kind, data, _ in records(survivor.log)}
     log = Log(metadata=record_by_kind[METADATA]).add(SNAPSHOT, b"").add(SNAPSHOT, record_by_kind[SNAPSHOT])
     index = tail_of(log.text).index
-    survivor.cut(log.state(1, 0, index).text)  # term, vote, commit index
+    survivor.cut(log.state(term=1, vote=0, commit=index).text)
+
     tail = survivor.tail
     assert (tail.index, tail.entries) == (index, False)
     assert index > 0
     assert survivor.recover(tail) == all_writes
 
 
-newest = pytest.mark.parametrize("survivor", [NEWEST], indirect=True)
+only_newest_release = pytest.mark.parametrize("survivor", [NEWEST], indirect=True)
 
 
-@newest
+@only_newest_release
 @runs("restore/revive", "restore/revive.owner")
 def test_recovery_reads_a_wal_on_a_separate_disk(survivor: Survivor) -> None:
     survivor.apart = survivor.data.with_name("disk")
     survivor.apart.mkdir()
     (survivor.data / "member/wal").rename(survivor.apart / "wal")
-    assert survivor.recover(survivor.tail) == set(range(200))
+    assert survivor.recover(survivor.tail) == set(range(WRITES))
 
 
-@newest
+@only_newest_release
 def test_damaged_database_is_reported_with_the_etcd_error(survivor: Survivor) -> None:
     database = survivor.data / "member/snap/db"
     whole = database.read_bytes()
@@ -243,9 +252,10 @@ def test_damaged_log_is_reported_with_the_etcd_error(survivor: Survivor) -> None
             survivor.recover(tail)
 
 
-@newest
+@only_newest_release
 def test_database_above_the_default_quota_is_recovered_without_an_alarm(survivor: Survivor) -> None:
     """Replaying the log must raise no alarm, because the alarm would be restored too, and block all writes."""
+    # This etcd has a tiny default quota, which the step's own flag must override.
     wrappers = survivor.data.with_name("programs")
     wrappers.mkdir()
     for name in ("etcdctl", "etcdutl"):
@@ -254,21 +264,20 @@ def test_database_above_the_default_quota_is_recovered_without_an_alarm(survivor
         f'#!/bin/sh\nexec {survivor.programs}/etcd --quota-backend-bytes=20000 "$@"\n'
     )
     (wrappers / "etcd").chmod(0o755)
+
     replace(survivor, programs=wrappers).recover(survivor.tail)
-    assert (
-        drill_locally(survivor.programs, survivor.data.with_name("recovered.db"), survivor.data.parent).alarms
-        == ()
-    )
+    recovered = survivor.data.with_name("recovered.db")
+    assert drill_locally(survivor.programs, recovered, survivor.data.parent).alarms == ()
 
 
-@newest
+@only_newest_release
 def test_recovery_kills_the_process_left_by_a_killed_run(survivor: Survivor) -> None:
     old_folder = survivor.data / "etcdctl-remote.restored.new"
     old_folder.mkdir()
     with subprocess.Popen(["sleep", "60"], cwd=old_folder) as process:
         try:
             (old_folder / "pid").write_text(f"{process.pid}\n")
-            assert survivor.recover(survivor.tail) == set(range(200))
+            assert survivor.recover(survivor.tail) == set(range(WRITES))
             assert process.poll() == -signal.SIGKILL
         finally:
             process.terminate()

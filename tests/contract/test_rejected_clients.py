@@ -24,6 +24,7 @@ pytestmark = pytest.mark.contract
 
 
 def connect(port, stem=None):
+    """Try a TLS handshake: with the files `stem`.crt and `stem`.key, or without a certificate."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname = False
     context.verify_mode = ssl.CERT_NONE
@@ -35,9 +36,10 @@ def connect(port, stem=None):
 
 
 def read_rejections(member):
+    """Return who was rejected and why. A fake journalctl prints the member's log file."""
     host = Programs(member.place / "data")
     host.add("journalctl", f"sed 's/^/1.000000 n1 etcd[7]: /' {member.place}/log")
-    log = log_events.read(LocalHost("n1", host.path), 60)
+    log = log_events.read(LocalHost("n1", host.path), since=60)
     return [(rejection.who, rejection.reason) for rejection in rejections(member.cluster, "n1", log)]
 
 
@@ -57,10 +59,10 @@ def test_rejections_exclude_our_own_probes_and_connections_that_only_close(tmp_p
         # Our own probe, which etcd logs too.
         PortClient(LoopbackHost(), Url("https", "localhost", port), "127.0.0.1", None).greet()
         connect(port)
-        await_logged(member, "didn't provide a certificate", 2)
+        await_logged(member, "didn't provide a certificate", count=2)
         with socket.create_connection(("127.0.0.1", port)) as plain:
             plain.sendall(b"GET / HTTP/1.0\r\n\r\n")
-            await_logged(member, "first record", 1)
+            await_logged(member, "first record", count=1)
     assert sorted(reason for _, reason in read_rejections(member)) == [
         "tls: client didn't provide a certificate",
         "tls: first record does not look like a TLS handshake",
@@ -74,9 +76,12 @@ def test_a_certificate_of_another_ca_is_read_from_the_log(tmp_path, programs, ve
         ports = member.cluster.ports
         connect(ports.client, tmp_path / "pki/peer")
         connect(ports.peer, tmp_path / "pki/etcdctl")
-        await_logged(member, "unknown authority", 2)
+        await_logged(member, "unknown authority", count=2)
+
+    # Make the connections seem to come from another host.
     log = tmp_path / "log"
     log.write_text(re.sub(r'(from |addr":)"127.0.0.1:', r'\1"10.0.9.9:', log.read_text()))
+
     both_ports = version.startswith("3.4.")  # 3.4's log does not say which port rejected
     who = "a client or peer at 10.0.9.9" if both_ports else "the client at 10.0.9.9"
     count = 2 if both_ports else 1
@@ -91,7 +96,7 @@ def test_failed_logins_and_denied_writes_are_read_from_the_log(tmp_path, program
             assert member.etcdctl(*words.split())
         assert not member.etcdctl("--user", "pg:wrong", "get", "a")
         assert not member.etcdctl("--user", "pg:x", "put", "a", "b")
-        await_logged(member, "failed to apply request", 1)
+        await_logged(member, "failed to apply request", count=1)
     reasons = {(who, reason.partition(",")[0]) for who, reason in read_rejections(member)}
     assert reasons == {
         ('the user "pg"', "auth: authentication failed"),

@@ -24,6 +24,11 @@ pytestmark = pytest.mark.contract
 ME = pwd.getpwuid(os.geteuid()).pw_name
 
 
+def revision_of(etcdctl: tuple[str, ...]) -> int:
+    result = subprocess.run([*etcdctl, "endpoint", "status", "-w", "json"], check=True, capture_output=True)
+    return int(json.loads(result.stdout)[0]["Status"]["header"]["revision"])
+
+
 def ignore_progress(done: int, total: int) -> None:
     """Ignore the progress."""
 
@@ -32,7 +37,10 @@ def ignore_progress(done: int, total: int) -> None:
 def test_restore_and_undo_work_with_a_wal_on_a_separate_disk(
     version: str, programs: Release, tmp_path: Path
 ) -> None:
-    release, data, log, config = programs(version), *(tmp_path / name for name in ("data", "disk", "config"))
+    release = programs(version)
+    data = tmp_path / "data"
+    log = tmp_path / "disk"
+    config = tmp_path / "config"
     for folder in (data, log, config, tmp_path / "stubs"):
         folder.mkdir(mode=0o700)
     (tmp_path / "stubs/systemctl").write_text("#!/bin/sh\necho inactive\n")
@@ -50,20 +58,21 @@ def test_restore_and_undo_work_with_a_wal_on_a_separate_disk(
         return done.stdout.decode().strip()
 
     run("put a before", "snapshot save saved.db", "put a after")
+
     tool = next(path for name in ("etcdutl", "etcdctl") if (path := release / name).exists())
     words = (str(tool), "snapshot", "restore", "--name=n1", "--initial-cluster=n1=http://127.0.0.1:1")
     flags = (*words, "--initial-advertise-peer-urls=http://127.0.0.1:1", "--initial-cluster-token=new")
     PrepareData("n1", tmp_path / "saved.db", ME, str(data), str(log), flags).run(host, ignore_progress)
-    # The last two are stamps for moved data.
-    places = Places(str(data), str(log), str(config), "S", "S-unused")
+    places = Places(str(data), str(log), str(config), old_data_stamp="S", superseded_stamp="S-unused")
     SwapData("n1", places, "n1").run(host, ignore_progress)
     assert run("get a --print-value-only") == "before"
+
     PutBack("n1", places).run(host, ignore_progress)
     assert run("get a --print-value-only") == "after"
 
 
 versions_that_raise = pytest.mark.parametrize(
-    "version", [path for path in FOR_TESTS if can_raise(Version.parse(path))]
+    "version", [version for version in FOR_TESTS if can_raise(Version.parse(version))]
 )
 
 
@@ -71,6 +80,7 @@ versions_that_raise = pytest.mark.parametrize(
 def test_revisions_are_raised_from_those_of_the_snapshot(
     version: str, programs: Release, tmp_path: Path
 ) -> None:
+    """Each round starts etcd, saves a snapshot, and restores that as the data of the next round."""
     release = programs(version)
     revisions = []
     above = (5_000_000, 8_000_000, 8_000_050)
@@ -83,16 +93,13 @@ def test_revisions_are_raised_from_those_of_the_snapshot(
             tool = (str(release / "etcdctl"), f"--endpoints=http://{client}")
             for words in (*(["put a 1"] if number == 0 else []), f"snapshot save {number}.db"):
                 subprocess.run([*tool, *words.split()], cwd=tmp_path, check=True, capture_output=True)
-            result = subprocess.run(
-                [*tool, "endpoint", "status", "-w", "json"], check=True, capture_output=True
-            )
-            revisions.append(int(json.loads(result.stdout)[0]["Status"]["header"]["revision"]))
+            revisions.append(revision_of(tool))
         if number < len(above):
             # Raise the revision by at least 1000, and to at least `above[number]`.
             flags = (f"{RAISE}1000:{above[number]}", "--mark-compacted")
             restore_command = (str(release / "etcdutl"), "snapshot", "restore", *flags)
             into = tmp_path / str(number + 1)
-            PrepareData("n1", tmp_path / f"{number}.db", ME, str(into), "", restore_command).run(
+            PrepareData("n1", tmp_path / f"{number}.db", ME, str(into), wal="", words=restore_command).run(
                 host, ignore_progress
             )
             (into / "etcdctl-remote.restored/member").rename(into / "member")
@@ -114,10 +121,7 @@ def test_restored_cluster_starts_at_the_predicted_revision(
             if name == "before":
                 for words in (*["put a 1"] * keys, "snapshot save saved.db"):
                     subprocess.run([*tool, *words.split()], cwd=tmp_path, check=True, capture_output=True)
-            result = subprocess.run(
-                [*tool, "endpoint", "status", "-w", "json"], check=True, capture_output=True
-            )
-            revisions.append(int(json.loads(result.stdout)[0]["Status"]["header"]["revision"]))
+            revisions.append(revision_of(tool))
         if name == "before":
             flags = ("--bump-revision=1000", "--mark-compacted", f"--data-dir={tmp_path}/after")
             restore_command = (

@@ -74,7 +74,7 @@ class Member:
     cluster: ClusterSpec
     pki: Path
     ports: dict[Port, int]
-    held: Generation
+    generation: Generation
 
     def present(self, port: Port, credential: Credential) -> list[Acceptance]:
         """Present a certificate to a port, once for each of its protocols."""
@@ -88,15 +88,15 @@ class Member:
 
     def revoke(self, serial: str) -> None:
         """Add a serial to the revocation lists that the running etcd reads."""
-        entry = Revoked(serial, "", datetime.now(UTC), None, ("client", "peer"))
-        authorities = self.held.authorities
+        entry = Revoked(serial, name="", when=datetime.now(UTC), until=None, ports=("client", "peer"))
+        authorities = self.generation.authorities
         signers: dict[Port, Any] = {"client": authorities.client, "peer": authorities.peer}
-        lists = crl.revoke(self.held.revocations, (entry,), signers, datetime.now(UTC))
-        self.held = replace(self.held, revocations=lists)
+        lists = crl.revoke(self.generation.revocations, (entry,), signers, datetime.now(UTC))
+        self.generation = replace(self.generation, revocations=lists)
         self.write()
 
     def write(self) -> None:
-        for name, content in self.held.node_files("n1").items():
+        for name, content in self.generation.node_files("n1").items():
             (self.pki / name).write_bytes(content.reveal if isinstance(content, Secret) else content)
 
 
@@ -124,7 +124,7 @@ def member(
     assert generation is not None
     ports: dict[Port, int] = {"client": free_port(), "peer": free_port()}
     etcd = Member(cluster, place, ports, generation)
-    etcd.revoke("1")
+    etcd.revoke(serial="1")
     with (place / "log").open("wb") as log:
         process = subprocess.Popen(
             [str(release / "etcd"), *flags(etcd)],
@@ -171,32 +171,34 @@ def test_revoked_client_certificate_is_refused_without_a_restart(member: Member)
     client = issue(member.cluster, IssueOptions("app"), datetime.now(UTC)).certificate
     assert client.credential
     assert member.accepts("client", client.credential) == {True}
+
     member.revoke(client.leaf.serial)
     assert member.accepts("client", client.credential) == {False}
-    assert member.accepts("client", member.held.client("n1")) == {True}
-    assert member.accepts("peer", member.held.credential("n1", Kind.PEER)) == {True}
+    assert member.accepts("client", member.generation.client("n1")) == {True}
+    assert member.accepts("peer", member.generation.credential("n1", Kind.PEER)) == {True}
 
 
 def test_revoked_peer_certificate_is_refused_on_the_peer_port(member: Member) -> None:
-    good = member.held.credential("n1", Kind.PEER)
+    good = member.generation.credential("n1", Kind.PEER)
     stolen = new_credential(
-        member.held.authorities.peer,
+        member.generation.authorities.peer,
         replace(profile(member), common_name="etcd-peer-gone"),
         datetime.now(UTC),
     )
     assert member.accepts("peer", stolen) == {True}
+
     member.revoke(f"{serial(stolen):x}")
     assert member.accepts("peer", stolen) == {False}
     assert member.accepts("peer", good) == {True}
-    assert member.accepts("client", member.held.client("n1")) == {True}
+    assert member.accepts("client", member.generation.client("n1")) == {True}
 
 
 def test_unreadable_crl_makes_etcd_refuse_a_valid_client(member: Member) -> None:
     original = (member.pki / "ca.crl").read_bytes()
     (member.pki / "ca.crl").write_bytes(b"garbage")
-    assert member.accepts("client", member.held.client("n1")) == {False}
+    assert member.accepts("client", member.generation.client("n1")) == {False}
     (member.pki / "ca.crl").write_bytes(original)
-    assert member.accepts("client", member.held.client("n1")) == {True}
+    assert member.accepts("client", member.generation.client("n1")) == {True}
 
 
 def profile(member: Member) -> Profile:

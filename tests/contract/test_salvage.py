@@ -47,6 +47,7 @@ SKIP_REASONS = {
 
 @pytest.fixture(scope="module")
 def past_of(programs, tmp_path_factory):
+    """Return a function that records a member's history, once for each of `pasts.KINDS` and each version."""
     return functools.cache(
         lambda kind, version: pasts.record_history(programs(version), tmp_path_factory.mktemp(kind), kind)
     )
@@ -97,7 +98,8 @@ def zeroed_root(past, data):
 
 def zeroed_shared_leaf(past, data):
     """Zero each page that has the oldest value. Both states of the database need such a page."""
-    oldest_value, _, _ = min(past.states[past.revision].values(), key=lambda stored: stored[1])
+    stored = past.states[past.revision].values()  # each is (value, last revision, lease)
+    oldest_value, _, _ = min(stored, key=lambda fields: fields[1])
     while (offset := (data / DATABASE).read_bytes().find(oldest_value[:30])) > 0:
         overwrite(data / DATABASE, offset // 4096 * 4096, bytes(4096))
 
@@ -183,11 +185,14 @@ def test_a_log_that_etcd_has_cut_is_read_from_its_original(past_of, tmp_path, ke
     past = past_of("auth", CURRENT)
     data = pasts.copy(past.data, tmp_path / "data")
     log = pasts.last_log(data)
+
+    # Damage a record. Then do as etcd does: keep the original as `.broken`, and cut the log before that record.
     record = [record for record in read_records(log) if key in record.data][-1]
     overwrite(log, record.offset + 30, b"changed!")
     pasts.copy(log, log.with_suffix(".wal.broken"))
     with log.open("r+b") as file:
         file.truncate(record.offset)
+
     result = salvage_data(past, data, tmp_path / "work")
     assert_true_state(past, result)
     assert result.outcome is outcome
@@ -232,8 +237,10 @@ def test_the_task_needs_no_inventory_and_writes_a_snapshot_for_etcdutl(past_of, 
     zeroed_root(past, data)
     before = files_in(data)
     subprocess.run(["tar", "-czSf", "data.tgz", "data"], cwd=tmp_path, check=True)
+
     words = ("--from", "data.tgz" if packed else "data", "--out", "saved.db", "--etcd", str(past.programs))
     done = run("salvage", *words, "-o", "json", folder=tmp_path)
+
     assert done.returncode == 0, done.stderr
     assert json.loads(done.stdout).items() >= {"outcome": "everything", "revision": past.revision}.items()
     assert f"database is damaged (page {pasts.newest_state(data).root} " in done.stderr
@@ -247,7 +254,9 @@ def test_a_host_sends_its_files_and_replays_the_log(past_of, tmp_path):
     host = LocalHost("n1", rename=lambda word: word.replace(Layout.OWN, str(tmp_path / "own")))
     sent = host.run(Command(scripts.load("salvage/send_files"), (str(past.data), ""), "send"))
     (tmp_path / "n1.tar").write_bytes(sent.stdout)
-    findings = examine(unpack_member_files(tmp_path / "n1.tar", tmp_path, int, folders=[""]), int)
+    findings = examine(
+        unpack_member_files(tmp_path / "n1.tar", tmp_path, pasts.no_progress, folders=[""]), pasts.no_progress
+    )
     replay.write_base(findings.method().base, tmp_path)
     replay.write_log(findings.log.requests(after=findings.method().base.applied.index), tmp_path)
     replay.replay_on_host(host, str(past.programs), tmp_path)
@@ -276,13 +285,12 @@ def test_a_moved_folder_gives_the_writes_that_only_its_log_has(past_of, tmp_path
         (moved / "wal").rename(tmp_path / log / "wal")
     (tmp_path / member).parent.mkdir(parents=True)
     moved.rename(tmp_path / member)
+
     name = member.removesuffix("/member").rpartition("/")[2]
     backup = fetch_moved(tmp_path, name)
-    assert (
-        pasts.keys_in(backup.path)
-        == past.states[past.revision]
-        != pasts.keys_in(tmp_path / member / "snap/db")
-    )
+    newest_keys = past.states[past.revision]
+    assert pasts.keys_in(backup.path) == newest_keys
+    assert pasts.keys_in(tmp_path / member / "snap/db") != newest_keys
     assert (backup.doubt, list(backup.members)) == ("it is not signed", ["n1"])
     assert "No acknowledged write is lost" not in " ".join(backup.notes)
 
@@ -312,6 +320,7 @@ def test_a_result_is_not_lossless_once_the_files_have_a_v2_key(programs, tmp_pat
     with past.running(*flags):
         past.write(5)
     assert salvage_data(past, past.data, tmp_path / "before").loss == "No acknowledged write is lost"
+
     with past.running(*flags):
         past.connection.request("PUT", "/v2/keys/service/pg/leader?value=pg1")
         assert json.load(past.connection.getresponse())["action"] == "set"

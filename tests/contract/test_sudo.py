@@ -73,12 +73,18 @@ exit 1
 """
 
 PASSWORD = "pa ss'w\"ord"
-Prepare = Callable[..., list[Host]]
+HostsWithSudo = Callable[..., list[Host]]
 
 
 @pytest.fixture
-def prepare(server: Sshd, connect: Connect, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Prepare:
-    """Return a function that makes hosts whose fake sudo behaves as requested."""
+def hosts_with_sudo(
+    server: Sshd, connect: Connect, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> HostsWithSudo:
+    """Return a function that makes hosts whose fake sudo has this mode.
+
+    `free` needs no password, `password` asks for one, and `rs` asks as sudo-rs does. `records` and `records-output` log
+    a command's input or output. `unlisted` and `one-try` fail after the password; `tty`, `denied` and `broken` before it.
+    """
     (tmp_path / "bin" / "sudo").write_text(SUDO.format(folder=tmp_path))
     (tmp_path / "bin" / "sudo").chmod(0o755)
     monkeypatch.setattr(
@@ -106,8 +112,8 @@ def tries(tmp_path: Path) -> int:
 CAT = Command("cat; env", about="the step")
 
 
-def test_passwordless_sudo_is_called_once_per_command(prepare: Prepare, tmp_path: Path) -> None:
-    (host,) = prepare("free")
+def test_passwordless_sudo_is_called_once_per_command(hosts_with_sudo: HostsWithSudo, tmp_path: Path) -> None:
+    (host,) = hosts_with_sudo("free")
     for _ in range(3):
         result = host.run(CAT, b"data\n")
         assert result.text.startswith("data\n")
@@ -115,9 +121,9 @@ def test_passwordless_sudo_is_called_once_per_command(prepare: Prepare, tmp_path
     assert len((tmp_path / "calls").read_text().splitlines()) == 3
 
 
-def test_password_is_asked_once_for_all_hosts(prepare: Prepare, tmp_path: Path) -> None:
+def test_password_is_asked_once_for_all_hosts(hosts_with_sudo: HostsWithSudo, tmp_path: Path) -> None:
     prompt = RecordingPrompt(PASSWORD)
-    hosts = prepare("password", "n1", "n2", "n3", password=prompt)
+    hosts = hosts_with_sudo("password", "n1", "n2", "n3", password=prompt)
     data = bytes(range(256)) * 4000
     for host in hosts:
         for _ in range(2):
@@ -131,36 +137,39 @@ def test_password_is_asked_once_for_all_hosts(prepare: Prepare, tmp_path: Path) 
     ("mode", "message"), [("free", "needs no password"), ("password", "accepted the password")]
 )
 def test_the_debug_log_says_how_sudo_let_us_in(
-    prepare: Prepare, caplog: pytest.LogCaptureFixture, mode: str, message: str
+    hosts_with_sudo: HostsWithSudo, caplog: pytest.LogCaptureFixture, mode: str, message: str
 ) -> None:
     watch_debug_log(caplog)
-    (host,) = prepare(mode, password=RecordingPrompt(PASSWORD))
+    (host,) = hosts_with_sudo(mode, password=RecordingPrompt(PASSWORD))
     host.run(CAT)
     assert f"n1 | sudo {message}" in caplog.messages
     assert PASSWORD not in caplog.text
 
 
 @pytest.mark.parametrize("mode", ["password", "rs"])
-def test_sudo_lecture_and_prompt_are_removed_from_stderr(prepare: Prepare, mode: str) -> None:
+def test_sudo_lecture_and_prompt_are_removed_from_stderr(hosts_with_sudo: HostsWithSudo, mode: str) -> None:
     """sudo-rs wraps the prompt in one of its own. Both are also removed from streamed output."""
-    (host,) = prepare(mode, password=RecordingPrompt(PASSWORD))
+    (host,) = hosts_with_sudo(mode, password=RecordingPrompt(PASSWORD))
     chunks: list[bytes] = []
     for _ in range(2):
         assert host.run(Command("echo oops >&2; echo on")).stderr == b"oops\n"
-        assert host.stream(Command("echo oops >&2; exit 3"), None, chunks.append, chunks.append) == 3
+        command = Command("echo oops >&2; exit 3")
+        assert host.stream(command, stdin=None, out=chunks.append, err=chunks.append) == 3
     assert b"".join(chunks) == b"oops\n" * 2
 
 
-def test_wrong_password_is_detected_with_sudo_rs(prepare: Prepare) -> None:
-    (host,) = prepare("rs", password=RecordingPrompt("wrong"))
+def test_wrong_password_is_detected_with_sudo_rs(hosts_with_sudo: HostsWithSudo) -> None:
+    (host,) = hosts_with_sudo("rs", password=RecordingPrompt("wrong"))
     with pytest.raises(LoginFailed, match="sudo rejected the password"):
         host.run(CAT)
 
 
-def test_secret_is_refused_when_sudo_logs_input(prepare: Prepare, tmp_path: Path) -> None:
-    (host,) = prepare("records")
+def test_secret_is_refused_when_sudo_logs_input(hosts_with_sudo: HostsWithSudo, tmp_path: Path) -> None:
+    (host,) = hosts_with_sudo("records")
     assert host.run(Command("cat"), b"plain").text == "plain"
-    command, payload = build_write_command([FileSpec("/etc/x.key", Secret(b"PRIVATE"))], (), (), "0" * 12)
+    command, payload = build_write_command(
+        [FileSpec("/etc/x.key", Secret(b"PRIVATE"))], dirs=(), links=(), nonce="0" * 12
+    )
     with pytest.raises(Refused, match="n1: sudo records the input of commands") as caught:
         host.run(command, payload)
     assert f"{USER} ALL=(root) NOPASSWD: NOLOG_INPUT: NOLOG_OUTPUT: /usr/bin/env" in caught.value.hint
@@ -169,8 +178,8 @@ def test_secret_is_refused_when_sudo_logs_input(prepare: Prepare, tmp_path: Path
     assert b"PRIVATE" not in log
 
 
-def test_a_plan_with_keys_is_refused_before_its_first_step(prepare: Prepare) -> None:
-    fleet = Fleet({host.name: host for host in prepare("records", "n1", "n2")})
+def test_a_plan_with_keys_is_refused_before_its_first_step(hosts_with_sudo: HostsWithSudo) -> None:
+    fleet = Fleet({host.name: host for host in hosts_with_sudo("records", "n1", "n2")})
 
     def plan(content: bytes | Secret) -> Plan:
         steps = (WriteFiles(name, "write", (FileSpec("/etc/x.key", content),)) for name in ("n1", "n2"))
@@ -184,24 +193,26 @@ def test_a_plan_with_keys_is_refused_before_its_first_step(prepare: Prepare) -> 
 
 
 @pytest.mark.parametrize("mode", ["free", "password", "records-output"])
-def test_secret_is_sent_when_sudo_does_not_log_input(prepare: Prepare, mode: str) -> None:
-    (host,) = prepare(mode, password=RecordingPrompt(PASSWORD))
+def test_secret_is_sent_when_sudo_does_not_log_input(hosts_with_sudo: HostsWithSudo, mode: str) -> None:
+    (host,) = hosts_with_sudo(mode, password=RecordingPrompt(PASSWORD))
     for _ in range(2):
         assert host.run(Command("cat", secret=True), b"key").text == "key"
 
 
-def test_password_is_in_no_argument_and_no_environment(prepare: Prepare, tmp_path: Path) -> None:
-    (host,) = prepare("password", password=RecordingPrompt(PASSWORD))
+def test_password_is_in_no_argument_and_no_environment(
+    hosts_with_sudo: HostsWithSudo, tmp_path: Path
+) -> None:
+    (host,) = hosts_with_sudo("password", password=RecordingPrompt(PASSWORD))
     text = host.run(Command("env; tr '\\0' ' ' </proc/$PPID/cmdline; tr '\\0' ' ' </proc/$$/cmdline")).text
     assert "ss'w" not in text + (tmp_path / "calls").read_text()
 
 
-def test_wrong_password_is_tried_once_in_all(prepare: Prepare, tmp_path: Path) -> None:
+def test_wrong_password_is_tried_once_in_all(hosts_with_sudo: HostsWithSudo, tmp_path: Path) -> None:
     """A mistyped password causes one failed login, not three on each host. It is recognised in any locale."""
     from concurrent.futures import ThreadPoolExecutor
 
     prompt = RecordingPrompt("wrong")
-    hosts = prepare("password", "n1", "n2", "n3", password=prompt)
+    hosts = hosts_with_sudo("password", "n1", "n2", "n3", password=prompt)
 
     def attempt(host: Host) -> str:
         with pytest.raises(LoginFailed) as caught:
@@ -215,12 +226,16 @@ def test_wrong_password_is_tried_once_in_all(prepare: Prepare, tmp_path: Path) -
     assert len(prompt.prompts) == 1
 
 
-def test_wrong_password_is_reported_per_host_with_one_hint(prepare: Prepare, tmp_path: Path) -> None:
+def test_wrong_password_is_reported_per_host_with_one_hint(
+    hosts_with_sudo: HostsWithSudo, tmp_path: Path
+) -> None:
     hosts = {
-        host.name: host for host in prepare("password", "n1", "n2", "n3", password=RecordingPrompt("wrong"))
+        host.name: host
+        for host in hosts_with_sudo("password", "n1", "n2", "n3", password=RecordingPrompt("wrong"))
     }
     with pytest.raises(Unreachable) as caught:
         Fleet(hosts).each(lambda host: host.run(CAT))
+
     messages = sorted(caught.value.hosts.values())
     assert len(messages) == 3
     assert tries(tmp_path) == 1
@@ -239,10 +254,13 @@ def test_wrong_password_is_reported_per_host_with_one_hint(prepare: Prepare, tmp
     ],
 )
 def test_sudo_that_ends_after_the_password_is_quoted_for_every_host(
-    prepare: Prepare, tmp_path: Path, mode: str, reason: str, advice: str, tried: int
+    hosts_with_sudo: HostsWithSudo, tmp_path: Path, mode: str, reason: str, advice: str, tried: int
 ) -> None:
     """A missing rule says nothing about the password or the other hosts; with `passwd_tries=1` a typo still counts once."""
-    hosts = {host.name: host for host in prepare(mode, "n1", "n2", "n3", password=RecordingPrompt(PASSWORD))}
+    hosts = {
+        host.name: host
+        for host in hosts_with_sudo(mode, "n1", "n2", "n3", password=RecordingPrompt(PASSWORD))
+    }
     with pytest.raises(Unreachable) as caught:
         Fleet(hosts).each(lambda host: host.run(CAT))
     assert [reason in message for message in caught.value.hosts.values()] == [True] * 3
@@ -250,8 +268,10 @@ def test_sudo_that_ends_after_the_password_is_quoted_for_every_host(
     assert tries(tmp_path) == tried
 
 
-def test_password_needed_without_a_terminal_is_a_login_failure(prepare: Prepare, tmp_path: Path) -> None:
-    (host,) = prepare("password")
+def test_password_needed_without_a_terminal_is_a_login_failure(
+    hosts_with_sudo: HostsWithSudo, tmp_path: Path
+) -> None:
+    (host,) = hosts_with_sudo("password")
     with pytest.raises(LoginFailed, match="n1: sudo needs a password, but this run cannot ask for it"):
         host.run(CAT)
     assert tries(tmp_path) == 0
@@ -265,8 +285,10 @@ def test_password_needed_without_a_terminal_is_a_login_failure(prepare: Prepare,
         ("broken", "sudo does not let .* run commands as root: env: 'timeout'"),
     ],
 )
-def test_sudo_that_refuses_is_quoted_with_the_fix(prepare: Prepare, mode: str, message: str) -> None:
-    (host,) = prepare(mode, password=RecordingPrompt(PASSWORD))
+def test_sudo_that_refuses_is_quoted_with_the_fix(
+    hosts_with_sudo: HostsWithSudo, mode: str, message: str
+) -> None:
+    (host,) = hosts_with_sudo(mode, password=RecordingPrompt(PASSWORD))
     with pytest.raises(LoginFailed, match=message) as caught:
         host.run(CAT)
     assert "NOPASSWD: ALL" in caught.value.hint
@@ -274,9 +296,9 @@ def test_sudo_that_refuses_is_quoted_with_the_fix(prepare: Prepare, mode: str, m
 
 
 def test_missing_sudo_is_reported_as_not_installed(
-    prepare: Prepare, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    hosts_with_sudo: HostsWithSudo, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    (host,) = prepare("free")
+    (host,) = hosts_with_sudo("free")
     (tmp_path / "bin" / "sudo").unlink()
     for name in ("sh", "timeout", "dd"):
         (tmp_path / "bin" / name).symlink_to(f"/usr/bin/{name}")
@@ -285,22 +307,24 @@ def test_missing_sudo_is_reported_as_not_installed(
         host.run(CAT)
 
 
-def test_sudo_rights_revoked_during_a_run_fail_the_next_command(prepare: Prepare, tmp_path: Path) -> None:
-    (host,) = prepare("free")
+def test_sudo_rights_revoked_during_a_run_fail_the_next_command(
+    hosts_with_sudo: HostsWithSudo, tmp_path: Path
+) -> None:
+    (host,) = hosts_with_sudo("free")
     host.run(CAT)
     (tmp_path / "mode").write_text("denied")
     with pytest.raises(LoginFailed, match="not in the sudoers file"):
         host.run(CAT, b"data")
 
 
-def test_commands_that_need_no_root_need_no_sudo(prepare: Prepare, tmp_path: Path) -> None:
-    (host,) = prepare("denied")
+def test_commands_that_need_no_root_need_no_sudo(hosts_with_sudo: HostsWithSudo, tmp_path: Path) -> None:
+    (host,) = hosts_with_sudo("denied")
     assert host.run(Command("echo on", root=False)).text == "on\n"
     assert not (tmp_path / "calls").exists()
 
 
-def test_streams_and_held_commands_become_root_too(prepare: Prepare) -> None:
-    (host,) = prepare("password", password=RecordingPrompt(PASSWORD))
+def test_streams_and_held_commands_become_root_too(hosts_with_sudo: HostsWithSudo) -> None:
+    (host,) = hosts_with_sudo("password", password=RecordingPrompt(PASSWORD))
     assert list(host.lines(Command("echo one; echo two"))) == ["one", "two"]
     held = host.hold(Command("echo held; cat >/dev/null"))
     assert held.first_line == "held"

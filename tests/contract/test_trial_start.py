@@ -32,6 +32,8 @@ from tests.waiting import PATIENCE
 
 pytestmark = pytest.mark.contract
 
+NO_START = 1
+"""The script's exit code if etcd does not start."""
 RSA_SUITE = "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256"
 
 
@@ -76,20 +78,20 @@ def test_trial_start_succeeds_with_quiet_logs_and_slow_elections(
     assert trial(tmp_path, programs(version), version, overrides) == (0, "\n")
 
 
-# The script's exit code is 1 if etcd does not start. MEMBERS and CLIENTS say that it runs, but fails new members or clients.
+# The exit codes MEMBERS and CLIENTS say that etcd runs, but fails new members or clients.
 @pytest.mark.parametrize(
     ("version", "overrides", "code", "why"),
     [
         (
             "3.6.18",
             {"cipher-suites": "TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384"},
-            1,
+            NO_START,
             "missing an HTTP/2-required",
         ),
         (
             "3.4.23",
             {"cipher-suites": "TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384"},
-            1,
+            NO_START,
             "missing an HTTP/2-required",
         ),
         (
@@ -102,15 +104,21 @@ def test_trial_start_succeeds_with_quiet_logs_and_slow_elections(
         ("3.5.37", {"peer-cert-allowed-cn": "etcd-peer-n1,b"}, 0, ""),
         ("3.7.5", {"client-cert-allowed-hostname": "a"}, CLIENTS, "certificate authentication failed"),
         ("3.5.37", {"quota-backend-bytes": "4096"}, CLIENTS, "database space exceeded"),
-        ("3.6.18", {"log-level": "loud"}, 1, "unrecognized level"),
-        ("3.6.18", {"auth-token": "jwt,pub-key=/nowhere,sign-method=RS256"}, 1, "/nowhere: no such file"),
+        ("3.6.18", {"log-level": "loud"}, NO_START, "unrecognized level"),
+        (
+            "3.6.18",
+            {"auth-token": "jwt,pub-key=/nowhere,sign-method=RS256"},
+            NO_START,
+            "/nowhere: no such file",
+        ),
     ],
 )
 def test_trial_start_with_bad_settings_reports_the_cause(
     tmp_path: Path, programs: Release, version: str, overrides: Mapping[str, str], code: int, why: str
 ) -> None:
     exit_code, text = trial(tmp_path, programs(version), version, overrides)
-    assert (exit_code, why in main_error_line(text)) == (code, True), text
+    assert exit_code == code, text
+    assert why in main_error_line(text), text
 
 
 @runs("install/trial_etcd")
@@ -121,9 +129,10 @@ def test_trial_start_detects_a_tls_version_mismatch_with_other_members(
         old_peer = threading.Thread(target=_serve_tls_1_2, args=(listener, tmp_path), daemon=True)
         old_peer.start()
         urls = [f"https://127.0.0.1:{free_port()}", f"https://127.0.0.1:{listener.getsockname()[1]}"]
-        code, text = trial(tmp_path, programs("3.6.18"), "3.6.18", {"tls-min-version": "TLS1.3"}, urls)
+        code, text = trial(tmp_path, programs("3.6.18"), "3.6.18", {"tls-min-version": "TLS1.3"}, peers=urls)
         old_peer.join(PATIENCE)
-    assert (code, "protocol version" in main_error_line(text)) == (OTHERS, True), text
+    assert code == OTHERS, text
+    assert "protocol version" in main_error_line(text), text
 
 
 def _serve_tls_1_2(listener: socket.socket, folder: Path) -> None:

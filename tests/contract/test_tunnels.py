@@ -68,6 +68,7 @@ def test_dial_carries_bytes_both_ways(host: SshHost, echo: int) -> None:
     sender.start()
     assert read(tunnel, len(BYTES)) == BYTES
     sender.join()
+
     tunnel.settimeout(0.1)
     with pytest.raises(TimeoutError):
         tunnel.recv(1)
@@ -104,11 +105,13 @@ def test_listen_back_carries_bytes_both_ways(host: SshHost) -> None:
             tunnel = listener.accept(PATIENCE)
             tunnel.settimeout(PATIENCE)
             dialled.sendall(b"to us %d" % number)
-            assert read(tunnel, 7) == b"to us %d" % number
+            assert read(tunnel, size=7) == b"to us %d" % number
             tunnel.send(b"back")
             assert dialled.recv(10) == b"back"
             tunnel.close()
             assert dialled.recv(10) == b""
+
+    # Closing one listener leaves the other open.
     listeners[0].close()
     # A session that sshd has just forked, such as a spare shell, holds the socket until its exec.
     until(lambda: refuses(listeners[0].port), "the closed listener still accepts connections")
@@ -145,12 +148,15 @@ def test_relay_carries_bytes_when_sshd_forbids_forwarding(
     tunnel = host.relay("127.0.0.1", echo)
     tunnel.settimeout(PATIENCE)
     tunnel.send(b"\x00binary\xff")
-    assert read(tunnel, 8) == b"\x00binary\xff"
+    assert read(tunnel, size=8) == b"\x00binary\xff"
     tunnel.close()
+
+    # A relay to a closed port just ends.
     nobody = host.relay("127.0.0.1", free_port())
     nobody.settimeout(PATIENCE)
     assert nobody.recv(1) == b""
     nobody.close()
+
     # Succeeds once no relay is left. The brackets keep pgrep from finding this command.
     left = Command("! pgrep -f [d]ev/tcp.*$1", (str(echo),), root=False, writes=False)
     until(lambda: host.run(left, check=False).exit == 0, "the relay lives on")

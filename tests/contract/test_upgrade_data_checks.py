@@ -89,10 +89,13 @@ def test_v2_data_is_found_by_etcds_own_tool(
     member = start_member("3.4.23", "n1", "--enable-v2=true", "--snapshot-count=5")
     etcdutl = str(programs("3.5.37") / "etcdutl")
     local: Any = LocalHost("n1")
-    step = CheckV2Store("n1", "root", etcdutl, str(member.data))
+    step = CheckV2Store("n1", user="root", etcdutl=etcdutl, data=str(member.data))
+
+    # With v3 writes only, the check passes. Twenty are enough for etcd to take a snapshot.
     for number in range(20):
         member.ask("put", "a", str(number))
     step.run(local, no_progress)
+
     v2_write = [str(member.programs / "etcdctl"), f"--endpoints={member.url}", "set", "old", "1"]
     subprocess.run(v2_write, env={"ETCDCTL_API": "2"}, check=True)
     for number in range(20):
@@ -114,7 +117,7 @@ def test_v2_keys_are_removed_only_once_all_are_saved(start_member, tmp_path):
     def files():
         """Write enough entries for etcd to take a snapshot, and return what its files show of the v2 store."""
         etcdctl = (str(member.programs / "etcdctl"), f"--endpoints={member.url}")
-        AddEntries("n1", 3, etcdctl).run(local, no_progress)
+        AddEntries("n1", count=3, etcdctl=etcdctl).run(local, no_progress)
         paths = Layout(data=str(member.data))
         return read_files(local, paths.data, paths.log)
 
@@ -122,6 +125,8 @@ def test_v2_keys_are_removed_only_once_all_are_saved(start_member, tmp_path):
         RemoveV2Keys("n1", tmp_path / "saved/keys.json", api, keys).run(local, no_progress)
 
     assert not files().logged
+
+    # A removal is refused if a key was written after the keys were read.
     writes = api.writes()
     api.ask("PUT", "/v2/keys/a%20b/_hidden?value=1", dict)
     until(lambda: files().keys, "a snapshot")
@@ -131,6 +136,8 @@ def test_v2_keys_are_removed_only_once_all_are_saved(start_member, tmp_path):
         remove(early)
     # Only our two writes: the refused removal has deleted nothing.
     assert (api.writes() - writes, len(api.listed())) == (2, 2)
+
+    # With all keys known, they are saved and removed.
     until(lambda: len(files().keys) == 3, "a snapshot")  # two keys and the directory "/a b"
     remove(files().keys)
     saved = json.loads((tmp_path / "saved/keys.json").read_text())
@@ -140,6 +147,8 @@ def test_v2_keys_are_removed_only_once_all_are_saved(start_member, tmp_path):
         "/late": "2",
     }
     assert (api.listed(), files().logged) == ((), True)
+
+    # The files also show a role of the v2 API.
     assert not files().accounts
     role = [member.programs / "etcdctl", f"--endpoints={member.url}", "role", "add", "app"]
     subprocess.run(role, env={"ETCDCTL_API": "2"}, check=True)

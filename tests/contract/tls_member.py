@@ -101,7 +101,11 @@ def running_member(programs: Path, place: Path, version: str, *flags: str) -> It
     """Start a member with certificates from a real store."""
     ports = [free_port() for _ in range(3)]
     cluster = ClusterSpec(
-        "demo", Version.parse(version), NODES, place / "inventory.yaml", ports=PortsSpec(ports[0], ports[1])
+        "demo",
+        Version.parse(version),
+        NODES,
+        place / "inventory.yaml",
+        ports=PortsSpec(client=ports[0], peer=ports[1]),
     )
     store = Store.beside(cluster)
     generation = store.prepare(cluster, datetime.now(UTC))
