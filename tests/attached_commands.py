@@ -14,6 +14,7 @@ REFUSED = {
     for name in (task, *aliases)
 }
 _OWNERS_ETCDCTL = re.compile(r"etcdctl (?!(.* )?-c )")
+"""Matches a call of etcd's own etcdctl. Our task of that name has the flag `-c`."""
 
 
 def refused_commands(text):

@@ -168,7 +168,7 @@ def lab_for_module(
     used_labs: list[labs.Lab] = []
 
     def make(shape: labs.Shape, version: str) -> labs.Lab:
-        used_labs.append(prepare_lab(lab_pool(shape, 0), version, request.node))
+        used_labs.append(prepare_lab(lab_pool(shape, number=0), version, request.node))
         return used_labs[-1]
 
     yield make
@@ -192,9 +192,8 @@ def lab_factory(
     def make(nodes: int = 3, *, version: str = NEWEST, **options: Unpack[LabOptions]) -> labs.Lab:
         release(version)
         options.setdefault("os", lab_os)
-        used_labs.append(
-            prepare_lab(lab_pool(labs.Shape(nodes, **options), next(numbers)), version, request.node)
-        )
+        lab = lab_pool(labs.Shape(nodes, **options), next(numbers))
+        used_labs.append(prepare_lab(lab, version, request.node))
         return used_labs[-1]
 
     yield make

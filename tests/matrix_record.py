@@ -48,11 +48,10 @@ def write_record(path, record):
 
 def stalest_first(record, history):
     """Order the pieces: failed ones, those that never passed, then by the age of their commit. `history` is newest first."""
-    ages = {commit: age for age, commit in enumerate(history)} | {
-        FAILED: len(history) + 2,
-        NEVER: len(history) + 1,
-    }
-    return sorted(record, key=lambda piece: (-ages.get(record[piece].commit, len(history)), piece))
+    unknown_age = len(history)  # of a commit that is not in the history
+    ages = {commit: age for age, commit in enumerate(history)}
+    ages |= {FAILED: unknown_age + 2, NEVER: unknown_age + 1}
+    return sorted(record, key=lambda piece: (-ages.get(record[piece].commit, unknown_age), piece))
 
 
 def pieces_within(minutes, pieces, record, workers):
@@ -122,7 +121,9 @@ class Scheduler:
         parts = os.environ.get("MATRIX_PARTS", "").split()
         recorded = read_record(self.config.rootpath / RECORD)
         others = {
-            piece: result for piece, result in recorded.items() if piece[0] != group and _is_in(piece, parts)
+            (its_group, name): result
+            for (its_group, name), result in recorded.items()
+            if its_group != group and _part_of(its_group, name) in parts
         }
         record = others | {piece: recorded.get(piece, Result()) for piece in collected}
         due = [piece for piece in stalest_first(record, history) if record[piece].commit != history[0]]
@@ -137,9 +138,9 @@ class Scheduler:
         self.begun.add(piece)
 
 
-def _is_in(piece, parts):
-    group, name = piece
-    return (group if group == "plans" else Path(name).parts[2]) in parts
+def _part_of(group, name):
+    """Return the `PART` of `make matrix` that a piece belongs to: `plans`, or its folder in tests/matrix/."""
+    return group if group == "plans" else Path(name).parts[2]
 
 
 class Recorder:

@@ -18,6 +18,7 @@ from pathlib import Path
 
 from etcdctl_remote.errors import Problem
 from etcdctl_remote.lab import engine
+from tests import exit_codes
 
 PYTEST_COUNTS = re.compile(r"^[= ]*(\d+ \w+(?:, \d+ \w+)*) in [\d.]+s", re.M)
 """pytest's last line, as in `1 failed, 20 passed in 3.14s`."""
@@ -100,4 +101,4 @@ if __name__ == "__main__":
     try:
         sys.exit(main(sys.argv[1:]))
     except KeyboardInterrupt:
-        sys.exit(130)
+        sys.exit(exit_codes.INTERRUPTED)

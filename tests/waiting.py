@@ -24,4 +24,6 @@ def until(
 
 def is_blocked(pid: int) -> bool:
     """Whether a process's main thread is sleeping in the kernel."""
-    return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] == "S"
+    stat = Path(f"/proc/{pid}/stat").read_text()  # PID (NAME) STATE …
+    state = stat.rpartition(")")[2].split()[0]
+    return state == "S"

@@ -16,7 +16,9 @@ def test_a_cluster_from_kubespray_is_attached_and_then_adopted_under_traffic(lab
     installer = INSTALLERS["kubespray"]
     with installed(lab3, installer, tmp_path):
         members = adopting.member_list(lab3, installer)
-        with drive.untouched(lab3, "/var/lib/etcd/"):
+
+        # Attach, and preview the adoption. Neither changes the hosts.
+        with drive.untouched(lab3, but="/var/lib/etcd/"):
             adopting.attach(lab3)
             status = drive.document(lab3, "status")
             assert (status["state"], status["advice"]) == ("healthy", [])
@@ -26,6 +28,8 @@ def test_a_cluster_from_kubespray_is_attached_and_then_adopted_under_traffic(lab
         assert (inventory["user"], inventory["settings"]["auto-compaction-retention"]) == ("root", 8)
         assert "backup-etcd.timer" in preview.out
         assert installer.ca_key in preview.out
+
+        # Adopt. The members stay the same.
         with adopting.traffic(lab3, installer, tmp_path, wait=1.0, pause=0.06):
             done = drive.must(lab3, "adopt", "-y")
         assert "test restore passed" in done.err

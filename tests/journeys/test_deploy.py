@@ -19,7 +19,7 @@ pytestmark = pytest.mark.cluster
 def test_blank_hosts_are_deployed_and_a_setting_is_rolled_out(lab3: Lab, tmp_path: Path) -> None:
     drive.must(lab3, "check")
     with drive.untouched(lab3):
-        assert drive.run(lab3, "plan").code == exit_codes.CHANGES  # there is something to do
+        assert drive.run(lab3, "plan").code == exit_codes.CHANGES
     drive.deploy(lab3)
     assert_three_voters_serve(lab3)
     deploy_again(lab3)
@@ -51,6 +51,7 @@ def roll_out_setting(lab: Lab, folder: Path) -> None:
     since = time.time()
     with clients.writing_patiently(lab, folder, pause=0.04) as logs:
         drive.deploy(lab)
+
     invariants.assert_nothing_lost(lab, logs)
     stops = invariants.stops(lab, since)
     assert [stop.node for stop in stops] == restarts_in(last_plan(lab))
@@ -62,5 +63,5 @@ def roll_out_setting(lab: Lab, folder: Path) -> None:
 def try_invalid_setting(lab: Lab) -> None:
     """A setting that etcd rejects in a trial start is refused before any member stops."""
     drive.edit(lab, settings="{cipher-suites: [FOO]}")
-    with drive.untouched(lab, "/var/lib/etcd"):
-        drive.assert_fails(lab, 4, "would not start", "FOO", "nothing was stopped")  # exit 4: refused
+    with drive.untouched(lab, but="/var/lib/etcd"):
+        drive.assert_fails(lab, exit_codes.REFUSED, "would not start", "FOO", "nothing was stopped")

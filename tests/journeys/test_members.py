@@ -21,7 +21,7 @@ WIPE = "systemctl stop etcd && rm -rf /var/lib/etcd/*"
 def test_cluster_grows_and_replaces_two_members_without_lost_writes(
     lab_factory: drive.Factory, tmp_path: Path
 ) -> None:
-    lab = lab_factory(4)
+    lab = lab_factory(nodes=4)
     drive.shorten_connect_timeout(lab)
     drive.name_only(lab, "n1")  # the inventory lists only n1
     drive.deploy(lab)
@@ -37,7 +37,7 @@ def test_cluster_grows_and_replaces_two_members_without_lost_writes(
 def add_two_nodes(lab: Lab) -> None:
     """Add two nodes. `deploy` adds no member, and names the task that does."""
     drive.name_only(lab, "n1", "n2", "n3")
-    drive.assert_line(drive.assert_fails(lab, 4), "n2:", "`add-node --name n2`")  # `deploy` is refused
+    drive.assert_line(drive.assert_fails(lab, exit_codes.REFUSED), "n2:", "`add-node --name n2`")
     drive.must(lab, "add-node", "-y")
     assert_members(lab, "n1", "n2", "n3")
 
@@ -47,7 +47,7 @@ def lose_disk_and_replace(lab: Lab) -> None:
     execute(lab.node("n3"), WIPE)
     with pytest.raises(Failed, match="Assertion failed"):
         execute(lab.node("n3"), "systemctl start etcd")
-    drive.assert_line(drive.assert_fails(lab, 4), "n3:", "`replace-node --name n3`")
+    drive.assert_line(drive.assert_fails(lab, exit_codes.REFUSED), "n3:", "`replace-node --name n3`")
     drive.must(lab, "replace-node", "-y", "--name", "n3", "--confirm", lab.name)
     assert_members(lab, "n1", "n2", "n3")
 
@@ -58,7 +58,8 @@ def lose_host_and_replace(lab: Lab) -> None:
     assert drive.run(lab, "health").code == exit_codes.FAILED
     assert drive.document(lab, "status")["tolerates"] == 0
     done = drive.run(lab, "restart", "-y", "--node", "n3")
-    assert done.code in (3, 4), done  # unreachable, or refused
+    assert done.code in (exit_codes.UNREACHABLE, exit_codes.REFUSED), done
+
     drive.name_only(lab, "n1", "n2", "n3", "n4")
     drive.must(lab, "replace-node", "-y", "--name", "n2", "--with", "n4", "--confirm", lab.name)
     assert_members(lab, "n1", "n3", "n4")
@@ -66,7 +67,7 @@ def lose_host_and_replace(lab: Lab) -> None:
 
 def remove_one_node(lab: Lab) -> None:
     """Remove a member. Two members tolerate no failure, so that needs `--confirm`."""
-    assert drive.run(lab, "remove-node", "-y", "--name", "n1").code == exit_codes.USAGE  # wrong usage
+    assert drive.run(lab, "remove-node", "-y", "--name", "n1").code == exit_codes.USAGE
     drive.must(lab, "remove-node", "-y", "--name", "n1", "--confirm", lab.name)
     assert_members(lab, "n3", "n4")
 

@@ -8,12 +8,13 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, each
+from tests import exit_codes
 from tests.cluster import clients, drive, invariants
 from tests.lab import faults
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
-LOGGED = "grep -aoh 'fresh/[0-9]*' /var/lib/etcd/member/wal/*.wal | sort -u | cut -d/ -f2"
+LIST_LOGGED_WRITES = "grep -aoh 'fresh/[0-9]*' /var/lib/etcd/member/wal/*.wal | sort -u | cut -d/ -f2"
 """Lists the numbers of the writes in a member's log, by searching its raw bytes."""
 
 
@@ -21,17 +22,23 @@ def test_recover_keeps_every_write_in_the_survivors_log(lab3: Lab, tmp_path: Pat
     drive.deploy(lab3)
     survivor, *others = lab3.nodes
     drive.assert_fails(
-        lab3, 4, "has a quorum, so there is nothing to recover", "replace-node", task="recover"
+        lab3,
+        exit_codes.REFUSED,
+        "has a quorum, so there is nothing to recover",
+        "replace-node",
+        task="recover",
     )
+
+    # Lose two hosts while clients write.
     clients.equip(lab3, tmp_path)
     with clients.writing(lab3, tmp_path, pause=0.0) as logs:
         each(others, faults.kill)
         each(others, lambda node: execute(node, drive.BLANK))
-    logged = set(map(int, execute(survivor, LOGGED).split()))
+    logged = set(map(int, execute(survivor, LIST_LOGGED_WRITES).split()))
     # The log has acknowledged writes to recover.
     assert {number for number, _ in logs["fresh"].acked} & logged
 
-    drive.assert_fails(lab3, 4, "lost its quorum", "`recover`")
+    drive.assert_fails(lab3, exit_codes.REFUSED, "lost its quorum", "`recover`")
     drive.must(lab3, "recover", "--confirm", lab3.name)
     recovered = execute(others[0], "etcdctl.sh get --prefix fresh/ --keys-only | grep . | cut -d/ -f2")
     assert set(map(int, recovered.split())) >= logged

@@ -39,7 +39,7 @@ print(json.dumps({"package": etcdctl_remote.__file__, "flags": flags}))
 
 @pytest.mark.parametrize("former", [OLDEST, LATEST], indirect=True)
 def test_every_task_flag_and_key_is_still_offered(former: released.Installed) -> None:
-    pythons = former.python, (sys.executable,)
+    pythons = (former.python, (sys.executable,))  # the released version's, and this checkout's
     before, after = (json_from_python(python, "-c", LIST_FLAGS) for python in pythons)
     assert not Path(before["package"]).is_relative_to(drive.ROOT)
     assert ["deploy", "y", "bool"] in before["flags"]
@@ -85,11 +85,13 @@ def test_restore_and_replacement_that_the_released_commit_left_unfinished_are_fi
     assert (listed["keys"], listed["doubt"]) == (1, None)
     drive.put(lab3.nodes[0], "precious", "later")
 
+    # The released version is killed in a restore, and this checkout finishes it.
     restore = ("restore", "--from", backup["name"], *confirm)
     compatibility.kill_after(lab3, former, compatibility.MOVED_ASIDE, *restore)
     assert "restore-unfinished" in compatibility.advice_codes(lab3)
     drive.must(lab3, *restore)
 
+    # The same for the replacement of a member.
     replacement = ("replace-node", "--name", "n3", *confirm)
     compatibility.kill_after(lab3, former, compatibility.STARTED, *replacement)
     compatibility.await_learner(lab3, "n3")

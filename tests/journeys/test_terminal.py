@@ -15,16 +15,20 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 JOURNAL = "journalctl --sync; journalctl -q -o cat"
 """Prints the messages of the whole systemd journal."""
-KEY = r"passphrase of \S+: "
-SUDO = r"sudo password[^:\n]*: "
+KEY_PROMPT = r"passphrase of \S+: "
+SUDO_PROMPT = r"sudo password[^:\n]*: "
 QUESTION = r"Run this plan\? \[y/N\]: "
 
 
 def test_passwords_are_asked_for_once_and_never_shown_or_stored(lab3: Lab) -> None:
     terminal.login(lab3, "admin", terminal.encrypted_key(lab3))
     password = access.give_password(lab3)
-    drive.assert_fails(lab3, 3, "passphrase", "ssh-add")
-    shown = mistype_password(lab3) + decline_then_deploy(lab3, password) + rotate_certs(lab3, password)
+    drive.assert_fails(lab3, exit_codes.UNREACHABLE, "passphrase", "ssh-add")
+
+    shown = mistype_password(lab3)
+    shown += decline_then_deploy(lab3, password)
+    shown += rotate_certs(lab3, password)
+
     assert_not_leaked(lab3, shown, (PASSPHRASE, password, "not this one"))
 
 
@@ -35,7 +39,7 @@ def invoke(lab: Lab, *words: str, answers: terminal.Answers) -> drive.Done:
 
 def mistype_password(lab: Lab) -> str:
     """A wrong sudo password ends the run after one failed login in all, not one on each host."""
-    done = invoke(lab, "deploy", answers=[(KEY, PASSPHRASE), (SUDO, "not this one")])
+    done = invoke(lab, "deploy", answers=[(KEY_PROMPT, PASSPHRASE), (SUDO_PROMPT, "not this one")])
     assert done.code == exit_codes.UNREACHABLE, done  # the login failed
     assert "retype the password" in done.out
     tries = each(lab.nodes, lambda node: execute(node, f"{JOURNAL} -g 'auth.*failure' || true"))
@@ -45,7 +49,7 @@ def mistype_password(lab: Lab) -> str:
 
 def decline_then_deploy(lab: Lab, password: str) -> str:
     """Answering no changes nothing, and answering yes deploys the cluster."""
-    passwords = [(KEY, PASSPHRASE), (SUDO, password)]
+    passwords = [(KEY_PROMPT, PASSPHRASE), (SUDO_PROMPT, password)]
     assert invoke(lab, "deploy", answers=[*passwords, (QUESTION, "n")]).code == exit_codes.REFUSED  # declined
     assert drive.start_counts(lab) == {"n1": 0, "n2": 0, "n3": 0}
     done = invoke(lab, "deploy", answers=[*passwords, (QUESTION, "y")])
@@ -58,7 +62,7 @@ def decline_then_deploy(lab: Lab, password: str) -> str:
 
 def rotate_certs(lab: Lab, password: str) -> str:
     """`rotate-certs` reports that no certificate is due."""
-    done = invoke(lab, "rotate-certs", answers=[(KEY, PASSPHRASE), (SUDO, password)])
+    done = invoke(lab, "rotate-certs", answers=[(KEY_PROMPT, PASSPHRASE), (SUDO_PROMPT, password)])
     assert (done.code, "nothing to do" in done.out) == (0, True), done
     return done.out
 

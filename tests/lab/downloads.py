@@ -26,16 +26,17 @@ def lend(node: LabNode, program: str) -> None:
     libraries = [Path(library) for library in re.findall(r"(/\S+) \(0x", listed)]
     execute(node, 'mkdir -p "$1"', LENT)
     for file in (Path(path), *libraries):
-        write(node, f"{LENT}/{file.name}", file.read_bytes(), 0o755)
+        write(node, f"{LENT}/{file.name}", file.read_bytes(), mode=0o755)
     loader = next(library.name for library in libraries if library.name.startswith("ld-"))
     script = f'#!/bin/sh\nexec {LENT}/{loader} --library-path {LENT} {LENT}/{program} "$@"\n'
-    write(node, f"/usr/local/bin/{program}", script.encode(), 0o755)
+    write(node, f"/usr/local/bin/{program}", script.encode(), mode=0o755)
 
 
 @contextmanager
 def mirror_of(lab: Lab, version: str) -> Iterator[Mirror]:
     """Serve a release on this computer's address in the lab's network."""
     archive = releases.ensure(version)
+    # Connecting a UDP socket sends nothing, but chooses the source address.
     with socket.socket(type=socket.SOCK_DGRAM) as route:
         route.connect((lab.nodes[0].address, 22))
         address = route.getsockname()[0]

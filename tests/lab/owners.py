@@ -44,4 +44,5 @@ def _start_time(pid: int) -> str:
         stat = Path(f"/proc/{pid}/stat").read_text(encoding="utf-8", errors="replace")
     except OSError:
         return ""
-    return stat.rpartition(")")[2].split()[19]
+    after_name = stat.rpartition(")")[2].split()  # begins with field 3 of proc(5)
+    return after_name[19]  # field 22, starttime

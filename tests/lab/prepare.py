@@ -13,6 +13,7 @@ from functools import partial
 from etcdctl_remote.errors import Failed, Problem
 from etcdctl_remote.lab import engine, image, releases
 from etcdctl_remote.lab.machine import Say, arch, ensure_program
+from tests import exit_codes
 from tests.lab.emulation import emulate
 from tests.lab.fixture_types import MATRIX_ONLY, MIXED, UPGRADE
 
@@ -69,7 +70,7 @@ def main(argv: list[str]) -> int:
     """Run one target; its progress goes to stderr."""
     if len(argv) != 1 or argv[0] not in TARGETS:
         sys.stderr.write(f"usage: python -m tests.lab.prepare {'|'.join(TARGETS)}\n")
-        return 2
+        return exit_codes.USAGE
     try:
         TARGETS[argv[0]](lambda line: print(f"· {line}", file=sys.stderr, flush=True))
     except Problem as problem:

@@ -30,7 +30,7 @@ from etcdctl_remote.lab.model import Lab
 
 TIMEOUT = 0.2
 """The timeout in seconds of each phase of a request: connection, handshake and answer."""
-PATIENCE = 15
+MOST_TIMEOUTS = 15
 """A write that is retried counts as failed after this many timeouts."""
 PAUSE = 0.02
 """The default number of seconds between two writes."""
@@ -56,7 +56,7 @@ class WriteLog:
     @property
     def longest_gap(self) -> float:
         """The longest time between two acknowledged writes, in seconds."""
-        return max((b[1] - a[1] for a, b in pairwise(self.acked)), default=0.0)
+        return max((later - earlier for (_, earlier), (_, later) in pairwise(self.acked)), default=0.0)
 
 
 class Client:
@@ -71,9 +71,9 @@ class Client:
         self.pause = pause
         self.wait = wait
         self.kept: dict[str, http.client.HTTPConnection] = {}
-        self.seen = WriteLog()
+        self.log = WriteLog()
         self.context = ssl.create_default_context()
-        self.loaded: tuple[int, ...] = ()
+        self.loaded_mtimes: tuple[int, ...] = ()
         """Identifies the certificate files in `context`. They are cached, because loading takes as long as a connection."""
 
     def run(self) -> None:
@@ -86,26 +86,26 @@ class Client:
             if number == 1:
                 print("writing", flush=True)
             time.sleep(self.pause)
-        result = {"acked": self.seen.acked, "failed": self.seen.failed, "retried": self.seen.retried}
-        result |= {"connections": self.seen.connections, "began": self.seen.began}
+        result = {"acked": self.log.acked, "failed": self.log.failed, "retried": self.log.retried}
+        result |= {"connections": self.log.connections, "began": self.log.began}
         (self.folder / f"{self.mode}.json").write_text(json.dumps(result), encoding="utf-8")
 
     def write(self, number: int, turn: Iterator[str]) -> None:
-        end = time.monotonic() + PATIENCE * self.wait
+        end = time.monotonic() + MOST_TIMEOUTS * self.wait
         while True:
             url = next(turn)
             try:
-                self.put(url, f"{self.mode}/{number}", self.seen.value(number))
+                self.put(url, f"{self.mode}/{number}", self.log.value(number))
             except (OSError, http.client.HTTPException) as error:
                 message = f"{url}: {type(error).__name__}: {error}"
                 if not (self.folder / "retry").exists() or time.monotonic() > end:
-                    self.seen.failed.append((number, message))
+                    self.log.failed.append((number, message))
                     return
-                self.seen.retried.append((number, message))
+                self.log.retried.append((number, message))
                 if url == self.urls[-1]:
                     time.sleep(self.pause)
             else:
-                self.seen.acked.append((number, time.time()))
+                self.log.acked.append((number, time.time()))
                 return
 
     def put(self, url: str, key: str, value: str) -> None:
@@ -119,7 +119,7 @@ class Client:
             connection.close()
             raise
         if self.mode == "kept":
-            connection.auto_open = 0
+            connection.auto_open = 0  # a closed connection must fail, and not reconnect unnoticed
             self.kept[url] = connection
         else:
             connection.close()
@@ -128,17 +128,17 @@ class Client:
 
     def connect(self, url: str) -> http.client.HTTPConnection:
         if url.startswith("http://"):
-            self.seen.connections += 1
+            self.log.connections += 1
             return http.client.HTTPConnection(urlsplit(url).netloc, timeout=self.wait)
         authorities = self.folder / "ca.crt"
         credential = self.folder / "client.pem"
-        files = tuple(path.stat().st_mtime_ns for path in (authorities, credential))
-        if files != self.loaded:
+        mtimes = tuple(path.stat().st_mtime_ns for path in (authorities, credential))
+        if mtimes != self.loaded_mtimes:
             self.context = ssl.create_default_context(cafile=str(authorities))
             self.context.load_cert_chain(credential)
-            self.loaded = files
+            self.loaded_mtimes = mtimes
         parts = urlsplit(url)
-        self.seen.connections += 1
+        self.log.connections += 1
         return http.client.HTTPSConnection(
             parts.hostname or "", parts.port, timeout=self.wait, context=self.context
         )
@@ -150,12 +150,12 @@ def encoded(text: str) -> str:
 
 def equip(lab: Lab, folder: Path, node: str = "n1") -> None:
     """Give the clients the store's current CA bundle, and a node's client certificate with its key."""
-    trust(lab, folder)
+    give_ca_bundle(lab, folder)
     paths = (_store(lab) / node / f"etcdctl.{suffix}" for suffix in ("crt", "key"))
     _replace(folder / "client.pem", b"".join(path.read_bytes() for path in paths))
 
 
-def trust(lab: Lab, folder: Path) -> None:
+def give_ca_bundle(lab: Lab, folder: Path) -> None:
     """Give the clients the store's current CA bundle, but no new certificate."""
     folder.mkdir(exist_ok=True)
     _replace(folder / "ca.crt", (_store(lab) / "ca.crt").read_bytes())

@@ -39,6 +39,7 @@ def copy_delivered_files(life, name):
 
 def endpoints(life):
     """Return the voters' client URLs in etcd's member list."""
+    # A row ends with the client URL, and whether the member is a learner.
     rows = [line.split(", ") for line in execute(life.member(0), "etcdctl.sh member list").splitlines()]
     return sorted(url for *_, url, is_learner in rows if is_learner == "false")
 

@@ -28,6 +28,7 @@ OPTIONS = ("auth", "clients", "schedule", "encrypted", "shared")
 REPLACED = "replaced"
 """The option of a deployed cluster whose hosts first had a failed installation."""
 _ADOPTED = {"kubespray": ("adopted", "root"), "percona": ("adopted", "http")}
+"""The facts that hold after the adoption of each tool's cluster."""
 
 
 @dataclass(frozen=True)
@@ -71,22 +72,19 @@ class Birth:
 
     @property
     def facts(self):
+        """The facts that hold at the start. They decide which steps can run: see `steps/registry.py`."""
         if self.origin in ATTACHED:
             return frozenset({"attached", "backup", "small-quota", *self.options})
-        return frozenset(
-            {self.version.rpartition(".")[0], "backup", *self.options, *_ADOPTED.get(self.origin, ())}
-        )
+        minor_version = self.version.rpartition(".")[0]
+        return frozenset({minor_version, "backup", *self.options, *_ADOPTED.get(self.origin, ())})
 
 
 @contextmanager
 def create_cluster(life, birth, program):
     """Make a cluster with one backup, and the folder of a second operator."""
     life.recipient = folders.new_identity(life.place)
-    with (
-        _install_and_attach(life, birth)
-        if birth.origin in ATTACHED
-        else _create_managed(life, birth, program)
-    ):
+    is_attached = birth.origin in ATTACHED
+    with _install_and_attach(life, birth) if is_attached else _create_managed(life, birth, program):
         life.folders = {"a": life.here, "b": folders.copy(life.here, life.place / "b")}
         life.model.facts = birth.facts
         yield
@@ -101,10 +99,10 @@ def _install_and_attach(life, birth):
     with installers.installed(life.here, installer, life.place / "old"):
         for node in life.here.nodes:
             command = shlex.join((f"{installer.bin}/etcdctl", *installers.etcdctl_flags(node, installer)))
-            write(node, "/usr/local/bin/etcdctl.sh", f'#!/bin/sh\nexec {command} "$@"\n'.encode(), 0o755)
+            write(node, "/usr/local/bin/etcdctl.sh", f'#!/bin/sh\nexec {command} "$@"\n'.encode(), mode=0o755)
         adopting.attach(life.here)
         life.edit(backup=_backup_section(life, birth))
-        life.write_keys(0)
+        life.write_keys(number=0)
         life.run("backup")
         life.model.owners_files = owners_files(life.here)
         yield
@@ -115,11 +113,12 @@ def _create_managed(life, birth, program):
     """Make a managed cluster of three. `program`, which may be a released version, runs every task that it supports."""
     current_program = life.program
     life.program = program
-    with (_install_and_adopt if birth.origin in _ADOPTED else _declare)(life, birth):
+    prepare_hosts = _install_and_adopt if birth.origin in _ADOPTED else _declare
+    with prepare_hosts(life, birth):
         if birth.origin not in ("0.1.0", "0.2.0"):
             _add_clients(life, birth)
         life.run("deploy")
-        life.write_keys(0)
+        life.write_keys(number=0)
         life.run("backup")
         if "schedule" in birth.options:
             life.run("backup.schedule --every 1d")
@@ -140,6 +139,7 @@ def _create_managed(life, birth, program):
 
 @contextmanager
 def _declare(life, birth):
+    """Write the inventory of a new cluster, without the spare host. With `REPLACED`, deploy over a failed installation."""
     life.edit(nodes={access.HOST: None}, backup=_backup_section(life, birth))
     if REPLACED in birth.options:
         installers.fail_to_install(

@@ -67,12 +67,16 @@ def _texts(life, path):
 
 
 UPGRADE = Change(
-    ("upgrade",), ("mixed-versions", "downgrade-unfinished", "upgrade-unfinished"), _versions_differ
+    tasks=("upgrade",),
+    codes=("mixed-versions", "downgrade-unfinished", "upgrade-unfinished"),
+    is_open=_versions_differ,
 )
-CA_REPLACEMENT = Change(("rotate-certs",), ("ca-replacement-unfinished",), _store_has_two_cas)
-RESTORE = Change(("start", "restore"), ("restore-unfinished",), _restore_is_noted)
+CA_REPLACEMENT = Change(
+    tasks=("rotate-certs",), codes=("ca-replacement-unfinished",), is_open=_store_has_two_cas
+)
+RESTORE = Change(tasks=("start", "restore"), codes=("restore-unfinished",), is_open=_restore_is_noted)
 MEMBER_CHANGE = Change(
-    ("add-node", "remove-node", "replace-node"),
-    ("member-change-unfinished", "learner", "never-started", "not-a-member"),
-    _member_is_half_way,
+    tasks=("add-node", "remove-node", "replace-node"),
+    codes=("member-change-unfinished", "learner", "never-started", "not-a-member"),
+    is_open=_member_is_half_way,
 )

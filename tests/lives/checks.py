@@ -1,16 +1,17 @@
-"""What must hold after every step."""
+"""What must hold after every step of a life: see `run.py`. `due_checks` chooses among the checks here."""
 
 from __future__ import annotations
 
 from etcdctl_remote.desired.inventory.abilities import ON_ATTACHED
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import each
+from tests import exit_codes
 from tests.cluster import attached, drive
 
 from . import access, changes
-from .life import PREFIX, REFUSED
+from .life import PREFIX
 
-READING = (
+READ_ONLY_COMMANDS = (
     "health",
     "members",
     "versions",
@@ -27,7 +28,8 @@ READING = (
     "check",
 )
 TURNS = 4
-TASKS = {"status", "plan", "backup.list", *(line.split()[0] for line in READING)}
+"""Each of the `READ_ONLY_COMMANDS` runs after every fourth step."""
+TASKS = {"status", "plan", "backup.list", *(line.split()[0] for line in READ_ONLY_COMMANDS)}
 """The tasks that the checks run."""
 _TIMERS = "systemctl list-timers --no-legend etcd-backup.timer"
 _TAKE_TURN = """systemctl start etcd-backup 2>&1 && systemctl is-active -q etcd-backup.timer || echo FAILED
@@ -99,7 +101,7 @@ def last_lines(life):
 
 def reading_tasks(life):
     """The read-only tasks succeed. Together they take longer than a step, so they take turns until the last step."""
-    lines = READING[life.steps_left % TURNS :: TURNS] if life.steps_left else READING
+    lines = READ_ONLY_COMMANDS[life.steps_left % TURNS :: TURNS] if life.steps_left else READ_ONLY_COMMANDS
     if life.program != drive.PROGRAM:  # no released version has this task
         lines = [line for line in lines if line != "compare"]
     if life.attached:
@@ -112,8 +114,8 @@ def reading_tasks(life):
 def _exit_codes(life, line):
     """Return the allowed exit codes. `may` refuses a restart of the only member, and an open change can fail any task."""
     if life.change:
-        return (0, 1, REFUSED)
-    return (REFUSED,) if line.startswith("may ") and len(life.members) == 1 else (0,)
+        return (0, exit_codes.FAILED, exit_codes.REFUSED)
+    return (exit_codes.REFUSED,) if line.startswith("may ") and len(life.members) == 1 else (0,)
 
 
 def schedule(life):

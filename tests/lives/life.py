@@ -20,7 +20,6 @@ from tests.cluster import adopting, drive, follow_advice
 from .changes import Change
 
 PREFIX = "/data/"
-REFUSED = 4
 HARMLESS = {"even-voters", "no-tls", "store-outdated", "inventory-outdated"}
 """Advice codes that `status` may give about a healthy cluster."""
 UNFINISHED = "unfinished: "
@@ -133,7 +132,8 @@ class Life:
         for name, new in sections.items():
             if isinstance(new, dict):
                 merged = self.inventory.get(name, {}) | new
-                sections[name] = {key: value for key, value in merged.items() if new.get(key, "") is not None}
+                removed = {key for key, value in new.items() if value is None}
+                sections[name] = {key: value for key, value in merged.items() if key not in removed}
         adopting.edit(self.here, **sections)
 
     def move_to(self, name):
@@ -174,7 +174,9 @@ class Life:
         if _needs_newer_store(done) and self._catch_up():
             return self.attempt(line, program)
         self._update_model(words, done)
-        if done.code >= 0 and self.program == drive.PROGRAM and not self._reports_open_change(words[0], done):
+        was_killed = done.code < 0
+        is_this_checkout = self.program == drive.PROGRAM
+        if not was_killed and is_this_checkout and not self._reports_open_change(words[0], done):
             self.log(f"=== wrong last lines: {line}")
             self.unreported.append(f"{line}: {done}")
         return done
@@ -187,7 +189,7 @@ class Life:
         chain = (*waiting, line.removesuffix(f" {self.confirm}"))
         assert chain[-1] not in waiting, f"a circle of advice: {' → '.join(chain)}"
         followed = []
-        while (done := self.attempt(line)).code == REFUSED:
+        while (done := self.attempt(line)).code == exit_codes.REFUSED:
             message = [text for text in follow_advice.error_lines(done) if not text.startswith(UNFINISHED)]
             command = self.advised_command(message, followed)
             assert command, f"{line} is refused after {followed}, and names nothing else: {done}"
@@ -219,7 +221,8 @@ class Life:
         self.status = status
         advice = zip(status["advice_codes"], status["advice"], strict=True)
         relevant = [(code, text) for code, text in advice if not self._is_about_revoked(code, text)]
-        assert {code for code, _ in relevant} - HARMLESS or status["state"] == "healthy", status
+        serious_codes = {code for code, _ in relevant} - HARMLESS
+        assert serious_codes or status["state"] == "healthy", status
         return [text for code, text in relevant if code not in (*HARMLESS, *but)]
 
     def _is_about_revoked(self, code, text):
@@ -259,7 +262,7 @@ class Life:
         if self.change is None:
             return bool(done.code) or not lines
         report = "".join(lines) + (done.out if task == "status" else "")
-        if done.code == REFUSED:
+        if done.code == exit_codes.REFUSED:
             report += follow_advice.error_lines(done)[0]
         return any(f"`{name}" in report for name in self.change.tasks) or not self.change.is_open(self)
 
@@ -288,7 +291,10 @@ class Life:
         if "--undo" in words:
             model.keys = model.before_restore if model.in_use is None else model.keys
             return
-        if model.in_use == model.backups[max(model.backups)] and "--prefix" not in words:
+        finishes_killed_restore = (
+            model.in_use == model.backups[max(model.backups)] and "--prefix" not in words
+        )
+        if finishes_killed_restore:
             return
         output = done.out + done.err
         announced = min((name for name in model.backups if name in output), key=output.index)
@@ -304,6 +310,6 @@ class Life:
 def _needs_newer_store(done):
     """Whether a task was refused, or has left out the clients, because of this folder's store."""
     output = done.err + done.out
-    if done.code == REFUSED:
+    if done.code == exit_codes.REFUSED:
         return "`certs.restore --from FILE" in output
     return done.code == exit_codes.FAILED and _LEFT_OUT_CLIENTS in output

@@ -72,9 +72,8 @@ def _new_life(request, birth, release):
     lab = fixture("lab_factory")(birth.hosts, version=birth.version, os=birth.os)
     life = Life(lab, fixture("tmp_path"), fixture("programs")(NEWEST) / "etcdctl", program(release))
     try:
-        with create_cluster(
-            life, birth, program(birth.origin if birth.origin in released.COMMITS else release)
-        ):
+        first_release = birth.origin if birth.origin in released.COMMITS else release
+        with create_cluster(life, birth, program(first_release)):
             yield life
     finally:
         for node in lab.nodes:

@@ -29,7 +29,8 @@ class Event:
     def parse(cls, text):
         step, *rest = text.split(":")
         assert step in STEPS, f"unknown step {step}; there are: {', '.join(STEPS)}"
-        return cls(step, *rest[:1], *map(int, rest[1:]))
+        folder, number = rest[:1], rest[1:]  # each is empty if it was left out
+        return cls(step, *folder, *map(int, number))
 
     def __str__(self):
         return f"{self.step}:{self.folder}:{self.number}"
@@ -106,7 +107,7 @@ def _candidates(random, facts, *, is_last):
     fitting = [name for name, step in STEPS.items() if step.fits(facts) and name != "finish"]
     if is_last:
         return [name for name in fitting if not STEPS[name].opens]
-    if random.randrange(3):
+    if random.randrange(3) != 0:
         return fitting
     if "open" in facts:
         return [name for name in fitting if name in MISHAPS]

@@ -1,4 +1,7 @@
-"""`make lives SEED="1 2" STEPS=30`, or `make lives REPLAY='…'`: see CONTRIBUTING.md."""
+"""Take a cluster through a random series of tasks and mishaps, and compare it with a model after each.
+
+`make lives SEED="1 2" STEPS=30`, or `make lives REPLAY='…'`: see CONTRIBUTING.md.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Steps in which a change is paused or killed. Most give the fact `open`, which holds until the step `finish`."""
+"""Steps in which a change is paused or killed. Most give the fact `open`, which holds until the step `finish`.
+
+`registry.step` explains `needs` and `gives`, in which `!` means "not".
+"""
 
 from __future__ import annotations
 
@@ -51,7 +54,7 @@ def _open(life, change, line, is_due=None):
 def _open_upgrade(version, life, number):
     """Pause an upgrade after one member or after two. From the number 5 on, kill it at the next restart instead."""
     line = f"upgrade --to {version}"
-    _open(life, changes.UPGRADE, line, lambda: life.inventory["version"] != version)
+    _open(life, changes.UPGRADE, line, is_due=lambda: life.inventory["version"] != version)
     for _ in range(number % 2):
         life.run(f"{line} --pause")
     if number < 5:
@@ -64,7 +67,7 @@ def _open_upgrade(version, life, number):
 for _old, _new, _version in (("3.4", "3.5", "3.5.37"), ("3.5", "3.6", "3.6.18"), ("3.6", "3.7", "3.7.5")):
     STEPS[f"open-upgrade-{_new}"] = Step(
         partial(_open_upgrade, _version),
-        ["upgrade"],
+        tasks=["upgrade"],
         needs=[_old, "!open"],
         gives=[f"!{_old}", _new, "open", "upgrading"],
     )
@@ -72,7 +75,8 @@ for _old, _new, _version in (("3.4", "3.5", "3.5.37"), ("3.5", "3.6", "3.6.18"),
 
 def _kill_restore(life, number, line, keys):
     _open(life, changes.RESTORE, line)
-    if _kill(life, number * len(life.members) * 2 // 3, line):
+    kill_point = number * len(life.members) * 2 // 3  # more members mean more steps
+    if _kill(life, kill_point, line):
         life.model.swapped_in = dict(keys)
 
 
@@ -92,7 +96,7 @@ def killed_undo(life, number):
 @step("replace-node", needs="!alone !open", gives="open")
 def killed_replacement(life, number):
     line = f"replace-node --name {life.member(number).name} {life.confirm}"
-    _open(life, changes.MEMBER_CHANGE, line, partial(changes.member_change_is_noted, life))
+    _open(life, changes.MEMBER_CHANGE, line, is_due=partial(changes.member_change_is_noted, life))
     _kill(life, number, line)
 
 
@@ -114,7 +118,7 @@ def killed_addition(life, number):
 def killed_removal(life, number):
     node = life.member(number)
     line = f"remove-node --name {node.name}"
-    _open(life, changes.MEMBER_CHANGE, line, lambda: node in life.members)
+    _open(life, changes.MEMBER_CHANGE, line, is_due=lambda: node in life.members)
     _kill(life, number // 2, line)
 
 
@@ -122,7 +126,7 @@ def _open_ca_replacement(life):
     def complete():
         life.attempt("plan")  # updates the store: only a current one records the replacement
         if life.change.is_open(life):
-            replace_ca(life, 0)
+            replace_ca(life, number=0)
 
     life.change = changes.CA_REPLACEMENT
     life.complete = complete

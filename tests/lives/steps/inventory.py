@@ -1,4 +1,7 @@
-"""Steps in which the operator changes the inventory, and applies the change."""
+"""Steps in which the operator changes the inventory, and applies the change.
+
+`registry.step` explains `needs` and `gives`, in which `!` means "not".
+"""
 
 from __future__ import annotations
 
@@ -17,7 +20,7 @@ def _deploy(life, **sections):
 
 @step("deploy", gives="small-quota")
 def quota(life, number):
-    _deploy(life, settings={"quota-backend-bytes": (16 + number) << 20})
+    _deploy(life, settings={"quota-backend-bytes": (16 + number) << 20})  # MiB
 
 
 @step("deploy")

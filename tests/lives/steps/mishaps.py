@@ -1,4 +1,7 @@
-"""Steps in which something breaks, and the operator repairs it as `status` advises."""
+"""Steps in which something breaks, and the operator repairs it as `status` advises.
+
+`registry.step` explains `needs` and `gives`, in which `!` means "not".
+"""
 
 from __future__ import annotations
 

@@ -24,7 +24,7 @@ class Step:
     def fits(self, facts):
         if "attached" in facts and not all(map(checks.runs_on_attached, self.tasks)):
             return False
-        return all((fact.lstrip("!") in facts) != fact.startswith("!") for fact in self.needs)
+        return all(fact[1:] not in facts if fact.startswith("!") else fact in facts for fact in self.needs)
 
     def after(self, facts):
         ended = {fact[1:] for fact in self.gives if fact.startswith("!")}

@@ -1,4 +1,4 @@
-"""Steps in which the operator runs a task."""
+"""Steps in which the operator runs a task. `registry.step` explains `needs` and `gives`, in which `!` means "not"."""
 
 from __future__ import annotations
 
@@ -6,10 +6,11 @@ import time
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.plan.quorum_view import JUST_BOOTED
+from tests import exit_codes
 from tests.cluster import follow_advice, invariants
 
 from .. import access, changes, checks
-from ..life import PREFIX, REFUSED
+from ..life import PREFIX
 from .registry import command, step
 
 _OLD_DATA_GONE = (
@@ -77,7 +78,7 @@ def undo(life, number):
     minor = _minor(life)
     done = life.attempt(line)
     if done.code and not any(text in done.err for text in _OLD_DATA_GONE):
-        assert done.code == REFUSED, done
+        assert done.code == exit_codes.REFUSED, done
         life.run(line)
     while _minor(life) > minor:
         life.run(f"downgrade --to 3.{_minor(life) - 1}")
