@@ -19,7 +19,7 @@ NOW = datetime(2026, 12, 20, 10, 15, tzinfo=UTC)
 def manifest(taken_at: datetime = NOW, *, drilled: bool | None = True, cluster: str = "demo") -> Manifest:
     """Return the manifest of a tiny backup. `drilled` is None if no test restore was tried."""
     name = name_of(cluster, taken_at)
-    total = hashlib.sha256(name.encode()).hexdigest()
+    checksum = hashlib.sha256(name.encode()).hexdigest()
     untested = Manifest(
         name=name,
         cluster=cluster,
@@ -29,12 +29,12 @@ def manifest(taken_at: datetime = NOW, *, drilled: bool | None = True, cluster: 
         version="3.6.14",
         taken_at=taken_at,
         size=len(name),
-        sha256=total,
+        sha256=checksum,
         stored_size=len(name),
-        stored_sha256=total,
-        content=Content(1234, 1000, 56, 0xABCDEF01),  # revision, compacted revision, keys, HashKV
+        stored_sha256=checksum,
+        content=Content(revision=1234, compacted=1000, keys=56, hash=0xABCDEF01),
     )
-    return untested if drilled is None else untested.after(Drill(taken_at, "laptop", drilled, 1.5))
+    return untested if drilled is None else untested.after(Drill(taken_at, "laptop", ok=drilled, seconds=1.5))
 
 
 def with_signing_key(store: Path) -> Signer:
@@ -55,5 +55,7 @@ def store(folder: Folder, backup: Manifest) -> None:
 def backup_with_keys(keys, revision, *, hours_ago, **fields):
     """Return the manifest of a tested backup with this many keys."""
     return replace(
-        manifest(NOW - timedelta(hours=hours_ago)), content=Content(revision, 0, keys, 1), **fields
+        manifest(NOW - timedelta(hours=hours_ago)),
+        content=Content(revision=revision, compacted=0, keys=keys, hash=1),
+        **fields,
     )

@@ -64,17 +64,31 @@ def test_aws_profile_is_read_and_overridden_by_environment_and_url(tmp_path: Pat
         "[default]\nregion = one\n[profile nas]\nregion = two\nendpoint_url = https://nas:9000\n"
     )
     home = {"HOME": str(tmp_path)}
-    first = {"access_key_id": "A", "secret_access_key": "B%"}
-    assert read_store_options(S3, home) == {"region": "one", **first}
-    assert read_store_options(S3, {**home, "AWS_REGION": "three"}) == first
+    default_keys = {"access_key_id": "A", "secret_access_key": "B%"}
+
+    # The library reads the environment itself, so a value that a variable sets is left out of the options.
+    assert read_store_options(S3, home) == {"region": "one", **default_keys}
+    assert read_store_options(S3, {**home, "AWS_REGION": "three"}) == default_keys
     assert read_store_options(S3, {**home, "AWS_ACCESS_KEY_ID": "F", "AWS_SECRET_ACCESS_KEY": "G"}) == {
         "region": "one"
     }
-    chosen = {**home, "AWS_PROFILE": "nas"}
-    second = {"access_key_id": "C", "secret_access_key": "D", "session_token": "E"}
-    assert read_store_options(S3, chosen) == {"region": "two", S3_ENDPOINT: "https://nas:9000", **second}
-    addressed = parse("s3://backups?endpoint=https://other&region=four")
-    assert read_store_options(addressed, chosen) == {"region": "four", S3_ENDPOINT: "https://other", **second}
+
+    nas_profile = {**home, "AWS_PROFILE": "nas"}
+    nas_keys = {"access_key_id": "C", "secret_access_key": "D", "session_token": "E"}
+    assert read_store_options(S3, nas_profile) == {
+        "region": "two",
+        S3_ENDPOINT: "https://nas:9000",
+        **nas_keys,
+    }
+
+    url_with_options = parse("s3://backups?endpoint=https://other&region=four")
+    assert read_store_options(url_with_options, nas_profile) == {
+        "region": "four",
+        S3_ENDPOINT: "https://other",
+        **nas_keys,
+    }
+
+    # A config file without a section is invalid.
     (tmp_path / ".aws/config").write_text("region = one\n")
     with pytest.raises(UsageError, match="config cannot be read"):
         read_store_options(S3, home)
@@ -86,6 +100,7 @@ ACCOUNT = "AZURE_STORAGE_ACCOUNT_NAME=account"
 
 
 @pytest.mark.parametrize(
+    # The URL's scheme, the environment, the text of the config file, and a part of the error. FILE is that file's path.
     ("kind", "variables", "file", "expected"),
     [
         ("s3", "", SERVICES % "s3", "names its server in a `services` section"),
@@ -156,23 +171,22 @@ class ScriptedS3(BaseHTTPRequestHandler):
     """Refuses requests as real stores do. `answers` has an HTTP status and an S3 error code for each method."""
 
     answers: dict[str, tuple[int, str]]
-    held: dict[str, bytes]  # the uploaded files, by path
+    uploaded: dict[str, bytes]  # by path
 
     def answer(self) -> None:
         content = self.rfile.read(int(self.headers.get("Content-Length") or 0))
         status, code = self.answers.get(self.command, (200, ""))
         # Only a conditional request is answered with NotImplemented.
         if code and (code != "NotImplemented" or "If-None-Match" in self.headers):
-            return self.say(status, f"<Error><Code>{code}</Code><Message>No.</Message></Error>".encode())
+            return self.respond(status, f"<Error><Code>{code}</Code><Message>No.</Message></Error>".encode())
         if self.command == "PUT":
-            self.held[self.path] = content
-        stored = self.held.get(self.path, b"")
-        content_range = (
-            {"Content-Range": f"bytes 0-{len(stored) - 1}/{len(stored)}"} if self.command == "GET" else {}
-        )
-        return self.say(206 if content_range else 200 if stored else 404, stored, content_range)
+            self.uploaded[self.path] = content
+        stored = self.uploaded.get(self.path, b"")
+        if self.command == "GET":
+            return self.respond(206, stored, {"Content-Range": f"bytes 0-{len(stored) - 1}/{len(stored)}"})
+        return self.respond(200 if stored else 404, stored)
 
-    def say(self, status: int, body: bytes, headers: Mapping[str, str] = MappingProxyType({})) -> None:
+    def respond(self, status: int, body: bytes, headers: Mapping[str, str] = MappingProxyType({})) -> None:
         self.send_response(status)
         default_headers = {
             "Content-Length": str(len(body)),
@@ -202,7 +216,7 @@ def keys(monkeypatch: pytest.MonkeyPatch) -> None:
 def scripted_store(keys: None) -> Iterator[Bucket]:
     """A store whose answers a test chooses."""
     ScriptedS3.answers = {}
-    ScriptedS3.held = {}
+    ScriptedS3.uploaded = {}
     with ThreadingHTTPServer(("127.0.0.1", 0), ScriptedS3) as server:
         threading.Thread(target=server.serve_forever, args=(0.02,), daemon=True).start()
         url = f"s3://backups/etcd?endpoint=http://127.0.0.1:{server.server_port}"
@@ -215,12 +229,15 @@ def test_store_with_a_private_ca_needs_aws_ca_bundle(tmp_path: Path, monkeypatch
     ca = openssl.root(tmp_path, "ca")
     names = "subjectAltName=IP:127.0.0.1\nextendedKeyUsage=serverAuth\n"
     leaf = openssl.intermediate(ca, tmp_path, "minio", extensions=names)
+
     with serve_over_tls(leaf.certificate, leaf.key) as bucket:
         with pytest.raises(Unreachable, match="its certificate is not accepted: UnknownIssuer") as caught:
             bucket.remove("one")
         assert "AWS_CA_BUNDLE" in caught.value.message, "some tasks show no hint for a location"
+
         monkeypatch.setenv("AWS_CA_BUNDLE", str(ca.certificate))
         Bucket(bucket.url, bucket.place, patience=timedelta(seconds=1)).remove("one")
+
     monkeypatch.setenv("AWS_CA_BUNDLE", str(tmp_path / "none"))
     with pytest.raises(UsageError, match=r"AWS_CA_BUNDLE: .* cannot be read"):
         Bucket("s3://backups", S3)
@@ -249,14 +266,16 @@ def test_unusable_self_signed_certificate_is_refused_with_a_working_fix(
             openssl.openssl("x509", "-req", "-signkey", self_signed.key, stdin=csr)
         )
     monkeypatch.setenv("AWS_CA_BUNDLE", str(self_signed.certificate))
+
     with (
         serve_over_tls(self_signed.certificate, self_signed.key) as bucket,
         pytest.raises(Unreachable, match=why) as caught,
     ):
         bucket.remove("one")
-    self_signed.key.rename(tmp_path / "private.key")
     assert "CA:FALSE, and has the host in subjectAltName" in caught.value.hint
+
     # The manual's command must make a certificate that is accepted.
+    self_signed.key.rename(tmp_path / "private.key")
     (command,) = [line.strip() for line in PAGE.read_text().splitlines() if "openssl req -x509 -new" in line]
     subprocess.run(
         command.replace("DNS:", "IP:").replace("HOST", "127.0.0.1").split(), check=True, cwd=tmp_path
@@ -272,7 +291,7 @@ def serve_over_tls(certificate: Path, key: Path) -> Iterator[Bucket]:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(certificate, key)
     ScriptedS3.answers = {}
-    ScriptedS3.held = {}
+    ScriptedS3.uploaded = {}
     with ThreadingHTTPServer(("127.0.0.1", 0), ScriptedS3) as server:
         server.socket = context.wrap_socket(server.socket, server_side=True)
         threading.Thread(target=server.serve_forever, daemon=True).start()
@@ -305,7 +324,7 @@ def test_the_address_wins_over_a_variable(scripted_store: Bucket, variable, tmp_
     for name, value in (("set", f"{scripted_store.place.options['endpoint']}/other"), ("empty", "")):
         monkeypatch.setenv(variable, value)
         Bucket(scripted_store.url, scripted_store.place).put(name, tmp_path / "one", lambda count: None)
-    assert list(ScriptedS3.held) == ["/backups/etcd/set", "/backups/etcd/empty"]
+    assert list(ScriptedS3.uploaded) == ["/backups/etcd/set", "/backups/etcd/empty"]
     assert variable not in os.environ
 
 
@@ -335,7 +354,7 @@ def test_store_without_conditional_put_still_refuses_to_overwrite(
     (tmp_path / "two").write_bytes(b"two")
     ScriptedS3.answers = {"PUT": (501, "NotImplemented")}
     scripted_store.put("name", tmp_path / "one", lambda count: None)
-    assert list(ScriptedS3.held.values()) == [b"one"]
+    assert list(ScriptedS3.uploaded.values()) == [b"one"]
     scripted_store.put("name", tmp_path / "one", lambda count: None)
     with pytest.raises(Refused, match="a different file named name already exists"):
         scripted_store.put("name", tmp_path / "two", lambda count: None)

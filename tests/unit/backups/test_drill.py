@@ -1,4 +1,4 @@
-"""The result of a test restore on a node."""
+"""The result of a test restore (a drill), from canned output or from the real script with fake etcd programs."""
 
 from __future__ import annotations
 
@@ -48,7 +48,9 @@ def test_drill_reports_content_at_the_revision_of_the_snapshot(tmp_path: Path) -
     """Leases also expire in the copy, so its revision may have risen by the time that its keys are counted."""
     drill = canned_drill(tmp_path, "6\n" + HASH % 6 + KEYS % 9)  # line 1: the snapshot's revision
     assert drill.content == Content(revision=6, compacted=3, keys=5, hash=7)
-    assert (drill.alarms, drill.auth, drill.where) == ((), False, "n1")
+    assert drill.alarms == ()
+    assert drill.auth is False
+    assert drill.where == "n1"
 
 
 MALFORMED = (
@@ -63,10 +65,10 @@ MALFORMED = (
 def test_malformed_etcd_response_is_a_failure(tmp_path: Path, text: str) -> None:
     host: Any = CannedHost("n1", {"count the keys": command_result(text)})
     with pytest.raises(Failed, match=r"n1: unexpected output from `etcdctl (endpoint hashkv|get)`: "):
-        read_content_at(host, ("etcdctl",), 6, hashed=True)
-    for first in ("6\n", "", "six\n", "-1\n"):
+        read_content_at(host, ("etcdctl",), revision=6, hashed=True)
+    for revision_line in ("6\n", "", "six\n", "-1\n"):
         with pytest.raises(Failed, match="n1: unexpected response from etcd when counting its keys: "):
-            canned_drill(tmp_path, first + text)
+            canned_drill(tmp_path, revision_line + text)
 
 
 def test_drill_reports_alarms_and_enabled_auth(tmp_path: Path) -> None:
@@ -100,9 +102,11 @@ def test_leftovers_of_the_first_release_are_removed_unless_symlinked(tmp_path: P
     for file in (left, theirs):
         file.parent.mkdir(parents=True)
         file.touch()
+
     with pytest.raises(Unrestorable):
         run_drill_script(tmp_path)
     assert not (tmp_path / "former").exists()
+
     (tmp_path / "former").symlink_to("theirs")
     with pytest.raises(Unrestorable):
         run_drill_script(tmp_path)
@@ -115,15 +119,19 @@ def test_concurrent_drills_do_not_remove_each_others_folders(tmp_path: Path) -> 
     stub(tmp_path / "bin", "etcdutl", 'echo "Error: no snapshot" >&2; exit 1')
     with pytest.raises(Unrestorable):
         run_drill_script(tmp_path)
+
+    # Record the script and its arguments, so that a second drill can be started from a shell.
     recorder: Any = CannedHost("n1")
     with suppress(Failed):
         drill_on_node(recorder, str(tmp_path / "bin"), tmp_path / "x.db")
     (tmp_path / "drill").write_text(recorder.asked[0].script)
     words = shlex.join([*recorder.asked[0].args[:4], str(tmp_path / "drills"), ""])
+
     # After each call of the programs below, a second drill runs and cleans up. AGAIN prevents a third.
     again = f'[ -n "$AGAIN" ] || AGAIN=1 sh {tmp_path}/drill {words} </dev/null >>{tmp_path}/others 2>&1'
     for name in ("mkdir", "mktemp", "flock", "mv"):
         stub(tmp_path / "bin", name, f'{shutil.which(name)} "$@" || exit\n{again}\nexit 0')
+
     with pytest.raises(Unrestorable, match="no snapshot"):
         run_drill_script(tmp_path)
     assert set((tmp_path / "others").read_text().splitlines()) == {"Error: no snapshot"}
@@ -176,7 +184,8 @@ def test_missing_etcd_log_prints_no_error(tmp_path: Path) -> None:
     process = subprocess.run(
         sh(scripts.load("lib/etcd_log") + "rejection"), cwd=tmp_path, capture_output=True, check=False
     )
-    assert (process.returncode > 0, process.stderr) == (True, b"")
+    assert process.returncode > 0
+    assert process.stderr == b""
 
 
 @runs("etcdctl/hash")
@@ -194,7 +203,7 @@ esac
     )
     tool.chmod(0o755)
     host: Any = LocalHost("n1")
-    assert read_content_at(host, (str(tool),), 6, hashed=True).hash == 7
+    assert read_content_at(host, (str(tool),), revision=6, hashed=True).hash == 7
     assert host.asked[0].timeout > 600
 
 

@@ -44,13 +44,17 @@ def test_file_round_trips_with_private_modes_and_full_progress(
 ) -> None:
     sent: list[int] = []
     assert folder.sizes() == {}
+
     folder.put(NAME, source, sent.append)
     assert folder.sizes() == {NAME: 3_000_000}
     assert sum(sent) == 3_000_000
     assert S_IMODE(folder.path.stat().st_mode) == 0o700
     assert S_IMODE((folder.path / NAME).stat().st_mode) == 0o600
+
     folder.get(NAME, tmp_path / "back", ignore_progress)
     assert (tmp_path / "back").read_bytes() == source.read_bytes()
+
+    # Removing a file twice is no error.
     folder.remove(NAME)
     folder.remove(NAME)
     assert names(folder) == [".gitignore"]
@@ -72,11 +76,13 @@ def test_put_and_get_refuse_to_overwrite_a_different_file(
 ) -> None:
     folder.put(NAME, source, ignore_progress)
     folder.put(NAME, source, ignore_progress)
+
     other = tmp_path / "other"
     other.write_bytes(b"other")
     with pytest.raises(Refused, match=f"a different file named {NAME} already exists"):
         folder.put(NAME, other, ignore_progress)
     assert (folder.path / NAME).read_bytes() == source.read_bytes()
+
     with pytest.raises(Refused, match="already exists"):
         folder.get(NAME, other, ignore_progress)
     assert other.read_bytes() == b"other"
@@ -90,8 +96,10 @@ def test_put_removes_only_stale_partial_backups(folder: Folder, source: Path) ->
         (folder.path / name).write_bytes(b"half")
     for name in (dead, ".film.part", "film.part"):
         os.utime(folder.path / name, (0, 0))
+
     folder.put(NAME, source, ignore_progress)
     assert names(folder) == sorted([alive, ".film.part", "film.part", NAME])
+
     # A leftover that is longer than the new file must not show in the result.
     (folder.path / f".{NAME}.part").write_bytes(b"longer than what comes" * 200_000)
     folder.remove(NAME)
@@ -191,6 +199,7 @@ def test_listing_fails_when_the_parent_folder_is_missing(tmp_path: Path) -> None
 
 
 def take_over(folder, source):
+    """Add a file to the folder under its own name, with its right checksum."""
     folder.take_over(source, hashlib.sha256(source.read_bytes()).hexdigest(), ignore_progress)
 
 
@@ -198,8 +207,11 @@ def test_file_that_is_taken_over_is_read_back_and_replaces_no_other(folder, sour
     with pytest.raises(Failed, match="read back from the disk differs"):
         folder.take_over(source, "0" * 64, ignore_progress)
     assert folder.sizes() == {}
+
     take_over(folder, source)
     assert source.samefile(folder.path / source.name)
+
+    # Another file of the same name is refused.
     source.unlink()
     source.write_bytes(b"other")
     with pytest.raises(Refused, match="already exists"):

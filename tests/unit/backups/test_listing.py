@@ -51,16 +51,16 @@ def test_file_with_missing_damaged_or_wrong_manifest_is_listed_as_unknown(folder
 
 
 def test_updated_manifest_replaces_the_previous_manifest(folder: Folder) -> None:
-    first = manifest(drilled=None)
-    store(folder, first)
+    backup = manifest(drilled=None)
+    store(folder, backup)
     for number in range(2, 12):
-        first = first.after(Drill(NOW + number * HOUR, "laptop", number % 2 == 0, 1.0))
-        store_manifest(folder, first)
-        assert read_listing(folder, "demo").manifests == (first,)
-        assert read_listing(folder, "demo").manifest_files == {first.name: (f"{first.name}.{number}.json",)}
+        backup = backup.after(Drill(NOW + number * HOUR, "laptop", ok=number % 2 == 0, seconds=1.0))
+        store_manifest(folder, backup)
+        assert read_listing(folder, "demo").manifests == (backup,)
+        assert read_listing(folder, "demo").manifest_files == {backup.name: (f"{backup.name}.{number}.json",)}
 
 
-class Locked(Folder):
+class AppendOnlyFolder(Folder):
     """A store that refuses to delete."""
 
     def remove(self, name: str) -> None:
@@ -68,17 +68,18 @@ class Locked(Folder):
 
 
 def test_highest_manifest_number_counts_in_a_store_without_delete(folder: Folder) -> None:
-    locked = Locked(folder.path)
+    append_only = AppendOnlyFolder(folder.path)
     backup = manifest(drilled=None)
-    store(locked, backup)
+    store(append_only, backup)
     for number in range(2, 12):
-        backup = backup.after(Drill(NOW + number * HOUR, "laptop", True, 1.0))
-        store_manifest(locked, backup)
-    assert read_listing(locked, "demo").manifests == (backup,)
-    assert len(read_listing(locked, "demo").manifest_files[backup.name]) == 11  # the original and ten updates
+        backup = backup.after(Drill(NOW + number * HOUR, "laptop", ok=True, seconds=1.0))
+        store_manifest(append_only, backup)
+    assert read_listing(append_only, "demo").manifests == (backup,)
+    # The original and ten updates.
+    assert len(read_listing(append_only, "demo").manifest_files[backup.name]) == 11
 
 
-class Busy(Folder):
+class ChangingFolder(Folder):
     """A store in which another run replaces a manifest between the listing and the download."""
 
     def get(self, name: str, into: Path, sent: Sent, check=None) -> None:
@@ -87,7 +88,7 @@ class Busy(Folder):
         super().get(name, into, sent)
 
 
-class Silent(Folder):
+class UnreadableFolder(Folder):
     """A store that lists its files, but fails every download."""
 
     def get(self, name: str, into: Path, sent: Sent, check=None) -> None:
@@ -98,12 +99,17 @@ def test_backup_whose_manifest_changes_during_listing_is_skipped(folder: Folder)
     older = manifest(NOW - HOUR)
     for backup in (older, manifest()):
         store(folder, backup)
-    listing = read_listing(Busy(folder.path), "demo")
+
+    listing = read_listing(ChangingFolder(folder.path), "demo")
     assert listing.manifests == (older,)
     assert "cannot be read" in listing.unknown[manifest().name]
+
+    # The next listing has the new manifest.
     assert read_listing(folder, "demo").manifests == (manifest(drilled=False), older)
+
+    # If no file can be fetched, the store has failed.
     with pytest.raises(Failed, match="cannot be fetched"):
-        read_listing(Silent(folder.path), "demo")
+        read_listing(UnreadableFolder(folder.path), "demo")
 
 
 def test_manifest_without_its_backup_is_ignored(folder: Folder) -> None:

@@ -23,7 +23,7 @@ from etcdctl_remote.errors import Damaged, Problem, Refused, Unreachable
 from .manifests import NOW, manifest, store, with_signing_key
 
 HOUR = timedelta(hours=1)
-FAILED = Drill(NOW, "n1", False, 1.0, "HashKV differs")
+FAILED_DRILL = Drill(NOW, "n1", ok=False, seconds=1.0, said="HashKV differs")
 
 
 @pytest.fixture
@@ -43,7 +43,8 @@ def test_forged_manifest_with_a_higher_number_does_not_hide_the_signed_manifest(
     ours = sign_manifest(manifest(), provenance.signer)
     for backup in (other, ours):
         store(folder, backup)
-    store_manifest(folder, again := sign_manifest(ours.after(FAILED), provenance.signer))
+    updated = sign_manifest(ours.after(FAILED_DRILL), provenance.signer)
+    store_manifest(folder, updated)
     for number, forgery in (
         (7, manifest().encode()),
         (8, b"{"),
@@ -51,12 +52,16 @@ def test_forged_manifest_with_a_higher_number_does_not_hide_the_signed_manifest(
         (10, b"x" * (MAX_MANIFEST_BYTES + 1)),
     ):
         (folder.path / f"{ours.name}.{number}.json").write_bytes(forgery)
+
     listing = read_listing(folder, "demo", provenance)
-    assert listing.manifests == (again, other)
+    assert listing.manifests == (updated, other)
     assert (listing.doubts, listing.unknown) == ({}, {})
-    store_manifest(folder, last := sign_manifest(again.after(FAILED), provenance.signer))
+
+    # Our next update gets a number above the forgeries.
+    last = sign_manifest(updated.after(FAILED_DRILL), provenance.signer)
+    store_manifest(folder, last)
     assert read_listing(folder, "demo", provenance).manifest_files[ours.name] == (f"{ours.name}.11.json",), (
-        "theirs went with the old ones"
+        "the forgeries are deleted with the old manifests"
     )
     assert read_listing(folder, "demo", provenance).manifests == (last, other)
 
@@ -64,10 +69,10 @@ def test_forged_manifest_with_a_higher_number_does_not_hide_the_signed_manifest(
 class CountingFolder(Folder):
     """A store that counts what is fetched from it."""
 
-    got = 0
+    downloads = 0
 
     def get(self, name: str, into: Path, sent: Sent, check=None) -> None:
-        self.got += 1
+        self.downloads += 1
         super().get(name, into, sent)
 
 
@@ -79,10 +84,14 @@ def test_hundreds_of_forged_manifests_cost_a_bounded_number_of_reads(
     for number in range(2, 400):
         (folder.path / f"{ours.name}.{number}.json").write_bytes(manifest().encode())
     counting = CountingFolder(folder.path)
+
     assert read_listing(counting, "demo", provenance).manifests == (ours,)
-    assert counting.got == MANIFESTS_TRIED + 1  # the highest numbers, and then the original
+    assert counting.downloads == MANIFESTS_TRIED + 1  # the highest numbers, and then the original
+
     assert read_listing(counting, "demo").manifests == (manifest(),)
-    assert counting.got == MANIFESTS_TRIED + 2  # with no way to prove an origin, only the last one is read
+    # With no way to prove an origin, only the last one is read.
+    assert counting.downloads == MANIFESTS_TRIED + 2
+
     by_journal = Provenance(journal_checksums=frozenset({ours.sum}))
     assert read_listing(counting, "demo", by_journal).doubts == {}
 
@@ -109,7 +118,7 @@ def test_manifest_update_is_refused_at_the_highest_number(folder: Folder, proven
     store(folder, ours)
     (folder.path / f"{ours.name}.999999999.json").write_bytes(b"{}")
     with pytest.raises(Refused, match=r"\.999999999\.json already has the highest possible manifest number"):
-        store_manifest(folder, sign_manifest(ours.after(FAILED), provenance.signer))
+        store_manifest(folder, sign_manifest(ours.after(FAILED_DRILL), provenance.signer))
     assert read_listing(folder, "demo", provenance).manifests == (ours,)
 
 
@@ -128,14 +137,14 @@ def test_unreadable_foreign_file_does_not_hide_other_backups(folder: Folder, pro
     ours = sign_manifest(manifest(), provenance.signer)
     for backup in (ours, manifest(NOW + HOUR)):
         store(folder, backup)
-    scripted_store = DenyingFolder(folder.path)
-    assert read_listing(scripted_store, "demo", provenance).manifests == (ours,)
-    assert read_listing(scripted_store, "demo", provenance).unknown == {
+    denying = DenyingFolder(folder.path)
+    assert read_listing(denying, "demo", provenance).manifests == (ours,)
+    assert read_listing(denying, "demo", provenance).unknown == {
         manifest(NOW + HOUR).name: "Permission denied"
     }
-    scripted_store.kind = Unreachable
+    denying.kind = Unreachable
     with pytest.raises(Unreachable):
-        read_listing(scripted_store, "demo", provenance)
+        read_listing(denying, "demo", provenance)
 
 
 def test_symlinks_are_not_followed_and_pipes_do_not_block(folder: Folder, tmp_path: Path) -> None:

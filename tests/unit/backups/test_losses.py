@@ -21,7 +21,7 @@ from .manifests import NOW, backup_with_keys, store
 ONLY_ONE = KeepSpec(last=1, hourly=0, daily=0, weekly=0, monthly=0)
 
 
-def prune(backups, now=NOW, unproven=()):
+def kept_backups(backups, now=NOW, unproven=()):
     """Return the backups that stay under the smallest policy."""
     return [
         decision.manifest
@@ -31,22 +31,27 @@ def prune(backups, now=NOW, unproven=()):
 
 
 def without_drill(backup):
+    """Return the backup as if its keys were only counted, and it was never restored."""
     return replace(backup, content=None, drills=(), counted=backup.key_count)
 
 
 @pytest.mark.parametrize(
-    ("had", "has", "lost"), [(200, 99, True), (200, 100, False), (20, 0, True), (19, 0, False)]
+    ("keys_before", "keys_now", "lost"), [(200, 99, True), (200, 100, False), (20, 0, True), (19, 0, False)]
 )
-def test_a_loss_is_more_than_half_of_at_least_twenty_keys(had, has, lost):
-    # The two numbers of each backup are its keys and its revision.
-    backups = [backup_with_keys(has, 301, hours_ago=0), backup_with_keys(had, 300, hours_ago=1)]
+def test_a_loss_is_more_than_half_of_at_least_twenty_keys(keys_before, keys_now, lost):
+    backups = [
+        backup_with_keys(keys=keys_now, revision=301, hours_ago=0),
+        backup_with_keys(keys=keys_before, revision=300, hours_ago=1),
+    ]
     assert any(recent_losses(backups, NOW)) is lost
 
 
 def test_a_lower_revision_is_a_loss_only_under_the_same_cluster_id():
-    before = backup_with_keys(5, 300, hours_ago=1)
-    assert any(recent_losses([backup_with_keys(5, 299, hours_ago=0), before], NOW))
-    assert not any(recent_losses([backup_with_keys(5, 299, hours_ago=0, cluster_id=1), before], NOW))
+    before = backup_with_keys(keys=5, revision=300, hours_ago=1)
+    assert any(recent_losses([backup_with_keys(keys=5, revision=299, hours_ago=0), before], NOW))
+    assert not any(
+        recent_losses([backup_with_keys(keys=5, revision=299, hours_ago=0, cluster_id=1), before], NOW)
+    )
 
 
 @pytest.mark.parametrize("variant", [replace, without_drill], ids=["drilled", "not drilled"])
@@ -54,42 +59,48 @@ def test_a_lower_revision_is_a_loss_only_under_the_same_cluster_id():
 def test_daily_pruning_keeps_the_last_good_backup_for_30_days_while_the_cluster_fills_again(
     variant, keys, revision
 ):
-    good = variant(backup_with_keys(195, 288, hours_ago=24))
+    good = variant(backup_with_keys(keys=195, revision=288, hours_ago=24))
     backups = [good]
     for day in range(32):
-        new = variant(backup_with_keys(keys + 100 * day, revision + 500 * day, hours_ago=-24 * day))
-        backups = prune([new, *backups], NOW + timedelta(days=day))
+        new = variant(
+            backup_with_keys(keys=keys + 100 * day, revision=revision + 500 * day, hours_ago=-24 * day)
+        )
+        backups = kept_backups([new, *backups], NOW + timedelta(days=day))
         assert (good in backups) is (day <= 30), day
     assert backups == [new]
 
 
 def test_the_last_drilled_backup_stays_beside_a_later_one_without_a_drill():
-    drilled = backup_with_keys(195, 288, hours_ago=3)
-    undrilled = without_drill(backup_with_keys(195, 290, hours_ago=2))
-    assert {drilled, undrilled} < set(prune([drilled, undrilled, backup_with_keys(0, 291, hours_ago=1)]))
+    drilled = backup_with_keys(keys=195, revision=288, hours_ago=3)
+    undrilled = without_drill(backup_with_keys(keys=195, revision=290, hours_ago=2))
+    assert {drilled, undrilled} < set(
+        kept_backups([drilled, undrilled, backup_with_keys(keys=0, revision=291, hours_ago=1)])
+    )
 
 
 def test_a_forged_backup_does_not_take_the_place_of_the_last_good_one():
-    good = backup_with_keys(195, 288, hours_ago=3)
-    forged = backup_with_keys(195, 288, hours_ago=2)
-    assert good in prune([good, forged, backup_with_keys(0, 289, hours_ago=1)], unproven={forged.name})
+    good = backup_with_keys(keys=195, revision=288, hours_ago=3)
+    forged = backup_with_keys(keys=195, revision=288, hours_ago=2)
+    assert good in kept_backups(
+        [good, forged, backup_with_keys(keys=0, revision=289, hours_ago=1)], unproven={forged.name}
+    )
 
 
 @pytest.mark.parametrize(("keys", "named"), [(4, True), (150, False)])
 def test_latest_names_the_fuller_backup_while_most_of_its_keys_are_missing(tmp_path, keys, named):
     folder = Folder(tmp_path / "backups")
-    full = backup_with_keys(195, 288, hours_ago=3)
-    newest = backup_with_keys(keys, 500, hours_ago=1)
-    for backup in (full, backup_with_keys(0, 289, hours_ago=2), newest):
+    full = backup_with_keys(keys=195, revision=288, hours_ago=3)
+    newest = backup_with_keys(keys=keys, revision=500, hours_ago=1)
+    for backup in (full, backup_with_keys(keys=0, revision=289, hours_ago=2), newest):
         store(folder, backup)
     copies = find_latest([folder], "demo", NOW, Provenance())
     assert copies.best_first[0].name == newest.name
     assert any(f"`--from {full.name}`" in note for note in copies.notes) is named
 
 
-@pytest.mark.parametrize("field", [{"fell_from": 288}, {"counted": KeyCount(7, 4)}])
+@pytest.mark.parametrize("field", [{"fell_from": 288}, {"counted": KeyCount(revision=7, keys=4)}])
 def test_only_a_manifest_with_a_new_field_has_format_4_and_its_signature_covers_that(field):
-    usual = backup_with_keys(4, 7, hours_ago=0)
+    usual = backup_with_keys(keys=4, revision=7, hours_ago=0)
     special = replace(usual, **field)
     assert field.keys().isdisjoint(json.loads(usual.text))
     assert field.keys() < json.loads(special.text).keys()
@@ -98,7 +109,7 @@ def test_only_a_manifest_with_a_new_field_has_format_4_and_its_signature_covers_
 
 
 def test_the_last_uncounted_backup_of_an_older_release_stays_for_30_days():
-    old = replace(backup_with_keys(195, 288, hours_ago=2), content=None, drills=())
-    backups = [old, backup_with_keys(4, 7, hours_ago=1)]
-    assert old in prune(backups)
-    assert old not in prune(backups, NOW + timedelta(days=30))
+    old = replace(backup_with_keys(keys=195, revision=288, hours_ago=2), content=None, drills=())
+    backups = [old, backup_with_keys(keys=4, revision=7, hours_ago=1)]
+    assert old in kept_backups(backups)
+    assert old not in kept_backups(backups, NOW + timedelta(days=30))

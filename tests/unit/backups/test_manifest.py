@@ -34,7 +34,7 @@ SECONDS = st.floats(0, 1e6)
 NAMES = st.from_regex(NAME, fullmatch=True)
 SUMS = st.from_regex("[0-9a-f]{64}", fullmatch=True)
 MESSAGES = st.text().map(lambda text: line(text, MESSAGE_LENGTH))
-TRIALS = st.builds(Drill, TIMES, NAMES, st.booleans(), SECONDS, MESSAGES)
+DRILL_RESULTS = st.builds(Drill, TIMES, NAMES, st.booleans(), SECONDS, MESSAGES)
 CONTENTS = st.builds(Content, COUNTS, COUNTS, COUNTS, st.integers(0, (1 << 32) - 1))
 MANIFESTS = st.builds(
     Manifest,
@@ -45,7 +45,7 @@ MANIFESTS = st.builds(
     version=st.sampled_from(["3.4.23", "3.6.14", "3.10.0", "3.5.16+dfsg"]),
     taken_at=TIMES,
     content=st.none() | CONTENTS,
-    drills=st.lists(TRIALS, max_size=3).map(tuple),
+    drills=st.lists(DRILL_RESULTS, max_size=3).map(tuple),
     seconds=SECONDS,
 )
 
@@ -90,7 +90,7 @@ def test_invalid_manifest_is_refused_with_the_file_name(text: bytes) -> None:
         Manifest.decode(text, "x.json")
 
 
-def read(text: bytes) -> Manifest | Failed:
+def decode_or_error(text: bytes) -> Manifest | Failed:
     try:
         return Manifest.decode(text, "x.json")
     except Failed as problem:
@@ -106,23 +106,26 @@ KEYS = tuple(json.loads(manifest().encode()))
 
 
 @settings(deadline=None)
-@given(st.dictionaries(st.sampled_from(KEYS), ANYTHING, min_size=1), st.booleans())
-@example({"name": "../../evil"}, False)
-@example({"name": "demo.db\n[Service]"}, False)
-@example({"version": "3.6.14; reboot"}, False)
-@example({"node": "$(reboot)"}, False)
-@example({"taken_at": "0001-01-01T00:00:00+14:00"}, False)
-@example({"taken_at": "2026-12-20T10:15:00"}, False)
-@example({"size": 1 << 64}, False)
-@example({"seconds": float("nan")}, False)
-@example({"pki": "../inventory.yaml"}, False)
-@example({"name": "x" * 100_000}, False)
-@example({"drills": [{"at": "2026-12-20T10:15:00Z", "where": "n1", "ok": 1, "seconds": 1, "said": ""}]}, True)
+@given(changes=st.dictionaries(st.sampled_from(KEYS), ANYTHING, min_size=1), drilled=st.booleans())
+@example(changes={"name": "../../evil"}, drilled=False)
+@example(changes={"name": "demo.db\n[Service]"}, drilled=False)
+@example(changes={"version": "3.6.14; reboot"}, drilled=False)
+@example(changes={"node": "$(reboot)"}, drilled=False)
+@example(changes={"taken_at": "0001-01-01T00:00:00+14:00"}, drilled=False)
+@example(changes={"taken_at": "2026-12-20T10:15:00"}, drilled=False)
+@example(changes={"size": 1 << 64}, drilled=False)
+@example(changes={"seconds": float("nan")}, drilled=False)
+@example(changes={"pki": "../inventory.yaml"}, drilled=False)
+@example(changes={"name": "x" * 100_000}, drilled=False)
+@example(
+    changes={"drills": [{"at": "2026-12-20T10:15:00Z", "where": "n1", "ok": 1, "seconds": 1, "said": ""}]},
+    drilled=True,
+)
 def test_arbitrary_fields_give_a_valid_manifest_or_an_error(
     changes: dict[str, object], drilled: bool
 ) -> None:
     document = {**json.loads(manifest(drilled=drilled).encode()), **changes}
-    decoded = read(json.dumps(document).encode())
+    decoded = decode_or_error(json.dumps(document).encode())
     if isinstance(decoded, Failed):
         assert len(decoded.message) < 300
         assert decoded.message.isprintable()
@@ -146,11 +149,15 @@ def test_arbitrary_fields_give_a_valid_manifest_or_an_error(
 def test_drill_history_is_capped_and_oversized_manifests_are_refused() -> None:
     backup = manifest(drilled=None)
     for number in range(DRILLS + 20):
-        backup = backup.after(Drill(NOW + timedelta(hours=number), "n1", True, 1.0, "\U0001f4a5" * 5000))
+        backup = backup.after(
+            Drill(NOW + timedelta(hours=number), "n1", ok=True, seconds=1.0, said="\U0001f4a5" * 5000)
+        )
+
     text = backup.encode()
     assert len(text) < MAX_MANIFEST_BYTES
     again = Manifest.decode(text, "x.json")
     assert (len(again.drills), again.drills[-1].at) == (DRILLS, NOW + timedelta(hours=DRILLS + 19))
+
     for large in (text + b" " * MAX_MANIFEST_BYTES, b"[" * MAX_MANIFEST_BYTES, b"9" * MAX_MANIFEST_BYTES):
         with pytest.raises(Failed, match=r"x\.json is not a backup manifest"):
             Manifest.decode(large, "x.json")
@@ -172,8 +179,11 @@ def test_damaged_manifest_decodes_or_fails_without_a_crash(data: st.DataObject) 
 def test_the_last_drill_counts() -> None:
     backup = manifest(drilled=None)
     assert not backup.drilled
-    assert backup.after(Drill(NOW, "n1", True, 1.0)).drilled
-    assert not backup.after(Drill(NOW, "n1", True, 1.0)).after(Drill(NOW, "n1", False, 1.0)).drilled
+
+    passed = Drill(NOW, "n1", ok=True, seconds=1.0)
+    failed = Drill(NOW, "n1", ok=False, seconds=1.0)
+    assert backup.after(passed).drilled
+    assert not backup.after(passed).after(failed).drilled
 
 
 def test_names_sort_by_time() -> None:

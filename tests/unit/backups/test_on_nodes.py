@@ -33,13 +33,25 @@ FILE = "demo-20261121T060000Z.db.json"
 
 def manifest(at: datetime = NOW, **changed: object) -> str:
     """Return a manifest on one line, with these fields changed."""
-    encoded = Manifest(name_of("demo", at), "demo", 1, "n1", 2, "3.6.14", at, 9, SUM, 9, SUM).encode()
+    encoded = Manifest(
+        name=name_of("demo", at),
+        cluster="demo",
+        cluster_id=1,
+        node="n1",
+        member_id=2,
+        version="3.6.14",
+        taken_at=at,
+        size=9,
+        sha256=SUM,
+        stored_size=9,
+        stored_sha256=SUM,
+    ).encode()
     return json.dumps(json.loads(encoded) | changed)
 
 
 def answer(*manifests: str, script: str = "", **sections: str) -> str:
     """Return a node's output, in which any section can be replaced. Each section follows a line `@@NAME`."""
-    sound = {
+    defaults = {
         "schedule": script or schedule.files(cluster_spec(), SCHEDULE, "n1")[0].data.decode(),
         "timer": "active\nenabled",
         "next": "1795219200",
@@ -47,7 +59,7 @@ def answer(*manifests: str, script: str = "", **sections: str) -> str:
         "said": '{"MESSAGE": "it is the turn of n2", "__REALTIME_TIMESTAMP": "1795219200000000"}',
         "backups": "\n".join(f" {FILE} {backup}" for backup in manifests),
     }
-    return "".join(f"\n@@{name}\n{text}\n" for name, text in (sound | sections).items()) + "\n@@end\n"
+    return "".join(f"\n@@{name}\n{text}\n" for name, text in (defaults | sections).items()) + "\n@@end\n"
 
 
 def parse_answer(text: str) -> OnNode:
@@ -58,7 +70,10 @@ def test_node_response_gives_schedule_timer_state_and_sorted_backups() -> None:
     on_node = parse_answer(answer(manifest(), manifest(NOW - timedelta(hours=6))))
     assert on_node.schedule == SCHEDULE
     # `waits`: the timer is active and enabled. `current`: the script is the one that this release installs.
-    assert (on_node.waits, on_node.current, on_node.failed, on_node.invalid) == (True, True, False, 0)
+    assert on_node.waits is True
+    assert on_node.current is True
+    assert on_node.failed is False
+    assert on_node.invalid == 0
     assert on_node.next == on_node.last_line_at == datetime(2026, 11, 21, 0, 0, tzinfo=UTC)
     assert [backup.taken_at for backup in on_node.backups] == [NOW - timedelta(hours=6), NOW]
 
@@ -103,7 +118,8 @@ def test_garbage_response_is_sanitised_and_hides_no_backup(sections: dict[str, s
 def test_script_of_another_release_is_read_but_marked_outdated() -> None:
     script = schedule.files(cluster_spec(), SCHEDULE, "n1")[0].data.decode()
     on_node = parse_answer(answer(script=script.replace("set -eu", "set -u")))
-    assert (on_node.schedule, on_node.current) == (SCHEDULE, False)
+    assert on_node.schedule == SCHEDULE
+    assert on_node.current is False
 
 
 def test_failing_node_does_not_hide_the_other_nodes() -> None:
@@ -151,9 +167,12 @@ def test_only_regular_manifest_files_with_a_backup_are_read(place: Path) -> None
     os.mkfifo(folder / "b.json")
     (folder / "c.json").mkdir()
     (folder / "d.json").write_text(manifest())
+
     on_node = read_folder(place, folder)
     assert (len(on_node.backups), on_node.invalid) == (0, 1)
     assert on_node.skipped_manifests[0].startswith("a.json is not a backup manifest")
+
+    # Without those lines it is read, although it has line breaks.
     (folder / "a.json").write_text(manifest().replace(", ", ",\n"))
     assert len(read_folder(place, folder).backups) == 1
     assert read_folder(place, place / "none").backups == ()

@@ -1,4 +1,4 @@
-"""Snapshots as other tools store them."""
+"""Snapshots as other tools store them, in gzip, zip or tar: each is unpacked, or refused with the cause."""
 
 from __future__ import annotations
 

@@ -47,6 +47,7 @@ def test_drill_programs_are_unpacked_only_once(tmp_path: Path, version: Version,
     assert folder
     assert sorted(path.name for path in folder.iterdir()) == names.split()
     assert all(path.read_text() == path.name and os.access(path, os.X_OK) for path in folder.iterdir())
+
     (folder / "etcd").write_text("the same")  # a second unpacking would overwrite this
     assert unpack_local_programs(spec, version, tmp_path / "cache") == folder
     assert (folder / "etcd").read_text() == "the same"

@@ -34,14 +34,14 @@ CHANGED_FIELDS: dict[str, Any] = {
     "sha256": "0" * 64,
     "stored_size": 1,
     "stored_sha256": "0" * 64,
-    "content": Content(1235, 1000, 56, 0xABCDEF01),
+    "content": Content(revision=1235, compacted=1000, keys=56, hash=0xABCDEF01),
     "drills": (),
     "seconds": 1.0,
     "pki": "",
     "pki_sha256": "0" * 64,
     "signature": "0" * 128,
     "last_change": "{}",
-    "counted": KeyCount(7, 4),
+    "counted": KeyCount(revision=7, keys=4),
     "fell_from": 288,
     "agreement": Agreement(Confirmation.DISPUTED, ("n1",), ("n2",), "a long\nreason " * 100),
 }
@@ -62,17 +62,21 @@ def test_changing_any_manifest_field_invalidates_the_signature(signer: Signer) -
         assert (
             provenance.doubt(replace(backup, **{key: value})) == "it is not signed with this cluster's key"
         ), key
-    assert provenance.doubt(backup.after(Drill(NOW, "n1", True, 1.0)))
+    assert provenance.doubt(backup.after(Drill(NOW, "n1", ok=True, seconds=1.0)))
 
 
 def test_agreement_is_signed_and_cannot_be_taken_out(signer):
     backup = sign_manifest(replace(TO_SIGN, agreement=CHANGED_FIELDS["agreement"]), signer)
     provenance = Provenance(signer)
-    read = Manifest.decode(backup.encode(), "x.json")
+    decoded = Manifest.decode(backup.encode(), "x.json")
     # The origin is proven, but a disputed backup does not count: it cannot be the `latest`.
-    assert (json.loads(backup.encode())["format"], provenance.doubt(read), read.counts) == (3, "", False)
-    assert provenance.doubt(replace(read, agreement=None))
-    assert provenance.doubt(replace(read, agreement=replace(read.agreement, verdict=Confirmation.CONFIRMED)))
+    assert json.loads(backup.encode())["format"] == 3
+    assert provenance.doubt(decoded) == ""
+    assert decoded.counts is False
+    assert provenance.doubt(replace(decoded, agreement=None))
+    assert provenance.doubt(
+        replace(decoded, agreement=replace(decoded.agreement, verdict=Confirmation.CONFIRMED))
+    )
 
 
 def test_journal_verifies_an_unchanged_manifest_without_the_key(tmp_path: Path, signer: Signer) -> None:
@@ -80,9 +84,12 @@ def test_journal_verifies_an_unchanged_manifest_without_the_key(tmp_path: Path, 
     backup = sign_manifest(TO_SIGN, signer)
     (tmp_path / "certs" / "demo" / backup_key.FILE).unlink()
     assert "this computer has no backups.key" in read_provenance(spec).doubt(backup)
-    Journal(beside(spec.source))(BackedUp(backup.name, backup.stored_sha256, backup.sum))
+
+    # The journal records the backup.
+    Journal(beside(spec.source))(BackedUp(backup.name, sha256=backup.stored_sha256, manifest=backup.sum))
     with beside(spec.source).open("a") as file:
         file.write('{"event": "backup"}\n[]\n7\n{"event": "backup", "mani')  # damaged lines
+
     assert read_provenance(spec).doubt(backup) == ""
     assert read_provenance(spec).doubt(replace(backup, signature="")) == ""
     assert read_provenance(spec).doubt(replace(backup, stored_sha256="0" * 64))
@@ -99,7 +106,7 @@ def test_backup_only_verified_here_does_not_count_as_made_here(tmp_path: Path) -
     ):
         run = Journal(beside(spec.source))
         run.start(task, "demo", {})
-        run(BackedUp(name, "", f"sum of {name}"))
+        run(BackedUp(name, sha256="", manifest=f"sum of {name}"))
     provenance = read_provenance(spec)
     assert provenance.journal_order == ("one", "two")
     assert provenance.journal_checksums == {"sum of one", "sum of theirs", "sum of two"}
@@ -108,8 +115,11 @@ def test_backup_only_verified_here_does_not_count_as_made_here(tmp_path: Path) -
 def test_unverified_manifest_is_reported_with_the_reason(tmp_path: Path, signer: Signer) -> None:
     spec = replace(cluster_spec(), source=tmp_path / "inventory.yaml")
     assert read_provenance(spec).doubt(manifest()) == "it is not signed"
+
     other = sign_manifest(manifest(), with_signing_key(tmp_path / "other"))
     assert read_provenance(spec).doubt(other) == "it is not signed with this cluster's key"
+
+    # Neither the key nor the journal can be read.
     (tmp_path / "certs" / "demo" / backup_key.FILE).write_text(
         "-----BEGIN PRIVATE KEY-----\nx\n-----END PRIVATE KEY-----"
     )

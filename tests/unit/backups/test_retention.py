@@ -1,11 +1,11 @@
 """Which backups are kept, for any history and any policy.
 
-The counts of `KeepSpec` are: last, hourly, daily, weekly, monthly. A decision with `reasons` keeps its backup.
+A decision with `reasons` keeps its backup.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection, Iterable
 from dataclasses import astuple, replace
 from datetime import datetime, timedelta, timezone
 
@@ -45,10 +45,14 @@ def histories(draw: st.DrawFn) -> list[Manifest]:
     ]
 
 
-def kept_names(backups: Iterable[Manifest], policy: KeepSpec) -> set[str]:
-    return {
-        decision.manifest.name for decision in decide_retention(backups, policy, LATER) if decision.reasons
-    }
+def keep_only(*, last: int = 0, daily: int = 0) -> KeepSpec:
+    return KeepSpec(last=last, hourly=0, daily=daily, weekly=0, monthly=0)
+
+
+def kept_names(backups: Iterable[Manifest], policy: KeepSpec, unproven: Collection[str] = ()) -> set[str]:
+    """Return the backups that stay. `unproven` names those whose origin is not proven."""
+    decisions = decide_retention(backups, policy, LATER, unproven)
+    return {decision.manifest.name for decision in decisions if decision.reasons}
 
 
 def newest(backups: Iterable[Manifest]) -> Manifest | None:
@@ -70,6 +74,8 @@ def test_backups_selected_by_the_policy_are_kept(backups: list[Manifest], policy
     kept = kept_names(backups, policy)
     in_order = sorted(backups, key=lambda backup: backup.taken_at)
     assert {backup.name for backup in in_order[len(backups) - policy.last :]} <= kept
+
+    # Each of the newest periods keeps a backup, and a drilled one if it has any.
     periods: list[tuple[int, Callable[[datetime], tuple[int, ...]]]] = [
         (policy.hourly, lambda at: (at.year, at.month, at.day, at.hour)),
         (policy.daily, lambda at: (at.year, at.month, at.day)),
@@ -124,7 +130,7 @@ def test_a_failed_drill_does_not_displace_a_good_backup() -> None:
     good = manifest(NOW)
     bad = manifest(NOW + timedelta(hours=3), drilled=False)
     later = manifest(NOW + timedelta(days=1))
-    assert kept_names([good, bad, later], KeepSpec(0, 0, 2, 0, 0)) == {good.name, later.name}
+    assert kept_names([good, bad, later], keep_only(daily=2)) == {good.name, later.name}
 
 
 def test_newest_backup_with_certificates_is_kept() -> None:
@@ -138,7 +144,7 @@ def test_future_dated_backup_is_kept_and_displaces_no_other_backup() -> None:
     good = manifest(NOW)
     old = manifest(NOW - timedelta(days=1))
     ahead = manifest(NOW + timedelta(days=1500))
-    first, *rest = decide_retention([old, ahead, good], KeepSpec(1, 0, 0, 0, 0), NOW - timedelta(minutes=4))
+    first, *rest = decide_retention([old, ahead, good], keep_only(last=1), NOW - timedelta(minutes=4))
     assert (first.manifest, first.reasons) == (ahead, ("its age is not known",))
     assert "dated 2031-01-28 10:15 UTC, but the time on this computer is 2026-12-20 10:11 UTC" in first.ahead
     assert [(decision.manifest, decision.reasons, decision.ahead) for decision in rest] == [
@@ -152,7 +158,7 @@ def test_daily_retention_uses_utc_days() -> None:
     east = timezone(timedelta(hours=2))
     late = datetime(2026, 12, 21, 1, 30, tzinfo=east)  # still December 20 in UTC
     backups = [manifest(at) for at in (late, late - timedelta(hours=12), late - timedelta(days=1))]
-    assert kept_names(backups, KeepSpec(0, 0, 2, 0, 0)) == {backups[0].name, backups[2].name}
+    assert kept_names(backups, keep_only(daily=2)) == {backups[0].name, backups[2].name}
 
 
 @settings(deadline=None)
@@ -160,19 +166,16 @@ def test_daily_retention_uses_utc_days() -> None:
 def test_unverified_backups_never_displace_verified_backups(
     ours: list[Manifest], theirs: list[Manifest], policy: KeepSpec
 ) -> None:
-    taken = {each.name for each in ours}
-    unproven = [each for each in theirs if each.name not in taken]
-    names = {each.name for each in unproven}
-    kept = {
-        each.manifest.name
-        for each in decide_retention([*ours, *unproven], policy, LATER, names)
-        if each.reasons
-    }
+    our_names = {each.name for each in ours}
+    unproven = [each for each in theirs if each.name not in our_names]
+    unproven_names = {each.name for each in unproven}
+
+    kept = kept_names([*ours, *unproven], policy, unproven_names)
     assert kept_names(ours, policy) <= kept
+
+    # A second prune deletes nothing more.
     left = [each for each in (*ours, *unproven) if each.name in kept]
-    assert {
-        each.manifest.name for each in decide_retention(left, policy, LATER, names) if each.reasons
-    } == kept
+    assert kept_names(left, policy, unproven_names) == kept
 
 
 def test_unsigned_certificate_backups_stay_until_a_signed_backup_has_some() -> None:
@@ -180,10 +183,7 @@ def test_unsigned_certificate_backups_stay_until_a_signed_backup_has_some() -> N
     old, forged = (replace(each, pki=pki_of(each.name)) for each in (old, forged))
 
     def survivors(newest: Manifest) -> set[str]:
-        decisions = decide_retention(
-            [old, forged, newest], KeepSpec(1, 0, 0, 0, 0), LATER, {old.name, forged.name}
-        )
-        return {each.manifest.name for each in decisions if each.reasons}
+        return kept_names([old, forged, newest], keep_only(last=1), unproven={old.name, forged.name})
 
     assert survivors(ours) == {old.name, forged.name, ours.name}
     assert survivors(replace(ours, pki=pki_of(ours.name))) == {ours.name}
@@ -193,7 +193,7 @@ def test_backups_of_a_long_outage_push_out_no_confirmed_one():
     outage = Agreement(Confirmation.UNCONFIRMED, ("n1",), why="there was no quorum")
     backups = [manifest(NOW - timedelta(hours=hours)) for hours in range(6)]
     backups[:3] = [replace(each, agreement=outage) for each in backups[:3]]
-    is_kept = [bool(each.reasons) for each in decide_retention(backups, KeepSpec(2, 0, 0, 0, 0), LATER)]
+    is_kept = [bool(each.reasons) for each in decide_retention(backups, keep_only(last=2), LATER)]
     # Newest first: the last two of all backups stay, and so do the last two from before the outage.
     assert is_kept == [True, True, False, True, True, False]
 
@@ -201,7 +201,7 @@ def test_backups_of_a_long_outage_push_out_no_confirmed_one():
 def test_after_a_downgrade_the_newest_backup_that_restores_stays():
     older, old = (replace(manifest(NOW - timedelta(days=days)), version="3.5.37") for days in (2, 1))
     decisions = decide_retention(
-        [manifest(), old, older], KeepSpec(1, 0, 0, 0, 0), LATER, version=Version(3, 5, 37)
+        [manifest(), old, older], keep_only(last=1), LATER, version=Version(3, 5, 37)
     )
     assert [decision.manifest for decision in decisions if not decision.reasons] == [older]
 
@@ -216,4 +216,4 @@ def test_backups_that_failed_their_drill_push_out_no_other(backups, policy):
 
 def test_a_week_of_failed_drills_keeps_the_good_days_before_it():
     backups = [manifest(NOW - timedelta(days=days), drilled=days >= 7) for days in range(14)]
-    assert kept_names(backups, KeepSpec(0, 0, 7, 0, 0)) == {backup.name for backup in backups}
+    assert kept_names(backups, keep_only(daily=7)) == {backup.name for backup in backups}

@@ -15,7 +15,7 @@ import pytest
 from etcdctl_remote.backups.spool import refuse_full, spool, write
 from etcdctl_remote.errors import Failed
 
-KILLED = """
+KILLED_RUN_SCRIPT = """
 import os, signal, sys
 from pathlib import Path
 from etcdctl_remote.backups.spool import spool
@@ -40,7 +40,9 @@ def test_each_run_gets_a_private_spool_that_is_removed_afterwards(tmp_path: Path
 
 def test_next_run_removes_the_spool_of_a_killed_run(tmp_path: Path) -> None:
     """The spool may hold an unencrypted snapshot."""
-    process = subprocess.run([sys.executable, "-c", KILLED, str(tmp_path)], capture_output=True, text=True)
+    process = subprocess.run(
+        [sys.executable, "-c", KILLED_RUN_SCRIPT, str(tmp_path)], capture_output=True, text=True
+    )
     left = tmp_path / process.stdout.strip()
     assert (left / "demo.db").exists()
     with spool(tmp_path):
@@ -70,6 +72,7 @@ def test_unusable_or_full_spool_folder_fails_up_front(tmp_path: Path) -> None:
     with pytest.raises(Failed, match="nothing was changed") as caught, spool(tmp_path / "file"):
         pytest.fail("there is no such place")
     assert "XDG_CACHE_HOME" in caught.value.hint
-    refuse_full(tmp_path, 1)
+
+    refuse_full(tmp_path, need=1)
     with pytest.raises(Failed, match=r"are free, but .* are needed"):
-        refuse_full(tmp_path, os.statvfs(tmp_path).f_frsize * os.statvfs(tmp_path).f_blocks * 2)
+        refuse_full(tmp_path, need=os.statvfs(tmp_path).f_frsize * os.statvfs(tmp_path).f_blocks * 2)
