@@ -18,12 +18,11 @@ class Mirror:
     asked: list[str] = field(default_factory=list)  # the file name of each authorized request
     cut_at: list[int] = field(default_factory=list)
     """The next answers are cut off after these numbers of bytes."""
-    resumes: bool = True  # whether it honours a `Range` header
-    starts: list[int] = field(default_factory=list)
+    honours_range: bool = True
+    start_offsets: list[int] = field(default_factory=list)
     """The offset at which each answer started."""
-    measures: bool = True
-    """Whether answers state their length."""
-    busy: list[int] = field(default_factory=list)
+    sends_length: bool = True
+    next_statuses: list[int] = field(default_factory=list)
     """The status codes of the next answers; 0 closes the connection."""
     retry_after: str = ""
     status: int = 0  # if not 0, the error code of every answer
@@ -32,7 +31,7 @@ class Mirror:
     login: str = ""
     """The `user:password` that the server demands. With `proxy`, it demands them as a proxy does."""
     proxy: bool = False
-    denial: int = 401  # the status code for a missing or wrong login
+    denial_status: int = 401  # for a missing or wrong login
     logins: list[str | None] = field(default_factory=list)
     """The credentials that each request came with."""
 
@@ -43,7 +42,7 @@ class Mirror:
 
     def answer(self, request: BaseHTTPRequestHandler) -> None:
         if not self._is_authorized(request):
-            request.send_error(407 if self.proxy else self.denial)
+            request.send_error(407 if self.proxy else self.denial_status)
             return
         self.asked.append(request.path.rpartition("/")[2])
         if request.path in self.redirect:
@@ -52,8 +51,8 @@ class Mirror:
             request.send_header("Content-Length", "0")
             request.end_headers()
             return
-        if self.busy:
-            if code := self.busy.pop(0):
+        if self.next_statuses:
+            if code := self.next_statuses.pop(0):
                 request.send_response(code)
                 request.send_header("Retry-After", self.retry_after)
                 request.end_headers()
@@ -63,15 +62,16 @@ class Mirror:
             request.send_error(self.status or 404)
             return
         # `Range` has the form `bytes=START-`.
-        start = int(request.headers.get("Range", "bytes=0-")[6:-1]) if self.resumes else 0
-        self.starts.append(start)
+        start = int(request.headers.get("Range", "bytes=0-")[6:-1]) if self.honours_range else 0
+        self.start_offsets.append(start)
         request.send_response(206 if start else 200)
         if start:
             request.send_header("Content-Range", f"bytes {start}-{len(content) - 1}/{len(content)}")
-        if self.measures:
+        if self.sends_length:
             request.send_header("Content-Length", str(len(content) - start))
         request.end_headers()
-        request.wfile.write(content[start:][: self.cut_at.pop(0) if self.cut_at else None])
+        length = self.cut_at.pop(0) if self.cut_at else None
+        request.wfile.write(content[start:][:length])
         request.close_connection = True
 
 

@@ -131,7 +131,7 @@ class ExecutorHarness:
 
 
 def fail_with_full_disk(host: str, progress: Progress) -> None:
-    raise CommandFailed(host, "write", 28, "disk full")
+    raise CommandFailed(host, "write", exit_status=28, stderr="disk full")
 
 
 # A gate returns the reason why it is closed, or None.

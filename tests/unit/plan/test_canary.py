@@ -1,6 +1,6 @@
 """The canary's counts of gaps, stops and leaders, on a fake clock.
 
-The canary is a client that sends requests while a plan runs. `record_answer` takes a node, a raft term and the leader's ID.
+The canary is a client that sends requests while a plan runs.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ def tally(clock: Clock) -> Tally:
 
 
 def final_report(tally: Tally) -> CanaryReport:
-    return tally.report(0, 1.0, "")  # no lost write, and an election timeout of 1 s
+    return tally.report(lost=0, election_timeout=1.0, why="")
 
 
 def test_the_longest_gap_is_between_two_acknowledgements(clock: Clock, tally: Tally) -> None:
@@ -63,21 +63,21 @@ def test_open_gap_counts_only_after_a_failed_write(clock: Clock, tally: Tally) -
 
 
 def test_downtime_counts_only_while_a_member_is_asked_and_silent(clock: Clock, tally: Tally) -> None:
-    tally.record_answer("n1", 2, 7)
+    tally.record_answer("n1", term=2, leader=7)
     clock.now = 103.0
-    tally.record_answer("n1", 2, 7)
+    tally.record_answer("n1", term=2, leader=7)
     assert final_report(tally).stops == {"n1": 0.0, "n2": None}
     clock.now = 104.0
     tally.record_silence("n1")
     clock.now = 105.5
     assert final_report(tally).stops["n1"] == 2.5  # since its last answer, at 103
-    tally.record_answer("n1", 2, 7)
+    tally.record_answer("n1", term=2, leader=7)
     clock.now = 110.0
     assert final_report(tally).stops["n1"] == 2.5
 
 
 def test_downtime_of_an_unreachable_member_is_unknown(clock: Clock, tally: Tally) -> None:
-    tally.record_answer("n1", 2, 7)
+    tally.record_answer("n1", term=2, leader=7)
     tally.record_silence("n1")
     clock.now = 109.0
     tally.record_lost_connection("n1")
@@ -85,12 +85,12 @@ def test_downtime_of_an_unreachable_member_is_unknown(clock: Clock, tally: Tally
 
 
 def test_downtime_across_a_reboot_is_counted(clock, tally):
-    tally.record_answer("n1", 2, 7)
+    tally.record_answer("n1", term=2, leader=7)
     tally.record_silence("n1")
     tally.record_lost_connection("n1")
     tally.record_lost_connection("n1")
     clock.now += 40
-    tally.record_answer("n1", 2, 7)
+    tally.record_answer("n1", term=2, leader=7)
     assert final_report(tally).stops["n1"] == 40
 
 
@@ -101,5 +101,8 @@ def test_leaders_are_counted_by_their_terms(tally: Tally) -> None:
 
 
 def test_report_without_observations_is_all_zeros(tally: Tally) -> None:
-    report = tally.report(None, 1.0, "why")
-    assert (report.acknowledged, report.leader_changes, report.longest_gap, report.why) == (0, 0, 0.0, "why")
+    report = tally.report(lost=None, election_timeout=1.0, why="why")
+    assert report.acknowledged == 0
+    assert report.leader_changes == 0
+    assert report.longest_gap == 0.0
+    assert report.why == "why"

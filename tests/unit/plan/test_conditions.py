@@ -7,6 +7,7 @@ import itertools
 import ssl
 from collections.abc import Iterator
 from dataclasses import replace
+from typing import NamedTuple
 
 import pytest
 
@@ -39,6 +40,10 @@ def test_no_quorum_gate_needs_every_host_to_be_observed() -> None:
     assert conditions.no_quorum(with_unreachable(state, "n2")) == "n2: timed out"
 
 
+def with_host(state: ClusterState, name: str, host: HostState) -> ClusterState:
+    return replace(state, hosts={**state.hosts, name: host})
+
+
 def test_learner_counts_as_serving_once_it_has_a_leader() -> None:
     """A learner answers no linearizable read, so following a leader is all that can be waited for."""
     state = cluster_state([Voter()] * 3)
@@ -51,7 +56,7 @@ def test_learner_counts_as_serving_once_it_has_a_leader() -> None:
             members=None,
             members_error="etcdserver: rpc not supported for learner",
         )
-        assert conditions.all_serve(["n1", "n3"])(replace(state, hosts={**state.hosts, "n3": learner})) == why
+        assert conditions.all_serve(["n1", "n3"])(with_host(state, "n3", learner)) == why
 
 
 def test_removal_waits_until_members_have_been_up_long_enough() -> None:
@@ -151,9 +156,7 @@ def test_caught_up_measures_lag_against_the_committed_index(
     exaggerated = replace(
         state.hosts["n1"], endpoint=replace(endpoint, raft_applied=1 << 62, raft_index=1 << 62)
     )
-    assert (
-        conditions.caught_up(["n2", "n3"])(replace(state, hosts={**state.hosts, "n1": exaggerated})) == late
-    )
+    assert conditions.caught_up(["n2", "n3"])(with_host(state, "n1", exaggerated)) == late
 
 
 def test_caught_up_fails_for_a_member_that_does_not_serve() -> None:
@@ -185,26 +188,37 @@ def test_restarted_says_what_is_missing() -> None:
     old = cluster_state([Voter(digest="old"), Voter(), Voter()])
     gate = conditions.has_restarted("n1", is_outdated)
     assert gate(old) == "n1: the old process has not exited yet"
+
     between = replace(old.hosts["n1"], unit=UnitState("inactive", "dead", result="success"), endpoint=None)
     reason = "n1: the old process has exited, and the new one has not started yet (etcd is inactive)"
-    assert gate(replace(old, hosts={**old.hosts, "n1": between})) == reason
+    assert gate(with_host(old, "n1", between)) == reason
+
     failed = replace(between, unit=UnitState("failed", "failed", result="exit-code"))
-    assert gate(replace(old, hosts={**old.hosts, "n1": failed})) == "n1: etcd is failed (failed, exit-code)"
+    assert gate(with_host(old, "n1", failed)) == "n1: etcd is failed (failed, exit-code)"
+
+    # A process that runs, but does not answer yet.
     bare = replace(old.hosts["n1"], unit=UnitState("active", pid=7))
-    assert gate(replace(old, hosts={**old.hosts, "n1": bare})) is not None
+    assert gate(with_host(old, "n1", bare)) is not None
     assert gate(with_unreachable(old, "n1")) == "n1: timed out"
 
 
-def leaf(name: str) -> tuple[bytes, str]:
-    """Return a stand-in for a certificate in PEM, and its fingerprint."""
+class Leaf(NamedTuple):
+    pem: bytes
+    fingerprint: str
+
+
+def leaf(name: str) -> Leaf:
+    """Return a stand-in for a certificate."""
     pem = ssl.DER_cert_to_PEM_cert(name.encode()).encode()
-    return pem, hashlib.sha256(name.encode()).hexdigest()
+    return Leaf(pem, hashlib.sha256(name.encode()).hexdigest())
 
 
 SERVER = leaf("server")
 PEER = leaf("peer")
 OTHER = leaf("other")
-GOOD = Wire(Served(SERVER[0], True), Served(PEER[0], True), frozenset((2, 3)))
+GOOD = Wire(
+    client=Served(SERVER.pem, accepted=True), peer=Served(PEER.pem, accepted=True), links=frozenset((2, 3))
+)
 """What n1 of three shows when all is well: both ports accept us, and it has links to the members with the IDs 2 and 3."""
 
 
@@ -216,7 +230,7 @@ def state_with_wire(wire: Wire | None, *voters: Voter) -> ClusterState:
 
 def shows_refusal(wire: Wire | None) -> str | None:
     """Return why the gate `shows` is closed, or None. That gate waits until n1's ports serve SERVER and PEER."""
-    return conditions.shows("n1", SERVER[1], PEER[1])(state_with_wire(wire))
+    return conditions.shows("n1", SERVER.fingerprint, PEER.fingerprint)(state_with_wire(wire))
 
 
 def test_shows_holds_if_both_ports_serve_the_new_certificates() -> None:
@@ -225,7 +239,7 @@ def test_shows_holds_if_both_ports_serve_the_new_certificates() -> None:
 
 def test_shows_fails_if_the_ports_were_not_checked() -> None:
     assert shows_refusal(None) == "n1: its ports were not checked"
-    gate = conditions.shows("n1", SERVER[1], PEER[1])
+    gate = conditions.shows("n1", SERVER.fingerprint, PEER.fingerprint)
     assert gate(with_unreachable(state_with_wire(GOOD), "n1")) == "n1: timed out"
 
 
@@ -237,8 +251,11 @@ def test_shows_fails_if_the_ports_were_not_checked() -> None:
             Served(error="connection refused"),
             "cannot read the certificate on its {} port: connection refused",
         ),
-        (Served(OTHER[0], True), "its {} port still serves a different certificate"),
-        (Served(OTHER[0], False, "bad certificate"), "its {} port still serves a different certificate"),
+        (Served(OTHER.pem, accepted=True), "its {} port still serves a different certificate"),
+        (
+            Served(OTHER.pem, accepted=False, error="bad certificate"),
+            "its {} port still serves a different certificate",
+        ),
     ],
 )
 def test_shows_names_the_port_with_a_missing_or_wrong_certificate(
@@ -257,7 +274,7 @@ def test_shows_fails_if_the_client_port_serves_the_peer_certificate() -> None:
 
 @pytest.mark.parametrize("port", ["client", "peer"])
 def test_shows_fails_if_a_port_rejects_the_nodes_own_certificate(port: str) -> None:
-    served = Served((SERVER if port == "client" else PEER)[0], False, "tls alert unknown ca")
+    served = Served((SERVER if port == "client" else PEER).pem, accepted=False, error="tls alert unknown ca")
     wire = replace(GOOD, client=served) if port == "client" else replace(GOOD, peer=served)
     assert (
         shows_refusal(wire)

@@ -27,8 +27,11 @@ def plan(*steps, accepted=()):
         (TakeOver("n1", "etcd.service"), GiveBack("n1", "etcd.service")),
         (LoadUnit("n1"), LoadUnit("n2")),
         (RestartEtcd("n1"), StartEtcd("n1")),
-        (RestartEtcd("n1"), MoveLeader("n2", "n3", 3, ())),
-        (RemoveMember("n1", "n2", 2, ()), RemoveMember("n1", "n3", 3, ())),
+        (RestartEtcd("n1"), MoveLeader("n2", to="n3", member_id=3, client=())),
+        (
+            RemoveMember("n1", target="n2", member_id=2, client=()),
+            RemoveMember("n1", target="n3", member_id=3, client=()),
+        ),
     ],
     ids=str,
 )
@@ -41,8 +44,11 @@ def test_step_of_another_kind_or_for_another_node_is_refused(shown, step):
 @pytest.mark.parametrize(
     ("shown", "step"),
     [
-        (RestartEtcd("n1"), MoveLeader("n1", "n3", 3, ())),
-        (RemoveMember("n1", "n2", 2, ()), RemoveMember("n3", "n2", 2, ())),
+        (RestartEtcd("n1"), MoveLeader("n1", to="n3", member_id=3, client=())),
+        (
+            RemoveMember("n1", target="n2", member_id=2, client=()),
+            RemoveMember("n3", target="n2", member_id=2, client=()),
+        ),
         (RewriteMembers("n1", ()), RewriteMembers("n2", ())),
     ],
     ids=str,
@@ -63,7 +69,7 @@ def test_member_is_disturbed_only_as_often_as_was_shown():
 
 def test_announced_kind_of_step_does_not_admit_other_kinds():
     with pytest.raises(Refused) as refused:
-        ConfirmedPlan(plan(), (StartEtcd,)).admit(plan(StartEtcd("n1"), RestartEtcd("n2")))
+        ConfirmedPlan(plan(), announced=(StartEtcd,)).admit(plan(StartEtcd("n1"), RestartEtcd("n2")))
     assert list(refused.value.hosts) == ["n2"]
 
 

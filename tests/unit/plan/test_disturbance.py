@@ -1,4 +1,7 @@
-"""Only gated steps may stop, restart, remove, promote, defragment or move a member, or transfer its leadership."""
+"""Only gated steps may stop, restart, remove, promote, defragment or move a member, or transfer its leadership.
+
+The tests search the source and its scripts for such commands, and compare what they find with the lists below.
+"""
 
 from __future__ import annotations
 
@@ -42,7 +45,7 @@ HARMLESS = {
     "InstallTimer": "the backups that it starts only read",
     "InstallUnit": "systemd reads the unit, but restarts nothing",
     "JoinAsLearner": "a learner has no vote, so the quorum stays what it was",
-    "AddLearner": "the same",
+    "AddLearner": "a learner has no vote",
     "ReceiveData": "runs a learner, beside the data",
     "UseReceivedData": "checks that no etcd has the data open",
     "RewriteMembers": "says what every member knows already",
@@ -77,7 +80,7 @@ HARMLESS = {
 }
 """The steps that need no gate, each with the reason why it is harmless."""
 
-ELSEWHERE = {
+OTHER_DISTURBERS = {
     "stay_stopped": "stops only the transient unit that would start a stopped member",
     "RewriteMembers": "tells the members the addresses that they have",
     "TrialStart": "stops the unit of its own trial",
@@ -88,11 +91,11 @@ ELSEWHERE = {
     "Unit": "it gives StopEtcd its command",
     "ContainerUnit": "it gives StopEtcd and RestartByRunner their commands",
     "StopApiServer": "stops a client",
-    "ByEtcdctl": "it makes the requests of those steps",
-    "ByApi": "the same",
+    "ByEtcdctl": "it makes the requests of gated steps",
+    "ByApi": "it makes the requests of gated steps",
     "FirstIdentity": "it only prints the command",
-    "update_command": "the same",
-    "RejoinByHand": "the same",
+    "update_command": "it only prints the command",
+    "RejoinByHand": "it only prints the command",
 }
 """The definitions, other than gated steps, that contain a command which disturbs a member. Each has its reason."""
 
@@ -141,7 +144,7 @@ def test_only_gated_steps_contain_disruptive_commands() -> None:
     root = Path(etcdctl_remote.__path__[0])
     sources = [path for path in root.rglob("*.py") if "lab" not in path.relative_to(root).parts]
     disturbers = {name for path in sources for name in _disturbers(path)}
-    assert disturbers == gated_step_names() | set(ELSEWHERE)
+    assert disturbers == gated_step_names() | set(OTHER_DISTURBERS)
 
 
 def _disturbers(path: Path) -> Iterator[str]:

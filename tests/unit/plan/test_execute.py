@@ -22,6 +22,7 @@ from etcdctl_remote.plan.events import (
 from etcdctl_remote.plan.execute import Executor
 from etcdctl_remote.plan.step import Plan, Progress, Stage
 from etcdctl_remote.remote.fleet import Fleet
+from tests import exit_codes
 from tests.unit.plan.clusters import Voter, cluster_state
 from tests.unit.plan.executor_harness import (
     CLOSED,
@@ -40,14 +41,20 @@ from tests.waiting import PATIENCE
 def test_each_hosts_steps_are_reported_in_order() -> None:
     harness = ExecutorHarness()
     steps = [FunctionStep(host, f"step {number}") for number in range(3) for host in ("n1", "n2")]
+
     harness.run(Stage("first", tuple(steps)), Stage("second", (FunctionStep("n1", "last"),)))
+
     assert harness.step_events("n1") == [
         "start step 0", "done step 0", "start step 1", "done step 1", "start step 2", "done step 2",
         "start last", "done last",
     ]  # fmt: skip
     assert harness.step_events("n2") == harness.step_events("n1")[:6]
+
     stages = [event for event in harness.events if isinstance(event, StageStarted)]
-    assert stages == [StageStarted(1, 2, "first", ("n1", "n2")), StageStarted(2, 2, "second", ("n1",))]
+    assert stages == [
+        StageStarted(number=1, total=2, title="first", hosts=("n1", "n2")),
+        StageStarted(number=2, total=2, title="second", hosts=("n1",)),
+    ]
     assert harness.events[0] == stages[0]
     # Only the start and the end of the last step follow.
     assert harness.events.index(stages[1]) == len(harness.events) - 3, (
@@ -72,13 +79,13 @@ def void(_: object) -> None:
 def test_transfer_progress_is_reported() -> None:
     harness = ExecutorHarness()
     harness.run(Stage("send", (FunctionStep("n2", "send", lambda host, progress: progress(3, 9)),)))
-    assert Transferred("n2", 3, 9) in harness.events
+    assert Transferred("n2", done=3, total=9) in harness.events
 
 
 def test_step_durations_are_reported() -> None:
     harness = ExecutorHarness()
     harness.run(Stage("wait", (FunctionStep("n1", "wait", lambda host, progress: harness.time.sleep(7)),)))
-    assert StepDone("n1", "wait", 7.0) in harness.events
+    assert StepDone("n1", "wait", seconds=7.0) in harness.events
 
 
 def test_step_message_is_reported_and_the_next_step_runs() -> None:
@@ -114,8 +121,10 @@ def test_a_failure_stops_the_next_stage_not_the_other_hosts() -> None:
         FunctionStep("n2", "enable"),
         FunctionStep("n3", "write"),
     )
+
     with pytest.raises(CommandFailed, match="n1: write: exit 28: disk full"):
         harness.run(Stage("install", first), Stage("start", (FunctionStep("n2", "start"),)))
+
     assert harness.step_events("n1") == ["start write", "failed write"]
     (failed,) = (event for event in harness.events if isinstance(event, StepFailed))
     assert (failed.host, failed.error) == ("n1", "write: exit 28: disk full"), "a host is named once"
@@ -180,7 +189,7 @@ def test_an_interrupt_passes_through(where: str) -> None:
         executor.run_stages(Plan("p", (Stage("start", (FunctionStep("n1", "s"),), until=CLOSED),)))
 
 
-INTERRUPTED = r"""
+HANGING_RUN_SCRIPT = r"""
 import os, signal, sys, time
 from etcdctl_remote.plan.execute import Executor
 from etcdctl_remote.plan.step import Plan, Stage
@@ -204,12 +213,12 @@ except KeyboardInterrupt:
 
 
 def test_ctrl_c_ends_a_stage_that_hangs() -> None:
-    process = start_script(INTERRUPTED)
+    process = start_script(HANGING_RUN_SCRIPT)
     assert process.stdout
     assert [process.stdout.readline() for _ in range(2)] == ["running\n"] * 2
     process.send_signal(signal.SIGINT)
     rest, _ = process.communicate(timeout=PATIENCE)
-    assert (process.returncode, rest) == (130, "interrupted\n")
+    assert (process.returncode, rest) == (exit_codes.INTERRUPTED, "interrupted\n")
 
 
 INTERRUPT_AS_A_WAIT_RELEASES_ITS_LOCK = """
@@ -225,5 +234,5 @@ threading.Condition._release_save = release_and_interrupt
 
 
 def test_ctrl_c_at_the_start_of_a_wait_is_still_an_interrupt() -> None:
-    process = finish(start_script(INTERRUPT_AS_A_WAIT_RELEASES_ITS_LOCK + INTERRUPTED))
-    assert (process.returncode, process.stderr) == (130, "")
+    process = finish(start_script(INTERRUPT_AS_A_WAIT_RELEASES_ITS_LOCK + HANGING_RUN_SCRIPT))
+    assert (process.returncode, process.stderr) == (exit_codes.INTERRUPTED, "")

@@ -1,7 +1,7 @@
 """The gates before and after a stage: when they open, how long each is polled, and how fresh its observation must be.
 
 A stage's `gate` is asked before its steps, and its `until` after them. A `Permit` is the gate of a disturbing stage.
-The fake clock starts at 1000. An observation may open the next stage's gate only if it is less than a second old.
+An observation may open the next stage's gate only if it is less than a second old.
 """
 
 from __future__ import annotations
@@ -31,6 +31,8 @@ from etcdctl_remote.remote.fleet import Fleet
 from tests.unit.plan.clusters import Voter, cluster_state
 from tests.unit.plan.executor_harness import CLOSED, OPEN, ExecutorHarness, FakeClock, FunctionStep
 
+START = FakeClock().now
+
 
 def test_a_closed_gate_stops_the_run_before_the_first_step() -> None:
     harness = ExecutorHarness()
@@ -51,7 +53,7 @@ def test_an_open_gate_is_asked_once() -> None:
     gate: Gate = lambda state: judged_at.append(state.taken_at)  # noqa: E731
     before = FunctionStep("n1", "a", lambda host, progress: harness.time.sleep(50))
     harness.run(Stage("first", (before,)), Stage("second", (FunctionStep("n1", "b"),), gate=gate))
-    assert judged_at == [1050.0]
+    assert judged_at == [START + 50]
     assert harness.step_events("n1")[-1] == "done b"
 
 
@@ -63,18 +65,17 @@ def test_gate_refuses_if_every_observation_is_too_slow(takes: float) -> None:
     assert harness.step_events("n1") == []
     # The gate is asked at least ATTEMPTS times, and for at least TRANSIENT seconds.
     assert harness.observations >= ATTEMPTS
-    assert (
-        TRANSIENT
-        <= harness.time() - 1000
-        <= max(ATTEMPTS * takes, TRANSIENT + takes) + ATTEMPTS * LONGEST_PAUSE
-    )
+    longest = max(ATTEMPTS * takes, TRANSIENT + takes) + ATTEMPTS * LONGEST_PAUSE
+    assert TRANSIENT <= harness.time() - START <= longest
 
 
 def test_a_host_that_is_busy_for_a_while_is_waited_for() -> None:
     harness = ExecutorHarness(takes=MAX_ANSWER_AGE + 0.5)
 
     def gate(state: ClusterState) -> None:
-        harness.takes = MAX_ANSWER_AGE / 2 if harness.observations == 10 else harness.takes
+        """Stay open, and make the observations after the tenth fast enough."""
+        if harness.observations == 10:
+            harness.takes = MAX_ANSWER_AGE / 2
 
     harness.run(Stage("restart", (FunctionStep("n1", "restart"),), gate=gate))
     assert harness.observations == 11
@@ -91,32 +92,33 @@ def test_an_observation_of_two_seconds_is_fresh() -> None:
 class RecordingPermit(Permit):
     """A permit with scripted answers, which records the time of each observation that it judged."""
 
-    seen: list[float] = field(default_factory=list)
-    no: frozenset[float] = frozenset()  # the times of the observations that it refuses
+    judged_at: list[float] = field(default_factory=list)
+    refuses_at: frozenset[float] = frozenset()
 
     def __call__(self, state: ClusterState) -> str | None:
-        self.seen.append(state.taken_at)
-        return "not now" if state.taken_at in self.no else None
+        self.judged_at.append(state.taken_at)
+        return "not now" if state.taken_at in self.refuses_at else None
 
 
 @pytest.mark.parametrize(
-    ("takes", "no", "judged_at", "observations"),
+    ("takes", "refuses_at", "judged_at", "observations"),
     [
-        (0.9, frozenset(), [1000.0], 1),
-        (1.1, frozenset(), [1001.1], 2),
-        (0.9, frozenset({1000.0}), [1000.0, 1000.9], 2),
+        (0.9, frozenset(), [START], 1),
+        (1.1, frozenset(), [START + 1.1], 2),
+        (0.9, frozenset({START}), [START, START + 0.9], 2),
     ],
+    ids=["fresh", "too old", "fresh but refused"],
 )
 def test_fresh_observation_from_the_previous_stage_is_reused_by_the_gate(
-    takes: float, no: frozenset[float], judged_at: list[float], observations: int
+    takes: float, refuses_at: frozenset[float], judged_at: list[float], observations: int
 ) -> None:
     harness = ExecutorHarness(takes=takes)
-    gate = RecordingPermit((), no=no)
+    gate = RecordingPermit((), refuses_at=refuses_at)
     harness.run(
         Stage("first", (FunctionStep("n1", "a"),), until=OPEN),
         Stage("second", (FunctionStep("n2", "b"),), gate=gate),
     )
-    assert gate.seen == judged_at
+    assert gate.judged_at == judged_at
     assert harness.observations == observations
     assert harness.step_events("n2") == ["start b", "done b"]
 
@@ -131,7 +133,11 @@ def test_links_of_all_members_are_probed_before_a_safety_check() -> None:
     assert harness.dialled == [("n1",)]
 
 
-@pytest.mark.parametrize(("takes", "until", "observations"), [(0.4, OPEN, 2), (1.1, OPEN, 3), (0.4, None, 2)])
+@pytest.mark.parametrize(
+    ("takes", "until", "observations"),
+    [(0.4, OPEN, 2), (1.1, OPEN, 3), (0.4, None, 2)],
+    ids=["recent", "too old", "from before the step"],
+)
 def test_any_gate_reuses_only_a_recent_observation_from_after_the_last_step(
     takes, until, observations
 ) -> None:
@@ -157,6 +163,7 @@ def test_gate_observation_is_reused_unless_a_step_was_disruptive(disturbing: boo
 @pytest.mark.parametrize(
     ("dials", "later", "observations"),
     [(("n1", "n2", "n3"), 0.5, 0), (("n1", "n2", "n3"), 1.1, 1), (("n1", "n2"), 0.5, 1)],
+    ids=["fresh", "too old", "links of n3 not probed"],
 )
 def test_fresh_planning_observation_is_reused_by_the_first_gate(
     dials: Sequence[str], later: float, observations: int
@@ -183,8 +190,8 @@ class RecordingMoveLeader(MoveLeader):
 def test_move_leader_is_skipped_for_a_known_follower_about_to_stop(
     leader: int, stops: bool, runs: int
 ) -> None:
-    harness = ExecutorHarness(state=lambda number: cluster_state([Voter()] * 3, leader))
-    step = RecordingMoveLeader("n2", "n3", 3, (), stops)
+    harness = ExecutorHarness(state=lambda number: cluster_state([Voter()] * 3, leader=leader))
+    step = RecordingMoveLeader("n2", to="n3", member_id=3, client=(), stops=stops)
     gate = RecordingPermit((Intent(Act.MOVE_LEADER, "n2"),))
     harness.run(Stage("restart", (step, FunctionStep("n2", "restart")), gate=gate))
     assert len(step.asked) == runs
@@ -197,7 +204,7 @@ def delay_first_step_event(harness: ExecutorHarness) -> None:
 
     def listen(event: Event) -> None:
         tell(event)
-        if isinstance(event, StepStarted) and harness.time() < 1005:
+        if isinstance(event, StepStarted) and harness.time() < START + 5:
             harness.time.sleep(5)
 
     harness.events = HookedList(listen)
@@ -216,7 +223,7 @@ def test_a_gate_that_grew_old_is_asked_again_before_the_step() -> None:
     for later, steps in ((OPEN, ["restart"]), (CLOSED, [])):
         harness = ExecutorHarness()
         ran = list[str]()
-        gate: Gate = lambda state, later=later: later(state) if state.taken_at > 1000 else None  # type: ignore[misc]  # noqa: E731
+        gate: Gate = lambda state, later=later: later(state) if state.taken_at > START else None  # type: ignore[misc]  # noqa: E731
         delay_first_step_event(harness)
         step = FunctionStep("n1", "restart", lambda host, progress, ran=ran: ran.append("restart"))  # type: ignore[misc]
         stage = Stage("restart", (step,), gate=gate)
@@ -233,7 +240,7 @@ def test_gate_is_checked_again_before_a_late_disruptive_step() -> None:
     """A leadership transfer may take seconds, so the restart after it needs a new observation."""
     harness = ExecutorHarness()
     ran = list[str]()
-    gate: Gate = lambda state: None if state.taken_at < 1010 else "n2 has gone"  # noqa: E731
+    gate: Gate = lambda state: None if state.taken_at < START + 10 else "n2 has gone"  # noqa: E731
 
     def hand_over(host: str, progress: object) -> None:
         harness.time.sleep(20)
@@ -315,7 +322,7 @@ def test_wait_for_a_transient_refusal_times_out() -> None:
                 gate=lambda state: Transient("n1 came up a moment ago", 9.0),
             )
         )
-    assert 60 < harness.time.now - 1000 < 75  # a little more than TRANSIENT
+    assert 60 < harness.time.now - START < 75  # a little more than TRANSIENT
 
 
 def test_closed_gates_reason_is_reported_even_if_observation_is_slow() -> None:
@@ -348,7 +355,7 @@ def test_the_deadline_is_explained() -> None:
             Stage("start", (FunctionStep("n1", "start"),), until=CLOSED, deadline=30),
             Stage("next", (FunctionStep("n1", "x"),)),
         )
-    assert 1030 <= harness.time.now < 1032
+    assert 30 <= harness.time.now - START < 32
     assert harness.step_events("n1") == ["start start", "done start"]
 
 
@@ -375,7 +382,7 @@ def test_a_crashed_process_is_not_waited_for() -> None:
         harness.run(
             Stage("start", (FunctionStep("n1", "s"), FunctionStep("n2", "s")), until=CLOSED, deadline=300)
         )
-    assert PATIENCE <= harness.time.now - 1000 < PATIENCE + 1
+    assert PATIENCE <= harness.time.now - START < PATIENCE + 1
 
 
 def test_crash_looping_process_is_not_waited_for() -> None:
@@ -389,25 +396,26 @@ def test_crash_looping_process_is_not_waited_for() -> None:
     with pytest.raises(TimedOut, match="explained") as caught:
         harness.run(Stage("start", (FunctionStep("n1", "s"),), until=CLOSED, deadline=300))
     assert "etcd keeps crashing on n1" in str(caught.value)
-    assert 1 < harness.time.now - 1000 < 60
+    assert 1 < harness.time.now - START < 60
 
 
 @pytest.mark.parametrize(
     # `free` is the free space of n1's disk, in bytes.
     ("learner", "free", "responds", "waited"),
     [(True, 0, False, False), (True, 0, True, True), (True, 1 << 30, False, True), (False, 0, False, True)],
+    ids=["silent learner on a full disk", "it responds", "it has room", "it is a voter"],
 )
 def test_a_running_member_is_waited_for_unless_it_is_a_silent_learner_on_a_full_disk(
     learner, free, responds, waited
 ):
     state = cluster_state([Voter(learner=learner), Voter(), Voter()], leader=1)
-    first = replace(state.hosts["n1"], disk=Disk("/var/lib/etcd", 2 << 30, free))
+    first = replace(state.hosts["n1"], disk=Disk("/var/lib/etcd", size=2 << 30, free=free))
     assert first.endpoint
     first = first if responds else replace(first, endpoint=None)
     harness = ExecutorHarness(state=lambda number: replace(state, hosts={**state.hosts, "n1": first}))
     with pytest.raises(TimedOut, match="explained"):
         harness.run(Stage("start", (FunctionStep("n1", "s"),), until=CLOSED, deadline=60))
-    assert (harness.time.now >= 1060) is waited
+    assert (harness.time.now >= START + 60) is waited
 
 
 def test_slow_exec_start_pre_is_waited_for() -> None:
@@ -417,14 +425,14 @@ def test_slow_exec_start_pre_is_waited_for() -> None:
     harness = ExecutorHarness(state=lambda number: replace(state, hosts={**state.hosts, "n1": first}))
     with pytest.raises(TimedOut):
         harness.run(Stage("start", (FunctionStep("n1", "s"),), until=CLOSED, deadline=60))
-    assert harness.time.now >= 1060
+    assert harness.time.now >= START + 60
 
 
 def test_a_process_that_comes_back_is_waited_for() -> None:
     harness = ExecutorHarness(state=lambda number: state_with_down("n1") if number % 3 else state_with_down())
     with pytest.raises(TimedOut):
         harness.run(Stage("start", (FunctionStep("n1", "s"),), until=CLOSED, deadline=60))
-    assert harness.time.now >= 1060
+    assert harness.time.now >= START + 60
 
 
 @pytest.mark.parametrize(("host", "dials"), [("n1", ()), ("n2", ("n1",))])
@@ -435,11 +443,11 @@ def test_a_lost_host_is_not_waited_for(host: str, dials: tuple[str, ...]) -> Non
     with pytest.raises(Unreachable) as caught:
         harness.run(Stage("start", (FunctionStep(host, "s"),), until=CLOSED, deadline=300, dials=dials))
     assert caught.value.hosts == {"n1": "the link broke"}
-    assert 2 + PATIENCE <= harness.time.now - 1000 < 3 + PATIENCE
+    assert 2 + PATIENCE <= harness.time.now - START < 3 + PATIENCE
 
 
 def test_hosts_of_other_stages_are_not_waited_for() -> None:
     harness = ExecutorHarness(state=lambda number: state_with_down("n3"))
     with pytest.raises(TimedOut):
         harness.run(Stage("restart", (FunctionStep("n1", "s"),), until=CLOSED, deadline=20))
-    assert harness.time.now >= 1020
+    assert harness.time.now >= START + 20

@@ -25,10 +25,12 @@ def test_quorum_with_two_silent_members_tolerates_no_failure():
     state = cluster_state([Voter()] * 3)
     silent = {name: replace(state.hosts[name], endpoint=None, members=None) for name in ("n2", "n3")}
     state = replace(state, hosts={**state.hosts, **silent})
-    assert (state.has_quorum, fault_tolerance.tolerates(state)) == (True, 0)
+    assert state.has_quorum is True
+    assert fault_tolerance.tolerates(state) == 0
 
 
 @pytest.mark.parametrize(
+    # The numbers in a state are its size, and then pairs of members: (2, 3) is the link between n2 and n3.
     ("state", "tolerance", "expected"),
     [
         (state_with_cuts(3), 1, ""),
@@ -53,6 +55,5 @@ def test_broken_links_lower_the_failure_tolerance(state, tolerance, expected):
     assert bool(line) == bool(fault_tolerance.broken_links(state))
     assert expected in line
     # `state.tolerates` ignores the links. The line names both numbers only if they differ.
-    assert (f"failure tolerance is {tolerance} instead of {state.tolerates}" in line) == (
-        tolerance != state.tolerates
-    )
+    names_both = f"failure tolerance is {tolerance} instead of {state.tolerates}" in line
+    assert names_both == (tolerance != state.tolerates)

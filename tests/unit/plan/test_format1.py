@@ -13,6 +13,7 @@ from etcdctl_remote.console.views import audit as history
 from etcdctl_remote.plan.events import StageStarted, StepStarted
 from etcdctl_remote.plan.journal import Journal
 from etcdctl_remote.plan.step import Plan, Stage, StageKind
+from tests import exit_codes
 from tests.journals import read, runs
 from tests.unit.plan.executor_harness import FunctionStep
 
@@ -30,9 +31,10 @@ def test_audit_of_a_current_journal_keeps_the_released_format(tmp_path: Path) ->
     journal.plan(
         Plan("remove n1", (Stage("Stop n1", (FunctionStep("n1", "stop"),), kind=StageKind.STOP_REMOVED),))
     )
-    journal(StageStarted(1, 1, "Stop n1", ("n1",), StageKind.STOP_REMOVED))
+    journal(StageStarted(number=1, total=1, title="Stop n1", hosts=("n1",), kind=StageKind.STOP_REMOVED))
     journal(StepStarted("n1", "remove n1"))
-    journal.end(4, "another run is at work", "locked")
+    journal.end(exit_codes.REFUSED, "another run is at work", "locked")
+
     (run,) = runs(read(tmp_path / "journal"))
     plan, *rest = history.run_document(run)["entries"]
     assert plan["stages"] == [{"title": "Stop n1", "steps": [{"host": "n1", "step": "stop"}]}]

@@ -5,6 +5,7 @@ from __future__ import annotations
 import fcntl
 import json
 import os
+import signal
 import time
 from datetime import UTC, datetime
 from pathlib import Path
@@ -45,21 +46,25 @@ def test_run_is_recorded_with_start_plan_steps_and_end(tmp_path: Path) -> None:
     path = tmp_path / "j.jsonl"
     journal = Journal(path, clock=lambda: AT)
     now = clock()
+
     journal.start("deploy", "demo", {"yes": True})
-    assert now - 0.001 <= entries(path)[0]["clock"] <= clock() + 0.001, "a clock that nobody sets"
+    assert now - 0.001 <= entries(path)[0]["clock"] <= clock() + 0.001, "this is the clock that cannot be set"
+
     journal.plan(
         Plan(
             "deploy demo", (Stage("Write", (FunctionStep("n1", "write /a"), FunctionStep("n2", "write /b"))),)
         )
     )
-    journal(StageStarted(1, 1, "Write", ("n1", "n2")))
+    journal(StageStarted(number=1, total=1, title="Write", hosts=("n1", "n2")))
     journal(StepStarted("n1", "write /a"))
-    journal(StepDone("n1", "write /a", 0.12345))
+    journal(StepDone("n1", "write /a", seconds=0.12345))
     journal(Said("n1", "not quite"))
     journal(StepFailed("n2", "write /b", "disk full"))
-    journal(Waiting("not passing into history"))
-    journal(Transferred("n1", 1, 2))
+    journal(Waiting("this is not recorded"))
+    journal(Transferred("n1", done=1, total=2))
     journal.end(1, "write failed", "failed")
+
+    # Neither Waiting nor Transferred is recorded.
     common = {"run": journal.run, "at": "2026-11-21T05:12:33.123+00:00"}
     stage = {
         "title": "Write",
@@ -103,7 +108,7 @@ def test_journal_has_mode_0600_under_any_umask(tmp_path: Path, mask: int) -> Non
     path = tmp_path / "j.jsonl"
     before = os.umask(mask)
     try:
-        Journal(path).end(0)
+        Journal(path).end(status=0)
     finally:
         os.umask(before)
     assert path.stat().st_mode & 0o777 == 0o600
@@ -130,13 +135,13 @@ def test_announcements_are_flushed(tmp_path: Path, monkeypatch: pytest.MonkeyPat
     journal = Journal(path)
     journal(StepStarted("n1", "a"))
     announced = path.stat().st_size
-    journal(StepDone("n1", "a", 1.0))
-    journal.end(0)
+    journal(StepDone("n1", "a", seconds=1.0))
+    journal.end(status=0)
     # The file's size at each sync: none follows the StepDone.
     assert synced == [announced, path.stat().st_size]
 
 
-KILLED = """
+KILLED_RUN_SCRIPT = """
 import os, signal, sys
 from pathlib import Path
 from etcdctl_remote.plan.execute import Executor
@@ -167,16 +172,16 @@ def test_a_plan_is_recorded_once_although_its_notes_and_gates_change(tmp_path):
 
 def test_a_killed_process_leaves_a_readable_journal(tmp_path: Path) -> None:
     path = tmp_path / "j.jsonl"
-    process = finish(start_script(KILLED, str(path)))
-    assert process.returncode == -9, process.stderr  # SIGKILL
+    process = finish(start_script(KILLED_RUN_SCRIPT, str(path)))
+    assert process.returncode == -signal.SIGKILL, process.stderr
     recorded = entries(path)
     assert [entry["event"] for entry in recorded] == ["start", "plan", "stage", "step", "done", "step"]
     assert recorded[-1]["step"] == "fatal"
-    Journal(path).end(0)
+    Journal(path).end(status=0)
     assert len(entries(path)) == len(recorded) + 1
 
 
-WRITER = """
+WRITER_SCRIPT = """
 import sys
 from pathlib import Path
 from etcdctl_remote.plan.events import StepDone
@@ -191,7 +196,9 @@ for number in range(400):
 
 def test_two_processes_do_not_tear_each_others_lines(tmp_path: Path) -> None:
     path = tmp_path / "j.jsonl"
-    writers = [start_script(WRITER, str(path), name) for name in "ab"]
+    writers = [start_script(WRITER_SCRIPT, str(path), name) for name in "ab"]
+
+    # Wait until both are ready, so that they write at the same time.
     for writer in writers:
         assert writer.stdout
         assert writer.stdout.readline() == "ready\n"
@@ -201,6 +208,7 @@ def test_two_processes_do_not_tear_each_others_lines(tmp_path: Path) -> None:
         writer.stdin.flush()
     for writer in writers:
         writer.communicate(timeout=PATIENCE)
+
     recorded = entries(path)
     for name in "ab":
         steps = [entry["step"] for entry in recorded if entry["host"] == name]
@@ -210,10 +218,10 @@ def test_two_processes_do_not_tear_each_others_lines(tmp_path: Path) -> None:
 def test_a_torn_last_line_spoils_no_other(tmp_path: Path) -> None:
     """The disk was full in the middle of a line. The next entry starts on a new line."""
     path = tmp_path / "j.jsonl"
-    Journal(path).end(0)
+    Journal(path).end(status=0)
     with path.open("ab") as file:
         file.write(b'{"run": "torn", "ev')
-    Journal(path).end(3)
+    Journal(path).end(status=3)
     lines = read(path)
     assert [json.loads(line)["exit"] for line in (lines[0], lines[-1])] == [0, 3]
 
@@ -236,7 +244,7 @@ def test_unwritable_journal_is_a_usage_error_at_the_start(tmp_path: Path) -> Non
     journal = Journal(tmp_path, warn=warnings.append)
     with pytest.raises(UsageError) as caught:
         journal.start("deploy", "demo", {})
-    journal.end(2)
+    journal.end(status=2)
     assert warnings == []
     assert caught.value.message.startswith(f"{tmp_path}: cannot write the journal: ")
 
@@ -249,23 +257,26 @@ def test_locked_journal_fails_a_new_run_and_warns_a_running_one_once(
     messages = list[str]()
     journal = Journal(path, warn=messages.append)
     journal.start("deploy", "demo", {})
+
     with path.open("a") as other:
         fcntl.flock(other, fcntl.LOCK_EX)
         with pytest.raises(Failed, match="cannot write the journal: another run has locked it"):
             Journal(path).start("deploy", "demo", {})
         for _ in range(2):
-            journal(StepDone("n1", "step", 1.0))
+            journal(StepDone("n1", "step", seconds=1.0))
     assert len(messages) == 1
     assert "another run has locked it" in messages[0]
-    journal.end(0)
+
+    # The lock is free again.
+    journal.end(status=0)
     assert [entry["event"] for entry in entries(path)] == ["start", "end"]
 
 
 def test_a_disk_that_fills_up_fails_no_step(tmp_path: Path) -> None:
     warnings: list[str] = []
     journal = Journal(tmp_path / "none" / "j.jsonl", warn=warnings.append)
-    journal(StepDone("n1", "write /a", 0.1))
-    journal.end(0)
+    journal(StepDone("n1", "write /a", seconds=0.1))
+    journal.end(status=0)
     assert len(warnings) == 1
     assert "the journal of this run is incomplete" in warnings[0]
 

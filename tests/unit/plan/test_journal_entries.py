@@ -15,7 +15,7 @@ from etcdctl_remote.plan import journal_entries as module
 from etcdctl_remote.plan.journal_entries import Entry, beside, entries, read_backwards, recorded_backups
 from tests.simulation.fake_hosts import cluster_spec, fake_session
 
-SOUND: list[Entry] = [
+VALID_ENTRIES: list[Entry] = [
     {"run": "a", "at": "2026-12-20T10:00:00+00:00", "event": "start", "task": "remove-node",
      "arguments": {"name": "n1", "node": ["n1"], "dry_run": False}, "clock": 1.5, "pid": 1, "boot": "b"},
     {"run": "a", "event": "plan", "changes": 1, "stages": [{"title": "Stop n1", "kind": "stop-removed",
@@ -42,7 +42,7 @@ def damaged_lines() -> list[str]:
         "[" * 100_000,
         '{"run": "a", "ev',
     ]
-    for sound in SOUND:
+    for sound in VALID_ENTRIES:
         for name in sound:
             lines.append(json.dumps({key: value for key, value in sound.items() if key != name}))
             lines += [json.dumps({**sound, name: other}) for other in WRONG_VALUES]
@@ -50,24 +50,24 @@ def damaged_lines() -> list[str]:
 
 
 def test_valid_entries_are_read_unchanged() -> None:
-    assert list(entries(map(json.dumps, SOUND))) == SOUND
+    assert list(entries(map(json.dumps, VALID_ENTRIES))) == VALID_ENTRIES
 
 
 def test_journal_readers_survive_any_damaged_entry() -> None:
     """`defrag`, `compact` and backups rely on the journal. Each reads the sound entries before and after the damage."""
-    measurement = defrag_time.Measurement("n1", 4, 1.0)
-    mark = revision_times.Mark(datetime(2026, 12, 20, 10, tzinfo=UTC), 5, "the run a")
-    sound = [json.dumps(entry) for entry in SOUND]
+    measurement = defrag_time.Measurement("n1", copied=4, seconds=1.0)
+    mark = revision_times.Mark(datetime(2026, 12, 20, 10, tzinfo=UTC), revision=5, by="the run a")
+    sound = [json.dumps(entry) for entry in VALID_ENTRIES]
     for line in damaged_lines():
         lines = [*sound, line, *sound]
         measurements = defrag_time.read_measurements(entries(lines))
         marks = tuple(revision_times._journal_marks(entries(lines), 0xC1))
         names, checksums = recorded_backups(lines)
         # A changed entry whose fields still have the right types is sound, and is read between the two.
-        read = [entry["event"] for entry in entries([line])]
-        assert len(measurements) == 2 + read.count("defragmented"), line[:200]
+        accepted = [entry["event"] for entry in entries([line])]
+        assert len(measurements) == 2 + accepted.count("defragmented"), line[:200]
         assert (measurements[0], measurements[-1]) == (measurement, measurement)
-        assert len(marks) == 2 + (read == ["revision"] and '"c1"' in line), line[:200]
+        assert len(marks) == 2 + (accepted == ["revision"] and '"c1"' in line), line[:200]
         assert (marks[0], marks[-1]) == (mark, mark)
         assert names == ()  # only a run of the task `backup` adds a name
         assert checksums - {"x"} == {"0a"}  # "x" from WRONG_VALUES has the type of a checksum
@@ -80,8 +80,8 @@ def test_damage_is_named_once_a_run(tmp_path: Path, line: str) -> None:
     session = replace(
         fake_session(spec=replace(cluster_spec(), source=path)), ui=UserInterface(tell=messages.append)
     )
-    beside(path).write_text(f"{json.dumps(SOUND[0])}\n{line}\n\n{line}\n" + '{"run": "a", "at": "20')
-    assert list(session.past_entries()) == [SOUND[0]]
+    beside(path).write_text(f"{json.dumps(VALID_ENTRIES[0])}\n{line}\n\n{line}\n" + '{"run": "a", "at": "20')
+    assert list(session.past_entries()) == [VALID_ENTRIES[0]]
     # Neither the empty line nor the unfinished last one counts as damage.
     assert messages == [f"skipped a damaged line of the journal: {line!r}, and 1 more"]
 

@@ -54,11 +54,14 @@ def test_kept_directory_is_created_but_its_rights_are_left_alone() -> None:
     log = DirSpec("/var/log/etcd", 0o750, "etcd", "etcd", keeps_permissions=True)
     desired = replace(DESIRED, dirs=(*DESIRED.dirs, log))
     state = converged_host()
+
     (step,) = files(desired, state)
     assert isinstance(step, WriteFiles)
     assert step.dirs == (log,)
+
     existing = {log.path: PathState("directory", 0o2755, "etcd", "adm")}
     assert files(desired, replace(state, paths={**state.paths, **existing})) == []
+
     # `stat` prints UNKNOWN for a deleted owner. A new user could get that ID, so these rights are not kept.
     existing = {log.path: PathState("directory", 0o750, "UNKNOWN", "UNKNOWN")}
     (step,) = files(desired, replace(state, paths={**state.paths, **existing}))
@@ -128,13 +131,13 @@ def test_other_rights_write_that_file_only(file: FileSpec, aspect: str) -> None:
     step = only_write_step(host_with(file.path, **{aspect: WRONG_RIGHTS[aspect]}))
     assert step.files == (file,)
     if not file.secret:
-        # For example: `/etc/etcd/etcdctl.env: 0600 root:etcd → 0640 root:etcd`.
-        assert step.diff == (
-            f"{file.path}: "
-            + {"mode": "0600 root", "owner": f"{file.mode:04o} joe", "group": f"{file.mode:04o} root"}[aspect]
-            + (":joe" if aspect == "group" else f":{file.group}")
-            + f" → {file.mode:04o} root:{file.group}"
-        )
+        right = f"{file.mode:04o} root:{file.group}"
+        wrong = {
+            "mode": f"0600 root:{file.group}",
+            "owner": f"{file.mode:04o} joe:{file.group}",
+            "group": f"{file.mode:04o} root:joe",
+        }[aspect]
+        assert step.diff == f"{file.path}: {wrong} → {right}"
 
 
 @pytest.mark.parametrize("path", [ENV.path, KEY.path, CRT.path, CONFIG.path, DATA.path, CURRENT.path])
@@ -236,6 +239,7 @@ def test_any_mix_of_differences_is_fixed_in_one_pass(changes: dict[str, dict[str
             del paths[path]
         else:
             paths[path] = replace(paths[path], **change)  # type: ignore[arg-type]
+
     touched: set[str] = set()
     for step in files(DESIRED, replace(state, paths=paths)):
         if isinstance(step, WriteFiles):
@@ -243,6 +247,8 @@ def test_any_mix_of_differences_is_fixed_in_one_pass(changes: dict[str, dict[str
         elif isinstance(step, InstallUnit):
             touched.add(step.unit.path)
     assert touched <= set(changes)
+
+    # With the touched paths repaired, nothing is left to do.
     right = converged_host().paths
     repaired = {**paths, **{path: right[path] for path in touched}}
     assert files(DESIRED, replace(state, paths=repaired)) == []

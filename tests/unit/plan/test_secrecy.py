@@ -60,18 +60,19 @@ def spec(secret: bytes) -> HostSpec:
     unit = FileSpec(Layout.UNIT, b"[Service]\n")
     key = FileSpec("/etc/etcd/pki/g/server.key", Secret(secret), 0o640, group="etcd")
     password = FileSpec("/etc/etcd/password", Secret(secret), 0o600)
-    return HostSpec("n1", (), (unit, key, password), (), "digest")
+    return HostSpec("n1", dirs=(), files=(unit, key, password), links=(), digest="digest")
 
 
 def hosts(secret: bytes) -> list[HostState]:
     """List hosts on which the file is missing, differs, or has other permissions, with or without its text observed."""
-    sums = [file.sha256 for file in spec(secret).files]
+    _, _, password = spec(secret).files
     path = "/etc/etcd/password"
     return [
         HostState("n1"),
         HostState("n1", paths={path: PathState("file", 0o600, "root", "root", "0" * 64, "old text")}),
         HostState(
-            "n1", paths={path: PathState("file", 0o644, "root", "root", sums[2], secret.decode("latin-1"))}
+            "n1",
+            paths={path: PathState("file", 0o644, "root", "root", password.sha256, secret.decode("latin-1"))},
         ),
     ]
 
@@ -110,8 +111,8 @@ class FailingHost:
         self.commands.append(command)
         self.inputs.append(stdin)
         if not command.writes:
-            return Result(0, b"", b"")
-        raise CommandFailed("n1", command.about, 1, "tar: cannot write")
+            return Result(exit=0, stdout=b"", stderr=b"")
+        raise CommandFailed("n1", command.about, exit_status=1, stderr="tar: cannot write")
 
     def refuse_recorded(self) -> None:
         """Never refuse, because this host's sudo records nothing."""
@@ -142,6 +143,8 @@ def test_failed_run_leaks_no_key_to_events_journal_or_errors(journal_folder: Pat
     journal.end(1, str(caught.value))
     # The key was really sent, so it could have leaked.
     assert any(secret in data for data in host.inputs if isinstance(data, bytes))
+
+    # Collect every text that the run has produced.
     both = gather({"n1": caught.value, "n2": caught.value}, "write")
     shown = [str(caught.value), repr(caught.value), str(both), repr(both)]
     shown += [repr(event) for event in events] + [repr(command) for command in host.commands]

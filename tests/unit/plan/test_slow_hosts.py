@@ -17,7 +17,7 @@ from tests.unit.plan.executor_harness import OPEN, ExecutorHarness, FunctionStep
 HEALTHY = cluster_state([Voter()] * 3)
 
 
-def turn(node, *before):
+def restart_stage(node, *before):
     """Return the stage that restarts one member, after the steps in `before`."""
     gate = permit(Intent(Act.RESTART, node), accepted=ROUTINE)
     return Stage(f"Restart {node}", (*before, FunctionStep(node, "restart")), gate=gate, until=OPEN)
@@ -36,14 +36,14 @@ def with_hosts(state, *nodes, **fields):
 
 def test_slow_hosts_are_read_once_for_each_turn_and_once_at_the_end():
     harness = slow_harness()
-    harness.run(turn("n1"), turn("n2"), turn("n3"), disturbs=lambda step: True)
+    harness.run(restart_stage("n1"), restart_stage("n2"), restart_stage("n3"), disturbs=lambda step: True)
     assert (harness.observations, harness.step_events("n3")[-1]) == (4, "done restart")
 
 
 def test_a_member_that_failed_while_the_hosts_were_read_closes_the_gate():
-    harness = slow_harness(lambda state: with_hosts(state, "n2", members=None))
+    harness = slow_harness(members=lambda state: with_hosts(state, "n2", members=None))
     with pytest.raises(Refused, match="n2 does not respond"):
-        harness.run(turn("n1"))
+        harness.run(restart_stage("n1"))
     assert harness.step_events("n1") == []
 
 
@@ -51,19 +51,19 @@ def test_a_member_that_failed_while_the_hosts_were_read_closes_the_gate():
 def test_hosts_are_read_again_only_after_a_long_step(seconds, reads):
     harness = slow_harness()
     transfer = FunctionStep("n1", "transfer", lambda host, progress: harness.time.sleep(seconds))
-    harness.run(turn("n1", transfer), disturbs=lambda step: True)
+    harness.run(restart_stage("n1", transfer), disturbs=lambda step: True)
     assert harness.observations == reads
 
 
 def test_hosts_are_read_again_after_files_were_written():
     harness = slow_harness()
     write = FunctionStep("n1", "write", lambda host, progress: harness.time.sleep(MAX_ANSWER_AGE))
-    harness.run(replace(turn("n1"), steps=(write,), until=None), turn("n1"))
+    harness.run(replace(restart_stage("n1"), steps=(write,), until=None), restart_stage("n1"))
     assert harness.observations == 3
 
 
 def test_a_confirmed_outage_needs_no_quick_answers():
-    harness = slow_harness(lambda state: None)
+    harness = slow_harness(members=lambda state: None)
     harness.run(Stage("Stop all", (FunctionStep("n1", "stop"),), gate=permit_to_stop_all(HEALTHY)))
     assert harness.step_events("n1") == ["start stop", "done stop"]
 
@@ -76,9 +76,13 @@ def test_the_deadline_of_a_step_counts_from_the_last_question(asked_at, later):
 
 
 def test_restarting_one_of_two_members_needs_quick_answers_although_it_is_an_outage():
-    harness = replace(slow_harness(lambda state: None), state=lambda number: cluster_state([Voter()] * 2))
+    harness = replace(
+        slow_harness(members=lambda state: None), state=lambda number: cluster_state([Voter()] * 2)
+    )
     with pytest.raises(Refused, match="too slow"):
-        harness.run(replace(turn("n1"), gate=permit(Intent(Act.RESTART, "n1"), accepted=[Risk.OUTAGE])))
+        harness.run(
+            replace(restart_stage("n1"), gate=permit(Intent(Act.RESTART, "n1"), accepted=[Risk.OUTAGE]))
+        )
 
 
 def test_a_wait_observes_again_if_a_slow_observation_began_before_the_deadline():

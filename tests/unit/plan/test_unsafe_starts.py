@@ -22,7 +22,13 @@ from tests.unit.plan.executor_harness import OPEN, ExecutorHarness, FunctionStep
 
 RUNNER = Container("docker", "etcd")
 STOPPED = HostState("n1", data=Data.MEMBER, log_id="5-100")  # a log that begins anew gets another ID
-ERASING = replace(STOPPED, installed=UnitConfig("/d", "", "", "", "", runner=RUNNER, start_erases=True))
+# A stopped member whose start would erase its data.
+ERASING = replace(
+    STOPPED,
+    installed=UnitConfig(
+        data="/d", wal="", config="", etcdctl="", endpoint="", runner=RUNNER, start_erases=True
+    ),
+)
 ATTACHED = replace(cluster_spec(1), managed=False)
 
 
@@ -42,7 +48,7 @@ class HostThatCannotCopy:
 
     def run(self, command):
         if command.script == scripts.load("attach/copy_data"):
-            raise CommandFailed(self.name, command.about, 1, "Permission denied")
+            raise CommandFailed(self.name, command.about, exit_status=1, stderr="Permission denied")
         if command.script == scripts.load("attach/container"):
             self.container_verbs.append(command.args[1])
 

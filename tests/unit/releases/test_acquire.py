@@ -47,9 +47,9 @@ def tls(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> ssl.SSLContext:
         .not_valid_before(now - datetime.timedelta(minutes=5))
         .not_valid_after(now + datetime.timedelta(hours=1))
         .add_extension(
-            x509.SubjectAlternativeName([x509.IPAddress(ipaddress.ip_address("127.0.0.1"))]), False
+            x509.SubjectAlternativeName([x509.IPAddress(ipaddress.ip_address("127.0.0.1"))]), critical=False
         )
-        .add_extension(x509.BasicConstraints(ca=True, path_length=0), True)
+        .add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
         .sign(key, hashes.SHA256())
     )
     pem = tmp_path / "mirror.pem"
@@ -88,15 +88,16 @@ def https_mirror(tls: ssl.SSLContext) -> Iterator[Mirror]:
 
 
 @pytest.fixture
-def get(tmp_path: Path) -> Callable[[ReleaseSpec], Archive]:
+def acquire_archive(tmp_path: Path) -> Callable[[ReleaseSpec], Archive]:
     """Acquire into an empty cache."""
     return lambda release: acquire(release, VERSION, "amd64", tmp_path / "cache", lambda line: None)
 
 
-Get = Callable[[ReleaseSpec], Archive]
+AcquireArchive = Callable[[ReleaseSpec], Archive]
 
 
 def pinned_release(mirror: Mirror, sum: str = SUM) -> ReleaseSpec:
+    """Return a release whose checksum is in the inventory."""
     return ReleaseSpec(mirror.url, sha256={NAME: sum})
 
 
@@ -105,20 +106,23 @@ def check_availability(release: ReleaseSpec, tmp_path: Path) -> str:
 
 
 def test_availability_check_downloads_only_the_checksums(
-    https_mirror: Mirror, get: Get, tmp_path: Path
+    https_mirror: Mirror, acquire_archive: AcquireArchive, tmp_path: Path
 ) -> None:
     release = ReleaseSpec(https_mirror.url)
     assert check_availability(release, tmp_path) == f"{https_mirror.url}/v3.6.14/{NAME} can be downloaded"
     assert https_mirror.asked == ["SHA256SUMS", NAME]
     assert list(tmp_path.rglob("*.gz*")) == []
-    path = get(release).path
+
+    path = acquire_archive(release).path
     assert check_availability(release, tmp_path) == f"{path} exists and has the right checksum"
+
+    # A damaged archive in the cache does not count.
     path.write_bytes(b"x" + CONTENT[1:])
     assert check_availability(release, tmp_path).endswith("can be downloaded")
 
 
 def test_availability_check_fails_with_the_same_error_as_the_download(
-    mirror: Mirror, https_mirror: Mirror, get: Get, tmp_path: Path
+    mirror: Mirror, https_mirror: Mirror, acquire_archive: AcquireArchive, tmp_path: Path
 ) -> None:
     for release in (
         ReleaseSpec(mirror.url),
@@ -126,7 +130,7 @@ def test_availability_check_fails_with_the_same_error_as_the_download(
         pinned_release(Mirror(url=mirror.url + "/x")),
     ):
         with pytest.raises(Problem) as download_error:
-            get(release)
+            acquire_archive(release)
         with pytest.raises(type(download_error.value)) as check_error:
             check_availability(release, tmp_path)
         assert str(check_error.value) == str(download_error.value)
@@ -157,47 +161,55 @@ def test_checksum_file_is_parsed_in_every_usual_format() -> None:
     assert names.parse_sums(text) == {"one": "a" * 64, "two": "b" * 64}
 
 
-def test_a_download_is_cached_and_verified_again(mirror: Mirror, get: Get) -> None:
-    first = get(pinned_release(mirror))
+def test_a_download_is_cached_and_verified_again(mirror: Mirror, acquire_archive: AcquireArchive) -> None:
+    first = acquire_archive(pinned_release(mirror))
     assert (first.path.read_bytes(), first.sha256, first.size) == (CONTENT, SUM, len(CONTENT))
     assert list(first.path.parent.iterdir()) == [first.path]
-    assert get(pinned_release(mirror)) == first
+    assert acquire_archive(pinned_release(mirror)) == first
     assert len(mirror.asked) == 1
 
 
-def test_corrupted_cached_archive_is_downloaded_again(mirror: Mirror, get: Get) -> None:
-    path = get(pinned_release(mirror)).path
+def test_corrupted_cached_archive_is_downloaded_again(
+    mirror: Mirror, acquire_archive: AcquireArchive
+) -> None:
+    path = acquire_archive(pinned_release(mirror)).path
     path.write_bytes(b"x" + CONTENT[1:])
-    assert get(pinned_release(mirror)).path.read_bytes() == CONTENT
+    assert acquire_archive(pinned_release(mirror)).path.read_bytes() == CONTENT
     assert len(mirror.asked) == 2
 
 
-def test_checksum_mismatch_reports_both_sums_and_the_size(mirror: Mirror, get: Get) -> None:
+def test_checksum_mismatch_reports_both_sums_and_the_size(
+    mirror: Mirror, acquire_archive: AcquireArchive
+) -> None:
     with pytest.raises(Failed) as caught:
-        get(pinned_release(mirror, "0" * 64))
+        acquire_archive(pinned_release(mirror, "0" * 64))
     assert f"expected {'0' * 64}" in caught.value.message
     assert f"seen     {SUM} ({len(CONTENT)} bytes)" in caught.value.message
-    assert get(pinned_release(mirror)).sha256 == SUM
+    assert acquire_archive(pinned_release(mirror)).sha256 == SUM
 
 
-@pytest.mark.parametrize(("resumes", "starts"), [(True, [0, 200, 500]), (False, [0, 0, 0])])
-def test_a_cut_transfer_is_resumed(mirror: Mirror, https_mirror: Mirror, get: Get, resumes, starts) -> None:
+@pytest.mark.parametrize(("honours_range", "start_offsets"), [(True, [0, 200, 500]), (False, [0, 0, 0])])
+def test_a_cut_transfer_is_resumed(
+    mirror: Mirror, https_mirror: Mirror, acquire_archive: AcquireArchive, honours_range, start_offsets
+) -> None:
     """Also behind a redirect, as on GitHub. A server without ranges sends everything again."""
     mirror.redirect = {f"/v3.6.14/{NAME}": f"{https_mirror.url}/v3.6.14/{NAME}"}
     https_mirror.cut_at = [200, 300]  # the next two answers end after this many bytes
-    https_mirror.resumes = resumes
-    assert get(pinned_release(mirror)).path.read_bytes() == CONTENT
-    assert https_mirror.starts == starts  # the offset at which each answer began
+    https_mirror.honours_range = honours_range
+    assert acquire_archive(pinned_release(mirror)).path.read_bytes() == CONTENT
+    assert https_mirror.start_offsets == start_offsets
 
 
-def test_download_keeps_retrying_while_it_makes_progress(mirror: Mirror, get: Get, pauses) -> None:
+def test_download_keeps_retrying_while_it_makes_progress(
+    mirror: Mirror, acquire_archive: AcquireArchive, pauses
+) -> None:
     mirror.cut_at = [1000] * 8
-    assert get(pinned_release(mirror)).sha256 == SUM
+    assert acquire_archive(pinned_release(mirror)).sha256 == SUM
     assert pauses == [1] * 8  # progress resets the pause to 1 s
 
 
 def test_a_busy_server_is_asked_again(https_mirror: Mirror, tmp_path: Path, pauses) -> None:
-    https_mirror.busy = [429, 503, 0, 502]  # the next answers; 0 closes the connection
+    https_mirror.next_statuses = [429, 503, 0, 502]  # 0 closes the connection
     lines: list[str] = []
     assert acquire(ReleaseSpec(https_mirror.url), VERSION, "amd64", tmp_path, lines.append).sha256 == SUM
     assert pauses == [1, 2, 4, 8]
@@ -205,43 +217,45 @@ def test_a_busy_server_is_asked_again(https_mirror: Mirror, tmp_path: Path, paus
 
 
 def test_retry_after_is_honoured_unless_it_is_too_long(
-    mirror: Mirror, get: Get, tmp_path: Path, pauses
+    mirror: Mirror, acquire_archive: AcquireArchive, tmp_path: Path, pauses
 ) -> None:
-    mirror.busy = [429]
+    mirror.next_statuses = [429]
     mirror.retry_after = "30"
     assert check_availability(pinned_release(mirror), tmp_path).endswith("can be downloaded")
-    mirror.busy = [429]
+    mirror.next_statuses = [429]
     mirror.retry_after = "3600"
     with pytest.raises(Failed, match="asks to wait 3600 s"):
-        get(pinned_release(mirror))
+        acquire_archive(pinned_release(mirror))
     assert pauses == [30]
 
 
-def test_cut_checksums_are_fetched_again(https_mirror: Mirror, get: Get, pauses) -> None:
+def test_cut_checksums_are_fetched_again(
+    https_mirror: Mirror, acquire_archive: AcquireArchive, pauses
+) -> None:
     for _ in range(2):
         https_mirror.cut_at = [70]
-        assert get(ReleaseSpec(https_mirror.url)).sha256 == SUM
+        assert acquire_archive(ReleaseSpec(https_mirror.url)).sha256 == SUM
     assert pauses == [1]  # the second run does not retry, because the archive is cached
 
 
 @pytest.mark.parametrize(
-    ("text", "measures"),
+    ("text", "sends_length"),
     [("", True), (f"{SUM}  etcd-v3.6", True), (f"{SUM}  other\n", False), ("<html>Log in</html>\n", True)],
 )
 def test_truncated_checksums_are_not_reported_as_an_unknown_version(
-    https_mirror: Mirror, get: Get, text, measures
+    https_mirror: Mirror, acquire_archive: AcquireArchive, text, sends_length
 ) -> None:
     """The file is truncated on the mirror or in transit, or is a proxy's page. That exits 1, not 2."""
     https_mirror.files["/v3.6.14/SHA256SUMS"] = text.encode()
-    https_mirror.measures = measures  # whether answers have a Content-Length
+    https_mirror.sends_length = sends_length
     with pytest.raises(Failed, match="cut off") as caught:
-        get(ReleaseSpec(https_mirror.url))
+        acquire_archive(ReleaseSpec(https_mirror.url))
     assert "version exists" not in caught.value.hint
 
 
 @pytest.mark.parametrize("fault", ["refuses", "forbids", "untrusted", "proxy"])
 def test_a_failure_after_a_redirect_names_that_host(
-    mirror: Mirror, https_mirror: Mirror, get: Get, fault, monkeypatch
+    mirror: Mirror, https_mirror: Mirror, acquire_archive: AcquireArchive, fault, monkeypatch
 ):
     other = "https://127.0.0.1:9" if fault == "refuses" else https_mirror.url
     mirror.redirect = {f"/v3.6.14/{NAME}": f"{other}/asset?token=secret"}
@@ -251,8 +265,10 @@ def test_a_failure_after_a_redirect_names_that_host(
     if fault == "proxy":
         monkeypatch.setenv("https_proxy", mirror.url)
         monkeypatch.setenv("no_proxy", "")
+
     with pytest.raises(Failed) as caught:
-        get(pinned_release(mirror))
+        acquire_archive(pinned_release(mirror))
+
     host = other.removeprefix("https://")
     assert f"redirects to {host}" in caught.value.message
     assert ("through the proxy" in caught.value.message) == (fault == "proxy")
@@ -261,25 +277,34 @@ def test_a_failure_after_a_redirect_names_that_host(
 
 
 def test_download_that_always_ends_early_fails_and_caches_nothing(
-    mirror: Mirror, get: Get, tmp_path: Path
+    mirror: Mirror, acquire_archive: AcquireArchive, tmp_path: Path
 ) -> None:
     mirror.cut_at = [200] * 5  # the first try and all four retries
-    mirror.resumes = False
+    mirror.honours_range = False
     with pytest.raises(Failed, match=f"ended {len(CONTENT) - 200} bytes early") as caught:
-        get(pinned_release(mirror))
+        acquire_archive(pinned_release(mirror))
     assert caught.value.hint.startswith("run the task again")
     assert list(tmp_path.glob("cache/*/*/*")) == []
-    assert get(pinned_release(mirror)).path.read_bytes() == CONTENT
+    assert acquire_archive(pinned_release(mirror)).path.read_bytes() == CONTENT
 
 
-@pytest.mark.parametrize(("status", "code"), [(404, 2), (410, 2), (403, 1), (500, 1), (503, 1)])
+@pytest.mark.parametrize(
+    ("status", "code"),
+    [
+        (404, exit_codes.USAGE),
+        (410, exit_codes.USAGE),
+        (403, exit_codes.FAILED),
+        (500, exit_codes.FAILED),
+        (503, exit_codes.FAILED),
+    ],
+)
 def test_http_error_is_reported_and_only_server_errors_are_retried(
-    mirror: Mirror, get: Get, status: int, code: int
+    mirror: Mirror, acquire_archive: AcquireArchive, status: int, code: int
 ) -> None:
     """A missing release is bad input, and exits 2. Any other error may be temporary, and exits 1."""
     mirror.status = status
     with pytest.raises(Problem, match=f"the server answered {status}") as caught:
-        get(pinned_release(mirror))
+        acquire_archive(pinned_release(mirror))
     assert caught.value.exit_code == code
     assert ("nothing was changed" in caught.value.message) == (code == exit_codes.USAGE)
     assert len(mirror.asked) == (5 if status >= 500 else 1)  # four retries
@@ -295,88 +320,98 @@ def test_inventory_line_in_the_hint_loads_as_printed(tmp_path: Path) -> None:
 
 
 def test_release_missing_from_the_mirror_is_a_usage_error_unless_cached(
-    https_mirror: Mirror, get: Get
+    https_mirror: Mirror, acquire_archive: AcquireArchive
 ) -> None:
     release = ReleaseSpec(https_mirror.url)
-    path = get(release).path
+    path = acquire_archive(release).path
     del https_mirror.files["/v3.6.14/SHA256SUMS"]
-    assert get(release).sha256 == SUM
+    assert acquire_archive(release).sha256 == SUM
     path.unlink()
     with pytest.raises(UsageError, match=r"SHA256SUMS: the server answered 404 .*; nothing was changed"):
-        get(release)
+        acquire_archive(release)
 
 
-def test_refused_connection_names_the_url_and_gives_a_hint(get: Get) -> None:
+def test_refused_connection_names_the_url_and_gives_a_hint(acquire_archive: AcquireArchive) -> None:
     with pytest.raises(Failed, match=r"http://127\.0\.0\.1:9/.*[Rr]efused") as caught:
-        get(ReleaseSpec("http://127.0.0.1:9", sha256={NAME: SUM}))
+        acquire_archive(ReleaseSpec("http://127.0.0.1:9", sha256={NAME: SUM}))
     assert "SHA256SUMS by hand" in caught.value.hint
 
 
-def test_plain_http_needs_the_pinned_sum(mirror: Mirror, get: Get) -> None:
+def test_plain_http_needs_the_pinned_sum(mirror: Mirror, acquire_archive: AcquireArchive) -> None:
     """A checksum from the same insecure connection proves nothing, so nothing is downloaded."""
     with pytest.raises(UsageError, match="plain http can be forged"):
-        get(ReleaseSpec(mirror.url))
+        acquire_archive(ReleaseSpec(mirror.url))
     assert mirror.asked == []
 
 
-def test_checksums_are_fetched_over_https_on_every_run(https_mirror: Mirror, get: Get) -> None:
+def test_checksums_are_fetched_over_https_on_every_run(
+    https_mirror: Mirror, acquire_archive: AcquireArchive
+) -> None:
     release = ReleaseSpec(https_mirror.url)
-    assert get(release).sha256 == SUM
+    assert acquire_archive(release).sha256 == SUM
     assert https_mirror.asked == ["SHA256SUMS", NAME]
-    assert get(release).sha256 == SUM
+    assert acquire_archive(release).sha256 == SUM
     assert https_mirror.asked == ["SHA256SUMS", NAME, "SHA256SUMS"]
 
 
-def test_forged_cache_with_matching_local_checksums_is_replaced(https_mirror: Mirror, get: Get) -> None:
+def test_forged_cache_with_matching_local_checksums_is_replaced(
+    https_mirror: Mirror, acquire_archive: AcquireArchive
+) -> None:
     release = ReleaseSpec(https_mirror.url)
-    path = get(release).path
+    path = acquire_archive(release).path
     path.write_bytes(b"forged")
     forged = hashlib.sha256(b"forged").hexdigest()
     path.with_name("SHA256SUMS").write_text(f"{forged}  {NAME}\n")
-    assert get(release).sha256 == SUM
+    assert acquire_archive(release).sha256 == SUM
 
 
-def test_cached_archive_is_used_when_the_mirror_is_down(https_mirror: Mirror, get: Get) -> None:
+def test_cached_archive_is_used_when_the_mirror_is_down(
+    https_mirror: Mirror, acquire_archive: AcquireArchive
+) -> None:
     release = ReleaseSpec(https_mirror.url)
-    path = get(release).path
+    path = acquire_archive(release).path
     https_mirror.status = 503
-    assert get(release).sha256 == SUM
+    assert acquire_archive(release).sha256 == SUM
     path.unlink()
     with pytest.raises(Failed, match="503"):
-        get(release)
+        acquire_archive(release)
 
 
-def test_damaged_cache_is_verified_against_fresh_checksums(https_mirror: Mirror, get: Get) -> None:
+def test_damaged_cache_is_verified_against_fresh_checksums(
+    https_mirror: Mirror, acquire_archive: AcquireArchive
+) -> None:
     release = ReleaseSpec(https_mirror.url)
-    get(release).path.write_bytes(b"rot")
+    acquire_archive(release).path.write_bytes(b"rot")
     fresh = b"another build"
     digest = hashlib.sha256(fresh).hexdigest()
     https_mirror.files = {f"/v3.6.14/{NAME}": fresh, "/v3.6.14/SHA256SUMS": f"{digest}  {NAME}\n".encode()}
-    assert get(release).sha256 == digest
+    assert acquire_archive(release).sha256 == digest
 
 
 def test_checksums_redirected_to_plain_http_are_refused(
-    https_mirror: Mirror, mirror: Mirror, get: Get
+    https_mirror: Mirror, mirror: Mirror, acquire_archive: AcquireArchive
 ) -> None:
     mirror.files["/v3.6.14/SHA256SUMS"] = https_mirror.files["/v3.6.14/SHA256SUMS"]
     https_mirror.redirect["/v3.6.14/SHA256SUMS"] = f"{mirror.url}/v3.6.14/SHA256SUMS"
     with pytest.raises(Failed, match="where the checksum can be forged"):
-        get(ReleaseSpec(https_mirror.url))
+        acquire_archive(ReleaseSpec(https_mirror.url))
 
 
 def test_untrusted_mirror_certificate_fails_with_a_hint(
-    https_mirror: Mirror, get: Get, monkeypatch: pytest.MonkeyPatch
+    https_mirror: Mirror, acquire_archive: AcquireArchive, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("SSL_CERT_FILE", "/nonexistent")
     with pytest.raises(Failed, match="certificate verify failed") as caught:
-        get(ReleaseSpec(https_mirror.url))
+        acquire_archive(ReleaseSpec(https_mirror.url))
     assert "export SSL_CERT_FILE=" in caught.value.hint
 
 
-def test_checksum_file_without_the_archive_is_a_usage_error(https_mirror: Mirror, get: Get) -> None:
+def test_checksum_file_without_the_archive_is_a_usage_error(
+    https_mirror: Mirror, acquire_archive: AcquireArchive
+) -> None:
     https_mirror.files["/v3.6.14/SHA256SUMS"] = f"{SUM}  other.tar.gz\n".encode()
     with pytest.raises(UsageError, match=f"has no checksum for {NAME}; nothing was changed"):
-        get(ReleaseSpec(https_mirror.url))
+        acquire_archive(ReleaseSpec(https_mirror.url))
 
 
 def test_concurrent_downloads_all_get_the_whole_archive(mirror: Mirror, tmp_path: Path) -> None:

@@ -13,7 +13,7 @@ from etcdctl_remote.releases.acquire import Archive, acquire
 from tests.unit.release_archive import CONTENT, NAME, SUM, VERSION
 
 
-def get(release: ReleaseSpec, folder: Path) -> Archive:
+def acquire_archive(release: ReleaseSpec, folder: Path) -> Archive:
     """Acquire into an empty cache."""
     return acquire(release, VERSION, "amd64", folder / "cache", lambda line: None)
 
@@ -32,12 +32,12 @@ def local_release(path: Path, **sums: str) -> ReleaseSpec:
 
 def test_local_archive_is_verified_by_the_checksum_file_beside_it(archive: Path) -> None:
     archive.with_name("SHA256SUMS").write_text(f"{SUM}  {NAME}\n", "utf-8")
-    assert get(local_release(archive), archive.parent) == Archive(archive, SUM, len(CONTENT))
+    assert acquire_archive(local_release(archive), archive.parent) == Archive(archive, SUM, len(CONTENT))
 
 
 def test_pinned_sum_overrides_the_local_checksum_file(archive: Path) -> None:
     archive.with_name("SHA256SUMS").write_text(f"{'0' * 64}  {NAME}\n", "utf-8")
-    assert get(local_release(archive, **{NAME: SUM}), archive.parent).sha256 == SUM
+    assert acquire_archive(local_release(archive, **{NAME: SUM}), archive.parent).sha256 == SUM
 
 
 @pytest.mark.parametrize(
@@ -54,6 +54,6 @@ def test_missing_or_damaged_local_archive_is_refused_with_a_hint(
     archive.with_name("SHA256SUMS").write_text(f"{SUM}  {NAME}\n", "utf-8")
     damage(archive)
     with pytest.raises(kind) as caught:
-        get(local_release(archive), archive.parent)
+        acquire_archive(local_release(archive), archive.parent)
     assert expected in caught.value.message
     assert caught.value.hint

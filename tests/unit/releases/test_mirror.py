@@ -69,7 +69,8 @@ def test_login_in_the_url_is_used_and_never_printed(
     output = capsys.readouterr().out
     assert f"downloading {mirror.url}/" in output
     release = ReleaseSpec(with_login(mirror), sha256=PINNED)
-    assert (release.url, PASSWORD in repr(release)) == (mirror.url, False)
+    assert release.url == mirror.url
+    assert PASSWORD not in repr(release)
 
 
 @pytest.mark.parametrize("denial", [401, 403, 404])
@@ -79,11 +80,14 @@ def test_netrc_login_is_sent_only_to_its_host_and_on_demand(
     open_ = make_mirror()
     closed = make_mirror()
     closed.login = "me:secret"
-    closed.denial = denial
+    closed.denial_status = denial
     write_netrc(tmp_path, "machine 127.0.0.1 login me password secret")
+
     assert download_archive(closed.url, tmp_path) == CONTENT
     assert download_archive(open_.url, tmp_path) == CONTENT
     assert open_.logins == [None]  # one request, without a login
+
+    # Neither the login of another machine nor the default one is sent.
     write_netrc(tmp_path, "machine elsewhere login me password secret\ndefault login me password secret")
     with pytest.raises(Problem, match=str(denial)):
         download_archive(closed.url + "/", tmp_path / "anew")
@@ -96,9 +100,12 @@ def test_login_is_not_forwarded_on_a_redirect_to_another_host(
     store = make_mirror()
     mirror.login = "me:secret"
     path = f"/v3.6.14/{NAME}"
+
+    # A redirect within the mirror keeps the login.
     mirror.files["/moved"] = CONTENT
     mirror.redirect = {path: "/moved"}
     assert download_archive(with_login(mirror, "me:secret@"), tmp_path / "one") == CONTENT
+
     mirror.redirect = {path: f"{store.url}{path}"}
     assert download_archive(with_login(mirror, "me:secret@"), tmp_path / "two") == CONTENT
     assert store.logins == [None]
@@ -168,7 +175,7 @@ def test_the_debug_log_names_only_the_mirror(
 ) -> None:
     mirror = make_mirror()
     mirror.login = f"me:{PASSWORD}"
-    mirror.busy = [503]
+    mirror.next_statuses = [503]
     mirror.retry_after = "0"
     watch_debug_log(caplog)
     assert download_archive(mirror.url.replace("//", f"//{URL_LOGIN}"), tmp_path) == CONTENT

@@ -33,6 +33,7 @@ def site() -> Iterator[Mirror]:
 
 
 def later_patch(line: str, patches: int) -> Version:
+    """Return the version that is this many patches after the newest known one of a minor version."""
     return replace(versions.newest(line), patch=versions.newest(line).patch + patches)
 
 
@@ -106,7 +107,9 @@ def test_a_refused_connection_is_named() -> None:
 
 def test_a_silent_site_is_given_up() -> None:
     with socket.create_server(("127.0.0.1", 0)) as silent:
-        published = newer_patches.ask(ReleaseSpec(f"http://127.0.0.1:{silent.getsockname()[1]}"), (), 0.1)
+        published = newer_patches.ask(
+            ReleaseSpec(f"http://127.0.0.1:{silent.getsockname()[1]}"), in_use=(), seconds=0.1
+        )
     assert published.error.endswith(": no complete answer in 0.1 s")
 
 

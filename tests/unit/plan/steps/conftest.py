@@ -20,7 +20,7 @@ def make_disks(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[MakeD
     def build() -> Disks:
         folder = place / str(next(numbers))
         folder.mkdir()
-        return Disks(folder, request.param == "apart")
+        return Disks(folder, apart=request.param == "apart")
 
     with in_memory(tmp_path) as place:
         place.chmod(0o755)

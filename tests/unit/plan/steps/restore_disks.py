@@ -66,10 +66,11 @@ class Disks:
         self.set_free_space(1 << 40)
         self.program("etcdutl", FAKE_ETCDUTL)
         (self.place / "backup").write_text("the backup")
-        self.written = set[str]()
+        self.written = set[str]()  # all that applications wrote, which no step may delete
         self.host: Any = LocalHost("n1", path=f"{self.place}/bin:{LocalHost.path}")
 
     def program(self, name: str, text: str) -> None:
+        """Install a fake program."""
         path = self.place / "bin" / name
         path.write_text(text)
         path.chmod(0o755)
@@ -125,8 +126,13 @@ class Disks:
     # -- steps -----------------------------------------------------------------------------------
 
     def places(self, stamp: str) -> Places:
+        """The original data is moved aside under FIRST_STAMP, and data that a restore made under `stamp`."""
         return Places(
-            str(self.data), str(self.log) if self.apart else "", str(self.config), FIRST_STAMP, stamp
+            data=str(self.data),
+            wal=str(self.log) if self.apart else "",
+            config=str(self.config),
+            old_data_stamp=FIRST_STAMP,
+            superseded_stamp=stamp,
         )
 
     def swap(self, stamp: str = f"{FIRST_STAMP}-unused") -> None:

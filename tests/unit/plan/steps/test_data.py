@@ -21,7 +21,7 @@ pytestmark = runs()
 def test_data_is_moved_aside_once(tmp_path: Path) -> None:
     data = tmp_path / "var/lib/etcd"
     (data / "member").mkdir(parents=True)
-    step = MoveAside("n1", "/var/lib/etcd", "20261121T050000")
+    step = MoveAside("n1", "/var/lib/etcd", stamp="20261121T050000")
     for _ in range(2):
         step.run(stub_host(tmp_path), ignore_progress)
     assert sorted(path.name for path in data.parent.iterdir()) == ["etcd.20261121T050000"]
@@ -32,8 +32,8 @@ def test_the_identity_is_kept_with_the_data_moved_aside(tmp_path: Path) -> None:
     """A destroy can be undone only if the old data still shows which member it belongs to."""
     data = tmp_path / "var/lib/etcd"
     (data / "member").mkdir(parents=True)
-    identity = Identity("demo", "c1", "a", "n1")
-    MoveAside("n1", "/var/lib/etcd", "S", identity).run(stub_host(tmp_path), ignore_progress)
+    identity = Identity(cluster="demo", cluster_id="c1", member_id="a", name="n1")
+    MoveAside("n1", "/var/lib/etcd", stamp="S", whose=identity).run(stub_host(tmp_path), ignore_progress)
     assert (data.parent / "etcd.S/etcdctl-remote.identity").read_bytes() == identity.encode()
 
 
@@ -42,7 +42,7 @@ def test_move_aside_fails_if_the_target_already_exists(tmp_path: Path) -> None:
     for folder in (data, data.with_name("etcd.S")):
         (folder / "member").mkdir(parents=True)
     with pytest.raises(CommandFailed):
-        MoveAside("n1", "/var/lib/etcd", "S").run(stub_host(tmp_path), ignore_progress)
+        MoveAside("n1", "/var/lib/etcd", stamp="S").run(stub_host(tmp_path), ignore_progress)
     assert (data / "member").is_dir()
 
 
@@ -51,7 +51,7 @@ def test_remove_deletes_only_the_named_paths(tmp_path: Path) -> None:
     (etc / "pki/g1").mkdir(parents=True)
     (etc / "kept").write_text("x")
     (etc / "link").symlink_to("kept")
-    Remove("n1", "remove", ("/etc/pki", "/etc/link", "/etc/gone", "/etc/-rf")).run(
+    Remove("n1", "remove", paths=("/etc/pki", "/etc/link", "/etc/gone", "/etc/-rf")).run(
         stub_host(tmp_path), ignore_progress
     )
     assert [path.name for path in etc.iterdir()] == ["kept"]
@@ -62,7 +62,7 @@ def test_remove_takes_empty_parents_along(tmp_path: Path) -> None:
         (tmp_path / folder).mkdir(parents=True)
     (tmp_path / "opt/etcd/theirs").touch()
     parents = ("/etc/etcd", "/opt/etcd")
-    Remove("n1", "remove", ("/etc/etcd/pki", "/opt/etcd/v3.6.14"), parents).run(
+    Remove("n1", "remove", paths=("/etc/etcd/pki", "/opt/etcd/v3.6.14"), parents=parents).run(
         stub_host(tmp_path), ignore_progress
     )
     assert not (tmp_path / "etc/etcd").exists()
@@ -75,7 +75,9 @@ def test_data_in_a_mount_point_is_moved_aside_within_the_mount(tmp_path: Path) -
     for name in ("member", "lost+found", ".hidden"):
         (data / name).mkdir(parents=True)
     for _ in range(2):
-        MoveAside("n1", "/var/lib/etcd", "S").run(stub_host(tmp_path, mountpoint=""), ignore_progress)
+        MoveAside("n1", "/var/lib/etcd", stamp="S").run(
+            stub_host(tmp_path, mountpoint="exit 0"), ignore_progress
+        )
     assert sorted(path.name for path in data.iterdir()) == [".hidden", "lost+found", "moved-aside.S"]
     assert sorted(path.name for path in (data / "moved-aside.S").iterdir()) == ["member"]
 
@@ -89,7 +91,9 @@ def test_remove_leaves_certificates_of_others(tmp_path: Path, linked: bool) -> N
     # Our folders are named with 16 hexadecimal digits, and `g` is not one.
     for name in ("ca.pem", "0123456789abcdeg"):
         (pki / name).touch()
-    step = Remove("n1", "remove", (), ("/etc/etcd/pki", "/etc/etcd"), certificates="/etc/etcd/pki")
+    step = Remove(
+        "n1", "remove", paths=(), parents=("/etc/etcd/pki", "/etc/etcd"), certificates="/etc/etcd/pki"
+    )
     step.run(stub_host(tmp_path), ignore_progress)
     assert {path.name for path in pki.iterdir()} == {"ca.pem", "0123456789abcdeg"}
 
@@ -98,5 +102,7 @@ def test_remove_leaves_certificates_of_others(tmp_path: Path, linked: bool) -> N
 def test_a_mount_point_is_emptied_not_removed(tmp_path: Path) -> None:
     data = tmp_path / "var/lib/etcd"
     (data / "member/wal").mkdir(parents=True)
-    Remove("n1", "delete", ("/var/lib/etcd",)).run(stub_host(tmp_path, mountpoint=""), ignore_progress)
+    Remove("n1", "delete", paths=("/var/lib/etcd",)).run(
+        stub_host(tmp_path, mountpoint="exit 0"), ignore_progress
+    )
     assert list(data.iterdir()) == []

@@ -28,7 +28,7 @@ from tests.unit.mirror import Mirror, serve
 NAME = "etcd-v3.6.14-linux-amd64.tar.gz"
 PATH = f"/v3.6.14/{NAME}"
 PASSWORD = 'se"cr\\et @:/%41 $x'
-BOTH = pytest.mark.parametrize("program", ["curl", "wget"])
+with_curl_and_wget = pytest.mark.parametrize("program", ["curl", "wget"])
 
 
 def build_archive() -> bytes:
@@ -46,13 +46,21 @@ def build_archive() -> bytes:
 ARCHIVE = build_archive()
 
 
+def serving_mirror() -> Iterator[Mirror]:
+    mirror = Mirror({PATH: ARCHIVE})
+    with serve(mirror) as server:
+        yield mirror
+        server.shutdown()
+
+
 @pytest.fixture
-def mirrors() -> Iterator[list[Mirror]]:
-    pair = [Mirror({PATH: ARCHIVE}), Mirror({PATH: ARCHIVE})]
-    with serve(pair[0]) as first, serve(pair[1]) as second:
-        yield pair
-        first.shutdown()
-        second.shutdown()
+def mirror() -> Iterator[Mirror]:
+    yield from serving_mirror()
+
+
+@pytest.fixture
+def other_mirror() -> Iterator[Mirror]:
+    yield from serving_mirror()
 
 
 def host_with(folder: Path, *programs: str) -> LocalHost:
@@ -87,62 +95,63 @@ def with_login(mirror: Mirror) -> str:
 
 
 @runs("files/download")
-@BOTH
-def test_a_host_downloads_with_a_login_that_is_in_no_command_line(tmp_path, mirrors, program) -> None:
+@with_curl_and_wget
+def test_a_host_downloads_with_a_login_that_is_in_no_command_line(tmp_path, mirror, program) -> None:
     host = host_with(tmp_path, program)
-    assert install_release(tmp_path, host, with_login(mirrors[0])) == []
-    assert mirrors[0].asked == [NAME]
+    assert install_release(tmp_path, host, with_login(mirror)) == []
+    assert mirror.asked == [NAME]
     assert not list((tmp_path / "cache").rglob("*.gz"))
     assert host.asked[0].secret  # so it would be refused where sudo records its input
-    assert "ops" not in (tmp_path / "lines").read_text() + repr(host.asked[0].args[1:]).replace(
-        str(tmp_path), ""
-    )
+    command_lines = (tmp_path / "lines").read_text()
+    script_arguments = repr(host.asked[0].args[1:]).replace(str(tmp_path), "")
+    assert "ops" not in command_lines + script_arguments
 
 
 @runs()
-@BOTH
-def test_the_login_does_not_follow_a_redirect_to_another_host(tmp_path, mirrors, program) -> None:
-    mirrors[0].redirect[PATH] = mirrors[1].url.replace("127.0.0.1", "localhost") + PATH
-    assert install_release(tmp_path, host_with(tmp_path, program), with_login(mirrors[0])) == []
-    assert mirrors[1].logins == [None]
+@with_curl_and_wget
+def test_the_login_does_not_follow_a_redirect_to_another_host(
+    tmp_path, mirror, other_mirror, program
+) -> None:
+    mirror.redirect[PATH] = other_mirror.url.replace("127.0.0.1", "localhost") + PATH
+    assert install_release(tmp_path, host_with(tmp_path, program), with_login(mirror)) == []
+    assert other_mirror.logins == [None]
 
 
 @runs()
 @pytest.mark.parametrize(
+    # The download programs of the host, the fields of `Mirror` that make it fail once, and a part of the remark.
     ("programs", "fault", "why"),
     [
         ((), {}, "it has neither curl nor wget"),
-        (("curl",), {"busy": [403]}, "403"),
-        (("wget",), {"busy": [403]}, "403"),
-        (("curl",), {"cut_at": [20], "measures": False}, "wrong checksum"),
-        (("wget",), {"cut_at": [20], "measures": False}, "wrong checksum"),
+        (("curl",), {"next_statuses": [403]}, "403"),
+        (("wget",), {"next_statuses": [403]}, "403"),
+        (("curl",), {"cut_at": [20], "sends_length": False}, "wrong checksum"),
+        (("wget",), {"cut_at": [20], "sends_length": False}, "wrong checksum"),
     ],
 )
-def test_a_host_that_cannot_download_gets_an_upload(tmp_path, mirrors, programs, fault, why) -> None:
-    vars(mirrors[0]).update(
-        {key: value[:] if isinstance(value, list) else value for key, value in fault.items()}
-    )
-    (remark,) = install_release(tmp_path, host_with(tmp_path, *programs), with_login(mirrors[0]))
-    assert remark.startswith(f"cannot download {mirrors[0].url}{PATH}: ")
+def test_a_host_that_cannot_download_gets_an_upload(tmp_path, mirror, programs, fault, why) -> None:
+    vars(mirror).update({key: value[:] if isinstance(value, list) else value for key, value in fault.items()})
+    (remark,) = install_release(tmp_path, host_with(tmp_path, *programs), with_login(mirror))
+    assert remark.startswith(f"cannot download {mirror.url}{PATH}: ")
     assert why in remark.partition(NAME)[2]
     assert "ops" not in remark
 
 
 @runs()
-def test_a_forged_archive_is_unpacked_nowhere(tmp_path, mirrors) -> None:
-    mirrors[0].files[PATH] = ARCHIVE + b"\0"
+def test_a_forged_archive_is_unpacked_nowhere(tmp_path, mirror) -> None:
+    mirror.files[PATH] = ARCHIVE + b"\0"
     with pytest.raises(Failed, match="wrong checksum"):
-        install_release(tmp_path, host_with(tmp_path, "curl"), mirrors[0].url)
+        install_release(tmp_path, host_with(tmp_path, "curl"), mirror.url)
     assert list((tmp_path / "opt/etcd").iterdir()) == []
 
 
 @runs()
 def test_a_release_that_nobody_can_download_fails_without_claiming_that_nothing_changed(
-    tmp_path, mirrors
+    tmp_path, mirror
 ) -> None:
-    mirrors[0].files.clear()
+    mirror.files.clear()
     with pytest.raises(Failed, match=r"the server answered 404 Not Found\n") as caught:
-        install_release(tmp_path, host_with(tmp_path, "curl"), mirrors[0].url)
+        install_release(tmp_path, host_with(tmp_path, "curl"), mirror.url)
     assert caught.value.exit_code == exit_codes.FAILED
 
 
@@ -152,25 +161,31 @@ def test_a_login_is_not_sent_through_a_sudo_that_records_it() -> None:
     assert why == "sudo records its input"
 
 
-def test_a_dry_run_does_not_ask_a_mirror_that_only_hosts_may_reach(tmp_path, mirrors) -> None:
-    release = ReleaseSpec(mirrors[0].url, sha256={NAME: "0" * 64}, fetched_by_hosts=True)
+def test_a_dry_run_does_not_ask_a_mirror_that_only_hosts_may_reach(tmp_path, mirror) -> None:
+    release = ReleaseSpec(mirror.url, sha256={NAME: "0" * 64}, fetched_by_hosts=True)
     assert "was not tried" in check_availability(release, Version(3, 6, 14), "amd64", tmp_path, print)
-    assert mirrors[0].asked == []
+    assert mirror.asked == []
 
 
 # `speed` is in bytes a second. `named_after` lists the seconds at which the inventory key `release.fetch` is advised.
 @pytest.mark.parametrize(("speed", "named_after"), [(0.8e6, [3]), (0.05e6, [3]), (1.3e6, []), (50e6, [])])
 def test_an_upload_of_more_than_20_seconds_names_the_key_once(monkeypatch, speed, named_after) -> None:
     """The archive has 23 MB. SSH accepts the first 2 MiB at once, however slow the line is."""
-    now = [0]
+    now = 0
     remarks = []
-    total = 23_000_000
-    monkeypatch.setattr(install.time, "monotonic", lambda: now[0])
-    report = install._with_slow_upload_advice(
-        lambda done, total, remark="": remark and remarks.append((now[0], remark))
-    )
-    for now[0] in count():  # each round advances the clock by a second
-        report(done := min(total, int(install.WINDOW + now[0] * speed)), total)
-        if done == total:
+    archive_size = 23_000_000
+
+    def record_remark(done, total, remark=""):
+        if remark:
+            remarks.append((now, remark))
+
+    monkeypatch.setattr(install.time, "monotonic", lambda: now)
+    report = install._with_slow_upload_advice(record_remark)
+
+    for now in count():  # each round advances the clock by a second
+        sent = min(archive_size, int(install.WINDOW + now * speed))
+        report(sent, archive_size)
+        if sent == archive_size:
             break
+
     assert [at for at, remark in remarks if "`release: {fetch: hosts}`" in remark] == named_after

@@ -15,6 +15,7 @@ from tests.unit.plan.steps.stub_hosts import calls, ignore_progress, stub_host
 pytestmark = runs()
 
 
+# The shell code of an etcdctl that answers `endpoint status` with `%s`.
 STATUS = """
 case "$*" in
 *"endpoint status"*) echo '%s' ;;
@@ -24,9 +25,9 @@ esac
 
 def move_leader_calls(folder: Path, answer: str) -> list[str]:
     """Run the step with this status from etcdctl, and return the calls that follow the status."""
-    etcdctl = stub_host(folder, etcdctl=STATUS % answer)
-    MoveLeader("n1", "n2", 0xA2, ("etcdctl", "--endpoints=https://10.0.0.1:2379")).run(
-        etcdctl, ignore_progress
+    host = stub_host(folder, etcdctl=STATUS % answer)
+    MoveLeader("n1", to="n2", member_id=0xA2, client=("etcdctl", "--endpoints=https://10.0.0.1:2379")).run(
+        host, ignore_progress
     )
     return calls(folder)[1:]
 
@@ -49,13 +50,13 @@ def test_only_a_leader_hands_over(tmp_path: Path, leader: str, member: str, move
 
 def test_move_leader_fails_if_the_member_has_no_leader(tmp_path: Path) -> None:
     """A leader that lost its followers steps down, and knows none."""
-    step = MoveLeader("n1", "n2", 0xA2, ("etcdctl",), stops=False)
+    step = MoveLeader("n1", to="n2", member_id=0xA2, client=("etcdctl",), stops=False)
     with pytest.raises(CommandFailed, match="the member has no leader"):
         step.run(stub_host(tmp_path, etcdctl=STATUS % LEADERLESS, sleep=""), ignore_progress)
 
 
 def test_move_leader_before_a_stop_is_skipped_on_a_leaderless_member(tmp_path: Path) -> None:
-    step = MoveLeader("n1", "n2", 0xA2, ("etcdctl",))
+    step = MoveLeader("n1", to="n2", member_id=0xA2, client=("etcdctl",))
     message = step.run(stub_host(tmp_path, etcdctl=STATUS % LEADERLESS, sleep=""), ignore_progress)
     slept = [float(call.removeprefix("sleep ")) for call in calls(tmp_path) if call.startswith("sleep ")]
     assert sum(slept) > MAX_ANSWER_AGE  # so the gate is asked again before the stop
@@ -66,7 +67,7 @@ def test_move_leader_before_a_stop_is_skipped_on_a_leaderless_member(tmp_path: P
 @runs("etcdctl/move_leader")
 def test_move_leader_fails_if_the_status_request_fails(tmp_path: Path) -> None:
     with pytest.raises(CommandFailed):
-        MoveLeader("n1", "n2", 0xA2, ("etcdctl",)).run(
+        MoveLeader("n1", to="n2", member_id=0xA2, client=("etcdctl",)).run(
             stub_host(tmp_path, etcdctl="exit 1", systemctl="exit 0"), ignore_progress
         )
 
@@ -74,9 +75,10 @@ def test_move_leader_fails_if_the_status_request_fails(tmp_path: Path) -> None:
 def test_move_leader_is_skipped_if_etcd_has_exited(tmp_path: Path) -> None:
     """A member whose data was removed exits by itself, sometimes between the plan and its first step."""
     ended = stub_host(tmp_path, etcdctl="exit 1", systemctl="exit 3")  # 3: the unit is not active
-    assert MoveLeader("n1", "n2", 0xA2, ("etcdctl",)).run(ended, ignore_progress) is None
+    assert MoveLeader("n1", to="n2", member_id=0xA2, client=("etcdctl",)).run(ended, ignore_progress) is None
 
 
+# The shell code of an etcdctl that reads its status from the file `leader`, and fails any other request.
 REFUSING = """
 case "$*" in
 *"endpoint status"*) cat {leader} ;;
@@ -91,8 +93,10 @@ def run_refused_transfer(folder: Path, error: str, then: str = "", *, stops: boo
     """Run the step with an etcdctl that refuses the transfer with `error`, and also runs `then`."""
     leader = folder / "leader"
     leader.write_text(LEADS)
-    etcdctl = stub_host(folder, etcdctl=REFUSING.format(leader=leader, error=error, then=then))
-    return MoveLeader("n1", "n2", 0xA2, ("etcdctl",), stops).run(etcdctl, ignore_progress)
+    host = stub_host(folder, etcdctl=REFUSING.format(leader=leader, error=error, then=then))
+    return MoveLeader("n1", to="n2", member_id=0xA2, client=("etcdctl",), stops=stops).run(
+        host, ignore_progress
+    )
 
 
 def test_a_hand_over_that_etcd_refuses_fails_the_step(tmp_path: Path) -> None:

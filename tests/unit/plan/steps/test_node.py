@@ -38,15 +38,15 @@ def test_stop_calls_systemctl_stop_and_waits(tmp_path: Path) -> None:
     assert calls(tmp_path) == ["systemctl stop etcd.service"]
 
 
-@pytest.mark.parametrize("ends", [True, False])
+@pytest.mark.parametrize("stops_in_time", [True, False])
 @runs("systemd/kill")
-def test_stop_kills_a_slow_member_whose_data_will_be_replaced(tmp_path: Path, ends: bool) -> None:
+def test_stop_kills_a_slow_member_whose_data_will_be_replaced(tmp_path: Path, stops_in_time: bool) -> None:
     """etcd would wait seven seconds for watching clients. It gets one second, and is then killed without a failed unit."""
-    state = '[ "$1" != show ] || echo ' + ("inactive" if ends else "deactivating")
+    state = '[ "$1" != show ] || echo ' + ("inactive" if stops_in_time else "deactivating")
     StopEtcd("n1", replaced=True).run(stub_host(tmp_path, systemctl=state, sleep=""), ignore_progress)
     actions = [call for call in calls(tmp_path) if "show" not in call and "sleep" not in call]
     killing = (
-        ["kill --signal=KILL", "stop --job-mode=ignore-requirements", "reset-failed"] if not ends else []
+        [] if stops_in_time else ["kill --signal=KILL", "stop --job-mode=ignore-requirements", "reset-failed"]
     )
     assert actions == [
         f"systemctl {verb} etcd.service"
@@ -92,9 +92,12 @@ def test_start_waits_a_limited_time_for_earlier_members(
 
     monkeypatch.setattr(wire, "responds", responds)
     monkeypatch.setattr(node, "HEAD_START", 0.2)
+
     StartEtcd("n3", after=("https://10.0.0.1:2380", "https://10.0.0.2:2380")).run(
         stub_host(tmp_path, systemctl=""), ignore_progress
     )
+
+    # The first member answers the second probe. The other never answers, and etcd is started anyway.
     assert probed[:3] == ["10.0.0.1:2380"] * 2 + ["10.0.0.2:2380"]
     assert set(probed[3:]) <= {"10.0.0.2:2380"}
     assert calls(tmp_path)[1:] == ["systemctl start --no-block etcd.service"]
@@ -130,10 +133,13 @@ def test_forget_unit_disables_and_removes_the_unit_but_keeps_drop_ins(tmp_path: 
     dropin.touch()
     unit.touch()
     machine = stub_host(tmp_path, systemctl='[ "$1" != reset-failed ]')  # `reset-failed` fails
+
     ForgetUnit("n1").run(machine, ignore_progress)
     assert not unit.exists()
     assert dropin.exists()
     assert [call.split()[1] for call in calls(tmp_path)] == ["disable", "daemon-reload", "reset-failed"]
+
+    # A second time, there is no unit left to disable.
     machine.run(units.forget_unit("/etc/systemd/system/etcd.service"))
     assert [call.split()[1] for call in calls(tmp_path)[3:]] == ["daemon-reload", "reset-failed"]
 
@@ -146,6 +152,7 @@ def test_create_user_adds_a_system_user_only_if_missing(tmp_path: Path) -> None:
     assert group == "groupadd --system -- etcd"
     assert "--system --no-create-home --home-dir /srv/etcd --gid etcd" in user
     assert user.endswith("-- etcd")
+
     (tmp_path / "calls").unlink()
     with_user = stub_host(tmp_path, getent="", id="", groupadd="", useradd="")
     CreateUser("n1", "etcd", "/srv/etcd").run(with_user, ignore_progress)
@@ -158,8 +165,8 @@ def test_steps_are_verb_phrases() -> None:
         for step in (
             CreateUser("n1", "etcd", "/d"),
             StartEtcd("n1"),
-            MoveLeader("n1", "n2", 1, ()),
-            MoveAside("n1", "/d", "S"),
+            MoveLeader("n1", to="n2", member_id=1, client=()),
+            MoveAside("n1", "/d", stamp="S"),
             LoadUnit("n1"),
         )
     ] == [

@@ -34,7 +34,7 @@ pytestmark = [
 
 ETCD = 1
 """The UID and GID of `daemon`."""
-IDENTITY = Identity("demo", "c1", "a", "n1")
+IDENTITY = Identity(cluster="demo", cluster_id="c1", member_id="a", name="n1")
 
 
 @pytest.fixture
@@ -73,15 +73,17 @@ def test_move_aside_works_in_a_mount_point_with_root_owned_leftovers(data: Path)
     (data / "etcdctl-remote.identity").symlink_to(data.parent / "secret")
     (data / "link").symlink_to(data.parent / "theirs")
     host = host_with_mount_points(data.parent)
+
     # The first release moved data as root, and left a folder that belongs to root.
     words = (str(data), "", f"{data}/moved-aside.1", "")
     path = f"{data.parent}/bin:{LocalHost.path}"
     subprocess.run(["sh", "-c", MOVE_ASIDE, "sh", *words], check=True, env={"PATH": path})
     assert (data / "moved-aside.1").owner() == "root"
+
     (data / "member").mkdir()
     chown_to_etcd(data / "member")
     for _ in range(2):
-        MoveAside("n1", str(data), "2", IDENTITY).run(host, ignore_progress)
+        MoveAside("n1", str(data), stamp="2", whose=IDENTITY).run(host, ignore_progress)
     assert sorted(path.name for path in data.iterdir()) == ["moved-aside.1", "moved-aside.2"]
     assert {path.stat().st_uid for path in data.iterdir()} == {ETCD}
     assert (data / "moved-aside.2/etcdctl-remote.identity").read_bytes() == IDENTITY.encode()
@@ -90,15 +92,18 @@ def test_move_aside_works_in_a_mount_point_with_root_owned_leftovers(data: Path)
 def test_move_aside_fails_if_the_target_is_a_link_to_a_root_directory(data: Path) -> None:
     (data / "moved-aside.2").symlink_to(data.parent / "theirs")
     with pytest.raises(CommandFailed, match="Permission denied"):
-        MoveAside("n1", str(data), "2").run(host_with_mount_points(data.parent), ignore_progress)
+        MoveAside("n1", str(data), stamp="2").run(host_with_mount_points(data.parent), ignore_progress)
     assert (data / "member/snap").is_dir()
 
 
 def test_remove_deletes_links_but_not_their_targets(data: Path) -> None:
     host: Any = LocalHost("n1")
     (data / "restored").symlink_to(data.parent / "theirs")
-    Remove("n1", "remove", (f"{data}/restored", f"{data.parent}/none/restored")).run(host, ignore_progress)
+    Remove("n1", "remove", paths=(f"{data}/restored", f"{data.parent}/none/restored")).run(
+        host, ignore_progress
+    )
     assert [path.name for path in data.iterdir()] == ["member"]
+
     (data / "member/link").symlink_to(data.parent / "theirs")
     DeleteData("n1", "delete", str(data)).run(host, ignore_progress)
     assert not data.exists()
@@ -109,7 +114,7 @@ def test_remove_in_a_users_directory_deletes_only_our_certificates(data: Path) -
         (data / name).mkdir()
         (data / name / "server.key").write_text("root's")
     (data / "0123456789abcdee").symlink_to(data.parent / "theirs")
-    Remove("n1", "remove", (), certificates=str(data)).run(LocalHost("n1"), ignore_progress)  # type: ignore[arg-type]
+    Remove("n1", "remove", paths=(), certificates=str(data)).run(LocalHost("n1"), ignore_progress)  # type: ignore[arg-type]
     assert sorted(path.name for path in data.iterdir()) == ["member", "theirs"]
 
 
@@ -122,7 +127,7 @@ def test_leftover_copies_are_removed_even_with_a_newline_in_the_name(data: Path)
     chown_to_etcd(data)
     # `left` is in bytes: one for each file.
     assert database_copies.find_copies(host, str(data)).left == 2  # type: ignore[arg-type]
-    RemoveCopies("n1", str(data), 2).run(host, ignore_progress)  # type: ignore[arg-type]
+    RemoveCopies("n1", str(data), left=2).run(host, ignore_progress)  # type: ignore[arg-type]
     assert list(snap.iterdir()) == []
 
 
@@ -131,14 +136,18 @@ def test_directory_is_created_in_a_users_directory_but_not_via_a_link(data: Path
     host: Any = LocalHost("n1")
     (data / "link").symlink_to(data.parent / "theirs")
     (data / "disk").mkdir()
+
     for name in ("logs", "disk"):
         files.write(host, dirs=[DirSpec(f"{data}/{name}", 0o750, "daemon", "daemon")])
         assert ((data / name).owner(), (data / name).stat().st_mode & 0o777) == ("daemon", 0o750)
+
     with pytest.raises(
         CommandFailed, match=r"link is a symbolic link inside .*/data/, which is not owned by root"
     ):
         files.write(host, dirs=[DirSpec(f"{data}/link", 0o750, "daemon", "daemon")])
     assert (data.parent / "theirs").owner() == "root"
+
+    # A missing parent is created for root.
     files.write(host, dirs=[DirSpec(f"{data.parent}/own/logs", 0o750, "daemon", "daemon")])
     assert [path.owner() for path in (data.parent / "own", data.parent / "own/logs")] == ["root", "daemon"]
 
@@ -147,13 +156,17 @@ def test_root_owned_folders_in_the_data_directory_stay_unless_they_are_named(dat
     (data / "backups").mkdir(mode=0o700)
     (data / "backups/a.db").touch()
     (data / "moved-aside.1/member").mkdir(parents=True)
-    MoveAside("n1", str(data), "2").run(host_with_mount_points(data.parent), ignore_progress)
+    MoveAside("n1", str(data), stamp="2").run(host_with_mount_points(data.parent), ignore_progress)
     assert sorted(path.name for path in data.iterdir()) == ["backups", "moved-aside.1", "moved-aside.2"]
     assert (data / "backups/a.db").owner() == "root"
+
+    # A folder that is named for removal goes, with all that root has in it.
     (data / "inner/backups").mkdir(parents=True, mode=0o700)
     (data / "inner/backups/a.db").touch()
     os.chown(data / "inner", ETCD, ETCD)
-    Remove("n1", "delete", (f"{data}/inner", f"{data}/moved-aside.1")).run(LocalHost("n1"), ignore_progress)  # type: ignore[arg-type]
+    Remove("n1", "delete", paths=(f"{data}/inner", f"{data}/moved-aside.1")).run(
+        LocalHost("n1"), ignore_progress
+    )  # type: ignore[arg-type]
     assert sorted(path.name for path in data.iterdir()) == ["backups", "moved-aside.2"]
 
 
@@ -177,12 +190,16 @@ def test_root_owned_link_to_the_data_directory_is_followed_and_kept(data: Path) 
     link = data.parent / "link"
     (data.parent / "between").symlink_to(f"{data}/")
     link.symlink_to("between")
-    MoveAside("n1", str(link), "2").run(host, ignore_progress)
+
+    MoveAside("n1", str(link), stamp="2").run(host, ignore_progress)
     assert (link / "moved-aside.2/member/snap").is_dir()
     assert (data / "moved-aside.2").owner() == "daemon"
+
     DeleteData("n1", "empty", str(link)).run(host, ignore_progress)
     files.write(host, dirs=[DirSpec(str(link), 0o750, "daemon", "daemon")])
-    assert (link.is_symlink(), list(data.iterdir()), data.stat().st_mode & 0o777) == (True, [], 0o750)
+    assert link.is_symlink() is True
+    assert list(data.iterdir()) == []
+    assert data.stat().st_mode & 0o777 == 0o750
 
 
 def test_root_owned_link_to_another_users_link_is_not_followed(data: Path) -> None:
@@ -196,5 +213,5 @@ def test_root_owned_link_to_another_users_link_is_not_followed(data: Path) -> No
     with pytest.raises(CommandFailed, match="not a link that only root can change"):
         DeleteData("n1", "empty", str(link)).run(host, ignore_progress)
     with pytest.raises(CommandFailed, match="Permission denied"):
-        MoveAside("n1", str(link), "2", IDENTITY).run(host, ignore_progress)
+        MoveAside("n1", str(link), stamp="2", whose=IDENTITY).run(host, ignore_progress)
     assert (data.parent / "theirs").owner() == "root"

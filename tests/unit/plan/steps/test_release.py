@@ -1,4 +1,4 @@
-"""The steps of an upgrade that stop no member, run on this machine."""
+"""The steps of an upgrade that stop no member: the snapshot, the v2 check and the downgrade, on fake hosts or locally."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ from tests.unit.plan.steps.stub_hosts import ignore_progress
 pytestmark = runs()
 
 BODY = bytes(range(256)) * 4
-SOUND = BODY + hashlib.sha256(BODY).digest()  # a snapshot ends with the SHA-256 of its content
+SNAPSHOT = BODY + hashlib.sha256(BODY).digest()  # a snapshot ends with the SHA-256 of its content
 
 
 @dataclass
@@ -73,14 +73,16 @@ def save(host: Any, into: Path, keep: int = 5) -> None:
 @pytest.mark.parametrize("size", [1, 31, 32, 33, 100, 5000])
 def test_a_snapshot_is_verified_in_pieces_of_any_size(tmp_path: Path, size: int) -> None:
     into = tmp_path / "snapshots" / "a.db"
-    save(StreamingHost([SOUND[at : at + size] for at in range(0, len(SOUND), size)]), into)
-    assert into.read_bytes() == SOUND
+    save(StreamingHost([SNAPSHOT[at : at + size] for at in range(0, len(SNAPSHOT), size)]), into)
+    assert into.read_bytes() == SNAPSHOT
     assert into.stat().st_mode & 0o777 == 0o600
     assert into.parent.stat().st_mode & 0o777 == 0o700
     assert (into.parent / ".gitignore").read_text() == "*\n"
 
 
-@pytest.mark.parametrize("content", [SOUND[:-1], SOUND[1:], b"", BODY, SOUND[:-1] + b"\0", b"x" + SOUND])
+@pytest.mark.parametrize(
+    "content", [SNAPSHOT[:-1], SNAPSHOT[1:], b"", BODY, SNAPSHOT[:-1] + b"\0", b"x" + SNAPSHOT]
+)
 def test_damaged_snapshot_fails_and_leaves_no_file(tmp_path: Path, content: bytes) -> None:
     into = tmp_path / "a.db"
     with pytest.raises(Failed, match="bytes received"):
@@ -113,6 +115,8 @@ def test_endless_snapshot_download_stops_at_a_size_limit(
         step.run(host, ignore_progress)
     assert host.sent == 25 << 20  # twice the database's size, plus GROWTH
     assert not list(tmp_path.glob("a.db*"))
+
+    # If the database's size is unknown or huge, the free space is the limit.
     monkeypatch.setattr(shutil, "disk_usage", lambda place: SimpleNamespace(free=20 << 20))
     for db_size in (None, 1 << 40):
         host = EndlessHost([])
@@ -128,7 +132,7 @@ def test_failed_snapshot_reports_etcds_error(tmp_path: Path) -> None:
     with pytest.raises(
         Failed, match=r"n1: save a snapshot to .*: context deadline exceeded .*; nothing was stopped"
     ):
-        save(StreamingHost([], 5), tmp_path / "a.db")
+        save(StreamingHost([], code=5), tmp_path / "a.db")
 
 
 @runs("releases/save_checked")
@@ -136,16 +140,18 @@ def test_snapshot_fails_if_the_host_lacks_disk_space(tmp_path: Path) -> None:
     """The member's own data may be on the file system that holds the snapshot. With enough space, the snapshot succeeds."""
     etcdctl = tmp_path / "etcdctl"
     pages = tmp_path / "sound"
-    pages.write_bytes(SOUND)
+    pages.write_bytes(SNAPSHOT)
     etcdctl.write_text(f'#!/bin/sh\nfor last; do :; done\ncp {pages} "$last"\n')
     etcdctl.chmod(0o755)
     own = str(tmp_path / "own")
     host: Any = LocalHost("n1", rename=lambda arg: own if arg == Layout.OWN else arg)
+
     full = SaveSnapshot("n1", (str(etcdctl),), tmp_path / "a.db", size=10**15)
     with pytest.raises(Failed, match=rf"{own} has \d+ bytes free, and 1200000000000000 are needed"):
         full.run(host, ignore_progress)
-    SaveSnapshot("n1", (str(etcdctl),), tmp_path / "a.db", size=len(SOUND)).run(host, ignore_progress)
-    assert (tmp_path / "a.db").read_bytes() == SOUND
+
+    SaveSnapshot("n1", (str(etcdctl),), tmp_path / "a.db", size=len(SNAPSHOT)).run(host, ignore_progress)
+    assert (tmp_path / "a.db").read_bytes() == SNAPSHOT
     assert list(Path(own).iterdir()) == []
 
 
@@ -185,8 +191,8 @@ def test_interrupted_download_leaves_no_partial_file(
 def test_only_the_newest_snapshots_of_each_release_are_kept(tmp_path: Path) -> None:
     (tmp_path / "mine.db").write_text("mine")
     for name in "abcd":
-        save(StreamingHost([SOUND]), tmp_path / f"{name}-etcd-3.5.33.db", keep=2)
-    save(StreamingHost([SOUND]), tmp_path / "e-etcd-3.6.14.db", keep=1)
+        save(StreamingHost([SNAPSHOT]), tmp_path / f"{name}-etcd-3.5.33.db", keep=2)
+    save(StreamingHost([SNAPSHOT]), tmp_path / "e-etcd-3.6.14.db", keep=1)
     kept = {path.name.partition("-")[0] for path in tmp_path.iterdir()}
     assert kept == {"c", "d", "e", "mine.db", ".gitignore"}
 
@@ -194,7 +200,7 @@ def test_only_the_newest_snapshots_of_each_release_are_kept(tmp_path: Path) -> N
 def test_a_snapshot_is_on_the_disk_before_an_older_one_is_deleted(tmp_path, monkeypatch):
     old = tmp_path / "a-etcd-3.5.33.db"
     new = tmp_path / "b-etcd-3.5.33.db"
-    save(StreamingHost([SOUND]), old)
+    save(StreamingHost([SNAPSHOT]), old)
     os.utime(old, (0, 0))
     synced = []
 
@@ -202,7 +208,7 @@ def test_a_snapshot_is_on_the_disk_before_an_older_one_is_deleted(tmp_path, monk
         synced.append((os.fstat(descriptor).st_ino, old.exists(), new.exists()))
 
     monkeypatch.setattr(durable, "sync", sync)
-    save(StreamingHost([SOUND]), new, keep=1)
+    save(StreamingHost([SNAPSHOT]), new, keep=1)
     # First the new file is synced before it has its name, then the folder. The old snapshot exists both times.
     assert synced == [(new.stat().st_ino, True, False), (tmp_path.stat().st_ino, True, True)]
     assert not old.exists()
@@ -211,7 +217,7 @@ def test_a_snapshot_is_on_the_disk_before_an_older_one_is_deleted(tmp_path, monk
 def test_unwritable_snapshot_folder_is_reported_as_a_failure(tmp_path: Path) -> None:
     (tmp_path / "snapshots").write_text("a file")
     with pytest.raises(Failed, match="nothing was stopped"):
-        save(StreamingHost([SOUND]), tmp_path / "snapshots" / "a.db")
+        save(StreamingHost([SNAPSHOT]), tmp_path / "snapshots" / "a.db")
 
 
 def test_trailer_check_of_empty_input_is_not_valid() -> None:
@@ -221,7 +227,8 @@ def test_trailer_check_of_empty_input_is_not_valid() -> None:
 def test_v2_data_is_refused() -> None:
     step = CheckV2Store("n1", "etcd", "/opt/etcd/v3.5.33/etcdutl", "/var/lib/etcd", "/wal/wal")
     host = CannedHost(
-        "n1", {"check for v2": command_result("", "Error: detected custom v2 content in WAL records\n", 1)}
+        "n1",
+        {"check for v2": command_result(stderr="Error: detected custom v2 content in WAL records\n", exit=1)},
     )
     with pytest.raises(
         Refused, match=r"n1: etcd 3\.6 would not start .*: detected custom v2 content in WAL records"
@@ -232,7 +239,9 @@ def test_v2_data_is_refused() -> None:
 
 def test_a_program_without_the_v2_check_is_not_taken_for_v2_data():
     step = CheckV2Store("n1", "etcd", "/opt/etcd/v3.5.33/etcdutl", "/var/lib/etcd")
-    host = CannedHost("n1", {"check for v2": command_result("", "Error: unknown flag: --data-dir\n", 1)})
+    host = CannedHost(
+        "n1", {"check for v2": command_result(stderr="Error: unknown flag: --data-dir\n", exit=1)}
+    )
     step.run(host, ignore_progress)
     assert [command.args[2:4] for command in host.asked] == [("check", "v2store")]
 
@@ -247,7 +256,7 @@ def fake_etcdctl(folder: Path, status: str) -> tuple[str, ...]:
     return (str(program), "--endpoints=x")
 
 
-UNDER_WAY = '[{"Status":{"downgradeInfo":{"enabled":true,"targetVersion":"3.6.0"}}}]'
+DOWNGRADING = '[{"Status":{"downgradeInfo":{"enabled":true,"targetVersion":"3.6.0"}}}]'
 
 
 def logged_calls(folder: Path) -> list[str]:
@@ -257,7 +266,7 @@ def logged_calls(folder: Path) -> list[str]:
 @pytest.mark.parametrize(
     ("status", "calls"),
     [
-        (UNDER_WAY, ["endpoint status -w json"]),
+        (DOWNGRADING, ["endpoint status -w json"]),
         ('[{"Status":{}}]', ["endpoint status -w json", "downgrade validate 3.6", "downgrade enable 3.6"]),
     ],
 )
@@ -267,7 +276,7 @@ def test_a_downgrade_is_enabled_once(tmp_path: Path, status: str, calls: list[st
     assert logged_calls(tmp_path) == calls
 
 
-@pytest.mark.parametrize(("status", "count"), [(UNDER_WAY, 2), ('[{"Status":{}}]', 1)])
+@pytest.mark.parametrize(("status", "count"), [(DOWNGRADING, 2), ('[{"Status":{}}]', 1)])
 @runs("releases/cancel_downgrade")
 def test_a_downgrade_is_cancelled_if_there_is_one(tmp_path: Path, status: str, count: int) -> None:
     CancelDowngrade("n1", fake_etcdctl(tmp_path, status)).run(LocalHost("n1"), ignore_progress)  # type: ignore[arg-type]
@@ -283,7 +292,7 @@ def test_a_snapshot_beyond_an_index_is_awaited(tmp_path: Path) -> None:
     beyond = place / "0000000000000009-00000000000000ff.snap"
     later = Timer(0.3, beyond.touch)
     later.start()
-    AwaitSnapshot("n1", str(tmp_path), 0xFE).run(LocalHost("n1"), ignore_progress)  # type: ignore[arg-type]
+    AwaitSnapshot("n1", str(tmp_path), beyond=0xFE).run(LocalHost("n1"), ignore_progress)  # type: ignore[arg-type]
     assert beyond.exists()
 
 

@@ -37,10 +37,12 @@ def test_undo_after_a_restore_brings_back_the_original_files(make_disks: MakeDis
     disks.create_member("before")
     before = disks.member_files()
     places = inodes(disks)
+
     disks.restore()
     assert disks.member_files().items() >= RESTORED.items()
     assert "log of the backup" in disks.member_files().values()
     assert "before" not in disks.member_files().values()
+
     disks.undo()
     disks.undo(f"{LATER_STAMP}-undone-again")
     assert disks.member_files() == before
@@ -49,41 +51,45 @@ def test_undo_after_a_restore_brings_back_the_original_files(make_disks: MakeDis
 
 
 def interrupted_hosts(
-    make_disks: MakeDisks, live: bool, run: Callable[[Disks], None], *, restored: bool = False
+    make_disks: MakeDisks, has_member: bool, run: Callable[[Disks], None], *, restored: bool = False
 ) -> Iterator[tuple[Disks, dict[str, str]]]:
     """Yield hosts on which a run was killed before or after each step, with their data from before the restore.
 
-    With `live`, the host has a member. With `restored`, a whole restore comes before `run`; otherwise only its preparation.
+    With `restored`, a whole restore comes before `run`; otherwise only its preparation.
     After each yield, assert that the caller has brought the old data back, and that no write was deleted.
     """
     for when, program in KILL_POINTS:
         for at in count(1):
             disks = make_disks()
-            if live:
+            if has_member:
                 disks.create_member("before")
             before = disks.member_files()
-            disks.restore() if restored else disks.prepare()
+            if restored:
+                disks.restore()
+            else:
+                disks.prepare()
             if not disks.kill_at(at, when, lambda: run(disks), program):  # noqa: B023 (called at once)
                 assert at > 1  # at least one run was killed
                 break
-            if live:
-                assert (disks.config / "member").exists(), "without its mark it would start without its data"
+            if has_member:
+                assert (disks.config / "member").exists(), "without the marker, etcd would start empty"
             if disks.wal.exists():
-                assert (disks.data / "member").exists(), "with its log alone it would start, too"
+                assert (disks.data / "member").exists(), "etcd would start with only its log"
                 database = (disks.data / "member/snap/db").read_text()
-                assert (disks.config / "member").read_text() == f"member of {database}", "taken for another's"
+                identity = (disks.config / "member").read_text()
+                assert identity == f"member of {database}", "the identity belongs to other data"
             yield disks, before
             assert disks.member_files() == before
             assert disks.written <= disks.texts()
 
 
-member_or_blank = pytest.mark.parametrize("live", [True, False], ids=["a member", "blank"])
+member_or_blank = pytest.mark.parametrize("has_member", [True, False], ids=["a member", "blank"])
 
 
 @member_or_blank
 @pytest.mark.long
-def test_restore_killed_at_any_rename_is_finished_by_a_rerun(make_disks: MakeDisks, live: bool) -> None:
-    for disks, _ in interrupted_hosts(make_disks, live, Disks.swap):
+def test_restore_killed_at_any_rename_is_finished_by_a_rerun(make_disks: MakeDisks, has_member: bool) -> None:
+    for disks, _ in interrupted_hosts(make_disks, has_member, Disks.swap):
         disks.restore(f"{LATER_STAMP}-unused")
         assert disks.member_files().items() >= RESTORED.items()
         disks.undo()
@@ -91,22 +97,22 @@ def test_restore_killed_at_any_rename_is_finished_by_a_rerun(make_disks: MakeDis
 
 @member_or_blank
 @pytest.mark.long
-def test_restore_killed_at_any_rename_can_be_undone(make_disks: MakeDisks, live: bool) -> None:
-    for disks, _ in interrupted_hosts(make_disks, live, Disks.swap):
+def test_restore_killed_at_any_rename_can_be_undone(make_disks: MakeDisks, has_member: bool) -> None:
+    for disks, _ in interrupted_hosts(make_disks, has_member, Disks.swap):
         disks.undo()
 
 
 @member_or_blank
 @pytest.mark.long
-def test_undo_killed_at_any_rename_is_finished_by_a_rerun(make_disks: MakeDisks, live: bool) -> None:
-    for disks, _ in interrupted_hosts(make_disks, live, Disks.undo, restored=True):
+def test_undo_killed_at_any_rename_is_finished_by_a_rerun(make_disks: MakeDisks, has_member: bool) -> None:
+    for disks, _ in interrupted_hosts(make_disks, has_member, Disks.undo, restored=True):
         disks.undo(f"{LATER_STAMP}-undone-again")
 
 
 @pytest.mark.long
 @member_or_blank
-def test_restore_after_a_killed_undo_keeps_the_original_data(make_disks: MakeDisks, live: bool) -> None:
-    for disks, _ in interrupted_hosts(make_disks, live, Disks.undo, restored=True):
+def test_restore_after_a_killed_undo_keeps_the_original_data(make_disks: MakeDisks, has_member: bool) -> None:
+    for disks, _ in interrupted_hosts(make_disks, has_member, Disks.undo, restored=True):
         disks.restore(f"{LATER_STAMP}-unused")
         assert disks.member_files().items() >= RESTORED.items()
         disks.undo(f"{LATER_STAMP}-undone-again")
@@ -120,9 +126,11 @@ def test_restore_and_undo_work_if_the_data_or_wal_disk_was_lost(make_disks: Make
     shutil.rmtree(disks.place / lost)
     disks.written &= disks.texts()  # forget the writes that were on the lost disk
     before = disks.member_files()
+
     disks.restore()
     disks.restore(f"{LATER_STAMP}-unused")
     assert disks.member_files().items() >= RESTORED.items()
+
     disks.undo()
     assert disks.member_files() == before
     assert disks.written <= disks.texts()
@@ -158,17 +166,22 @@ def test_bad_snapshot_or_full_disk_is_refused_and_changes_nothing(make_disks: Ma
     disks = make_disks()
     disks.create_member("before")
     before = disks.member_files()
+
+    # The fake etcdutl fails as the content of the backup tells it to.
     (disks.place / "backup").write_text("damaged")
     with pytest.raises(Refused, match=r"n1: .*sha256 does not match.*the existing data is unchanged"):
         disks.prepare()
+
     (disks.place / "backup").write_text("too big")
     with pytest.raises(Refused, match="no space left on device") as caught:
         disks.prepare()
     assert "free some space" in caught.value.hint
+
     disks.set_free_space(1 << 20)
     with pytest.raises(Refused, match="has 1024 KiB free, 262144 KiB are needed") as caught:
         disks.prepare()
     assert "free some space" in caught.value.hint
+
     assert disks.member_files() == before
     assert [path.name for path in disks.data.iterdir()] == ["member"]
     assert [path.name for path in disks.log.iterdir()] == (["wal"] if disks.apart else [])
@@ -190,7 +203,9 @@ def test_timeouts_allow_a_large_snapshot_over_a_slow_link(tmp_path: Path) -> Non
     with snapshot.open("wb") as file:
         file.truncate(8 << 30)
     host: Any = CannedHost("n1")
-    PrepareData("n1", snapshot, ETCD, "/data", "", ("etcdutl",)).run(host, ignore_progress)
+    PrepareData("n1", snapshot, user=ETCD, data="/data", wal="", words=("etcdutl",)).run(
+        host, ignore_progress
+    )
     send_for_drill(host, snapshot)
     restore, drill = (command.timeout for command in host.asked if command.about != compression.PROBE_ABOUT)
     assert min(restore, drill) > 3 * (8 << 33) / 10e6  # 8 << 33 is 8 GiB in bits
@@ -206,17 +221,21 @@ def test_data_is_not_swapped_while_etcd_runs_or_nothing_is_prepared(make_disks: 
     disks = make_disks()
     disks.create_member("before")
     before = disks.member_files()
+
     with pytest.raises(CommandFailed, match="no restored data was prepared"):
         disks.swap()
+
     disks.prepare()
     for move in (disks.swap, disks.undo):
         disks.program("systemctl", "#!/bin/sh\necho activating\n")
         with pytest.raises(Failed, match=r"etcd.service is activating; its data was not touched"):
             move()
+
         disks.program("systemctl", "#!/bin/sh\necho inactive\n")
         with (disks.data / "member/snap/db").open() as held:
             fcntl.flock(held, fcntl.LOCK_EX)
             with pytest.raises(Failed, match="is locked: an etcd that systemd did not start"):
                 move()
+
     assert disks.member_files() == before
     assert sorted(path.name for path in disks.data.iterdir()) == ["etcdctl-remote.restored", "member"]

@@ -51,6 +51,15 @@ def run_released_script(disks: Disks, script: str, *values: str, backup: bytes =
     disks.host.run(Command(script, values), backup)
 
 
+def prepare_as_first_release(disks: Disks) -> None:
+    log = str(disks.log) if disks.apart else ""
+    etcdutl = (str(disks.place / "bin/etcdutl"), "snapshot", "restore")
+    size = margin = "10"  # bytes
+    run_released_script(
+        disks, PREPARE, ETCD, str(disks.data), log, size, margin, *etcdutl, backup=b"the backup"
+    )
+
+
 def released_swap_arguments(disks: Disks) -> tuple[str, ...]:
     places = disks.places(f"{FIRST_STAMP}-unused")
     return (
@@ -69,14 +78,13 @@ def test_restore_made_by_the_first_release_can_be_undone(make_disks: MakeDisks) 
     disks = make_disks()
     disks.create_member("before")
     before = disks.member_files()
-    log = str(disks.log) if disks.apart else ""
-    words = (str(disks.place / "bin/etcdutl"), "snapshot", "restore")
-    # The two numbers are the snapshot's size and the space that must stay free, in bytes.
-    run_released_script(disks, PREPARE, ETCD, str(disks.data), log, "10", "10", *words, backup=b"the backup")
+
+    prepare_as_first_release(disks)
     run_released_script(disks, SWAP, *released_swap_arguments(disks))
     kept = disks.data / f"moved-aside.{FIRST_STAMP}"
     assert (kept.owner(), (kept / "whole").owner()) == ("root", "root")
     assert disks.member_files().items() >= RESTORED.items()
+
     disks.undo()
     assert disks.member_files() == before
 
@@ -86,14 +94,14 @@ def test_interrupted_restore_of_the_first_release_is_finished(make_disks: MakeDi
     disks = make_disks()
     disks.create_member("before")
     before = disks.member_files()
-    log = str(disks.log) if disks.apart else ""
-    words = (str(disks.place / "bin/etcdutl"), "snapshot", "restore")
-    # The two numbers are the snapshot's size and the space that must stay free, in bytes.
-    run_released_script(disks, PREPARE, ETCD, str(disks.data), log, "10", "10", *words, backup=b"the backup")
+
+    prepare_as_first_release(disks)
     swap = (SWAP, *released_swap_arguments(disks))
     assert disks.kill_at(at, "after", lambda: run_released_script(disks, *swap))
+
     disks.restore(f"{LATER_STAMP}-unused")
     assert disks.member_files().items() >= RESTORED.items()
+
     disks.undo()
     assert disks.member_files() == before
 

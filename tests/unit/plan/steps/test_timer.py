@@ -16,6 +16,8 @@ from tests.simulation.fake_hosts import CannedHost, LocalHost, command_result
 
 pytestmark = runs()
 
+NOBODY = 65534
+
 FAKE_SYSTEMCTL = """#!/bin/sh
 # systemctl: the service's job runs for two polls, and then ends with the given result
 case $* in
@@ -62,27 +64,31 @@ exec /bin/rm "$@"
 @pytest.mark.skipif(os.geteuid() != 0 or not shutil.which("setpriv"), reason="needs root to become nobody")
 @runs("backups/unschedule")
 def test_removal_keeps_backups_and_deletes_leftovers_as_their_owner(tmp_path: Path) -> None:
-    for place in (tmp_path, *tmp_path.parents):  # the user nobody (65534) must be able to reach the folder
+    for place in (tmp_path, *tmp_path.parents):  # the user nobody must be able to reach the folder
         if not place.stat().st_mode & 0o001:
             place.chmod(0o755)
     folder = tmp_path / "backups"
     log = tmp_path / "log"
     folder.mkdir()
-    os.chown(folder, 65534, 65534)
+    os.chown(folder, NOBODY, NOBODY)
     log.touch()
     log.chmod(0o666)
     for name, text in (("systemctl", "#!/bin/sh\n"), ("rm", LOGGING_RM % log)):
         (tmp_path / name).write_text(text)
         (tmp_path / name).chmod(0o755)
-    names = ["demo-20261121T050000Z.db", "demo-20261121T050000Z.db.json", "demo-20261121T060000Z.db.part"]
-    for name in names:
+    backup_files = ["demo-20261121T050000Z.db", "demo-20261121T050000Z.db.json"]
+    partial = "demo-20261121T060000Z.db.part"
+    for name in (*backup_files, partial):
         (folder / name).touch()
     (tmp_path / "backup.sh").touch()
     host: Any = LocalHost("n1", path=f"{tmp_path}:{LocalHost.path}")
+
     ForgetTimer("n1", (str(tmp_path / "backup.sh"),), str(folder)).run(host, lambda done, total: None)
-    assert sorted(path.name for path in folder.iterdir()) == names[:2]
-    assert log.read_text().splitlines() == ["0 backup.sh", "0 stamp-etcd-backup.timer", f"65534 {names[2]}"]
-    (folder / names[0]).unlink()
-    (folder / names[1]).unlink()
+    assert sorted(path.name for path in folder.iterdir()) == backup_files
+    assert log.read_text().splitlines() == ["0 backup.sh", "0 stamp-etcd-backup.timer", f"{NOBODY} {partial}"]
+
+    # A folder without backups is removed.
+    for name in backup_files:
+        (folder / name).unlink()
     ForgetTimer("n1", (), str(folder)).run(host, lambda done, total: None)
     assert not folder.exists()

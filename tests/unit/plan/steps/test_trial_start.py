@@ -11,8 +11,19 @@ from etcdctl_remote.errors import Refused
 from etcdctl_remote.plan.steps.trial_start import CLIENTS, MEMBERS, OTHERS, TrialStart
 from tests.simulation.fake_hosts import CannedHost, command_result
 
-STEP = TrialStart("n1", "3.7.1", "etcd", "[Service]\n", "/opt/etcd/v3.7.1", "n1", "10.0.0.1", ("--x=1",))
-REFUSED = '{"level":"warn","msg":"rejected connection","error":"tls: no cipher suite supported by both"}\n'
+STEP = TrialStart(
+    host="n1",
+    version="3.7.1",
+    user="etcd",
+    unit="[Service]\n",
+    release="/opt/etcd/v3.7.1",
+    name="n1",
+    address="10.0.0.1",
+    words=("--x=1",),
+)
+NO_COMMON_CIPHER = (
+    '{"level":"warn","msg":"rejected connection","error":"tls: no cipher suite supported by both"}\n'
+)
 
 
 @pytest.mark.parametrize(
@@ -26,19 +37,19 @@ REFUSED = '{"level":"warn","msg":"rejected connection","error":"tls: no cipher s
         ),
         (
             CLIENTS,
-            REFUSED,
+            NO_COMMON_CIPHER,
             "would start, but no client could use it: tls: no cipher",
             "fix that under `settings`",
         ),
         (
             MEMBERS,
-            REFUSED,
+            NO_COMMON_CIPHER,
             "would start, but no member could connect: tls: no cipher",
             "fix that under `settings`",
         ),
         (
             OTHERS,
-            REFUSED,
+            NO_COMMON_CIPHER,
             "would start, but could not talk to the running members: tls",
             "deploy twice",
         ),
@@ -55,7 +66,8 @@ def test_failed_trial_start_is_refused_with_etcds_message_and_a_hint(
 ) -> None:
     with pytest.raises(Refused) as caught:
         STEP.run(
-            CannedHost("n1", {"check that etcd": command_result("", text, code)}), lambda done, total: None
+            CannedHost("n1", {"check that etcd": command_result(stderr=text, exit=code)}),
+            lambda done, total: None,
         )  # type: ignore[arg-type]
     assert expected in caught.value.message
     assert caught.value.message.endswith("; nothing was stopped")

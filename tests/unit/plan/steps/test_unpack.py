@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import hashlib
 import io
 import tarfile
@@ -18,10 +19,10 @@ from tests.unit.plan.steps.stub_hosts import ignore_progress, stub_host
 pytestmark = runs()
 
 
-def make_archive(
+def step_with_archive(
     path: Path, *, etcd: str = "#!/bin/sh\necho etcd Version: 3.6.14\n", without: str = ""
 ) -> InstallRelease:
-    """A release archive, laid out as the official ones are, and the step that installs it."""
+    """Write a release archive, laid out as the official ones are, and return the step that installs it."""
     files = {"etcd": etcd, "etcdctl": "#!/bin/sh\n", "Documentation/README.md": "read me"}
     with tarfile.open(path, "w:gz") as tar:
         for name, text in files.items():
@@ -37,7 +38,7 @@ def make_archive(
 
 
 def test_installs_a_release(tmp_path: Path) -> None:
-    step = make_archive(tmp_path / "etcd-v3.6.14-linux-amd64.tar.gz")
+    step = step_with_archive(tmp_path / "etcd-v3.6.14-linux-amd64.tar.gz")
     progress: list[tuple[int, int]] = []
     step.run(stub_host(tmp_path), lambda done, total: progress.append((done, total)))
     release = tmp_path / "opt/etcd/v3.6.14"
@@ -51,7 +52,7 @@ def test_installs_a_release(tmp_path: Path) -> None:
 
 def test_install_is_refused_if_only_reserved_disk_space_is_left(tmp_path: Path) -> None:
     """tar would fill the space reserved for root, and etcd would have no room for its log. Nothing is unpacked."""
-    step = make_archive(tmp_path / "etcd-v3.6.14-linux-amd64.tar.gz")
+    step = step_with_archive(tmp_path / "etcd-v3.6.14-linux-amd64.tar.gz")
     output = (
         "Filesystem 1024-blocks Used Available Capacity Mounted on",
         "/dev/sda1 900000 830000 65000 93% /",
@@ -59,13 +60,13 @@ def test_install_is_refused_if_only_reserved_disk_space_is_left(tmp_path: Path) 
     full = stub_host(tmp_path, df="printf '%s\\n' '" + "' '".join(output) + "'")
     with pytest.raises(CommandFailed, match=r"/ has 65000 KiB free, 655\d+ KiB are needed") as caught:
         step.run(full, ignore_progress)
-    assert caught.value.exit_status == 28  # ENOSPC
+    assert caught.value.exit_status == errno.ENOSPC
     assert list((tmp_path / "opt/etcd").iterdir()) == []
 
 
 def test_incomplete_release_directory_is_moved_aside(tmp_path: Path) -> None:
     """The directory is not deleted, because a process may be running from it."""
-    step = make_archive(tmp_path / "etcd-v3.6.14-linux-amd64.tar.gz")
+    step = step_with_archive(tmp_path / "etcd-v3.6.14-linux-amd64.tar.gz")
     half = tmp_path / "opt/etcd/v3.6.14"
     half.mkdir(parents=True)
     (half / "half").touch()
@@ -79,7 +80,7 @@ def test_incomplete_release_directory_is_moved_aside(tmp_path: Path) -> None:
 
 @runs("files/upload", "install/unpack")
 def test_a_binary_of_another_architecture_is_not_installed(tmp_path: Path) -> None:
-    step = make_archive(tmp_path / "etcd-v3.6.14-linux-amd64.tar.gz", etcd="\x7fELFnot really")
+    step = step_with_archive(tmp_path / "etcd-v3.6.14-linux-amd64.tar.gz", etcd="\x7fELFnot really")
     with pytest.raises(CommandFailed, match="does not run on this host") as caught:
         step.run(stub_host(tmp_path), ignore_progress)
     assert str(step.archive) in caught.value.hint
@@ -90,7 +91,7 @@ def test_a_binary_of_another_architecture_is_not_installed(tmp_path: Path) -> No
 @pytest.mark.parametrize("denial", ["Operation not permitted", "Permission denied"])
 def test_program_that_the_host_forbids_is_not_called_a_bad_archive(tmp_path, denial):
     """The program stands in for the shell, which prints these words if fapolicyd or a mount denies the start."""
-    step = make_archive(
+    step = step_with_archive(
         tmp_path / "etcd.tar.gz", etcd=f'#!/bin/sh\necho "sh: 1: $0: {denial}" >&2; exit 126\n'
     )
     with pytest.raises(CommandFailed, match=f"does not allow etcd to run: .*{denial}") as caught:
@@ -103,7 +104,7 @@ def test_program_that_the_host_forbids_is_not_called_a_bad_archive(tmp_path, den
 
 @pytest.mark.parametrize("missing", ["etcd", "etcdctl"])
 def test_archive_without_etcd_binaries_is_not_installed(tmp_path: Path, missing: str) -> None:
-    step = make_archive(tmp_path / "prometheus.tar.gz", without=missing)
+    step = step_with_archive(tmp_path / "prometheus.tar.gz", without=missing)
     with pytest.raises(CommandFailed, match=f"has no {missing} in its top folder") as caught:
         step.run(stub_host(tmp_path), ignore_progress)
     assert str(tmp_path / "prometheus.tar.gz") in caught.value.hint
@@ -112,7 +113,7 @@ def test_archive_without_etcd_binaries_is_not_installed(tmp_path: Path, missing:
 
 
 def test_archive_with_a_wrong_checksum_is_not_unpacked(tmp_path: Path) -> None:
-    step = replace(make_archive(tmp_path / "etcd-v3.6.14-linux-amd64.tar.gz"), sha256="0" * 64)
+    step = replace(step_with_archive(tmp_path / "etcd-v3.6.14-linux-amd64.tar.gz"), sha256="0" * 64)
     with pytest.raises(CommandFailed, match="arrived with a wrong checksum"):
         step.run(stub_host(tmp_path), ignore_progress)
     assert list((tmp_path / "opt/etcd").iterdir()) == []
@@ -122,7 +123,7 @@ FULL_DF = """echo Filesystem 1024-blocks Used Available Capacity Mounted on; ech
 
 
 def test_full_disk_while_unpacking_is_reported_and_cleaned_up(tmp_path: Path) -> None:
-    step = make_archive(tmp_path / "etcd-v3.6.14-linux-amd64.tar.gz")
+    step = step_with_archive(tmp_path / "etcd-v3.6.14-linux-amd64.tar.gz")
     with pytest.raises(CommandFailed, match=r"/opt has 1 KiB free, \d+ KiB are needed") as caught:
         step.run(stub_host(tmp_path, tar="exit 2", df=FULL_DF), ignore_progress)
     assert "free some space" in caught.value.hint
@@ -130,7 +131,7 @@ def test_full_disk_while_unpacking_is_reported_and_cleaned_up(tmp_path: Path) ->
 
 
 def test_tar_error_is_passed_on_if_the_disk_is_not_full(tmp_path: Path) -> None:
-    step = make_archive(tmp_path / "etcd-v3.6.14-linux-amd64.tar.gz")
+    step = step_with_archive(tmp_path / "etcd-v3.6.14-linux-amd64.tar.gz")
     with pytest.raises(CommandFailed, match="Input/output error") as caught:
         step.run(stub_host(tmp_path, tar="echo tar: Input/output error >&2; exit 2"), ignore_progress)
-    assert caught.value.exit_status == 1  # and not 28, which means a full disk
+    assert caught.value.exit_status == 1  # and not ENOSPC

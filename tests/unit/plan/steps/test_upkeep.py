@@ -27,11 +27,11 @@ from tests.simulation.fake_hosts import LocalHost
 
 pytestmark = runs()
 
-Program = Callable[[str], tuple[str, ...]]
+MakeEtcdctl = Callable[[str], tuple[str, ...]]
 
 
 @pytest.fixture
-def etcdctl(tmp_path: Path) -> Program:
+def etcdctl(tmp_path: Path) -> MakeEtcdctl:
     """Return a function that creates a fake etcdctl, which logs its arguments and runs the given commands."""
 
     def make(commands: str) -> tuple[str, ...]:
@@ -55,13 +55,12 @@ def run(step: Any) -> None:
 
 
 @runs("data/defrag_room", "data/defrag_room.owner", "etcdctl/change")
-def test_defrag_denied_by_auth_names_the_missing_root_role(etcdctl: Program, tmp_path: Path) -> None:
+def test_defrag_denied_by_auth_names_the_missing_root_role(etcdctl: MakeEtcdctl, tmp_path: Path) -> None:
     denial = "rpc error: code = PermissionDenied desc = etcdserver: permission denied"
     log = f"""echo '{{"level":"warn","error":"{denial}"}}' >&2"""
     program = etcdctl(f"{log}; echo 'Failed to defragment etcd member[x] ({denial})' >&2; exit 1")
     with pytest.raises(CommandFailed, match="permission denied") as caught:
-        # The numbers are the database's size and its used bytes, and the seconds for which the member may stall.
-        run(Defragment("n1", program, str(make_data_dir(tmp_path)), 100, 100, 1.0))
+        run(Defragment("n1", program, str(make_data_dir(tmp_path)), size=100, used=100, stall=1.0))
     assert "level" not in caught.value.message
     assert "grant-role etcdctl-n1 root" in caught.value.hint
 
@@ -84,15 +83,15 @@ def make_copy(data_dir: Path, name: str, size: int, age: float = 60) -> Path:
 @runs("data/remove_copies", "data/remove_copies.owner")
 def test_only_old_and_unopened_database_copies_are_removed(tmp_path: Path) -> None:
     data_dir = make_data_dir(tmp_path)
-    old = make_copy(data_dir, "1", 300)
-    older = make_copy(data_dir, "22", 40)
-    fresh = make_copy(data_dir, "333", 5000, age=-3600)
-    open_ = make_copy(data_dir, "4444", 5000)
+    old = make_copy(data_dir, "1", size=300)
+    older = make_copy(data_dir, "22", size=40)
+    fresh = make_copy(data_dir, "333", size=5000, age=-3600)
+    open_ = make_copy(data_dir, "4444", size=5000)
     with open_.open("rb"):
         copies = database_copies.find_copies(LOCAL_HOST, str(data_dir))
         assert copies.left == 340  # the bytes of `old` and `older`
         assert copies.free > 0
-        run(RemoveCopies("n1", str(data_dir), 340))
+        run(RemoveCopies("n1", str(data_dir), left=340))
     assert not old.exists()
     assert not older.exists()
     assert fresh.exists()
@@ -103,40 +102,42 @@ def test_only_old_and_unopened_database_copies_are_removed(tmp_path: Path) -> No
 def test_clean_directory_has_no_leftover_copies(tmp_path: Path) -> None:
     data_dir = make_data_dir(tmp_path)
     assert database_copies.find_copies(LOCAL_HOST, str(data_dir)).left == 0
-    run(RemoveCopies("n1", str(data_dir), 0))
+    run(RemoveCopies("n1", str(data_dir), left=0))
 
 
-def test_a_defragmentation_looks_for_room_first(tmp_path: Path, etcdctl: Program) -> None:
+def test_a_defragmentation_looks_for_room_first(tmp_path: Path, etcdctl: MakeEtcdctl) -> None:
     data_dir = str(make_data_dir(tmp_path))
     free = database_copies.find_copies(LOCAL_HOST, data_dir).free
     with pytest.raises(Refused, match="the member was not defragmented"):
-        run(Defragment("n1", etcdctl("exit 0"), data_dir, 2 * free, 2 * free, 1.0))
+        run(Defragment("n1", etcdctl("exit 0"), data_dir, size=2 * free, used=2 * free, stall=1.0))
     assert not (tmp_path / "calls").exists()
-    run(Defragment("n1", etcdctl("exit 0"), data_dir, 100, 100, 1.0))
+    run(Defragment("n1", etcdctl("exit 0"), data_dir, size=100, used=100, stall=1.0))
     assert calls(tmp_path) == ["--command-timeout=3600s defrag"]
 
 
 @runs("data/sync_database", "data/sync_database.owner")
 def test_a_directory_that_cannot_be_synced_fails_the_defragmentation(
-    tmp_path: Path, etcdctl: Program
+    tmp_path: Path, etcdctl: MakeEtcdctl
 ) -> None:
     """The sync comes after etcd's rename, and only if the step asks for it."""
     data_dir = make_data_dir(tmp_path)
-    run(Defragment("n1", etcdctl("exit 0"), str(data_dir), 100, 100, 1.0, sync=True))
+    run(Defragment("n1", etcdctl("exit 0"), str(data_dir), size=100, used=100, stall=1.0, sync=True))
+
+    # This etcdctl moves the directory away, so only a step that syncs it can fail.
     moving_etcdctl = etcdctl(f"mv {data_dir}/member/snap {data_dir}/away")
-    run(Defragment("n1", moving_etcdctl, str(data_dir), 100, 100, 1.0))
+    run(Defragment("n1", moving_etcdctl, str(data_dir), size=100, used=100, stall=1.0))
+
     (data_dir / "away").rename(data_dir / "member/snap")
     with pytest.raises(CommandFailed, match=r"(?s)sync the directory.*member/snap"):
-        run(Defragment("n1", moving_etcdctl, str(data_dir), 100, 100, 1.0, sync=True))
+        run(Defragment("n1", moving_etcdctl, str(data_dir), size=100, used=100, stall=1.0, sync=True))
 
 
 def test_defrag_needs_room_for_the_copy_and_one_wal_segment() -> None:
-    # 500 of the 900 bytes are in use, and only those are copied. LOG is the size of a WAL segment.
-    step = Defragment("n1", (), "/data", 900, 500, 1.0)
-    # Free bytes, and those of leftover copies.
-    step.refuse_full(database_copies.DatabaseCopies(LOG + 100, 400))
+    # Only the used bytes are copied, and the room of leftover copies counts as free. LOG is the size of a WAL segment.
+    step = Defragment("n1", (), "/data", size=900, used=500, stall=1.0)
+    step.refuse_full(database_copies.DatabaseCopies(free=LOG + 100, left=400))
     with pytest.raises(Refused):
-        step.refuse_full(database_copies.DatabaseCopies(LOG + 99, 400))
+        step.refuse_full(database_copies.DatabaseCopies(free=LOG + 99, left=400))
 
 
 ALREADY_COMPACTED = "echo 'Error: etcdserver: mvcc: required revision has been compacted' >&2; exit 1"
@@ -144,17 +145,17 @@ ALREADY_COMPACTED = "echo 'Error: etcdserver: mvcc: required revision has been c
 
 @pytest.mark.parametrize("commands", ["exit 0", ALREADY_COMPACTED])
 @runs("etcdctl/compact")
-def test_a_compaction_waits_for_this_member(tmp_path: Path, etcdctl: Program, commands: str) -> None:
-    run(Compact("n1", etcdctl(commands), 42))
+def test_a_compaction_waits_for_this_member(tmp_path: Path, etcdctl: MakeEtcdctl, commands: str) -> None:
+    run(Compact("n1", etcdctl(commands), revision=42))
     assert calls(tmp_path) == ["--command-timeout=3600s compaction --physical 42"]
 
 
-def test_etcdctl_error_is_reported_without_its_json_log(etcdctl: Program) -> None:
+def test_etcdctl_error_is_reported_without_its_json_log(etcdctl: MakeEtcdctl) -> None:
     commands = (
         """echo '{"level":"warn","error":"x"}' >&2; echo 'Error: etcdserver: corrupt cluster' >&2; exit 1"""
     )
     with pytest.raises(CommandFailed, match=r"exit 1: etcdserver: corrupt cluster") as caught:
-        run(Compact("n1", etcdctl(commands), 42))
+        run(Compact("n1", etcdctl(commands), revision=42))
     assert "level" not in str(caught.value)
 
 
@@ -169,14 +170,16 @@ def test_etcdctl_error_is_reported_without_its_json_log(etcdctl: Program) -> Non
     ],
 )
 def test_alarms_are_disarmed(
-    tmp_path: Path, etcdctl: Program, raised: str, agreed: bool, disarmed: bool
+    tmp_path: Path, etcdctl: MakeEtcdctl, raised: str, agreed: bool, disarmed: bool
 ) -> None:
     run(DisarmAlarms("n1", etcdctl(f'[ "$3" = disarm ] || printf "%s" "{raised}"'), agreed))
     assert calls(tmp_path) == ["alarm list", *(["alarm disarm"] if disarmed else [])]
 
 
 @runs("etcdctl/disarm")
-def test_disarm_is_refused_if_a_corrupt_alarm_was_raised_meanwhile(tmp_path: Path, etcdctl: Program) -> None:
+def test_disarm_is_refused_if_a_corrupt_alarm_was_raised_meanwhile(
+    tmp_path: Path, etcdctl: MakeEtcdctl
+) -> None:
     program = etcdctl("printf 'memberID:7 alarm:NOSPACE\nmemberID:8  alarm:CORRUPT \n'")
     with pytest.raises(Refused, match="CORRUPT was raised in the meantime; no alarm was disarmed"):
         run(DisarmAlarms("n1", program))
@@ -184,18 +187,13 @@ def test_disarm_is_refused_if_a_corrupt_alarm_was_raised_meanwhile(tmp_path: Pat
 
 
 @runs("etcdctl/try_write")
-def test_write_check_uses_a_transaction_that_never_writes(tmp_path: Path, etcdctl: Program) -> None:
+def test_write_check_uses_a_transaction_that_never_writes(tmp_path: Path, etcdctl: MakeEtcdctl) -> None:
     run(ProveWrites("n1", etcdctl(f"cat >{tmp_path}/txn")))
     assert (tmp_path / "txn").read_text() == 'mod("etcdctl-remote") < "0"\n\nput etcdctl-remote x\n\n\n'
+
+    failing = etcdctl("cat >/dev/null; echo 'Error: etcdserver: mvcc: database space exceeded' >&2; exit 1")
     with pytest.raises(CommandFailed, match="database space exceeded"):
-        run(
-            ProveWrites(
-                "n1",
-                etcdctl(
-                    "cat >/dev/null; echo 'Error: etcdserver: mvcc: database space exceeded' >&2; exit 1"
-                ),
-            )
-        )
+        run(ProveWrites("n1", failing))
 
 
 @dataclass
@@ -218,10 +216,12 @@ class Member:
 
 def test_corrupt_alarm_is_raised_for_a_member_by_its_id() -> None:
     member: Any = Member()
-    run(RaiseCorruptAlarm("n1", "n3", 7, lambda: member))
+    run(RaiseCorruptAlarm("n1", target="n3", member_id=7, connect=lambda: member))
     body = {"action": 1, "memberID": "7", "alarm": 2}  # in etcd's API: ACTIVATE and CORRUPT
-    assert (member.asked, member.closed) == ([("/v3/maintenance/alarm", body)], True)
-    silent: Any = Member("the JSON gateway is off there")
+    assert member.asked == [("/v3/maintenance/alarm", body)]
+    assert member.closed is True
+
+    silent: Any = Member(refuses="the JSON gateway is off there")
     with pytest.raises(Failed, match="the JSON gateway is off there") as caught:
-        run(RaiseCorruptAlarm("n1", "n3", 7, lambda: silent))
+        run(RaiseCorruptAlarm("n1", target="n3", member_id=7, connect=lambda: silent))
     assert "run `sudo systemctl disable --now etcd` on n3" in caught.value.hint
