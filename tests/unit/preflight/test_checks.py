@@ -31,7 +31,7 @@ class RecordedHost:
 
     def run(self, command: Command) -> Result:
         self.asked.append(command.about)
-        return Result(0, self.text.encode(), b"")
+        return Result(exit=0, stdout=self.text.encode(), stderr=b"")
 
 
 def member_output() -> str:

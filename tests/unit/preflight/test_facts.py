@@ -21,22 +21,16 @@ from .host_facts import cluster, deployed_facts
 
 pytestmark = runs()
 
+ENVIRONMENT = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL": "C"}
+
 
 def test_facts_of_a_running_member_are_parsed() -> None:
     host_facts = deployed_facts()
-    assert (
-        host_facts.uid,
-        host_facts.user_exists,
-        host_facts.machine,
-        host_facts.init,
-        host_facts.systemd,
-    ) == (
-        0,
-        True,
-        "x86_64",
-        "systemd",
-        252,
-    )
+    assert host_facts.uid == 0
+    assert host_facts.user_exists is True
+    assert host_facts.machine == "x86_64"
+    assert host_facts.init == "systemd"
+    assert host_facts.systemd == 252
     assert host_facts.os == "Debian GNU/Linux 12 (bookworm)"
     assert host_facts.missing == ()
     assert {"bash", "ip", "systemd-socket-activate", "systemd-socket-proxyd"} == host_facts.optional_commands
@@ -76,9 +70,8 @@ def test_the_script_runs_in_a_plain_shell_and_reads_only() -> None:
     spec = replace(cluster(), paths=replace(cluster().paths, data="/nowhere/a/b", config="/nowhere"))
     command = facts_command.command(spec)
     assert not command.writes
-    environment = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL": "C"}
     process = subprocess.run(
-        sh(command.script, *command.args), capture_output=True, env=environment, check=True
+        sh(command.script, *command.args), capture_output=True, env=ENVIRONMENT, check=True
     )
     assert process.stderr == b""
     host_facts = facts.read(spec, "n1", process.stdout.decode())
@@ -95,21 +88,18 @@ def test_without_ip_the_kernels_own_tables_give_the_addresses() -> None:
     """A host without iproute2 still reports its addresses."""
     command = facts_command.command(cluster())
     bare = sh(command.script, *command.args, swapped={"command -v ip >/dev/null": "false"})
-    environment = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL": "C"}
-    process = subprocess.run(bare, capture_output=True, check=True, env=environment)
+    process = subprocess.run(bare, capture_output=True, check=True, env=ENVIRONMENT)
     host_facts = facts.read(cluster(), "n1", process.stdout.decode())
     assert ("-", "127.0.0.1") in host_facts.addresses  # `-` is in the place of the interface's name
 
 
 def test_truncated_output_gives_unknown_facts() -> None:
     host_facts = facts.read(cluster(), "n1", "@@host\nx86_64\n1.5\n@@places\n")
-    assert (
-        host_facts.clock,
-        host_facts.uid,
-        host_facts.systemd,
-        host_facts.places,
-        host_facts.enforcing,
-    ) == (1.5, None, None, {}, None)
+    assert host_facts.clock == 1.5
+    assert host_facts.uid is None
+    assert host_facts.systemd is None
+    assert host_facts.places == {}
+    assert host_facts.enforcing is None
 
 
 def test_systemd_version_is_parsed_from_a_distribution_string() -> None:
@@ -124,9 +114,12 @@ def test_foreign_unit_and_program_files_are_detected(tmp_path: Path) -> None:
     link.symlink_to("/nowhere/etcdctl")
     unit.write_text("Environment=ETCDCTL_REMOTE_DIGEST=0\n")
     assert foreign_files(tmp_path) == ()
+
     program.write_text("")
     unit.write_text("[Service]\n")
     assert foreign_files(tmp_path) == (str(unit), str(program))
+
+    # A masked unit is foreign too.
     unit.unlink()
     unit.symlink_to("/dev/null")
     assert foreign_files(tmp_path) == (str(unit), str(program))
@@ -137,14 +130,17 @@ def test_data_dir_override_in_a_unit_or_drop_in_is_detected(tmp_path: Path) -> N
     dropin = tmp_path / "etcd.service.d/mine.conf"
     (tmp_path / "there/member").mkdir(parents=True)
     dropin.parent.mkdir()
+
+    # Neither the inventory's own directory nor a line that is commented out counts.
     unit.write_text("ExecStart=/usr/local/bin/etcd \\\n  --data-dir=/nowhere/a \\\n  --name=n1\n")
     dropin.write_text("#ExecStart=/usr/local/bin/etcd --data-dir=/else\n")
     assert read_facts(tmp_path).data_dir_overrides == ()
+
     unit.write_text(f"ExecStart=/usr/local/bin/etcd \\\n  --data-dir={tmp_path}/there \\\n  --name=n1\n")
     dropin.write_text('ExecStart=/usr/local/bin/etcd "--data-dir=/srv/etcd/" --name=n1\n')
     assert read_facts(tmp_path).data_dir_overrides == (
-        facts.DataDirOverride(str(unit), f"{tmp_path}/there", True),
-        facts.DataDirOverride(str(dropin), "/srv/etcd", False),
+        facts.DataDirOverride(by=str(unit), path=f"{tmp_path}/there", holds=True),
+        facts.DataDirOverride(by=str(dropin), path="/srv/etcd", holds=False),
     )
 
 
@@ -156,9 +152,8 @@ def read_facts(folder: Path) -> facts.Facts:
     spec = replace(cluster(), paths=replace(cluster().paths, bin=str(folder), data="/nowhere/a"))
     command = facts_command.command(spec)
     args = tuple(str(folder / "etcd.service") if arg == Layout.UNIT else arg for arg in command.args)
-    environment = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL": "C"}
     words = sh(command.script, *args)
-    process = subprocess.run(words, capture_output=True, env=environment, check=True)
+    process = subprocess.run(words, capture_output=True, env=ENVIRONMENT, check=True)
     return facts.read(spec, "n1", process.stdout.decode())
 
 
@@ -166,23 +161,23 @@ OURS = ("pki/current -> 0123456789abcdef", "pki/0123456789abcdef/ca.crt", "ident
 # The directory's entries (`a/` is a folder, `a -> b` a link), and then, by folder, the first four that are not ours.
 # In a directory that a deploy of ours has set up, other files are not reported.
 CONFIGS = [
-    ((), ()),
-    (("ssl/", "openssl.cnf"), (("", ("openssl.cnf", "ssl")),)),
-    (("manifests/", "pki/ca.crt"), (("", ("manifests",)), ("/pki", ("ca.crt",)))),
-    (("pki/ca.crt",), (("/pki", ("ca.crt",)),)),
-    (("a", "b", "c", "d", "e"), (("", ("a", "b", "c", "d")),)),
-    (("etcd.conf", "etcd.conf.rpmsave", "lost+found/"), ()),
-    (("pki/", ".etcdctl-remote.0123456789ab/"), ()),
-    (("pki/0123456789abcdef/ca.crt", "etcdctl.env"), ()),
-    ((*OURS, "notes", "pki/notes"), ()),
-    (("member -> identity", "notes"), ()),
-    (("pki/current -> elsewhere", "member", "notes"), (("", ("notes",)),)),
+    ((), {}),
+    (("ssl/", "openssl.cnf"), {"": ("openssl.cnf", "ssl")}),
+    (("manifests/", "pki/ca.crt"), {"": ("manifests",), "/pki": ("ca.crt",)}),
+    (("pki/ca.crt",), {"/pki": ("ca.crt",)}),
+    (("a", "b", "c", "d", "e"), {"": ("a", "b", "c", "d")}),
+    (("etcd.conf", "etcd.conf.rpmsave", "lost+found/"), {}),
+    (("pki/", ".etcdctl-remote.0123456789ab/"), {}),
+    (("pki/0123456789abcdef/ca.crt", "etcdctl.env"), {}),
+    ((*OURS, "notes", "pki/notes"), {}),
+    (("member -> identity", "notes"), {}),
+    (("pki/current -> elsewhere", "member", "notes"), {"": ("notes",)}),
 ]
 
 
 @pytest.mark.parametrize(("layout", "expected"), CONFIGS)
 def test_foreign_files_in_the_config_directory_are_detected(
-    tmp_path: Path, layout: tuple[str, ...], expected: tuple[tuple[str, tuple[str, ...]], ...]
+    tmp_path: Path, layout: tuple[str, ...], expected: dict[str, tuple[str, ...]]
 ) -> None:
     config = tmp_path / "config"
     for name in layout:
@@ -193,13 +188,15 @@ def test_foreign_files_in_the_config_directory_are_detected(
             place.symlink_to(target)
         elif not path.endswith("/"):
             place.touch()
+
     spec = replace(cluster(), paths=replace(cluster().paths, config=str(config), data="/nowhere/a"))
     command = facts_command.command(spec)
     words = sh(command.script, *command.args)
-    environment = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL": "C"}
-    process = subprocess.run(words, capture_output=True, env=environment, check=True)
+    process = subprocess.run(words, capture_output=True, env=ENVIRONMENT, check=True)
     occupied = facts.read(spec, "n1", process.stdout.decode()).occupied
-    assert tuple((place.path.removeprefix(str(config)), place.names) for place in occupied) == expected
+
+    reported = [(place.path.removeprefix(str(config)), place.names) for place in occupied]
+    assert reported == list(expected.items())
     owner = f"{config.owner()}:{config.group()}" if expected else ""
     assert {place.rights for place in occupied} <= {f"{mode} {owner}" for mode in ("0755", "0775")}
 

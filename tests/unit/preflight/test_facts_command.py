@@ -51,6 +51,8 @@ def test_every_closed_directory_above_the_data_is_found(tmp_path: Path, user: st
     spec = replace(cluster_spec(paths=Layout(data=f"{tmp_path}/link")), user=user)
     host: Any = LocalHost("n1")
 
-    closed = {path.partition(f"{tmp_path}/")[2] for path in ask(spec, spec.nodes[0], host).closed} - {""}
-    # `closed` are the directories that etcd's user cannot enter. The user `not-yet` does not exist.
-    assert closed == {"disk", "disk/a"} | (set() if user == "daemon" else {"disk/a/grouped"})
+    # `closed` are the directories that etcd's user cannot enter. Those above `tmp_path` are left out.
+    all_closed = ask(spec, spec.nodes[0], host).closed
+    closed = {path.partition(f"{tmp_path}/")[2] for path in all_closed} - {""}
+    # The user `not-yet` does not exist, so it is in no group.
+    assert closed == ({"disk", "disk/a"} if user == "daemon" else {"disk", "disk/a", "disk/a/grouped"})

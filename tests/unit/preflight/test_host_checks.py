@@ -75,7 +75,8 @@ def test_etcd_package_gives_a_warning_unless_its_own_etcd_runs() -> None:
     packages = (Package("dpkg", "etcd-server", restarts=True),)
     for facts in (fresh_facts(), deployed_facts()):
         finding = only_finding(replace(facts, packages=packages), "package")
-        assert (finding.result, "dpkg/info/etcd-server.p*" in finding.message) == (Grade.WARN, True)
+        assert finding.result == Grade.WARN
+        assert "dpkg/info/etcd-server.p*" in finding.message
     running_unit = UnitState("active", pid=812, fragment="/lib/systemd/system/etcd.service")
     assert "package" not in findings_by_check(replace(fresh_facts(), packages=packages, unit=running_unit))
 
@@ -109,8 +110,8 @@ def places_with(path: str, **changes: object) -> Mapping[str, FileSystem]:
     return {**places, path: replace(places[path], **changes)}  # type: ignore[arg-type]
 
 
-# 0A is LISTEN; 7 is the inode.
-FOREIGN = Socket(End(ip_address("::"), 2379), End(ip_address("::"), 0), "0A", 7)
+# A listener on the client port. The state 0A is LISTEN, and `owners` names its process by the inode.
+FOREIGN = Socket(local=End(ip_address("::"), 2379), remote=End(ip_address("::"), 0), state="0A", inode=7)
 ON_ONE_ADDRESS = replace(FOREIGN, local=End(ip_address("10.0.0.9"), 2379))
 
 Change = Callable[[Facts], Facts]
@@ -313,7 +314,7 @@ CASES: list[tuple[str, Change, Grade, str]] = [
 
 
 # The check, and a problem on the host of a running member.
-RUNNING: list[tuple[str, Change]] = [
+RUNNING_MEMBER_PROBLEMS: list[tuple[str, Change]] = [
     ("disk", lambda f: replace(f, places=places_with("/var/lib/etcd", free=64 * MIB))),
     ("disk", lambda f: replace(f, installed=True, places=places_with("/opt/etcd", free=MIB))),
     ("data", lambda f: replace(f, misowned=("/var/lib/etcd/member/x",))),
@@ -323,7 +324,7 @@ RUNNING: list[tuple[str, Change]] = [
 ]
 
 
-@pytest.mark.parametrize(("check", "change"), RUNNING)
+@pytest.mark.parametrize(("check", "change"), RUNNING_MEMBER_PROBLEMS)
 def test_existing_problems_of_a_running_member_do_not_block_deploy(check: str, change: Change) -> None:
     """Each problem would fail a first deploy. For a running member, the deploy may be what fixes it."""
     facts = change(replace(deployed_facts(), clock=NOW.timestamp(), asked_at=NOW.timestamp()))
@@ -332,7 +333,10 @@ def test_existing_problems_of_a_running_member_do_not_block_deploy(check: str, c
     assert [f for group in by_check.values() for f in group if f.result is Grade.FAIL] == []
 
 
-@pytest.mark.parametrize(("check", "change"), [each for each in RUNNING if each[0] in ("disk", "memory")])
+@pytest.mark.parametrize(
+    ("check", "change"),
+    [(check, change) for check, change in RUNNING_MEMBER_PROBLEMS if check in ("disk", "memory")],
+)
 def test_existing_problems_of_a_stopped_member_do_not_block_deploy(check: str, change: Change) -> None:
     """The member ran under these conditions before. They must not block its start, because the cluster may need it."""
     down = replace(deployed_facts(), unit=UnitState(), clock=NOW.timestamp(), asked_at=NOW.timestamp())
@@ -364,7 +368,8 @@ def test_unit_with_another_data_directory_is_reported(
 ) -> None:
     overrides = (DataDirOverride("/etc/systemd/system/etcd.service", "/srv/etcd", holds),)
     finding = only_finding(replace(deployed_facts(), data=data, data_dir_overrides=overrides), "data")
-    assert (finding.result, expected in finding.message) == (result, True), finding
+    assert finding.result == result, finding
+    assert expected in finding.message, finding
 
 
 def test_a_full_disk_forbids_the_next_release_on_a_running_member() -> None:
@@ -383,9 +388,8 @@ def test_each_finding_names_the_bad_value_or_the_fix(
 
 
 def test_free_space_below_the_quota_is_a_warning() -> None:
-    finding = findings_by_check(replace(fresh_facts(), places=places_with("/var/lib/etcd", free=1 << 30)))[
-        "disk"
-    ][0]
+    facts = replace(fresh_facts(), places=places_with("/var/lib/etcd", free=1 << 30))
+    finding = findings_by_check(facts)["disk"][0]
     assert finding.result is Grade.WARN
     assert "2 GiB" in finding.message
 
@@ -394,7 +398,7 @@ def test_free_space_below_the_quota_is_a_warning() -> None:
 @pytest.mark.parametrize(("free", "fails"), [(1279, True), (1280, False)])
 def test_a_new_member_needs_room_for_the_database_and_its_log(free: int, fails: bool) -> None:
     facts = replace(fresh_facts(), places=places_with("/var/lib/etcd", free=free * MIB))
-    assert [each.result for each in room_to_join(cluster(), facts, 1 << 30)] == (
+    assert [each.result for each in room_to_join(cluster(), facts, database=1 << 30)] == (
         [Grade.FAIL] if fails else []
     )
 
@@ -439,7 +443,8 @@ def test_large_clock_offset_names_the_clock_to_fix() -> None:
         hosts = {name: replace(fresh_facts(name), clock=others_clock) for name in ("n2", "n3")}
         hosts["n1"] = replace(fresh_facts("n1"), clock=ago)
         (finding,) = findings_of(hosts, "n1", "clock")
-        assert (finding.result, expected in finding.message) == (Grade.FAIL, True), finding
+        assert finding.result == Grade.FAIL, finding
+        assert expected in finding.message, finding
 
 
 def findings_of(hosts: Mapping[str, Facts], node: str, check: str) -> list[Finding]:

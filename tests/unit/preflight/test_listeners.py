@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field, replace
-from typing import Any
+from typing import Any, NamedTuple
 
 import pytest
 
@@ -42,10 +42,14 @@ class ListeningHost:
         raise PermissionError
 
 
-def open_ports(host: Any, facts: Facts, spec=None) -> tuple[dict[str, str], dict[str, str]]:
-    """Return what listens on each port (`plain` is our TCP listener), and why the other ports cannot be probed."""
+class Ports(NamedTuple):
+    open: dict[str, str]  # what listens on each port; `plain` is our TCP listener
+    unprobed: dict[str, str]  # why each other port cannot be probed
+
+
+def open_ports(host: Any, facts: Facts, spec=None) -> Ports:
     listeners = open_listeners(host, spec or cluster(), facts, Contexts({}, {}))
-    return listeners.open, listeners.unprobed_reasons
+    return Ports(listeners.open, listeners.unprobed_reasons)
 
 
 def test_a_fresh_hosts_ports_are_opened_by_a_command_that_writes() -> None:
@@ -86,9 +90,9 @@ def test_ports_are_opened_on_the_new_address_of_a_moving_member() -> None:
     first, *others = cluster().nodes
     moved = replace(cluster(), nodes=(replace(first, address="10.226.82.99"), *others))
     moving = replace(deployed_facts(), etcd_on_other_ports=True)
-    assert open_ports(host, moving, moved)[0] == dict.fromkeys(PORTS, "plain")
+    assert open_ports(host, moving, moved).open == dict.fromkeys(PORTS, "plain")
     # `former` is our running etcd, whose certificates do not have its new names yet.
-    assert open_ports(host, moving)[0] == dict.fromkeys(PORTS, "former")
+    assert open_ports(host, moving).open == dict.fromkeys(PORTS, "former")
     _, why = open_ports(host, deployed_facts(), moved)
     assert "`readdress` moves it to the address in the inventory" in why["peer"]
 

@@ -10,7 +10,7 @@ from etcdctl_remote.preflight.names import names
 
 from .host_facts import cluster, fresh_facts
 
-OWN = {f"n{n}.example": (f"10.226.82.1{n}",) for n in (1, 2, 3)}
+RIGHT_ADDRESSES = {f"n{n}.example": (f"10.226.82.1{n}",) for n in (1, 2, 3)}
 SPEC = replace(
     cluster(), nodes=tuple(replace(node, advertise=f"{node.name}.example") for node in cluster().nodes)
 )
@@ -23,14 +23,16 @@ def check_names(
 ) -> list[Finding]:
     """Check three hosts that resolve all names. `hosts` has the names that a host resolves differently."""
     facts = {
-        name: replace(fresh_facts(name), names={**OWN, **hosts.get(name, {})}, hosts=lines)
+        name: replace(fresh_facts(name), names={**RIGHT_ADDRESSES, **hosts.get(name, {})}, hosts=lines)
         for name in ("n1", "n2", "n3")
     }
     return list(names(SPEC, facts))
 
 
-def complaints(*args: object, **options: object) -> list[Finding]:
-    return [finding for finding in check_names(*args, **options) if finding.result is not Grade.PASS]  # type: ignore[arg-type]
+def complaints(
+    hosts: Mapping[str, Mapping[str, tuple[str, ...]]], lines: tuple[tuple[int, str], ...] = ()
+) -> list[Finding]:
+    return [finding for finding in check_names(hosts, lines) if finding.result is not Grade.PASS]
 
 
 def test_names_that_resolve_the_same_on_all_hosts_pass() -> None:
@@ -60,6 +62,7 @@ def test_a_hosts_own_name_at_127_0_1_1_is_a_warning_with_its_line() -> None:
         in finding.message
     )
     assert finding.message.endswith("change the address to 10.226.82.11")
+
     template = "/etc/cloud/templates/hosts.debian.tmpl"
     # The line number 0 stands for cloud-init's template.
     (finding,) = complaints({"n1": {"n1.example": ("127.0.1.1",)}}, lines=(HOSTS_LINE, (0, template)))

@@ -21,6 +21,7 @@ AUTOMATIC = "$nrconf{restart} = 'a';"
 
 
 def restarts(folder, hook, settings, *, installed=True):
+    """Whether needrestart would restart etcd, given the text of apt's hook and of the operator's settings."""
     (folder / "conf.d").mkdir(exist_ok=True)
     (folder / "hooks").mkdir(exist_ok=True)
     (folder / "hooks/99needrestart").write_text(f"{hook}\n")

@@ -25,7 +25,8 @@ from etcdctl_remote.remote.fleet import Fleet
 from .host_facts import certificates, cluster, fresh_facts
 
 FACTS = {name: fresh_facts(name) for name in ("n1", "n2", "n3")}
-ALL = list(among(cluster(), FACTS))
+CONNECTIONS = list(among(cluster(), FACTS))
+ESTABLISHED = "01"  # as in /proc/net/tcp
 
 
 def end(address: str, port: int) -> End:
@@ -35,17 +36,20 @@ def end(address: str, port: int) -> End:
 def judge_probe(trials: Sequence[Trial], **probe_fields: object) -> list[Finding]:
     """Judge a probe in which all connections succeeded, except the given ones."""
     by_connection = {trial.conn: trial for trial in trials}
-    probe = Probe(tuple(by_connection.get(conn, Trial(conn, "tls")) for conn in ALL))
+    probe = Probe(tuple(by_connection.get(conn, Trial(conn, "tls")) for conn in CONNECTIONS))
     return network_findings(cluster(), certificates(), FACTS, replace(probe, **probe_fields))  # type: ignore[arg-type]
 
 
 def connection(source: str, target: str, kind: str) -> Connection:
-    return next(conn for conn in ALL if (conn.source, conn.target, conn.kind) == (source, target, kind))
+    return next(
+        conn for conn in CONNECTIONS if (conn.source, conn.target, conn.kind) == (source, target, kind)
+    )
 
 
 def test_probe_covers_every_pair_on_both_ports_and_each_node_itself() -> None:
-    assert len(ALL) == len(set(ALL)) == 15  # 6 ordered pairs on 2 ports, and each node's own client port
-    assert {(conn.source, conn.kind) for conn in ALL if conn.source == conn.target} == {
+    # 6 ordered pairs on 2 ports, and each node's own client port.
+    assert len(CONNECTIONS) == len(set(CONNECTIONS)) == 15
+    assert {(conn.source, conn.kind) for conn in CONNECTIONS if conn.source == conn.target} == {
         (n, "client") for n in FACTS
     }
 
@@ -72,11 +76,11 @@ def test_large_cluster_probes_each_node_over_tls_from_two_peers() -> None:
     for count, by_tls in ((9, 9 * 8 * 2 + 9), (10, 10 * 2 * 2 + 10)):
         nodes = cluster(count).nodes
         todo = list(among(cluster(count), [node.name for node in nodes]))
-        near, far = split(todo, [node.name for node in nodes])  # with TLS, and without
-        assert len(near) == by_tls
-        assert {*near, *far} == {*todo}
-        assert len(near) + len(far) == len(todo) == count * (count - 1) * 2 + count
-        dialled = Counter((conn.target, conn.kind) for conn in near if conn.source != conn.target)
+        with_tls, without_tls = split(todo, [node.name for node in nodes])
+        assert len(with_tls) == by_tls
+        assert {*with_tls, *without_tls} == {*todo}
+        assert len(with_tls) + len(without_tls) == len(todo) == count * (count - 1) * 2 + count
+        dialled = Counter((conn.target, conn.kind) for conn in with_tls if conn.source != conn.target)
         assert set(dialled.values()) == {min(count - 1, 2) if count > 9 else 8}
 
 
@@ -84,6 +88,7 @@ def test_connection_tried_without_tls_is_not_reported_as_tls() -> None:
     findings = judge_probe([Trial(connection("n1", "n3", kind), "connected") for kind in ("client", "peer")])
     assert [f.message for f in findings if f.node == "n1"] == ["reaches both ports of n2 n3, n2 over TLS"]
     assert {f.result for f in findings} == {Grade.PASS}
+
     finding, *_ = network_findings(
         cluster(), certificates(), FACTS, Probe(trials=(Trial(connection("n1", "n3", "peer"), "connected"),))
     )
@@ -96,16 +101,18 @@ def addresses(conn: Connection) -> list[Address]:
 
 
 def socket_tables(seen_as: str) -> dict[str, tuple[Socket, ...]]:
-    """n1 and n3 have dialled n2's peer port; n2 sees n1 as `seen_as`. The state 01 is ESTABLISHED."""
+    """n1 and n3 have dialled n2's peer port; n2 sees n1 as `seen_as`."""
     target = end("10.226.82.12", 2380)
-    here = end("10.226.82.11", 5001)
-    there = end("10.226.82.13", 5002)
+    from_n1 = end("10.226.82.11", 5001)
+    from_n3 = end("10.226.82.13", 5002)
     return {
-        "n1": (Socket(here, target, "01", 1),),
-        "n3": (Socket(there, target, "01", 1),),
+        "n1": (Socket(local=from_n1, remote=target, state=ESTABLISHED, inode=1),),
+        "n3": (Socket(local=from_n3, remote=target, state=ESTABLISHED, inode=1),),
         "n2": (
-            Socket(target, replace(here, address=ip_address(seen_as)), "01", 1),
-            Socket(target, there, "01", 2),
+            Socket(
+                local=target, remote=replace(from_n1, address=ip_address(seen_as)), state=ESTABLISHED, inode=1
+            ),
+            Socket(local=target, remote=from_n3, state=ESTABLISHED, inode=2),
         ),
     }
 
@@ -166,7 +173,7 @@ def test_unknown_source_passes_when_san_verification_is_skipped() -> None:
     """`peer-skip-client-san-verification` switches the rule off where it is set."""
     lax = tuple(replace(n, settings={"peer-skip-client-san-verification": "true"}) for n in cluster().nodes)
     probe = Probe(
-        tuple(Trial(conn, "tls") for conn in ALL),
+        tuple(Trial(conn, "tls") for conn in CONNECTIONS),
         {("n1", "n2"): Source(frozenset({ip_address("192.0.2.7")}))},
     )
     findings = network_findings(replace(cluster(), nodes=lax), certificates(), FACTS, probe)
@@ -191,6 +198,8 @@ def test_port_that_cannot_be_probed_only_warns() -> None:
     findings = judge_probe(trials, unprobed={("n3", "peer"): "the port is in use"})
     assert {f.result for f in findings} == {Grade.WARN}
     assert any("port 2380 cannot be tested: the port is in use" in f.message for f in findings)
+
+    # Hosts without facts cannot be probed either.
     gone = network_findings(cluster(), certificates(), {"n1": fresh_facts()}, Probe())
     assert [(f.node, f.result) for f in gone] == [("n2", Grade.WARN), ("n3", Grade.WARN)]
 
@@ -215,8 +224,8 @@ def test_members_may_reject_only_the_placeholder_of_a_new_node():
 
 def test_bash_connect_result_overrides_the_ssh_error() -> None:
     """SSH says only that the connection failed. bash on the node gives the reason, or connects after all."""
-    failed = Trial(ALL[0], "refused", "Connect failed")
-    assert combine_results(failed, "No route to host") == Trial(ALL[0], "refused", "No route to host")
+    failed = Trial(CONNECTIONS[0], "refused", "Connect failed")
+    assert combine_results(failed, "No route to host") == Trial(CONNECTIONS[0], "refused", "No route to host")
     assert combine_results(failed, "").outcome == "lost"  # bash timed out
     assert combine_results(failed, "open").outcome == "tcp"
     assert combine_results(failed, None) is failed

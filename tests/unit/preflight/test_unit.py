@@ -49,17 +49,17 @@ def test_deploy_lints_only_customised_units() -> None:
 class LintingHost:
     """A host on which the unit's lint gives a fixed answer."""
 
-    said: str = ""
+    stderr: str = ""
     status: int = 0
     name: str = "n1"
-    given: list[bytes] = field(default_factory=list)
+    inputs: list[bytes] = field(default_factory=list)
     output: str = ""
 
     def run(self, command: host.Command, stdin: bytes = b"") -> host.Result:
-        self.given.append(stdin)
+        self.inputs.append(stdin)
         assert command.writes
         if self.status:
-            raise CommandFailed(self.name, command.about, self.status, self.said)
+            raise CommandFailed(self.name, command.about, self.status, self.stderr)
         return host.Result(0, self.output.encode(), b"")
 
 
@@ -71,8 +71,8 @@ def test_complete_unit_is_linted_and_passes() -> None:
     fake_host = LintingHost()
     (finding,) = lint_findings(fake_host)
     assert (finding.node, finding.check, finding.result) == ("n1", "unit", Grade.PASS)
-    assert b"--name=n1" in fake_host.given[0]
-    assert b"[Install]" in fake_host.given[0]
+    assert b"--name=n1" in fake_host.inputs[0]
+    assert b"[Install]" in fake_host.inputs[0]
 
 
 def test_ignored_drop_in_line_is_a_warning() -> None:
@@ -95,13 +95,17 @@ def test_option_unknown_to_an_old_systemd_passes_with_a_note() -> None:
 
 
 def test_systemd_complaint_fails_with_a_hint() -> None:
-    (finding,) = lint_findings(LintingHost("systemd would ignore Foo=1: Unknown key", units.BAD_UNIT))
+    (finding,) = lint_findings(
+        LintingHost(stderr="systemd would ignore Foo=1: Unknown key", status=units.BAD_UNIT)
+    )
     assert finding.result is Grade.FAIL
     assert finding.message == (
         "systemd would ignore Foo=1: Unknown key → fix it under `service` in the inventory "
         "(or in the drop-in file, if systemd names one)"
     )
-    (finding,) = lint_findings(LintingHost("mktemp: Read-only file system", 1))
+
+    # A lint that cannot run only warns.
+    (finding,) = lint_findings(LintingHost(stderr="mktemp: Read-only file system", status=1))
     assert finding.result is Grade.WARN
     assert "cannot be verified" in finding.message
     assert "Read-only" in finding.message
@@ -141,6 +145,7 @@ def test_lint_ignores_that_etcd_is_not_installed_yet(
     text = output.format(unit="$unit", program=PROGRAM)
     tool.write_text(f'#!/bin/sh\nfor unit do :; done\necho "{text}" >&2\nexit {status}\n', encoding="ascii")
     tool.chmod(0o755)
+
     command = units.lint(PROGRAM, service.LINES)
     process = subprocess.run(
         sh(command.script, *command.args[:-1], run / "XXXXXX"),
@@ -150,13 +155,14 @@ def test_lint_ignores_that_etcd_is_not_installed_yet(
         text=True,
         check=False,
     )
+
     assert process.returncode == (units.BAD_UNIT if refused else 0)
     assert refused in process.stderr
     assert bool(process.stderr) == bool(refused)
     assert ("z.conf:2: Unknown key" in process.stdout) == ("z.conf" in output), (
-        "an operator's own line is told"
+        "an ignored line of the operator's drop-in is reported"
     )
     assert ("without Nice=-10" in process.stdout) == ("'Nice'" in output), (
-        "so is one of ours that may be ignored"
+        "a line of ours that systemd may ignore is reported"
     )
     assert list(run.iterdir()) == []
