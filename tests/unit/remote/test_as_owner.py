@@ -61,7 +61,9 @@ def test_symlink_gives_no_access_to_files_of_root(data: Path) -> None:
     secret.chmod(0o600)
     (data / "link").symlink_to(secret)
     process = run(as_owner('cat "$1/link"; echo his >"$1/link"'), data)
-    assert (process.returncode > 0, process.stdout, secret.read_text()) == (True, "", "root's")
+    assert process.returncode > 0
+    assert process.stdout == ""
+    assert secret.read_text() == "root's"
 
 
 def test_lock_descriptor_is_not_inherited_by_the_owners_command(data: Path) -> None:
@@ -79,13 +81,17 @@ def test_terminated_command_waits_for_the_owners_cleanup(data: Path) -> None:
     words = sh(as_owner(clearing), data)
     with subprocess.Popen(words, start_new_session=True) as process:
         until((data / "mine").exists)
+
         os.killpg(process.pid, signal.SIGTERM)
         until((data / "clearing").exists)
+
+        # A second signal does not end the wait for the cleanup.
         os.killpg(process.pid, signal.SIGTERM)
         with pytest.raises(subprocess.TimeoutExpired):
             process.wait(0.2)
+
         (data / "go").touch()
-        assert process.wait(PATIENCE) == 143  # 128 + SIGTERM
+        assert process.wait(PATIENCE) == 128 + signal.SIGTERM
     assert not (data / "mine").exists()
 
 
@@ -96,7 +102,7 @@ def test_terminating_the_outer_shell_ends_the_command(data: Path) -> None:
         assert process.stdout
         assert process.stdout.readline()
         process.terminate()
-        assert process.wait(PATIENCE) == 143  # 128 + SIGTERM
+        assert process.wait(PATIENCE) == 128 + signal.SIGTERM
 
 
 def test_command_runs_with_the_primary_group_of_the_owner(data: Path) -> None:
@@ -120,13 +126,17 @@ def test_hand_over_changes_the_owner_without_following_symlinks(data: Path) -> N
     (data / "member/wal/0.wal").touch(0o600)
     (data / "member/link").symlink_to(data.parent / "secret")
     (data.parent / "secret").touch()
+
+    # By default, only etcd's own entries change their owner.
     assert run(f'{HAND_OVER}hand_over "$1"', data).returncode == 0
     owners = {str(path.relative_to(data)): path.lstat().st_uid for path in data.rglob("*")}
     assert owners.pop("backups") == 0
     assert set(owners.values()) == {ETCD.pw_uid}
+
     assert run(f"{HAND_OVER}hand_over \"$1\" '* .[!.]*'", data).returncode == 0
     assert (data / "backups").stat().st_uid == ETCD.pw_uid
     assert (data.parent / "secret").stat().st_uid == 0
+
     assert run(f'{HAND_OVER}hand_over "$1"', data / "none").returncode == 0
 
 
@@ -136,10 +146,13 @@ def test_user_directory_is_given_to_root_before_removal(data: Path, mounted: str
     (data / "link").symlink_to(data.parent)
     print_rights = f"stat -c '%a %u' {shlex.quote(str(data))} >&2"
     script = f'{TAKE_AWAY}mountpoint() {{ {print_rights}; {mounted}; }}\ntake_away "$1"'
+
     assert run(script, data).stderr == "700 0\n"
     assert data.exists() == (mounted == "true")
     assert not data.exists() or not list(data.iterdir())
     assert data.parent.exists()
+
+    # A directory that is root's already keeps its mode.
     data.mkdir(exist_ok=True)
     data.chmod(0o755)
     assert run(script, data).stderr == "755 0\n"
@@ -187,19 +200,27 @@ def test_etcds_user_works_in_a_directory_of_root_that_its_group_can_write(data):
     assert write_as_data_owner(data.parent / "link") is None
 
 
+def prepare_restore(data, tool):
+    """Run the first script of a restore, with the command `tool` in the place of etcdutl."""
+    no_wal_directory = ""
+    snapshot_size = margin = 0
+    return run(
+        scripts.load("restore/prepare"), data, no_wal_directory, ETCD.pw_uid, snapshot_size, margin, *tool
+    )
+
+
 def test_restore_in_an_empty_group_writable_directory_runs_as_the_named_user(data):
     share_with_group(data)
     (data / "member").rmdir()
     tool = ("sh", "-c", ": >/proc/self/fd/6/made")
-    # There is no directory for the log. The zeros are the snapshot's size and the bytes that must stay free.
-    run(scripts.load("restore/prepare"), data, "", ETCD.pw_uid, 0, 0, *tool)
+    prepare_restore(data, tool)
     assert (data / "made").stat().st_uid == ETCD.pw_uid
 
 
 def test_restore_below_a_closed_directory_works_with_gnu_mv_and_else_says_why_not(data):
     data.parent.chmod(0o700)
     tool = ("sh", "-c", 'mkdir -p "${1#--data-dir=}/member"')
-    process = run(scripts.load("restore/prepare"), data, "", ETCD.pw_uid, 0, 0, *tool)
+    process = prepare_restore(data, tool)
     if "GNU" in run("mv --version").stdout:
         assert (data / "etcdctl-remote.restored/member").is_dir(), process
     else:
@@ -221,13 +242,19 @@ def test_a_copy_replaces_only_that_of_the_same_log_and_holds_only_what_the_owner
 
     copies = data.parent / "copies"
     (data / "wal").mkdir()
+
+    # The second copy of the same log replaces the first.
     assert (copy(), copy()) == (0, 0)
     (first,) = copies.glob("*.tar")
+
+    # A new log gets a copy of its own.
     (data / "wal").rename(data / "moved-aside.1")
     (data / "wal").mkdir()
     assert copy() == 0
+
     (data / "secret").touch(mode=0o600)  # root's, so the owner cannot read it
     assert copy() == 1
+
     (second,) = {*copies.glob("*.tar"), *copies.glob("*.new")} - {first}
     with tarfile.open(first) as old, tarfile.open(second) as new:
         assert (old.getnames(), sorted(new.getnames())) == ([".", "./wal"], [".", "./moved-aside.1", "./wal"])

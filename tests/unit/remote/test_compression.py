@@ -6,7 +6,7 @@ import gzip
 import hashlib
 import os
 import zlib
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from pathlib import Path
 
 import pytest
@@ -32,10 +32,11 @@ FAST = 1e9
 
 @dataclass
 class HostBehindLine(LocalHost):
-    """This machine behind a line of a given speed. `moved` holds the input and output of the last command."""
+    """This machine behind a line of a given speed."""
 
     speed: float = SLOW
-    moved: list[bytes] = field(default_factory=list)
+    last_input: bytes = b""  # as it crossed the line
+    last_output: bytes = b""
 
     def run(self, command, stdin=b"", *, check=True, sent=None):
         data = stdin if isinstance(stdin, bytes) else stdin.read()
@@ -43,8 +44,13 @@ class HostBehindLine(LocalHost):
         if command.script == scripts.load("transfer/probe_up"):
             assert int(result.text) >= 0
             return command_result(f"{len(data) / self.speed * 1e6:.0f}\n")
-        self.moved = [data, result.stdout]
+        self.last_input = data
+        self.last_output = result.stdout
         return result
+
+
+def discard(data: bytes) -> None:
+    pass
 
 
 def download_file(host, path: Path, size: int | None, monkeypatch) -> bytes:
@@ -55,7 +61,7 @@ def download_file(host, path: Path, size: int | None, monkeypatch) -> bytes:
         Command(scripts.load("lib/compressed") + 'compressed <"$1"', (str(path),)),
         size,
         pieces.append,
-        lambda stderr: None,
+        discard,
     )
     return b"".join(pieces)
 
@@ -71,7 +77,10 @@ def test_upload_is_compressed_only_if_that_is_faster(tmp_path, kind, speed, comp
     host = HostBehindLine("n1", speed=speed)
     sent = []
     assert compression.upload(host, Command("gzip -cdf"), tmp_path / "db", sent.append).stdout == DATA[kind]
-    assert len(host.moved[0]) < SIZE / 3 if compressed else host.moved[0] == DATA[kind]
+    if compressed:
+        assert len(host.last_input) < SIZE / 3
+    else:
+        assert host.last_input == DATA[kind]
     assert sum(sent) == SIZE
     assert len(host.asked) == (1 if kind == "random" else 2)  # the line is timed only for data that shrinks
 
@@ -84,7 +93,10 @@ def test_download_is_compressed_only_if_that_is_faster(
     (tmp_path / "db").write_bytes(DATA[kind])
     host = HostBehindLine("n1", speed=speed)
     assert download_file(host, tmp_path / "db", SIZE, monkeypatch) == DATA[kind]
-    assert len(host.moved[1]) < SIZE / 3 if compressed else host.moved[1] == DATA[kind]
+    if compressed:
+        assert len(host.last_output) < SIZE / 3
+    else:
+        assert host.last_output == DATA[kind]
 
 
 @runs()
@@ -93,7 +105,7 @@ def test_a_host_whose_gzip_is_slower_than_the_line_sends_plain_data(tmp_path, mo
     (tmp_path / "gzip").write_text('#!/bin/sh\nsleep 0.2; exec /bin/gzip "$@"\n')
     (tmp_path / "gzip").chmod(0o755)
     host = HostBehindLine("n1", path=f"{tmp_path}:{LocalHost.path}", speed=10e6)
-    assert download_file(host, tmp_path / "db", SIZE, monkeypatch) == host.moved[1] == DATA["text"]
+    assert download_file(host, tmp_path / "db", SIZE, monkeypatch) == host.last_output == DATA["text"]
 
 
 @runs()
@@ -111,7 +123,7 @@ def test_the_line_is_timed_with_a_small_part_and_only_for_a_large_snapshot(tmp_p
         host.asked.clear()
         path.write_bytes(DATA["text"][:size])
         compression.upload(host, Command("cat"), path)
-        compression.download(host, Command("true"), size, len, len)
+        compression.download(host, Command("true"), size, out=discard, err=discard)
         timed = [command for command in host.asked if command.about == "time the line"]
         assert [(command.root, command.writes) for command in timed] == [(False, False)] * probes
     assert timed[1].args == (str(SIZE // 64),)  # the sample is a 64th of the snapshot
@@ -120,7 +132,7 @@ def test_the_line_is_timed_with_a_small_part_and_only_for_a_large_snapshot(tmp_p
 def test_a_host_that_answers_the_probe_without_end_is_stopped() -> None:
     host = CannedHost("n1", {"time": command_result("0" * (compression.SAMPLE + 1))})
     with pytest.raises(Failed, match=r"^n1: time the line: the host sent more than was asked for"):
-        compression.download(host, Command("", about="save"), None, len, len)
+        compression.download(host, Command("", about="save"), size=None, out=discard, err=discard)
 
 
 def host_that_sends(data: bytes, monkeypatch) -> CannedHost:
@@ -133,19 +145,25 @@ def host_that_sends(data: bytes, monkeypatch) -> CannedHost:
 def test_data_that_expands_a_thousandfold_is_passed_on_in_small_pieces(monkeypatch) -> None:
     sizes: list[int] = []
     host = host_that_sends(gzip.compress(bytes(32 << 20)), monkeypatch)
-    compression.download(host, Command(""), None, lambda data: sizes.append(len(data)), len)
+    compression.download(host, Command(""), size=None, out=lambda data: sizes.append(len(data)), err=discard)
     assert (sum(sizes), max(sizes)) == (32 << 20, PIECE)
 
 
 def test_data_after_the_end_is_not_kept(monkeypatch) -> None:
     with pytest.raises(zlib.error):
         compression.download(
-            host_that_sends(gzip.compress(b"a") + b"more", monkeypatch), Command(""), None, len, len
+            host_that_sends(gzip.compress(b"a") + b"more", monkeypatch),
+            Command(""),
+            size=None,
+            out=discard,
+            err=discard,
         )
 
 
 @pytest.mark.parametrize(
-    "damage", [lambda data: data[:-9000], lambda data: data[:9000] + bytes(50) + data[9050:]]
+    "damage",
+    [lambda data: data[:-9000], lambda data: data[:9000] + bytes(50) + data[9050:]],
+    ids=["truncated", "overwritten"],
 )
 def test_a_compressed_snapshot_has_the_plain_checksum_and_damage_is_refused(
     tmp_path, monkeypatch, damage

@@ -23,7 +23,7 @@ LINK = LinkSpec("/etc/etcd/pki/current", "1")
 
 
 def test_payload_is_a_tar_under_temporary_names() -> None:
-    _, payload = files.build_write_command([KEY, UNIT], [], [LINK], "77")
+    _, payload = files.build_write_command([KEY, UNIT], dirs=[], links=[LINK], nonce="77")
     with tarfile.open(fileobj=io.BytesIO(payload)) as tar:
         members = {member.name: member for member in tar.getmembers()}
     assert list(members) == [
@@ -33,12 +33,13 @@ def test_payload_is_a_tar_under_temporary_names() -> None:
     ]
     key, _, link = members.values()
     assert (key.mode, key.uid, key.size) == (0o640, 0, 3)
-    assert (link.issym(), link.linkname) == (True, "1")
+    assert link.issym() is True
+    assert link.linkname == "1"
 
 
 def test_command_names_sum_directories_owners_and_places() -> None:
     command, _ = files.build_write_command(
-        [KEY, UNIT], [DirSpec("/etc/etcd", 0o750, "root", "etcd")], [LINK], "77"
+        [KEY, UNIT], dirs=[DirSpec("/etc/etcd", 0o750, "root", "etcd")], links=[LINK], nonce="77"
     )
     assert command.args[0] == "sum=" + hashlib.sha256(b"key[Unit]\n").hexdigest()
     assert command.args[2:] == (
@@ -57,14 +58,19 @@ def test_command_names_sum_directories_owners_and_places() -> None:
 
 
 def test_description_names_three_paths_and_counts_the_rest() -> None:
-    command, _ = files.build_write_command([UNIT], [], [], "1")
+    command, _ = files.build_write_command([UNIT], dirs=[], links=[], nonce="1")
     assert command.about == "write /etc/systemd/system/etcd.service"
     many = [FileSpec(f"/f{number}", b"") for number in range(5)]
-    assert files.build_write_command(many, [], [], "1")[0].about == "write /f0, /f1, /f2 and 2 more"
+    assert (
+        files.build_write_command(many, dirs=[], links=[], nonce="1")[0].about
+        == "write /f0, /f1, /f2 and 2 more"
+    )
 
 
 def test_secret_is_shown_nowhere_but_in_the_payload() -> None:
-    command, payload = files.build_write_command([FileSpec("/k", Secret(b"hunter2"))], [], [], "1")
+    command, payload = files.build_write_command(
+        [FileSpec("/k", Secret(b"hunter2"))], dirs=[], links=[], nonce="1"
+    )
     assert b"hunter2" in payload
     assert "hunter2" not in repr(command)
 
@@ -80,9 +86,11 @@ def test_keys_of_old_generations_do_not_stay(tmp_path: Path) -> None:
     for name in (*names, "a-directory-of-16", "0" * 15):
         (tmp_path / name).mkdir()
     (tmp_path / "current").symlink_to(names[3])
+
     run('former=$2; retire "$1"', str(tmp_path), names[2])
     kept = {"current", names[2], names[3], "a-directory-of-16", "0" * 15}
     assert {path.name for path in tmp_path.iterdir()} == kept
+
     for former in ("", names[3]):  # the first write, and one that changes nothing
         run('former=$2; retire "$1"', str(tmp_path), former)
         assert {path.name for path in tmp_path.iterdir()} == kept

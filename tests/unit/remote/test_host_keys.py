@@ -42,12 +42,14 @@ def test_only_star_and_question_mark_are_wildcards(pattern: str, name: str, expe
 
 
 def test_line_is_parsed_into_names_key_and_revoked_flag() -> None:
-    key = parse(f"a,b ssh-ed25519 {KEY} a comment", FILE, 7)
+    key = parse(f"a,b ssh-ed25519 {KEY} a comment", FILE, number=7)
     assert key is not None
-    assert (key.blob, key.line, key.revoked) == (BLOB, 7, False)
+    assert key.blob == BLOB
+    assert key.line == 7
+    assert key.revoked is False
     assert covers(key, "b")
     assert not covers(key, "c")
-    revoked = parse(f"@revoked * ssh-ed25519 {KEY}", FILE, 8)
+    revoked = parse(f"@revoked * ssh-ed25519 {KEY}", FILE, number=8)
     assert revoked is not None
     assert revoked.revoked
 
@@ -56,7 +58,7 @@ def test_line_is_parsed_into_names_key_and_revoked_flag() -> None:
 @example(KEY.encode())
 def test_arbitrary_line_gives_a_complete_key_or_none(noise: bytes) -> None:
     for prefix in ("", "host ssh-ed25519 ", "@revoked "):
-        key = parse(prefix + noise.decode("utf-8", "replace"), FILE, 1)
+        key = parse(prefix + noise.decode("utf-8", "replace"), FILE, number=1)
         assert key is None or is_complete_key(key.kind, key.blob)
 
 
@@ -66,7 +68,7 @@ def test_truncated_key_is_no_key(size: int) -> None:
 
 
 def test_kind_must_match_the_key() -> None:
-    assert parse(f"a ssh-rsa {KEY}", FILE, 1) is None
+    assert parse(f"a ssh-rsa {KEY}", FILE, number=1) is None
 
 
 def test_missing_file_gives_no_keys(tmp_path: Path) -> None:

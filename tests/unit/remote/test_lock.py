@@ -39,16 +39,16 @@ class Node:
     name: str
     owner: str = ""
     beats: int = 0  # the heartbeats that it got
-    turn: threading.Lock = field(default_factory=threading.Lock)
+    mutex: threading.Lock = field(default_factory=threading.Lock)
     asked: list[str] = field(default_factory=list)  # who has asked for the lock
 
 
 @dataclass
 class NodeConnection:
-    """One run's connection to a node. If `sick` is set, every request fails with it."""
+    """One run's connection to a node. If `error` is set, every request fails with it."""
 
     node: Node
-    sick: Exception | None = None
+    error: Exception | None = None
 
     @property
     def name(self) -> str:
@@ -57,9 +57,9 @@ class NodeConnection:
     def hold(self, command: Command, stdin: bytes = b"") -> HeldLock:
         holder = command.args[2]
         self.node.asked.append(json.loads(holder)["who"])
-        if self.sick:
-            raise self.sick
-        with self.node.turn:
+        if self.error:
+            raise self.error
+        with self.node.mutex:
             if self.node.owner:
                 # The script prints the holder and its process ID.
                 raise CommandFailed(self.name, command.about, EXIT_LOCK_TAKEN, f"{self.node.owner}\n7\n")
@@ -94,7 +94,7 @@ def fleet_of(cluster: list[Node], **unhealthy: Exception) -> Fleet:
 
 
 HUNG = TimedOut("n1: take the lock: timed out after 20 s")
-SICK = (
+LOCK_ERRORS = (
     (HUNG, "timed out after 20 s"),
     (LoginFailed("n1: sudo does not let ops run commands as root"), "sudo does not let ops"),
     (CommandFailed("n1", "take the lock", 1, "Read-only file system"), "Read-only file system"),
@@ -105,7 +105,7 @@ SICK = (
 )
 
 
-@pytest.mark.parametrize(("error", "expected"), SICK)
+@pytest.mark.parametrize(("error", "expected"), LOCK_ERRORS)
 @pytest.mark.parametrize("name", ["n1", "n2", "n3"])
 def test_host_that_cannot_be_locked_is_left_out(
     monkeypatch: pytest.MonkeyPatch, error: Exception, expected: str, name: str
@@ -113,7 +113,7 @@ def test_host_that_cannot_be_locked_is_left_out(
     monkeypatch.setattr(locks, "PATIENCE", 0.0)
     cluster = nodes(3)
     fleet = fleet_of(cluster, **{name: error})
-    with hold_most(fleet, {}, "ann", "start") as lock:
+    with hold_most(fleet, unreachable={}, who="ann", task="start") as lock:
         rest = [node.name for node in cluster if node.name != name]
         assert sorted(lock.held) == sorted(lock.guard_fleet(fleet).hosts) == rest
         assert list(lock.left_out) == [name]
@@ -126,14 +126,14 @@ def test_every_locked_host_gets_heartbeats(monkeypatch: pytest.MonkeyPatch) -> N
     """Otherwise their locks would expire."""
     monkeypatch.setattr(locks, "BEAT", 0.001)
     cluster = nodes(3)
-    with hold_most(fleet_of(cluster, n2=HUNG), {}, "ann", "start"):
+    with hold_most(fleet_of(cluster, n2=HUNG), unreachable={}, who="ann", task="start"):
         until(lambda: all(node.beats for node in (cluster[0], cluster[2])))
     assert cluster[1].beats == 0
 
 
 def test_an_unreachable_host_is_left_out() -> None:
     gone = Unreachable("n3: no route to host")
-    with hold_most(fleet_of(nodes(3)[:2]), {"n3": gone}, "ann", "start") as lock:
+    with hold_most(fleet_of(nodes(3)[:2]), unreachable={"n3": gone}, who="ann", task="start") as lock:
         assert (sorted(lock.held), lock.left_out) == (["n1", "n2"], {"n3": gone})
 
 
@@ -142,7 +142,7 @@ def test_two_nodes_on_one_host_are_a_mistake() -> None:
     first, second = nodes(2)
     fleet = Fleet({"n1": NodeConnection(first), "n2": NodeConnection(second), "n3": NodeConnection(second)})  # type: ignore[dict-item]
     with pytest.raises(UsageError, match="two nodes in the inventory are one host"):
-        hold_most(fleet, {}, "ann", "replace-node").__enter__()
+        hold_most(fleet, unreachable={}, who="ann", task="replace-node").__enter__()
     assert [node.owner for node in (first, second)] == ["", ""]
 
 
@@ -152,7 +152,7 @@ def test_less_than_a_majority_is_not_enough(size: int, unhealthy: tuple[str, ...
     gone = {last.name: Unreachable(f"{last.name}: no route to host", "mend the route")}
     fleet = fleet_of(cluster, **{name: Failed(f"{name}: it is sick", "heal it") for name in unhealthy})
     with pytest.raises(Unreachable) as caught:
-        hold_most(fleet, gone, "ann", "start").__enter__()
+        hold_most(fleet, unreachable=gone, who="ann", task="start").__enter__()
     problem = caught.value
     if unhealthy:
         assert problem.message.startswith(f"{len(unhealthy) + 1} of {size} hosts cannot be locked")
@@ -167,7 +167,9 @@ def test_locking_stops_once_a_majority_is_impossible() -> None:
     """Hosts are tried one at a time until one grants the lock, so that a wrong password is not tried on all of them."""
     cluster = nodes(5)
     with pytest.raises(Failed, match="3 of 5 hosts"):
-        hold_most(fleet_of(cluster, n1=HUNG, n2=HUNG, n3=HUNG), {}, "ann", "start").__enter__()
+        hold_most(
+            fleet_of(cluster, n1=HUNG, n2=HUNG, n3=HUNG), unreachable={}, who="ann", task="start"
+        ).__enter__()
     assert [len(node.asked) for node in cluster] == [1, 1, 1, 0, 0]
 
 
@@ -180,7 +182,7 @@ def test_lock_of_another_run_on_any_host_refuses_this_run(name: str) -> None:
     with pytest.raises(
         Locked, match=f"{name}: the cluster is locked: bob has been running deploy since noon"
     ):
-        hold_most(fleet_of(cluster, **{unhealthy: HUNG}), {}, "ann", "start").__enter__()
+        hold_most(fleet_of(cluster, **{unhealthy: HUNG}), unreachable={}, who="ann", task="start").__enter__()
     assert [node.name for node in cluster if node.owner] == [name]
     if name == "n1":
         assert [len(node.asked) for node in cluster] == [1, 0, 0], "the first is asked alone"
@@ -188,7 +190,9 @@ def test_lock_of_another_run_on_any_host_refuses_this_run(name: str) -> None:
 
 def test_unexpected_exception_ends_the_run() -> None:
     with pytest.raises(Failed, match="ZeroDivisionError"):
-        hold_most(fleet_of(nodes(3), n3=ZeroDivisionError()), {}, "ann", "start").__enter__()
+        hold_most(
+            fleet_of(nodes(3), n3=ZeroDivisionError()), unreachable={}, who="ann", task="start"
+        ).__enter__()
 
 
 def subsets(size: int) -> Iterator[tuple[str, ...]]:
@@ -199,12 +203,12 @@ def subsets(size: int) -> Iterator[tuple[str, ...]]:
 
 @pytest.mark.parametrize("size", [1, 2, 3, 4])
 def test_at_most_one_of_two_runs_gets_the_lock(size: int) -> None:
-    for sick_for_ann, sick_for_bob in product(subsets(size), repeat=2):
-        winners = race_for_lock(nodes(size), {"ann": sick_for_ann, "bob": sick_for_bob})
-        assert len(winners) <= 1, (sick_for_ann, sick_for_bob)
-        if sick_for_ann == sick_for_bob:
+    for unhealthy_for_ann, unhealthy_for_bob in product(subsets(size), repeat=2):
+        winners = race_for_lock(nodes(size), {"ann": unhealthy_for_ann, "bob": unhealthy_for_bob})
+        assert len(winners) <= 1, (unhealthy_for_ann, unhealthy_for_bob)
+        if unhealthy_for_ann == unhealthy_for_bob:
             # If both runs see the same hosts, exactly one wins, provided that a majority is healthy.
-            assert len(winners) == (2 * len(sick_for_ann) < size), sick_for_ann
+            assert len(winners) == (2 * len(unhealthy_for_ann) < size), unhealthy_for_ann
 
 
 def race_for_lock(cluster: list[Node], unhealthy: dict[str, tuple[str, ...]]) -> list[str]:
@@ -214,7 +218,12 @@ def race_for_lock(cluster: list[Node], unhealthy: dict[str, tuple[str, ...]]) ->
 
     def attempt(who: str) -> None:
         with suppress(Refused, Failed):
-            with hold_most(fleet_of(cluster, **dict.fromkeys(unhealthy[who], HUNG)), {}, who, "start"):
+            with hold_most(
+                fleet_of(cluster, **dict.fromkeys(unhealthy[who], HUNG)),
+                unreachable={},
+                who=who,
+                task="start",
+            ):
                 winners.append(who)
                 tried.wait()
             return

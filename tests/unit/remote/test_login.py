@@ -32,7 +32,7 @@ class FailingTransport:
 def offer_key(error: Exception) -> bool:
     """Offer one key, and return whether it was accepted."""
     transport: Any = FailingTransport(error)
-    login = KeyLogin(Server("10.0.0.1", 22, "ops"), "n1", None)  # type: ignore[arg-type]
+    login = KeyLogin(Server("10.0.0.1", 22, "ops"), "n1", keyring=None)  # type: ignore[arg-type]
     return login.try_key(transport, paramiko.ECDSAKey.generate(), [])
 
 
@@ -75,7 +75,10 @@ def test_openssh_login_is_retried_only_after_a_dropped_connection(monkeypatch: p
     monkeypatch.setattr(opening, "log_in_with_ssh", lambda *_: errors.pop(0))
     monkeypatch.setattr(opening, "pause", lambda _: None)
     server = Server("10.0.0.1", 22, "ops")
-    assert opening._connect_by_ssh(server, (), opening.Timeouts(), 5) == "Permission denied (publickey)."
+    assert (
+        opening._connect_by_ssh(server, hops=(), patience=opening.Timeouts(), runs=5)
+        == "Permission denied (publickey)."
+    )
 
 
 def test_key_in_an_unreadable_folder_is_assumed_to_exist(monkeypatch: pytest.MonkeyPatch) -> None:

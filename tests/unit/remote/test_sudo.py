@@ -19,7 +19,7 @@ MODES: tuple[Mode, ...] = ("plain", "free", "password")
 
 @pytest.mark.parametrize("mode", MODES)
 def test_line_holds_nothing_that_shells_read_differently(mode: Mode) -> None:
-    text = line(mode, "0123abcd", 100, 60)  # a nonce, the script's size, and the time limit
+    text = line(mode, nonce="0123abcd", size=100, limit=60)
     before, quoted, after = text.split("'")
     assert after == f" sh READY-0123abcd 100 {mode}"
     assert not set("\\!\n`") & set(text)
@@ -28,14 +28,16 @@ def test_line_holds_nothing_that_shells_read_differently(mode: Mode) -> None:
 
 
 def test_line_has_the_sudo_flags_of_each_mode() -> None:
-    assert "sudo" not in line("plain", "x", 1, 60)
-    assert " sudo -n -- /usr/bin/env -i PATH=" in line("free", "x", 1, 60)
-    assert " sudo --stdin -p PASSWORD-x: -- /usr/bin/env -i PATH=" in line("password", "x", 1, 60)
+    assert "sudo" not in line("plain", nonce="x", size=1, limit=60)
+    assert " sudo -n -- /usr/bin/env -i PATH=" in line("free", nonce="x", size=1, limit=60)
+    assert " sudo --stdin -p PASSWORD-x: -- /usr/bin/env -i PATH=" in line(
+        "password", nonce="x", size=1, limit=60
+    )
 
 
 def test_limit_is_rounded_up_and_may_be_absent() -> None:
-    assert " timeout -k 2 1 sh -c " in line("plain", "x", 1, 0.2)
-    assert "timeout" not in line("plain", "x", 1, None)
+    assert " timeout -k 2 1 sh -c " in line("plain", nonce="x", size=1, limit=0.2)
+    assert "timeout" not in line("plain", nonce="x", size=1, limit=None)
 
 
 @given(st.lists(st.text(st.characters(exclude_characters="\0", exclude_categories=["Cs"]))))

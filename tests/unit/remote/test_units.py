@@ -16,8 +16,8 @@ pytestmark = runs()
 
 
 def test_journal_only_reads() -> None:
-    read = units.journal(50)
-    followed = units.journal(50, follow=True)
+    read = units.journal(lines=50)
+    followed = units.journal(lines=50, follow=True)
     fields = "MESSAGE,PRIORITY,_PID,_SYSTEMD_INVOCATION_ID,INVOCATION_ID"
     assert read.args == (
         "-q", "--no-pager", "-u", "etcd.service", "-n", "50", "-o", "json", f"--output-fields={fields}",
