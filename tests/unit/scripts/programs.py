@@ -5,12 +5,22 @@ from __future__ import annotations
 import subprocess
 from collections.abc import Mapping
 from pathlib import Path
+from typing import NamedTuple
 
 from etcdctl_remote import scripts
 from tests.shells import sh
 from tests.waiting import PATIENCE
 
 SYSTEM = "/usr/sbin:/usr/bin:/sbin:/bin"
+
+
+class ScriptResult(NamedTuple):
+    code: int
+    stdout: str
+    stderr: str
+
+
+SILENT_SUCCESS = ScriptResult(0, "", "")
 
 
 class Programs:
@@ -35,14 +45,14 @@ class Programs:
 
     def run(
         self, name: str, *args: object, swapped: Mapping[str, object] | None = None, given: bytes = b""
-    ) -> tuple[int, str, str]:
-        """Run a script, and return its exit code, standard output and standard error."""
+    ) -> ScriptResult:
+        """Run a script with the input `given`. `swapped` maps texts in the script, mostly paths, to their replacements."""
         words = sh(scripts.load(name), *args, swapped=swapped)
         env = {"PATH": self.path, "LC_ALL": "C"}
         process = subprocess.run(
             words, input=given, env=env, capture_output=True, timeout=PATIENCE, check=False
         )
-        return process.returncode, process.stdout.decode(), process.stderr.decode()
+        return ScriptResult(process.returncode, process.stdout.decode(), process.stderr.decode())
 
     def start(self, name: str, *args: object) -> subprocess.Popen[str]:
         """Start a script that runs until its input is closed."""

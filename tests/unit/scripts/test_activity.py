@@ -20,7 +20,7 @@ def test_a_new_process_a_job_and_a_shutdown_are_noticed(host, tmp_path, change):
     elsewhere = {"/var/lib/": f"{tmp_path}/", "/run/": f"{tmp_path}/"}
 
     def run(command):
-        return command_result(host.run("observe/activity", *command.args, swapped=elsewhere)[1])
+        return command_result(host.run("observe/activity", *command.args, swapped=elsewhere).stdout)
 
     previous = HostState("n1", unit=UnitState("active", pid=7), old_unit="old.service")
     assert same_activity(previous, SimpleNamespace(run=run)) == (not change)

@@ -16,7 +16,13 @@ from etcdctl_remote.releases.distribution import read_offer
 from etcdctl_remote.scripts import sections
 from tests.shells import runs
 
-OURS = "Environment=ETCDCTL_REMOTE_DIGEST=1\n"
+from .programs import SILENT_SUCCESS
+
+# Exit codes of the scripts.
+UNUSABLE_ETCD = 65
+FORBIDDEN = 77  # the host does not allow the program to run
+
+OUR_UNIT = "Environment=ETCDCTL_REMOTE_DIGEST=1\n"
 ETCD = "#!/bin/sh\necho 'etcd Version: 3.5.16'\n"
 
 
@@ -52,23 +58,27 @@ def test_taking_over_and_giving_back_restores_every_file_however_often_each_runs
     elsewhere = {f"{top}/systemd/": f"{tmp_path}{top}/" for top in ("/run", "/usr/lib")}
 
     def twice(script, *words, **options):
-        assert [host.run(f"adoption/{script}", record, *words, **options) for _ in range(2)] == [
-            (0, "", "")
-        ] * 2
+        for _ in range(2):
+            assert host.run(f"adoption/{script}", record, *words, **options) == SILENT_SUCCESS
 
+    # Record the old installation, and put our programs and unit in its place.
     twice("record", old, "", *programs)
     for path in programs:
         path.unlink(missing_ok=True)
         path.symlink_to("/opt/etcd/v3.5.16/etcd")
-    (record / "staged.service").write_text(OURS)
+    (record / "staged.service").write_text(OUR_UNIT)
     twice("take_over", unit, swapped=elsewhere)
-    assert tree(root / "units") == {old: "/dev/null", "etcd.service": OURS}
+    assert tree(root / "units") == {old: "/dev/null", "etcd.service": OUR_UNIT}
     assert ("systemctl disable --quiet --now -- " + old in host.calls) == (old != "etcd.service")
+
     twice("give_back", unit)
     assert host.calls[-1] == f"systemctl restart --no-block -- {old}"
+
+    # The other way to install our unit leads to the same files.
     twice("replace_unit", unit, swapped=elsewhere)
-    assert tree(root / "units") == {old: "/dev/null", "etcd.service": OURS}
+    assert tree(root / "units") == {old: "/dev/null", "etcd.service": OUR_UNIT}
     assert host.calls[-1] == "systemctl daemon-reload"
+
     twice("give_back", unit)
     twice("forget", "/opt/etcd", *programs)
     assert tree(root) == before
@@ -87,7 +97,7 @@ def test_retiring_a_unit_renames_its_files_except_those_of_a_package(host, tmp_p
         (root / name).write_text(name)
     files = [root / name for name in ("missing", f"units/{old}", "packaged", "config")]
 
-    assert host.run("adoption/retire", old, root / "units/etcd.service", "date", *files) == (0, "", "")
+    assert host.run("adoption/retire", old, root / "units/etcd.service", "date", *files) == SILENT_SUCCESS
     masked = {} if old == "etcd.service" else {f"units/{old}": "/dev/null"}
     moved = {f"units/{old}.date": f"units/{old}", "config.date/settings": "config/settings"}
     assert tree(root) == {"packaged": "packaged", **moved, **masked}
@@ -103,7 +113,7 @@ def test_an_unmounted_disk_is_reported_even_if_etcd_has_begun_a_log_below_it(hos
     (data / "member/wal/1-1.wal").write_text("records")
     code, out, _ = host.run("adoption/other_data", data, "")
     assert (code, sections(out)["unmounted"]) == (0, [f"disk.mount {tmp_path}/disk"])
-    assert sections(host.run("adoption/other_data", tmp_path / "missing", "")[1])["data"] == ["absent"]
+    assert sections(host.run("adoption/other_data", tmp_path / "missing", "").stdout)["data"] == ["absent"]
 
 
 @runs("adoption/describe")
@@ -127,17 +137,16 @@ def test_files_are_read_and_etcdctl_runs_as_the_user_of_the_process(host, tmp_pa
     db.write_text("db")
     # `ZGI=` is `db` in base64. A missing file and a directory each give an empty line.
     assert host.run("adoption/read", os.getpid(), db, tmp_path / "absent", tmp_path) == (0, "ZGI=\n\n\n", "")
+
     etcdctl = host.add("etcdctl", "echo @@members; echo answer; exit 3")
     with db.open(), (tmp_path / "0.wal").open("w"):
         _, output, _ = host.run(
             "adoption/ask", os.getpid(), tmp_path, tmp_path, db, tmp_path / "absent", "--", etcdctl
         )
     answer = sections(output)
-    assert (sorted(answer["open"]), answer["exist"], answer["members"]) == (
-        ["database", "log"],
-        [str(db)],
-        ["3", "answer"],
-    )
+    assert sorted(answer["open"]) == ["database", "log"]
+    assert answer["exist"] == [str(db)]
+    assert answer["members"] == ["3", "answer"]
     assert [call.split()[1] for call in host.calls if call.startswith("setpriv")] == [
         f"--reuid={os.getuid()}"
     ] * 5
@@ -151,8 +160,11 @@ def test_only_an_etcd_of_the_expected_version_is_copied(host, tmp_path):
     words = ("", os.getpid(), tool, "")  # no package version, etcd's process, etcdctl, no etcdutl
     swapped = {"/proc/$3/exe": etcd}
     # The directory's name says which version is expected.
-    assert host.run("adoption/copy_release", tmp_path / "opt/v3.5.17", *words, swapped=swapped)[0] == 65
-    assert host.run("adoption/copy_release", tmp_path / "opt/v3.5.16", *words, swapped=swapped)[0] == 0
+    assert (
+        host.run("adoption/copy_release", tmp_path / "opt/v3.5.17", *words, swapped=swapped).code
+        == UNUSABLE_ETCD
+    )
+    assert host.run("adoption/copy_release", tmp_path / "opt/v3.5.16", *words, swapped=swapped).code == 0
     assert sorted(tree(tmp_path / "opt")) == [
         f"v3.5.16/{name}" for name in (".build", ".complete", "etcd", "etcdctl")
     ]
@@ -178,20 +190,20 @@ def test_the_offer_is_apts_candidate_and_a_failed_update_is_reported(host):
     host.add("apt-cache", "echo '  Candidate: 1:3.5.16+dfsg-4'")
     host.add("dpkg", '[ -z "$4" ]')
     # The arguments are the version that the host has, and whether to update the package lists first.
-    new, same = (read_offer(host.run("install/offer", *words)[1]) for words in (("", "refresh"), ("1", "")))
-    assert (new.version, new.newer, new.trouble) == (
-        "3.5.16",
-        True,
-        "`apt-get update` failed: W: Failed to fetch",
-    )
-    assert (same.newer, same.trouble) == (False, "")
+    new = read_offer(host.run("install/offer", "", "refresh").stdout)
+    same = read_offer(host.run("install/offer", "1", "").stdout)
+    assert new.version == "3.5.16"
+    assert new.newer is True
+    assert new.trouble == "`apt-get update` failed: W: Failed to fetch"
+    assert same.newer is False
+    assert same.trouble == ""
 
 
 @runs("install/offer")
 def test_dnf_is_refused_by_name(host):
     host.add("dnf")
     host.path = str(host.folder)
-    assert "only apt, and this host has dnf" in str(read_offer(host.run("install/offer", "", "")[1]))
+    assert "only apt, and this host has dnf" in str(read_offer(host.run("install/offer", "", "").stdout))
 
 
 @runs("install/package")
@@ -203,22 +215,23 @@ def test_a_rebuild_replaces_the_programs_and_keeps_the_former_ones(host, tmp_pat
         host.add(
             "dpkg-deb", f'mkdir -p root/usr/bin; cd root/usr/bin; echo "{ETCD}" >etcd; echo {build} >etcdctl'
         )
-        assert host.run("install/package", release, build) == (0, "", "")
+        assert host.run("install/package", release, build) == SILENT_SUCCESS
     contents = tree(release.parent)
-    assert [contents[f"v3.5.16/{name}"] for name in (".build", "etcdctl", "former/etcdctl")] == [
-        "3.5.16-2\n"
-    ] * 2 + ["3.5.16-1\n"]
+    assert contents["v3.5.16/.build"] == "3.5.16-2\n"
+    assert contents["v3.5.16/etcdctl"] == "3.5.16-2\n"
+    assert contents["v3.5.16/former/etcdctl"] == "3.5.16-1\n"
 
 
 @runs("install/package")
 @pytest.mark.usefixtures("same_user")
-# Exit 77: the host forbids the program. Exit 65: the program is not a usable etcd.
-@pytest.mark.parametrize(("error", "code"), [("Operation not permitted", 77), ("Exec format error", 65)])
+@pytest.mark.parametrize(
+    ("error", "code"), [("Operation not permitted", FORBIDDEN), ("Exec format error", UNUSABLE_ETCD)]
+)
 def test_forbidden_program_of_a_package_is_told_from_a_broken_one(host, tmp_path, error, code):
     host.add("apt-get", ": >a.deb")
     host.add("dpkg-deb", "mkdir -p root/usr/bin; cd root/usr/bin; : >etcd; : >etcdctl")
     host.add("setpriv", f"echo 'setpriv: failed to execute /proc/self/fd/8: {error}' >&2; exit 126")
-    assert host.run("install/package", tmp_path / "opt/v3.5.16", "3.5.16-1")[0] == code
+    assert host.run("install/package", tmp_path / "opt/v3.5.16", "3.5.16-1").code == code
     assert list((tmp_path / "opt").iterdir()) == []
 
 
@@ -226,7 +239,7 @@ def test_forbidden_program_of_a_package_is_told_from_a_broken_one(host, tmp_path
 def test_data_changes_owner_only_while_etcd_is_stopped(host, tmp_path):
     host.add("systemctl")
     host.add("chown")
-    assert host.run("systemd/restart_as", "etcd", tmp_path / "data")[0] == 0
+    assert host.run("systemd/restart_as", "etcd", tmp_path / "data").code == 0
     assert host.calls == [
         "systemctl stop etcd.service",
         "chown -- etcd:etcd .",
@@ -250,7 +263,7 @@ def test_packets_show_whether_a_connection_uses_tls(host, data, expected):
                 client.sendall(data)
                 with suppress(subprocess.TimeoutExpired):
                     process.wait(0.01)
-            assert plain_clients.read(process.stdout.read(), port, 0) == {("127.0.0.1", expected)}
+            assert plain_clients.read(process.stdout.read(), port, pid=0) == {("127.0.0.1", expected)}
 
 
 @runs("adoption/forced")
@@ -276,10 +289,8 @@ def test_force_new_cluster_is_found_in_every_spelling_unless_it_is_off(host, tmp
     (old / "0").symlink_to((old / "0").rename(tmp_path / "linked"))
     (old / "unit").write_text(f"EnvironmentFile=-{tmp_path}/linked\n")
     code, output, *_ = host.run("adoption/forced", old, "", tmp_path / "absent")
-    assert (code, sorted(output.split())) == (
-        0,
-        [f"{tmp_path}/linked", *(f"{old}/{number}" for number in range(len(on)))],
-    )
+    assert code == 0
+    assert sorted(output.split()) == [f"{tmp_path}/linked", *(f"{old}/{number}" for number in range(len(on)))]
 
 
 @runs("adoption/agents")
@@ -287,7 +298,7 @@ def test_an_agent_and_its_files_are_found(host, tmp_path):
     host.add("systemctl", "echo puppet.service loaded active running")
     for name, text in {"unit": "# MANAGED BY PUPPET", "env": "# Ansible managed\nETCD_NAME=salt"}.items():
         (tmp_path / name).write_text(text)
-    output = host.run("adoption/agents", tmp_path / "unit", tmp_path / "env")[1]
+    output = host.run("adoption/agents", tmp_path / "unit", tmp_path / "env").stdout
     assert output.split() == ["puppet.service", f"{tmp_path}/unit"]
 
 
@@ -299,13 +310,20 @@ def test_the_directories_are_as_before_once_the_record_ends(host, tmp_path):
         folder.mkdir(parents=True)
     releases.chmod(0o775)
     (wal / "0.wal").write_text("log")
+
     # A release is there already, and the directory's former owner may have planted it. So the script fails.
-    assert (host.run("adoption/secure", record, releases)[0], releases.stat().st_mode & 0o777) == (1, 0o775)
+    assert (host.run("adoption/secure", record, releases).code, releases.stat().st_mode & 0o777) == (1, 0o775)
+
     (releases / "v3.6.18").rmdir()
     for _ in range(2):
         assert (
-            host.run("adoption/secure", record, releases) == host.run("adoption/link_log", wal) == (0, "", "")
+            host.run("adoption/secure", record, releases)
+            == host.run("adoption/link_log", wal)
+            == SILENT_SUCCESS
         )
     assert (releases.stat().st_mode & 0o777, (wal / "wal/0.wal").read_text()) == (0o755, "log")
-    assert host.run("adoption/end_record", record, releases, wal) == (0, "", "")
-    assert (releases.stat().st_mode & 0o777, tree(wal), record.exists()) == (0o775, {"0.wal": "log"}, False)
+
+    assert host.run("adoption/end_record", record, releases, wal) == SILENT_SUCCESS
+    assert releases.stat().st_mode & 0o777 == 0o775
+    assert tree(wal) == {"0.wal": "log"}
+    assert record.exists() is False

@@ -13,12 +13,15 @@ from etcdctl_remote.engine.installation.discovery.candidates import HostScan
 from etcdctl_remote.observed.host.answer import parse, read_encoded_values
 from etcdctl_remote.observed.host.owners_files import Reader
 from etcdctl_remote.observed.state import EMPTY_DATABASE, Data
+from etcdctl_remote.remote.fence import EXIT_TOO_LATE
 from tests.shells import runs, sh
 
-PUBLIC = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"
+NO_PROCESS = 0  # in the place of etcd's process ID
+CERTIFICATE = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"
 
 
 def script_output(name, *args, swapped=None, programs=""):
+    """Run a script, with the folder `programs` first in PATH. `swapped` replaces texts in the script."""
     env = {"PATH": f"{programs}:{os.environ['PATH']}".lstrip(":")}
     return subprocess.run(
         sh(scripts.load(name), *args, swapped=swapped), env=env, capture_output=True, text=True, check=True
@@ -33,11 +36,11 @@ def fake_program(path, text):
 
 @runs("attach/read")
 def test_only_the_certificates_of_a_file_leave_the_host(tmp_path):
-    (tmp_path / "ca.pem").write_text(f"secret\n{PUBLIC}secret\n")
+    (tmp_path / "ca.pem").write_text(f"secret\n{CERTIFICATE}secret\n")
     lines = script_output(
-        "attach/read", os.getuid(), 0, "certificates", tmp_path / "none", tmp_path / "ca.pem"
+        "attach/read", os.getuid(), NO_PROCESS, "certificates", tmp_path / "none", tmp_path / "ca.pem"
     ).splitlines()
-    assert [base64.b64decode(line).decode() for line in lines] == ["", PUBLIC]
+    assert [base64.b64decode(line).decode() for line in lines] == ["", CERTIFICATE]
 
 
 @runs("attach/read")
@@ -80,11 +83,9 @@ def test_a_stopped_unit_is_found_and_a_stopped_docker_is_not_asked(tmp_path):
     output = script_output("attach/find", tmp_path, "", swapped=swapped, programs=tmp_path)
     assert b"hidden" not in base64.b64decode(output.partition("show=")[2])
     (candidate,) = HostScan(output).candidates()
-    assert (str(candidate.runner), candidate.program, candidate.flags) == (
-        "store.service",
-        "/opt/etcd",
-        {"name": "a", "data-dir": "/d"},
-    )
+    assert str(candidate.runner) == "store.service"
+    assert candidate.program == "/opt/etcd"
+    assert candidate.flags == {"name": "a", "data-dir": "/d"}
     assert not (tmp_path / "asked").exists()
 
 
@@ -93,8 +94,11 @@ def test_a_log_directory_may_have_any_name(tmp_path):
     (tmp_path / "log").mkdir()
     (tmp_path / "log/1-1.wal").write_text("records")
     fake_program(tmp_path / "systemctl", ":")
-    state = parse("n1", script_output("attach/host", "", tmp_path, tmp_path / "log", 0, programs=tmp_path))
-    assert (state.data, state.unit.running) == (Data.MEMBER, False)
+    state = parse(
+        "n1", script_output("attach/host", "", tmp_path, tmp_path / "log", NO_PROCESS, programs=tmp_path)
+    )
+    assert state.data == Data.MEMBER
+    assert state.unit.running is False
 
 
 @runs("attach/host")
@@ -106,7 +110,9 @@ def test_the_room_that_etcd_adds_to_an_empty_database_does_not_count(tmp_path, l
     database.write_bytes(b"x" * 4096)
     os.truncate(database, length)
     fake_program(tmp_path / "systemctl", ":")
-    state = parse("n1", script_output("attach/host", "", tmp_path, tmp_path / "log", 0, programs=tmp_path))
+    state = parse(
+        "n1", script_output("attach/host", "", tmp_path, tmp_path / "log", NO_PROCESS, programs=tmp_path)
+    )
     # `received` is the size that the host reports for the database. EMPTY_DATABASE is the most for one without keys.
     assert (0 < state.received <= EMPTY_DATABASE) == is_empty
 
@@ -155,8 +161,8 @@ def test_a_binary_is_asked_for_its_version_but_a_script_is_not_run(tmp_path):
 def test_a_change_through_the_api_is_refused_after_the_gates_deadline():
     guarded = scripts.join(scripts.load("lock/due"), scripts.load("lock/check"))
     assert script_output("lock/check") == ""
-    # The deadline is an uptime of 0 s. Exit 79 means that the command came too late.
-    assert subprocess.run(sh(guarded, 0, ""), check=False).returncode == 79
+    # The deadline is an uptime of 0 s.
+    assert subprocess.run(sh(guarded, 0, ""), check=False).returncode == EXIT_TOO_LATE
 
 
 @runs("attach/stop_pod")
@@ -217,7 +223,7 @@ def test_stray_manifests_are_found_but_other_pods_are_no_strays(tmp_path):
     # The arguments: data directory, user, unit, client port; the manifests of etcd and the API server,
     # each with its place while stopped; and etcd's process ID.
     facts = read_encoded_values(
-        script_output("attach/before_restore", tmp_path, 0, "", 2379, *manifests, 0).splitlines()
+        script_output("attach/before_restore", tmp_path, 0, "", 2379, *manifests, NO_PROCESS).splitlines()
     )
     assert set(facts["strays"].split()) == {str(tmp_path / name) for name in strays}
     assert facts["api_server"] == ""

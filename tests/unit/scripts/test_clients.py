@@ -21,6 +21,8 @@ from etcdctl_remote.remote import files
 from etcdctl_remote.scripts import sections
 from tests.shells import runs
 
+from .programs import SILENT_SUCCESS
+
 as_root = pytest.mark.skipif(os.geteuid() != 0, reason="it needs a directory that only root can change")
 
 
@@ -48,19 +50,17 @@ def test_a_clients_files_are_listed_and_its_secrets_only_hashed(host, roots_fold
     (roots_folder / "abc/client.key").chmod(0o640)
     (roots_folder / "current").symlink_to("abc")
     (roots_folder / "loaded").symlink_to("older")
+
     out, answer = observe_client(host, roots_folder)
     delivery = delivered.read(answer)
-    assert (delivery.current, delivery.loaded, delivery.texts["ca.crt"]) == (
-        "abc",
-        "older",
-        b"text of ca.crt",
-    )
+    assert delivery.current == "abc"
+    assert delivery.loaded == "older"
+    assert delivery.texts["ca.crt"] == b"text of ca.crt"
+
     key = delivery.files["client.key"]
-    assert (key.mode, key.owner, key.sha256) == (
-        0o640,
-        "root",
-        hashlib.sha256(b"text of client.key").hexdigest(),
-    )
+    assert key.mode == 0o640
+    assert key.owner == "root"
+    assert key.sha256 == hashlib.sha256(b"text of client.key").hexdigest()
     assert [text for text in delivery.texts.values() if text] == [b"text of ca.crt"]
     assert "text of" not in out
 
@@ -71,7 +71,9 @@ def test_nothing_is_read_below_a_directory_that_others_can_change(host, roots_fo
     (roots_folder / "app/current").mkdir(parents=True)
     roots_folder.chmod(0o777)
     _, answer = observe_client(host, roots_folder / "app", "no-such-group")
-    assert ("".join(answer["open"]), answer["group"], "current" in answer) == (f"{roots_folder}/", [], False)
+    assert "".join(answer["open"]) == f"{roots_folder}/"
+    assert answer["group"] == []
+    assert "current" not in answer
 
 
 def deliver(host, folder, number, *extra_files):
@@ -86,8 +88,8 @@ def deliver(host, folder, number, *extra_files):
     ]
     dirs = [DirSpec(f"{folder}/{name}", 0o755)]
     links = [LinkSpec(f"{folder}/current", name)]
-    command, payload = files.build_write_command(specs, dirs, links, "0123456789ab")
-    assert host.run("clients/write", folder, *command.args, given=payload) == (0, "", "")
+    command, payload = files.build_write_command(specs, dirs, links, nonce="0123456789ab")
+    assert host.run("clients/write", folder, *command.args, given=payload) == SILENT_SUCCESS
 
 
 @contextmanager
@@ -128,20 +130,25 @@ def test_a_container_gets_each_new_set_until_it_ends(host, roots_folder):
 @runs("clients/write", "clients/observe")
 def test_outdated_mounts_are_seen_and_those_of_other_users_get_no_key(host, roots_folder):
     def mount_flags():
-        delivery = delivered.read(observe_client(host, roots_folder)[1])
-        return delivery.outdated_mount, delivery.deleted_mount
+        _, answer = observe_client(host, roots_folder)
+        delivery = delivered.read(answer)
+        return {"outdated": delivery.outdated_mount, "deleted": delivery.deleted_mount}
 
     deliver(host, roots_folder, 11)
     with container(roots_folder) as inside:
         deliver(host, roots_folder, 12)
-        assert mount_flags() == (False, False)
+        assert mount_flags() == {"outdated": False, "deleted": False}
+
         (inside / "client.key").write_text("11")
-        assert mount_flags() == (True, False)
+        assert mount_flags() == {"outdated": True, "deleted": False}
+
         shutil.chown(inside, "nobody")
         deliver(host, roots_folder, 13)
-        assert (mount_flags(), (inside / "client.key").exists()) == ((False, True), False)
+        assert mount_flags() == {"outdated": False, "deleted": True}
+        assert not (inside / "client.key").exists()
 
 
+NO_WAIT = 0  # seconds
 MANIFEST = """metadata:
   annotations:
     theirs: kept
@@ -158,14 +165,18 @@ def test_each_reload_changes_the_manifest_and_fails_while_the_old_process_runs(h
     manifest.write_text(MANIFEST.format(tmp_path))
     manifest.chmod(0o600)
     (tmp_path / "endpoints").write_text("https://a:1,https://[::1]:2\n")
+
+    # The old process keeps running.
     with subprocess.Popen(
         ["sh", "-c", "read _", f"--etcd-certfile={tmp_path}/client.crt"], stdin=subprocess.PIPE
     ):
         for _ in range(2):
-            code, _, stderr = host.run("clients/static_pod", tmp_path, manifest, 0)
-            assert (code, "kubelet has not replaced" in stderr) == (1, True)
+            code, _, stderr = host.run("clients/static_pod", tmp_path, manifest, NO_WAIT)
+            assert code == 1
+            assert "kubelet has not replaced" in stderr
             pod = yaml.safe_load(manifest.read_text())
             stamps.add(pod["metadata"]["annotations"].pop("etcdctl-remote/reloaded"))
+
     # Each of the two reloads wrote another stamp.
     assert (len(stamps), pod["metadata"]["annotations"]) == (2, {"theirs": "kept"})
     assert pod["command"][1] == "--etcd-servers=https://a:1,https://[::1]:2"
@@ -186,8 +197,10 @@ def test_a_manifest_stays_if_it_cannot_be_updated(host, tmp_path, text, endpoint
     manifest = tmp_path / "pod.yaml"
     manifest.write_text(text.format(tmp_path))
     (tmp_path / "endpoints").write_text(endpoints)
-    code, _, stderr = host.run("clients/static_pod", tmp_path, manifest, 0)
-    assert (code, why in stderr, manifest.read_text()) == (1, True, text.format(tmp_path))
+    code, _, stderr = host.run("clients/static_pod", tmp_path, manifest, NO_WAIT)
+    assert code == 1
+    assert why in stderr
+    assert manifest.read_text() == text.format(tmp_path)
 
 
 @runs("clients/reload")
@@ -204,7 +217,7 @@ def test_a_reload_is_recorded_only_once_the_client_is_ready(host, tmp_path, relo
     host.add("ready")
     link = tmp_path / "loaded"
     link.symlink_to("old")
-    assert host.run("clients/reload", link, "new", reload, ready, 0)[0] == code
+    assert host.run("clients/reload", link, "new", reload, ready, NO_WAIT).code == code
     assert (host.calls, str(link.readlink())) == (calls, "old" if code else "new")
 
 
@@ -228,6 +241,6 @@ def test_connections_of_etcd_and_of_sshd_are_no_clients(host):
 0 0 $(reboot):1 10.0.0.1:2379
 """
     host.add("ss", f"cat <<'END'{lines}END")
-    connections = read_connections(host.run("observe/connections", 2379)[1].splitlines())
-    clients = {end for ends in connections for end in ends if end[1] != "2379"} - own_ends(connections, 7)
+    connections = read_connections(host.run("observe/connections", 2379).stdout.splitlines())
+    clients = {end for ends in connections for end in ends if end[1] != "2379"} - own_ends(connections, pid=7)
     assert clients == {("10.0.0.9", "1000"), ("127.0.0.1", "1003")}

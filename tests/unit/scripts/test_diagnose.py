@@ -21,21 +21,27 @@ from tests.shells import runs
 from tests.simulation.fake_hosts import LocalHost
 
 
-def line(at, message, **fields):
+def journal_line(at, message, **fields):
     return f"{at:.6f} n1 etcd[7]: {json.dumps({'level': 'warn', 'msg': message, 'ts': 0, **fields})}"
 
 
-def read(host, lines, then=""):
+def read_log(host, lines, then=""):
+    """Read the events from a journalctl that prints these lines, and then runs the shell code `then`."""
     (journal := host.folder / "journal").write_text("\n".join(lines) + "\n")
     host.add("journalctl", f"cat {journal}; {then}")
-    return log_events.read(LocalHost("n1", host.path), 3600)
+    return log_events.read(LocalHost("n1", host.path), since=3600)
 
 
 @runs("diagnose/log")
 def test_a_flood_is_thinned_and_hides_no_rare_event(host):
-    flood = [line(9000 - number / 10, EventKind.SLOW_APPLY.value, took="1.5s") for number in range(5000)]
-    rare = [line(20, "slow fdatasync", took="1m2s"), "10.000000 n1 systemd[1]: Starting etcd.service..."]
-    log = read(host, [*flood, *rare])
+    flood = [
+        journal_line(9000 - number / 10, EventKind.SLOW_APPLY.value, took="1.5s") for number in range(5000)
+    ]
+    rare = [
+        journal_line(20, "slow fdatasync", took="1m2s"),
+        "10.000000 n1 systemd[1]: Starting etcd.service...",
+    ]
+    log = read_log(host, [*flood, *rare])
     assert [(event.kind, event.seconds) for event in log.events[:3]] == [
         (EventKind.STARTING, 0),
         (EventKind.SLOW_SYNC, 62),
@@ -48,10 +54,14 @@ def test_a_flood_is_thinned_and_hides_no_rare_event(host):
 
 @runs("diagnose/log")
 def test_a_key_cannot_pose_as_an_event_and_a_journal_that_ends_early_says_so(host):
-    lines = [line(9, "trace", key="slow fdatasync"), line(8, "Starting over"), line(7, "a short cut")]
-    assert read(host, lines) == log_events.Log()
-    assert read(host, lines, "exit 124") == log_events.Log(complete_since=7)  # 124: it timed out
-    assert read(host, [], "exit 1").complete_since == float("inf")  # nothing could be read
+    lines = [
+        journal_line(9, "trace", key="slow fdatasync"),
+        journal_line(8, "Starting over"),
+        journal_line(7, "a short cut"),
+    ]
+    assert read_log(host, lines) == log_events.Log()
+    assert read_log(host, lines, then="exit 124") == log_events.Log(complete_since=7)  # 124: it timed out
+    assert read_log(host, [], then="exit 1").complete_since == float("inf")  # nothing could be read
 
 
 @runs("diagnose/sample")

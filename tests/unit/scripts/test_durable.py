@@ -124,7 +124,7 @@ def test_strace_shows_a_sync_that_is_missing_or_late(tmp_path, commands, fault):
 )
 def test_each_kind_of_sync_gets_the_flags_for_a_single_file(host, tmp_path, version, flags):
     host.add("sync", f"echo 'sync {version}'")
-    assert host.run("files/durable.owner", "sync_paths", tmp_path)[0] == 0
+    assert host.run("files/durable.owner", "sync_paths", tmp_path).code == 0
     assert host.calls == ["sync --version", f"sync {flags} {tmp_path}"]
 
 
@@ -132,7 +132,7 @@ def test_each_kind_of_sync_gets_the_flags_for_a_single_file(host, tmp_path, vers
 def test_a_failed_sync_fails_the_write_and_keeps_the_old_content(host, tmp_path):
     host.add("sync", "exit 1")
     (tmp_path / "file").write_text("old")
-    assert host.run("files/durable.owner", "durable_write", tmp_path / "file", "new")[0] == 1
+    assert host.run("files/durable.owner", "durable_write", tmp_path / "file", "new").code == 1
     assert {path.name: path.read_text() for path in tmp_path.iterdir() if path.is_file()} == {"file": "old"}
 
 

@@ -83,7 +83,8 @@ def test_a_new_drop_in_is_judged_although_systemd_has_not_noticed_it(host, tmp_p
 def test_files_that_were_not_judged_are_not_reloaded(host, tmp_path, name, noticed):
     install(host, tmp_path, f"ExecStart=/opt/etcd --name {name}", noticed=noticed)
     etcd = discover_etcd(host, tmp_path)
-    assert (etcd.flags["name"], etcd.runner.reloads) == ("old", False)
+    assert etcd.flags["name"] == "old"
+    assert etcd.runner.reloads is False
 
 
 def test_secrets_in_the_files_stay_on_the_host(host, tmp_path):
@@ -110,10 +111,10 @@ def test_the_trial_takes_the_edited_files(host, tmp_path, setting, code):
         scripts.load("attach/trial"), (str(place), "t.service", "store.service", "data", str(tmp_path))
     )
     sent = [FileSpec(f"{place}/{name}", b"") for name in ("last", "config")]
-    command, payload = files.build_write_command(sent, (), (), "0", trial)
+    command, payload = files.build_write_command(sent, dirs=(), links=(), nonce="0", by=trial)
     swapped = {"/run/systemd/system": tmp_path}
     result = host.run("attach/trial", *command.args, swapped=swapped, given=payload)
-    assert result[0] == code, result
+    assert result.code == code, result
     if code == NOT_LOADED:
         assert (tmp_path / "started").read_text().endswith("--name new\n")
 
@@ -122,7 +123,7 @@ def test_the_trial_takes_the_edited_files(host, tmp_path, setting, code):
 @pytest.mark.parametrize("edited", [True, False])
 def test_only_an_edited_unit_is_reloaded_before_its_start(host, step, edited):
     host.add("systemctl")
-    planned = step("n1", runner=Unit("store.service", edited))
+    planned = step("n1", runner=Unit("store.service", edited=edited))
     planned.run(LocalHost("n1", host.path), lambda *_: None)
     assert (host.calls[0] == "systemctl daemon-reload") == ("reloaded" in str(planned)) == edited
     assert "start --no-block" in host.calls[-1]

@@ -23,7 +23,7 @@ TEXTS = {
     str(path.relative_to(scripts.FOLDER).with_suffix("")): path.read_text("utf-8")
     for path in sorted(scripts.FOLDER.rglob("*.sh"))
 }
-PROGRAMS = {name for name in TEXTS if not name.startswith("lib/")}  # the scripts, without the libraries
+SCRIPT_NAMES = {name for name in TEXTS if not name.startswith("lib/")}  # without the libraries
 
 
 @cache
@@ -65,21 +65,14 @@ def commands() -> Iterator[tuple[str, ast.Call]]:
 def test_every_command_is_a_file_of_the_folder() -> None:
     script_names = {f"{file}:{call.lineno}": loaded_script_name(call.args[0]) for file, call in commands()}
     assert len(script_names) > 50
-    assert {where for where, name in script_names.items() if name not in PROGRAMS} == set()
+    assert {where for where, name in script_names.items() if name not in SCRIPT_NAMES} == set()
 
 
 def test_a_commands_script_is_only_changed_by_prepending_another_script() -> None:
-    assert {
-        loaded_script_name(call.args[0])
-        for _, call in calls("after")
-        if call.args and loaded_script_name(call.args[0])
-    } == {
-        "lock/under",
-        "lock/beside",
-        "lock/due",
-        "local/guard",
-        "transfer/slow_line",
-    }
+    # `Command.after` prepends a script.
+    prepended = {loaded_script_name(call.args[0]) for _, call in calls("after") if call.args} - {None}
+    assert prepended == {"lock/under", "lock/beside", "lock/due", "local/guard", "transfer/slow_line"}
+
     changed = [
         (file, word.value)
         for file, call in calls("replace")
@@ -93,9 +86,8 @@ def test_a_commands_script_is_only_changed_by_prepending_another_script() -> Non
 
 
 def test_there_are_two_ways_to_start_a_program_over_ssh() -> None:
-    assert [file for file, _ in calls("exec_command")] == [
-        "remote/connection.py"
-    ] * 2  # one waits for a command
+    # One of the two starts a shell that waits for a command.
+    assert [file for file, _ in calls("exec_command")] == ["remote/connection.py"] * 2
     assert not calls("invoke_shell")
     opened = [
         call
@@ -187,12 +179,12 @@ def test_every_script_is_run_under_both_shells() -> None:
         for names in re.findall(r"^@runs\(([^)]*)\)", path.read_text("utf-8"), re.M)
         for name in re.findall(r'"([^"]+)"', names)
     }
-    assert named == PROGRAMS
+    assert named == SCRIPT_NAMES
 
 
 def test_every_script_has_a_header() -> None:
     header = re.compile(r"#!/bin/(sh|bash)\n(# .*\n)+# Arguments: (.*\n# )+Writes: ")
-    assert {name for name in PROGRAMS if not header.match(TEXTS[name])} == set()
+    assert {name for name in SCRIPT_NAMES if not header.match(TEXTS[name])} == set()
 
 
 def test_read_only_commands_use_scripts_declared_to_write_nothing() -> None:
@@ -208,7 +200,7 @@ def test_read_only_commands_use_scripts_declared_to_write_nothing() -> None:
 
 def test_no_comment_is_sent_and_each_script_fits_in_an_argument() -> None:
     """Linux allows 128 KiB for one argument, and a streamed script is passed as one, together with its own arguments."""
-    for name in PROGRAMS:
+    for name in SCRIPT_NAMES:
         assert not re.search(r"^ *(#|\. lib/)|\(cat \S+\.sh\)", scripts.load(name), re.M), name
         assert len(scripts.load(name)) < 32 << 10, name
 
@@ -227,7 +219,7 @@ def test_dropping_comments_changes_no_program(tmp_path: Path) -> None:
 
 
 def test_the_debug_log_tells_all_scripts_apart() -> None:
-    loaded_scripts = {name: scripts.load(name) for name in PROGRAMS}
+    loaded_scripts = {name: scripts.load(name) for name in SCRIPT_NAMES}
     assert {name for name, script in loaded_scripts.items() if scripts.name_of(script) != name} == set()
 
 

@@ -35,5 +35,6 @@ def test_a_learner_that_is_ready_is_stopped_and_its_data_stays(tmp_path):
 )
 def test_a_failed_start_leaves_only_the_old_data(tmp_path, etcd, patience, cause):
     process = join(tmp_path, etcd, patience)
-    assert (process.returncode, cause in process.stderr) == (1, True)
+    assert process.returncode == 1
+    assert cause in process.stderr
     assert [path.name for path in tmp_path.iterdir()] == ["member"]

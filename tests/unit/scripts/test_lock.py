@@ -12,13 +12,15 @@ import pytest
 from etcdctl_remote.remote.fence import EXIT_LOCK_TAKEN, EXIT_TOO_LATE, LOST
 from tests.shells import runs
 
-from .programs import Programs
+from .programs import SILENT_SUCCESS, Programs, ScriptResult
+
+EXPIRY_SECONDS = 600
 
 
 @contextmanager
 def hold_lock(host: Programs, folder: Path, holder: str) -> Iterator[subprocess.Popen[str]]:
     """Hold the lock during the block, as a run does."""
-    with host.start("lock/hold", folder / "lock", folder / "busy", holder, 600) as process:
+    with host.start("lock/hold", folder / "lock", folder / "busy", holder, EXPIRY_SECONDS) as process:
         assert process.stdout.readline() == "held\n"
         yield process
 
@@ -26,7 +28,7 @@ def hold_lock(host: Programs, folder: Path, holder: str) -> Iterator[subprocess.
 @runs("lock/hold")
 def test_second_run_gets_the_name_and_pid_of_the_lock_holder(host: Programs, tmp_path: Path) -> None:
     with hold_lock(host, tmp_path, "ann") as process:
-        outcome = host.run("lock/hold", tmp_path / "lock", tmp_path / "busy", "bob", 600)
+        outcome = host.run("lock/hold", tmp_path / "lock", tmp_path / "busy", "bob", EXPIRY_SECONDS)
     assert outcome == (EXIT_LOCK_TAKEN, "", f"ann\n{process.pid}\n")
 
 
@@ -42,34 +44,36 @@ def test_third_line_of_the_lock_file_is_empty_for_the_first_release(host: Progra
 def test_command_runs_only_for_the_lock_holder(host: Programs, tmp_path: Path) -> None:
     (tmp_path / "lock").write_text("a run with a longer name\n1\n12\n")
 
-    def under(holder: str) -> tuple[int, str, str]:
+    def run_under_lock(holder: str) -> ScriptResult:
         return host.run("lock/under", tmp_path / "busy", tmp_path / "lock", holder, "restart etcd", "")
 
     with hold_lock(host, tmp_path, "ann"):
-        assert under("ann") == (0, "", "")
+        assert run_under_lock("ann") == SILENT_SUCCESS
         assert (tmp_path / "busy").read_text().endswith(" restart etcd\n")
-        assert under("bob")[0] == EXIT_LOCK_TAKEN
-    assert under("ann") == (EXIT_LOCK_TAKEN, "", f"{LOST}\n")
+        assert run_under_lock("bob").code == EXIT_LOCK_TAKEN
+    assert run_under_lock("ann") == (EXIT_LOCK_TAKEN, "", f"{LOST}\n")
 
 
 @runs("lock/beside")
 def test_check_runs_only_while_the_lock_is_free(host: Programs, tmp_path: Path) -> None:
     values = (tmp_path / "busy", tmp_path / "lock", "listen")
-    assert host.run("lock/beside", *values) == (0, "", "")
+    assert host.run("lock/beside", *values) == SILENT_SUCCESS
     assert (tmp_path / "busy").read_text().endswith(" listen\n")
     with hold_lock(host, tmp_path, "ann"):
-        assert host.run("lock/beside", *values)[0] == EXIT_LOCK_TAKEN
+        assert host.run("lock/beside", *values).code == EXIT_LOCK_TAKEN
 
 
 @runs("lock/due")
 def test_command_past_its_deadline_is_refused(host: Programs) -> None:
     up = int(float(Path("/proc/uptime").read_text().split()[0]))
-    assert [host.run("lock/due", by, "")[0] for by in (up - 1, up + 600)] == [EXIT_TOO_LATE, 0]
+    # A deadline is an uptime of the host.
+    assert host.run("lock/due", up - 1, "").code == EXIT_TOO_LATE
+    assert host.run("lock/due", up + 600, "").code == 0
 
 
 @runs("lock/due")
 @pytest.mark.parametrize("sign", ["/run/nologin", "/run/systemd/shutdown/scheduled"])
 def test_command_is_refused_after_a_shutdown_that_the_gate_did_not_see(host, tmp_path, sign):
     # The deadline is far away, but the sign of a shutdown exists. `halting` says that the gate knew of it.
-    codes = [host.run("lock/due", 10**9, seen, swapped={sign: tmp_path})[0] for seen in ("", "halting")]
+    codes = [host.run("lock/due", 10**9, seen, swapped={sign: tmp_path}).code for seen in ("", "halting")]
     assert codes == [EXIT_TOO_LATE, 0]

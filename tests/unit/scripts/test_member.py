@@ -15,7 +15,7 @@ from tests.shells import runs
 from tests.simulation.fake_hosts import LocalHost
 from tests.unit.observed.bolt import database
 
-from .programs import Programs
+from .programs import SILENT_SUCCESS, Programs
 
 
 @runs("etcdctl/read")
@@ -64,10 +64,12 @@ def test_etcdctl_uses_the_address_that_the_member_listens_on(
     words = (host.add("etcdctl", 'echo "$1"'), "--endpoints=https://inventory:1")
     with subprocess.Popen(["sh", "-c", "read -r _", flag, "--other"], stdin=subprocess.PIPE) as process:
         host.add("systemctl", f"echo {process.pid}")
-        assert host.run("etcdctl/health", *words)[1].startswith(f"--endpoints=https://{health_address}:1\n")
+        assert host.run("etcdctl/health", *words).stdout.startswith(
+            f"--endpoints=https://{health_address}:1\n"
+        )
         # `own`: the endpoint is from the inventory, and may be replaced. One that the operator typed stays.
         assert host.run("etcdctl/run", "own", *words) == (0, f"--endpoints=https://{run_address}:1\n", "")
-        assert host.run("etcdctl/run", "typed", *words)[1] == "--endpoints=https://inventory:1\n"
+        assert host.run("etcdctl/run", "typed", *words).stdout == "--endpoints=https://inventory:1\n"
 
 
 @runs("etcdctl/patiently")
@@ -76,14 +78,14 @@ def test_only_the_given_transient_error_is_retried(host: Programs) -> None:
     etcdctl = host.add("etcdctl", "echo unhealthy cluster; exit 1")
     # The arguments are the words of the error to retry, and the seconds to try.
     assert host.run("etcdctl/patiently", "not in sync", 2, etcdctl, "a") == (1, "", "unhealthy cluster\n")
-    assert host.run("etcdctl/patiently", "unhealthy", 2, etcdctl, "b")[0] == 1
+    assert host.run("etcdctl/patiently", "unhealthy", 2, etcdctl, "b").code == 1
     assert host.calls == ["etcdctl a", *["etcdctl b", "sleep 1"] * 2, "etcdctl b"]
 
 
 @runs("releases/check_v2")
 def test_the_v2_store_is_checked_as_etcds_user(host: Programs) -> None:
     host.add("runuser", "exit 3")
-    assert host.run("releases/check_v2", "etcd", "etcdutl", "check")[0] == 3
+    assert host.run("releases/check_v2", "etcd", "etcdutl", "check").code == 3
     assert host.calls == ["runuser -u etcd -- etcdutl check"]
 
 
@@ -102,13 +104,17 @@ def test_data_is_set_aside_only_while_no_etcd_has_it(host: Programs, tmp_path: P
     wal = tmp_path / "log"
     for folder in (data / "member/snap", wal / "wal"):
         folder.mkdir(parents=True)
+
     host.add("systemctl", "echo activating")
-    assert host.run("data/set_aside", data, wal)[0] == IN_USE
+    assert host.run("data/set_aside", data, wal).code == IN_USE
+
+    # An etcd that systemd did not start has locked the database.
     host.add("systemctl", "echo inactive")
     with (data / "member/snap/db").open("w") as database:
         fcntl.flock(database, fcntl.LOCK_EX)
-        assert host.run("data/set_aside", data, wal)[0] == IN_USE
-    assert host.run("data/set_aside", data, wal) == (0, "", "")
+        assert host.run("data/set_aside", data, wal).code == IN_USE
+
+    assert host.run("data/set_aside", data, wal) == SILENT_SUCCESS
     (aside,) = data.iterdir()
     assert aside.name.startswith("moved-aside.")
     assert (aside / "member/snap/db").exists()
@@ -128,4 +134,4 @@ def test_only_small_regular_files_are_read(host: Programs, tmp_path: Path) -> No
 
 @runs("observe/boot_id")
 def test_boot_id_is_read_from_the_kernel(host: Programs) -> None:
-    assert host.run("observe/boot_id")[1] == Path("/proc/sys/kernel/random/boot_id").read_text()
+    assert host.run("observe/boot_id").stdout == Path("/proc/sys/kernel/random/boot_id").read_text()

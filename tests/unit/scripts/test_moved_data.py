@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from etcdctl_remote.plan.steps.data import IN_USE
 from tests.shells import runs
 
 DATE = "20261121T062927"
@@ -21,13 +22,14 @@ def test_data_is_moved_back_once_and_data_kept_by_a_restore_is_not_listed(host, 
     host.add("systemctl", "echo inactive")
     data = tmp_path / "etcd"
     (make_member_data(tmp_path / aside) / "moved-aside.20200101T000000/member/wal").mkdir(parents=True)
-    assert host.run("data/moved", data, "")[1] == f"{DATE} whose\n"
+    assert host.run("data/moved", data, "").stdout == f"{DATE} whose\n"
+
     for _ in range(2):
-        assert host.run("data/move_back", data, DATE)[0] == 0
+        assert host.run("data/move_back", data, DATE).code == 0
     (data / "moved-aside.20200101T000000/whole").touch()  # marks data that a restore has kept
     assert (data / "member/wal").is_dir()
     assert not (tmp_path / aside).exists()
-    assert host.run("data/moved", data, "")[1] == ""
+    assert host.run("data/moved", data, "").stdout == ""
 
 
 @runs("data/move_back.owner")
@@ -35,25 +37,25 @@ def test_another_file_of_the_same_name_stays_aside(host, tmp_path):
     aside = make_member_data(tmp_path / f"etcd/moved-aside.{DATE}")
     (aside / "notes").write_text("old")
     (aside.parent / "notes").write_text("new")
-    assert host.run("data/move_back.owner", aside)[0] == 0
+    assert host.run("data/move_back.owner", aside).code == 0
     assert (aside.parent / "member/wal").is_dir()
     assert [(folder / "notes").read_text() for folder in (aside, aside.parent)] == ["old", "new"]
 
 
 @runs("data/move_back")
 @pytest.mark.parametrize("aside", [f"etcd.{DATE}", f"etcd/moved-aside.{DATE}"])
-# Exit 1: the directory has data already. Exit 73: an etcd may be using it.
-@pytest.mark.parametrize(("state", "code"), [("inactive", 1), ("active", 73)])
+# Exit 1: the directory has data already.
+@pytest.mark.parametrize(("state", "code"), [("inactive", 1), ("active", IN_USE)])
 def test_data_in_place_is_never_replaced(host, tmp_path, aside, state, code):
     host.add("systemctl", f"echo {state}")
     (make_member_data(tmp_path / "etcd") / "member/newer").touch()
     make_member_data(tmp_path / aside)
-    assert host.run("data/move_back", tmp_path / "etcd", DATE)[0] == code
+    assert host.run("data/move_back", tmp_path / "etcd", DATE).code == code
     assert (tmp_path / "etcd/member/newer").exists()
     assert (tmp_path / aside / "member/wal").is_dir()
 
 
-LOG = ["0000000000000000-0000000000000000.wal", "0000000000000001-0000000000000009.wal"]
+WAL_FILES = ["0000000000000000-0000000000000000.wal", "0000000000000001-0000000000000009.wal"]
 
 
 def names(folder):
@@ -70,7 +72,7 @@ def home(host, tmp_path):
         "default/member/snap/db",
         "member/snap/db",
         "wal/notes",
-        *(f"wal/{each}" for each in LOG),
+        *(f"wal/{each}" for each in WAL_FILES),
     ):
         (data / name).parent.mkdir(parents=True, exist_ok=True)
         (data / name).write_text("old")
@@ -83,19 +85,20 @@ def test_only_etcds_files_move_aside_and_back(host, home):
     wal = home / "wal"
     aside = f"moved-aside.{DATE}"
     for place, holds in ((home, "member"), (wal, "wal")):
-        assert host.run("data/move_aside", place, f"{place}.{DATE}", place / aside, "", holds)[0] == 0
+        assert host.run("data/move_aside", place, f"{place}.{DATE}", place / aside, "", holds).code == 0
     assert (names(home), names(wal)) == ([".bashrc", "default", aside, "wal"], [aside, "notes"])
-    assert host.run("data/moved", home, wal)[1].split() == [DATE]
+    assert host.run("data/moved", home, wal).stdout.split() == [DATE]
+
     for place in (wal, home):
-        assert host.run("data/move_back", place, DATE)[0] == 0
+        assert host.run("data/move_back", place, DATE).code == 0
     assert names(home) == [".bashrc", "default", "member", "wal"]
-    assert names(wal / "wal") == [*LOG, "notes", "wal"]
+    assert names(wal / "wal") == [*WAL_FILES, "notes", "wal"]
 
 
 @runs("data/delete", "data/delete.owner")
 def test_only_etcds_files_are_deleted(host, home):
     for place, holds in ((home, "member"), (home / "wal", "wal")):
-        assert host.run("data/delete", place, holds)[0] == 0
+        assert host.run("data/delete", place, holds).code == 0
     assert (names(home), names(home / "wal")) == ([".bashrc", "default", "wal"], ["notes"])
 
 
@@ -103,7 +106,7 @@ def test_only_etcds_files_are_deleted(host, home):
 def test_the_members_data_stays_until_its_old_copies_are_deleted(host, home):
     make_member_data(home / f"moved-aside.{DATE}")
     host.add("rm", 'case $3 in */moved-aside.*) exit 1 ;; esac; exec /bin/rm "$@"')
-    assert host.run("data/delete.owner", home, "member")[0] == 1
+    assert host.run("data/delete.owner", home, "member").code == 1
     assert (home / "member").is_dir()
 
 
@@ -113,13 +116,15 @@ def test_an_adopted_log_comes_back_whole_wherever_a_swap_ended(host, home, tmp_p
     wal = home / "wal"
     (home / "etcdctl-remote.restored/member").mkdir(parents=True)
     (wal / "etcdctl-remote.restored/wal").mkdir(parents=True)
-    (wal / "etcdctl-remote.restored/wal" / LOG[0]).write_text("new")
+    (wal / "etcdctl-remote.restored/wal" / WAL_FILES[0]).write_text("new")
     words = (home, wal, tmp_path / "member", "moved-aside.1", "moved-aside.2", tmp_path / "identity")
+
     # Only the first `moves` renames succeed. A whole swap needs seven.
     host.add("mv", f'[ "$(grep -c ^mv {host.folder}/calls)" -le {moves} ] && exec /bin/mv "$@"')
-    assert (host.run("restore/swap", *words, "whose")[0] == 0) is (moves == 7)
+    assert (host.run("restore/swap", *words, "whose").code == 0) is (moves == 7)
+
     (host.folder / "mv").unlink()
-    assert host.run("restore/put_back", *words)[0] == 0
+    assert host.run("restore/put_back", *words).code == 0
     assert [
         path.read_text() for path in (home / "member/snap/db", *wal.glob("wal/*.wal"), wal / "notes")
     ] == ["old"] * 4

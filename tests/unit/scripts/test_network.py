@@ -10,11 +10,13 @@ from tests.waiting import PATIENCE
 
 from .programs import Programs
 
+LIFETIME_SECONDS = 600  # after which a script ends by itself
+
 
 @runs("observe/has_address")
 def test_address_missing_from_the_host_is_reported_as_absent(host: Programs) -> None:
     host.add("ip", '[ "$5" != 10.0.0.1 ] || echo "2: eth0 inet 10.0.0.1/24"')
-    assert [host.run("observe/has_address", at)[1] for at in ("10.0.0.1", "10.0.0.2")] == ["", "absent\n"]
+    assert [host.run("observe/has_address", at).stdout for at in ("10.0.0.1", "10.0.0.2")] == ["", "absent\n"]
 
 
 @runs("observe/source_addresses")
@@ -57,7 +59,7 @@ def test_each_connection_has_its_outcome(host: Programs) -> None:
     with socket.create_server(("127.0.0.1", 0)) as server:
         # Each target is `NUMBER ADDRESS PORT`. The answer is one line, with `|` between the results.
         targets = (f"0 127.0.0.1 {server.getsockname()[1]}", f"1 127.0.0.1 {free_port()}")
-        with host.start("preflight/dial", 600, int(PATIENCE), *targets) as process:
+        with host.start("preflight/dial", LIFETIME_SECONDS, int(PATIENCE), *targets) as process:
             output = process.stdout.readline()
     assert sorted(output.strip().split("|")) == ["0 open", "1 Connection refused", "dialled"]
 
@@ -66,7 +68,7 @@ def test_each_connection_has_its_outcome(host: Programs) -> None:
 def test_listeners_stay_until_the_input_closes(host: Programs) -> None:
     failed = 'case $2 in *:2) echo "Failed to listen on $2: in use"; exit 1 ;; esac'
     host.add("systemd-socket-activate", f'{failed}; echo "Listening on $2"; exec sleep 600')
-    with host.start("preflight/listen", 600, "127.0.0.1:1 -", "127.0.0.1:2 -") as process:
+    with host.start("preflight/listen", LIFETIME_SECONDS, "127.0.0.1:1 -", "127.0.0.1:2 -") as process:
         assert sorted(process.stdout.readline().strip().split("|")) == ["", "127.0.0.1:2: in use", "doors"]
         assert process.poll() is None
         process.stdin.close()

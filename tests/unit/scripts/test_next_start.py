@@ -16,6 +16,7 @@ from etcdctl_remote.remote.host import Command
 from tests.shells import runs
 from tests.waiting import PATIENCE
 
+NOT_TRIED = 84  # an exit code of the script
 SYSTEMCTL = """case $* in
 cat*) cat unit ;;
 *LoadState*) echo loaded ;;
@@ -46,9 +47,9 @@ def test_a_unit_is_tried_if_it_only_starts_etcd(host, tmp_path, start, tried):
         (str(place), "t.service", "etcd@a.service", "data", "/etc/systemd/system"),
     )
     sent = [FileSpec(f"{place}/{name}", b"") for name in ("last", "config")]
-    command, payload = files.build_write_command(sent, (), (), "0", trial)
+    command, payload = files.build_write_command(sent, dirs=(), links=(), nonce="0", by=trial)
     result = host.run("attach/trial", *command.args, swapped={"/run/systemd/system": tmp_path}, given=payload)
-    assert result[0] == (0 if tried else 84), result  # 84 is NOT_TRIED
+    assert result.code == (0 if tried else NOT_TRIED), result
     assert not place.exists()
     if tried:
         started = (tmp_path / "started").read_text().replace(f"/bin/sh {place}/play {place}", "PLAY")
@@ -69,7 +70,10 @@ def test_a_pod_is_ended_only_while_kubelet_runs(host, tmp_path):
     manifest.touch()
 
     def restart():
-        return host.run("attach/restart_pod", manifest, etcd.pid, 0, swapped={"/proc/[0-9]*/comm": names})[0]
+        """Return the exit code. The file `names` stands for the names of all processes."""
+        return host.run(
+            "attach/restart_pod", manifest, etcd.pid, 0, swapped={"/proc/[0-9]*/comm": names}
+        ).code
 
     with subprocess.Popen([shutil.copy("/bin/sh", tmp_path / "etcd")], stdin=subprocess.PIPE) as etcd:
         assert (restart(), etcd.poll()) == (1, None)

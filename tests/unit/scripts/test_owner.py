@@ -9,24 +9,27 @@ from tests.shells import runs
 
 
 @pytest.fixture
-def ask(host, tmp_path):
+def run_script(host, tmp_path):
     """Set up the files of a member, and return a function that runs the script and returns its output."""
     unit = "ExecStart=/bin/etcd \\\n  --initial-cluster-token=demo-1 \\\n# --initial-cluster-token=old\n"
     (tmp_path / "unit").write_text(unit)
-    (tmp_path / "member").write_bytes(Identity("demo", "a", "b", "n1").encode())
+    (tmp_path / "member").write_bytes(
+        Identity(cluster="demo", cluster_id="a", member_id="b", name="n1").encode()
+    )
     host.path = str(host.folder)  # it needs no program
     (tmp_path / "release").mkdir()
     (tmp_path / "release/etcd").touch()
     (tmp_path / "etcd").symlink_to("release/etcd")
     (tmp_path / "restore").write_text("20260101T000000 restore done\n")
+    # The arguments of `lib/layout.sh`, and then the script's own.
     layout = (tmp_path, tmp_path, "", "", Layout.CURRENT, "member", tmp_path / "unit", "", tmp_path)
     traces = (tmp_path / "member-change", tmp_path / "restore", tmp_path / "release")
-    return lambda: host.run("observe/owner", *layout, *traces)[1]
+    return lambda: host.run("observe/owner", *layout, *traces).stdout
 
 
 @runs("observe/owner")
-def test_a_member_shows_its_token_and_its_cluster(ask):
-    output = ask()
+def test_a_member_shows_its_token_and_its_cluster(run_script):
+    output = run_script()
     assert shows_owner(output, "demo", "demo-1")
     assert not shows_owner(output, "demo", "old")
     assert not shows_owner(output, "other", "demo-1")
@@ -34,23 +37,23 @@ def test_a_member_shows_its_token_and_its_cluster(ask):
 
 @runs("observe/owner")
 @pytest.mark.parametrize("file", ["unit", "member"])
-def test_a_later_token_or_a_damaged_marker_proves_nothing(ask, tmp_path, file):
+def test_a_later_token_or_a_damaged_marker_proves_nothing(run_script, tmp_path, file):
     path = tmp_path / file
     path.write_text(f"{path.read_text()}--initial-cluster-token=other\n")
-    assert not shows_owner(ask(), "demo", "demo-1")
+    assert not shows_owner(run_script(), "demo", "demo-1")
 
 
 @runs("observe/owner")
 @pytest.mark.parametrize("missing", ["unit", "member"])
-def test_an_incomplete_installation_shows_nothing(ask, tmp_path, missing):
+def test_an_incomplete_installation_shows_nothing(run_script, tmp_path, missing):
     (tmp_path / missing).unlink()
-    assert ask() == ""
+    assert run_script() == ""
 
 
 @runs("observe/owner")
 @pytest.mark.parametrize("trace", ["adoption/staged.service", "member-change", "restore", "etcd"])
-def test_an_unfinished_change_shows_nothing(ask, tmp_path, trace):
+def test_an_unfinished_change_shows_nothing(run_script, tmp_path, trace):
     (tmp_path / "adoption").mkdir()
     (tmp_path / trace).unlink(missing_ok=True)
     (tmp_path / trace).write_text("20260101T000000 restore undone=1f\n")
-    assert ask() == ""
+    assert run_script() == ""

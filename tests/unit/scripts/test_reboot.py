@@ -18,7 +18,9 @@ def test_boot_state_is_read_and_includes_the_answer_of_needs_restarting(host, tm
     host.add("stat", "echo filesystem tmpfs")
     local = LocalHost("n1", host.path)
     boot = read_boot(local, (str(tmp_path),))
-    assert (boot.id, boot.booting, boot.data_in_memory) == (own_boot(), True, True)
+    assert boot.id == own_boot()
+    assert boot.booting is True
+    assert boot.data_in_memory is True
     # This machine may itself need a reboot.
     assert boot.needs_reboot == (needed or read_boot(local).needs_reboot)
 
@@ -35,7 +37,7 @@ def test_the_command_gives_its_output_and_exit_code(host, tmp_path):
 def test_etcd_is_stopped_only_once_its_start_is_arranged(host, code):
     host.add("systemd-run", f"exit {code}")
     host.add("systemctl")
-    assert host.run("reboot/stop", "/run/a.lock")[0] == code
+    assert host.run("reboot/stop", "/run/a.lock").code == code
     assert host.calls[0].endswith(
         "flock /run/a.lock true && flock /run/a.busy systemctl start --no-block etcd.service"
     )
@@ -45,7 +47,7 @@ def test_etcd_is_stopped_only_once_its_start_is_arranged(host, code):
 @runs("reboot/reboot")
 def test_the_reboot_does_not_wait(host):
     stub = host.add("stub")
-    assert host.run("reboot/reboot", swapped={"systemctl": stub})[0] == 0
+    assert host.run("reboot/reboot", swapped={"systemctl": stub}).code == 0
     assert host.calls == ["stub --no-block reboot"]
 
 
@@ -54,6 +56,6 @@ def test_the_arranged_start_is_cancelled_by_the_name_of_its_unit(host):
     host.add("systemd-run")
     host.add("systemctl")
     host.run("reboot/stop", "/run/a.lock")
-    assert host.run("reboot/stay_stopped")[0] == 0
+    assert host.run("reboot/stay_stopped").code == 0
     assert "--unit=etcdctl-remote-start-" in host.calls[0]
     assert host.calls[-1] == "systemctl stop etcdctl-remote-start-*.service"

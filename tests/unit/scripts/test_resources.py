@@ -8,6 +8,8 @@ import pytest
 
 from tests.shells import runs
 
+from .programs import SILENT_SUCCESS
+
 # The files of cgroups v2 and v1 for process 7, without any limit.
 VERSION_2 = {
     "proc/7/cgroup": "0::/pods/etcd",
@@ -56,7 +58,7 @@ def test_reading_the_database_prints_nothing_and_ends_in_time(host, tmp_path):
     database = tmp_path / "member/snap/db"
     database.parent.mkdir(parents=True)
     database.write_text("secret")
-    assert host.run("data/cache_database", tmp_path, 60) == (0, "", "")
+    assert host.run("data/cache_database", tmp_path, 60) == SILENT_SUCCESS
     database.unlink()
     os.mkfifo(database)
-    assert host.run("data/cache_database", tmp_path, 0.1)[0] == 124  # timed out
+    assert host.run("data/cache_database", tmp_path, 0.1).code == 124  # timed out

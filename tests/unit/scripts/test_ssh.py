@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import getpass
+import signal
 import socket
 import subprocess
 
@@ -11,7 +12,7 @@ from etcdctl_remote.remote.sudo import END_OF_INPUT, piece
 from tests.shells import runs, sh
 from tests.waiting import PATIENCE
 
-from .programs import Programs
+from .programs import SILENT_SUCCESS, Programs
 
 
 @runs("ssh/boot")
@@ -32,12 +33,15 @@ def test_a_waiting_shell_runs_one_line_and_leaves_it_the_rest(host: Programs) ->
 def test_before_sudo_appends_stdin_stdout_and_user(host: Programs) -> None:
     _, output, _ = host.run("ssh/before_sudo", "echo", "own")
     own, stdin, stdout, user = output.split()
-    assert (own, stdin[:5], stdout[:5], user) == ("own", "pipe:", "pipe:", getpass.getuser())
+    assert own == "own"
+    assert stdin[:5] == "pipe:"
+    assert stdout[:5] == "pipe:"
+    assert user == getpass.getuser()
 
 
 @runs("ssh/recorded")
 def test_pipes_inserted_by_sudo_logging_are_detected(host: Programs) -> None:
-    assert host.run("ssh/recorded") == (0, "", "")
+    assert host.run("ssh/recorded") == SILENT_SUCCESS
     before = {"stdin": "pipe:[1]", "stdout": "pipe:[2]", "asks": "free", "login": "ops", "PATH": host.path}
     process = subprocess.run(sh(scripts.load("ssh/recorded")), env=before, capture_output=True, check=True)
     assert process.stdout == b"input free ops\noutput free ops\n"
@@ -58,7 +62,7 @@ def test_a_streamed_script_gets_its_pieces_and_ends_with_our_input(host: Program
         assert [process.stdout.readline() for _ in range(2)] == ["one two\n", "read\n"]
         assert process.poll() is None
         process.stdin.close()
-        assert process.wait(PATIENCE) == 143  # 128 + SIGTERM
+        assert process.wait(PATIENCE) == 128 + signal.SIGTERM
 
 
 @runs("ssh/relay", "ssh/relay.bash")

@@ -19,7 +19,7 @@ def test_the_last_task_is_dated_by_its_last_command(tmp_path):
     command = sh(scripts.load("diagnose/last_task"), busy)
     assert subprocess.check_output(command) == b""
     busy.touch()
-    os.utime(busy, (5, 7))
+    os.utime(busy, (5, 7))  # the times of access and of change
     assert subprocess.check_output(command) == b"7\n"
 
 
@@ -49,5 +49,5 @@ def test_the_cgroup_driver_of_kubelet_is_read_where_it_is_decided(tmp_path, flag
         path.chmod(0o755)
     command = sh(scripts.load("diagnose/kubelet"), swapped={"/proc": tmp_path, "/var/log/pods": tmp_path})
     printed = subprocess.check_output(command, env={"PATH": f"{tmp_path}:{os.environ['PATH']}"}, text=True)
-    # The restarts (from the name 12.log), kubelet's driver, and containerd's.
-    assert parse_kubelet(printed) == Kubelet(12, driver, "systemd")
+    # The number of restarts is in the name 12.log.
+    assert parse_kubelet(printed) == Kubelet(restarts=12, driver=driver, containerd_driver="systemd")

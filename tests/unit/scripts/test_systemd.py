@@ -16,9 +16,9 @@ from etcdctl_remote.remote.host import Command
 from tests.shells import runs
 from tests.simulation.fake_hosts import LocalHost
 
-from .programs import Programs
+from .programs import SILENT_SUCCESS, Programs
 
-STRICT = 'for unit do :; done; ! grep -q bad "$unit" || echo "$unit:1: Unknown key, ignoring." >&2'
+FAKE_ANALYZE = 'for unit do :; done; ! grep -q bad "$unit" || echo "$unit:1: Unknown key, ignoring." >&2'
 """A systemd-analyze that complains of a unit with the word `bad`."""
 
 
@@ -38,15 +38,17 @@ def systemctl_calls(host: Programs) -> list[str]:
 def test_a_unit_is_linted_before_it_takes_its_place(
     host: Programs, tmp_path: Path, state: str, loads: str
 ) -> None:
-    host.add("systemd-analyze", STRICT)
+    host.add("systemd-analyze", FAKE_ANALYZE)
     host.add("systemctl", f'[ "$1" != is-enabled ] || echo {state}')
     unit = tmp_path / "it's $a place" / "etcd.service"
     unit.parent.mkdir()
     unit.write_text("old")
+
     with pytest.raises(CommandFailed, match="systemd would ignore bad=1") as caught:
         write(host, units.replace_unit(), {unit: "bad=1\n"})
     assert (caught.value.exit_status, unit.read_text(), systemctl_calls(host)) == (units.BAD_UNIT, "old", [])
     assert list(unit.parent.iterdir()) == [unit]
+
     write(host, units.replace_unit(["bad=1"]), {unit: "bad=1\n"})  # now systemd may ignore that line
     assert (unit.read_text(), systemctl_calls(host)) == ("bad=1\n", ["is-enabled etcd.service", loads])
     assert list(unit.parent.iterdir()) == [unit]
@@ -54,7 +56,7 @@ def test_a_unit_is_linted_before_it_takes_its_place(
 
 @runs()
 def test_unit_is_written_and_enabled_when_lint_is_off(host: Programs, tmp_path: Path) -> None:
-    host.add("systemd-analyze", STRICT)
+    host.add("systemd-analyze", FAKE_ANALYZE)
     host.add("systemctl")
     write(host, units.replace_unit(lint=False), {tmp_path / "etcd.service": "bad=1\n"})
     assert host.calls == ["systemctl is-enabled etcd.service", "systemctl enable --quiet etcd.service"]
@@ -63,19 +65,21 @@ def test_unit_is_written_and_enabled_when_lint_is_off(host: Programs, tmp_path: 
 @runs("systemd/await_start")
 def test_await_start_exits_0_when_the_start_fails(host: Programs) -> None:
     host.add("systemctl", "exit 1")
-    assert host.run("systemd/await_start", "etcd.service")[0] == 0
+    assert host.run("systemd/await_start", "etcd.service").code == 0
     assert host.calls == ["systemctl start etcd.service"]
 
 
 @runs("systemd/write_timer")
 def test_a_timer_starts_once_both_units_are_accepted(host: Programs, tmp_path: Path) -> None:
-    host.add("systemd-analyze", STRICT)
+    host.add("systemd-analyze", FAKE_ANALYZE)
     host.add("systemctl")
     service = tmp_path / "units/b.service"
     timer = tmp_path / "units/b.timer"
+
     with pytest.raises(CommandFailed, match="systemd would ignore bad=1"):
         write(host, units.replace_timer("b.timer"), {service: "A=1\n", timer: "bad=1\n"})
     assert list(timer.parent.iterdir()) == []
+
     write(host, units.replace_timer("b.timer"), {service: "A=1\n", timer: "B=1\n"})
     assert sorted(timer.parent.iterdir()) == [service, timer]
     assert systemctl_calls(host) == ["daemon-reload", "enable --quiet --now b.timer"]
@@ -109,9 +113,10 @@ def test_a_trial_has_the_service_sections_only(host: Programs, tmp_path: Path) -
     (place / "unit").write_text(UNIT)
     (place / "last").write_text("Type=oneshot\n")
     (tmp_path / "system/etcd.service.d/own.conf").write_text("[Unit]\nConflicts=y\n[Service]\nNice=1\n")
-    assert host.run(
-        "install/trial", place, "t.service", tmp_path / "system/etcd.service", swapped=swapped
-    ) == (0, "", "")
+    assert (
+        host.run("install/trial", place, "t.service", tmp_path / "system/etcd.service", swapped=swapped)
+        == SILENT_SUCCESS
+    )
     service = (tmp_path / "started").read_text().partition("[Service]")[2]
     assert service.split() == [
         f"User={getpass.getuser()}",
@@ -132,7 +137,7 @@ def test_rehearsal_returns_the_exit_code_of_the_trial_start(host: Programs, tmp_
     by = Command(
         scripts.load("install/rehearse"), (str(place), "t.service", f"{tmp_path}/system/etcd.service")
     )
-    command, payload = files.build_write_command(sent, (), (), "0", by)
+    command, payload = files.build_write_command(sent, dirs=(), links=(), nonce="0", by=by)
     assert host.run("install/rehearse", *command.args, swapped=swapped, given=payload) == (
         81,
         "",
