@@ -17,7 +17,8 @@ from tests.waiting import until
 
 pytestmark = pytest.mark.cluster
 
-PASSWORD_FLAG = ("--root-password", "env:ROOT_PASSWORD")
+PASSWORD_SOURCE = "env:ROOT_PASSWORD"
+PASSWORD_FLAG = ("--root-password", PASSWORD_SOURCE)
 WIPE = "systemctl kill -s KILL etcd; systemctl stop etcd; rm -rf /var/lib/etcd/*"
 # As Pigsty installs etcd: with TLS, but clients need no certificate.
 PIGSTY = replace(
@@ -37,34 +38,40 @@ def test_auth_stays_as_it_is_and_every_task_works(lab_factory, tmp_path, monkeyp
         return installers.etcdctl(node, installer, "--user=root:se:c ret", *words).split()
 
     with installed(lab, installer, tmp_path):
+        # Turn auth on. The password has a colon and a blank.
         for words in (
             ("user", "add", "root:se:c ret"),
             ("user", "grant-role", "root", "root"),
             ("auth", "enable"),
         ):
             installers.etcdctl(node, installer, *words)
+
+        # The inspection needs the right password.
         assert "password of etcd's root user is required" in adopting.inspect_hosts(lab).err
         monkeypatch.setenv("ROOT_PASSWORD", "wrong")
         assert "does not accept that password" in adopting.inspect_hosts(lab, *PASSWORD_FLAG).err
         monkeypatch.setenv("ROOT_PASSWORD", "se:c ret")
         assert adopting.inspect_hosts(lab, *PASSWORD_FLAG).code == 0
+
+        # Adopt, and undo that.
         before = adopting.files(lab)
-        done = drive.must(lab, "adopt", "-y", *PASSWORD_FLAG)
-        declared_clients.assert_canary_ran(done)
+        adopted = drive.must(lab, "adopt", "-y", *PASSWORD_FLAG)
+        declared_clients.assert_canary_ran(adopted)
         assert as_root("user", "list") == ["etcdctl-remote", "root"]
         drive.must(lab, "adopt", "--undo", "-y")
         # The undo has removed our user and our role, and no file differs from before the adoption.
-        assert (as_root("user", "list"), as_root("role", "list"), adopting.files(lab) ^ before) == (
-            ["root"],
-            [],
-            set(),
-        )
+        assert as_root("user", "list") == ["root"]
+        assert as_root("role", "list") == []
+        assert adopting.files(lab) ^ before == set()
 
+        # Adopt for good.
         drive.must(lab, "adopt", "-y", *PASSWORD_FLAG)
-        assert "se:c ret" not in done.err + "".join(path.read_text() for path in lab.state.glob("*.jsonl"))
+        assert "se:c ret" not in adopted.err + "".join(path.read_text() for path in lab.state.glob("*.jsonl"))
         assert ("--client-cert-auth=false" in execute(node, "systemctl cat etcd")) is (installer is PIGSTY)
         drive.assert_converged(lab)
         assert drive.get(node, "precious") == "kept"  # `installed` wrote this key
+
+        # Every task works.
         adopting.edit(lab, release={"archive": releases.pattern()})
         for words in (
             ("health",),
@@ -77,6 +84,8 @@ def test_auth_stays_as_it_is_and_every_task_works(lab_factory, tmp_path, monkeyp
             drive.must(lab, *words)
         drive.must(lab, "restore", "--from", "latest", *confirm)
         drive.must(lab, "rotate-certs", "--ca", *confirm)
+
+        # A declared client gets access only to its prefix.
         adopting.edit(lab, auth=True, clients={"app": {"hosts": ["n1"], "prefix": "/app/"}})
         drive.deploy(lab)
         assert declared_clients.ask(lab, node, "app", "put", "/app/a", "1") == "OK"
@@ -106,8 +115,9 @@ def test_recover_sees_the_lost_quorum_although_nobody_can_log_in(lab_factory, tm
         if task == "attach":  # list only the survivor, so that only its data shows the other members
             nodes = yaml.safe_load(lab.inventory.read_text())["nodes"]
             adopting.edit(
-                lab, nodes={survivor.name: nodes[survivor.name]}, attach={"root_password": PASSWORD_FLAG[1]}
+                lab, nodes={survivor.name: nodes[survivor.name]}, attach={"root_password": PASSWORD_SOURCE}
             )
+
         drive.must(lab, "recover", "--confirm", lab.name)
         assert drive.must(lab, "status", "-o", "json").json()["state"] == "healthy"
         output = installers.etcdctl(survivor, PIGSTY, "--user=root:secret", "get", "precious")
@@ -115,7 +125,7 @@ def test_recover_sees_the_lost_quorum_although_nobody_can_log_in(lab_factory, tm
 
 
 def test_without_roots_password_the_data_moves_by_the_printed_restore(lab_factory, tmp_path, monkeypatch):
-    lab = lab_factory(2, version=PIGSTY.version)
+    lab = lab_factory(nodes=2, version=PIGSTY.version)
     old, new = lab.nodes
     inventory = lab.inventory.read_text()
     old_lab = replace(lab, nodes=(old,))
@@ -126,6 +136,8 @@ def test_without_roots_password_the_data_moves_by_the_printed_restore(lab_factor
         refusal = adopting.inspect_hosts(old_lab, *PASSWORD_FLAG).err
         assert "`restore --from saved.db --foreign -i NEW_INVENTORY`" in refusal
         database = execute(old, "systemctl stop etcd; base64 /var/lib/etcd/member/snap/db")
+
+    # Restore the old database onto the new host, where root can get a new password.
     (tmp_path / "db").write_bytes(base64.b64decode(database))
     lab.inventory.write_text(inventory)
     adopting.edit(lab, nodes={new.name: new.address})

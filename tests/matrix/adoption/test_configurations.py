@@ -8,6 +8,7 @@ from dataclasses import replace
 import pytest
 
 from etcdctl_remote.lab.hosts import execute
+from tests import exit_codes
 from tests.cluster import adopting, declared_clients, drive, installers
 from tests.cluster.configurations import CONFIGURATIONS
 from tests.cluster.installers import installed
@@ -30,13 +31,15 @@ NOTES = {
 @pytest.mark.parametrize("name", CONFIGURATIONS)
 def test_a_configuration_is_adopted_and_given_back(lab_factory, tmp_path, name):
     installer = CONFIGURATIONS[name]
-    lab = lab_factory(1, version=installer.version)
+    lab = lab_factory(nodes=1, version=installer.version)
     (node,) = lab.nodes
     confirm = ("--confirm", lab.name)
     with installed(lab, installer, tmp_path):
         if name == "linode":  # `adopt` refuses this one until the printed `member update` has run
             execute(node, re.search("`(sudo [^`]+ member update [^`]+)`", adopting.inspect_hosts(lab).err)[1])
-        before = adopting.files(lab), adopting.member_list(lab, installer)
+        files_before = adopting.files(lab)
+        members_before = adopting.member_list(lab, installer)
+
         adopting.write_inventory(lab)
         assert NOTES.get(name, "Nice from 0 to -10") in drive.must(lab, "adopt", *confirm).err
         assert adopting.managers(lab, installer) == ["ours"]
@@ -44,8 +47,10 @@ def test_a_configuration_is_adopted_and_given_back(lab_factory, tmp_path, name):
         drive.assert_converged(lab)
         (member,) = drive.document(lab, "status")["members"]
         assert (member["cert_days"] is None) is (not installer.ca)  # only a member with TLS has an expiry
+
         drive.must(lab, "adopt", "--undo", *confirm)
-        assert (adopting.files(lab) ^ before[0], adopting.member_list(lab, installer)) == (set(), before[1])
+        assert adopting.files(lab) ^ files_before == set()
+        assert adopting.member_list(lab, installer) == members_before
         assert installers.etcdctl(node, installer, "get", "precious").split() == ["precious", "kept"]
 
 
@@ -68,11 +73,12 @@ def test_the_log_and_the_files_of_others_outlast_every_task(lab_factory, tmp_pat
     foreign_files = ("/var/lib/etcd/default/member/snap/db", "/var/lib/etcd/.notes", f"{wal}/README")
 
     def run(*words):
+        """Run a task, and assert that the files of others are unchanged."""
         drive.must(lab, *words, *confirm)
         for node in lab.nodes:
             assert execute(node, 'stat -c %U:%s "$@"', *foreign_files).split() == ["root:7"] * 3, words
 
-    def values():
+    def precious_values():
         return {drive.get(node, "precious") for node in lab.nodes}
 
     with installed(lab, installer, tmp_path):
@@ -85,39 +91,48 @@ def test_the_log_and_the_files_of_others_outlast_every_task(lab_factory, tmp_pat
         adopting.write_inventory(lab)
         with adopting.traffic(lab, installer, tmp_path, wait=1.0):
             run("adopt", "--import", f"{tmp_path}/ca.crt,{tmp_path}/ca.key")
+
+        # Restore, and undo that.
         installers.etcdctl(lab.nodes[0], installer, "put", "precious", "newer")
         planned = drive.must(lab, "restore", "--from", "latest", "-n").out
         assert ("the v2 API is on" in planned) is ("enable-v2" in installer.settings)
         run("restore", "--from", "latest")
-        assert values() == {"kept"}  # the value in the backup that `adopt` took
+        assert precious_values() == {"kept"}  # the value in the backup that `adopt` took
         assert "would not find the log" in drive.run(lab, "adopt", "--undo", "-y").err
         run("restore", "--undo")
+
+        # Change etcd's user, and finish the adoption.
         adopting.edit(lab, user="etcd")
         run("deploy")
         run("adopt", "--finish")
         show_wanted_by = "systemctl daemon-reload; systemctl show -p WantedBy --value etcd"
         assert execute(lab.nodes[0], show_wanted_by).split() == ["multi-user.target"]
+
+        # Upgrade, and replace a member.
         run("upgrade", "--to", upgraded)
         execute(lab.node("n2"), "chmod 755 /var/lib/etcd")
         run("replace-node", "--name", "n2")
         assert execute(lab.node("n2"), "stat -c %a /var/lib/etcd").strip() == "755"
+
+        # The data outlasts a destroy that is undone, and the loss of two members.
         run("destroy")
         run("destroy", "--undo")
-        assert values() == {"newer"}
+        assert precious_values() == {"newer"}
         for node in lab.nodes[1:]:
             execute(node, "systemctl stop etcd; rm -r /var/lib/etcd/member")
         run("recover")
-        assert values() == {"newer"}
+        assert precious_values() == {"newer"}
         drive.assert_converged(lab)
+
         run("destroy", "--delete-data")
         run("deploy")
-        assert values() == {""}  # a new, empty cluster
+        assert precious_values() == {""}  # a new, empty cluster
         run("remove-node", "--name", "n3")
 
 
 def test_clients_with_tls_1_2_connect_after_tls_is_turned_on_under_rsa_suites(lab_factory, tmp_path):
     installer = CONFIGURATIONS["sample"]
-    lab = lab_factory(1, version=installer.version)
+    lab = lab_factory(nodes=1, version=installer.version)
     with installed(lab, installer, tmp_path):
         adopting.write_inventory(lab)
         drive.must(lab, "adopt", "--confirm", lab.name)
@@ -134,27 +149,31 @@ def test_clients_with_tls_1_2_connect_after_tls_is_turned_on_under_rsa_suites(la
 def test_an_old_copy_of_the_log_is_never_used_and_a_lost_link_comes_back(lab_factory, tmp_path):
     installer = CONFIGURATIONS["binary-kubernetes"]
     link = "/var/lib/etcd/wal/wal"
-    lab = lab_factory(1, version=installer.version)
+    lab = lab_factory(nodes=1, version=installer.version)
     (node,) = lab.nodes
     with installed(lab, installer, tmp_path):
+        # Something else has the name of our link.
         execute(node, f"mkdir {link}")
         assert f"our tasks need the name {link}" in adopting.inspect_hosts(lab).err
         execute(node, f"rmdir {link}")
         adopting.write_inventory(lab)
         drive.must(lab, "adopt", "--confirm", lab.name)
+
+        # Without the link, tasks refuse, and `status` prints the command that brings it back.
         execute(node, f"systemctl stop etcd; rm {link}")
         for words in ("restore --from latest", "destroy", "destroy --delete-data", "adopt --undo"):
-            done = drive.run(lab, *words.split(), "--confirm", lab.name)
-            assert (done.code, "`sudo ln -sT" in done.err) == (4, True), done  # exit 4: refused
-        done = drive.run(lab, "status")
-        execute(node, re.search("`(sudo ln [^`]+)`", done.out + done.err)[1])
+            refused = drive.run(lab, *words.split(), "--confirm", lab.name)
+            assert refused.code == exit_codes.REFUSED, refused
+            assert "`sudo ln -sT" in refused.err, refused
+        status = drive.run(lab, "status")
+        execute(node, re.search("`(sudo ln [^`]+)`", status.out + status.err)[1])
         drive.must(lab, "start", "-y")
         assert drive.get(node, "precious") == "kept"
 
 
 def test_certificates_with_the_subject_of_their_ca_serve_until_they_are_renewed(lab_factory, tmp_path):
     installer = CONFIGURATIONS["binary-kubernetes"]
-    lab = lab_factory(2, version=installer.version)
+    lab = lab_factory(nodes=2, version=installer.version)
     old_lab = replace(lab, nodes=lab.nodes[:1])
     new = lab.nodes[1]
     confirm = ("--confirm", lab.name)
@@ -162,11 +181,13 @@ def test_certificates_with_the_subject_of_their_ca_serve_until_they_are_renewed(
         inventory, _ = adopting.write_inventory(old_lab)
         drive.must(lab, "adopt", *confirm, "--import", f"{tmp_path}/ca.crt,{tmp_path}/ca.key")
         drive.must(lab, "check")
+
+        # A new member, a new name in the certificates, and an upgrade.
         adopting.edit(lab, nodes=inventory["nodes"] | {new.name: new.address})
         declared_clients.assert_canary_ran(drive.must(lab, "add-node", *confirm))
         adopting.edit(lab, pki=inventory["pki"] | {"names": ["etcd.example.net"]})
         drive.must(lab, "deploy", *confirm)
-        assert "etcd.example.net" in str(drive.served_certificate(lab.nodes[0], 2379).extensions)
+        assert "etcd.example.net" in str(drive.served_certificate(lab.nodes[0], port=2379).extensions)
         drive.must(lab, "upgrade", "--to", "3.6.18", *confirm)
         assert drive.get(new, "precious") == "kept"
         drive.assert_converged(lab)
@@ -175,7 +196,7 @@ def test_certificates_with_the_subject_of_their_ca_serve_until_they_are_renewed(
 def test_advice_for_a_log_that_root_owns_changes_the_owner_of_no_other_file(lab_factory, tmp_path):
     installer = CONFIGURATIONS["binary-kubernetes"]
     wal = "/var/lib/etcd/wal"
-    lab = lab_factory(1, version=installer.version)
+    lab = lab_factory(nodes=1, version=installer.version)
     (node,) = lab.nodes
     with installed(lab, replace(installer, user="etcd"), tmp_path):
         adopting.write_inventory(lab)
@@ -184,8 +205,8 @@ def test_advice_for_a_log_that_root_owns_changes_the_owner_of_no_other_file(lab_
             node,
             f"systemctl stop etcd; cd {wal}; touch 0.tmp notes; chown root: *.wal; chmod 400 *.wal notes",
         )
-        done = drive.run(lab, "status")
-        execute(node, re.search("`(sudo chown [^`]+)`", done.out + done.err)[1])
+        status = drive.run(lab, "status")
+        execute(node, re.search("`(sudo chown [^`]+)`", status.out + status.err)[1])
         assert execute(node, f"cd {wal}; stat -c %U:%a 0.tmp notes").split() == ["etcd:644", "root:400"]
         drive.must(lab, "start", "-y")
         assert drive.get(node, "precious") == "kept"
@@ -193,12 +214,13 @@ def test_advice_for_a_log_that_root_owns_changes_the_owner_of_no_other_file(lab_
 
 def test_a_ca_replacement_does_not_report_a_lost_register_if_there_never_was_one(lab_factory, tmp_path):
     installer = CONFIGURATIONS["pigsty"]
-    lab = lab_factory(1, version=installer.version)
+    lab = lab_factory(nodes=1, version=installer.version)
     with installed(lab, installer, tmp_path):
         adopting.write_inventory(lab)
         drive.must(lab, "adopt", "--confirm", lab.name)
         assert "`adopt --import CERT,KEY" in " ".join(drive.document(lab, "status")["advice"])
-        done = drive.run(lab, "rotate-certs", "--ca", "--pause-before-leaves", "--confirm", lab.name)
+        paused = drive.run(lab, "rotate-certs", "--ca", "--pause-before-leaves", "--confirm", lab.name)
         stopped = drive.run(lab, "rotate-certs", "--ca", "-y")
-        assert (stopped.code, "does not know who uses the old CA" in stopped.err) == (4, True), stopped
-        assert "register" not in done.err + stopped.err
+        assert stopped.code == exit_codes.REFUSED, stopped
+        assert "does not know who uses the old CA" in stopped.err, stopped
+        assert "register" not in paused.err + stopped.err

@@ -27,12 +27,13 @@ def adopt(lab):
 
 
 def schemes(lab, key):
+    """Return the schemes of the URLs in the member list. `key` is "clientURLs" or "peerURLs"."""
     members = invariants.ask_member(lab.nodes[0], "member", "list")["members"]
     return {url.partition(":")[0] for member in members for url in member[key]}
 
 
-# `clients` and `peers` are the values of `tls.clients` and `tls.peers`.
-def deploy(lab, clients, peers="on", *flags):
+def deploy(lab, *flags, clients, peers="on"):
+    """Deploy with these values of `tls.clients` and `tls.peers`."""
     adopting.edit(lab, tls={"clients": clients, "peers": peers})
     return drive.run(lab, "deploy", "-y", *flags)
 
@@ -47,49 +48,51 @@ def test_peers_and_then_clients_get_tls_without_a_failed_write(
         adopt(lab)
         # One for clients, one for peers.
         assert drive.document(lab, "status")["advice_codes"] == ["no-tls", "no-tls"]
+
+        # Under plain clients, all steps work but the last, which would lock them out.
         with adopting.traffic(lab, installer, tmp_path) as writes:
-            assert deploy(lab, "off").code == 0
+            assert deploy(lab, clients="off").code == 0
             assert (schemes(lab, "peerURLs"), schemes(lab, "clientURLs")) == ({"https"}, {"http"})
             adopting.edit(lab, clients={"app": {}})
-            assert deploy(lab, "both").code == 0  # "both" serves http and https, and advertises http
+            assert deploy(lab, clients="both").code == 0  # "both" serves http and https, and advertises http
             assert schemes(lab, "clientURLs") == {"http"}
             assert "http:" not in (lab.state / f"clients/{lab.name}/app/current/endpoints").read_text()
-            refused = deploy(lab, "on")
+            refused = deploy(lab, clients="on")
         record_property(SUMMARY_LINE, f"to TLS on {version}: {clients.summary(writes)}")
         with socket.create_connection((lab.nodes[0].address, 2379)) as idle:
             own_address = idle.getsockname()[0]
-        assert (refused.code, f"n1: http from {own_address}\n" in refused.err) == (4, True), refused
+        assert refused.code == exit_codes.REFUSED, refused
+        assert f"n1: http from {own_address}\n" in refused.err, refused
         assert drive.run(lab, "rotate-certs", "--ca", "--confirm", lab.name).code == exit_codes.REFUSED
+
+        # With clients that use TLS, the last step works too.
         clients.equip(lab, tmp_path)
         with clients.writing_patiently(lab, tmp_path) as writes:
-            done = deploy(lab, "on")
+            done = deploy(lab, clients="on")
         assert done.code == 0, done
         invariants.assert_nothing_lost(lab, writes)
         assert (schemes(lab, "clientURLs"), drive.document(lab, "status")["advice"]) == ({"https"}, [])
         drive.assert_converged(lab)
-        assert deploy(lab, "both").code == exit_codes.USAGE, "a step back needs the cluster's name"
-        assert "cannot be turned off" in deploy(lab, "on", "off").err
+
+        assert deploy(lab, clients="both").code == exit_codes.USAGE, "a step back needs the cluster's name"
+        assert "cannot be turned off" in deploy(lab, clients="on", peers="off").err
 
 
 def test_a_silent_connection_counts_as_plain_and_confirm_overrules(lab3, tmp_path):
     with installed(lab3, INSTALLER, tmp_path):
         adopt(lab3)
         with socket.create_connection((lab3.nodes[1].address, 2379)) as idle:
-            refused = deploy(lab3, "on")
-            assert (refused.code, f"n2: http from {idle.getsockname()[0]} (silent" in refused.err) == (
-                4,
-                True,
-            ), refused
+            refused = deploy(lab3, clients="on")
+            assert refused.code == exit_codes.REFUSED, refused
+            assert f"n2: http from {idle.getsockname()[0]} (silent" in refused.err, refused
             assert "n1: http" not in refused.err
             for flags in ((), ("-y",)):
                 refused = drive.run(lab3, "deploy", *flags, "-o", "json")
                 error = refused.json()
-                assert (refused.code, error["error_code"], list(error["hosts"])) == (
-                    4,
-                    "plain-clients",
-                    ["n2"],
-                )
-            assert deploy(lab3, "on", "on", "--confirm", lab3.name).code == 0
+                assert refused.code == exit_codes.REFUSED
+                assert error["error_code"] == "plain-clients"
+                assert list(error["hosts"]) == ["n2"]
+            assert deploy(lab3, "--confirm", lab3.name, clients="on", peers="on").code == 0
         assert schemes(lab3, "clientURLs") == schemes(lab3, "peerURLs") == {"https"}
 
 
@@ -99,12 +102,14 @@ def test_a_person_sees_the_plain_clients_and_can_lock_them_out(lab3, tmp_path):
         adopting.edit(lab3, tls={"clients": "on", "peers": "off"})
         with socket.create_connection((lab3.nodes[1].address, 2379)) as idle:
             declined = terminal.run(lab3, "deploy", "-y", answers=[("Type the name", "y")])
-            assert (declined.code, schemes(lab3, "clientURLs")) == (4, {"http"}), declined
+            assert declined.code == exit_codes.REFUSED, declined
+            assert schemes(lab3, "clientURLs") == {"http"}, declined
             assert f"will be locked out of n2: http from {idle.getsockname()[0]}" in declined.out
             assert "--confirm" not in declined.out
         with socket.create_connection((lab3.nodes[1].address, 2379)):
             done = terminal.run(lab3, "deploy", answers=[("Type the name", lab3.name)])
-        assert (done.code, schemes(lab3, "clientURLs")) == (0, {"https"}), done
+        assert done.code == 0, done
+        assert schemes(lab3, "clientURLs") == {"https"}, done
 
 
 def test_a_deploy_killed_between_member_update_and_restart_is_finished(lab3, tmp_path):
@@ -118,10 +123,11 @@ def test_a_deploy_killed_between_member_update_and_restart_is_finished(lab3, tmp
             for step in stage["steps"]
         ]
         # Find the step by its number, because after an election another member moves first.
-        first = next(str(number) for number, step in enumerate(titles) if "https://" in step)
+        member_update = next(str(number) for number, step in enumerate(titles) if "https://" in step)
         with adopting.traffic(lab3, INSTALLER, tmp_path, wait=1.0):
             # CUT kills the run right after the step with that number.
-            assert drive.run(lab3, "any", first, "after", "deploy", "-y", program=CUT).code == KILLED
+            kill_point = ("any", member_update, "after")
+            assert drive.run(lab3, *kill_point, "deploy", "-y", program=CUT).code == KILLED
             assert schemes(lab3, "peerURLs") == {"http", "https"}
             drive.deploy(lab3)
         assert schemes(lab3, "peerURLs") == {"https"}
@@ -132,15 +138,16 @@ def test_two_schemes_are_refused_on_an_old_patch_with_advice_to_upgrade(lab_fact
     lab = lab_factory(version="3.4.23")
     with installed(lab, replace(INSTALLER, version="3.4.23"), tmp_path):
         adopt(lab)
-        with drive.untouched(lab, "/var/lib/etcd/"):
-            done = deploy(lab, "both", "off")
-        assert (done.code, "`upgrade --to 3.4." in done.err) == (4, True), done
+        with drive.untouched(lab, but="/var/lib/etcd/"):
+            done = deploy(lab, clients="both", peers="off")
+        assert done.code == exit_codes.REFUSED, done
+        assert "`upgrade --to 3.4." in done.err, done
 
 
 def test_a_new_cluster_always_has_tls(lab3):
     drive.edit(lab3, tls="{clients: off}")
     with drive.untouched(lab3):
-        drive.assert_fails(lab3, 4, "a new cluster always has TLS")
+        drive.assert_fails(lab3, exit_codes.REFUSED, "a new cluster always has TLS")
 
 
 @pytest.mark.alone
@@ -157,18 +164,27 @@ def test_patroni_keeps_its_primary_all_the_way_to_tls(lab3, tmp_path, record_pro
         out.mkdir(mode=0o755)
         start_time = patroni.ask("select pg_postmaster_start_time()")
         adopt(lab3)
-        assert deploy(lab3, "both").code == 0
+
+        # Serve both schemes, and give Patroni its settings for https.
+        assert deploy(lab3, clients="both").code == 0
         issued = drive.document(lab3, "certs.issue", "--kind", "patroni", "--out", str(out))
         patroni.restart_patroni(yaml.safe_load(issued["patroni"])["etcd3"])
-        refused = deploy(lab3, "on")
-        assert (refused.code, "`tls.clients: preferred`" in refused.err) == (4, True), refused
-        refused = deploy(lab3, "preferred")  # like "both", but the members advertise https
-        assert (refused.code, "its settings for https" in refused.err) == (2, True), refused
-        assert deploy(lab3, "preferred", "on", "--confirm", lab3.name).code == 0
+
+        # Patroni follows the advertised URLs, so they must change before http ends.
+        refused = deploy(lab3, clients="on")
+        assert refused.code == exit_codes.REFUSED, refused
+        assert "`tls.clients: preferred`" in refused.err, refused
+        refused = deploy(lab3, clients="preferred")  # like "both", but the members advertise https
+        assert refused.code == exit_codes.USAGE, refused
+        assert "its settings for https" in refused.err, refused
+        assert deploy(lab3, "--confirm", lab3.name, clients="preferred", peers="on").code == 0
         # Patroni reads the advertised URLs again within ten times its ttl.
         postgres.until(
-            lambda: deploy(lab3, "on").code == 0, 12 * postgres.TTL, lambda: deploy(lab3, "on").err
+            lambda: deploy(lab3, clients="on").code == 0,
+            seconds=12 * postgres.TTL,
+            log=lambda: deploy(lab3, clients="on").err,
         )
+
         time.sleep(postgres.TTL + 10)  # long enough for Patroni's leader key to expire
         assert patroni.ask("select pg_is_in_recovery()") == "False"
         assert patroni.ask("select pg_postmaster_start_time()") == start_time

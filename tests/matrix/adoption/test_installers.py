@@ -40,22 +40,26 @@ def test_an_installation_is_adopted_and_every_task_works(
     lab = lab_factory(installer.nodes, version=installer.version)
     with installed(lab, installer, tmp_path):
         members = adopting.member_list(lab, installer)
-        with drive.untouched(lab, "/var/lib/etcd/"):
+
+        # A dry run changes nothing.
+        with drive.untouched(lab, but="/var/lib/etcd/"):
             adopting.write_inventory(lab)
             assert drive.must(lab, "adopt", "-n").out.count("Take over") == installer.nodes
         assert not (lab.state / "certs").exists()
+
+        # The adoption disturbs no client, and keeps the members and their settings.
         with adopting.traffic(lab, installer, tmp_path) as writes:
-            done = drive.must(lab, "adopt", "-y")
+            adopted = drive.must(lab, "adopt", "-y")
         record_property(SUMMARY_LINE, f"adopt {name}: {clients.summary(writes)}")
         assert max(client.longest_gap for client in writes.values()) < 2 * adopting.ELECTION_TIMEOUT
-        assert [
-            words for words in (*NOTES[name], "never run the old playbook") if words not in done.err
-        ] == []
+        for note in (*NOTES[name], "never run the old playbook"):
+            assert note in adopted.err
         assert adopting.managers(lab, installer) == ["ours"] * installer.nodes
         assert adopting.member_list(lab, installer) == members
         assert_old_settings(lab, installer)
         drive.assert_converged(lab)
         assert "nothing to do" in drive.must(lab, "adopt", "-y").out
+
         finish_adoption(lab, installer)
         assert_every_task_works(lab, installer)
 
@@ -63,8 +67,8 @@ def test_an_installation_is_adopted_and_every_task_works(
 def assert_old_settings(lab, installer):
     """Assert that user, listeners and settings are the old ones, and that none of our defaults was added."""
     node = lab.nodes[0]
-    # `[::2]` takes the name and the value from `name=value`.
-    flags = dict(flag.removeprefix("--").partition("=")[::2] for flag in command_line(node))
+    split_flags = (flag.removeprefix("--").partition("=") for flag in command_line(node))
+    flags = {name: value for name, _, value in split_flags}
     assert execute(node, "ps -o user= -C etcd").strip() == installer.user
     clients = installer.clients.format(scheme=installer.scheme, address=node.address)
     assert {*flags["listen-client-urls"].split(",")} == {*clients.split(",")}
@@ -115,25 +119,33 @@ def test_next_steps_lead_to_our_own_user_and_two_cas(lab3, tmp_path):
         inventory, _ = adopting.write_inventory(lab3)
         assert inventory["pki"] == {"peer_ca": "same", "key": "rsa-2048", "names": ["etcd.example.org"]}
         assert "adopt --import CERT,KEY" in drive.must(lab3, "adopt", "-y").err
+
+        # Import the old CA's key.
         importing = ("adopt", "-y", "--import", f"{tmp_path}/ca.crt,{tmp_path}/ca.key")
         assert "would be saved in certs/" in drive.must(lab3, *importing, "-n").err
-        done = drive.must(lab3, *importing)
-        assert f"saved in certs/{lab3.name}: the key of the CA" in done.err
-        assert "on its hosts: nothing to do" in done.out
+        imported = drive.must(lab3, *importing)
+        assert f"saved in certs/{lab3.name}: the key of the CA" in imported.err
+        assert "on its hosts: nothing to do" in imported.out
         drive.assert_converged(lab3)
+
+        # Renew the certificates, and change etcd's user.
         with adopting.traffic(lab3, installer, tmp_path, wait=1.0):
             drive.must(lab3, "rotate-certs", "--force", "-y")
             adopting.edit(lab3, user="etcd")
             drive.deploy(lab3)
         for node in lab3.nodes:
             assert execute(node, "ps -o user= -C etcd; find /var/lib/etcd ! -user etcd").split() == ["etcd"]
-            assert "etcd.example.org" in str(drive.served_certificate(node, 2379).extensions)
+            assert "etcd.example.org" in str(drive.served_certificate(node, port=2379).extensions)
         assert "have changed since the adoption" in drive.run(lab3, "adopt", "--undo", "-y").err
+
+        # Give the peers a CA of their own.
         adopting.edit(lab3, pki={**inventory["pki"], "peer_ca": "separate"})
-        drive.assert_fails(lab3, 4, "`rotate-certs --ca`")
+        drive.assert_fails(lab3, exit_codes.REFUSED, "`rotate-certs --ca`")
         drive.must(lab3, "rotate-certs", "--ca", "--confirm", lab3.name)
         issuers = {
             drive.served_certificate(lab3.nodes[0], port).issuer.rfc4514_string() for port in (2379, 2380)
         }
-        assert (len(issuers), "CN=old CA" in issuers) == (2, False)  # two CAs, and both are new
+        # Two CAs, and both are new.
+        assert len(issuers) == 2
+        assert "CN=old CA" not in issuers
         drive.assert_converged(lab3)

@@ -8,6 +8,7 @@ import shutil
 import pytest
 
 from etcdctl_remote.lab.hosts import execute
+from tests import exit_codes
 from tests.cluster import adopting, drive
 from tests.cluster.installers import INSTALLERS, installed
 from tests.cluster.killing import CUT, KILLED
@@ -25,35 +26,39 @@ def delete_store(lab):
 @pytest.mark.parametrize("name", ["kubespray", "how-to", "debian"])
 def test_an_adoption_is_undone_half_way_and_at_the_end(lab_factory, tmp_path, name):
     installer = INSTALLERS[name]
-    lab = lab_factory(3, version=installer.version)
+    lab = lab_factory(nodes=3, version=installer.version)
     with installed(lab, installer, tmp_path):
         adopting.write_inventory(lab)
         before = adopting.files(lab)
         with adopting.traffic(lab, installer, tmp_path, wait=1.0):
             # CUT kills the run after this step, when the first member has been taken over.
-            killed = drive.run(
-                lab, "all", TAKE_OVER.format(installer.unit), "after", "adopt", "-y", program=CUT
-            )
+            kill_point = ("all", TAKE_OVER.format(installer.unit), "after")
+            killed = drive.run(lab, *kill_point, "adopt", "-y", program=CUT)
             assert killed.code == KILLED, killed
+
+            # Other tasks report the unfinished adoption.
             status = drive.document(lab, "status")
             assert status["advice_codes"][0] == "adoption-unfinished"
             assert status["advice"][0].count(f"({installer.unit})") == 2  # two hosts still have the old unit
             for words in (("restart", "-y"), ("plan",), ("adopt", "--finish", "-y")):
                 assert drive.run(lab, *words, "-o", "json").json()["error_code"] == "adoption-unfinished"
+
+            # Undo it half-way, from another computer.
             delete_store(lab)
             drive.must(lab, "adopt", "--undo", "-y")
             # Every member runs from its old unit again, and no file differs from before the adoption.
-            assert (adopting.managers(lab, installer), adopting.files(lab) ^ before) == (
-                ["theirs"] * 3,
-                set(),
-            )
+            assert adopting.managers(lab, installer) == ["theirs"] * 3
+            assert adopting.files(lab) ^ before == set()
+
+            # Undo a whole adoption. That is refused while a file of the old installation is missing.
             drive.must(lab, "adopt", "-y")
             old = installer.config or f"{installer.bin}/etcd"
             execute(lab.nodes[0], 'mv "$1" /srv/old', old)
             assert f"{old} is gone" in drive.run(lab, "adopt", "--undo", "-y").err
             execute(lab.nodes[0], 'mv /srv/old "$1"', old)
             drive.must(lab, "adopt", "--undo", "-y")
-        assert (adopting.managers(lab, installer), adopting.files(lab) ^ before) == (["theirs"] * 3, set())
+        assert adopting.managers(lab, installer) == ["theirs"] * 3
+        assert adopting.files(lab) ^ before == set()
         assert "nothing to do" in drive.must(lab, "adopt", "--undo", "-y").out
 
 
@@ -67,22 +72,21 @@ def test_a_run_killed_after_any_step_is_finished_from_another_computer(lab3, tmp
             with adopting.traffic(lab3, installer, tmp_path, wait=1.0):
                 # CUT kills the run after n2's step with this number. Once the number is past n2's last step, the run
                 # succeeds.
-                killed = drive.run(lab3, "n2", str(step), "after", "adopt", "-y", program=CUT)
+                kill_point = ("n2", str(step), "after")
+                killed = drive.run(lab3, *kill_point, "adopt", "-y", program=CUT)
                 assert killed.code in (KILLED, 0), killed
                 delete_store(lab3)
                 drive.must(lab3, "adopt", "-y")
                 assert adopting.managers(lab3, installer) == ["ours"] * 3
                 drive.assert_converged(lab3)
+
                 # The undo is killed too, after n2's first, second or third step in turn.
-                assert (
-                    drive.run(lab3, "n2", str(step % 3), "after", "adopt", "--undo", "-y", program=CUT).code
-                    == KILLED
-                )
+                kill_point = ("n2", str(step % 3), "after")
+                killed_undo = drive.run(lab3, *kill_point, "adopt", "--undo", "-y", program=CUT)
+                assert killed_undo.code == KILLED
                 drive.must(lab3, "adopt", "--undo", "-y")
-            assert (adopting.managers(lab3, installer), adopting.files(lab3) ^ before) == (
-                ["theirs"] * 3,
-                set(),
-            )
+            assert adopting.managers(lab3, installer) == ["theirs"] * 3
+            assert adopting.files(lab3) ^ before == set()
             if killed.code == 0:
                 break
         assert step >= 7  # the loop did not end early: n2 has at least seven steps
@@ -96,8 +100,10 @@ def test_a_member_that_does_not_come_back_is_given_back(lab3, tmp_path):
         adopting.edit(lab3, service={"ExecStartPre": "/bin/false"})
         with adopting.traffic(lab3, installer, tmp_path, wait=1.0):
             done = drive.run(lab3, "adopt", "-y")
-        assert (done.code, "runs from its old unit again" in done.err) == (1, True), done
+        assert done.code == exit_codes.FAILED, done
+        assert "runs from its old unit again" in done.err, done
         assert adopting.managers(lab3, installer) == ["theirs"] * 3
+
         adopting.edit(lab3, service=None)
         drive.must(lab3, "adopt", "-y")
         assert adopting.managers(lab3, installer) == ["ours"] * 3

@@ -9,6 +9,7 @@ import pytest
 
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.lab.hosts import execute
+from tests import exit_codes
 from tests.cluster import adopting, drive, installers
 from tests.cluster.installers import INSTALLERS, installed
 from tests.waiting import until
@@ -25,9 +26,10 @@ def lab(lab3, tmp_path):
 
 
 def assert_refused(lab, *words, nodes=None):
-    with drive.untouched(lab, "/var/lib/etcd/"):
+    with drive.untouched(lab, but="/var/lib/etcd/"):
         done = adopting.inspect_hosts(lab, nodes=nodes)
-    assert (done.code, [word for word in words if word not in done.err]) == (4, []), done  # exit 4: refused
+    assert done.code == exit_codes.REFUSED, done
+    assert [word for word in words if word not in done.err] == [], done
     assert not lab.inventory.exists()
     return done
 
@@ -42,9 +44,8 @@ def test_unnamed_members_are_not_contacted_and_the_full_command_is_printed(lab):
     done = assert_refused(lab, "more members: n3", nodes=lab.nodes[:2])
     assert execute(lab.nodes[2], count_logins) == before
     words = shlex.split(re.search("`(adopt [^`]+)`", done.err)[1])
-    assert [words[index + 1] for index, word in enumerate(words) if word == "--host"] == [
-        node.address for node in lab.nodes
-    ]
+    hosts_in_command = [words[index + 1] for index, word in enumerate(words) if word == "--host"]
+    assert hosts_in_command == [node.address for node in lab.nodes]
 
 
 def test_a_member_that_is_down_or_a_lost_quorum_is_refused(lab):
@@ -100,14 +101,17 @@ def test_other_tasks_name_adopt_and_an_inventory_is_never_overwritten_or_applied
     """
     inventory, _ = adopting.write_inventory(lab)
     text = lab.inventory.read_text("utf-8")
-    assert (adopting.inspect_hosts(lab).code, lab.inventory.read_text("utf-8")) == (2, text)
-    with drive.untouched(lab, "/var/lib/etcd/"):
+    assert adopting.inspect_hosts(lab).code == exit_codes.USAGE
+    assert lab.inventory.read_text("utf-8") == text
+
+    with drive.untouched(lab, but="/var/lib/etcd/"):
         for task in ("check", "status"):
             done = drive.run(lab, task)
             assert "`adopt" in done.out + done.err, done
         adopting.edit(lab, settings={**inventory["settings"], "auto-compaction-retention": "1h"})
-        done = drive.run(lab, "adopt", "-y")
-    assert (done.code, "auto-compaction-retention is 8, but would be 1h" in done.err) == (4, True), done
+        refused = drive.run(lab, "adopt", "-y")
+    assert refused.code == exit_codes.REFUSED, refused
+    assert "auto-compaction-retention is 8, but would be 1h" in refused.err, refused
 
 
 def test_every_obstacle_is_listed_at_once_and_each_remedy_works(lab):
@@ -123,6 +127,7 @@ def test_every_obstacle_is_listed_at_once_and_each_remedy_works(lab):
     ETCD_ADVERTISE_CLIENT_URLS=https://{first.address}:2379,https://127.0.0.1:2379"""
     revocations = f"""cd {ssl}; : >index; printf '[ca]\\ndefault_ca=ca\\ndatabase=index\\n' >conf
     openssl ca -config conf -gencrl -md sha256 -crldays 9 -cert ca.pem -keyfile ca-key.pem | openssl crl -outform DER >crl"""
+
     # Give each of the three hosts several obstacles.
     execute(first, revocations)
     execute(first, 'cp /etc/etcd.env /root; echo "$1" >>/etc/etcd.env; systemctl restart etcd', extra)
@@ -140,17 +145,23 @@ def test_every_obstacle_is_listed_at_once_and_each_remedy_works(lab):
     )
     execute(second, "mv /usr/local/bin/etcdctl /root")
     execute(third, "mkdir -p /opt/etcd/v3.6.18; chown ops /opt/etcd")
+
     done = assert_refused(
         lab,
-        *("`listen-client-http-urls`", "`client-cert-file`", "`peer-client-cert-file`", "`client-crl-file`"),
-        *(
-            "`peer-crl-file`",
-            "several URLs to clients",
-            "several URLs to peers",
-            "`adopt --undo` would remove it",
-        ),
-        *("closed to other users", "sets force-new-cluster", "no etcdctl 3.5", "others can have written"),
+        "`listen-client-http-urls`",
+        "`client-cert-file`",
+        "`peer-client-cert-file`",
+        "`client-crl-file`",
+        "`peer-crl-file`",
+        "several URLs to clients",
+        "several URLs to peers",
+        "`adopt --undo` would remove it",
+        "closed to other users",
+        "sets force-new-cluster",
+        "no etcdctl 3.5",
+        "others can have written",
     )
+
     # Remove the obstacles, with the printed commands where there are any.
     execute(first, "mv /root/etcd.env /etc; systemctl restart etcd")
     execute(second, "mv /root/etcdctl /usr/local/bin")
@@ -158,6 +169,7 @@ def test_every_obstacle_is_listed_at_once_and_each_remedy_works(lab):
         execute(second, command)
     execute(second, "mv /opt/etcd/v3.5.37 /opt/etcd/old; sed -i /FORCE/d /etc/etcd.env")
     execute(third, "mv /opt/etcd/v3.6.18 /opt/etcd/old")
+
     # One last obstacle, which needs `--confirm`.
     execute(
         third,
