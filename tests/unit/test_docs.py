@@ -19,6 +19,7 @@ from tests.unit.printed_strings import strings
 ROOT = Path(__file__).resolve().parents[2]
 TASKS = tuple(sorted(namespace.task_names))
 CONTEXTS = {context.name: context for context in namespace.to_contexts()}
+# The task that each name or alias stands for.
 OWN_NAMES = {name: own for own, aliases in namespace.task_names.items() for name in (own, *aliases)}
 
 
@@ -94,9 +95,11 @@ def test_a_row_has_the_flags_of_its_task(task):
     # A row is | `task` | purpose | flags |, and a cell may contain an escaped bar.
     (cell,) = re.findall(rf"^\| `{re.escape(task)}` \|.*?[^\\]\|(.*)\|$", manual("tasks.md"), re.M)
     cell = cell.replace("plan flags", "`--confirm` `-y` `-n` `--diff` `--no-canary`")
+
     named = set(re.findall(r"`(--?[a-z][\w-]*)", cell))
     accepted, context = flags(task)
     assert named <= accepted
+
     documented = {context.flags[context.inverse_flags.get(flag, flag)].name for flag in named}
     # A row may leave out only these common flags.
     assert {argument.name for argument in context.flags.values()} - documented <= {

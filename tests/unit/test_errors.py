@@ -30,9 +30,11 @@ from etcdctl_remote.errors import (
     set_host,
 )
 from etcdctl_remote.values.secret import Secret
+from tests import exit_codes
 
+UNREACHABLE_KINDS = (Unreachable, HostKeyRefused, LoginFailed, ConnectionLost)
 RANKS: tuple[tuple[type[Problem], ...], ...] = (
-    (Unreachable, HostKeyRefused, LoginFailed, ConnectionLost),
+    UNREACHABLE_KINDS,
     (Refused,),
     (Failed, TimedOut),
     (UsageError,),
@@ -41,21 +43,31 @@ RANKS: tuple[tuple[type[Problem], ...], ...] = (
 
 
 @pytest.mark.parametrize(
-    ("kind", "code"), [(Failed, 1), (TimedOut, 1), (UsageError, 2), (Refused, 4), *((k, 3) for k in RANKS[0])]
+    ("kind", "code"),
+    [
+        (Failed, exit_codes.FAILED),
+        (TimedOut, exit_codes.FAILED),
+        (UsageError, exit_codes.USAGE),
+        (Refused, exit_codes.REFUSED),
+        *((kind, exit_codes.UNREACHABLE) for kind in UNREACHABLE_KINDS),
+    ],
 )
 def test_each_error_type_has_its_exit_code(kind: type[Problem], code: int) -> None:
     assert kind("x").exit_code == code
 
 
 def test_failed_command_shows_host_action_exit_code_and_stderr() -> None:
-    error = CommandFailed("n1", "write /etc/x", 28, "disk full\n", "free space")
+    error = CommandFailed("n1", "write /etc/x", exit_status=28, stderr="disk full\n", hint="free space")
     assert str(error) == "n1: write /etc/x: exit 28: disk full\n  → free space"
-    assert (error.exit_code, error.exit_status) == (1, 28)
-    assert "no message" in str(CommandFailed("n1", "x", 1, " \n"))
+    assert (error.exit_code, error.exit_status) == (exit_codes.FAILED, 28)
+    assert "no message" in str(CommandFailed("n1", "x", exit_status=1, stderr=" \n"))
 
 
 def test_problem_text_has_message_host_lines_and_hint() -> None:
-    assert str(Problem("bad", "mend it", {"n1": "a", "n2": "b"})) == "bad\n  n1: a\n  n2: b\n  → mend it"
+    assert (
+        str(Problem("bad", hint="mend it", hosts={"n1": "a", "n2": "b"}))
+        == "bad\n  n1: a\n  n2: b\n  → mend it"
+    )
     assert str(Problem("bad")) == "bad"
 
 
@@ -79,11 +91,11 @@ def test_gather_uses_the_most_severe_error_type(first: type[Problem], second: ty
 
 
 def test_gather_returns_a_single_failure_unwrapped() -> None:
-    error = CommandFailed("n1", "x", 1, "no")
+    error = CommandFailed("n1", "x", exit_status=1, stderr="no")
     assert gather({"n1": error}, "write") is error
 
 
-@pytest.mark.parametrize("kind", [Failed, TimedOut, Refused, UsageError, *RANKS[0]])
+@pytest.mark.parametrize("kind", [Failed, TimedOut, Refused, UsageError, *UNREACHABLE_KINDS])
 def test_single_failure_names_its_host_once(kind: type[Problem]) -> None:
     problem = gather({"n1": kind("n1: no", "mend it")}, "write")
     assert problem.by_host == {"n1": "no"}
@@ -94,8 +106,10 @@ def test_single_failure_names_its_host_once(kind: type[Problem]) -> None:
 
 
 def test_by_host_uses_the_command_host_or_existing_host_lines() -> None:
-    assert CommandFailed("n1", "x", 1, "no").by_host == {"n1": "x: exit 1: no"}
-    assert set_host("n1", Failed("the peers refuse", "", {"p1": "no route"})).by_host == {"p1": "no route"}
+    assert CommandFailed("n1", "x", exit_status=1, stderr="no").by_host == {"n1": "x: exit 1: no"}
+    assert set_host("n1", Failed("the peers refuse", hint="", hosts={"p1": "no route"})).by_host == {
+        "p1": "no route"
+    }
     assert Failed("no").by_host == {}
 
 
@@ -112,7 +126,7 @@ def test_host_lines_do_not_repeat_the_host_name() -> None:
 
 
 def test_gather_keeps_nested_host_lines() -> None:
-    inner = Failed("the peers refuse", "hint", {"p1": "no route", "p2": "refused"})
+    inner = Failed("the peers refuse", hint="hint", hosts={"p1": "no route", "p2": "refused"})
     problem = gather({"n1": inner, "n2": Failed("x")}, "probe")
     assert problem.hosts["n1"] == "the peers refuse; p1: no route; p2: refused"
 
@@ -124,10 +138,12 @@ def test_similar_hints_of_several_hosts_are_merged() -> None:
     raised["n4"] = HostKeyRefused("n4: changed", "someone may be between")
     hint = "compare it, then `ssh-keyscan h1` (for n1; do the same for n2, n3); someone may be between"
     assert gather(raised, "connect").hint == hint
+
     login_failures = {n: LoginFailed(f"{n}: no", f"try `ssh u@{n}`; name the user") for n in ("n1", "n2")}
     assert (
         gather(login_failures, "connect").hint == "try `ssh u@n1`; name the user (for n1; do the same for n2)"
     )
+
     problem = none_reached(raised)
     assert (problem.hint, problem.hosts["n2"]) == (hint, "unknown")
 
@@ -156,7 +172,13 @@ def test_gather_keeps_every_host_message_and_hint(
 def test_every_error_has_a_promised_exit_code() -> None:
     kinds = [kind for kind in vars(errors).values() if isinstance(kind, type) and issubclass(kind, Problem)]
     assert len(kinds) >= 10
-    assert {kind.exit_code for kind in kinds} == {1, 2, 3, 4, 130}
+    assert {kind.exit_code for kind in kinds} == {
+        exit_codes.FAILED,
+        exit_codes.USAGE,
+        exit_codes.UNREACHABLE,
+        exit_codes.REFUSED,
+        exit_codes.INTERRUPTED,
+    }
 
 
 def test_secret_is_redacted_and_compared_by_content() -> None:

@@ -27,7 +27,8 @@ def test_the_help_explains_every_task_and_ends_with_the_first_steps(program, wor
     assert (process.returncode, set(namespace.task_names) - set(process.stdout.split())) == (0, set())
     assert max(map(len, lines)) <= 80
     assert all(namespace[name].__doc__.splitlines()[0] in process.stdout for name in namespace.task_names)
-    assert "init --cluster demo" in "".join(lines[-23:])
+    last_screen = "".join(lines[-23:])
+    assert "init --cluster demo" in last_screen
 
 
 def test_help_shows_a_task_or_a_page(tmp_path):
@@ -95,13 +96,16 @@ def test_a_section_has_its_subsections_and_a_comment_in_code_is_no_heading():
 @pytest.mark.parametrize("name", topics())
 def test_a_page_fits_keeps_its_commands_whole_and_has_links_that_help_finds(name):
     page = topics()[name].read_text()
-    rendered_page = render_markdown(page, name, plain, 80)
+    rendered_page = render_markdown(page, topic=name, paint=plain, width=80)
     parts = re.split(r"(?m)^ *```.*\n", page)  # prose and code blocks alternate
     code = {line.strip() for block in parts[1::2] for line in block.splitlines()}
     lines = {line.lstrip(): len(line) for line in rendered_page.splitlines()}
+
+    # Code blocks and code spans are shown whole.
     assert code <= set(lines)
     for span in re.findall(r"`[^`]+`", "".join(parts[::2])):
         assert re.sub(r"\n *", " ", span).replace(r"\|", "|") in rendered_page
+
     long = [line for line, width in lines.items() if width > 80 and line not in code]
     # A line of prose may be too long only if it has no space to break at.
     assert [line for line in long if " " in re.sub(r"^- |`[^`]+`", "", line)] == []
@@ -112,9 +116,13 @@ def test_a_page_fits_keeps_its_commands_whole_and_has_links_that_help_finds(name
 
 def test_a_wide_table_becomes_a_list_with_its_headings():
     table = "| key | use |\n|---|---|\n| `a\\|b` | see [auth](clients.md#auth) |"
-    assert render_markdown(table, "x", plain, 80).splitlines()[2] == "`a|b`  see auth (`help clients auth`)"
     assert (
-        render_markdown(table, "x", plain, 30) == "key: `a|b`\n  - use: see auth\n    (`help clients auth`)"
+        render_markdown(table, topic="x", paint=plain, width=80).splitlines()[2]
+        == "`a|b`  see auth (`help clients auth`)"
+    )
+    assert (
+        render_markdown(table, topic="x", paint=plain, width=30)
+        == "key: `a|b`\n  - use: see auth\n    (`help clients auth`)"
     )
 
 

@@ -14,7 +14,7 @@ from tests.lives.steps import EXCUSED, STEPS
 
 @pytest.fixture(scope="module")
 def scripts():
-    return [script_for_seed(seed, 30) for seed in range(10)]
+    return [script_for_seed(seed, length=30) for seed in range(10)]
 
 
 def test_every_task_is_a_step_or_a_check_or_excused():
@@ -43,7 +43,7 @@ def test_a_shortened_script_that_lacks_a_precondition_is_rejected():
 
 
 def test_a_third_of_the_initial_clusters_are_attached_and_some_of_those_have_one_member():
-    births = [script_for_seed(seed, 0).birth for seed in range(30)]
+    births = [script_for_seed(seed, length=0).birth for seed in range(30)]
     hosts = [birth.hosts for birth in births if "attached" in birth.facts]
     assert (len(hosts), set(hosts)) == (10, {1, 3})
 

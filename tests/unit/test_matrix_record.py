@@ -34,7 +34,7 @@ def test_failed_pieces_come_first_then_new_ones_then_the_oldest():
 @pytest.mark.parametrize(("minutes", "count"), [(1, 1), (14, 1), (15, 2), (20, 3)])
 def test_only_pieces_that_share_the_machine_take_half_the_time(minutes, count):
     # Each piece takes 10 minutes. With two workers they cost 5, 10 and 5, because "alone" shares with no other.
-    record = {piece: Result(NEVER, 10) for piece in (("nodes", "a"), ("alone", "b"), ("faults", "c"))}
+    record = {piece: Result(NEVER, minutes=10) for piece in (("nodes", "a"), ("alone", "b"), ("faults", "c"))}
     assert pieces_within(minutes, list(record), record, workers=2) == list(record)[:count]
 
 
@@ -52,7 +52,7 @@ def checkout(tmp_path):
         (folder / f"test_{name}.py").write_text(f"def test_one(): pass\ndef test_two(): assert {assertion}\n")
     (tmp_path / ".gitignore").write_text("__pycache__\n")
     (tmp_path / "pytest.ini").write_text("[pytest]\naddopts = -p no:cacheprovider\n")
-    write_record(tmp_path / RECORD, {("nodes", "tests/matrix/part/test_a.py"): Result("older", 3)})
+    write_record(tmp_path / RECORD, {("nodes", "tests/matrix/part/test_a.py"): Result("older", minutes=3)})
     git = "git init -q && git add . && git -c user.name=t -c user.email=t@example.org commit -qm first"
     subprocess.run(["sh", "-c", git], cwd=tmp_path, check=True)
     return tmp_path
@@ -65,13 +65,16 @@ def run_matrix(checkout, seconds, *flags):
     environment = {**os.environ, "PYTHONPATH": str(ROOT / "tests"), "WORKERS": "1", "CASES": ""}
     command = [sys.executable, "-m", "pytest", "-p", "matrix_record", *limit, *flags]
     subprocess.run(command, cwd=checkout, env=environment, capture_output=True, check=False)
-    results = {name[-4]: result.commit for (_, name), result in read_record(checkout / RECORD).items()}
+    results = {
+        name.removesuffix(".py")[-1]: result.commit
+        for (_, name), result in read_record(checkout / RECORD).items()
+    }
     return {name: commit if commit in (FAILED, "older") else "passed" for name, commit in results.items()}
 
 
 @pytest.mark.slow
 def test_a_run_records_what_fits_and_the_next_goes_on(checkout):
-    assert run_matrix(checkout, -1) == {"a": "older"}
+    assert run_matrix(checkout, seconds=-1) == {"a": "older"}
     # Each piece counts as three minutes, so two of them fit into seven.
     assert run_matrix(checkout, 7 * 60, "-n2") == {"a": "older", "b": FAILED, "c": "passed"}
     (checkout / "edited").touch()  # a pass is recorded only for a clean checkout

@@ -14,7 +14,11 @@ from tests.matrix.mistakes.verdicts import Hosts, Kind, Verdict, judge, names_th
 
 SETUPS = example_setups()
 MISTAKES = {f"{mistake.thing}: {mistake.way}": mistake for mistake in all_mistakes(SETUPS)}
-N2_CHANGED = Hosts(frozenset({"n2"}), frozenset({"192.0.2.12"}), frozenset({"n1", "n3"}))
+N2_CHANGED = Hosts(
+    changed_names=frozenset({"n2"}),
+    changed_addresses=frozenset({"192.0.2.12"}),
+    unchanged=frozenset({"n1", "n3"}),
+)
 # What is really the case: n2 is unusable; only the clients of n2 fail; all members work.
 BROKEN = Truth({"n2": "timed out"})
 CLIENTS = Truth({"n2": "refused"}, clients_only=True)
@@ -24,7 +28,15 @@ RIGHT = "n2 listens only on 127.0.0.1: correct ETCD_LISTEN_PEER_URLS"  # the cor
 
 def make_case(mistake, later=True, hosts=("n2",)):
     """Return a case. With `later`, the mistake is made after the cluster has worked, and not before its first start."""
-    return Case(1, "3.6.18", "flags", MISTAKES[mistake], hosts, "n1", later)
+    return Case(
+        number=1,
+        version="3.6.18",
+        style="flags",
+        mistake=MISTAKES[mistake],
+        hosts=hosts,
+        other="n1",
+        later=later,
+    )
 
 
 def verdict_kind(mistake_case, truth, state, *lines):
@@ -33,8 +45,10 @@ def verdict_kind(mistake_case, truth, state, *lines):
 
 
 def test_a_seed_draws_the_same_cases_again_and_covers_each_version_in_each_style():
-    first, again, other = ([f"{case} {case.other}" for case in draw_cases(seed)] for seed in (5, 5, 6))
-    assert first == again != other
+    def describe_cases(seed):
+        return [f"{case} {case.other}" for case in draw_cases(seed)]
+
+    assert describe_cases(5) == describe_cases(5) != describe_cases(6)
     # No mistake is drawn twice.
     assert len({(case.mistake.thing, case.mistake.way) for case in draw_cases(5)}) == 40
     assert len({(case.version, case.style) for case in draw_cases(5)}) == 12

@@ -79,6 +79,8 @@ def test_wheel_contains_the_manual_and_its_links_resolve(wheel: ZipFile) -> None
         for target in LINK.findall(wheel.read(page).decode()):
             place = posixpath.normpath(posixpath.join(posixpath.dirname(page), target))
             assert any(name == place or name.startswith(f"{place}/") for name in names), f"{page}: {target}"
+
+    # The description for the package index has no relative link.
     (metadata,) = (wheel.read(name).decode() for name in names if name.endswith("/METADATA"))
     assert "installs and maintains etcd clusters" in metadata
     assert LINK.findall(metadata) == []

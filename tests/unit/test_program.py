@@ -22,7 +22,7 @@ LISTED = (
     "init", "check", "plan", "deploy", "health", "status", "etcdctl", "logs", "start", "stop", "destroy",
     "audit", "lab.up", "lab.list", "lab.down",
 )  # fmt: skip
-MISSING = ("-i", "/nonexistent/inventory.yaml")
+MISSING_INVENTORY = ("-i", "/nonexistent/inventory.yaml")
 
 
 @pytest.mark.parametrize(
@@ -32,7 +32,7 @@ MISSING = ("-i", "/nonexistent/inventory.yaml")
         ("deploy", "-h"),
         ("--help", "deploy"),
         ("-h", "deploy"),
-        ("deploy", *MISSING, "--help"),
+        ("deploy", *MISSING_INVENTORY, "--help"),
         ("destroy", "--help"),
     ],
 )
@@ -52,7 +52,7 @@ def test_help_never_does_anything(words: tuple[str, ...], tmp_path: Path) -> Non
 def test_help_in_the_place_of_a_value_does_nothing_either(words: tuple[str, ...], tmp_path: Path) -> None:
     """Invoke would take `--help` for the flag's value, and run the task (pyinvoke/invoke#982)."""
     process = run(*words, folder=tmp_path)
-    assert process.returncode in (0, 2)
+    assert process.returncode in (0, exit_codes.USAGE)
     assert "Traceback" not in process.stderr
     assert list(tmp_path.iterdir()) == []
 
@@ -74,8 +74,9 @@ def test_list_and_help_also_work_after_a_task(words: tuple[str, ...], expected: 
 def test_unreadable_invoke_config_in_home_is_ignored(tmp_path: Path) -> None:
     """`sudo -u` often keeps HOME. The file is not needed, so it does not matter that it is unreadable."""
     (tmp_path / ".invoke.yaml").mkdir()  # even root cannot read a directory as a file
-    process = run("audit", *MISSING, folder=tmp_path, env={"HOME": str(tmp_path)})
-    assert (process.returncode, "no such file" in process.stderr) == (2, True), process.stderr
+    process = run("audit", *MISSING_INVENTORY, folder=tmp_path, env={"HOME": str(tmp_path)})
+    assert process.returncode == exit_codes.USAGE, process.stderr
+    assert "no such file" in process.stderr, process.stderr
 
 
 def test_list_and_version_flags_print_tasks_and_version(tmp_path: Path) -> None:
@@ -90,10 +91,11 @@ def test_only_effective_invoke_core_options_are_offered(tmp_path: Path) -> None:
     options = "complete print-completion-script write-pyc debug list-depth list-format help list dry version"
     process = run("--complete", "--", "etcdctl-remote", "--", folder=tmp_path)
     assert {f"--{name}" for name in options.split()} == set(process.stdout.split())
-    process = run("-R", "deploy", *MISSING, folder=tmp_path)
-    assert (process.returncode, "no such file" in process.stderr) == (2, True), (
-        "deploy has a dry run of its own"
-    )
+
+    # `-R` is the short form of Invoke's `--dry`.
+    process = run("-R", "deploy", *MISSING_INVENTORY, folder=tmp_path)
+    assert process.returncode == exit_codes.USAGE, "deploy has a dry run of its own"
+    assert "no such file" in process.stderr, "deploy has a dry run of its own"
 
 
 def test_the_checkout_has_the_same_tasks() -> None:
@@ -106,21 +108,24 @@ def test_the_checkout_has_the_same_tasks() -> None:
 @pytest.mark.parametrize(
     ("words", "expected"),
     [
-        (("deploy", *MISSING), "/nonexistent/inventory.yaml: no such file"),
+        (("deploy", *MISSING_INVENTORY), "/nonexistent/inventory.yaml: no such file"),
         (("deploy",), "inventory.yaml: no such file"),
-        (("health", "-o", "xml", *MISSING), "--output xml"),
+        (("health", "-o", "xml", *MISSING_INVENTORY), "--output xml"),
         (("deploy", "-i", "-n"), "needed value and was not given one"),
         (("destroy", "--confirm", "--yes"), "needed value and was not given one"),
         (("init", "--cluster", "demo", "--node", "-y"), "--node was given the value '-y'"),
         (("deploy", "--no-such-flag"), "--no-such-flag"),
         (("deploy", "-x"), "-x"),
         (("deploy", "now"), "now"),
-        (("logs", "--lines", "many", *MISSING), "error: --lines many: must be a whole number, 1 or more"),
-        (("logs", "--lines=-1", *MISSING), "--lines -1: must be a whole number, 1 or more"),
-        (("logs", "--lines", "-5", *MISSING), "--lines -5: must be a whole number, 1 or more"),
-        (("logs", "--lines", "0", *MISSING), "--lines 0: must be a whole number, 1 or more"),
+        (
+            ("logs", "--lines", "many", *MISSING_INVENTORY),
+            "error: --lines many: must be a whole number, 1 or more",
+        ),
+        (("logs", "--lines=-1", *MISSING_INVENTORY), "--lines -1: must be a whole number, 1 or more"),
+        (("logs", "--lines", "-5", *MISSING_INVENTORY), "--lines -5: must be a whole number, 1 or more"),
+        (("logs", "--lines", "0", *MISSING_INVENTORY), "--lines 0: must be a whole number, 1 or more"),
         (("lab.up", "--nodes", "1.5"), "--nodes 1.5"),
-        (("defrag", "--free", "200", *MISSING), "--free 200: must be at most 100 per cent"),
+        (("defrag", "--free", "200", *MISSING_INVENTORY), "--free 200: must be at most 100 per cent"),
         (("no-such-task",), "error: unknown task or flag: no-such-task"),
         (("--yes", "deploy"), "put --yes after the task"),
         (("etcdctl", "get", "greeting"), "in quotes after -c"),
@@ -131,12 +136,12 @@ def test_the_checkout_has_the_same_tasks() -> None:
         (("backup", "lst"), "did you mean `backup.list`?"),
         (("deploy", "--yess"), "did you mean `--yes`?"),
         (("--help", "deply"), "did you mean `deploy`?"),
-        ((*MISSING, "health"), "/nonexistent/inventory.yaml: no such file"),
+        ((*MISSING_INVENTORY, "health"), "/nonexistent/inventory.yaml: no such file"),
         (("health", "prod.yaml"), "`etcdctl-remote health --help` lists its flags"),
-        (("backup", "--yes", *MISSING), "/nonexistent/inventory.yaml: no such file"),
+        (("backup", "--yes", *MISSING_INVENTORY), "/nonexistent/inventory.yaml: no such file"),
         (("restore", "--from"), "Flag --from needed value"),
         (("-R", "init", "--cluster", "demo", "--node", "n1=10.0.0.11"), "--dry: this task has no dry run"),
-        (("--dry", "etcdctl", "-c", "put a b", *MISSING), "--dry: this task has no dry run"),
+        (("--dry", "etcdctl", "-c", "put a b", *MISSING_INVENTORY), "--dry: this task has no dry run"),
         (("--prompt-for-sudo-password", "status"), "--prompt-for-sudo-password"),
         (("-T", "1", "status"), "-T"),
         (("-f", "none.yaml", "status"), "-f"),
@@ -171,7 +176,7 @@ def test_invalid_number_under_invoke_exits_2_without_a_traceback() -> None:
     process = subprocess.run(
         [*CHECKOUT, "logs", "--lines", "many"], capture_output=True, text=True, env=environment(), cwd=ROOT
     )
-    assert (process.returncode, process.stdout) == (2, "")
+    assert (process.returncode, process.stdout) == (exit_codes.USAGE, "")
     assert process.stderr == "error: --lines many: must be a whole number, 1 or more\n"
 
 
@@ -183,7 +188,7 @@ def test_a_wrong_number_in_json_is_one_document(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("task", ["check", "deploy", "status", "audit"])
 def test_an_error_in_json_is_one_document(task: str, tmp_path: Path) -> None:
-    process = run(task, "-o", "json", *MISSING, folder=tmp_path)
+    process = run(task, "-o", "json", *MISSING_INVENTORY, folder=tmp_path)
     assert process.returncode == exit_codes.USAGE
     assert json.loads(process.stdout) == {
         "error": "/nonexistent/inventory.yaml: no such file",
@@ -227,7 +232,7 @@ def test_interrupt_exits_130(output: str, tmp_path: Path) -> None:
     ended = finish(process)
     assert ended.returncode == exit_codes.INTERRUPTED, ended.stderr
     assert "interrupted" in ended.stderr
-    assert "again" not in ended.stderr, "it only looked"
+    assert "again" not in ended.stderr, "`plan` only reads, so there is nothing to continue"
     assert "Traceback" not in ended.stderr
 
 
@@ -272,10 +277,8 @@ def test_help_imports_nothing_heavy(
 def test_without_fcntl_the_program_says_to_use_wsl(start: str, tmp_path: Path) -> None:
     as_on_windows = f"import sys, invoke; sys.modules['fcntl'] = None; {start}"
     process = run("--help", folder=tmp_path, program=(sys.executable, "-c", as_on_windows))
-    assert (process.returncode, process.stderr) == (
-        1,
-        "etcdctl-remote needs Linux or macOS: on Windows, run it in WSL\n",
-    )
+    assert process.returncode == exit_codes.FAILED
+    assert process.stderr == "etcdctl-remote needs Linux or macOS: on Windows, run it in WSL\n"
 
 
 @pytest.mark.parametrize("inventory", [None, "not: ours"])

@@ -40,11 +40,11 @@ def forms(key: Path) -> dict[str, bytes]:
     pkcs8 = ser.PrivateFormat.PKCS8, ser.NoEncryption()
     der = ser.load_pem_private_key(pem, None).private_bytes(ser.Encoding.DER, *pkcs8)
     return {
-        "as it lies": pem,
+        "pem": pem,
         "without its first and last line": pem.rpartition(b"KEY-----\n")[0].rpartition(b"KEY-----\n")[2],
         "der": b"\0before" + der,
         "one line": b"key=" + base64.b64encode(der) + b" end",
-        "other lines": base64.encodebytes(b"x" + der),
+        "wrapped, after one byte": base64.encodebytes(b"x" + der),
         "after two bytes": base64.b64encode(b"xy" + der),
     }
 
@@ -68,7 +68,7 @@ def test_certificates_and_unrelated_keys_do_not_match_the_store_keys(
     public = openssl.openssl("pkey", "-in", key_folder / "rsa.key", "-pubout")
     assert not keys.shown_in(public + root.certificate.read_bytes())
     other = forms(root.key)
-    assert keys.shown_in(other["as it lies"])  # any private key in PEM counts, even an unknown one
+    assert keys.shown_in(other["pem"])  # any private key in PEM counts, even an unknown one
     assert not keys.shown_in(other["one line"])
     assert not secrets.Keys.below().shown_in(public)
 
@@ -85,10 +85,13 @@ def test_encrypted_key_is_decrypted_and_searched_for(
         "passphrase": (pyrage.passphrase.encrypt(pem, "of a test"), "of a test"),
     }[encryption]
     (tmp_path / "ca.key.age").write_bytes(sealed)
+
+    # An opener is a passphrase or an age identity. Without the right one, the search fails.
     secrets.register_opener("not this one")
     secrets.register_opener(pyrage.x25519.Identity.generate())
     with pytest.raises(AssertionError, match="what opens a sealed key"):
         secrets.Keys.below(tmp_path)
+
     secrets.register_opener(opener)
     keys = secrets.Keys.below(tmp_path)
     assert len(keys.secrets) == 1
@@ -114,14 +117,16 @@ def leak_report(folder: Path, journal: bytes = b"nothing") -> str:
 def test_private_key_outside_its_allowed_place_is_reported(key_folder: Path, tmp_path: Path) -> None:
     keys = secrets.Keys.below(key_folder)
     forbidden = forms(key_folder / "ec.key")
-    login = forms(openssl.root(tmp_path, "another").key)["as it lies"]
+    unrelated_key = forms(openssl.root(tmp_path, "another").key)["pem"]
     key_set = "config/pki/0123456789abcdef"
     staging = ".etcdctl-remote.0123456789ab"
+
+    # These files are allowed.
     for path, content in (
         ("config/odd\nname.crt", b""),
-        (f"{key_set}/server.key", forbidden["as it lies"]),
-        (f"{key_set}/{staging}/server.key", forbidden["as it lies"]),
-        ("tmp/home/.ssh/id_own", login),
+        (f"{key_set}/server.key", forbidden["pem"]),
+        (f"{key_set}/{staging}/server.key", forbidden["pem"]),
+        ("tmp/home/.ssh/id_own", unrelated_key),
     ):
         (tmp_path / path).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / path).write_bytes(content)
@@ -133,13 +138,15 @@ def test_private_key_outside_its_allowed_place_is_reported(key_folder: Path, tmp
     assert reported_keys() == []
     assert f"{tmp_path}/config/odd\nname.crt" in secrets.NodeScan.read(leak_report(tmp_path)).modes
     assert reported_keys(forbidden["one line"]) == ["the systemd journal has a private key"]
+
+    # Each of these is reported.
     for path, content in (
         ("tmp/home/.ssh/known", forbidden["der"]),
-        ("tmp/home/id_own", login),
+        ("tmp/home/id_own", unrelated_key),
         ("config/copy", forbidden["one line"]),
-        (f"{key_set}/server.key.bak", forbidden["as it lies"]),
-        (f"{key_set}/server.crt", forbidden["as it lies"]),
-        (f"{key_set}/ca.key", login),
+        (f"{key_set}/server.key.bak", forbidden["pem"]),
+        (f"{key_set}/server.crt", forbidden["pem"]),
+        (f"{key_set}/ca.key", unrelated_key),
     ):
         (tmp_path / path).write_bytes(content)
         assert reported_keys() == [f"{path} has a private key"]
@@ -164,17 +171,22 @@ def test_truncated_or_garbled_node_response_is_an_error(tmp_path: Path) -> None:
     whole = leak_report(tmp_path).removesuffix("\n")
     scan = secrets.NodeScan.read(whole)
     assert (list(scan.files.values()), scan.journal) == ([b"x" * 3000], b"nothing")
-    cuts = [whole[:size] for size in (*range(200), *range(200, len(whole) - 200, 97))]
-    cuts += [whole[:-size] for size in range(1, 200)]
+
+    # The report is cut off at many places.
+    broken_reports = [whole[:size] for size in (*range(200), *range(200, len(whole) - 200, 97))]
+    broken_reports += [whole[:-size] for size in range(1, 200)]
+
+    # The report is whole, but its archive or its journal is damaged.
     modes, packed, journal, end = whole.split("\n")
     tar = base64.b64decode(packed)
     # 512 + 3072 is the header and the padded file, without the end of the archive.
     for damaged in (b"", tar[:100], tar[:2000], tar[: 512 + 3072], b"no tar" + bytes(1024)):
-        cuts.append("\n".join([modes, base64.b64encode(damaged).decode(), journal, end]))
-    cuts.append("\n".join([modes, packed, f"*{journal}", end]))
-    for cut in cuts:
+        broken_reports.append("\n".join([modes, base64.b64encode(damaged).decode(), journal, end]))
+    broken_reports.append("\n".join([modes, packed, f"*{journal}", end]))
+
+    for report in broken_reports:
         with pytest.raises(secrets.SCAN_ERRORS):
-            secrets.NodeScan.read(cut)
+            secrets.NodeScan.read(report)
 
 
 @pytest.mark.parametrize("broken", ["", "bW9kZXM=\nend", None])
@@ -186,17 +198,17 @@ def test_a_broken_answer_fails_the_test_of_a_node_that_is_up(
             raise Failed("the engine did not run it")
         return broken
 
-    def last_look(*states: str) -> secrets.NodeScan | None:
+    def scan_node(*states: str) -> secrets.NodeScan | None:
         """Scan a node whose container reports these states, one each time it is asked."""
         remaining = iter(states)
         monkeypatch.setattr(LabNode, "handle", lambda _: SimpleNamespace(status=next(remaining)))
         return secrets.scan_and_stop_node(LabNode("n1", "n1", "192.0.2.1", None))
 
     monkeypatch.setattr(secrets, "execute", answer)
-    assert last_look("exited") is None
-    assert last_look("running", "exited") is None
+    assert scan_node("exited") is None
+    assert scan_node("running", "exited") is None
     with pytest.raises(secrets.SCAN_ERRORS):
-        last_look("running", "running")
+        scan_node("running", "running")
 
 
 # By path: the type as `find` prints it, the mode, and owner:group.

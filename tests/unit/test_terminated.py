@@ -70,7 +70,7 @@ def test_terminated_task_exits_130_and_is_journaled(
     assert "error: interrupted" in ended.stderr
     assert "Traceback" not in ended.stderr
     last = journal_entries(folder)[-1]
-    assert (last["exit"], last["message"]) == (130, "interrupted")
+    assert (last["exit"], last["message"]) == (exit_codes.INTERRUPTED, "interrupted")
 
 
 @needs_ssh
@@ -85,7 +85,7 @@ def test_double_sigterm_from_timeout_gives_one_json_document(
         ended = finish(process)
     assert ended.returncode == exit_codes.INTERRUPTED, ended.stderr
     assert json.loads(ended.stdout)["error"] == "interrupted"
-    assert journal_entries(folder)[-1]["exit"] == 130
+    assert journal_entries(folder)[-1]["exit"] == exit_codes.INTERRUPTED
 
 
 def test_repeated_sigterm_counts_only_after_a_pause(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -133,7 +133,8 @@ def test_interrupt_while_a_class_is_made_is_not_called_a_bug(folder, capsys):
         open_journal(folder / "inventory.yaml", "check", {}, UserInterface()),
     ):
         type("Loading", (), {"field": Field()})
-    assert (ended.value.code, journal_entries(folder)[-1]["exit"]) == (130, 130)
+    assert ended.value.code == exit_codes.INTERRUPTED
+    assert journal_entries(folder)[-1]["exit"] == exit_codes.INTERRUPTED
     assert "Traceback" not in capsys.readouterr().err
 
 
@@ -154,6 +155,7 @@ def test_handler_is_not_installed_if_sigterm_is_ignored_or_in_a_thread() -> None
             assert signal.getsignal(signal.SIGTERM) is signal.SIG_IGN
     finally:
         signal.signal(signal.SIGTERM, old_handler)
+
     handlers: list[object] = []
 
     def work() -> None:
