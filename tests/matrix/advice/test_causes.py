@@ -31,8 +31,11 @@ def lab(lab3):
     each(lab3.nodes, lambda node: execute(node, "umount -l /var/lib/etcd 2>/dev/null; chmod 755 /opt"))
 
 
-def assert_reports(lab, state, *words, task="status"):
-    """Assert the state that `status` shows first, and that one line has all the words. Return the whole output."""
+def assert_reports(lab, *words, state=None, task="status"):
+    """Assert that one line of a task's output has all the words, and return the whole output.
+
+    For `status`, also assert the `state` that it shows first.
+    """
     done = drive.run(lab, task)
     assert task != "status" or done.out.startswith(f"{lab.name} is {state}"), str(done)
     assert list(drive.lines_with(done.out + done.err, *words)), str(done)
@@ -42,7 +45,7 @@ def assert_reports(lab, state, *words, task="status"):
 def follow_advice_to_health(lab, *first):
     commands = follow_advice.follow(lab, *first)
     assert {drive.get(node, "precious") for node in lab.nodes} == {"kept"}
-    assert_reports(lab, "healthy")
+    assert_reports(lab, state="healthy")
     return commands
 
 
@@ -54,8 +57,8 @@ def test_two_overwritten_databases_lead_to_recover(lab):
     for node in lab.nodes[1:]:
         execute(node, f"dd if=/dev/urandom of={DB} bs=4k count=16 conv=notrunc status=none; {RESTART}")
     each(lab.nodes[1:], await_crash)
-    assert "replace-node" not in assert_reports(lab, "down", "n2", "damaged")
-    assert_reports(lab, "", "`recover", task="start")  # `state` counts only for `status`
+    assert "replace-node" not in assert_reports(lab, "n2", "damaged", state="down")
+    assert_reports(lab, "`recover", task="start")
     assert follow_advice_to_health(lab) == ["recover"]
 
 
@@ -65,7 +68,7 @@ def test_damage_behind_a_valid_header_is_read_from_the_log(lab):
     for node in lab.nodes[1:]:
         execute(node, f"systemctl stop etcd; {damage}; {RESTART}")
     each(lab.nodes[1:], await_crash)
-    assert_reports(lab, "down", "n3", "damaged")
+    assert_reports(lab, "n3", "damaged", state="down")
     assert follow_advice_to_health(lab) == ["recover"]
 
 
@@ -74,7 +77,7 @@ def test_one_overwritten_database_leads_to_replace_node(lab):
         lab.node("n2"),
         f"systemctl stop etcd; dd if=/dev/zero of={DB} bs=4k count=16 conv=notrunc status=none",
     )
-    assert_reports(lab, "degraded", "n2", "damaged")
+    assert_reports(lab, "n2", "damaged", state="degraded")
     assert follow_advice_to_health(lab) == ["replace-node --name n2"]
 
 
@@ -83,10 +86,10 @@ def test_a_voter_without_a_host_is_seen_without_a_quorum(lab):
     add = f"etcdctl.sh member add n4 --peer-urls={peer_url} 2>/dev/null"  # etcd refuses while the peer connections are new
     execute(lab.node("n1"), f"for try in $(seq 20); do {add} && exit; sleep 1; done; exit 1")
     execute(lab.node("n3"), "systemctl stop etcd; rm -r /var/lib/etcd/member")
-    assert_reports(lab, "down", peer_url, "not in the inventory")
-    assert_reports(lab, "", peer_url, task="members")
+    assert_reports(lab, peer_url, "not in the inventory", state="down")
+    assert_reports(lab, peer_url, task="members")
     for task in ("start", "plan"):
-        assert_reports(lab, "", "`recover", task=task)
+        assert_reports(lab, "`recover", task=task)
     assert follow_advice_to_health(lab) == ["recover"]
 
 
@@ -95,7 +98,7 @@ def test_a_read_only_data_disk_is_named_with_its_remount(lab):
     execute(lab.node("n2"), f"systemctl stop etcd; {bind}; {RESTART}")
     await_crash(lab.node("n2"))
     for task in ("status", "check", "start"):
-        output = assert_reports(lab, "degraded", "n2", "/var/lib/etcd", "read-only", task=task)
+        output = assert_reports(lab, "n2", "/var/lib/etcd", "read-only", state="degraded", task=task)
         assert "replace-node --name n2" in output
         assert not re.search("another etcd|`paths`", output)
     follow_advice_to_health(lab)
@@ -107,21 +110,26 @@ def test_few_inodes_are_a_warning_and_none_are_the_cause(lab):
     move = f"mv /var/lib/etcd/member /srv/member && {small} && mv /srv/member /var/lib/etcd/"
     execute(node, f"systemctl stop etcd && {move} && systemctl start etcd")
     fill = "cd /var/lib/etcd; mkdir -p lost+found; cd lost+found; seq $1 | xargs touch 2>/dev/null; :"
+
+    # Few inodes are left.
     execute(node, fill, "960")  # of the 1000 inodes
-    assert_reports(lab, "healthy", "n2", "inodes", "df -i")
+    assert_reports(lab, "n2", "inodes", "df -i", state="healthy")
+
+    # None is left.
     execute(node, "systemctl stop etcd; rm -f /var/lib/etcd/member/wal/*.tmp")
     execute(node, f"{fill}; {RESTART}", "1000")
     await_crash(node)
     for task in ("status", "start"):
-        assert "df -h" not in assert_reports(lab, "degraded", "n2", "no inodes", task=task)
+        assert "df -h" not in assert_reports(lab, "n2", "no inodes", state="degraded", task=task)
+
     execute(node, "rm -r /var/lib/etcd/lost+found")
     follow_advice_to_health(lab, "start")
 
 
 def test_a_memory_limit_is_named_with_its_file(lab):
     execute(lab.node("n2"), drop_in("MemoryMax=8M") + RESTART)
-    assert_reports(lab, "degraded", "n2", "MemoryMax=8M", DROP_IN)
-    assert_reports(lab, "", "n2", "fail", "MemoryMax=8M", DROP_IN, task="check")
+    assert_reports(lab, "n2", "MemoryMax=8M", DROP_IN, state="degraded")
+    assert_reports(lab, "n2", "fail", "MemoryMax=8M", DROP_IN, task="check")
     follow_advice_to_health(lab)
 
 
@@ -147,7 +155,7 @@ def test_a_member_that_would_not_start_again_is_named_and_never_stopped(lab, fau
     command, culprit = WOULD_NOT_START[fault]
     before = drive.pids(lab)
     execute(lab.node("n2"), command)
-    assert_reports(lab, "degraded", "n2", "would not start again", culprit)
+    assert_reports(lab, "n2", "would not start again", culprit, state="degraded")
     for words in (("restart", "-y"), ("stop", "--confirm", lab.name), ("may", "--node", "n2")):
         assert drive.run(lab, *words).code == exit_codes.REFUSED, words
     assert drive.pids(lab) == before
@@ -160,7 +168,8 @@ def test_a_running_member_that_lost_its_certificate_is_not_stopped(lab):
     before = drive.pids(lab)
     execute(lab.node("n2"), "rm /etc/etcd/pki/current/server.crt")
     refused = drive.run(lab, "stop", "--confirm", lab.name, "-o", "json")
-    assert (refused.code, refused.json()["error_code"]) == (4, "needs-repair"), str(refused)
+    assert refused.code == exit_codes.REFUSED, str(refused)
+    assert refused.json()["error_code"] == "needs-repair", str(refused)
     assert drive.run(lab, "may", "--act", "stop", "--node", "n2").code == exit_codes.REFUSED
     assert drive.pids(lab) == before
     follow_advice_to_health(lab)
@@ -169,7 +178,7 @@ def test_a_running_member_that_lost_its_certificate_is_not_stopped(lab):
 def test_members_without_binaries_are_reported_as_running(lab):
     before = drive.pids(lab)
     each(lab.nodes, lambda node: execute(node, "rm -rf /opt/etcd"))
-    assert "no quorum" not in assert_reports(lab, "degraded", "n1 is running", "missing", "`deploy`")
+    assert "no quorum" not in assert_reports(lab, "n1 is running", "missing", "`deploy`", state="degraded")
     assert follow_advice_to_health(lab) == ["deploy"]
     assert drive.pids(lab) == before
 
@@ -187,27 +196,29 @@ def test_a_frozen_leader_is_called_frozen(lab):
     execute(lab.node(leader), "kill -STOP $(systemctl show -P MainPID etcd)")
     other = next(node for node in lab.nodes if node.name != leader)
     execute(other, "for try in $(seq 20); do etcdctl.sh put new leader 2>/dev/null && exit; done; exit 1")
-    assert_reports(lab, "degraded", leader, "frozen")
+    assert_reports(lab, leader, "frozen", state="degraded")
     follow_advice_to_health(lab)
 
 
 def test_a_masked_unit_is_called_masked(lab):
     execute(lab.node("n2"), f"systemctl stop etcd; mv {UNIT} {UNIT}.old; systemctl mask etcd")
-    assert "not installed" not in assert_reports(lab, "degraded", "n2", "masked")
+    assert "not installed" not in assert_reports(lab, "n2", "masked", state="degraded")
     follow_advice_to_health(lab)
 
 
 def test_an_unknown_cause_is_called_unknown_and_its_line_is_quoted(lab):
     execute(lab.node("n2"), drop_in("Environment=GOMEMLIMIT=plenty") + RESTART)
     await_crash(lab.node("n2"))
-    assert_reports(lab, "degraded", "n2", "cause is not known", "GOMEMLIMIT")
+    assert_reports(lab, "n2", "cause is not known", "GOMEMLIMIT", state="degraded")
 
 
 def test_a_cloned_host_is_called_a_copy_and_joins_once_blanked(lab_factory):
-    lab = lab_factory(4)
+    lab = lab_factory(nodes=4)
     drive.name_only(lab, "n1", "n2", "n3")
     drive.deploy(lab)
     drive.put(lab.node("n1"), "precious", "kept")
+
+    # Clone n1's disk to n4.
     disk = f"etc/etcd {UNIT[1:]} etc/passwd etc/group usr/local/bin var/lib/etcd"
     copied = execute(
         lab.node("n1"), f"systemctl stop etcd; tar -C / -czS {disk} | base64; systemctl start etcd"
@@ -218,8 +229,9 @@ def test_a_cloned_host_is_called_a_copy_and_joins_once_blanked(lab_factory):
         copied,
     )
     drive.name_only(lab, "n1", "n2", "n3", "n4")
+
     for task in ("status", "check", "plan", "start", "add-node"):
-        output = assert_reports(lab, "healthy", "n4", "is a copy of n1", task=task)
+        output = assert_reports(lab, "n4", "is a copy of n1", state="healthy", task=task)
         assert "put the old" not in output
     with pytest.raises(AssertionError, match="add another node"):  # four voters: the only advice that is left
         follow_advice.follow(lab, limit=2)
@@ -237,15 +249,18 @@ def test_a_host_that_runs_a_copy_of_other_data_is_named_and_replaced(lab):
     each([copy, original], lambda node: execute(node, "systemctl stop etcd"))
     copy_files(original, copy, "/var/lib/etcd")
     execute(copy, "timeout 60 systemctl start etcd")
+
     stop_and_wait = "`sudo systemctl stop etcd` on n2, wait until n3 is healthy"
-    assert_reports(lab, "degraded", "n2 runs a copy of n3's data", "`backup`", stop_and_wait)
+    assert_reports(lab, "n2 runs a copy of n3's data", "`backup`", stop_and_wait, state="degraded")
     execute(original, "systemctl start --no-block etcd")
     for task in ("status", "members", "check", "plan", "restart"):
         done = drive.run(lab, task)
         assert "runs a copy of n3's data" in done.out + done.err, str(done)
         assert "not in the inventory" not in done.out + done.err, str(done)
         assert "replace-node --name n3" not in done.out + done.err, str(done)
-    drive.must(lab, "backup")  # as advised
+
+    # Follow the advice.
+    drive.must(lab, "backup")
     execute(copy, "systemctl stop etcd")
     until(
         lambda: "is healthy" in execute(original, "etcdctl.sh endpoint health 2>&1; :"),
@@ -276,12 +291,12 @@ def test_copied_certificates_are_one_cause_with_one_command(lab, then):
         execute(node, then)
     (advice,) = drive.document(lab, "status")["advice"]
     assert advice.startswith("n2 has n1's certificates and n3 has n1's certificates")
-    assert "nother machine" not in assert_reports(lab, "", "fail", "n1's certificates", task="check")
+    assert "nother machine" not in assert_reports(lab, "fail", "n1's certificates", task="check")
     assert follow_advice_to_health(lab) == ["rotate-certs"]
 
 
 @pytest.mark.parametrize("rule", ["DROP", "REJECT"])
 def test_a_client_port_that_no_other_host_reaches_is_a_warning(lab, rule):
     each(lab.nodes, lambda node: execute(node, f"iptables -A INPUT ! -i lo -p tcp --dport 2379 -j {rule}"))
-    assert_reports(lab, "healthy", "no other host", "port 2379 of n1, n2, n3")
+    assert_reports(lab, "no other host", "port 2379 of n1, n2, n3", state="healthy")
     follow_advice_to_health(lab)

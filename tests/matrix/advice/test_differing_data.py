@@ -18,12 +18,14 @@ def test_a_sound_follower_that_crashes_beside_a_damaged_leader_is_not_blamed(lab
     drive.deploy(lab)
     leader = lab.node(drive.document(lab, "status")["leader"])
     follower = next(node for node in lab.nodes if node is not leader)
+
     damaged_value.put(lab)
     # More writes than `snapshot-count`, so that every member has a snapshot.
     execute(leader, "for n in $(seq 6); do sleep 0.1; etcdctl.sh put other $n; done")
     damaged_value.damage(leader)
     execute(follower, "systemctl restart --no-block etcd")
     until(lambda: execute(follower, "systemctl show -P SubState etcd").strip() == "auto-restart", pause=0.3)
+
     (advice,) = drive.document(lab, "status")["advice"]
     assert "does not know which of them is right" in advice
     assert "`compare`" in advice

@@ -22,7 +22,9 @@ def test_status_reports_auth_that_is_off_until_deploy_turns_it_on(lab3):
     saved_cluster.restore(lab3)
     drive.edit(lab3, auth="true")
     cron = drive.must(lab3, "rotate-certs", "--if-needed", "-y")
-    assert (cron.out + cron.err, advice_codes(lab3)) == ("", ["auth-off"])
+    assert cron.out + cron.err == ""
+    assert advice_codes(lab3) == ["auth-off"]
+
     drive.deploy(lab3)
     assert advice_codes(lab3) == []
 

@@ -6,6 +6,7 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, each
+from tests import exit_codes
 from tests.cluster import drive, follow_advice
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
@@ -29,13 +30,17 @@ def test_closed_parent_of_any_path_is_reported_before_the_first_deploy(lab3: Lab
         n2: "sudo chmod a+x /mnt/ssd /srv/data",
         n3: "sudo chmod a+x /srv/data",
     }
+
+    # `check` and `deploy` both print each host's fix.
     checked = drive.run(lab3, "check")
     with drive.untouched(lab3):
-        refused = drive.assert_fails(lab3, 4)
+        refused = drive.assert_fails(lab3, exit_codes.REFUSED)
     assert checked.code != 0
     for command in fixes.values():
         assert f"`{command}`" in " ".join(checked.out.split())
         assert f"`{command}`" in refused.err
+
+    # The fixes work. That of n3 is left to the advice.
     execute(n1, fixes[n1])
     execute(n2, fixes[n2])
     assert follow_advice.follow(lab3, "deploy")[0] == fixes[n3]

@@ -9,12 +9,14 @@ import pytest
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab
 from etcdctl_remote.plan.journal_entries import beside
+from tests import exit_codes
 from tests.cluster import drive, follow_advice, saved_cluster
 from tests.cluster.killing import CUT, KILLED
 from tests.cluster.rotation_killed import run_and_kill
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
+THIRD_STEP = 2
 OFF_THE_LIST = 2
 """The index of the step of a removal after which the member is no longer in the member list."""
 MOVED_ASIDE = 4
@@ -24,12 +26,11 @@ MOVED_ASIDE = 4
 def test_advice_finishes_a_killed_ca_replacement(lab3: Lab) -> None:
     saved_cluster.restore(lab3)
     _, second, _ = lab3.nodes
-    before = drive.served_certificate(second, 2379).issuer
-    # Kill the run after its third step.
-    assert run_and_kill(lab3, 2, "after", "rotate-certs", "--ca", "-y").code == KILLED
+    before = drive.served_certificate(second, port=2379).issuer
+    assert run_and_kill(lab3, THIRD_STEP, "after", "rotate-certs", "--ca", "-y").code == KILLED
     drive.deploy(lab3)
     assert follow_advice.follow(lab3) == ["rotate-certs --ca"]
-    assert drive.served_certificate(second, 2379).issuer != before
+    assert drive.served_certificate(second, port=2379).issuer != before
 
 
 def test_advice_finishes_a_killed_removal(lab3: Lab) -> None:
@@ -60,13 +61,15 @@ def test_killed_replacement_is_finished_without_the_journal(lab3: Lab) -> None:
     replacement = ("replace-node", "--name", "n3", "-y", "--confirm", lab3.name)
     old_id = member_id(lab3, "n3")
     # CUT kills the run once this step is done.
-    assert drive.run(lab3, "all", "start etcd", "after", *replacement, program=CUT).code == KILLED
+    kill_point = ("all", "start etcd", "after")
+    assert drive.run(lab3, *kill_point, *replacement, program=CUT).code == KILLED
     beside(lab3.inventory).unlink()
     assert drive.document(lab3, "status")["advice"][0].startswith("`replace-node --name n3` has not finished")
     new_id = member_id(lab3, "n3")
     assert new_id != old_id
 
-    assert drive.run(lab3, "all", "promote n3 to a voter", "after", *replacement, program=CUT).code == KILLED
+    kill_point = ("all", "promote n3 to a voter", "after")
+    assert drive.run(lab3, *kill_point, *replacement, program=CUT).code == KILLED
     beside(lab3.inventory).unlink()
     assert nodes_with_note(lab3) == ["n3"]
     assert "nothing to do" in drive.must(lab3, *replacement).out
@@ -95,9 +98,15 @@ def test_advice_resolves_an_unfinished_restore_with_missing_certificates(lab3: L
     )
     for node in lab3.nodes:
         execute(node, break_host)
-    drive.assert_fails(lab3, 4, "`deploy`", task="start")  # exit 4: refused
-    refused = drive.assert_fails(lab3, 4, "has not finished", "If `start` refuses and asks for `deploy`")
+
+    # Each of `start` and `deploy` refuses.
+    drive.assert_fails(lab3, exit_codes.REFUSED, "`deploy`", task="start")
+    refused = drive.assert_fails(
+        lab3, exit_codes.REFUSED, "has not finished", "If `start` refuses and asks for `deploy`"
+    )
     (command,) = re.findall(r"`sudo (mv [^`]+)`", refused.err)
+
+    # Move the record aside with the printed command. Then `deploy` works.
     for node in lab3.nodes:
         execute(node, command)
     drive.deploy(lab3)

@@ -73,8 +73,9 @@ def copy_data(lab: Lab) -> None:
     n3 = lab.node("n3")
     execute(n3, f"systemctl stop etcd; rm -r {DATA}/member")
     data = execute(n2, f"systemctl stop etcd; tar -C {DATA} -czf - member | base64 -w0; systemctl start etcd")
-    for offset in range(0, len(data), 1 << 16):  # in pieces, because an argument's size is limited
-        execute(n3, 'printf %s "$1" >>/run/copy', data[offset : offset + (1 << 16)])
+    piece_size = 1 << 16  # an argument's size is limited
+    for offset in range(0, len(data), piece_size):
+        execute(n3, 'printf %s "$1" >>/run/copy', data[offset : offset + piece_size])
     execute(n3, f"base64 -d /run/copy | tar -C {DATA} -xzf -; rm /run/copy")
 
 
@@ -118,6 +119,8 @@ def test_advice_fixes_a_series_of_manual_changes_without_data_loss(
         drive.put(first, "precious", situation.__name__)
         situation(lab3)
         commands = follow_advice.follow(lab3)
+
+        # Drop the arguments that differ from run to run.
         shortened = [re.sub(r"^(ssh-keygen|ssh|sudo kill) .*", r"\1", command) for command in commands]
         assert shortened[: len(expected)] == [*expected]
         assert all(drive.get(node, "precious") == situation.__name__ for node in lab3.nodes)

@@ -50,14 +50,19 @@ def assert_survives_every_task(lab: Lab, *moved: LabNode) -> None:
     checked = drive.must(lab, "check").out
     assert len(re.findall(r"^n\d +data +pass", checked, re.M | re.I)) == 3, checked
     run_confirmed(lab, "restart", "--node", "n2")
+
+    # Restore, and undo that.
     drive.must(lab, "backup")
     drive.put(lab.node("n1"), "precious", "later")
     run_confirmed(lab, "restore", "--from", "latest")
     assert_healthy(lab, *moved)
     run_confirmed(lab, "restore", "--undo")
     assert_healthy(lab, *moved, value="later")
+
     run_confirmed(lab, "replace-node", "--name", "n2")
     assert_healthy(lab, *moved, value="later")
+
+    # Recover from n2 alone.
     for name in ("n1", "n3"):
         execute(lab.node(name), f"systemctl stop etcd; rm -r {DATA}/member")
     assert follow_advice.follow(lab)[0].startswith("recover")
@@ -69,6 +74,8 @@ def test_a_link_on_one_host_is_accepted_by_every_task(lab: Lab) -> None:
     move_data(lab, n2)
     assert_healthy(lab, n2)
     assert_survives_every_task(lab, n2)
+
+    # `destroy` moves the data aside on the new disk, and the next cluster uses that disk too.
     execute(n2, f"rm -r {SSD}/moved-aside.*")
     done = run_confirmed(lab, "destroy")
     aside = execute(n2, f"ls {SSD}").strip()
@@ -85,7 +92,7 @@ def test_a_linked_log_directory_is_accepted(lab3: Lab) -> None:
     drive.edit(lab3, paths="{wal: /var/lib/etcd-wal}")
     drive.deploy(lab3)
     drive.put(n2, "precious", "kept")
-    move_data(lab3, n2, "/var/lib/etcd-wal", "/mnt/ssd/wal")
+    move_data(lab3, n2, old="/var/lib/etcd-wal", new="/mnt/ssd/wal")
     assert_healthy(lab3)
     drive.must(lab3, "backup")
     run_confirmed(lab3, "restore", "--from", "latest")
@@ -106,7 +113,9 @@ def test_a_link_to_a_missing_disk_never_gets_an_empty_member(lab: Lab) -> None:
         drive.assert_line(done, "n2", f"{DATA} is a symbolic link to {SSD}", "mount")
     drive.run(lab, "start", "-y")
     execute(n2, "systemctl start etcd || true")
-    assert (drive.pids(lab)["n2"], execute(n2, "ls -A /mnt/ssd")) == (0, "")
+    assert drive.pids(lab)["n2"] == 0  # etcd does not run
+    assert execute(n2, "ls -A /mnt/ssd") == ""
+
     assert f"sudo rm {DATA}" in follow_advice.follow(lab)
     assert_healthy(lab)
 
@@ -115,14 +124,20 @@ def test_the_inventory_may_name_the_real_directory_once_all_have_moved(lab: Lab)
     for node in lab.nodes:
         move_data(lab, node)
     drive.must(lab, "backup")
+
+    # The inventory names the real directory.
     drive.edit(lab, paths=f"{{data: {SSD}}}")
     run_confirmed(lab, "replace-node", "--name", "n2")
     assert follow_advice.follow(lab) == ["deploy"]
     assert_healthy(lab, *lab.nodes)
+
+    # It names the link again.
     drive.edit(lab, paths=f"{{data: {DATA}}}")
     run_confirmed(lab, "replace-node", "--name", "n3")
     run_confirmed(lab, "restore", "--from", "latest")
     assert_healthy(lab, *lab.nodes)
+
+    # Once the units name the real directory, the links can go.
     drive.edit(lab, paths=f"{{data: {SSD}}}")
     run_confirmed(lab, "deploy")
     for node in lab.nodes:
@@ -139,7 +154,7 @@ def test_a_directory_without_the_data_or_with_a_copy_is_refused(lab: Lab) -> Non
     drive.put(n1, "precious", "later")
     drive.edit(lab, paths=f"{{data: {SSD}}}")
     before = drive.pids(lab)
-    done = drive.assert_fails(lab, 4)
+    done = drive.assert_fails(lab, exit_codes.REFUSED)
     for name in ("n1", "n3"):
         drive.assert_line(done, name, "change the inventory back", "Move the data to another disk")
     assert drive.pids(lab) == before
@@ -199,6 +214,6 @@ def test_other_files_beside_linked_data_are_never_touched(lab: Lab) -> None:
     n2 = lab.node("n2")
     move_data(lab, n2)
     execute(n2, f"mkdir {SSD}/postgres && chown root: {SSD} && chmod 777 {SSD}")
-    drive.assert_fails(lab, 4, "n2", "not only etcd's")
+    drive.assert_fails(lab, exit_codes.REFUSED, "n2", "not only etcd's")
     run_confirmed(lab, "destroy", "--delete-data")
     assert execute(n2, f"ls -A {SSD}; stat -c %a {SSD}").split() == ["postgres", "777"]

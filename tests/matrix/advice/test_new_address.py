@@ -10,6 +10,7 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, LabNode, each
+from tests import exit_codes
 from tests.cluster import drive, follow_advice
 from tests.waiting import until
 
@@ -17,6 +18,7 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 NETWORK = "ip -o -4 addr show dev eth0 | while read -r _ _ _ address _; do echo $address; break; done; ip route show default"
 SET_IP = 'ip -4 addr flush dev eth0; ip addr add "$1" dev eth0; shift; [ $# = 0 ] || ip route replace "$@"'
+KILL_AND_RESTART = "systemctl kill -s KILL etcd; systemctl restart --no-block etcd"
 RESOLVE = '{ cat /run/hosts.before; echo "$1"; } >/etc/hosts'
 
 
@@ -27,7 +29,7 @@ def lab(lab3: Lab) -> Iterator[Lab]:
     each(lab3.nodes, lambda node: execute(node, "cp /etc/hosts /run/hosts.before"))
     text = lab3.inventory.read_text("utf-8")
     lab3.inventory.write_text(text.replace("ssh: {", "ssh: {host_keys: accept-new, "), "utf-8")
-    publish(lab3, {})
+    publish(lab3, new_addresses={})
     drive.deploy(lab3)
     drive.put(lab3.node("n1"), "precious", "kept")
     yield lab3
@@ -63,7 +65,11 @@ def assert_healthy(lab: Lab) -> None:
     assert "every member already has the address" in str(drive.document(lab, "readdress", "-y"))
 
 
-KILL_AND_RESTART = "systemctl kill -s KILL etcd; systemctl restart --no-block etcd"
+def follow_advice_of(lab: Lab, first_task: str) -> None:
+    if first_task == "status":
+        follow_advice.follow(lab)  # begins with `status` by default
+    else:
+        follow_advice.follow(lab, first_task)
 
 
 @pytest.mark.parametrize("first_task", ["status", "start", "readdress"])
@@ -75,7 +81,7 @@ def test_a_member_that_cannot_bind_its_old_address_comes_back(lab: Lab, first_ta
     if first_task == "readdress":
         assert "move n2 to n2.etcd.test" in drive.must(lab, "readdress", "-y").err
     else:
-        follow_advice.follow(lab, *(() if first_task == "status" else (first_task,)))
+        follow_advice_of(lab, first_task)
     assert {name for name, pid in drive.pids(lab).items() if pid != before[name]} == {"n2"}
     assert_healthy(lab)
 
@@ -87,7 +93,9 @@ def test_a_member_that_still_runs_at_its_old_address_is_restarted(lab: Lab) -> N
     drive.edit_node(
         lab, "n2", f"{{host: {new_addresses['n2']}, address: {n2.address}, advertise: {dns_name(n2)}}}"
     )
-    drive.assert_fails(lab, 4, f"n2: does not have the address {n2.address}", task="readdress")
+    drive.assert_fails(
+        lab, exit_codes.REFUSED, f"n2: does not have the address {n2.address}", task="readdress"
+    )
     publish(lab, new_addresses)
     assert follow_advice.follow(lab) == ["readdress"]
     drive.must(lab, "check")  # the connections from the old address are still listed
@@ -99,7 +107,7 @@ def test_all_members_keep_their_ids_at_new_addresses(lab: Lab, first_task: str) 
     """The member list has DNS names, so it is still right, and nothing is rebuilt."""
     ids = {row["id"] for row in drive.document(lab, "members")["members"]}
     renumber(lab, "n1", "n2", "n3", then=KILL_AND_RESTART)
-    follow_advice.follow(lab, *(() if first_task == "status" else (first_task,)))
+    follow_advice_of(lab, first_task)
     assert {row["id"] for row in drive.document(lab, "members")["members"]} == ids
     assert_healthy(lab)
 

@@ -17,7 +17,7 @@ FORCE = "ETCD_FORCE_NEW_CLUSTER=true"
 RELOAD = "systemctl daemon-reload\n"
 MANAGER = "/etc/systemd/system.conf.d/mine.conf"
 ALIAS = "/etc/systemd/system/etcd2.service"
-FOR_ALL = "/run/systemd/system.control/service.d/mine.conf"
+FOR_ALL = "/run/systemd/system.control/service.d/mine.conf"  # a drop-in for every service
 
 
 def script_to_write(path, line, section="Service"):
@@ -39,7 +39,7 @@ SOURCES = (
     (OWN_COMMAND + f"sed -i 's/--name=n2/--name other/' {DROP_IN}\n" + RELOAD, "--name=other"),
     (script_to_write(DROP_IN, "Environment=ETCD_CONFIG_FILE=/etc/mine.yml") + RELOAD, "/etc/mine.yml"),
     (f"systemctl set-environment {FORCE}", "systemd's environment"),
-    (script_to_write(MANAGER, f"DefaultEnvironment={FORCE}", "Manager") + RELOAD, MANAGER),
+    (script_to_write(MANAGER, f"DefaultEnvironment={FORCE}", section="Manager") + RELOAD, MANAGER),
     (f"cp -a /var/lib/etcd /srv/old; sed -i 's#--data-dir=[^ ]*#--data-dir=/srv/old#' {UNIT}", "--data-dir=/srv/old"),
 )  # fmt: skip
 
@@ -55,7 +55,8 @@ def lab(lab3):
 
 def assert_refused(lab, *words, code=exit_codes.REFUSED, file=DROP_IN):
     done = drive.run(lab, *words)
-    assert (done.code, file in done.out + done.err) == (code, True), str(done)
+    assert done.code == code, str(done)
+    assert file in done.out + done.err, str(done)
 
 
 @pytest.mark.preinstalled
@@ -67,9 +68,13 @@ def test_every_source_is_named_and_its_advice_takes_the_setting_away(lab):
         assert culprit in status["advice"][0]
         execute(lab.node("n2"), follow_advice.next_command(status["advice"], lab).text)
         assert drive.document(lab, "status")["advice"] == [], plant
+
+    # In our own unit, `deploy` takes the setting away.
     execute(lab.node("n2"), f"sed -i 's/--name=n2/& --force-new-cluster/' {UNIT}\n{RELOAD}")
     assert_refused(lab, "restart", "-y", file=UNIT)
     assert follow_advice.follow(lab) == ["deploy"]
+
+    # A harmless drop-in blocks no restart.
     execute(lab.node("n2"), OWN_COMMAND + RELOAD)
     drive.must(lab, "restart", "-y", "--node", "n2")
     assert {drive.get(node, "precious") for node in lab.nodes} == {"kept"}
@@ -81,6 +86,8 @@ def test_no_task_starts_or_restarts_the_member(lab):
     execute(lab.node("n2"), FORCE_IN_DROP_IN + RELOAD)
     before = drive.pids(lab)
     confirm = ("--confirm", lab.name)
+
+    # While all members run.
     assert_refused(lab, "check", code=exit_codes.FAILED)
     assert_refused(lab, "may", "--node", "n2")
     assert_refused(lab, "plan")
@@ -96,10 +103,14 @@ def test_no_task_starts_or_restarts_the_member(lab):
     assert_refused(lab, "restore", "--from", "latest", *confirm)
     assert_refused(lab, "replace-node", "--name", "n2", *confirm)
     assert drive.pids(lab) == before
+
+    # With n2 and n3 stopped, `start` starts only n3.
     for node in lab.nodes[1:]:
         execute(node, "systemctl stop etcd")
     assert_refused(lab, "start", "-y", code=exit_codes.FAILED)
     assert [name for name, pid in drive.pids(lab).items() if pid] == ["n1", "n3"]
+
+    # With n2 as the only survivor.
     for name in ("n1", "n3"):
         execute(lab.node(name), "systemctl stop etcd; rm -r /var/lib/etcd/member")
     assert_refused(lab, "recover", *confirm)
@@ -118,7 +129,7 @@ def test_a_member_stays_stopped_if_the_command_of_a_reboot_leaves_the_setting(la
 def test_a_cluster_whose_members_were_ejected_is_degraded(lab):
     # n2 starts once with force-new-cluster, which removes the other members, and they exit.
     execute(lab.node("n2"), FORCE_IN_DROP_IN + RELOAD + f"systemctl restart etcd; rm {DROP_IN}\n" + RELOAD)
-    until(lambda: sum(map(bool, drive.pids(lab).values())) == 1, pause=0.5)
+    until(lambda: len([pid for pid in drive.pids(lab).values() if pid]) == 1, pause=0.5)
     assert drive.must(lab, "status").out.startswith(f"{lab.name} is degraded: see n1, n3")
 
 

@@ -5,6 +5,7 @@ import re
 import pytest
 
 from etcdctl_remote.lab.hosts import execute
+from tests import exit_codes
 from tests.cluster import adopting, drive, follow_advice, installers
 from tests.waiting import until
 
@@ -27,7 +28,7 @@ for at in $(grep -abo consistent_index $db | cut -d: -f1); do
 done
 systemctl start etcd"""
 # The copy of the log that etcd keeps when it cuts the log.
-BROKEN = "/var/lib/etcd/member/wal/0000000000000000-0000000000000000.wal.broken"
+BROKEN_LOG = "/var/lib/etcd/member/wal/0000000000000000-0000000000000000.wal.broken"
 ENV = {"ROOT": "secret"}
 
 
@@ -37,28 +38,28 @@ def run(lab, command, code=0):
     return done
 
 
-def obey(lab, command):
+def run_advised(lab, command):
     done = follow_advice.run_and_confirm(lab, *command.split(), env=ENV)
     assert done.code == 0, done
 
 
 def advised_commands(lab, state, cause, node="n1"):
     """Assert that `health`, `diagnose` and `status` name the cause. Return the commands that `status` prints for it."""
-    endpoints = run(lab, "health -o json", 1).json()["endpoints"]
+    endpoints = run(lab, "health -o json", code=exit_codes.FAILED).json()["endpoints"]
     (unhealthy,) = (endpoint for endpoint in endpoints if not endpoint["healthy"])
     assert (unhealthy["node"], unhealthy["error_code"]) == (node, "no-writes")
     assert cause in unhealthy["error"]
-    assert cause in run(lab, "diagnose", 1).out
+    assert cause in run(lab, "diagnose", code=exit_codes.FAILED).out
     status = run(lab, "status -o json").json()
     assert (status["state"], status["advice_codes"][0]) == (state, "no-writes")
     assert cause in status["advice"][0]
     return re.findall("`(.+?)`", status["advice"][0])
 
 
-# `backup` and `restore` are advised commands. The first prints the backup's name, and the second has NAME in its place.
-def restore_by_name(lab, backup, restore):
-    name = run(lab, backup, 1).out.partition(":")[0]
-    obey(lab, restore.replace("NAME", name))
+def restore_by_name(lab, backup_command, restore_command):
+    """Run two advised commands. The first prints the backup's name, and the second has NAME in its place."""
+    name = run(lab, backup_command, code=exit_codes.FAILED).out.partition(":")[0]
+    run_advised(lab, restore_command.replace("NAME", name))
 
 
 def assert_repaired(lab, node, etcdctl):
@@ -71,26 +72,26 @@ def assert_repaired(lab, node, etcdctl):
     ("version", "sshd"), [("3.4.23", ":"), ("3.5.37", NO_FORWARDING)], ids=["3.4", "3.5"]
 )
 def test_the_only_member_with_a_cut_log_is_restored_from_its_own_backup(lab_factory, version, sshd):
-    lab = lab_factory(1, version=version)
+    lab = lab_factory(nodes=1, version=version)
     (node,) = lab.nodes
     drive.edit(lab, auth="true")
     drive.deploy(lab)
     execute(node, FILL, "etcdctl.sh")
     execute(node, sshd)
     execute(node, CUT_LOG)
-    for command in advised_commands(lab, "down", BROKEN):
-        obey(lab, command)
+    for command in advised_commands(lab, state="down", cause=BROKEN_LOG):
+        run_advised(lab, command)
     assert_repaired(lab, node, "etcdctl.sh")
 
 
 def test_a_cut_log_is_named_where_etcd_3_6_never_becomes_ready(lab_factory):
-    lab = lab_factory(1)
+    lab = lab_factory(nodes=1)
     (node,) = lab.nodes
     drive.deploy(lab)
     execute(node, FILL, "etcdctl.sh")
     execute(node, CUT_LOG, "--no-block")
     until(lambda: "failed to publish" in execute(node, "journalctl -u etcd -n 20"), pause=1.0)
-    restore_by_name(lab, *advised_commands(lab, "down", BROKEN))
+    restore_by_name(lab, *advised_commands(lab, state="down", cause=BROKEN_LOG))
     assert_repaired(lab, node, "etcdctl.sh")
 
 
@@ -99,26 +100,26 @@ def test_one_of_three_that_skips_writes_is_replaced(lab_factory):
     drive.deploy(lab)
     execute(lab.node("n2"), RAISE_INDEX)
     execute(lab.node("n1"), FILL, "etcdctl.sh")
-    (replace,) = advised_commands(lab, "degraded", "its database is ahead of its log", "n2")
-    obey(lab, replace)
+    (replace,) = advised_commands(lab, state="degraded", cause="its database is ahead of its log", node="n2")
+    run_advised(lab, replace)
     assert_repaired(lab, lab.node("n2"), "etcdctl.sh")
 
 
 def test_an_attached_member_with_a_cut_log_is_restored_without_forwarding(lab_factory, tmp_path):
-    lab = lab_factory(1)
+    lab = lab_factory(nodes=1)
     (node,) = lab.nodes
     with installers.installed(lab, installers.INSTALLERS["percona"], tmp_path):
         execute(node, FILL, "etcdctl")
         execute(node, NO_FORWARDING)
         adopting.attach(lab)
         execute(node, CUT_LOG)
-        for command in advised_commands(lab, "down", BROKEN):
-            obey(lab, command)
+        for command in advised_commands(lab, state="down", cause=BROKEN_LOG):
+            run_advised(lab, command)
         assert_repaired(lab, node, "etcdctl")
 
 
 def test_a_cut_log_is_named_where_the_login_by_password_times_out(lab_factory, tmp_path):
-    lab = lab_factory(1)
+    lab = lab_factory(nodes=1)
     (node,) = lab.nodes
     with installers.installed(lab, installers.INSTALLERS["percona"], tmp_path):
         adopting.attach(lab)
@@ -126,5 +127,5 @@ def test_a_cut_log_is_named_where_the_login_by_password_times_out(lab_factory, t
         execute(node, FILL, "etcdctl")
         execute(node, "etcdctl user add root:secret && etcdctl auth enable")
         execute(node, CUT_LOG)
-        restore_by_name(lab, *advised_commands(lab, "unknown", BROKEN))
+        restore_by_name(lab, *advised_commands(lab, state="unknown", cause=BROKEN_LOG))
         assert_repaired(lab, node, "etcdctl --user root:secret")

@@ -14,7 +14,7 @@ RESTORE = "restore --from latest"
 
 
 def test_every_task_advises_a_restore_and_that_helps(lab_factory):
-    lab = lab_factory(1)
+    lab = lab_factory(nodes=1)
     (node,) = lab.nodes
     drive.deploy(lab)
     drive.put(node, "precious", "kept")
