@@ -41,10 +41,10 @@ def all_changes(cluster):
     patroni = Patroni.working(cluster)
     api_server = ApiServer.working(cluster)
     return [
-        *_setting_changes(cluster, patroni, "etcd3."),
+        *_setting_changes(cluster, patroni, prefix="etcd3."),
         *_file_changes(cluster, patroni),
         *_patroni_changes(cluster, patroni),
-        *_setting_changes(cluster, api_server, "--etcd-"),
+        *_setting_changes(cluster, api_server, prefix="--etcd-"),
         *_file_changes(cluster, api_server),
         *_api_server_changes(cluster, api_server),
     ]
@@ -53,7 +53,9 @@ def all_changes(cluster):
 def _setting_changes(cluster, working, prefix):
     for name, value in working.settings.items():
         for title, new_value in (("removed", None), *_other_values(cluster, value)):
-            names = (f"{prefix}{name}", *([ALIAS] if ALIAS in str(new_value) else ()))
+            names = (f"{prefix}{name}",)
+            if ALIAS in str(new_value):
+                names += (ALIAS,)
             yield Change(f"{name} {title}", working.with_settings(**{name: new_value}), names)
 
 
@@ -115,14 +117,14 @@ def _file_changes(cluster, working):
         "of a CA with the same name": client_certificate(cluster, issuer=Certificate(CA_NAME)),
         "only for servers": client_certificate(cluster, usages=(SERVER,)),
         "without usages": client_certificate(cluster, usages=()),
-        "without a common name": client_certificate(cluster, ""),
+        "without a common name": client_certificate(cluster, name=""),
     }.items():
         yield Change(f"a certificate {title}", working.with_certificate(certificate), (CERTIFICATE,))
 
 
 def _other_contents(cluster, working):
     other_ca = Certificate("other CA").pem()
-    key = serialization.load_pem_private_key(working.files[KEY].content, None)
+    key = serialization.load_pem_private_key(working.files[KEY].content, password=None)
     pkcs8 = (serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8)
     keys = {
         "is another key": key_pem(new_key()),
@@ -137,28 +139,30 @@ def _other_contents(cluster, working):
             "follows another CA": File(other_ca + cluster.ca.pem()),
         },
         CERTIFICATE: {"is followed by the CA": File(working.files[CERTIFICATE].content + cluster.ca.pem())},
-        KEY: {title: File(content, 0o600, USER) for title, content in keys.items()},
+        KEY: {title: File(content, mode=0o600, owner=USER) for title, content in keys.items()},
     }
 
 
 def _patroni_changes(cluster, working):
     hosts = working.settings["hosts"]
-    single = working.with_settings(hosts=None)
-    both = File(working.files[KEY].content + working.files[CERTIFICATE].content, 0o600, USER)
+    without_hosts = working.with_settings(hosts=None)
+    key_and_certificate = File(
+        working.files[KEY].content + working.files[CERTIFICATE].content, mode=0o600, owner=USER
+    )
     for title, application, name in (
         ("etcd: for etcd3:", replace(working, section="etcd"), "etcd:"),
         ("a mistyped section", replace(working, section="ectd3"), "etcd3:"),
-        ("a tab in the file", replace(working, slip=("  protocol", "\tprotocol")), CONFIG),
-        ("an open quote at a password", replace(working, slip=("password: ", 'password: "x" ')), CONFIG),
+        ("a tab in the file", replace(working, typo=("  protocol", "\tprotocol")), CONFIG),
+        ("an open quote at a password", replace(working, typo=("password: ", 'password: "x" ')), CONFIG),
         ("hosts as one text", working.with_settings(hosts=", ".join(hosts)), "etcd3.hosts"),
-        ("host with a list", single.with_settings(host=",".join(hosts)), "etcd3.host"),
-        ("host", single.with_settings(host=hosts[0]), "etcd3.host"),
-        ("url", single.with_settings(url=f"https://{hosts[0]}", protocol=None), "etcd3.url"),
+        ("host with a list", without_hosts.with_settings(host=",".join(hosts)), "etcd3.host"),
+        ("host", without_hosts.with_settings(host=hosts[0]), "etcd3.host"),
+        ("url", without_hosts.with_settings(url=f"https://{hosts[0]}", protocol=None), "etcd3.url"),
         ("url with http", working.with_settings(url=f"http://{hosts[0]}"), "etcd3.url"),
         ("proxy", working.with_settings(proxy=f"https://{hosts[1]}"), "etcd3.proxy"),
         (
             "one file for key and certificate",
-            working.with_settings(key=None).with_files({CERTIFICATE: both}),
+            working.with_settings(key=None).with_files({CERTIFICATE: key_and_certificate}),
             KEY,
         ),
         ("a login without auth", working.with_settings(username="a", password="b"), "etcd3.username"),

@@ -14,7 +14,7 @@ from tests.matrix.mistakes.hand_made import hand_made
 
 @pytest.fixture(scope="module")
 def installed_cluster(lab_for_module):
-    lab = lab_for_module(Shape(4, "debian12"), NEWEST)
+    lab = lab_for_module(Shape(nodes=4, os="debian12"), NEWEST)
     with applications.installed(lab, lab.nodes[-1], newest=True), hand_made(lab, releases.ensure) as cluster:
         yield cluster
 

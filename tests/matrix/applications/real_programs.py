@@ -9,6 +9,7 @@ from dataclasses import dataclass, field, replace
 import yaml
 
 from etcdctl_remote.lab.hosts import execute
+from tests import exit_codes
 from tests.cluster import drive
 from tests.cluster.applications import KUBECTL
 from tests.matrix.mistakes import oracle
@@ -31,7 +32,10 @@ _LOG = "journalctl --sync; journalctl -q -o cat -n 12 -u application"
 
 @dataclass(frozen=True)
 class Application:
-    """A program's settings for etcd, and its files."""
+    """A program's settings for etcd, and its files.
+
+    A subclass adds `title`, `command`, `patience`, the `own_files` that do not concern etcd, and the test `works`.
+    """
 
     settings: dict
     files: dict
@@ -79,9 +83,9 @@ class Patroni(Application):
     """A Patroni without `bootstrap`, which only registers as a member, and waits for a leader."""
 
     section: str = "etcd3"
-    slip: tuple = ("", "")
+    typo: tuple = ("", "")
     """A typing mistake: a text in its configuration file, and what replaces that text."""
-    root: tuple = ()
+    root_login: tuple = ()
     """The options with which etcdctl logs in once auth is on."""
 
     title = "Patroni"
@@ -112,13 +116,13 @@ class Patroni(Application):
                 "authentication": {"superuser": login, "replication": dict(login)},
             },
         }
-        text = yaml.safe_dump(config, sort_keys=False).replace(*self.slip)
-        return {CONFIG: File(text.encode(), 0o600, USER)}
+        text = yaml.safe_dump(config, sort_keys=False).replace(*self.typo)
+        return {CONFIG: File(text.encode(), mode=0o600, owner=USER)}
 
     def works(self, cluster, name):
-        member = oracle.etcdctl_words(f"https://{cluster.lab.nodes[0].address}:2379", 5)
+        etcdctl = oracle.etcdctl_words(f"https://{cluster.lab.nodes[0].address}:2379", seconds=5)
         key = f"/service/sql/members/{name}"
-        return key in execute(cluster.client, '"$@"', *member, *self.root, "get", key)
+        return key in execute(cluster.client, '"$@"', *etcdctl, *self.root_login, "get", key)
 
 
 @dataclass(frozen=True)
@@ -168,7 +172,7 @@ def _files(cluster):
 
 
 def _key_pair_files(certificate):
-    return {CERTIFICATE: File(certificate.pem()), KEY: File(key_pem(certificate.key), 0o600, USER)}
+    return {CERTIFICATE: File(certificate.pem()), KEY: File(key_pem(certificate.key), mode=0o600, owner=USER)}
 
 
 def remove_programs(node):
@@ -182,6 +186,6 @@ def program_log(cluster):
 def check_from(cluster, *flags):
     """Run `check --from` with the applications' host, and assert that the output has no password."""
     done = drive.run(cluster.lab, "check", "--from", cluster.client.address, *flags)
-    assert done.code in (0, 1), done
+    assert done.code in (0, exit_codes.FAILED), done
     assert POSTGRES_PASSWORD not in done.out + done.err
     return done

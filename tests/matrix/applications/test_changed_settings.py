@@ -1,4 +1,6 @@
-"""`make matrix PART=applications SEED=7` draws changes until 20 have broken an application. `CASES=all` tries all.
+"""`check --from` names the change that has broken a real Patroni or API server, and passes those that break nothing.
+
+`make matrix PART=applications SEED=7` draws changes until 20 have broken an application. `CASES=all` tries all.
 
 Any other value of `CASES` is a pattern for the changes' titles.
 """
@@ -74,7 +76,7 @@ def is_change_named(findings, change):
 
 @pytest.mark.parametrize("seed", SEEDS, ids="seed-{}".format)
 def test_check_names_what_breaks_an_application_and_fails_for_none_that_works(cluster, seed, record_property):
-    cluster.create_working(NEWEST, "variables")
+    cluster.create_working(NEWEST, style="variables")
     adopting.attach(cluster.lab)
     execute(cluster.client, 'echo "$1 $2" >>/etc/hosts', cluster.lab.nodes[0].address, ALIAS)
     for working in (Patroni.working(cluster), ApiServer.working(cluster)):

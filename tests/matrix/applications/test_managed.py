@@ -25,19 +25,20 @@ def failed_check_output(lab):
 
 
 def test_a_fault_of_a_client_is_a_warning_in_check_and_fails_check_from(lab_factory):
-    lab = lab_factory(2)
+    lab = lab_factory(nodes=2)
     host = lab.node("n2")
     drive.name_only(lab, "n1")
     with applications.installed(lab, host, newest=True):
-        # `True` turns auth on.
-        clients.declare(lab, True, **applications.inventory_clients(host))
+        clients.declare(lab, auth=True, **applications.inventory_clients(host))
         drive.must(lab, "deploy", "--confirm", lab.name)
         applications.start(lab, host)
 
+        # All is well.
         report = drive.document(lab, "check")
         assert application_rows(report) == [("pass", "it reaches n1")]
         (member,) = report["clients"]["members"]
-        assert (member["certificate"], member["login"], member["apis"]["gateway"]) == (True, True, "answers")
+        assert (member["certificate"], member["login"]) == (True, True)
+        assert member["apis"]["gateway"] == "answers"
         assert "is healthy" in execute(lab.node("n1"), f"{report['clients']['etcdctl']} 2>&1")
         fitting = re.findall(
             r"the settings of \S+ \((.*)\) fit n1", drive.must(lab, "check", "--from", "apps").out
@@ -48,17 +49,22 @@ def test_a_fault_of_a_client_is_a_warning_in_check_and_fails_check_from(lab_fact
             "sql.service",
         ]
 
+        # Patroni cannot read its key, until `deploy` repairs that.
         execute(host, 'chmod 600 "$1/client.key"', clients.directory(lab, "pg"))
         ((grade, message),) = application_rows(drive.document(lab, "check"))
-        assert (grade, "Patroni cannot read" in message) == ("warn", True)
+        assert grade == "warn"
+        assert "Patroni cannot read" in message
         assert drive.run(lab, "check", "--from", "apps").code == exit_codes.FAILED
         drive.deploy(lab)
         drive.must(lab, "check", "--from", "apps")
 
+        # A parent directory is closed.
         execute(host, "chmod 700 /etc/etcd-clients")
         assert "may not enter /etc/etcd-clients" in failed_check_output(lab)
         execute(host, "chmod 755 /etc/etcd-clients")
 
+        # etcd is down.
         execute(lab.node("n1"), "systemctl stop etcd")
         stopped = failed_check_output(lab)
-        assert ("etcd does not run on n1" in stopped, "has no quorum" in stopped) == (True, True), stopped
+        assert "etcd does not run on n1" in stopped, stopped
+        assert "has no quorum" in stopped, stopped

@@ -44,6 +44,7 @@ ROOT = "root:password-of-root"
 
 
 def with_settings(cluster, **settings):
+    """Return each member's working set-up, with these settings of etcd changed."""
     changes = {name.replace("_", "-"): value for name, value in settings.items()}
     return {name: setup.with_settings(changes) for name, setup in cluster.working.items()}
 
@@ -78,7 +79,8 @@ def assert_works(cluster, application):
     assert application.start(cluster), program_log(cluster)
     done = check_from(cluster)
     print(done)
-    assert (done.code, f"the settings of {application.title}" in done.out) == (0, True), done
+    assert done.code == 0, done
+    assert f"the settings of {application.title}" in done.out, done
 
 
 def run_advised(cluster, text):
@@ -119,14 +121,10 @@ def test_a_client_without_a_login_after_auth_was_turned_on(cluster):
     attach_working(cluster)
     for words in (f"user add {ROOT}", "user grant-role root root", "auth enable"):
         oracle.etcdctl(cluster, *words.split())
-    adopting.edit(
-        cluster.lab,
-        attach=yaml.safe_load(cluster.lab.inventory.read_text())["attach"]
-        | {"root_password": "env:ETCD_ROOT"},
-    )
-    patroni = replace(Patroni.working(cluster), root=("--user", ROOT))
-    # A certificate without a common name.
-    nameless = patroni.with_certificate(client_certificate(cluster, ""))
+    attach_section = yaml.safe_load(cluster.lab.inventory.read_text())["attach"]
+    adopting.edit(cluster.lab, attach=attach_section | {"root_password": "env:ETCD_ROOT"})
+    patroni = replace(Patroni.working(cluster), root_login=("--user", ROOT))
+    nameless = patroni.with_certificate(client_certificate(cluster, name=""))
     user, password = ROOT.split(":")
 
     with pytest.MonkeyPatch.context() as patch:
@@ -143,13 +141,13 @@ def test_a_client_without_a_login_after_auth_was_turned_on(cluster):
 
         assert not ApiServer.working(cluster).start(cluster)
         assert_check_fails(cluster, 'common name "application" is no user of etcd')
-        write = oracle.etcdctl_words(oracle.advertised_url(cluster, "n1"), 2)
+        write = oracle.etcdctl_words(oracle.advertised_url(cluster, "n1"), seconds=2)
         plant(cluster.client, "sh", "-c", REPEAT, "sh", *write, "put", "a", "b")
         await_warning(cluster, 'the user "application"', "permission denied")
 
 
 def test_a_gateway_that_is_off_because_etcd_3_4_reads_a_file(cluster):
-    attach_working(cluster, "3.4.23", "file")
+    attach_working(cluster, version="3.4.23", style="file")
     request = (*CURL, "-d", '{"key": "YQ=="}', f"{oracle.advertised_url(cluster, 'n1')}/v3/kv/range")
     assert "404" in execute(cluster.client, '"$@"', *request)
 
@@ -217,7 +215,8 @@ def test_a_firewall_between_the_application_and_the_members(cluster):
     close = 'iptables -w -A INPUT -s "$1" -p tcp --dport 2379 -j DROP'
     execute(cluster.lab.nodes[0], close, cluster.client.address)
     partly = check_from(cluster)
-    assert (partly.code, "reaches n2 and n3 on port 2379" in partly.out) == (0, True), partly
+    assert partly.code == 0, partly
+    assert "reaches n2 and n3 on port 2379" in partly.out, partly
 
     for node in cluster.lab.nodes[1:]:
         execute(node, close, cluster.client.address)
@@ -232,11 +231,11 @@ def test_a_cause_outside_the_settings_is_shown_in_the_words_of_systemd_and_patro
     patroni = Patroni.working(cluster)
     assert not replace(patroni, options=(f"InaccessiblePaths={CONFIG}",)).start(cluster)
     hidden = check_from(cluster).out
-    assert ("application.service has failed" in hidden, "the sandbox of" in hidden) == (True, True), hidden
+    assert "application.service has failed" in hidden, hidden
+    assert "the sandbox of" in hidden, hidden
 
-    assert not replace(patroni, options=("RestrictAddressFamilies=AF_UNIX AF_NETLINK AF_INET6",)).start(
-        cluster
-    )
+    without_ipv4 = replace(patroni, options=("RestrictAddressFamilies=AF_UNIX AF_NETLINK AF_INET6",))
+    assert not without_ipv4.start(cluster)
     blocked = check_from(cluster).out
     assert re.search(r'Patroni logged .* ago: ".*Failed to get list of machines from https://', blocked), (
         blocked
