@@ -9,7 +9,7 @@ from tests.cluster import adopting, kubelet
 
 @pytest.fixture(scope="module")
 def k8s(tmp_path_factory):
-    with kubelet.lab(tmp_path_factory.mktemp("kubeadm"), 3) as lab:
+    with kubelet.lab(tmp_path_factory.mktemp("kubeadm"), size=3) as lab:
         kubelet.start_stacked(lab, "3.6.18")
         lab.inventory.unlink(missing_ok=True)
         print(adopting.attach(lab))

@@ -8,6 +8,7 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import each
+from tests import exit_codes
 from tests.cluster import adopting, attached, bitnami, containers
 from tests.cluster.bitnami import DATA
 
@@ -36,9 +37,8 @@ def test_a_start_that_erases_all_members_fails_and_their_data_comes_back(lab):
     before = attached.processes(lab)
     # With only 1 MB for our own files on one host, the restore is refused, and stops no member.
     execute(first, "mkdir -p /var/lib/etcdctl-remote; mount -t tmpfs -o size=1m none /var/lib/etcdctl-remote")
-    assert (
-        "`sudo docker start etcd`" in attached.run(lab, f"restore --from latest --confirm {lab.name}", 4).err
-    )
+    refused = attached.run(lab, f"restore --from latest --confirm {lab.name}", code=exit_codes.REFUSED)
+    assert "`sudo docker start etcd`" in refused.err
     assert attached.processes(lab) == before
     execute(first, "umount /var/lib/etcdctl-remote")
 
@@ -51,10 +51,12 @@ def test_a_start_that_erases_all_members_fails_and_their_data_comes_back(lab):
     # With its peer port taken, etcd fails at the next start, and the start script erases its data.
     on_all(lab, f"docker stop -t 1 etcd; {bitnami.HOLD_PORT_UNTIL_ERASED}")
     assert re.findall("`(.+?)`", attached.status(lab)["advice"][0])[:2] == ["backup", "start"]
-    error = " ".join(attached.run(lab, "start -y", 1).err.split())
+    error = " ".join(attached.run(lab, "start -y", code=exit_codes.FAILED).err.split())
     containers.await_etcd(lab)
-    assert (containers.precious_value(lab), on_all(lab, f"ls {DATA}")) == ("", ["member"] * 3)
+    assert containers.precious_value(lab) == ""
+    assert on_all(lab, f"ls {DATA}") == ["member"] * 3
 
+    # The error has the commands that put each host's data back.
     advice = re.findall(r"run `([^`]+)` on (\w+), and then `([^`]+)` there", error)
     assert [name for _, name, _ in advice] == [node.name for node in lab.nodes]
     for stop, name, put_back in advice:

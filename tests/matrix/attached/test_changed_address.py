@@ -9,6 +9,7 @@ from dataclasses import replace
 import pytest
 
 from etcdctl_remote.lab.hosts import execute
+from tests import exit_codes
 from tests.cluster import adopting, attached, drive, follow_advice, installers, kubelet
 from tests.cluster.installers import INSTALLERS, installed
 from tests.waiting import until
@@ -48,10 +49,11 @@ def type_commands(lab, *advice):
 
 
 def correct_settings(lab, old, flags, file):
+    """Assert that `status` names the flags and the file that have the `old` address, and follow its advice."""
     status = attached.status(lab)
     assert status["state"] != "healthy"
     assert f"address {old}, but etcd is set to it: {', '.join(flags)} in {file}." in status["advice"][0]
-    assert file in attached.run(lab, "health", 1).out
+    assert file in attached.run(lab, "health", code=exit_codes.FAILED).out
     type_commands(lab, status["advice"][0])
 
     def serves_at_new_address():
@@ -63,8 +65,9 @@ def correct_settings(lab, old, flags, file):
 
 
 def correct_certificate_and_peer_url(lab, old, certificate):
+    """Follow the rest of the advice. `certificate` is the path of the server's certificate, or empty without TLS."""
     new = lab.nodes[0].address
-    health = attached.run(lab, "health", 1 if certificate else 0)
+    health = attached.run(lab, "health", code=exit_codes.FAILED if certificate else 0)
     assert f"://{new}:2379 is " in health.out
     assert f"{old}:2380" in health.out + health.err
     status = attached.status(lab)
@@ -75,6 +78,7 @@ def correct_certificate_and_peer_url(lab, old, certificate):
         print(certs)
         assert list(drive.lines_with(certs, "server", "wrong names"))
         assert f"{old}:2380" in certs
+
     type_commands(lab, *status["advice"])
     assert status["advice"][-1].endswith(f"{old}: replace it with {new}")
     lab.inventory.write_text(lab.inventory.read_text().replace(old, new))
@@ -84,7 +88,7 @@ def correct_certificate_and_peer_url(lab, old, certificate):
 
 
 @pytest.mark.parametrize(
-    ("installer", "then", "flags", "certificate"),
+    ("installer", "script_after_change", "flags", "certificate"),
     [
         (INSTALLERS["kubespray"], ":", LISTENERS + ADVERTISED, "/etc/ssl/etcd/ssl/server.pem"),
         (IN_UNIT, "systemctl restart etcd; :", LISTENERS + ADVERTISED, "/etc/etcd/etcd.pem"),
@@ -92,8 +96,8 @@ def correct_certificate_and_peer_url(lab, old, certificate):
     ],
     ids=["environment-still-running", "unit-crashing", "config-listening-everywhere"],
 )
-def test_the_advice_moves_a_unit(lab_factory, tmp_path, installer, then, flags, certificate):
-    lab = lab_factory(1)
+def test_the_advice_moves_a_unit(lab_factory, tmp_path, installer, script_after_change, flags, certificate):
+    lab = lab_factory(nodes=1)
     (node,) = lab.nodes
     with (
         old_address_leased(lab) as old_lab,
@@ -102,7 +106,7 @@ def test_the_advice_moves_a_unit(lab_factory, tmp_path, installer, then, flags, 
         adopting.attach(lab)
         assert attached.status(lab)["advice"] == []
         old = end_lease(old_lab)
-        execute(node, then)
+        execute(node, script_after_change)
         correct_settings(lab, old, flags, installer.config or "/etc/systemd/system/etcd.service")
         correct_certificate_and_peer_url(lab, old, certificate)
         assert installers.etcdctl(node, installer, "get", "precious").split() == ["precious", "kept"]
@@ -120,31 +124,33 @@ def test_the_advice_moves_kubeadms_member_without_an_etcdctl(tmp_path):
 
 @pytest.mark.parametrize("by_hand", [False, True], ids=["still-running", "unit-edited"])
 def test_the_advice_moves_a_managed_member(lab_factory, by_hand):
-    lab = lab_factory(1)
+    lab = lab_factory(nodes=1)
     (node,) = lab.nodes
     with old_address_leased(lab) as old_lab:
         drive.edit_node(lab, "n1", f"{{host: {node.address}, address: {old_lab.nodes[0].address}}}")
         drive.deploy(lab)
         drive.put(node, "precious", "kept")
         old = end_lease(old_lab)
+
     cause = f"does not have the address {old}"
     if by_hand:
         execute(node, EDIT_UNIT, old, node.address)
         cause = "server.crt lacks that address"
     else:
-        drive.assert_fails(lab, 4, cause, task="readdress")  # exit 4: refused
+        drive.assert_fails(lab, exit_codes.REFUSED, cause, task="readdress")
     status = drive.document(lab, "status")
     assert status["state"] != "healthy"
     (advice,) = status["advice"]
     assert cause in advice
     assert "`nodes.n1`" in advice
+
     drive.edit_node(lab, "n1", node.address)
     assert follow_advice.follow(lab) == (["rotate-certs", "readdress"] if by_hand else ["readdress"])
     assert drive.get(node, "precious") == "kept"
 
 
 def test_a_translated_address_is_no_fault(lab_factory, tmp_path):
-    lab = lab_factory(1)
+    lab = lab_factory(nodes=1)
     (node,) = lab.nodes
     rule = 'iptables -t nat "$1" OUTPUT -d "$2" -j DNAT --to-destination "$3"'
     with (

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from etcdctl_remote.lab.hosts import execute
+from tests import exit_codes
 from tests.cluster import adopting, attached, containers, distributions, drive
 from tests.cluster.distributions import DISTRIBUTIONS
 
@@ -39,7 +40,8 @@ def test_a_member_is_found_and_saved_while_stopped_and_its_alarm_is_resolved_onc
     assert distribution.data in adopting.attach(host).out
     assert "ready to serve" in attached.run(host, "logs --lines 200").out
     backup = attached.save_stopped(host)
-    assert RESTORE_HINTS[name] in attached.run(host, f"restore --from {backup} -y", 4).err  # exit 4: refused
+    refused = attached.run(host, f"restore --from {backup} -y", code=exit_codes.REFUSED)
+    assert RESTORE_HINTS[name] in refused.err
     assert distribution.unit in attached.follow_status(host)
     attached.await_healthy(host)
 

@@ -37,10 +37,13 @@ def test_a_unit_around_docker_run(host):
     containers.go_through_trouble(host, DOCKER_RUN)
     containers.restart(host)
 
+    # A restore is refused if the next start would use another volume.
     execute(node, f"sed -i.old 's|-v keys:|-v /srv/other:|' {DOCKER_RUN.file}; systemctl daemon-reload")
-    assert "another volume" in attached.run(host, f"restore --from latest --confirm {host.name}", 4).err
+    refused = attached.run(host, f"restore --from latest --confirm {host.name}", code=exit_codes.REFUSED)
+    assert "another volume" in refused.err
     execute(node, f"mv {DOCKER_RUN.file}.old {DOCKER_RUN.file}; systemctl daemon-reload; {DOCKER_RUN.stop}")
 
+    # A stopped member is found and saved.
     attached.remove_local_files(host)
     assert DOCKER_RUN.data in adopting.attach(host).out
     attached.save_stopped(host)
@@ -70,7 +73,8 @@ def test_the_data_of_a_container_that_is_gone_is_saved(host):
     execute(node, "cd /home/ops && docker compose down")
     assert "create the container milvus-etcd" in attached.status(host)["advice"][0]
     backup = attached.save_stopped(host)
-    assert "create the container" in attached.run(host, f"restore --from {backup} -y", 4).err
+    refused = attached.run(host, f"restore --from {backup} -y", code=exit_codes.REFUSED)
+    assert "create the container" in refused.err
 
     attached.remove_local_files(host)
     assert "--data-dir" in adopting.inspect_hosts(host, task="attach").err
@@ -91,13 +95,14 @@ def test_one_of_three_members_without_volumes_is_chosen_and_only_read(host):
             node, f"docker run -d --name {name} --network trio -p {number}2379:2379 {IMAGE} /etcd {flags}"
         )
     containers.await_etcd(host)
+
     refusal = adopting.inspect_hosts(host, task="attach")
     assert refusal.code == exit_codes.REFUSED, refusal
     # Attach again with the flags that the refusal prints.
     assert "no volume" in adopting.attach(host, *re.search("`(--run-by .*)`", refusal.err)[1].split()).err
     assert "remove-node" not in attached.run(host, "status").out
     assert "test restore passed" in attached.run(host, "backup").out
-    assert "only look at it and back it up" in attached.run(host, "defrag -y", 4).err
+    assert "only look at it and back it up" in attached.run(host, "defrag -y", code=exit_codes.REFUSED).err
 
     attached.remove_local_files(host)
     assert "container e2" in adopting.attach(host, "--endpoint", "http://127.0.0.1:22379").out

@@ -25,9 +25,13 @@ mv /etc/default/etcd.later /etc/default/etcd
 systemctl restart etcd"""
 
 
+def first_command(advice):
+    return re.findall("`(.+?)`", advice)[0]
+
+
 @contextmanager
 def cluster(lab, folder, emptied):
-    """Run three such hosts, each with one key of its own. Those in `emptied` then start without data, as configured."""
+    """Run three clusters of one, each with its own key. Those in `emptied` then start without data, as configured."""
     with installed(lab, PACKAGE, folder):
         each(lab.nodes, lambda node: execute(node, 'etcdctl put "/$1" own', node.name))
         for node in emptied:
@@ -36,7 +40,7 @@ def cluster(lab, folder, emptied):
 
 
 def test_one_host_joins_by_the_advice_and_its_keys_come_along(lab_factory, tmp_path):
-    lab = lab_factory(3)
+    lab = lab_factory(nodes=3)
     first, second, third = lab.nodes
     with cluster(lab, tmp_path, emptied=(second, third)):
         each((second, third), lambda node: execute(node, "systemctl start etcd"))
@@ -55,7 +59,7 @@ def test_one_host_joins_by_the_advice_and_its_keys_come_along(lab_factory, tmp_p
 
 
 def test_two_such_hosts_do_not_outvote_the_member_that_waits_for_them(lab_factory, tmp_path):
-    lab = lab_factory(3)
+    lab = lab_factory(nodes=3)
     *outsiders, waiting = lab.nodes
     with cluster(lab, tmp_path, emptied=(waiting,)):
         execute(waiting, "until [ -d /var/lib/etcd/default/member/wal ]; do sleep 0.1; done")
@@ -63,17 +67,17 @@ def test_two_such_hosts_do_not_outvote_the_member_that_waits_for_them(lab_factor
         status = attached.status(lab)
         assert status["advice_codes"][:2] == ["first-identity", "first-identity"]
         for node, advice in zip(outsiders, status["advice"], strict=False):
-            execute(node, re.findall("`(.+?)`", advice)[0])
+            execute(node, first_command(advice))
         attached.await_healthy(lab)
 
 
 def test_three_such_hosts_become_one_cluster(lab_factory, tmp_path):
-    lab = lab_factory(3)
+    lab = lab_factory(nodes=3)
     with cluster(lab, tmp_path, emptied=()):
         adopting.attach(lab)
         (advice,) = attached.status(lab)["advice"]
         assert "identity of a first start" in advice
-        recover = re.findall("`(.+?)`", advice)[0].replace("NODE", "n1")
+        recover = first_command(advice).replace("NODE", "n1")
         attached.run_advised(lab, recover)
         attached.await_healthy(lab)
         assert execute(lab.nodes[2], "etcdctl get /n1").split() == ["/n1", "own"]
@@ -84,7 +88,7 @@ def test_only_the_hosts_without_v2_keys_get_the_command_that_moves_their_data(la
 
     The first inventory has no cluster ID. The second has that of the cluster which n2 and n3 have formed.
     """
-    lab = lab_factory(3)
+    lab = lab_factory(nodes=3)
     first, *unused = lab.nodes
     with installed(lab, replace(PACKAGE, settings={"enable-v2": "true"}), tmp_path):
         each(lab.nodes, lambda node: execute(node, START_ALONE_AGAIN))
@@ -93,7 +97,7 @@ def test_only_the_hosts_without_v2_keys_get_the_command_that_moves_their_data(la
         on_first, *on_unused = advice_on_outsiders(lab)
         assert_v2_keys_stay(on_first)
         for node, advice in zip(unused, on_unused, strict=True):
-            execute(node, re.findall("`(.+?)`", advice)[0])
+            execute(node, first_command(advice))
         each(unused, lambda node: execute(node, "systemctl start etcd"))
 
         execute(first, "sed -i /ENABLE_V2/d /etc/default/etcd; systemctl restart etcd")

@@ -7,6 +7,7 @@ import json
 import pytest
 
 from etcdctl_remote.lab.hosts import execute
+from tests import exit_codes
 from tests.cluster import adopting, applications, attached, drive, kubelet
 from tests.cluster.attached import run
 from tests.waiting import until
@@ -22,7 +23,8 @@ def test_read_only_tasks_change_nothing_and_find_no_fault_in_the_defaults(k8s):
     attached.await_healthy(k8s)
     runs = attached.run_read_only_tasks(k8s)
     assert "--encryption-provider-config" in runs["backup"].err
-    assert "`sudo kubeadm certs renew etcd-server`" in run(k8s, "certs --fail-within 400d", 1).out
+    failed = run(k8s, "certs --fail-within 400d", code=exit_codes.FAILED)
+    assert "`sudo kubeadm certs renew etcd-server`" in failed.out
     run(k8s, "may --act restart --node n2")
 
 
@@ -42,7 +44,10 @@ def test_a_deleted_config_map_comes_back(k8s):
 
 def test_compact_defrag_and_move_leader_restart_nothing(k8s):
     node = k8s.nodes[0]
-    before = attached.processes(k8s), kubelet.api_server(node)
+    etcd_pids = attached.processes(k8s)
+    api_server_pid = kubelet.api_server(node)
+
+    # Write and delete large ConfigMaps, and compact them away.
     execute(
         node,
         f"for _ in 1 2 3; do {LARGE} | {CONFIG_MAPS} --json @-; {CONFIG_MAPS}/large -X DELETE; done >/dev/null",
@@ -50,6 +55,7 @@ def test_compact_defrag_and_move_leader_restart_nothing(k8s):
     revision = json.loads(execute(node, CONFIG_MAPS))["metadata"]["resourceVersion"]
     run(k8s, f"compact --revision {revision} --confirm {k8s.name}")
     kubelet.await_write(node)
+
     full = attached.status(k8s)
     # `--size 1 --free 1` lowers the thresholds, so that every member is defragmented.
     assert "stalls" in run(k8s, "defrag --size 1 --free 1 -y").err
@@ -58,11 +64,15 @@ def test_compact_defrag_and_move_leader_restart_nothing(k8s):
         new["db_size"] < old["db_size"]
         for old, new in zip(full["members"], defragmented["members"], strict=True)
     )
+
     follower = "n2" if defragmented["leader"] == "n1" else "n1"
     run(k8s, f"move-leader --to {follower} -y")
     assert attached.status(k8s)["leader"] == follower
-    assert "n3 is running" in run(k8s, f"remove-node --name n3 --confirm {k8s.name}", 4).err
-    assert (attached.processes(k8s), kubelet.api_server(node)) == before
+    refused = run(k8s, f"remove-node --name n3 --confirm {k8s.name}", code=exit_codes.REFUSED)
+    assert "n3 is running" in refused.err
+
+    assert attached.processes(k8s) == etcd_pids
+    assert kubelet.api_server(node) == api_server_pid
 
 
 def test_a_crashing_member_is_found_and_explained(k8s):
@@ -71,12 +81,14 @@ def test_a_crashing_member_is_found_and_explained(k8s):
     until(
         lambda: execute(node, "grep -ls no-such-flag /var/log/pods/*etcd*/etcd/*; :"), "the crash", pause=1.0
     )
+
     k8s.inventory.unlink()
     adopting.attach(k8s)
     (advice,) = attached.status(k8s)["advice"]
     assert "does not support the flag --no-such-flag" in advice
     assert "/etc/kubernetes/manifests/etcd.yaml" in advice
-    assert "still has its data" in run(k8s, "remove-node --name n3 -y", 2).err
+    assert "still has its data" in run(k8s, "remove-node --name n3 -y", code=exit_codes.USAGE).err
+
     kubelet.edit_etcd(node, "/no-such-flag/d")
     attached.await_healthy(k8s)
 
@@ -92,6 +104,7 @@ def test_a_full_database_takes_writes_again(k8s):
         node,
         f"for _ in $(seq 20); do {LARGE} | {CONFIG_MAPS} --json @-; {CONFIG_MAPS}/large -X DELETE; done >/dev/null; :",
     )
+
     assert "alarms.resolve" in drive.run(k8s, "status").out
     run(k8s, f"alarms.resolve --confirm {k8s.name}")
     kubelet.await_write(node)

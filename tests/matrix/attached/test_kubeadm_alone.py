@@ -8,6 +8,7 @@ import re
 import pytest
 
 from etcdctl_remote.lab.hosts import execute, write
+from tests import exit_codes
 from tests.cluster import adopting, applications, attached, drive, kubelet, power_damage
 from tests.cluster.attached import run
 from tests.waiting import until
@@ -36,7 +37,7 @@ def lab(tmp_path_factory):
 def test_a_damaged_database_is_salvaged_without_a_backup(lab):
     (node,) = lab.nodes
     (program,) = applications.kubernetes("kubectl", "kubernetes-client", ["kubectl"])
-    write(node, "/opt/kubectl", program.read_bytes(), 0o755)
+    write(node, "/opt/kubectl", program.read_bytes(), mode=0o755)
     execute(node, f"{KUBECTL} create configmap last --from-literal=written=just-before")
     execute(node, f"pkill -STOP -x etcd; {power_damage.ZEROED_ROOT}; pkill -9 -x etcd")
 
@@ -58,7 +59,7 @@ def test_the_last_good_backup_outlives_an_empty_start_and_brings_the_data_back(l
 
     status = attached.status(lab)
     assert (status["state"], status["advice_codes"]) == ("degraded", ["revision-fell"])
-    assert run(lab, "backup -o json", 1).json()["problem_codes"] == ["revision-fell"]
+    assert run(lab, "backup -o json", code=exit_codes.FAILED).json()["problem_codes"] == ["revision-fell"]
     run(lab, "backup.prune --yes")
     assert f"from {good_backup}" in run(lab, "restore --from latest -n").out
     attached.run_advised(lab, re.findall("`(.+?)`", status["advice"][0])[0])
@@ -79,6 +80,6 @@ def test_a_failing_probe_and_differing_cgroup_drivers_are_named(lab):
     assert "both set to the cgroup driver cgroupfs" in advice
 
     execute(node, "sed -i s/cgroupfs/systemd/ /etc/kubelet/config.yaml")
-    finding = run(lab, "diagnose -o json", 1).json()["findings"][0]
+    finding = run(lab, "diagnose -o json", code=exit_codes.FAILED).json()["findings"][0]
     assert finding["code"] == "told-to-stop"
     assert "kubelet is set to systemd, and containerd to cgroupfs" in finding["help"]

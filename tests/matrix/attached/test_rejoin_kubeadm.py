@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from etcdctl_remote.lab.hosts import execute
+from tests import exit_codes
 from tests.cluster import applications, attached, kubelet
 from tests.waiting import until
 
@@ -19,6 +20,7 @@ def test_the_emptied_first_member_joins_again(k8s):
     execute(node, f'{MAPS} --json "$1"', '{"metadata": {"name": "precious"}}')
     files = attached.owners_files(k8s)
     api_server = kubelet.api_server(node)
+
     # Move the leadership away first: a leader that is elected after n1's loss would send n1 this young cluster's whole log.
     attached.run(k8s, "move-leader --to n2 -y")
     execute(node, "etcd=$(pgrep -x etcd); kill -STOP $etcd; rm -r /var/lib/etcd/member; kill -9 $etcd")
@@ -32,7 +34,7 @@ def test_the_emptied_first_member_joins_again(k8s):
         lambda: "of its own" in attached.status(k8s)["members"][0]["error"], "the cluster of one", pause=3.0
     )
     assert attached.reports_unfinished_run(k8s)
-    attached.run(k8s, "health", 1)
+    attached.run(k8s, "health", code=exit_codes.FAILED)
 
     assert "stays in /var/lib/etcd/moved-aside." in attached.run(k8s, command).err
     attached.await_healthy(k8s)

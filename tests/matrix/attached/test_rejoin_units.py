@@ -8,6 +8,7 @@ from dataclasses import replace
 import pytest
 
 from etcdctl_remote.lab.hosts import execute
+from tests import exit_codes
 from tests.cluster import adopting, attached, installers
 from tests.cluster.installers import INSTALLERS, installed
 from tests.waiting import until
@@ -71,7 +72,7 @@ def test_a_member_that_was_removed_by_hand(lab3, tmp_path):
 def test_killed_runs_are_finished_although_the_unit_starts_in_between(lab3, tmp_path):
     command = f"{REJOIN} --confirm {lab3.name}"
     with attached_cluster(lab3, "percona", tmp_path):
-        assert "is a healthy voter" in attached.run(lab3, f"{REJOIN} -y", 2).err
+        assert "is a healthy voter" in attached.run(lab3, f"{REJOIN} -y", code=exit_codes.USAGE).err
         for step in ("run a temporary etcd*", "move * aside*"):
             attached.kill_after(lab3, step, command)
             execute(lab3.nodes[2], "systemctl start --no-block etcd")

@@ -7,6 +7,7 @@ import pytest
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import each
 from etcdctl_remote.remote.runners import KUBEADM_ETCD
+from tests import exit_codes
 from tests.cluster import attached, kubelet
 from tests.cluster.attached import run
 from tests.waiting import until
@@ -36,10 +37,14 @@ def test_a_stopped_pod_is_started_only_with_its_data(k8s):
     files = manifests(k8s)
     execute(node, 'mv "$1" "$2"', KUBEADM_ETCD.manifest, KUBEADM_ETCD.stopped_manifest)
     until(lambda: not attached.processes(k8s)[2], "the pod's end", pause=1.0)
-    assert "`start`" in run(k8s, "restart -y", 4).err  # exit 4: refused
+    assert "`start`" in run(k8s, "restart -y", code=exit_codes.REFUSED).err
+
+    # Without its data, the pod stays stopped.
     execute(node, "mv /var/lib/etcd/member /root/")
-    assert "n3 is not started" in str(run(k8s, "start -y", 1))
+    assert "n3 is not started" in str(run(k8s, "start -y", code=exit_codes.FAILED))
+    # The manifest is still away. The same script gives the data back.
     assert not execute(node, "ls /etc/kubernetes/manifests; mv /root/member /var/lib/etcd/")
+
     run(k8s, "start -y")
     assert manifests(k8s) == files
     attached.await_healthy(k8s)
@@ -50,7 +55,7 @@ def test_a_pod_without_its_key_is_not_restarted(k8s):
     before = attached.processes(k8s)
     execute(k8s.nodes[1], 'mv "$1" "$1.away"', key)
     try:
-        assert f"{key} is missing" in run(k8s, "restart -y", 4).err
+        assert f"{key} is missing" in run(k8s, "restart -y", code=exit_codes.REFUSED).err
     finally:
         execute(k8s.nodes[1], 'mv "$1.away" "$1"', key)
     assert attached.processes(k8s) == before

@@ -8,6 +8,7 @@ from contextlib import contextmanager
 import pytest
 
 from etcdctl_remote.lab.hosts import execute
+from tests import exit_codes
 from tests.cluster import adopting, attached
 from tests.cluster.attached import run
 from tests.cluster.installers import INSTALLERS, installed
@@ -23,11 +24,12 @@ openssl x509 -req -in /root/request -CA ca.pem -CAkey ca-key.pem -set_serial 7 -
 
 @pytest.fixture
 def lab1(lab_factory):
-    return lab_factory(1)
+    return lab_factory(nodes=1)
 
 
 @contextmanager
 def attached_cluster(lab, name, folder):
+    """Attach, and yield the last node. Afterwards the cluster is healthy, and no file is changed or left behind."""
     with installed(lab, INSTALLERS[name], folder):
         adopting.attach(lab)
         before = attached.owners_files(lab)
@@ -39,6 +41,7 @@ def attached_cluster(lab, name, folder):
 
 @contextmanager
 def edited_file(node, path, script):
+    """Change a file with a script that gets its path as $1, and put the original back afterwards."""
     execute(node, f'set -e; cp -a "$1" /root/kept; {script}; systemctl daemon-reload', path)
     try:
         yield
@@ -57,7 +60,7 @@ def extra_environment_file(node):
 
 def restart_refusal(lab):
     before = attached.processes(lab)
-    done = run(lab, f"restart --confirm {lab.name}", 4)  # exit 4: refused
+    done = run(lab, f"restart --confirm {lab.name}", code=exit_codes.REFUSED)
     assert attached.processes(lab) == before
     return " ".join(done.err.split())
 
@@ -72,12 +75,13 @@ def test_three_members_restart_and_start(lab3, tmp_path):
         assert all(old != new for old, new in zip(before, attached.processes(lab3), strict=True))
         assert execute(node, "systemctl show -p MainPID client") == client
 
+        # A stopped member is not started with a dangerous setting, or without its data.
         execute(node, "systemctl stop etcd")
-        assert "quorum" in run(lab3, "restart -y --node n1", 4).err
+        assert "quorum" in run(lab3, "restart -y --node n1", code=exit_codes.REFUSED).err
         with edited_file(node, "/etc/etcd.env", 'echo ETCD_FORCE_NEW_CLUSTER=true >>"$1"'):
-            assert "force-new-cluster" in str(run(lab3, "start -y", 1))
+            assert "force-new-cluster" in str(run(lab3, "start -y", code=exit_codes.FAILED))
         execute(node, "mv /var/lib/etcd/member /root/")
-        assert "n3 is not started" in str(run(lab3, "start -y", 1))
+        assert "n3 is not started" in str(run(lab3, "start -y", code=exit_codes.FAILED))
         assert not execute(node, "ls /var/lib/etcd; mv /root/member /var/lib/etcd/")
         run(lab3, "start -y")
 
@@ -102,7 +106,10 @@ def test_what_would_not_start_is_not_stopped(lab1, tmp_path):
         ):
             with edited_file(node, path, script):
                 output = restart_refusal(lab1)
-                assert (path in output, words in output) == (True, True)
+                assert path in output
+                assert words in output
+
+        # In these cases `may` refuses too, with the same words.
         for path, script, words in (
             ("/etc/etcd.env", "echo ETCD_FORCE_NEW_CLUSTER=1 >>$1", "/etc/etcd.env sets force-new-cluster"),
             ("/etc/etcd.env", "echo ETCD_DATA_DIR=/srv >>$1", "another data-dir"),
@@ -112,7 +119,7 @@ def test_what_would_not_start_is_not_stopped(lab1, tmp_path):
         ):
             with edited_file(node, path, script):
                 assert words in restart_refusal(lab1)
-                assert words in run(lab1, "may --act restart --node n1 -o json", 4).out
+                assert words in run(lab1, "may --act restart --node n1 -o json", code=exit_codes.REFUSED).out
 
 
 def test_an_edited_config_file_and_an_unloaded_unit(lab1, tmp_path):
@@ -123,6 +130,8 @@ def test_an_edited_config_file_and_an_unloaded_unit(lab1, tmp_path):
         with edited_file(node, path, "cp -a /var/lib/etcd /data; echo 'data-dir: /data' >>$1"):
             assert "runs with /var/lib/etcd" in restart_refusal(lab1)
         execute(node, "rm -r /data")
+
+        # A restart loads a unit that was edited without a `daemon-reload`.
         with edited_file(node, UNIT, ":"):
             execute(node, f"sed -i '/^ExecStart=/i Environment=EDITED=yes' {UNIT}")
             run(lab1, f"restart --confirm {lab1.name}")
@@ -149,7 +158,7 @@ def test_the_trial_needs_no_room_on_the_data_disk(lab3, tmp_path):
         execute(node, "systemctl stop etcd")
         execute(node, fill, "/var/lib/etcd")
         try:
-            output = str(run(lab3, f"restore --from latest --confirm {lab3.name}", 4))
+            output = str(run(lab3, f"restore --from latest --confirm {lab3.name}", code=exit_codes.REFUSED))
         finally:
             execute(node, "umount /var/lib/etcd; systemctl start etcd")
         assert f"{node.name} | check that etcd accepts" in output

@@ -6,6 +6,7 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import each
+from tests import exit_codes
 from tests.cluster import attached
 from tests.cluster.attached import changed_after_backup, run
 
@@ -21,8 +22,8 @@ timeout 60 sh -c 'until [ -d member/wal ]; do sleep 0.1; done'"""
 
 
 @pytest.fixture
-# The key `precious` is "kept" in the backup, and "later" in the cluster.
 def etcdctl(lab3, tmp_path):
+    """The etcdctl of an attached cluster. The key `precious` is "kept" in the backup, and "later" in the cluster."""
     with changed_after_backup(lab3, "kubespray", tmp_path) as owners_etcdctl:
         yield owners_etcdctl
 
@@ -39,19 +40,20 @@ def undo(lab3):
 
 def test_an_undo_reaches_back_before_a_restore_that_failed_on_one_host(lab3, etcdctl, restore, undo):
     execute(lab3.nodes[2], FAIL_NEXT_START)
-    run(lab3, restore, 1)
-    advice = attached.status(lab3)["advice_codes"]
+    run(lab3, restore, code=exit_codes.FAILED)
+    advice_after_failure = attached.status(lab3)["advice_codes"]
+
     execute(lab3.nodes[2], f"rm {DROP_IN}; systemctl daemon-reload")
     run(lab3, restore)
     run(lab3, undo)
     assert etcdctl("get", "precious") == "later"
-    assert advice == ["restore-unfinished", "unhealthy"]
+    assert advice_after_failure == ["restore-unfinished", "unhealthy"]
 
 
 def test_a_setting_that_etcd_would_reject_stops_no_member(lab3, etcdctl, restore):
     before = attached.processes(lab3)
     each(lab3.nodes, lambda node: execute(node, "echo ETCD_HEARTBEAT_INTERVAL=abc >>/etc/etcd.env"))
-    assert "ETCD_HEARTBEAT_INTERVAL" in run(lab3, restore, 4).err
+    assert "ETCD_HEARTBEAT_INTERVAL" in run(lab3, restore, code=exit_codes.REFUSED).err
     assert attached.processes(lab3) == before
     each(lab3.nodes, lambda node: execute(node, "sed -i '$d' /etc/etcd.env"))
 

@@ -8,6 +8,7 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import each
+from tests import exit_codes
 from tests.cluster import applications, attached, drive, kubelet
 from tests.cluster.attached import run
 from tests.cluster.follow_advice import next_command
@@ -38,9 +39,8 @@ def config_maps(lab):
     """Return the ConfigMaps' names and the revision, once the API server accepts writes."""
     kubelet.await_write(lab.nodes[0])
     listing = json.loads(execute(lab.nodes[0], MAPS))
-    return {item["metadata"]["name"] for item in listing["items"]}, int(
-        listing["metadata"]["resourceVersion"]
-    )
+    names = {item["metadata"]["name"] for item in listing["items"]}
+    return names, int(listing["metadata"]["resourceVersion"])
 
 
 def lose_disks(*nodes):
@@ -75,18 +75,19 @@ def revision_after_delete(k8s, restore):
 def test_a_restore_and_its_undo_raise_the_revision(k8s, restore, revision_after_delete):
     create_config_map(k8s, "later")
     run(k8s, restore)
-    names, restored = config_maps(k8s)
+    names, restored_revision = config_maps(k8s)
     assert names & {"precious", "later"} == {"precious"}
     assert execute(k8s.nodes[1], "grep -rl 'ready to serve' /var/lib/etcdctl-remote/pod-logs")
+
     run(k8s, f"restore --undo --confirm {k8s.name}")
-    names, undone = config_maps(k8s)
+    names, undone_revision = config_maps(k8s)
     assert names & {"precious", "later"} == {"later"}
-    assert revision_after_delete < restored < undone
+    assert revision_after_delete < restored_revision < undone_revision
 
 
 def test_a_stray_manifest_is_refused(k8s, restore):
     execute(k8s.nodes[1], "cd /etc/kubernetes/manifests; cp etcd.yaml etcd.yaml.bak")
-    command = next_command([run(k8s, restore, 4).err], k8s)
+    command = next_command([run(k8s, restore, code=exit_codes.REFUSED).err], k8s)
     execute(k8s.nodes[1], command.text)
     assert execute(k8s.nodes[1], "ls /etc/kubernetes/manifests").split() == ["etcd.yaml"]
     attached.await_healthy(k8s)
@@ -100,23 +101,26 @@ def test_with_two_disks_lost_every_write_is_kept(k8s):
         execute(node, "cd /etc/kubernetes; mv manifests/etcd.yaml etcd.yaml.stopped")
     lose_disks(*k8s.nodes[1:])
     run(k8s, f"recover --confirm {k8s.name}")
-    assert config_maps(k8s)[0] > before  # a superset: no ConfigMap is lost
+    after, _ = config_maps(k8s)
+    assert after > before  # a superset: no ConfigMap is lost
 
 
 def test_the_first_member_starts_empty_and_alone(k8s):
     before, _ = config_maps(k8s)
     lose_disks(*k8s.nodes[:2])
     until(lambda: "is split" in drive.run(k8s, "status").out, "the empty member", pause=1.0)
-    assert "is split" in run(k8s, f"recover --confirm {k8s.name}", 4).err  # exit 4: refused
+    assert "is split" in run(k8s, f"recover --confirm {k8s.name}", code=exit_codes.REFUSED).err
     run(k8s, f"recover --node n3 --confirm {k8s.name}")
-    assert config_maps(k8s)[0] > before  # a superset: no ConfigMap is lost
+    after, _ = config_maps(k8s)
+    assert after > before  # a superset: no ConfigMap is lost
 
 
 def test_a_killed_restore_is_undone(k8s, restore, revision_after_delete):
     attached.kill_after(k8s, "move * aside*", restore)
     run(k8s, f"restore --undo --confirm {k8s.name}")
     names, revision = config_maps(k8s)
-    assert ("precious" in names, revision > revision_after_delete) == (False, True)
+    assert "precious" not in names
+    assert revision > revision_after_delete
 
 
 @pytest.mark.parametrize("step", STEPS)
@@ -125,4 +129,5 @@ def test_a_killed_restore_is_finished(k8s, restore, revision_after_delete, step)
     assert attached.reports_unfinished_run(k8s)
     run(k8s, restore)
     names, revision = config_maps(k8s)
-    assert ("precious" in names, revision > revision_after_delete) == (True, True)
+    assert "precious" in names
+    assert revision > revision_after_delete

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from etcdctl_remote.lab.hosts import execute
+from tests import exit_codes
 from tests.cluster import adopting, attached, drive, installers
 from tests.cluster.attached import changed_after_backup, run
 from tests.cluster.installers import INSTALLERS, installed
@@ -24,6 +25,7 @@ def test_restore_undo_and_recover(lab3, tmp_path, name):
     # The key `precious` is "kept" in the backup, and "later" in the cluster.
     with changed_after_backup(lab3, name, tmp_path) as etcdctl:
         a_colleagues_copy = lab3.inventory.read_text()
+
         # A unit that requires etcd must be active after the restore.
         execute(
             lab3.nodes[0],
@@ -36,11 +38,15 @@ def test_restore_undo_and_recover(lab3, tmp_path, name):
         )
         assert etcdctl("get", "precious") == "kept"
         assert lab3.inventory.read_text() != a_colleagues_copy  # the restore wrote the new cluster ID
+
+        # The undo works with an inventory that still has the old ID.
         lab3.inventory.write_text(a_colleagues_copy)
         run(lab3, f"restore --undo {confirm}")
         assert etcdctl("get", "precious") == "later"
-        assert "undone already" in run(lab3, f"restore --undo {confirm}", 4).err  # exit 4: refused
-        assert "has a quorum" in run(lab3, f"recover {confirm}", 4).err
+        assert "undone already" in run(lab3, f"restore --undo {confirm}", code=exit_codes.REFUSED).err
+
+        # `recover` works only once the quorum is lost.
+        assert "has a quorum" in run(lab3, f"recover {confirm}", code=exit_codes.REFUSED).err
         etcdctl("put", "precious", "last")
         for node in lab3.nodes[1:]:
             execute(node, 'systemctl stop "$1"; rm -r "$2"', installer.unit, installer.data)
@@ -55,23 +61,25 @@ def test_a_restore_that_has_reached_two_hosts(lab3, tmp_path, flags, value):
         attached.kill_after(lab3, "move * aside*", f"restore --from latest {confirm}")
         execute(lab3.nodes[1], UNSWAP, INSTALLERS["percona"].data)
         assert attached.reports_unfinished_run(lab3)
-        assert "has not finished" in run(lab3, f"defrag {confirm}", 4).err
-        assert "nothing to recover" in run(lab3, f"recover {confirm}", 4).err
-        assert "has not reached every host" in run(lab3, "start -y", 4).err
+        assert "has not finished" in run(lab3, f"defrag {confirm}", code=exit_codes.REFUSED).err
+        assert "nothing to recover" in run(lab3, f"recover {confirm}", code=exit_codes.REFUSED).err
+        assert "has not reached every host" in run(lab3, "start -y", code=exit_codes.REFUSED).err
         run(lab3, f"restore {flags} {confirm}")
         assert etcdctl("get", "precious") == value
 
 
 def test_writes_after_a_killed_restore_are_kept_and_a_killed_undo_is_finished(lab3, tmp_path):
-    restore, undo = (f"restore {flags} --confirm {lab3.name}" for flags in ("--from latest", "--undo"))
+    restore = f"restore --from latest --confirm {lab3.name}"
+    undo = f"restore --undo --confirm {lab3.name}"
     with changed_after_backup(lab3, "kubespray", tmp_path) as etcdctl:
         attached.kill_after(lab3, "start etcd", restore)
         etcdctl("put", "precious", "meanwhile", "--command-timeout=60s")
-        (first,) = lab3.inventory.parent.rglob("*Z.db")
+        (first_backup,) = lab3.inventory.parent.rglob("*Z.db")
         run(lab3, "backup")
         assert "no undo reaches it any more" in run(lab3, f"{restore} --dry-run").out
-        run(lab3, restore.replace("latest", first.name))
+        run(lab3, restore.replace("latest", first_backup.name))
         assert etcdctl("get", "precious") == "meanwhile"
+
         for step in ("stop etcd", "move * aside*"):
             attached.kill_after(lab3, step, undo)
         run(lab3, undo)
@@ -84,29 +92,33 @@ def test_a_member_outside_the_inventory_must_be_off_and_adoption_can_follow(lab3
         adopting.attach(lab3)
         run(lab3, "backup")
         adopting.edit(lab3, nodes={node.name: node.address for node in lab3.nodes[:2]})
-        assert "keep running as a second" in run(lab3, restore, 4).err
+        assert "keep running as a second" in run(lab3, restore, code=exit_codes.REFUSED).err
         execute(lab3.nodes[2], "systemctl stop etcd")
         assert "off for good" in run(lab3, restore).err
         assert "Next: `adopt" in drive.must(lab3, "adopt").out
 
 
 def test_an_undo_skips_data_that_was_never_in_use_and_a_run_that_changed_nothing(lab3, tmp_path):
-    restore, undo = (f"restore {flags} --confirm {lab3.name}" for flags in ("--from latest", "--undo"))
+    restore = f"restore --from latest --confirm {lab3.name}"
+    undo = f"restore --undo --confirm {lab3.name}"
     with changed_after_backup(lab3, "percona", tmp_path) as etcdctl:
         (older,) = lab3.inventory.parent.rglob("*Z.db")
         run(lab3, "backup")
         etcdctl("put", "precious", "newest")
+
+        # The data of this killed restore is never in use.
         attached.kill_after(lab3, "move * aside*", restore)
         run(lab3, f"restore --from {older.name} --confirm {lab3.name}")
         assert etcdctl("get", "precious") == "kept"
         run(lab3, undo)
         assert etcdctl("get", "precious") == "newest"
+
         run(lab3, restore)
         attached.kill_after(lab3, "write *.unfinished", restore)
         run(lab3, undo)  # ends the killed run, which has replaced no data
         assert etcdctl("get", "precious") == "later"
         run(lab3, undo)  # undoes the finished restore before it
-        assert "undone already" in run(lab3, undo, 4).err
+        assert "undone already" in run(lab3, undo, code=exit_codes.REFUSED).err
         assert etcdctl("get", "precious") == "newest"
 
 
@@ -123,8 +135,10 @@ def test_patroni_gets_no_old_leader_and_its_pause_is_reported(lab3, tmp_path):
         for name, value in keys.items():
             leased = [f"--lease={lease}"] if name in ("leader", "members/a") else []
             installers.etcdctl(lab3.nodes[0], installer, "put", f"/service/pg/{name}", value, *leased)
+
         adopting.attach(lab3)
         run(lab3, "backup")
-        assert "STILL PAUSED" in str(run(lab3, f"restore --from latest --confirm {lab3.name}", 1))
+        restored = run(lab3, f"restore --from latest --confirm {lab3.name}", code=exit_codes.FAILED)
+        assert "STILL PAUSED" in str(restored)
         assert installers.etcdctl(lab3.nodes[0], installer, "get", "/service/pg/leader").strip() == ""
         assert attached.status(lab3)["advice_codes"] == ["restore-unfinished", "patroni-paused"]

@@ -23,7 +23,7 @@ def split_by_hand(lab, etcdctl):
     drive.must(lab, "backup", "--no-drill")
     (snapshot,) = lab.inventory.parent.rglob("*Z.db")
     for node in lab.nodes:
-        write(node, "/var/tmp/plain.db", snapshot.read_bytes(), 0o600)
+        write(node, "/var/tmp/plain.db", snapshot.read_bytes(), mode=0o600)
         execute(node, RESTORE_PLAINLY)
     # Write one key on n1, two on n2 and three on n3. Each host is now a cluster of its own.
     for count, node in enumerate(lab.nodes, 1):
@@ -33,12 +33,14 @@ def split_by_hand(lab, etcdctl):
 
 def recover_every_key(lab, etcdctl):
     status = drive.run(lab, "status", "-o", "json").json()
-    assert [row["error"].split()[:2] for row in status["members"]] == [[n.name, "serves"] for n in lab.nodes]
+    first_words_of_errors = [member["error"].split()[:2] for member in status["members"]]
+    assert first_words_of_errors == [[node.name, "serves"] for node in lab.nodes]
     assert status["advice_codes"] == ["several-clusters"]
     assert drive.run(lab, "health").code == exit_codes.FAILED
     assert "is split" in drive.run(lab, "recover", "--confirm", lab.name).err
     restart = drive.run(lab, "restart", "--confirm", lab.name)
-    assert (restart.code, "is split" in restart.err) == (4, True), restart  # exit 4: refused
+    assert restart.code == exit_codes.REFUSED, restart
+    assert "is split" in restart.err, restart
 
     output = drive.must(lab, "recover", "--node", "n1", "--confirm", lab.name).err
     print(output)

@@ -21,7 +21,7 @@ def test_the_inventories_keep_each_hosts_user_and_port(lab3, tmp_path):
         flags = ["--cluster", lab3.name, "--key", str(lab3.key), "--known-hosts", str(known_hosts)]
         expected = []
         for node in lab3.nodes:
-            relay = Relay(22, host=node.address)
+            relay = Relay(target=22, host=node.address)
             relays.callback(relay.die)
             keys = keys.replace(node.address, f"[127.0.0.1]:{relay.port}")
             flags += ["--host", f"ops@127.0.0.1:{relay.port}"]

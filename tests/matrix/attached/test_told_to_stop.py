@@ -29,7 +29,7 @@ def evidence_by_code(lab):
 def test_signals_are_counted_while_an_attached_member_is_up_and_forgotten_once_they_end(
     lab_factory, tmp_path, version
 ):
-    lab = lab_factory(1)
+    lab = lab_factory(nodes=1)
     (node,) = lab.nodes
     with installed(lab, replace(INSTALLERS["percona"], version=version), tmp_path):
         adopting.attach(lab)
@@ -49,7 +49,7 @@ def test_signals_are_counted_while_an_attached_member_is_up_and_forgotten_once_t
 
 @pytest.mark.preinstalled
 def test_our_own_restarts_are_no_finding_but_those_of_a_timer_and_a_signal_are(lab_factory):
-    lab = lab_factory(1)
+    lab = lab_factory(nodes=1)
     (node,) = lab.nodes
     drive.deploy(lab)
     for _ in range(6):

@@ -7,6 +7,7 @@ from dataclasses import replace
 import pytest
 
 from etcdctl_remote.lab.hosts import execute
+from tests import exit_codes
 from tests.cluster import adopting, attached, drive
 from tests.cluster.installers import INSTALLERS, installed
 
@@ -29,7 +30,7 @@ $new -subj /CN=web -x509 -addext basicConstraints=CA:FALSE -out other-ca.pem"""
 def test_a_full_database_is_reported_with_the_quota_in_force_and_its_file(
     lab_factory, tmp_path, style, service
 ):
-    lab = lab_factory(1)
+    lab = lab_factory(nodes=1)
     (node,) = lab.nodes
     installer = replace(
         INSTALLERS["percona"], style=style, service=service, settings={"quota-backend-bytes": 2097152}
@@ -38,7 +39,9 @@ def test_a_full_database_is_reported_with_the_quota_in_force_and_its_file(
         execute(node, FILL)
         execute(node, 'sed -i s/2097152/4000000000/ "$1"', installer.config)  # and no restart
         adopting.attach(lab)
-        error = attached.run(lab, f"alarms.resolve --confirm {lab.name} -o json", 1).json()
+        error = attached.run(
+            lab, f"alarms.resolve --confirm {lab.name} -o json", code=exit_codes.FAILED
+        ).json()
         # The quota of the running process, not the edited one.
         assert error["hosts"]["n1"].endswith("of 2 MiB")
         assert f"raise `quota-backend-bytes` in {installer.config}" in error["hint"]
@@ -49,7 +52,7 @@ def test_a_full_database_is_reported_with_the_quota_in_force_and_its_file(
 
 
 def test_an_expired_client_certificate_beside_the_members_is_listed(lab_factory, tmp_path):
-    lab = lab_factory(1)
+    lab = lab_factory(nodes=1)
     installer = INSTALLERS["kubespray"]
     with installed(lab, installer, tmp_path):
         execute(lab.nodes[0], ISSUE_CERTIFICATES, installer.leaves)

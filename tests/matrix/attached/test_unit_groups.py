@@ -44,7 +44,7 @@ def test_tasks_act_with_the_groups_of_the_unit(lab3, tmp_path):
 
 
 def test_adopt_says_that_our_unit_drops_the_groups(lab_factory, tmp_path):
-    lab = lab_factory(1, version=WITH_GROUPS.version)
+    lab = lab_factory(nodes=1, version=WITH_GROUPS.version)
     with installed(lab, WITH_GROUPS, tmp_path):
         adopting.write_inventory(lab)
         adopted = drive.must(lab, "adopt", "--confirm", lab.name)

@@ -7,6 +7,7 @@ from dataclasses import replace
 import pytest
 
 from etcdctl_remote.lab.hosts import execute, write
+from tests import exit_codes
 from tests.cluster import adopting, attached, drive, installers
 from tests.cluster.attached import run
 from tests.cluster.follow_advice import next_command
@@ -42,7 +43,10 @@ def test_a_full_cluster(lab3, tmp_path):
     with installed(lab3, installer, tmp_path):
         node = lab3.nodes[0]
         write(
-            node, "/usr/local/bin/fill", b"#!/bin/sh\nwhile printf %900000s x | etcdctl $@; do :; done", 0o755
+            node,
+            "/usr/local/bin/fill",
+            b"#!/bin/sh\nwhile printf %900000s x | etcdctl $@; do :; done",
+            mode=0o755,
         )
         installers.etcdctl(node, installer, "put", "large", program="/usr/local/bin/fill")
         adopting.attach(lab3)
@@ -69,7 +73,7 @@ def test_expired_certificates(lab3, tmp_path):
         for node in lab3.nodes:
             execute(node, f"set -e; {expire}")
         adopting.attach(lab3)
-        assert "would not connect again" in run(lab3, "recover --node n1 -y", 4).err  # exit 4: refused
+        assert "would not connect again" in run(lab3, "recover --node n1 -y", code=exit_codes.REFUSED).err
         # One command for each host, whose fourth word begins a quoted openssl script.
         assert [command.split()[3] for command in follow_advice(lab3)] == ["'openssl"] * 3
         adopt(lab3, DEBIAN)
@@ -83,7 +87,7 @@ def test_stopped_members_are_found_saved_and_started(lab3, tmp_path, name):
             execute(node, 'systemctl stop "$1"', installer.unit)
         with drive.untouched(lab3):
             assert f"etcd {installer.version}" in adopting.attach(lab3).out
-            backup = run(lab3, "backup", 1)
+            backup = run(lab3, "backup", code=exit_codes.FAILED)
         assert "there was no quorum" in backup.err
         assert {next_command([line], lab3).text for line in attached.status(lab3)["advice"]} == {"start"}
         run(lab3, "start -y")
@@ -96,14 +100,16 @@ def test_a_member_that_runs_alone_with_the_same_cluster_id_stops_all_changes(lab
         execute(lab3.nodes[2], "systemctl stop etcd")
         faults.isolate(lab3, lab3.nodes[0])
         execute(lab3.nodes[0], "echo ETCD_FORCE_NEW_CLUSTER=true >>/etc/etcd.env; systemctl restart etcd")
+
         (advice,) = drive.run(lab3, "status", "-o", "json").json()["advice"]
         assert advice.startswith("the cluster is split: n1 serves")
-        assert "is split" in run(lab3, "health", 1).out
-        assert "is split" in run(lab3, "compact --revision 2 -y", 4).err
-        assert "does not count as a backup" in run(lab3, "backup", 1).err
+        assert "is split" in run(lab3, "health", code=exit_codes.FAILED).out
+        assert "is split" in run(lab3, "compact --revision 2 -y", code=exit_codes.REFUSED).err
+        assert "does not count as a backup" in run(lab3, "backup", code=exit_codes.FAILED).err
         execute(lab3.nodes[1], "systemctl stop etcd")
-        assert "does not count as a backup" in run(lab3, "backup", 1).err
-        assert "etcd.env sets force-new-cluster" in run(lab3, "recover --node n1 -y", 4).err
+        assert "does not count as a backup" in run(lab3, "backup", code=exit_codes.FAILED).err
+        refused = run(lab3, "recover --node n1 -y", code=exit_codes.REFUSED)
+        assert "etcd.env sets force-new-cluster" in refused.err
 
 
 def test_auth_and_another_cluster_id(lab3, tmp_path):
@@ -113,7 +119,9 @@ def test_auth_and_another_cluster_id(lab3, tmp_path):
         adopting.attach(lab3)
         for words in (("user", "add", "root:the password"), ("auth", "enable")):
             installers.etcdctl(lab3.nodes[0], installer, *words)
-        assert "root_password: ask" in run(lab3, "backup", 4).err
+
+        # Tasks need root's password.
+        assert "root_password: ask" in run(lab3, "backup", code=exit_codes.REFUSED).err
         adopting.edit(lab3, attach={"root_password": "env:ROOT"})
         refusal = drive.run(lab3, "status", env={"ROOT": "wrong"}).err
         assert "does not accept that password" in refusal
@@ -125,7 +133,10 @@ def test_auth_and_another_cluster_id(lab3, tmp_path):
         ):
             done = drive.run(lab3, *words, env=password)
             assert done.code == 0, done
+
+        # An inventory with another cluster's ID is refused.
         adopting.edit(lab3, cluster_id="abc", attach=None)
-        assert "belongs to the cluster" in run(lab3, "defrag -y", 4).err
+        assert "belongs to the cluster" in run(lab3, "defrag -y", code=exit_codes.REFUSED).err
+
         lab3.inventory.unlink()
         assert "password of etcd's root user is required" in adopting.inspect_hosts(lab3, task="attach").err
