@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import json
+import math
 import time
 from collections.abc import Callable
 from dataclasses import replace
@@ -47,6 +48,8 @@ def test_backup_under_load_is_restored_and_the_restore_undone(lab3: Lab, tmp_pat
     first, _, third = lab3.nodes
     drive.put(first, "before", "kept")
     clients.equip(lab3, tmp_path)
+
+    # Back up under load.
     with clients.writing(lab3, tmp_path, retry=True, pause=PACE) as writes:
         backup = drive.document(lab3, "backup")
     assert backup["drilled"]
@@ -56,28 +59,33 @@ def test_backup_under_load_is_restored_and_the_restore_undone(lab3: Lab, tmp_pat
     assert backup_files(lab3) == {backup["name"], f"{backup['name']}.json"}
     _assert_damaged_copies_are_refused(lab3, backup["name"], tmp_path / "damaged")
     drive.put(first, "after", "the backup")
-    before = highest_revision(lab3)
+    old_revision = highest_revision(lab3)
 
-    drive.assert_fails(lab3, 2, "restore needs a backup", "--from latest", task="restore")
-    with drive.untouched(lab3, "/var/lib/etcd/member"):
+    # A restore needs a backup and `--confirm`.
+    drive.assert_fails(lab3, exit_codes.USAGE, "restore needs a backup", "--from latest", task="restore")
+    with drive.untouched(lab3, but="/var/lib/etcd/member"):
         assert drive.run(lab3, "restore", "--from", "latest", "-y").code == exit_codes.USAGE, (
             "--yes is not enough"
         )
         planned = drive.must(lab3, "restore", "--from", "latest", "-n", "--diff").out
         assert "moved-aside" in planned
         assert "passed a test restore" in planned
-    done = drive.must(lab3, "restore", "--from", "latest", "--confirm", lab3.name)
-    drive.assert_line(done, f"{backup['content']['keys']} keys")
+
+    # Restore.
+    restored = drive.must(lab3, "restore", "--from", "latest", "--confirm", lab3.name)
+    drive.assert_line(restored, f"{backup['content']['keys']} keys")
     assert (drive.get(third, "before"), drive.get(third, "after")) == ("kept", "")
     # A restore raises the revision, so that watchers list again.
-    assert highest_revision(lab3) > before + 1_000_000
-    assert "compacted" in execute(first, WATCH, str(before))
+    assert highest_revision(lab3) > old_revision + 1_000_000
+    assert "compacted" in execute(first, WATCH, str(old_revision))
     invariants.assert_consistent(lab3.nodes)
     drive.assert_converged(lab3)
     count = execute(first, "etcdctl.sh get --prefix '' --keys-only | grep -c .").strip()
     assert int(count) == backup["content"]["keys"]
 
     _assert_old_data_cannot_rejoin(lab3)
+
+    # Undo the restore.
     drive.must(lab3, "restore", "--undo", "--confirm", lab3.name)
     assert (drive.get(third, "before"), drive.get(third, "after")) == ("kept", "the backup")
     assert not clients.lost_writes(lab3, writes)
@@ -104,9 +112,11 @@ def _assert_damaged_copies_are_refused(lab: Lab, name: str, folder: Path) -> Non
             Fetcher(cluster, [Folder(folder)], spool_folder).take(name)
         return caught.value
 
-    stride = -(-len(intact) // 200)  # rounded up, so at most 200 places are tried
+    # Flip one bit, in at most 200 places.
+    stride = math.ceil(len(intact) / 200)
     for offset in range(0, len(intact), stride):
         refusal_of(intact[:offset] + bytes([intact[offset] ^ 1]) + intact[offset + 1 :])
+
     # Truncate the file. A snapshot is a multiple of 512 bytes, plus a SHA-256 checksum of 32 bytes.
     for size in (
         0,
@@ -121,6 +131,8 @@ def _assert_damaged_copies_are_refused(lab: Lab, name: str, folder: Path) -> Non
         len(intact) - 1,
     ):
         refusal_of(intact[:size])
+
+    # The file is sound, but the manifest describes another one.
     other_database = b"\1" * 4096
     assert "does not match its manifest: its checksum" in str(
         refusal_of(other_database + hashlib.sha256(other_database).digest())
@@ -128,18 +140,23 @@ def _assert_damaged_copies_are_refused(lab: Lab, name: str, folder: Path) -> Non
     assert "is a backup of another" in str(refusal_of(intact, cluster="another"))
     assert "of another.db" in str(refusal_of(intact, name="another.db"))
 
+    # The backup is from a newer etcd.
     newer = _with_newer_cluster_version(intact)
     checksums = dict.fromkeys(("sha256", "stored_sha256"), hashlib.sha256(newer).hexdigest())
     path.write_bytes(newer)
     manifest.write_text(json.dumps(document | checksums | {"version": "3.7.5"}), "utf-8")
     done = drive.run(lab, "restore", "--from", str(path), "--confirm", lab.name)
-    assert (done.code, "was saved by etcd 3.7.5" in done.err) == (2, True), done
+    assert done.code == exit_codes.USAGE, done
+    assert "was saved by etcd 3.7.5" in done.err, done
+
+    # The manifest has a wrong number of keys.
     wrong_key_count = {"content": document["content"] | {"keys": document["content"]["keys"] + 1}}
     path.write_bytes(intact)
     manifest.write_text(json.dumps(document | wrong_key_count), "utf-8")
-    with drive.untouched(lab, "/var/lib/etcd/member"):
+    with drive.untouched(lab, but="/var/lib/etcd/member"):
         done = drive.run(lab, "restore", "--from", str(path), "--confirm", lab.name)
-        assert (done.code, "does not match its manifest: it has" in done.err) == (4, True), done
+        assert done.code == exit_codes.REFUSED, done
+        assert "does not match its manifest: it has" in done.err, done
 
 
 def _with_newer_cluster_version(snapshot: bytes) -> bytes:
@@ -171,7 +188,9 @@ def test_recover_survives_losing_two_hosts_and_restore_losing_all(
     saved_cluster.restore(lab3)
     survivor, *others = lab3.nodes
     execute(survivor, FILL)
-    drive.assert_fails(lab3, 4, "has a quorum", "replace-node", task="recover")  # exit 4: refused
+    drive.assert_fails(lab3, exit_codes.REFUSED, "has a quorum", "replace-node", task="recover")
+
+    # Lose two hosts under load.
     clients.equip(lab3, tmp_path)
     with clients.writing(lab3, tmp_path, pause=0.0) as writes:
         each(others, lambda node: faults.kill(node))
@@ -181,12 +200,13 @@ def test_recover_survives_losing_two_hosts_and_restore_losing_all(
     acknowledged = {number for number, _ in writes["fresh"].acked}
     assert acknowledged & in_log
 
-    done = drive.must(lab3, "recover", "--confirm", lab3.name)
+    recovery = drive.must(lab3, "recover", "--confirm", lab3.name)
     record_property(
-        SUMMARY_LINE, f"two of three destroyed: serves again {done.seconds:.1f} s after `recover` was typed"
+        SUMMARY_LINE,
+        f"two of three destroyed: serves again {recovery.seconds:.1f} s after `recover` was typed",
     )
-    drive.assert_line(done, f"{survivor.name}: term", "chosen")
-    drive.assert_line(done, others[0].name, "no data")
+    drive.assert_line(recovery, f"{survivor.name}: term", "chosen")
+    drive.assert_line(recovery, others[0].name, "no data")
     recovered = execute(others[0], "etcdctl.sh get --prefix fresh/ --keys-only | grep . | cut -d/ -f2")
     assert set(map(int, recovered.split())) >= in_log
     invariants.assert_consistent(lab3.nodes)
@@ -194,36 +214,41 @@ def test_recover_survives_losing_two_hosts_and_restore_losing_all(
     _undo_a_recovery(lab3, survivor)
 
     backup = _back_up_with_drill_on_a_node(lab3, tmp_path)
+
+    # Lose all hosts.
     with clients.writing(lab3, tmp_path, pause=0.0):
         each(lab3.nodes, lambda node: execute(node, drive.BLANK))
-    drive.assert_fails(lab3, 4, "no host has any usable data", "restore --from latest", task="recover")
-    done = drive.must(lab3, "restore", "--from", backup["name"], "--confirm", lab3.name)
+    drive.assert_fails(
+        lab3, exit_codes.REFUSED, "no host has any usable data", "restore --from latest", task="recover"
+    )
+    restored = drive.must(lab3, "restore", "--from", backup["name"], "--confirm", lab3.name)
     record_property(
-        SUMMARY_LINE, f"all three destroyed: serves again {done.seconds:.1f} s after `restore` was typed"
+        SUMMARY_LINE, f"all three destroyed: serves again {restored.seconds:.1f} s after `restore` was typed"
     )
     invariants.assert_consistent(lab3.nodes)
     drive.assert_converged(lab3)
     assert drive.document(lab3, "backup")["content"]["keys"] == backup["content"]["keys"]
-    with drive.untouched(lab3, "/var/lib/etcd/member"):
-        assert_undo_ends_with(lab3, 4, "no host had data of")
+    with drive.untouched(lab3, but="/var/lib/etcd/member"):
+        assert_undo_ends_with(lab3, exit_codes.REFUSED, "no host had data of")
 
 
 def assert_undo_ends_with(lab: Lab, code: int, *phrases: str) -> None:
     """Undo the last restore, and assert its exit code and messages."""
     done = drive.run(lab, "restore", "--undo", "--confirm", lab.name)
-    assert (done.code, [phrase for phrase in phrases if phrase not in done.err]) == (code, []), done
+    assert done.code == code, done
+    assert [phrase for phrase in phrases if phrase not in done.err] == [], done
 
 
 def _undo_a_recovery(lab: Lab, survivor: LabNode) -> None:
     """Before the recovery only the survivor had data, which is no quorum. So the undo is refused while etcd runs."""
-    with drive.untouched(lab, "/var/lib/etcd/member"):
+    with drive.untouched(lab, but="/var/lib/etcd/member"):
         assert_undo_ends_with(
-            lab, 4, f"only {survivor.name} had data of", "run `stop`, then `restore --undo`"
+            lab, exit_codes.REFUSED, f"only {survivor.name} had data of", "run `stop`, then `restore --undo`"
         )
     drive.must(lab, "stop", "--confirm", lab.name)
     assert_undo_ends_with(
         lab,
-        1,
+        exit_codes.FAILED,
         f"the restore was undone, but no member was started: before the restore, only {survivor.name} had data",
         "`recover`",
     )
@@ -253,7 +278,7 @@ def _back_up_with_drill_on_a_node(lab: Lab, folder: Path) -> dict[str, Any]:
 def test_restore_works_with_other_releases_and_cluster_sizes(
     lab_factory: drive.Factory, tmp_path: Path, version: str, members: int
 ) -> None:
-    lab = lab_factory(members, version=version)
+    lab = lab_factory(nodes=members, version=version)
     first = lab.nodes[0]
     last = lab.nodes[-1]
     drive.deploy(lab)
@@ -264,13 +289,15 @@ def test_restore_works_with_other_releases_and_cluster_sizes(
         backup = drive.document(lab, "backup")
     assert (backup["drilled"], backup["version"]) == (True, version)
     drive.put(first, "after", "the backup")
-    before = highest_revision(lab)
+    old_revision = highest_revision(lab)
+
+    # Restore onto blank hosts.
     each(lab.nodes, lambda node: execute(node, drive.BLANK))
     done = drive.must(lab, "restore", "--from", "latest", "--confirm", lab.name)
     assert ("cannot raise revisions" in done.err) == (version == "3.4.23")
-    assert (highest_revision(lab) > before) == (version != "3.4.23")
+    assert (highest_revision(lab) > old_revision) == (version != "3.4.23")
     early_writes = {
-        mode: replace(client, acked=[ack for ack in client.acked if ack[1] < began])
+        mode: replace(client, acked=[(number, when) for number, when in client.acked if when < began])
         for mode, client in writes.items()
     }
     assert all(client.acked for client in early_writes.values())
@@ -279,6 +306,8 @@ def test_restore_works_with_other_releases_and_cluster_sizes(
     )
     assert drive.get(last, "after") == ""
     invariants.assert_consistent(lab.nodes)
+
+    # Recover from a minority.
     if members > 1:
         survivors = 2 * members // 5 or 1  # two of five or one of three: fewer than a quorum
         each(lab.nodes[survivors:], lambda node: execute(node, drive.BLANK))

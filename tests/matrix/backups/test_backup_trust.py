@@ -48,34 +48,37 @@ def test_forged_backup_is_restored_only_by_name_and_with_confirmation(lab3: Lab,
     genuine = drive.document(lab3, "backup")
     # Format 3 is a signed manifest.
     assert (genuine["format"], genuine["drilled"], genuine["problems"]) == (3, True, [])
+
     drive.put(first, "whose", "theirs")
     forged = forge_backup(lab3, store)
     drive.edit(lab3, backup=backup_settings)
 
+    # `latest` is refused, and the genuine backup is restored by its name.
     listing = drive.run(lab3, "backup.list", "--check")
     assert f"does not count: cannot verify the origin of {forged}; `latest` is refused while" in listing.out
     assert listing.code == 0, listing
-    with drive.untouched(lab3, "/var/lib/etcd/member"):
-        done = drive.run(lab3, "restore", "--from", "latest", "--confirm", lab3.name)
-        assert done.code == exit_codes.REFUSED, done
+    with drive.untouched(lab3, but="/var/lib/etcd/member"):
+        refused = drive.run(lab3, "restore", "--from", "latest", "--confirm", lab3.name)
+        assert refused.code == exit_codes.REFUSED, refused
         drive.assert_line(
-            done, f"the origin of {forged} is not verified, and it is newer than {genuine['name']}"
+            refused, f"the origin of {forged} is not verified, and it is newer than {genuine['name']}"
         )
-        drive.assert_line(done, f"`restore --from {genuine['name']}`", f"`restore --from {forged}`")
+        drive.assert_line(refused, f"`restore --from {genuine['name']}`", f"`restore --from {forged}`")
     drive.must(lab3, "restore", "--from", genuine["name"], "--confirm", lab3.name)
     assert drive.get(third, "whose") == "ours"
 
+    # The forged backup is restored only with the cluster's name.
     warning = f"the origin of {forged} is not verified (it is not signed)"
-    with drive.untouched(lab3, "/var/lib/etcd/member"):
-        done = drive.run(lab3, "restore", "--from", forged, "-y")
-        assert done.code == exit_codes.USAGE, done  # not confirmed
-        drive.assert_line(done, warning, "there is no terminal")
-        drive.assert_line(done, f"to confirm, give --confirm {lab3.name}")
-        done = terminal.run(lab3, "restore", "--from", forged, answers=[("Type the name", "no")])
-        assert done.code == exit_codes.REFUSED, done
-        assert done.out.count(warning) == 1, "only at the end of the plan"
-    done = drive.must(lab3, "restore", "--from", forged, "--confirm", lab3.name)
-    drive.assert_line(done, warning)
+    with drive.untouched(lab3, but="/var/lib/etcd/member"):
+        unconfirmed = drive.run(lab3, "restore", "--from", forged, "-y")
+        assert unconfirmed.code == exit_codes.USAGE, unconfirmed
+        drive.assert_line(unconfirmed, warning, "there is no terminal")
+        drive.assert_line(unconfirmed, f"to confirm, give --confirm {lab3.name}")
+        declined = terminal.run(lab3, "restore", "--from", forged, answers=[("Type the name", "no")])
+        assert declined.code == exit_codes.REFUSED, declined
+        assert declined.out.count(warning) == 1, "only at the end of the plan"
+    restored = drive.must(lab3, "restore", "--from", forged, "--confirm", lab3.name)
+    drive.assert_line(restored, warning)
     assert drive.get(third, "whose") == "theirs"
     invariants.assert_consistent(lab3.nodes)
     drive.assert_converged(lab3)

@@ -53,11 +53,11 @@ def best_copy(status):
 def test_plain_recover_salvages_damaged_members_instead_of_taking_a_stale_one(lab3):
     saved_cluster.restore(lab3)
     n1, n2, n3 = lab3.nodes
-    write_keys(n1, 1, 3)
+    write_keys(n1, first=1, last=3)
     execute(n1, "systemctl stop etcd")
-    write_keys(n2, 4, 20)
+    write_keys(n2, first=4, last=20)
     backup = drive.run(lab3, "backup", "-o", "json").json()["name"]
-    write_keys(n2, 21, 25)
+    write_keys(n2, first=21, last=25)
     for node in (n2, n3):
         execute(node, f"systemctl stop etcd; {power_damage.ZEROED_ROOT}")
     for node in (n2, n3):
@@ -70,9 +70,11 @@ def test_plain_recover_salvages_damaged_members_instead_of_taking_a_stale_one(la
 
     status, command = status_and_command(lab3)
     revisions = {copy["name"]: copy["revision"] for copy in status["copies"]}
-    assert (best_copy(status) in ("n2", "n3"), command) == (True, "recover")
+    assert best_copy(status) in ("n2", "n3")
+    assert command == "recover"
     # Each key is one revision. n1 has 3 keys, the backup has 20, and n2 has 25.
-    assert revisions["n2"] - 22 == revisions[backup] - 17 == revisions["n1"]
+    assert revisions["n2"] - 25 == revisions[backup] - 20 == revisions["n1"] - 3
+
     done = run_and_confirm(lab3, "recover")
     print(done)
     drive.assert_line(done, "database damaged, log sound", "best")
@@ -86,13 +88,14 @@ def test_recover_names_a_backup_that_is_newer_than_the_only_survivor(lab3):
     saved_cluster.restore(lab3)
     n1, n2, n3 = lab3.nodes
     execute(n1, "systemctl stop etcd")
-    write_keys(n2, 1, 5)
+    write_keys(n2, first=1, last=5)
     backup = drive.run(lab3, "backup", "-o", "json").json()["name"]
     for node in (n2, n3):
         execute(node, "systemctl stop etcd; rm -r /var/lib/etcd/member")
 
     refused = drive.run(lab3, "recover", "--confirm", lab3.name, "-o", "json")
-    assert (refused.code, refused.json()["error_code"]) == (4, "newer-data")
+    assert refused.code == exit_codes.REFUSED
+    assert refused.json()["error_code"] == "newer-data"
     assert f"{backup} (revision" in drive.must(lab3, "recover", "--node", "n1", "-n").out
     _, command = status_and_command(lab3)
     assert command == "restore --from latest"
@@ -102,13 +105,13 @@ def test_recover_names_a_backup_that_is_newer_than_the_only_survivor(lab3):
 
 @pytest.mark.preinstalled
 def test_the_advice_names_the_timers_backup_if_it_is_the_newest(lab_factory):
-    lab = lab_factory(1)
+    lab = lab_factory(nodes=1)
     (node,) = lab.nodes
     drive.deploy(lab)
-    write_keys(node, 1, 3)
+    write_keys(node, first=1, last=3)
     drive.must(lab, "backup")
     drive.must(lab, "backup.schedule", "-y")
-    write_keys(node, 4, 10)
+    write_keys(node, first=4, last=10)
     newest = f"n1:{execute(node, RUN_TIMER).split()[-1]}"
     execute(node, "systemctl stop etcd; rm -r /var/lib/etcd/member")
 
@@ -123,16 +126,16 @@ def test_the_advice_names_the_timers_backup_if_it_is_the_newest(lab_factory):
 
 @pytest.mark.preinstalled
 def test_the_log_of_a_restored_member_is_replayed_on_the_timers_backup(lab_factory):
-    lab = lab_factory(1)
+    lab = lab_factory(nodes=1)
     (node,) = lab.nodes
     drive.deploy(lab)
-    write_keys(node, 1, 3)
+    write_keys(node, first=1, last=3)
     drive.must(lab, "backup")
     drive.must(lab, "restore", "--from", "latest", "--confirm", lab.name)
     drive.must(lab, "backup.schedule", "-y")
-    write_keys(node, 4, 6)
+    write_keys(node, first=4, last=6)
     execute(node, RUN_TIMER)
-    write_keys(node, 7, 10)
+    write_keys(node, first=7, last=10)
     execute(node, f"systemctl stop etcd; {power_damage.EMPTY_DATABASE}; systemctl start --no-block etcd")
     power_damage.advised_command(lab, "member/snap/db")  # only to wait until `status` sees the damage
 
@@ -148,9 +151,9 @@ def test_a_stopped_member_outranks_a_majority_that_has_started_empty(lab3, tmp_p
     n1, n2, n3 = lab3.nodes
     with installed(lab3, INSTALLER, tmp_path):
         adopting.attach(lab3)
-        write_keys_attached(n1, 1, 4)
+        write_keys_attached(n1, first=1, last=4)
         drive.must(lab3, "backup")
-        write_keys_attached(n1, 5, 8)
+        write_keys_attached(n1, first=5, last=8)
         for node in (n3, n1, n2):
             execute(node, "systemctl stop etcd")
         for node in (n1, n2):
@@ -159,7 +162,8 @@ def test_a_stopped_member_outranks_a_majority_that_has_started_empty(lab3, tmp_p
 
         for words in (("replace-node", "--name", "n3"), ("remove-node", "--name", "n3"), ("start",)):
             refused = drive.run(lab3, *words, "--confirm", lab3.name, "-o", "json")
-            assert (refused.code, refused.json().get("error_code")) == (4, "newer-data"), refused
+            assert refused.code == exit_codes.REFUSED, refused
+            assert refused.json().get("error_code") == "newer-data", refused
             assert "`recover --node n3`" in refused.json()["hint"]
         status, command = status_and_command(lab3)
         assert (status["state"], command) == ("degraded", "recover --node n3")
@@ -173,9 +177,9 @@ def test_a_salvage_counts_the_members_in_the_log_and_not_in_the_inventory(lab3, 
     n1, n2, n3 = lab3.nodes
     with installed(lab3, INSTALLER, tmp_path):
         adopting.attach(lab3)
-        write_keys_attached(n1, 1, 3)
+        write_keys_attached(n1, first=1, last=3)
         execute(n1, f"systemctl stop etcd; {power_damage.ZEROED_ROOT}")
-        write_keys_attached(n2, 4, 8)
+        write_keys_attached(n2, first=4, last=8)
         for node in (n2, n3):
             execute(node, "systemctl stop etcd")
         adopting.edit(lab3, nodes={"n1": n1.address}, attach=None)
@@ -189,9 +193,9 @@ def test_a_salvage_counts_the_members_in_the_log_and_not_in_the_inventory(lab3, 
 def test_a_backup_without_a_quorum_outranks_a_stale_member(lab3):
     saved_cluster.restore(lab3)
     n1, n2, n3 = lab3.nodes
-    write_keys(n1, 1, 3)
+    write_keys(n1, first=1, last=3)
     execute(n1, "systemctl stop etcd")
-    write_keys(n2, 4, 20)
+    write_keys(n2, first=4, last=20)
     execute(n3, "systemctl stop etcd; rm -r /var/lib/etcd/member")
     execute(n2, "systemctl stop etcd")
     backup = drive.run(lab3, "backup", "-o", "json").json()

@@ -77,7 +77,9 @@ class Member:
     def restore(self, version, snapshot):
         self.stop()
         self.data.rename(self.folder / f"moved-aside.{next(self.numbers)}")
-        tool, *revision_flags = ("etcdctl",) if version.startswith("3.4") else ("etcdutl", *RAISE_REVISION)
+        is_3_4 = version.startswith("3.4")
+        tool = "etcdctl" if is_3_4 else "etcdutl"
+        revision_flags = () if is_3_4 else RAISE_REVISION
         member_flags = ("--name=n1", f"--initial-cluster=n1={PEER}", f"--initial-advertise-peer-urls={PEER}")
         self.run(
             tool, "snapshot", "restore", snapshot, f"--data-dir={self.data}", *member_flags, *revision_flags
@@ -92,6 +94,7 @@ class Member:
         return path
 
     def checked_snapshot_after_upkeep(self):
+        """Write, compact and defragment, with a checked snapshot around each. Return the last one."""
         self.checked_snapshot()
         self.write()
         before = History.read("before", self.checked_snapshot())
@@ -147,10 +150,14 @@ def test_a_database_is_read_after_two_restores_an_undo_and_a_recovery(member, ve
 @pytest.mark.parametrize("version", FOR_TESTS)
 def test_a_database_is_read_with_an_alarm_with_auth_and_as_a_members_file(member, version, tmp_path):
     member.start(version, "--quota-backend-bytes=1000000", "--bcrypt-cost=4")
+
+    # With an alarm.
     member.write()
     until(lambda: not member.etcdctl("put", "/large", "x" * 100_000, check=False))  # until a write fails
     assert "NOSPACE" in member.etcdctl("alarm", "list")
     assert stored_cluster(member.checked_snapshot()).has_alarm
+
+    # With auth.
     member.compact()
     for words in ("defrag", "alarm disarm", "user add root:x", "user grant-role root root", "auth enable"):
         member.etcdctl(*words.split())
@@ -161,6 +168,7 @@ def test_a_database_is_read_with_an_alarm_with_auth_and_as_a_members_file(member
     member.etcdctl("auth", "disable")
     member.login = ()
 
+    # As the file of a stopped member.
     answer = member.all_keys()
     member.stop()
     raw = shutil.copy(member.data / "member/snap/db", tmp_path / "raw.db")
@@ -180,11 +188,19 @@ def test_a_snapshot_whose_passwords_are_lost_gets_our_login(member, version, use
         member.etcdctl(*words.split())
     member.login = ("--user=root:x",)
     edited = tmp_path / "edited.db"
-    # The data directory, the user, and the tool: `max` prefers etcdutl, which 3.4 lacks, to etcdctl.
-    where = str(member.data), "root", str(max(member.release.glob("etcd?tl")))
+    tool = max(member.release.glob("etcd?tl"))  # etcdutl, or etcdctl on 3.4, which lacks that
     step = EditSnapshot(
-        "n1", "edit", member.checked_snapshot(), edited, lambda _: (), *where, Login(user, Secret(b"y"))
+        host="n1",
+        title="edit",
+        snapshot=member.checked_snapshot(),
+        into=edited,
+        requests=lambda _: (),
+        data=str(member.data),
+        user="root",
+        tool=str(tool),
+        login=Login(user, Secret(b"y")),
     )
+
     step.run(LocalHost("n1"), ignore_progress)
     member.restore(version, edited)
     member.login = (f"--user={user}:y",)

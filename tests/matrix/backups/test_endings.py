@@ -30,7 +30,8 @@ def restore_command(lab, backup):
 
 def kill_after(lab, step, *words):
     # CUT kills the run once all hosts have done the step.
-    done = drive.run(lab, "all", step, "after", *words, program=CUT)
+    kill_point = ("all", step, "after")
+    done = drive.run(lab, *kill_point, *words, program=CUT)
     assert done.code == KILLED, done
 
 
@@ -39,6 +40,7 @@ def undo(lab):
 
 
 def common_values(lab, *keys):
+    """Return the values of the keys, which must be the same on every member."""
     (same_everywhere,) = {tuple(drive.get(node, key) for key in keys) for node in lab.nodes}
     return same_everywhere
 
@@ -54,14 +56,18 @@ def test_start_gives_restored_data_the_auth_and_the_passwords_of_today(lab3):
     clients.declare(lab3, **DECLARED)
     drive.deploy(lab3)
     before_auth = drive.document(lab3, "backup")["name"]
-    clients.declare(lab3, True, **DECLARED)  # `True` turns auth on
+
+    # The backup is from before auth.
+    clients.declare(lab3, auth=True, **DECLARED)
     drive.must(lab3, "deploy", "--confirm", lab3.name)
     kill_after(lab3, SWAPPED, *restore_command(lab3, before_auth))
     drive.must(lab3, "start", "-y")
-    assert clients.auth_state(n1)[0]  # auth is on
+    auth_is_on, _ = clients.auth_state(n1)
+    assert auth_is_on
     assert "permission denied" in clients.ask(lab3, n1, "app", "put", "/service/a", "1")
     assert_finished(lab3)
 
+    # The backup has older passwords.
     old_passwords = drive.document(lab3, "backup")["name"]
     drive.must(lab3, "rotate-certs", "--passwords", "-y")
     kill_after(lab3, SWAPPED, *restore_command(lab3, old_passwords))
@@ -78,10 +84,12 @@ def test_a_rerun_two_hours_later_keeps_the_writes_and_the_undo(lab3, step):
     kill_after(lab3, step, *restore_command(lab3, backup))
     execute(lab3.nodes[0], "until etcdctl.sh put since yes; do sleep 0.2; done")
     assert "restore-unfinished" in drive.document(lab3, "status")["advice_codes"]
+
     done = clocks.run(lab3, timedelta(hours=2), *restore_command(lab3, backup))
     assert done.code == 0, done
     assert common_values(lab3, "original", "since") == ("", "yes")
     assert_finished(lab3)
+
     undo(lab3)
     assert common_values(lab3, "original", "since") == ("yes", "")
 
@@ -93,9 +101,11 @@ def test_an_undo_of_a_restore_that_was_still_preparing_leaves_the_earlier_one_al
     drive.must(lab3, *restore_command(lab3, backup))
     drive.put(lab3.nodes[0], "since", "yes")
     kill_after(lab3, "restore *", *restore_command(lab3, backup))
+
     first_undo = undo(lab3)
     assert common_values(lab3, "original", "since") == ("", "yes")
     drive.assert_line(first_undo, f"a further `restore --undo` would reach the restore of {backup}")
     assert "etcdctl-remote.restored" not in execute(lab3.nodes[0], "ls /var/lib/etcd")
+
     drive.assert_line(undo(lab3), f"this undoes the restore of {backup}, which started", "min ago")
     assert common_values(lab3, "original", "since") == ("yes", "")

@@ -32,9 +32,11 @@ def last_line(done):
 @pytest.mark.preinstalled
 def test_a_paused_upgrade_and_a_paused_ca_replacement_block_neither_recover_nor_restore(lab_factory, release):
     release(NEW)
-    lab = lab_factory(4, version=OLD)
+    lab = lab_factory(nodes=4, version=OLD)
     confirm = ("--confirm", lab.name)
     drive.deploy(lab)
+
+    # Two members lose their data during a paused upgrade.
     paused = drive.must(lab, "upgrade", "--to", NEW, "--pause", *confirm)
     drive.put(lab.nodes[0], "during", "the upgrade")
     health = drive.must(lab, "health")
@@ -71,7 +73,8 @@ def test_a_killed_adoption_blocks_neither_start_nor_replace_node_nor_recover(lab
         adopting.write_inventory(lab3)
         take_over = f"move the old {installer.unit} aside, and restart etcd from our unit"
         # CUT kills the run after this step, when the first member has been taken over.
-        assert drive.run(lab3, "all", take_over, "after", "adopt", "-y", program=CUT).code == KILLED
+        kill_point = ("all", take_over, "after")
+        assert drive.run(lab3, *kill_point, "adopt", "-y", program=CUT).code == KILLED
         drive.must(lab3, "etcdctl", "-c", "put during adoption")
         managers = adopting.managers(lab3, installer)
         replaced, survivor = (
@@ -107,7 +110,8 @@ def test_an_adoption_killed_before_all_hosts_have_our_files_leads_to_a_repair(la
         steps = drive.must(lab3, "adopt", "-n", "-o", "json").json()["stages"][0]["steps"]
         titles = [step["step"] for step in steps if step["host"] == "n1"]
         # CUT kills the run after n1's last step of the first stage.
-        assert drive.run(lab3, "n1", str(len(titles) - 1), "after", "adopt", "-y", program=CUT).code == KILLED
+        kill_point = ("n1", str(len(titles) - 1), "after")
+        assert drive.run(lab3, *kill_point, "adopt", "-y", program=CUT).code == KILLED
         # The hosts are prepared at the same time, so after the kill each may have our files. Remove those of n3.
         paths = load(lab3.inventory).paths
         execute(lab3.node("n3"), 'sleep 1; rm -f "$@"', Layout.STAGED_UNIT, paths.identity, paths.marker)
@@ -125,11 +129,14 @@ def test_an_adoption_killed_before_all_hosts_have_our_files_leads_to_a_repair(la
         drive.must(lab3, *attach, inventory=attached_inventory)
         with attached_inventory.open("a", encoding="utf-8") as file:
             yaml.safe_dump({"release": {"archive": releases.pattern()}}, file)
+
+        # Recover as an attached cluster.
         status = drive.run(lab3, "status", inventory=attached_inventory)
         assert "recover" in status.out + status.err, status
         drive.must(lab3, "recover", *confirm, inventory=attached_inventory)
         assert "adoption" in installers.etcdctl(lab3.node("n1"), installer, "get", "during")
 
+        # Undo the killed adoption, and adopt again.
         drive.must(lab3, "adopt", "--undo", "-y")
         assert adopting.managers(lab3, installer) == ["theirs"] * 3
         assert f"move certs/{lab3.name} aside" in drive.run(lab3, "adopt", "-y").err

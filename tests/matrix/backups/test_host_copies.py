@@ -5,13 +5,14 @@ import re
 import pytest
 
 from etcdctl_remote.lab.hosts import execute
+from tests import exit_codes
 from tests.cluster import drive
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 
 def test_a_timers_backup_and_each_kind_of_folder_are_restored(lab_factory):
-    lab = lab_factory(1)
+    lab = lab_factory(nodes=1)
     (node,) = lab.nodes
     confirm = ("--confirm", lab.name)
     drive.deploy(lab)
@@ -27,10 +28,12 @@ def test_a_timers_backup_and_each_kind_of_folder_are_restored(lab_factory):
     assert (drive.get(node, "/early"), drive.get(node, "/late")) == ("1", "")
 
     unknown = drive.run(lab, "usage", "--from", "n1:other")
-    assert (unknown.code, timer_backup in unknown.err) == (2, True), unknown
+    assert unknown.code == exit_codes.USAGE, unknown
+    assert timer_backup in unknown.err, unknown
     (moved_aside,) = re.findall(r"n1:moved-aside\.\w+", unknown.err)
     only_yes = drive.run(lab, "restore", "--from", moved_aside, "--key", "/late", "-y")
-    assert (only_yes.code, "--yes is not enough" in only_yes.err) == (2, True), only_yes
+    assert only_yes.code == exit_codes.USAGE, only_yes
+    assert "--yes is not enough" in only_yes.err, only_yes
     drive.must(lab, "restore", "--from", moved_aside, "--key", "/late", *confirm)
     assert drive.get(node, "/late") == "2"
 

@@ -38,16 +38,18 @@ def test_killed_backup_and_restore_are_finished_by_a_rerun(lab3: Lab) -> None:
     first, second, third = lab3.nodes
     drive.put(first, "before", "kept")
     backup_name = drive.document(lab3, "backup")["name"]
+
+    # Kill a backup after each step.
     for cut in cuts(last_run(lab3), "after"):
         names = backup_files(lab3)
         kill_at(lab3, cut, "backup")
         # Every file that the killed run has left belongs to a backup with a complete manifest.
         for name in backup_files(lab3) - names:
-            assert json.loads(
-                (lab3.inventory.parent / "backups" / f"{name.removesuffix('.json')}.json").read_text()
-            )
+            manifest = lab3.inventory.parent / "backups" / f"{name.removesuffix('.json')}.json"
+            assert json.loads(manifest.read_text())
     drive.document(lab3, "backup")
 
+    # Learn the steps of a restore, and then kill it after each.
     drive.put(first, "after", "the backup")
     restore = ("restore", "--from", backup_name, "--confirm", lab3.name)
     for _ in range(2):  # the first restore after a deploy also rewrites the unit, so it has more steps
@@ -93,7 +95,8 @@ def _kill_and_rerun_undo(lab: Lab, restore: tuple[str, ...]) -> None:
 
     def check(cut: Cut) -> None:
         drive.must(lab, *restore)
-        done = drive.run(lab, "all", cut.step, "after", *undo, program=CUT)
+        kill_point = ("all", cut.step, "after")
+        done = drive.run(lab, *kill_point, *undo, program=CUT)
         assert done.code == KILLED, done
         rerun = drive.run(lab, *undo)
         # If the kill came after the undo had ended, the rerun rightly finds nothing to undo.
@@ -110,7 +113,8 @@ def _end_a_killed_restore_with_start(lab: Lab, restore: tuple[str, ...]) -> None
 
     `status` must name both ways to finish, and must not advise deleting the old data.
     """
-    done = drive.run(lab, "all", "write /etc/etcd/identity", "after", *restore, program=CUT)
+    kill_point = ("all", "write /etc/etcd/identity", "after")
+    done = drive.run(lab, *kill_point, *restore, program=CUT)
     assert done.code == KILLED, done
     advice = drive.document(lab, "status")["advice"]
     assert "has not finished: run `start` to end it and keep the current data" in advice[0]
@@ -164,19 +168,24 @@ def test_half_finished_restore_and_a_reboot_lose_no_write(lab3: Lab) -> None:
     done = drive.run(lab3, "restore", "--from", backup_name, "--confirm", lab3.name)
     assert done.code == exit_codes.FAILED, done
     drive.assert_line(done, "n3", f"{DATABASE} is locked", "its data was not touched")
+
+    # All hosts start etcd, as after a reboot: n1 and n2 with the new data, and n3 with the old.
     execute(third, "pkill -g $(cat /run/held); systemctl start --no-block etcd")
     each(lab3.nodes[:2], lambda node: execute(node, "systemctl start etcd"))
     status = drive.document(lab3, "status")
     assert "has not finished: run `start` to end it" in status["advice"][0]
     for task in ("deploy", "restart", "defrag"):
-        drive.assert_fails(lab3, 4, "has not finished", "nothing was changed", task=task)  # exit 4: refused
+        drive.assert_fails(lab3, exit_codes.REFUSED, "has not finished", "nothing was changed", task=task)
     drive.put(first, "since", "the reboot")
+
+    # Follow the advice of `start`.
     drive.assert_line(
         drive.run(lab3, "start", "-y"), "`sudo systemctl stop etcd` on n3, then `replace-node --name n3`"
     )
     execute(third, "systemctl stop etcd")
     drive.must(lab3, "replace-node", "--name", "n3", "-y")
     assert {drive.get(node, "since") for node in lab3.nodes} == {"the reboot"}
+
     drive.must(lab3, "restore", "--undo", "--confirm", lab3.name)
     assert {drive.get(node, "after") for node in lab3.nodes} == {"the backup"}
     invariants.assert_consistent(lab3.nodes)
@@ -192,12 +201,14 @@ def test_restore_is_finished_by_a_rerun_after_a_node_lost_power(lab3: Lab) -> No
     drive.put(first, "after", "the backup")
     restore = ("restore", "--from", backup_name, "--confirm", lab3.name)
     earlier_runs = len(runs(read(beside(lab3.inventory))))
+
     process = drive.start(lab3, *restore)
     drive.await_event(lab3, process, "stage", "Switch to the new data", runs=earlier_runs)
     faults.power_off(third)
     done = drive.finish(process)
     assert done.code in STOPPED, done  # failed, unreachable or refused
     drive.assert_line(done, "it continues from here", "`restore --undo`")
+
     third.handle().start()
     execute_once_up(third, "systemctl is-active ssh")  # the boot does not finish before there is a quorum
     drive.must(lab3, *restore)

@@ -40,6 +40,7 @@ def test_deleted_keys_come_back_and_newer_writes_stay(lab3, auth):
     pids = drive.pids(lab3)
     words = ("restore", "--from", "latest", "--prefix", "/app/")
 
+    # A dry run, and `--overwrite` without `--confirm`, change nothing.
     output = drive.must(lab3, *words, "-n").out
     assert "missing: 3; with another value: 1; unchanged: 0; only in the cluster, and kept: 1" in output
     assert "+/app/a\n" in output
@@ -49,15 +50,19 @@ def test_deleted_keys_come_back_and_newer_writes_stay(lab3, auth):
 
     forced = (*words, "--overwrite", "--confirm", lab3.name)
     # CUT kills the run after its first step: the missing keys are back, and none is overwritten yet.
-    assert drive.run(lab3, "any", "0", "after", *forced, program=CUT).code == KILLED
+    kill_point = ("any", "0", "after")
+    assert drive.run(lab3, *kill_point, *forced, program=CUT).code == KILLED
     assert all_keys(lab3) == {"/app/a": "old", "/app/b": "old", "/app/c": "old", **newer}
     assert "nothing to do" in drive.must(lab3, *words).out
     drive.must(lab3, *forced)
+
+    # A key also comes back from the cluster's own history.
     drive.must(lab3, "restore", "--revision", revision, "--key", "/other", "-y")
     old = dict.fromkeys(("/app/a", "/app/b", "/app/c", "/app/changed", "/other"), "old")
     assert all_keys(lab3) == {**old, "/app/new": "new"}
     assert drive.pids(lab3) == pids
 
+    # After a compaction, that revision is gone.
     execute(node, 'etcdctl.sh compact "$1"', str(int(revision) + 1))
     done = drive.run(lab3, "restore", "--revision", revision, "--key", "/other", "-y")
     assert done.code == exit_codes.USAGE, done
@@ -72,11 +77,13 @@ def test_usage_works_during_nospace_and_no_key_is_written(lab3, tmp_path):
     drive.must(lab3, "backup")
     execute(lab3.nodes[0], "etcdctl.sh del gone")
     # Rewrite the same megabyte, which is 100 keys, until the database is full.
-    full_database.overfill(gateway, "again", 1)
+    full_database.overfill(gateway, prefix="again", megabytes=1)
     gateway.close()
+
     assert "`usage`" in drive.must(lab3, "status").out
     usage = drive.document(lab3, "usage", "--node", "n2")
-    assert usage["size"] == pytest.approx(database_load.sizes(lab3)["n2"][0], rel=0.02)
+    size_by_etcd, _ = database_load.sizes(lab3)["n2"]
+    assert usage["size"] == pytest.approx(size_by_etcd, rel=0.02)
     assert usage["history"] > 20 * usage["live"]
     assert [(prefix["name"], prefix["keys"]) for prefix in usage["tree"]["below"]] == [("again/", 100)]
     output = drive.must(lab3, "usage", "--from", "latest").out
@@ -95,6 +102,8 @@ def test_packed_snapshots_are_restored_and_a_large_value_passes_a_slow_line(lab3
     drive.edit(lab3, backup=f"{{to: [{tmp_path}/plain]}}")
     drive.must(lab3, "backup")
     (snapshot,) = (tmp_path / "plain").glob("*.db")
+
+    # Pack the snapshot in three ways.
     (tmp_path / "etcd.gz").write_bytes(gzip.compress(snapshot.read_bytes()))
     with zipfile.ZipFile(tmp_path / "etcd.zip", "w", zipfile.ZIP_DEFLATED) as archive:
         archive.write(snapshot, "on-demand-n1-1643147887")

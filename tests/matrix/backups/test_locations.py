@@ -27,30 +27,34 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 def test_full_disks_are_refused_while_the_members_keep_running(
     lab_factory: drive.Factory, tmp_path: Path
 ) -> None:
-    lab = lab_factory(3, disks={"/var/lib/etcd": 600})
+    lab = lab_factory(nodes=3, disks={"/var/lib/etcd": 600})
     second = lab.nodes[1]
     drive.deploy(lab)
     drive.put(second, "before", "kept")
     backup = drive.document(lab, "backup")
+
+    # A member's disk is full.
     faults.fill(second, "/var/lib/etcd", leave_kb=100 << 10)  # leaves 100 MiB
     pids = drive.pids(lab)
-    done = drive.run(lab, "restore", "--from", "latest", "--confirm", lab.name)
-    assert (done.code, drive.pids(lab)) == (4, pids), done  # exit 4: refused
-    drive.assert_line(done, "n2", "KiB free", "the existing data is unchanged")
+    refused = drive.run(lab, "restore", "--from", "latest", "--confirm", lab.name)
+    assert refused.code == exit_codes.REFUSED, refused
+    assert drive.pids(lab) == pids, refused
+    drive.assert_line(refused, "n2", "KiB free", "the existing data is unchanged")
     faults.free(second, "/var/lib/etcd")
     drive.must(lab, "restore", "--from", "latest", "--confirm", lab.name)
     assert drive.get(second, "before") == "kept"
     invariants.assert_consistent(lab.nodes)
 
+    # This computer's disk is full.
     small = tmp_path / "small"
     small.mkdir()
     subprocess.run(["mount", "-t", "tmpfs", "-o", "size=16k", "none", str(small)], check=True)
     try:
-        done = drive.run(lab, "backup", env={"XDG_CACHE_HOME": str(small)})
+        failed = drive.run(lab, "backup", env={"XDG_CACHE_HOME": str(small)})
     finally:
         subprocess.run(["umount", str(small)], check=True)
-    assert done.code == exit_codes.FAILED, done
-    drive.assert_line(done, "are free", "are needed")
+    assert failed.code == exit_codes.FAILED, failed
+    drive.assert_line(failed, "are free", "are needed")
     assert {name for name in backup_files(lab) if not name.startswith(backup["name"])} == set()
 
 
@@ -68,6 +72,8 @@ def test_cluster_is_rebuilt_from_the_store_after_losing_laptop_and_hosts(lab3: L
         [".gitignore", backup["name"], backup["pki"], f"{backup['name']}.json"]
     )
     assert all(path.read_bytes().startswith(b"age-encryption.org/v1") for path in elsewhere.glob("*.age"))
+
+    # Lose the hosts and the certificates.
     each(lab3.nodes, lambda node: execute(node, drive.BLANK))
     shutil.rmtree(lab3.inventory.parent / "certs")
 
@@ -93,25 +99,27 @@ def test_backup_goes_to_folder_sftp_and_s3_and_restores_from_there(lab3: Lab, tm
         locations = ("backups", f"sftp://ops@{nas.address}/~/backups", bucket)
         drive.edit(lab3, backup=f"{{to: {json.dumps(locations)}}}")
         drive.put(first, "before", "kept")
-        done = drive.run(lab3, "backup", "-o", "json", env=env)
-        assert done.code == 0, done
-        backup = done.json()
+        saved = drive.run(lab3, "backup", "-o", "json", env=env)
+        assert saved.code == 0, saved
+        backup = saved.json()
         assert len(backup["stored"]) == 3
         assert drive.run(lab3, "backup.list", "--check", env=env).code == 0
         assert drive.run(lab3, "backup.verify", env=env).out.count("restored") == 3
+
         drive.put(first, "after", "the backup")
         address = f"s3://backups/etcd/{backup['name']}?endpoint=http://127.0.0.1:{port}"
-        done = drive.run(lab3, "restore", "--from", address, "--confirm", lab3.name, env=env)
-        assert done.code == 0, done
+        restored = drive.run(lab3, "restore", "--from", address, "--confirm", lab3.name, env=env)
+        assert restored.code == 0, restored
     assert (drive.get(nas, "before"), drive.get(nas, "after")) == ("kept", "")
-    done = drive.run(lab3, "backup", env=env)
-    assert done.code == exit_codes.FAILED, "the object store has died"
-    drive.assert_line(done, "could not be stored in s3://backups/etcd")
-    assert done.out.count("stored in") == 2  # the folder and SFTP
+
+    without_s3 = drive.run(lab3, "backup", env=env)
+    assert without_s3.code == exit_codes.FAILED, "the object store has died"
+    drive.assert_line(without_s3, "could not be stored in s3://backups/etcd")
+    assert without_s3.out.count("stored in") == 2  # the folder and SFTP
 
 
 def test_backup_is_restored_onto_other_hosts(lab_factory: drive.Factory) -> None:
-    lab = lab_factory(4)
+    lab = lab_factory(nodes=4)
     old = replace(lab, nodes=lab.nodes[:1])
     new = replace(lab, nodes=lab.nodes[1:])
     text = lab.inventory.read_text("utf-8")

@@ -8,6 +8,7 @@ from dataclasses import replace
 import pytest
 
 from etcdctl_remote.lab.hosts import execute
+from tests import exit_codes
 from tests.cluster import adopting, attached, drive, folders, installers
 from tests.cluster.installers import INSTALLERS, installed
 
@@ -28,7 +29,7 @@ def backup_names(lab):
 def test_an_attached_member_that_starts_empty_is_reported_until_it_is_restored_or_accepted(
     lab_factory, tmp_path
 ):
-    lab = lab_factory(1)
+    lab = lab_factory(nodes=1)
     (node,) = lab.nodes
     installer = replace(INSTALLERS["percona"], version="3.6.18")
     with installed(lab, installer, tmp_path):
@@ -44,17 +45,20 @@ def test_an_attached_member_that_starts_empty_is_reported_until_it_is_restored_o
         assert (status["state"], status["advice_codes"]) == ("degraded", ["revision-fell"])
         assert attached.status(only_attached)["advice_codes"] == ["revision-fell"]
         restore, accept = re.findall("`(.+?)`", status["advice"][0])
-        health_commands = re.findall("`(.+?)`", attached.run(lab, "health", 1).out)
+        health_commands = re.findall("`(.+?)`", attached.run(lab, "health", code=exit_codes.FAILED).out)
         assert health_commands == [restore, "backup.list", accept]
-        attached.run(only_health, "health", 1)
+        attached.run(only_health, "health", code=exit_codes.FAILED)
+
         for number in range(3):  # by the last backup, new writes have raised the revision past the old one
-            assert attached.run(lab, "backup -o json", 1).json()["problem_codes"] == ["revision-fell"]
+            backup = attached.run(lab, "backup -o json", code=exit_codes.FAILED).json()
+            assert backup["problem_codes"] == ["revision-fell"]
             installers.etcdctl(node, installer, "put", "new", str(number))
         for folder in (only_attached, only_health):
             assert "has since risen" in attached.status(folder)["advice"][0]
         attached.run(lab, "backup.prune --yes")
         assert f"{lab.name} from {good_backup}" in attached.run(lab, "restore --from latest -n").out
 
+        # Even once the loss is accepted, the good backup stays and can be restored.
         attached.run(lab, accept)
         attached.await_healthy(lab)
         attached.run(lab, "backup.prune --yes")
@@ -67,7 +71,7 @@ def test_an_attached_member_that_starts_empty_is_reported_until_it_is_restored_o
 @pytest.mark.preinstalled
 @pytest.mark.parametrize("version", ["3.6.18", "3.4.23"])
 def test_deleted_keys_stay_in_a_backup_here_and_on_the_host(lab_factory, version):
-    lab = lab_factory(1, version=version)
+    lab = lab_factory(nodes=1, version=version)
     (node,) = lab.nodes
     adopting.edit(lab, backup=KEEP_ONLY_LAST)
     drive.deploy(lab)

@@ -17,10 +17,8 @@ def take_unconfirmed_backup(lab):
     done = drive.run(lab, "backup", "-o", "json")
     assert done.code == exit_codes.FAILED, done
     backup = done.json()
-    assert (backup["agreement"]["verdict"], backup["problem_codes"]) == (
-        "unconfirmed",
-        ["backup-unconfirmed"],
-    )
+    assert backup["agreement"]["verdict"] == "unconfirmed"
+    assert backup["problem_codes"] == ["backup-unconfirmed"]
     assert backup["drilled"]
     return backup
 
@@ -37,11 +35,14 @@ def test_stopped_member_with_the_last_write_is_preferred_to_a_running_one(lab3):
     drive.deploy(lab3)
     n1, n2, n3 = lab3.nodes
     confirmed = drive.document(lab3, "backup")["name"]
+
+    # n3 misses the last write, and is then the only member that runs.
     execute(n3, "systemctl stop etcd")
     drive.put(n1, "last", "acknowledged")
     execute(n1, KILL)
     execute(n2, KILL)
     execute(n3, "systemctl start --no-block etcd")
+
     backup = take_unconfirmed_backup(lab3)
     assert backup["node"] != "n3"
     assert execute(lab3.node(backup["node"]), "ls /var/lib/etcd/member").split() == ["snap", "wal"]

@@ -29,7 +29,7 @@ def test_backup_verify_salvage_and_restore(lab_factory, release, programs, tmp_p
         shutil.copy(path, tmp_path)
     environment = {"PATH": str(tools), "XDG_CACHE_HOME": str(tmp_path / "cache")}
 
-    with hand_made(lab_factory(2), release) as cluster:
+    with hand_made(lab_factory(nodes=2), release) as cluster:
         lab = cluster.lab
 
         def run(*words, code=0):
@@ -37,11 +37,12 @@ def test_backup_verify_salvage_and_restore(lab_factory, release, programs, tmp_p
             assert done.code == code, done
             return done
 
-        cluster.create_working(NEWEST, "variables")
+        cluster.create_working(NEWEST, style="variables")
         adopting.attach(lab)
         adopting.edit(lab, release={"archive": str(tmp_path / for_linux.name)})
         assert "for this computer is not available" in run("backup", code=exit_codes.FAILED).err
 
+        # With the zip for macOS, backups are tested and restored.
         macos.darwin_zip(programs(NEWEST), tmp_path, NEWEST, ARCHITECTURES[platform.machine()])
         assert "test restore passed" in run("backup").out
         run("backup.verify")
@@ -50,6 +51,7 @@ def test_backup_verify_salvage_and_restore(lab_factory, release, programs, tmp_p
         run("restore", "--from", "latest", "--confirm", lab.name)
         assert oracle.etcdctl(cluster, "get", oracle.KEY, "--print-value-only").strip() == "kept"
 
+        # Salvage a copy of the killed member's data.
         oracle.etcdctl(cluster, "put", "after", "the restore")
         data = execute(
             lab.nodes[0], 'systemctl kill -s KILL etcd; systemctl stop etcd; tar -czC "$1" . | base64', DATA
@@ -66,5 +68,6 @@ def test_backup_verify_salvage_and_restore(lab_factory, release, programs, tmp_p
         check=False,
     )
     # The key `precious` and the key `after`.
-    assert (done.returncode, "2 keys" in done.stdout + done.stderr) == (0, True), done
+    assert done.returncode == 0, done
+    assert "2 keys" in done.stdout + done.stderr, done
     assert macos.refused_calls(tools) == []

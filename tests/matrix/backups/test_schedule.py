@@ -40,7 +40,7 @@ systemctl list-units --all --plain --no-legend 'etcd-backup*'"""
 @pytest.fixture(scope="module")
 def deployed(lab_for_module: Callable[[Shape, str], Lab]) -> Lab:
     """Return one cluster for all tests of this module, which run in order."""
-    lab = lab_for_module(Shape(3), NEWEST)
+    lab = lab_for_module(Shape(nodes=3), NEWEST)
     saved_cluster.restore(lab)
     return lab
 
@@ -69,7 +69,10 @@ def fire_timers(lab: Lab) -> dict[str, tuple[str, str]]:
     """Start the backup service on all nodes at once. Return each one's result and last log line."""
     results = each(lab.nodes, lambda node: execute(node, FIRE).strip())
     log_lines = each(lab.nodes, lambda node: execute(node, LAST_LOG_LINE).strip())
-    return {node.name: pair for node, *pair in zip(lab.nodes, results, log_lines, strict=True)}  # type: ignore[misc]
+    return {
+        node.name: (result, log_line)
+        for node, result, log_line in zip(lab.nodes, results, log_lines, strict=True)
+    }
 
 
 def backup_takers(outcomes: dict[str, tuple[str, str]]) -> list[str]:
@@ -91,26 +94,28 @@ def test_one_node_takes_a_backup_that_restores(lab: Lab) -> None:
         done.err,
         re.M,
     ), done
+
     files_by_node = {name: files for name, files in backup_files(lab).items() if files}
     # One node has a backup and its manifest.
     assert [len(files) for files in files_by_node.values()] == [2], files_by_node
     ((taker, (name, manifest_name)),) = files_by_node.items()
+
+    # The manifest is right, and the file restores.
     node = lab.node(taker)
     path = f"{backup_folder(lab)}/{name}"
     manifest = Manifest.decode(
         execute(node, 'cat "$1"', f"{backup_folder(lab)}/{manifest_name}").encode(), manifest_name
     )
-    assert (manifest.name, manifest.cluster, manifest.node, manifest.version) == (
-        name,
-        lab.name,
-        taker,
-        NEWEST,
-    )
+    assert manifest.name == name
+    assert manifest.cluster == lab.name
+    assert manifest.node == taker
+    assert manifest.version == NEWEST
     member = next(row for row in drive.document(lab, "status")["members"] if row["node"] == taker)
     assert f"{manifest.member_id:x}" == member["id"]
     assert execute(node, 'sha256sum <"$1"', path).split()[0] == manifest.sha256 == manifest.stored_sha256
     assert execute(node, 'stat -c "%s %a %U" "$1"', path).split() == [str(manifest.size), "600", "etcd"]
     assert execute(node, READ_FROM_BACKUP, path, "precious").strip() == "kept"
+
     assert "nothing to do" in drive.must(lab, "backup.schedule").out
     assert drive.pids(lab) == pids
 
@@ -120,6 +125,8 @@ def test_only_one_node_takes_the_backup_when_all_timers_fire(lab: Lab) -> None:
     (taker,) = backup_takers(first)
     other_lines = {log_line for name, (_, log_line) in first.items() if name != taker}
     assert other_lines == {f"it is the turn of {taker}"}
+
+    # With that member stopped, another node steps in.
     execute(lab.node(taker), "systemctl stop etcd")
     try:
         for name in first.keys() - {taker}:
@@ -128,8 +135,10 @@ def test_only_one_node_takes_the_backup_when_all_timers_fire(lab: Lab) -> None:
     finally:
         execute(lab.node(taker), "systemctl start etcd")
     assert len(backup_takers(second)) == 1
-    assert second[taker][0] == "exit-code"
-    assert second[taker][1].startswith("this member does not respond: ")
+    stopped_result, stopped_log_line = second[taker]
+    assert stopped_result == "exit-code"
+    assert stopped_log_line.startswith("this member does not respond: ")
+
     schedule = drive.document(lab, "backup.schedule", "--show")
     # One from the previous test, and two from this one.
     assert sum(len(row["backups"]) for row in schedule["nodes"]) == 3
@@ -199,7 +208,8 @@ def test_a_timer_that_is_off_shows_in_status_and_plan_and_deploy_starts_it(lab):
     assert drive.run(lab, "plan").code == exit_codes.CHANGES
     pids = drive.pids(lab)
     drive.deploy(lab)
-    assert (follow(lab), drive.pids(lab)) == ([], pids)
+    assert follow(lab) == []
+    assert drive.pids(lab) == pids
 
 
 def test_removal_and_destroy_delete_the_schedule_but_keep_backups(deployed: Lab) -> None:

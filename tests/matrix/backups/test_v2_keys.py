@@ -12,7 +12,7 @@ SET_LEADER = """cd /etc/etcd/pki/current; ETCDCTL_API=2 /usr/local/bin/etcdctl -
 
 
 def test_backup_and_salvage_warn_that_they_hold_no_v2_keys(lab_factory):
-    lab = lab_factory(1, version="3.5.37")
+    lab = lab_factory(nodes=1, version="3.5.37")
     (node,) = lab.nodes
     drive.edit(lab, settings="{enable-v2: true}")
     drive.deploy(lab)
@@ -20,6 +20,7 @@ def test_backup_and_salvage_warn_that_they_hold_no_v2_keys(lab_factory):
     backup = drive.must(lab, "backup")
     execute(node, "systemctl stop etcd")
     salvage = drive.must(lab, "recover", "--salvage", "--dry-run")
-    outputs = [done.out + done.err for done in (backup, salvage)]
-    assert ["none of the keys of the v2 API" in text for text in outputs] == [True, True], outputs
-    assert "No acknowledged write is lost" not in outputs[1]
+
+    for done in (backup, salvage):
+        assert "none of the keys of the v2 API" in done.out + done.err, done
+    assert "No acknowledged write is lost" not in salvage.out + salvage.err

@@ -75,14 +75,15 @@ def output_of(folder, *words):
 def run_advised_delete(s3, text):
     """Send the request of the `aws` command in a message."""
     words = shlex.split(re.search(r"`(aws s3api delete-objects [^`]*)`", text)[1])
-    flags = dict(zip(words[3::2], words[4::2], strict=True))
+    arguments = words[3:]  # after `aws s3api delete-objects`
+    flags = dict(zip(arguments[::2], arguments[1::2], strict=True))
     assert flags["--endpoint-url"] == s3.meta.endpoint_url
     assert "Errors" not in s3.delete_objects(Bucket=flags["--bucket"], Delete=json.loads(flags["--delete"]))
 
 
-def delete(store, *backups):
+def delete(store, *name_prefixes):
     for name in store.sizes():
-        if name.startswith(backups):
+        if name.startswith(name_prefixes):
             store.remove(name)
 
 

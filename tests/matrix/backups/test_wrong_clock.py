@@ -21,12 +21,12 @@ DAMAGED_LINES = (
 )
 
 
-def write_and_back_up(lab: Lab, ahead: timedelta, value: str, expected: str) -> str:
+def write_and_back_up(lab: Lab, ahead: timedelta, value: str, expected_line: str) -> str:
     """Write a value, take a backup with a clock that is `ahead`, and return the backup's name."""
     drive.put(lab.nodes[0], "last", value)
     done = clocks.run(lab, ahead, "backup")
     assert done.code == 0, done
-    drive.assert_line(done, expected)
+    drive.assert_line(done, expected_line)
     return done.out.partition(":")[0]
 
 
@@ -37,9 +37,14 @@ def test_newest_backup_is_found_despite_wrong_dates_and_damaged_files(lab3: Lab,
     other_store = tmp_path / "other"
     keep = "{last: 1, hourly: 0, daily: 0, weekly: 0, monthly: 0}"
     drive.edit(lab, backup=f"{{to: [{store}, {other_store}], keep: {keep}}}")
-    first = write_and_back_up(lab, 0 * HOUR, "first", "store the backup … done")
-    second = write_and_back_up(lab, 2 * HOUR, "second", "is 2 h ahead of the clocks of the hosts")
-    last = write_and_back_up(lab, -3 * YEAR, "last", "is 1095 d behind the clocks of the hosts")
+
+    first = write_and_back_up(lab, ahead=0 * HOUR, value="first", expected_line="store the backup … done")
+    second = write_and_back_up(
+        lab, ahead=2 * HOUR, value="second", expected_line="is 2 h ahead of the clocks of the hosts"
+    )
+    last = write_and_back_up(
+        lab, ahead=-3 * YEAR, value="last", expected_line="is 1095 d behind the clocks of the hosts"
+    )
     assert last < first < second, "by their dates"  # a backup's name has its date
     damage_manifest_and_journal(lab, store, last)
 
@@ -47,23 +52,28 @@ def test_newest_backup_is_found_despite_wrong_dates_and_damaged_files(lab3: Lab,
     drive.assert_line(pruned, f"keeping {last}: {last}.json is not a backup manifest: it is empty")
     # Pruning has kept the truly newest backup.
     assert {path.name for path in other_store.glob("*.db")} == {last}
+
+    # No certificate is issued with a wrong clock.
     for ahead in (-2 * HOUR, 3 * YEAR):
         refused = clocks.run(lab, ahead, "rotate-certs", "-y")
         assert refused.code == exit_codes.REFUSED, refused
         drive.assert_line(refused, "this computer's clock (", "disagrees with n1, n2, n3")
 
+    # `latest` is the backup that was taken last, whatever its date.
     drive.put(lab.nodes[0], "last", "lost")
     done = clocks.run(lab, -2 * HOUR, "restore", "--from", "latest", "--confirm", lab.name)
     assert done.code == 0, done
     drive.assert_line(done, f"{store}: its copy of {last} was skipped")
     assert drive.get(lab.nodes[1], "last") == "last"
 
+    # An undo that would issue certificates with a wrong clock changes nothing.
     pids = drive.pids(lab)
     generation = (lab.state / "certs" / lab.name / "current").readlink()
     refused = clocks.run(lab, 3 * YEAR, "restore", "--undo", "--confirm", lab.name)
     assert refused.code == exit_codes.REFUSED, refused
     drive.assert_line(refused, "this computer's clock (", "nothing was issued; nothing was changed")
-    assert (drive.pids(lab), (lab.state / "certs" / lab.name / "current").readlink()) == (pids, generation)
+    assert drive.pids(lab) == pids
+    assert (lab.state / "certs" / lab.name / "current").readlink() == generation
     drive.must(lab, "restore", "--undo", "--confirm", lab.name)
     assert drive.get(lab.nodes[1], "last") == "lost"
     assert "restore --undo  done" in drive.must(lab, "audit").out
