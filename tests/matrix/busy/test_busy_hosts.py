@@ -11,14 +11,13 @@ from tests.lab import faults
 
 pytestmark = [pytest.mark.cluster, pytest.mark.alone]
 
-CLIENTS = {"pause": 0.5, "wait": 5.0}
+CLIENT_PACE = {"pause": 0.5, "wait": 5.0}
 """A busy member has a twentieth of a core, so its clients write slowly, and wait as long as etcdctl does."""
 
 
 def finish_on_busy_hosts(lab, *words):
     with faults.busy(lab.nodes):
-        # 900 is the timeout in seconds.
-        done = drive.finish(drive.start(lab, *words, "--confirm", lab.name), 900)
+        done = drive.finish(drive.start(lab, *words, "--confirm", lab.name), timeout=900)
     assert done.code == 0, done
     return done
 
@@ -37,7 +36,7 @@ def test_task_finishes_on_busy_hosts(lab3, tmp_path, task, step):
     saved_cluster.restore(lab3)
     leave_free_pages(lab3)
     clients.equip(lab3, tmp_path)
-    with clients.writing(lab3, tmp_path, retry=True, **CLIENTS) as writes:
+    with clients.writing(lab3, tmp_path, retry=True, **CLIENT_PACE) as writes:
         done = finish_on_busy_hosts(lab3, *task.split())
     assert step in done.err
     assert all(client.acked for client in writes.values())
@@ -50,7 +49,7 @@ def test_adopt_finishes_on_busy_hosts(lab3, tmp_path):
     with installed(lab3, installer, tmp_path):
         with faults.busy(lab3.nodes):
             adopting.write_inventory(lab3)
-        with adopting.traffic(lab3, installer, tmp_path, **CLIENTS):
+        with adopting.traffic(lab3, installer, tmp_path, **CLIENT_PACE):
             finish_on_busy_hosts(lab3, "adopt")
         assert adopting.managers(lab3, installer) == ["ours"] * 3
         drive.assert_converged(lab3)
