@@ -26,7 +26,8 @@ STATUS_SECONDS = 15
 
 def kill_after(lab, hosts, step, *words):
     # CUT kills the run once `hosts` have done the step. With "all-but-n1", n1 never begins the step's stage.
-    done = drive.run(lab, hosts, step, "after", *words, "--confirm", lab.name, program=CUT)
+    kill_point = (hosts, step, "after")
+    done = drive.run(lab, *kill_point, *words, "--confirm", lab.name, program=CUT)
     assert done.code == KILLED, done
 
 
@@ -37,6 +38,7 @@ def run_timed(lab, *words):
 
 
 def common_values(nodes, *keys):
+    """Return the values of the keys, which must be the same on all these nodes."""
     (same_everywhere,) = {tuple(drive.get(node, key) for key in keys) for node in nodes}
     return same_everywhere
 
@@ -46,13 +48,14 @@ def test_a_host_that_missed_the_end_of_an_undo_is_one_member_to_replace(lab3):
     """The absent host is n1, because tasks ask it first."""
     n1, n2, _ = lab3.nodes
     drive.shorten_connect_timeout(lab3)
-    # `True` turns auth on.
-    clients.declare(lab3, True, web={"kind": "gateway", "hosts": ["n2"], "prefix": "/app/"})
+    clients.declare(lab3, auth=True, web={"kind": "gateway", "hosts": ["n2"], "prefix": "/app/"})
     drive.deploy(lab3)
     endpoints = clients.read(lab3, n2, "web", "endpoints")
     drive.must(lab3, "backup")
     drive.put(n2, "original", "yes")
     run_with_confirm(lab3, *RESTORE)
+
+    # The undo is killed before n1 has switched, and `start` ends it without n1.
     kill_after(lab3, "all-but-n1", f"Switch to the new data: {SWITCHED}", *UNDO)
     faults.power_off(n1)
     drive.run(lab3, "start", "-y")
@@ -78,6 +81,8 @@ def test_a_restore_that_start_gave_up_does_not_return_with_a_host(lab3):
     drive.shorten_connect_timeout(lab3)
     drive.must(lab3, "backup")
     drive.put(n1, "original", "yes")
+
+    # The restore is killed, and `start` gives it up without n3.
     kill_after(lab3, "all", STOPPED, *RESTORE)
     faults.power_off(n3)
     drive.run(lab3, "start", "-y")
@@ -118,12 +123,14 @@ def declare_client_on_its_own_host(lab):
     host = lab.node("n2")
     drive.name_only(lab, "n1")
     drive.shorten_connect_timeout(lab)
-    clients.declare(lab, True, web={"kind": "gateway", "hosts": {"web1": host.address}, "prefix": "/app/"})
+    clients.declare(
+        lab, auth=True, web={"kind": "gateway", "hosts": {"web1": host.address}, "prefix": "/app/"}
+    )
     return host
 
 
 def test_a_restore_is_finished_although_the_host_of_a_client_is_down(lab_factory):
-    lab = lab_factory(2)
+    lab = lab_factory(nodes=2)
     host = declare_client_on_its_own_host(lab)
     n1 = lab.node("n1")
     drive.deploy(lab)
@@ -147,7 +154,7 @@ def test_a_restore_is_finished_although_the_host_of_a_client_is_down(lab_factory
 
 @pytest.mark.parametrize("former", released.since("0.6.0"), indirect=True)
 def test_a_restore_that_a_release_left_open_for_a_client_is_not_done_again(lab_factory, former):
-    lab = lab_factory(2)
+    lab = lab_factory(nodes=2)
     host = declare_client_on_its_own_host(lab)
     n1 = lab.node("n1")
     program = compatibility.program(former)

@@ -78,7 +78,8 @@ def unstarted_voter(lab: Lab) -> Iterator[None]:
     try:
         yield
     finally:
-        (ghost,) = (m for m in invariants.ask_member(node, "member", "list")["members"] if "name" not in m)
+        members = invariants.ask_member(node, "member", "list")["members"]
+        (ghost,) = (member for member in members if "name" not in member)
         execute(node, 'etcdctl.sh member remove "$1"', f"{ghost['ID']:x}")
 
 
@@ -119,18 +120,18 @@ class Incident:
 
 
 INCIDENTS = (
-    Incident(member_down, "n3 does not respond"),
-    Incident(unstarted_voter, "is a voter that never started: run `remove-node --name"),
-    Incident(reboot_scheduled, "n3 is shutting down", reboot_n3),
-    Incident(no_fault, "the cluster will be unavailable", mistake="one_batch", nodes=()),
-    Incident(no_fault, "the plan has no safety check for 'restart n", mistake="by_the_way", nodes=()),
+    Incident(member_down, refusal="n3 does not respond"),
+    Incident(unstarted_voter, refusal="is a voter that never started: run `remove-node --name"),
+    Incident(reboot_scheduled, refusal="n3 is shutting down", meanwhile=reboot_n3),
+    Incident(no_fault, refusal="the cluster will be unavailable", mistake="one_batch", nodes=()),
+    Incident(no_fault, refusal="the plan has no safety check for 'restart n", mistake="by_the_way", nodes=()),
 )
 
 
 @pytest.fixture(scope="module")
 def deployed(lab_for_module: Callable[[Shape, str], Lab]) -> Lab:
     """One cluster for all incidents."""
-    lab = lab_for_module(Shape(3), NEWEST)
+    lab = lab_for_module(Shape(nodes=3), NEWEST)
     drive.deploy(lab)
     each(lab.nodes, lambda node: execute(node, SLOW_START))
     return lab
@@ -158,17 +159,17 @@ def test_gate_refuses_a_restart_that_would_stop_writes(
     before = drive.start_counts(lab)
     with incident.fault(lab):
         with clients.writing(lab, tmp_path, retry=True) as gated:
-            done = drive.run(lab, *RESTART, *incident.nodes, program=with_bug("gated", incident.mistake))
-        assert done.code == exit_codes.REFUSED, done
-        assert incident.refusal in done.err, done
+            refused = drive.run(lab, *RESTART, *incident.nodes, program=with_bug("gated", incident.mistake))
+        assert refused.code == exit_codes.REFUSED, refused
+        assert incident.refusal in refused.err, refused
         assert max(client.longest_gap for client in gated.values()) < OUTAGE_SECONDS, clients.summary(gated)
         assert drive.start_counts(lab)["n1"] == before["n1"]
 
         with clients.writing(lab, tmp_path, retry=True) as ungated:
-            done = restart_ungated(lab, incident)
+            ungated_run = restart_ungated(lab, incident)
             execute(lab.node("n2"), SERVES)
         assert min(client.longest_gap for client in ungated.values()) > OUTAGE_SECONDS, (
-            f"{clients.summary(ungated)}\n{done}"
+            f"{clients.summary(ungated)}\n{ungated_run}"
         )
     record_property(
         SUMMARY_LINE, f"with the gate: {clients.summary(gated)}; without: {clients.summary(ungated)}"
@@ -190,13 +191,13 @@ def test_host_is_not_wiped_while_its_member_is_still_listed(lab: Lab) -> None:
     words = ("remove-node", "--name", "n3", "--no-canary", "-y", "--confirm", lab.name)
     host = lab.node("n3")
     before = drive.pids(lab)
-    done = drive.run(lab, *words, program=with_bug("gated", "missed_removal"))
-    assert done.code == exit_codes.REFUSED, done
-    drive.assert_line(done, "Stop n3", "is still in the member list")
+    refused = drive.run(lab, *words, program=with_bug("gated", "missed_removal"))
+    assert refused.code == exit_codes.REFUSED, refused
+    drive.assert_line(refused, "Stop n3", "is still in the member list")
     assert drive.pids(lab) == before
 
-    done = drive.run(lab, *words, program=with_bug("ungated", "missed_removal"))
-    assert done.code == exit_codes.FAILED, done
+    ungated_run = drive.run(lab, *words, program=with_bug("ungated", "missed_removal"))
+    assert ungated_run.code == exit_codes.FAILED, ungated_run
     assert "n3" in invariants.member_list(lab.node("n1"))
     assert execute(host, "ls -d /var/lib/etcd 2>/dev/null; true") == ""
     drive.must(lab, "replace-node", "-y", "--name", "n3")
@@ -210,7 +211,7 @@ def test_stopped_learner_is_not_promoted(
     With the gate, n2 stays a learner. Without the gate, one of two voters is dead.
     """
     release(NEWEST)
-    pair = lab_for_module(Shape(2), NEWEST)
+    pair = lab_for_module(Shape(nodes=2), NEWEST)
     alone = replace(pair, nodes=pair.nodes[:1])
     text = pair.inventory.read_text(encoding="utf-8")
     pair.inventory.write_text(re.sub(r"^  n2: .*\n", "", text, flags=re.MULTILINE), encoding="utf-8")

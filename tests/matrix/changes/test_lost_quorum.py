@@ -26,8 +26,8 @@ def test_cluster_recovers_from_lost_quorum_cut_link_and_power_cut(lab3: Lab) -> 
 def lose_quorum(lab: Lab) -> None:
     """`deploy` refuses and names `start`."""
     each(lab.nodes[1:], lambda node: execute(node, "systemctl stop etcd"))
-    with drive.untouched(lab, "/var/lib/etcd/"):
-        drive.assert_fails(lab, 4, "lost its quorum", "→ run `start`")  # exit 4: refused
+    with drive.untouched(lab, but="/var/lib/etcd/"):
+        drive.assert_fails(lab, exit_codes.REFUSED, "lost its quorum", "→ run `start`")
         assert "there is no quorum" in drive.must(lab, "status").out
     drive.must(lab, "start", "-y")
     assert_serves(lab)
@@ -35,7 +35,7 @@ def lose_quorum(lab: Lab) -> None:
 
 def cut_link(lab: Lab) -> None:
     """No member is restarted while a member is cut off from the others."""
-    faults.close(lab.node("n3"), 2380)
+    faults.close(lab.node("n3"), port=2380)
     pids = drive.pids(lab)
     for node in ("n1", "n2"):
         done = drive.run(lab, "restart", "-y", "--node", node)

@@ -30,7 +30,7 @@ DATA = "/var/lib/etcd/"
 @pytest.fixture(scope="module")
 def deployed(lab_for_module: Callable[[Shape, str], Lab]) -> Lab:
     """One cluster for all tests here: each leaves it healthy, or the next one fails at its start."""
-    lab = lab_for_module(Shape(3), NEWEST)
+    lab = lab_for_module(Shape(nodes=3), NEWEST)
     drive.shorten_connect_timeout(lab)
     drive.deploy(lab)
     drive.put(lab.nodes[0], "precious", "kept")
@@ -53,17 +53,19 @@ def test_deploy_is_refused_without_the_original_certificates(lab: Lab, tmp_path:
     """A copied inventory, or one with another CA beside it, is refused: it would lock everybody out."""
     copy = tmp_path / "inventory.yaml"
     shutil.copy(lab.inventory, copy)
-    with drive.untouched(lab, DATA):
-        done = drive.assert_fails(lab, 4, "nothing was changed", inventory=copy)  # exit 4: refused
+    with drive.untouched(lab, but=DATA):
+        done = drive.assert_fails(lab, exit_codes.REFUSED, "nothing was changed", inventory=copy)
         drive.assert_line(done, "n1, n2, n3 are members", "no CA on this computer")
         drive.assert_line(
             done, "`certs.restore --from-hosts`", f"certs/{lab.name}", "put it back. Only if there is no copy"
         )
         assert not (tmp_path / "certs").exists()
+
+        # Now with another CA beside the copy.
         cluster = reader.load(copy)
         store = Store.beside(cluster)
         store.save(store.prepare(cluster, datetime.now(UTC)))
-        done = drive.assert_fails(lab, 4, "nothing was changed", inventory=copy)
+        done = drive.assert_fails(lab, exit_codes.REFUSED, "nothing was changed", inventory=copy)
         drive.assert_line(done, f"{lab.name} was not deployed with the certificates in certs/{lab.name}")
         drive.assert_line(done, "`certs.restore --from-hosts`")
 
@@ -74,7 +76,7 @@ def test_recover_is_refused_while_members_outside_the_inventory_run(lab: Lab, tm
     shutil.copytree(lab.state / "certs", tmp_path / "certs")
     execute(lab.nodes[0], "systemctl stop etcd")
     try:
-        with drive.untouched(lab, DATA):
+        with drive.untouched(lab, but=DATA):
             done = drive.run(lab, "recover", "--confirm", lab.name, inventory=inventory)
         assert done.code == exit_codes.REFUSED, done
         drive.assert_line(done, f"would keep running as a second {lab.name}: n2, n3;")
@@ -89,8 +91,8 @@ def test_inventory_of_another_cluster_is_refused(lab: Lab, tmp_path: Path) -> No
     inventory.write_text(lab.inventory.read_text().replace(f"cluster: {lab.name}", "cluster: other"))
     shutil.copytree(lab.state / "certs" / lab.name, tmp_path / "certs" / "other")
     certs = drive.folder(tmp_path / "certs")
-    with drive.untouched(lab, DATA):
-        done = drive.assert_fails(lab, 4, "nothing was changed", inventory=inventory)
+    with drive.untouched(lab, but=DATA):
+        done = drive.assert_fails(lab, exit_codes.REFUSED, "nothing was changed", inventory=inventory)
     for node in lab.nodes:
         drive.assert_line(done, f"{node.name}:", f"member of the cluster {lab.name}", "not of other")
     assert drive.folder(tmp_path / "certs") == certs
@@ -108,7 +110,7 @@ def test_changed_host_key_is_refused_with_both_fingerprints(lab: Lab) -> None:
     )
     execute(node, "ssh-keygen -q -A && systemctl restart ssh")
     try:
-        done = drive.assert_fails(lab, 3, "has changed", "ssh-keygen -R")  # exit 3: no access
+        done = drive.assert_fails(lab, exit_codes.UNREACHABLE, "has changed", "ssh-keygen -R")
         drive.assert_line(done, "n2", before, _fingerprint(node, "ecdsa"), f"{lab.known_hosts}:")
         (command,) = re.findall(r"`(ssh-keygen -lf \S+)` on the host's console", done.err)
         assert _fingerprint(node, "ecdsa") in execute(node, command)
@@ -122,10 +124,12 @@ def test_unknown_host_key_is_refused_unless_accept_new_is_set(lab: Lab, tmp_path
     inventory = lab.inventory.with_name("accept.yaml")
     text = lab.inventory.read_text()
     inventory.write_text(text.replace(f"known_hosts: {lab.known_hosts}", f"known_hosts: {known_hosts}"))
-    done = drive.assert_fails(lab, 3, "is unknown", "accept-new", inventory=inventory)
+    done = drive.assert_fails(lab, exit_codes.UNREACHABLE, "is unknown", "accept-new", inventory=inventory)
     for node in lab.nodes:
         drive.assert_line(done, f"{node.name}:", _fingerprint(node, "ed25519"))
     assert not known_hosts.exists()
+
+    # With `accept-new`, a deploy records the keys.
     accepting = f"known_hosts: {known_hosts}, host_keys: accept-new"
     inventory.write_text(text.replace(f"known_hosts: {lab.known_hosts}", accepting))
     drive.must(lab, "plan", inventory=inventory)
@@ -133,8 +137,10 @@ def test_unknown_host_key_is_refused_unless_accept_new_is_set(lab: Lab, tmp_path
     drive.must(lab, "deploy", "-y", inventory=inventory)
     entries = known_hosts.read_text().splitlines()
     assert sorted(line.split()[0] for line in entries) == sorted(node.address for node in lab.nodes)
+
+    # A key that has changed is still refused.
     known_hosts.write_text("\n".join([_with_key_of(entries[0], entries[1]), *entries[1:]]) + "\n")
-    drive.assert_fails(lab, 3, "has changed", inventory=inventory)
+    drive.assert_fails(lab, exit_codes.UNREACHABLE, "has changed", inventory=inventory)
     inventory.unlink()
 
 
@@ -153,16 +159,17 @@ def _fingerprint(node: LabNode, kind: str) -> str:
 def test_lost_quorum_is_reported_and_fixed_by_start(lab: Lab) -> None:
     down = lab.nodes[1:]
     each(down, lambda node: execute(node, "systemctl stop etcd"))
-    with drive.untouched(lab, DATA):
-        done = drive.assert_fails(lab, 4, "lost its quorum", "→ run `start`")
+    with drive.untouched(lab, but=DATA):
+        done = drive.assert_fails(lab, exit_codes.REFUSED, "lost its quorum", "→ run `start`")
         for node in down:
             drive.assert_line(done, f"{node.name}:", "inactive")
         assert "there is no quorum" in drive.must(lab, "status").out
     assert _health_by_node(lab) == {"n1": False, "n2": False, "n3": False}
+
     # Also make sudo fail on n1. `start` must leave n1 out, and start the other two.
-    unhealthy = lab.nodes[0]
+    without_sudo = lab.nodes[0]
     sudo = "/usr/local/sbin/sudo"
-    execute(unhealthy, f"printf '#!/bin/sh\\nexit 1\\n' >{sudo} && chmod 755 {sudo}")
+    execute(without_sudo, f"printf '#!/bin/sh\\nexit 1\\n' >{sudo} && chmod 755 {sudo}")
     try:
         assert (
             "the state of n1 is unknown: sudo does not let ops run commands" in drive.must(lab, "status").out
@@ -171,7 +178,7 @@ def test_lost_quorum_is_reported_and_fixed_by_start(lab: Lab) -> None:
             drive.must(lab, "start", "-y"), "n1 is not started: sudo does not let ops run commands"
         )
     finally:
-        execute(unhealthy, f"rm {sudo}")
+        execute(without_sudo, f"rm {sudo}")
 
 
 def test_powered_off_host_is_reported_and_deploy_changes_nothing(lab: Lab) -> None:
@@ -180,8 +187,8 @@ def test_powered_off_host_is_reported_and_deploy_changes_nothing(lab: Lab) -> No
     faults.power_off(gone)
     try:
         drive.edit(lab, settings='{snapshot-count: "20000"}')
-        with drive.untouched(replace(lab, nodes=rest), DATA):
-            done = drive.assert_fails(lab, 3, gone.address)
+        with drive.untouched(replace(lab, nodes=rest), but=DATA):
+            done = drive.assert_fails(lab, exit_codes.UNREACHABLE, gone.address)
         assert "n3" in done.err
         health = drive.run(lab, "health")
         assert health.code == exit_codes.FAILED
@@ -211,7 +218,7 @@ def test_hanging_member_is_reported_and_restarted_first(lab: Lab) -> None:
     pid = drive.pids(lab)[hung.name]
     execute(hung, f"kill -STOP {pid}")
     try:
-        done = drive.assert_fails(lab, 1)
+        done = drive.assert_fails(lab, exit_codes.FAILED)
         drive.assert_line(done, f"{hung.name} ", "is frozen", "systemctl kill -s CONT etcd")
         assert drive.pids(lab)[hung.name] == pid
         drive.edit(lab, settings='{snapshot-count: "40000"}')
@@ -234,8 +241,10 @@ def test_partitioned_member_is_reported_and_changes_are_refused(lab: Lab) -> Non
         status = drive.document(lab, "status")
         assert status["tolerates"] == 0
         drive.edit(lab, settings='{snapshot-count: "20000"}')
-        with drive.untouched(lab, DATA):
-            done = drive.assert_fails(lab, 4, f"{isolated.name} is running but disconnected from its peers")
+        with drive.untouched(lab, but=DATA):
+            done = drive.assert_fails(
+                lab, exit_codes.REFUSED, f"{isolated.name} is running but disconnected from its peers"
+            )
         drive.assert_line(
             done, f"{peer.name}:", f"port 2380 of {peer.name}", f"from {isolated.name}", "a firewall drops"
         )
@@ -267,8 +276,9 @@ def test_tasks_work_with_etcd_auth_enabled(lab: Lab) -> None:
         drive.assert_converged(lab)
         assert drive.get(root, "precious") == "kept"
     finally:
-        users = (f"user delete {user}" for user in ("root", *(f"etcdctl-{node.name}" for node in lab.nodes)))
-        for words in ("auth disable", *users, "role delete root", "role delete etcdctl-remote"):
+        users = ["root", *(f"etcdctl-{node.name}" for node in lab.nodes)]
+        delete_users = [f"user delete {user}" for user in users]
+        for words in ("auth disable", *delete_users, "role delete root", "role delete etcdctl-remote"):
             execute(root, f"etcdctl.sh --user=root:secret {words} || etcdctl.sh {words} || true")
 
 
@@ -284,7 +294,7 @@ def _health_by_node(lab: Lab) -> dict[str, bool]:
     """Return each node's health according to `health`, and assert that the exit code agrees."""
     done = drive.run(lab, "health", "-o", "json")
     health = {endpoint["node"]: endpoint["healthy"] for endpoint in done.json()["endpoints"]}
-    assert done.code == (0 if all(health.values()) else 1), str(done)
+    assert done.code == (0 if all(health.values()) else exit_codes.FAILED), str(done)
     return health
 
 

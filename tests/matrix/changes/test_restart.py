@@ -31,9 +31,10 @@ def test_rolling_restart_loses_no_write_and_can_be_rerun_after_a_kill(lab3: Lab)
     drive.assert_converged(lab3)
 
     before = drive.pids(lab3)
-    first = str(steps.index("restart etcd"))
+    first_restart = str(steps.index("restart etcd"))
     # CUT kills the run right after the first restart.
-    assert drive.run(lab3, "any", first, "after", "restart", "-y", program=CUT).code == KILLED
+    kill_point = ("any", first_restart, "after")
+    assert drive.run(lab3, *kill_point, "restart", "-y", program=CUT).code == KILLED
     after_kill = drive.pids(lab3)
     assert len(restarted_nodes(before, after_kill)) == 1
     drive.must(lab3, "restart", "-y", "--again")
@@ -43,10 +44,16 @@ def test_rolling_restart_loses_no_write_and_can_be_rerun_after_a_kill(lab3: Lab)
 def test_may_and_restart_refuse_while_another_member_is_down(lab3: Lab) -> None:
     saved_cluster.restore(lab3)
     n2 = lab3.nodes[1]
+
+    # All members are healthy.
     allowed = drive.document(lab3, "may", "--act", "restart", "--node", "n1")
-    assert (allowed["answer"], [member["counts"] for member in allowed["members"]]) == ("yes", [True] * 3)
+    assert allowed["answer"] == "yes"
+    assert [member["counts"] for member in allowed["members"]] == [True] * 3
     needs_confirmation = drive.run(lab3, "may", "--act", "stop", "--node", "n1", "-o", "json")
-    assert (needs_confirmation.code, needs_confirmation.json()["answer"]) == (4, "confirm")  # exit 4: refused
+    assert needs_confirmation.code == exit_codes.REFUSED
+    assert needs_confirmation.json()["answer"] == "confirm"
+
+    # n2 is down.
     execute(n2, "systemctl stop etcd")
     while_down = drive.run(lab3, "may", "--act", "restart", "--node", "n1", "-o", "json")
     assert while_down.code == exit_codes.REFUSED
@@ -57,13 +64,16 @@ def test_may_and_restart_refuse_while_another_member_is_down(lab3: Lab) -> None:
     drive.assert_line(refused, "a quorum needs 2", "n2 does not respond")
     drive.assert_line(refused, "→ fix that first")
     assert drive.pids(lab3) == before
-    drive.assert_fails(lab3, 4, "n2: etcd is not running: run `start`", task="restart")
+    drive.assert_fails(lab3, exit_codes.REFUSED, "n2: etcd is not running: run `start`", task="restart")
     drive.must(lab3, "start", "-y")
+
+    # n2 is about to reboot.
     execute(n2, "shutdown -r +30")
     while_shutting_down = drive.run(lab3, "may", "--act", "restart", "--node", "n1", "-o", "json")
     execute(n2, "shutdown -c")
     assert while_shutting_down.code == exit_codes.REFUSED
     assert "n2 is shutting down" in while_shutting_down.json()["refusals"][0]
+
     _assert_closed_peer_port_is_refused(lab3, n2)
 
 
@@ -76,7 +86,7 @@ def _assert_closed_peer_port_is_refused(lab: Lab, node: LabNode) -> None:
             drive.edit(lab, settings="{heartbeat-interval: 200}")
         drive.assert_fails(
             lab,
-            4,
+            exit_codes.REFUSED,
             "would not be able to reconnect to each other after a restart",
             "port 2380 of n2",
             "from n1",

@@ -52,17 +52,11 @@ def planned_restarts(lab: Lab, diff_line: str) -> list[str]:
     """Return the order in which the plan restarts members, and assert that each one's diff has this line."""
     plan = drive.run(lab, "plan", "-o", "json")
     assert plan.code == exit_codes.CHANGES
-    stages = [stage["steps"] for stage in plan.json()["stages"]]
+    steps = [step for stage in plan.json()["stages"] for step in stage["steps"]]
     restarts = restarts_in(plan.json()["stages"])
     for host in restarts:
-        lines = [
-            line
-            for steps in stages
-            for step in steps
-            if step["host"] == host
-            for line in step["diff"].splitlines()
-        ]
-        assert diff_line in lines
+        diffs = [step["diff"] for step in steps if step["host"] == host]
+        assert any(diff_line in diff.splitlines() for diff in diffs), diffs
     return restarts
 
 
@@ -83,8 +77,8 @@ def assert_restarted_one_by_one(lab: Lab, since: float) -> None:
 def assert_bad_unit_options_are_refused(lab: Lab) -> None:
     """Every option that systemd would ignore is reported for every node, and nothing changes."""
     drive.edit(lab, service="{MemoryMax: lots, Foo: 1}")
-    with drive.untouched(lab, "/var/lib/etcd"):
-        done = drive.assert_fails(lab, 4, "fix it under `service`", "nothing was changed")  # exit 4: refused
+    with drive.untouched(lab, but="/var/lib/etcd"):
+        done = drive.assert_fails(lab, exit_codes.REFUSED, "fix it under `service`", "nothing was changed")
     for node in lab.nodes:
         drive.assert_line(
             done,
@@ -103,12 +97,14 @@ def test_a_setting_is_changed_one_member_at_a_time(lab3: Lab) -> None:
     def plans() -> tuple[list[str], str]:
         return planned_restarts(lab3, "+  --heartbeat-interval=150 \\"), drive.run(lab3, "plan").out
 
+    # The plan restarts the leader last.
     leader, (restarts, text) = drive.in_one_term(lab3, plans)
     assert sorted(restarts) == ["n1", "n2", "n3"]
     assert restarts[-1] == leader
     positions = [text.index(f"Restart {host}") for host in restarts]
     assert positions == sorted(positions)
 
+    # Each member restarts once, and no write is lost.
     before = drive.pids(lab3)
     starts = drive.start_counts(lab3)
     since = time.time()
@@ -122,12 +118,15 @@ def test_a_setting_is_changed_one_member_at_a_time(lab3: Lab) -> None:
     assert client.longest_gap < 10  # seconds
     assert canaries.last_report(lab3)["lost"] == 0
     canaries.assert_cleaned_up(lab3)
+
+    # The new settings are in force.
     for node in lab3.nodes:
         line = execute(node, 'tr "\\0" "\\n" </proc/$(systemctl show -P MainPID etcd)/cmdline')
         assert "--heartbeat-interval=150" in line.splitlines()
         assert ("--snapshot-count=7777" in line.splitlines()) == (node == n2)
         assert core_limit(node) == "4096"
     assert "nothing to do" in drive.deploy(lab3).out
+
     assert_bad_unit_options_are_refused(lab3)
     assert_bad_settings_are_refused(lab3)
     assert drive.pids(lab3) == after
@@ -137,12 +136,14 @@ def assert_bad_settings_are_refused(lab: Lab) -> None:
     """A trial start beside the running members rejects an unknown cipher suite, and a log file that etcd does not own."""
     log = "/var/log/etcd/theirs.log"
     execute(lab.nodes[2], 'install -d -o etcd -g etcd -m 750 /var/log/etcd; touch "$1"', log)
-    with drive.untouched(lab, "/var/lib/etcd"):
+    with drive.untouched(lab, but="/var/lib/etcd"):
         drive.edit(lab, settings="{cipher-suites: [FOO]}", service="{LimitCORE: 4096}")
-        drive.assert_fails(lab, 4, "n1: etcd 3.6.18 would not start", "FOO", "nothing was stopped")
+        drive.assert_fails(
+            lab, exit_codes.REFUSED, "n1: etcd 3.6.18 would not start", "FOO", "nothing was stopped"
+        )
         drive.edit(lab, settings=f"{{log-outputs: [stderr, {log}]}}")
         done = drive.assert_fails(
-            lab, 4, f"n3: etcd 3.6.18 would not start: the user etcd cannot write to {log}"
+            lab, exit_codes.REFUSED, f"n3: etcd 3.6.18 would not start: the user etcd cannot write to {log}"
         )
         assert "n1: etcd" not in done.err
 
@@ -162,13 +163,17 @@ def test_flags_that_were_edited_by_hand_are_undone_one_member_at_a_time(lab3: La
     assert "nothing to do" in drive.deploy(lab3).out
 
 
+def drop_in_files(lab: Lab) -> dict[str, str]:
+    return {path: line for path, line in drive.all_files(lab).items() if path.endswith(DROPIN)}
+
+
 def test_an_operators_drop_in_is_left_alone_and_takes_effect(lab3: Lab) -> None:
     saved_cluster.restore(lab3)
     content = "# mine, with  odd\tblanks\n[Service]\nEnvironment=FOO=1\nLimitCORE=4096\n\n"
     script = 'mkdir -p "${1%/*}" && printf %s "$2" >"$1" && chmod 0604 "$1" && systemctl daemon-reload'
     for node in lab3.nodes[:2]:
         execute(node, script, DROPIN, content)
-    drop_ins = {p: line for p, line in drive.all_files(lab3).items() if p.endswith(DROPIN)}
+    drop_ins = drop_in_files(lab3)
     assert len(drop_ins) == 2
 
     before = drive.pids(lab3)
@@ -177,26 +182,29 @@ def test_an_operators_drop_in_is_left_alone_and_takes_effect(lab3: Lab) -> None:
     for name in ("n1", "n2"):
         drive.assert_line(done, f"{name} has drop-ins, and restarts whenever they change", DROPIN)
     after = drive.pids(lab3)
-    assert (after["n1"] != before["n1"], after["n2"] != before["n2"]) == (True, True)
+    assert after["n1"] != before["n1"]
+    assert after["n2"] != before["n2"]
     assert after["n3"] == before["n3"], "a member without the drop-in was restarted"
-    assert {p: line for p, line in drive.all_files(lab3).items() if p.endswith(DROPIN)} == drop_ins
+    assert drop_in_files(lab3) == drop_ins
     assert core_limit(lab3.nodes[0]) == "4096"
     assert "nothing to do" in drive.deploy(lab3).out
     assert drive.pids(lab3) == after
 
+    # Removing the drop-in restarts only that member.
     execute(lab3.nodes[0], 'rm -r "${1%/*}"; systemctl daemon-reload', DROPIN)
     drive.deploy(lab3)
     assert drive.pids(lab3)["n1"] != after["n1"], "a drop-in that was taken away still works"
     assert drive.pids(lab3)["n2"] == after["n2"]
     drive.assert_converged(lab3)
 
+    # A drop-in that clears our `ExecStartPost` is refused.
     execute(lab3.nodes[0], script, DROPIN, "[Service]\nExecStartPost=\n")
     assert execute(lab3.nodes[0], "systemctl show -P ExecStartPost etcd").strip() == ""
-    drive.assert_fails(lab3, 4, "n1: ", f"{DROPIN}:ExecStartPost=")
+    drive.assert_fails(lab3, exit_codes.REFUSED, "n1: ", f"{DROPIN}:ExecStartPost=")
 
 
 def test_single_member_plan_warns_of_the_outage_before_a_restart(lab_factory: drive.Factory) -> None:
-    lab = lab_factory(1)
+    lab = lab_factory(nodes=1)
     drive.deploy(lab)
     drive.put(lab.nodes[0], "a", "b")
     drive.edit(lab, settings="{heartbeat-interval: 150}")
@@ -230,6 +238,7 @@ def test_canary_reports_a_lossless_restart_and_detects_a_fault(lab3: Lab) -> Non
         assert seconds - canaries.DETECTION_DELAY < report["stops"][name] < seconds + 2, (report, downtimes)
     assert done.json()["canary"]["longest_gap"] == report["longest_gap"]
     canaries.assert_cleaned_up(lab3)
+
     # Restart up to twice more, until the longest gap is within two election timeouts.
     gaps = [report["longest_gap"]]
     while gaps[-1] > 2 * report["election_timeout"]:
@@ -265,10 +274,15 @@ def test_ports_and_the_place_of_the_log_are_changed_one_member_at_a_time(lab3: L
         ports="{client: 12379, peer: 12380, metrics: 12381}",
         settings="{log-outputs: [stderr, /var/log/etcd/etcd.log], enable-log-rotation: true}",
     )
-    faults.close(lab3.nodes[1], 12380)
-    with drive.untouched(lab3, "/var/lib/etcd"):
-        drive.assert_fails(lab3, 4, "port 12380 of n2", "cannot be reached from n1", "nothing was changed")
+
+    # The change is refused while the new peer port is closed.
+    faults.close(lab3.nodes[1], port=12380)
+    with drive.untouched(lab3, but="/var/lib/etcd"):
+        drive.assert_fails(
+            lab3, exit_codes.REFUSED, "port 12380 of n2", "cannot be reached from n1", "nothing was changed"
+        )
     faults.rejoin(lab3)
+
     since = time.time()
     drive.deploy(lab3)
     assert_restarted_one_by_one(lab3, since)
@@ -277,7 +291,7 @@ def test_ports_and_the_place_of_the_log_are_changed_one_member_at_a_time(lab3: L
     assert {url.rpartition(":")[2] for url in invariants.member_list(lab3.nodes[0]).values()} == {"12380"}
     for node in lab3.nodes:
         assert drive.get(node, "a") == "b"
-        assert drive.served_certificate(node, 12379) == drive.served_certificate(node, 12381)
+        assert drive.served_certificate(node, port=12379) == drive.served_certificate(node, port=12381)
         assert execute(node, "stat -c '%a %U:%G' /var/log/etcd").strip() == "750 etcd:etcd"
         assert "ready to serve client requests" in execute(node, "cat /var/log/etcd/etcd.log")
         assert "ready to serve client requests" in execute(node, "journalctl -u etcd -n 100 -o cat")

@@ -9,7 +9,7 @@ import pytest
 from etcdctl_remote.engine.rollout.stability import SETTLE
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.plan.journal_entries import beside
-from tests import journals
+from tests import exit_codes, journals
 from tests.cluster import adopting, drive, saved_cluster
 from tests.cluster.installers import INSTALLERS, installed
 from tests.cluster.killing import CUT, KILLED
@@ -49,13 +49,15 @@ def test_deploy_does_not_restart_a_member_that_its_plan_left_alone(lab3):
     drive.edit_node(lab3, "n1", f"{{host: {n1.address}, settings: {{snapshot-count: 5000}}}}")
     pid = drive.pids(lab3)["n2"]
     runs = runs_so_far(lab3)
+
     process = drive.start(lab3, "deploy", "-y")
     drive.await_event(lab3, process, "stage", runs=runs)
     dropin = "/etc/systemd/system/etcd.service.d"
     # n2 gets a drop-in after the plan was confirmed. That needs a restart, which the plan does not have.
     execute(n2, r'mkdir -p "$1"; printf "[Service]\nNice=1\n" >"$1/nice.conf"', dropin)
     done = drive.finish(process)
-    assert (done.code, drive.pids(lab3)["n2"]) == (1, pid), done
+    assert done.code == exit_codes.FAILED, done
+    assert drive.pids(lab3)["n2"] == pid, done
     assert "n2: restart etcd" in done.err
     drive.deploy(lab3)
     assert drive.pids(lab3)["n2"] != pid
@@ -67,18 +69,22 @@ def test_adopt_waits_for_an_adopted_member_that_falls_silent_during_the_run(lab3
         adopting.write_inventory(lab3)
         step = f"move the old {installer.unit} aside, and restart etcd from our unit"
         # CUT kills the run after this step, when the first member has been taken over.
-        assert drive.run(lab3, "all", step, "after", "adopt", "-y", program=CUT).code == KILLED
+        kill_point = ("all", step, "after")
+        assert drive.run(lab3, *kill_point, "adopt", "-y", program=CUT).code == KILLED
         until(lambda: "ours" in adopting.managers(lab3, installer))
         adopted = lab3.nodes[adopting.managers(lab3, installer).index("ours")]
         execute(adopted, "systemctl start etcd")  # returns once it is ready
         pid = drive.pids(lab3)[adopted.name]
+
+        # The adopted member freezes during the next run.
         runs = runs_so_far(lab3)
         process = drive.start(lab3, "adopt", "-y")
-        drive.await_event(lab3, process, "stage", "Store the backup", runs)
+        drive.await_event(lab3, process, "stage", "Store the backup", runs=runs)
         with faults.frozen(adopted, "etcd.service"):
             time.sleep(2.5 * SETTLE)  # outlasts the two observations before the next turn
         done = drive.finish(process)
-        assert (done.code, drive.pids(lab3)[adopted.name]) == (0, pid), done
+        assert done.code == 0, done
+        assert drive.pids(lab3)[adopted.name] == pid, done
         assert adopting.managers(lab3, installer) == ["ours"] * 3
 
         with faults.frozen(adopted, "etcd.service"):
