@@ -11,6 +11,7 @@ from contextlib import nullcontext
 import pytest
 
 from etcdctl_remote.lab.hosts import execute
+from tests import exit_codes
 from tests.cluster import applications, drive
 from tests.cluster import declared_clients as clients
 from tests.lab import faults
@@ -33,8 +34,9 @@ RESTARTING = ("deploy", "rotate-certs", "restart", "upgrade")
     ],
 )
 def test_applications_last_through_every_task(lab_factory, release, record_property, os, newest, versions):
-    release(versions[1])
-    lab = lab_factory(6, version=versions[0], os=os)
+    old_version, new_version = versions
+    release(new_version)
+    lab = lab_factory(nodes=6, version=old_version, os=os)
     host = lab.node("n6")
     confirm = ("--confirm", lab.name)
     drive.name_only(lab, "n1", "n2", "n3")
@@ -44,6 +46,7 @@ def test_applications_last_through_every_task(lab_factory, release, record_prope
         applications.start(lab, host)
 
         def task(*words, before=lambda: None):
+            """Run a task, and assert that the applications still work."""
             since = time.time()
             before()
             # #3118 is in the plan's warning that Patroni may demote its primary when a member of etcd 3.4 stops.
@@ -57,21 +60,29 @@ def test_applications_last_through_every_task(lab_factory, release, record_prope
             )
             return done
 
-        clients.declare(lab, True, **applications.inventory_clients(host))  # `True` asks for auth
+        clients.declare(lab, auth=True, **applications.inventory_clients(host))
         task("deploy", "-y")
         # With the newest programs auth is on now. With Debian's, only Patroni's user is checked.
-        assert clients.auth_state(lab.nodes[0])[0] if newest else "pg" in clients.users(lab.nodes[0])
+        if newest:
+            auth_is_on, _ = clients.auth_state(lab.nodes[0])
+            assert auth_is_on
+        else:
+            assert "pg" in clients.users(lab.nodes[0])
+
         task("rotate-certs", "--force", "-y")
         task("rotate-certs", "--ca", "-y")
         restarted = task("restart", "-y")
         clients.assert_canary_ran(restarted)
         assert ("#3118" in restarted.err) is (not newest)
-        task("upgrade", "--to", versions[1], *confirm)
+        task("upgrade", "--to", new_version, *confirm)
         drive.must(lab, "backup")
+
+        # Change the members.
         drive.name_only(lab, "n1", "n2", "n3", "n4")
         if patroni == "patroni 3.0.2":  # it keeps a token that a new user has made stale
             refused = drive.run(lab, "add-node", "-y")
-            assert (refused.code, "demotes its primary" in refused.err) == (2, True), refused
+            assert refused.code == exit_codes.USAGE, refused
+            assert "demotes its primary" in refused.err, refused
             drive.name_only(lab, "n1", "n2", "n3")
             members = lab.nodes[:3]
         else:
@@ -79,13 +90,17 @@ def test_applications_last_through_every_task(lab_factory, release, record_prope
             drive.name_only(lab, "n1", "n2", "n3", "n4", "n5")
             task("replace-node", "--name", "n3", "--with", "n5", "-y")
             members = [lab.node(name) for name in ("n1", "n2", "n4", "n5")]
+
+        # Restore and recover.
         drive.assert_line(task("restore", "--from", "latest", *confirm), "is paused before the outage")
         applications.enable_failsafe_mode(host)
         task("recover", *confirm, before=lambda: [lose_data(node) for node in members[-2:]])
+
         if newest:
             task("rotate-certs", "--passwords", "-y")
         else:
             assert "will demote its primary" in drive.must(lab, "upgrade", "--to", "3.5.37", "-n").out
+
         drive.assert_converged(lab)
         up = dict.fromkeys((node.address for node in members), "up")
         until(

@@ -27,15 +27,20 @@ def test_auth_waits_for_undeclared_clients_and_can_be_turned_off_again(lab3):
     drive.deploy(lab3)
     drive.must(lab3, "backup")
     drive.must(lab3, "backup.schedule", "-y")
+
+    # With an undeclared client connected, auth needs `--confirm`.
     execute(n1, "etcdctl.sh user add theirs:secret")
     execute(n2, "systemd-run -q -u etcd-watcher /usr/local/bin/etcdctl.sh watch x")
-    clients.declare(lab3, True, **DECLARED)  # `True` turns auth on
+    clients.declare(lab3, auth=True, **DECLARED)
     until(lambda: f"{n2.address} is connected" in drive.run(lab3, "plan").out)
     assert drive.run(lab3, "deploy", "-y").code == exit_codes.USAGE  # not confirmed
     done = drive.must(lab3, "deploy", "--confirm", lab3.name)
     assert "did not create stay as they are: theirs" in done.err
-    state = clients.auth_state(n1)  # whether auth is on, and its revision
-    assert (state[0], "jwt" in execute(n1, "systemctl cat etcd")) == (True, True)
+    auth_is_on, auth_revision = clients.auth_state(n1)
+    assert auth_is_on
+    assert "jwt" in execute(n1, "systemctl cat etcd")
+
+    # Every task works with auth.
     assert "nothing to do" in drive.deploy(lab3).out
     clients.assert_canary_ran(drive.must(lab3, "restart", "-y"))
     for words in (
@@ -47,7 +52,7 @@ def test_auth_waits_for_undeclared_clients_and_can_be_turned_off_again(lab3):
         ("rotate-certs", "--force", "-y"),
     ):
         drive.must(lab3, *words)
-    assert clients.auth_state(n1) == state  # no task has changed a user or a role
+    assert clients.auth_state(n1) == (auth_is_on, auth_revision)  # no task has changed a user or a role
     assert_scheduled_backup_works(lab3)
 
     rotate_passwords(lab3)
@@ -61,7 +66,9 @@ def rotate_passwords(lab):
     old = clients.read(lab, n1, "pg", "password")
     drive.must(lab, "rotate-certs", "--passwords", "-y")
     username, password = (clients.read(lab, n1, "pg", name) for name in ("username", "password"))
-    assert (username, password != old) == ("pg@2", True)  # a new password comes with a new user
+    # A new password comes with a new user.
+    assert username == "pg@2"
+    assert password != old
     assert clients.ask(lab, n1, "pg", "put", "/service/a", "1") == "OK"
     assert "pg" not in clients.users(n1)
 
@@ -70,7 +77,8 @@ def restore_a_backup_from_before_auth(lab):
     n1 = lab.nodes[0]
     oldest = min(backup["name"] for backup in drive.document(lab, "backup.list")["stores"][0]["backups"])
     drive.must(lab, "restore", "--from", oldest, "--confirm", lab.name)
-    assert clients.auth_state(n1)[0]
+    auth_is_on, _ = clients.auth_state(n1)
+    assert auth_is_on
     assert clients.ask(lab, n1, "pg", "put", "/service/a", "2") == "OK"
     drive.must(lab, "restore", "--undo", "--confirm", lab.name)
     assert clients.ask(lab, n1, "pg", "get", "/service/a") == "1"
@@ -78,19 +86,21 @@ def restore_a_backup_from_before_auth(lab):
 
 def narrow_access_and_turn_auth_off(lab):
     n1 = lab.nodes[0]
-    clients.declare(lab, True, app={**DECLARED["app"], "prefix": "/app/"})
+    clients.declare(lab, auth=True, app={**DECLARED["app"], "prefix": "/app/"})
     drive.deploy(lab)
     assert "permission denied" in clients.ask(lab, n1, "app", "get", "/other/a")
     assert clients.users(n1) == ["app", "etcdctl-n1", "etcdctl-n2", "etcdctl-n3", "root", "theirs"]
-    clients.declare(lab, None, app=DECLARED["app"])  # with `auth` unset, auth and its users stay as they are
+
+    # With `auth` unset, auth and its users stay as they are.
+    clients.declare(lab, auth=None, app=DECLARED["app"])
     drive.assert_converged(lab)
-    clients.declare(lab, False, app=DECLARED["app"])
+
+    clients.declare(lab, auth=False, app=DECLARED["app"])
     drive.deploy(lab)
-    assert (clients.auth_state(n1)[0], clients.users(n1), execute(n1, "etcdctl.sh role list")) == (
-        False,
-        ["theirs"],
-        "",
-    )
+    auth_is_on, _ = clients.auth_state(n1)
+    assert not auth_is_on
+    assert clients.users(n1) == ["theirs"]
+    assert execute(n1, "etcdctl.sh role list") == ""
     drive.assert_converged(lab)
 
 
@@ -98,12 +108,13 @@ def assert_scheduled_backup_works(lab):
     """The scheduled backup runs as etcd's user, which cannot read our key. No copy of that key may stay in /run."""
     script = "rm -f /var/backups/etcd-*/*; systemctl start etcd-backup; ls /var/backups/etcd-*/ /run"
     listing = "".join(each(lab.nodes, lambda node: execute(node, script)))
-    assert (".db" in listing, "backup-key" in listing) == (True, False), listing
+    assert ".db" in listing, listing
+    assert "backup-key" not in listing, listing
 
 
 @pytest.mark.parametrize("version", ["3.4.23", "3.5.37", "3.6.18"])
 def test_tasks_create_the_users_that_auth_by_hand_lacks(lab_factory, version):
-    lab = lab_factory(4, version=version)
+    lab = lab_factory(nodes=4, version=version)
     n1 = lab.node("n1")
     confirm = ("--confirm", lab.name)
     drive.name_only(lab, "n1", "n2", "n3")
@@ -115,6 +126,8 @@ def test_tasks_create_the_users_that_auth_by_hand_lacks(lab_factory, version):
     drive.assert_line(done, "simple tokens", "`auth: true`")
     assert "off in the backup" in drive.must(lab, "restore", "--from", "latest", "-n").out
     drive.must(lab, "backup")
+
+    # A new member gets its user, also in data from before it joined.
     drive.name_only(lab, "n1", "n2", "n3", "n4")
     drive.must(lab, "replace-node", "--name", "n3", "--with", "n4", "-y")
     assert clients.users(n1) == ["etcdctl-n1", "etcdctl-n2", "etcdctl-n4", "root"]
@@ -124,53 +137,63 @@ def test_tasks_create_the_users_that_auth_by_hand_lacks(lab_factory, version):
 
 
 def test_without_the_cas_key_the_commands_are_printed(lab_factory):
-    lab = lab_factory(1)
+    lab = lab_factory(nodes=1)
     drive.deploy(lab)
     clients.enable_by_hand(lab)
     for key in lab.state.glob("certs/*/ca/*/*.key"):
         key.unlink()
     done = drive.run(lab, "backup")
-    assert (done.code, "--user root user add etcdctl-n1 --no-password" in done.err) == (4, True), done
+    assert done.code == exit_codes.REFUSED, done
+    assert "--user root user add etcdctl-n1 --no-password" in done.err, done
     for words in ("add etcdctl-n1 --no-password", "grant-role etcdctl-n1 root"):
         execute(lab.nodes[0], f"etcdctl.sh --user root:secret user {words}")
     drive.must(lab, "backup")
 
 
 def test_an_old_store_never_takes_a_password_away(lab_factory, tmp_path):
-    lab = lab_factory(1)
+    lab = lab_factory(nodes=1)
     (node,) = lab.nodes
     secrets.register_opener("a passphrase")
     env = {"PHRASE": "a passphrase"}
     confirm = ("--confirm", lab.name)
     drive.edit(lab, pki="{ca_key: {protect: passphrase, passphrase: 'env:PHRASE'}}")
-    clients.declare(lab, True, **DECLARED)
+    clients.declare(lab, auth=True, **DECLARED)
     assert drive.run(lab, "deploy", *confirm, env=env).code == 0
     store = lab.state / "certs" / lab.name
     assert [path.name for path in store.glob("passwords*")] == ["passwords.key.age"]
+
     shutil.copy(store / "passwords.key.age", tmp_path)
     assert drive.run(lab, "rotate-certs", "--passwords", "-y", env=env).code == 0
     shutil.copy(tmp_path / "passwords.key.age", store)  # the store has the old passwords again
     done = drive.run(lab, "rotate-certs", "-y", env=env)
-    assert (done.code, "does not accept its password" in done.err) == (1, True), done
+    assert done.code == exit_codes.FAILED, done
+    assert "does not accept its password" in done.err, done
     assert clients.ask(lab, node, "pg", "put", "/service/a", "1") == "OK"
     assert drive.run(lab, "deploy", *confirm, env=env).code == 0
     assert clients.ask(lab, node, "pg", "put", "/service/a", "2") == "OK"
 
 
 def test_after_a_failed_reload_the_printed_task_finishes_auth_and_new_passwords(lab_factory):
-    lab = lab_factory(1)
+    lab = lab_factory(nodes=1)
     (node,) = lab.nodes
     confirm = ("--confirm", lab.name)
     declared = {"pg": {**DECLARED["pg"], "reload": "test ! -e /run/etcd-broken"}}
     clients.declare(lab, **declared)
     drive.deploy(lab)
-    clients.declare(lab, True, **declared)
+
+    # The reload fails while auth is turned on.
+    clients.declare(lab, auth=True, **declared)
     execute(node, "touch /run/etcd-broken")
     done = drive.run(lab, "deploy", *confirm)
-    assert (done.code, "auth is STILL OFF" in done.err, "run `deploy`" in done.err) == (1, True, True), done
+    assert done.code == exit_codes.FAILED, done
+    assert "auth is STILL OFF" in done.err, done
+    assert "run `deploy`" in done.err, done
     execute(node, "rm /run/etcd-broken")
     drive.deploy(lab)
-    assert clients.auth_state(node)[0]
+    auth_is_on, _ = clients.auth_state(node)
+    assert auth_is_on
+
+    # The reload fails while the passwords are replaced.
     execute(node, "touch /run/etcd-broken")
     assert drive.run(lab, "rotate-certs", "--passwords", "-y").code == exit_codes.FAILED
     assert {"pg", "pg@2"} <= set(clients.users(node))  # the old user stays until the client has reloaded

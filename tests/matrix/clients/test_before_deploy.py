@@ -16,13 +16,14 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 
 def check_clients(lab):
+    """Return the exit code of `check`, and its rows about the clients as text."""
     done = drive.run(lab, "check", "-o", "json")
     rows = [row for row in done.json()["result"] if row["check"] in ("client", "sudo log")]
     return done.code, "\n".join("{result} {node} {message}".format(**row) for row in rows)
 
 
 def test_check_finds_what_would_leave_a_client_out(lab_factory):
-    lab = lab_factory(1)
+    lab = lab_factory(nodes=1)
     node = lab.node("n1")
     pg = {"kind": "patroni", "hosts": {"db": node.address}, "group": "postgress"}
     away = {"hosts": {"closed": {"ip": node.address, "ssh": {"port": 23}}}}
@@ -35,33 +36,34 @@ def test_check_finds_what_would_leave_a_client_out(lab_factory):
     assert "fail n1 exposed: another user than root can change /srv/open" in output
 
     execute(node, "groupadd postgres")
-    write(node, "/usr/local/bin/patroni", b"#!/bin/sh\necho patroni 3.0.2\n", 0o755)
-    clients.declare(lab, True, pg=pg | {"group": "postgres"})  # `True` turns auth on
+    write(node, "/usr/local/bin/patroni", b"#!/bin/sh\necho patroni 3.0.2\n", mode=0o755)
+    clients.declare(lab, auth=True, pg=pg | {"group": "postgres"})
     code, output = check_clients(lab)
-    assert (code, "pass db pg: " in output, "warn db Patroni 3.0.2 " in output) == (0, True, True), output
+    assert code == 0, output
+    assert "pass db pg: " in output, output
+    assert "warn db Patroni 3.0.2 " in output, output
 
-    write(node, "/etc/sudoers.d/record", b"Defaults log_input, iolog_dir=/srv/sudo-io\n", 0o440)
-    assert "fail db sudo records the input" in check_clients(lab)[1]
+    write(node, "/etc/sudoers.d/record", b"Defaults log_input, iolog_dir=/srv/sudo-io\n", mode=0o440)
+    _, output = check_clients(lab)
+    assert "fail db sudo records the input" in output
 
 
 def test_a_connection_from_this_computer_is_taken_for_its_declared_prometheus(lab_factory):
-    lab = lab_factory(1)
+    lab = lab_factory(nodes=1)
     node = lab.node("n1")
     clients.declare(lab, metrics={"kind": "prometheus"})
     drive.must(lab, "deploy", "--confirm", lab.name)
-    clients.declare(lab, True, metrics={"kind": "prometheus"})
+    clients.declare(lab, auth=True, metrics={"kind": "prometheus"})
     with socket.create_connection((node.address, 2379)) as scraper:
         own_address = scraper.getsockname()[0]
         output = drive.run(lab, "plan").out
-        assert (f"{own_address} is taken to be metrics@laptop" in output, "may shut it out" in output) == (
-            True,
-            False,
-        ), output
+        assert f"{own_address} is taken to be metrics@laptop" in output, output
+        assert "may shut it out" not in output, output
 
         execute(node, "systemd-run -q -u etcd-watcher /usr/local/bin/etcdctl.sh watch x")
         until(lambda: "etcdctl" in execute(node, "ss -Htnp dport = :2379"))
         (line,) = drive.lines_with(drive.run(lab, "plan").out, f"{node.address} is connected")
         assert "if it is metrics, auth does not affect it" in line
 
-        clients.declare(lab, True)
+        clients.declare(lab, auth=True)
         assert f"{own_address} is connected, and auth may shut it out" in drive.run(lab, "plan").out

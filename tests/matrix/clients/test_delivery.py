@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from etcdctl_remote.lab.hosts import execute
+from tests import exit_codes
 from tests.cluster import declared_clients as clients
 from tests.cluster import drive
 from tests.cluster.killing import CUT, KILLED
@@ -34,17 +35,17 @@ def test_a_failed_reload_stops_only_that_client_and_is_repeated_by_the_next_run(
         local={"reload": "cp clients/*/local/current/client.crt copied.crt"},
         typo={"hosts": ["n1"], "group": "no-such-group"},
     )
-    assert (
-        "typo@n1 is left out: there is no group no-such-group"
-        in drive.run(lab3, "deploy", "--confirm", lab3.name).err
-    )
+    deployed = drive.run(lab3, "deploy", "--confirm", lab3.name)
+    assert "typo@n1 is left out: there is no group no-such-group" in deployed.err
     assert reload_counts(n2, n3) == [0, 0]  # a client's first files need no reload
+
     execute(n1, "groupadd no-such-group")
     execute(n2, "touch /run/etcd-broken")
-    done = drive.run(lab3, "rotate-certs", "--force", "-y")
+    rotation = drive.run(lab3, "rotate-certs", "--force", "-y")
     # The reload failed on host a, so host b was not reloaded.
-    assert (done.code, reload_counts(n2, n3)) == (1, [1, 0]), done
-    drive.assert_line(done, "web@a", "`clients.web.reload` failed")
+    assert rotation.code == exit_codes.FAILED, rotation
+    assert reload_counts(n2, n3) == [1, 0], rotation
+    drive.assert_line(rotation, "web@a", "`clients.web.reload` failed")
     assert (lab3.state / "copied.crt").read_text().startswith("-----BEGIN CERTIFICATE")
     assert verdicts_on_disk(lab3) == {
         "web disk@a": "not loaded",
@@ -52,11 +53,15 @@ def test_a_failed_reload_stops_only_that_client_and_is_repeated_by_the_next_run(
         "local disk@laptop": "ok",
         "typo disk@n1": "ok",
     }
+
+    # The next run repeats the reload on host a, and goes on to host b.
     execute(n2, "rm /run/etcd-broken")
     drive.must(lab3, "rotate-certs", "--if-needed", "-y")
-    assert (reload_counts(n2, n3), set(verdicts_on_disk(lab3).values())) == ([2, 1], {"ok"})
+    assert reload_counts(n2, n3) == [2, 1]
+    assert set(verdicts_on_disk(lab3).values()) == {"ok"}
     assert drive.must(lab3, "rotate-certs", "--if-needed", "-y").out == ""
 
+    # Remove all clients from the inventory.
     clients.declare(lab3)
     drive.assert_line(drive.deploy(lab3), "web is no longer in the inventory", "`certs.revoke --name web`")
     drive.must(lab3, "certs.revoke", "--name", "web", "--confirm", lab3.name)
@@ -64,23 +69,27 @@ def test_a_failed_reload_stops_only_that_client_and_is_repeated_by_the_next_run(
 
 
 def test_a_new_ca_waits_for_a_host_that_is_away(lab_factory):
-    lab = lab_factory(4)
+    lab = lab_factory(nodes=4)
     n1 = lab.node("n1")
     away = lab.node("n4")
     drive.shorten_connect_timeout(lab)
     drive.name_only(lab, "n1", "n2", "n3")
     clients.declare(lab, app={"hosts": [{"name": "db", "ip": away.address}, "n1"], "reload": RECORD_RELOAD})
     drive.deploy(lab)
-    old_issuer = drive.served_certificate(n1, 2379).issuer
+    old_issuer = drive.served_certificate(n1, port=2379).issuer
+
     execute(away, "systemctl stop ssh")
     done = drive.run(lab, "rotate-certs", "--ca", "-y")
-    assert (done.code, drive.served_certificate(n1, 2379).issuer) == (1, old_issuer), done
+    assert done.code == exit_codes.FAILED, done
+    assert drive.served_certificate(n1, port=2379).issuer == old_issuer, done
     drive.assert_line(done, "paused after state 1 of 3")
-    assert (reload_counts(n1), "app@db" in done.err) == ([1], True)
+    assert reload_counts(n1) == [1]
+    assert "app@db" in done.err
     assert clients.ask(lab, n1, "app", "put", "a", "1") == "OK"
+
     execute(away, "systemctl start ssh")
     drive.must(lab, "rotate-certs", "--ca", "-y")
-    assert drive.served_certificate(n1, 2379).issuer != old_issuer
+    assert drive.served_certificate(n1, port=2379).issuer != old_issuer
     assert clients.read(lab, away, "app", "ca.crt").count("BEGIN") == 1  # the old CA is gone
     assert clients.ask(lab, n1, "app", "put", "a", "2") == "OK"
     drive.assert_converged(lab)
@@ -89,7 +98,8 @@ def test_a_new_ca_waits_for_a_host_that_is_away(lab_factory):
 def kill_until_done(lab, *words):
     """Kill each run after its first step, until one has nothing left to do. Return how many were killed."""
     for killed in range(20):
-        if (done := drive.run(lab, "any", "0", "after", *words, program=CUT)).code != KILLED:
+        kill_point = ("any", "0", "after")
+        if (done := drive.run(lab, *kill_point, *words, program=CUT)).code != KILLED:
             assert done.code == 0, done
             return killed
     raise AssertionError("the runs make no progress")
@@ -105,8 +115,10 @@ def test_a_run_killed_after_any_step_of_the_clients_is_finished_by_the_next(lab3
     clients.declare(lab3, auth=True, app=app)
     assert kill_until_done(lab3, *words) >= 4  # at least one kill for each step
     # CUT kills the run after the first step on the client's host a.
-    assert drive.run(lab3, "a", "0", "after", "rotate-certs", "--force", "-y", program=CUT).code == KILLED
+    kill_point = ("a", "0", "after")
+    assert drive.run(lab3, *kill_point, "rotate-certs", "--force", "-y", program=CUT).code == KILLED
     assert kill_until_done(lab3, "rotate-certs", "-y") >= 2
-    assert (reload_counts(n1, n2), set(verdicts_on_disk(lab3).values())) == ([1, 1], {"ok"})
+    assert reload_counts(n1, n2) == [1, 1]
+    assert set(verdicts_on_disk(lab3).values()) == {"ok"}
     assert clients.ask(lab3, n1, "app", "put", "/app/a", "1") == "OK"
     drive.assert_converged(lab3)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from etcdctl_remote.lab.hosts import execute
+from tests import exit_codes
 from tests.cluster import declared_clients as clients
 from tests.cluster import drive
 
@@ -17,16 +18,20 @@ def test_the_last_old_endpoint_stays_until_the_client_is_reloaded(lab3):
     drive.deploy(lab3)
     drive.edit(lab3, ports="{client: 2479}")
     upgrade = drive.run(lab3, "upgrade", "--to", "3.7.5", "-n")
-    assert (upgrade.code, "has new client endpoints" in upgrade.err) == (4, True), upgrade  # exit 4: refused
+    assert upgrade.code == exit_codes.REFUSED, upgrade
+    assert "has new client endpoints" in upgrade.err, upgrade
     refused = drive.run(lab3, "deploy", "-y")
-    assert (refused.code, "app knows no endpoint that stays" in refused.err) == (2, True), refused
+    assert refused.code == exit_codes.USAGE, refused
+    assert "app knows no endpoint that stays" in refused.err, refused
 
     clients.declare(lab3, app={"hosts": ["n1"], "reload": "test -e /run/may-reload"})
     for _ in range(2):
         stopped = drive.run(lab3, "deploy", "-y")
-        assert (stopped.code, "keeps its endpoint" in stopped.err) == (1, True), stopped
+        assert stopped.code == exit_codes.FAILED, stopped
+        assert "keeps its endpoint" in stopped.err, stopped
         # One member still has the old port, because the client's reload has failed.
         assert sum(bool(execute(node, "ss -Hltn sport = :2379")) for node in lab3.nodes) == 1
+
     execute(host, "touch /run/may-reload")
     drive.must(lab3, "deploy", "-y")
     execute(host, "rm /run/may-reload")
@@ -44,9 +49,13 @@ def test_a_restore_warns_only_if_no_endpoint_stays(lab3):
     assert not warns()
     execute(lab3.node("n1"), "systemctl stop etcd")
     assert not warns()
+
+    # The port changes.
     drive.edit(lab3, ports="{client: 2479}")
     assert warns()
     assert "patronictl pause" in str(drive.document(lab3, "deploy", "-n")["notes"])
+
+    # The host changes.
     drive.edit(lab3, ports="{}")
     drive.name_only(lab3, "n2")
     assert warns()

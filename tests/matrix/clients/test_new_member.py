@@ -12,7 +12,7 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 
 def test_clients_get_their_files_and_keep_their_access(lab_factory):
-    lab = lab_factory(2)
+    lab = lab_factory(nodes=2)
     n1, n2 = lab.nodes
     drive.name_only(lab, "n1")
     declared = {
@@ -30,10 +30,11 @@ def test_clients_get_their_files_and_keep_their_access(lab_factory):
             "access": "read",
         },
     }
-    clients.declare(lab, True, **declared)  # `True` turns auth on
+    clients.declare(lab, auth=True, **declared)
     drive.deploy(lab)
     drive.assert_converged(lab)
-    assert clients.auth_state(n1)[0]  # auth is on
+    auth_is_on, _ = clients.auth_state(n1)
+    assert auth_is_on
     assert clients.ask(lab, n1, "app", "put", "/app/a", "1") == "OK"
     assert "permission denied" in clients.ask(lab, n1, "app", "put", "/service/a", "1")
     assert execute(n1, f"stat -L -c '%a %U:%G' {drive.PKI}/etcdctl.key") == "600 root:root\n"

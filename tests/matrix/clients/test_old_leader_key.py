@@ -7,6 +7,7 @@ import re
 import pytest
 
 from etcdctl_remote.lab.hosts import execute
+from tests import exit_codes
 from tests.cluster import damaged_value, drive, saved_cluster
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
@@ -35,7 +36,8 @@ def test_undo_of_a_destroy_is_refused_and_the_advised_restore_has_no_leader_key(
     drive.must(lab3, "destroy", *confirm)
 
     done = drive.run(lab3, "destroy", "--undo", "--date", date, *confirm)
-    assert (done.code, HARM in done.err) == (4, True), done  # exit 4: refused
+    assert done.code == exit_codes.REFUSED, done
+    assert HARM in done.err, done
 
     (copy,) = re.findall(r"`restore --from (n\d:\S+)`", done.err)
     drive.must(lab3, "restore", "--from", copy, *confirm)
@@ -56,4 +58,5 @@ def test_undo_by_renames_is_refused_while_etcd_is_down(lab3):
     drive.must(lab3, "stop", *confirm)
 
     done = drive.run(lab3, "restore", "--undo", *confirm)
-    assert (done.code, HARM in done.err) == (4, True), done
+    assert done.code == exit_codes.REFUSED, done
+    assert HARM in done.err, done

@@ -15,7 +15,7 @@ from tests.lab import faults
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled, pytest.mark.alone, pytest.mark.timeout(900)]
 
-PATIENT = {"ttl": 62, "loop_wait": 2, "retry_timeout": 30}
+LONG_TIMEOUTS = {"ttl": 62, "loop_wait": 2, "retry_timeout": 30}
 """Timeouts for Patroni that outlast the switch to the new data."""
 RESTORE = ("restore", "--from", "latest")
 
@@ -25,14 +25,14 @@ def recorded_pauses(lab):
 
 
 def test_patroni_is_resumed_although_the_host_of_another_client_is_down(lab_factory, programs):
-    lab = lab_factory(2)
+    lab = lab_factory(nodes=2)
     host = lab.node("n2")
     drive.name_only(lab, "n1")
     drive.shorten_connect_timeout(lab)
-    with patroni_pair.deployed(lab, programs, declared=True, auth=True, pace=PATIENT) as pair:
+    with patroni_pair.deployed(lab, programs, declared=True, auth=True, pace=LONG_TIMEOUTS) as pair:
         declared = yaml.safe_load(lab.inventory.read_text())["clients"]
         web = {"kind": "gateway", "hosts": {"web1": host.address}, "prefix": "/app/"}
-        declared_clients.declare(lab, True, **declared, web=web)
+        declared_clients.declare(lab, auth=True, **declared, web=web)
         drive.deploy(lab)
         drive.must(lab, "backup")
         faults.power_off(host)
@@ -51,15 +51,16 @@ def test_patroni_is_resumed_although_the_host_of_another_client_is_down(lab_fact
 
 
 def test_an_outdated_folder_shows_the_pause_of_a_killed_restore(lab_factory, programs, tmp_path):
-    lab = lab_factory(1)
-    with patroni_pair.deployed(lab, programs, declared=True, auth=True, pace=PATIENT) as pair:
+    lab = lab_factory(nodes=1)
+    with patroni_pair.deployed(lab, programs, declared=True, auth=True, pace=LONG_TIMEOUTS) as pair:
         drive.must(lab, "backup")
         outdated = folders.copy(lab, tmp_path / "colleague")
         drive.must(lab, "rotate-certs", "--passwords", "-y")
         with pair.keeping("pg1", running=False):
             words = (*RESTORE, "--confirm", lab.name)
             # CUT kills the run once all hosts have done this step.
-            killed = drive.run(lab, "all", "record * that the data is in place", "after", *words, program=CUT)
+            kill_point = ("all", "record * that the data is in place", "after")
+            killed = drive.run(lab, *kill_point, *words, program=CUT)
             assert killed.code == KILLED, killed
             assert {"restore-unfinished", "patroni-paused", "store-outdated"} <= set(advice_codes(outdated))
             drive.must(outdated, "certs.restore", "--from-hosts")

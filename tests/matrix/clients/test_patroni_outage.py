@@ -11,6 +11,7 @@ from tests.cluster.attached import kill_after
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled, pytest.mark.alone, pytest.mark.timeout(900)]
 
 SWAP = "move * aside*"
+"""The title of the step of a restore that swaps the old data for the new."""
 
 
 def advice(lab):
@@ -45,7 +46,7 @@ def test_start_after_a_restore_that_was_killed_after_the_swap(lab3, programs):
 
 def test_the_only_member_is_restarted_while_attached_and_is_adopted(lab_factory, programs, tmp_path):
     installer = installers.INSTALLERS["percona"]
-    lab = lab_factory(1, version=installer.version)
+    lab = lab_factory(nodes=1, version=installer.version)
     section = f"etcd3:\n  hosts: {lab.nodes[0].address}:2379\n"
     with (
         installers.installed(lab, installer, tmp_path),

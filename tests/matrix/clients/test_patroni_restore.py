@@ -5,13 +5,14 @@ from __future__ import annotations
 import pytest
 
 from etcdctl_remote.lab.hosts import execute
+from tests import exit_codes
 from tests.cluster import drive, patroni_pair
 from tests.cluster.killing import CUT, KILLED
 from tests.lab import faults
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled, pytest.mark.alone, pytest.mark.timeout(900)]
 
-PATIENT = {"ttl": 62, "loop_wait": 2, "retry_timeout": 30}
+LONG_TIMEOUTS = {"ttl": 62, "loop_wait": 2, "retry_timeout": 30}
 """Timeouts for Patroni that outlast the switch to the new data."""
 RESTORE = ("restore", "--from", "latest")
 
@@ -22,8 +23,8 @@ def run_confirmed(lab, *words):
 
 @pytest.mark.parametrize(("version", "declared"), [("3.6.18", True), ("3.4.23", False)])
 def test_a_running_primary_lasts_through_a_restore_and_its_undo(lab_factory, programs, version, declared):
-    lab = lab_factory(3, version=version)
-    with patroni_pair.deployed(lab, programs, declared=declared, auth=True, pace=PATIENT) as pair:
+    lab = lab_factory(nodes=3, version=version)
+    with patroni_pair.deployed(lab, programs, declared=declared, auth=True, pace=LONG_TIMEOUTS) as pair:
         execute(
             lab.nodes[0], 'etcdctl.sh put /lock me --lease "$(etcdctl.sh lease grant 900 | cut -d" " -f2)"'
         )
@@ -33,11 +34,14 @@ def test_a_running_primary_lasts_through_a_restore_and_its_undo(lab_factory, pro
         pair.lag("pg2")  # pg2 commits rows that the replica pg1 does not get
         with pair.keeping("pg2"):  # asserts that pg2 stays the primary, with all rows
             restored = run_confirmed(lab, *RESTORE)
-        assert pair.config == {**PATIENT, "primary_start_timeout": 77}
+        assert pair.config == {**LONG_TIMEOUTS, "primary_start_timeout": 77}
+
+        # The same for the undo, with the roles reversed.
         pair.switch_over("pg1")
         pair.lag("pg1")
         with pair.keeping("pg1"):
             undone = run_confirmed(lab, "restore", "--undo")
+
         for done in (restored, undone):
             assert "1 key with a lease (locks, leaders) will come back" in done.out + done.err
             assert "Patroni at /service/sql/ keeps its present" in done.out + done.err
@@ -45,13 +49,14 @@ def test_a_running_primary_lasts_through_a_restore_and_its_undo(lab_factory, pro
 
 
 def test_start_lets_patroni_in_after_a_killed_restore_of_older_passwords(lab3, programs):
-    with patroni_pair.deployed(lab3, programs, declared=True, auth=True, pace=PATIENT) as pair:
+    with patroni_pair.deployed(lab3, programs, declared=True, auth=True, pace=LONG_TIMEOUTS) as pair:
         drive.must(lab3, "backup")
         drive.must(lab3, "rotate-certs", "--passwords", "-y")
         with pair.keeping("pg1", running=False):  # PostgreSQL may stop meanwhile
             words = (*RESTORE, "--confirm", lab3.name)
             # CUT kills the run after this step, when the new data is in place and no member runs.
-            killed = drive.run(lab3, "all", "write /etc/etcd/identity", "after", *words, program=CUT)
+            kill_point = ("all", "write /etc/etcd/identity", "after")
+            killed = drive.run(lab3, *kill_point, *words, program=CUT)
             assert killed.code == KILLED, killed
             drive.must(lab3, "start", "-y")
         assert drive.document(lab3, "status")["advice_codes"] == []
@@ -76,7 +81,9 @@ def test_a_primary_that_demoted_itself_comes_back_on_blank_hosts(lab3, programs)
 
 @pytest.mark.parametrize("synchronous", [False, True])
 def test_a_recovery_from_a_member_that_missed_the_switchover(lab3, programs, synchronous):
-    with patroni_pair.deployed(lab3, programs, declared=True, pace={**PATIENT, "retry_timeout": 8}) as pair:
+    with patroni_pair.deployed(
+        lab3, programs, declared=True, pace={**LONG_TIMEOUTS, "retry_timeout": 8}
+    ) as pair:
         pair.patronictl(f"edit-config --force -s synchronous_mode={synchronous}")
         execute(lab3.node("n1"), "systemctl stop etcd")
         pair.switch_over("pg2")
@@ -100,8 +107,11 @@ def test_without_its_primary_patroni_stays_paused_and_the_printed_commands_help(
             pair.until(lambda: pair.primaries == [])
             pair.stop("pg2")
             done = drive.run(lab3, *RESTORE, "--confirm", lab3.name)
-            assert (done.code, "STILL PAUSED: pg2 did not report" in done.err) == (1, True), done
+            assert done.code == exit_codes.FAILED, done
+            assert "STILL PAUSED: pg2 did not report" in done.err, done
             assert "patroni-paused" in drive.document(lab3, "status")["advice_codes"]
+
+            # Bring the primary back by hand.
             pair.start("pg2")
             pair.until(lambda: "pg2" in pair.patronictl("list"))
             pair.patronictl("restart sql pg2 --force")
@@ -112,7 +122,7 @@ def test_without_its_primary_patroni_stays_paused_and_the_printed_commands_help(
 
 
 def test_an_old_request_for_a_failover_does_not_come_back(lab3, programs):
-    with patroni_pair.deployed(lab3, programs, declared=False, pace=PATIENT) as pair:
+    with patroni_pair.deployed(lab3, programs, declared=False, pace=LONG_TIMEOUTS) as pair:
         pair.switch_over("pg2")
         # Find the revision at which the first switchover wrote its request.
         history = "timeout 2 etcdctl.sh watch --rev 1 /service/sql/failover -w fields | grep -m 1 ModRevision"

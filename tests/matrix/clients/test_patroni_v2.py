@@ -35,10 +35,10 @@ def test_the_primary_is_kept(lab_factory, programs, tmp_path):
         adopting.edit(lab, release={"archive": releases.pattern()})
         done = drive.run(lab, *upgrade, "--confirm", lab.name)
         assert done.code == exit_codes.REFUSED, done
-        assert [
-            words for words in ("still write", "/members/pg1", "`etcd3:`") if words not in done.err
-        ] == [], done
+        for words in ("still write", "/members/pg1", "`etcd3:`"):
+            assert words in done.err, done
 
+        # Move Patroni to the v3 API.
         pair.patronictl("pause --wait")
         (pair.base / "given/patroni.yml").write_text(section.replace("etcd:", "etcd3:"))
         for name, role in (("pg1", "Leader"), ("pg2", "Replica")):

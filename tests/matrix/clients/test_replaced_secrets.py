@@ -48,49 +48,59 @@ def forged_token_gives_root(lab, key):
     def base64url(data):
         return base64.urlsafe_b64encode(data).rstrip(b"=")
 
+    _, auth_revision = clients.auth_state(lab.nodes[0])
     claims = {
         "username": "root",
-        "revision": clients.auth_state(lab.nodes[0])[1],
+        "revision": auth_revision,
         "exp": int(time.time()) + 600,
     }
     text = b".".join(
         base64url(json.dumps(part).encode()) for part in ({"alg": "ES256", "typ": "JWT"}, claims)
     )
-    signed = serialization.load_pem_private_key(key.encode(), None).sign(text, ec.ECDSA(hashes.SHA256()))
+    private_key = serialization.load_pem_private_key(key.encode(), password=None)
+    signed = private_key.sign(text, ec.ECDSA(hashes.SHA256()))
     signature = b"".join(number.to_bytes(32) for number in utils.decode_dss_signature(signed))
-    return "users" in post(lab, "user/list", {}, (text + b"." + base64url(signature)).decode())
+    token = (text + b"." + base64url(signature)).decode()
+    return "users" in post(lab, "user/list", body={}, token=token)
 
 
 @pytest.mark.preinstalled
 @pytest.mark.timeout(900)
 def test_the_secrets_of_a_compromised_host_fail_after_the_manuals_steps(lab_factory):
-    lab = lab_factory(4)
+    lab = lab_factory(nodes=4)
     drive.name_only(lab, "n1", "n2", "n3")
     drive.edit(lab, settings="{client-cert-auth: false, auth-token-ttl: 7200}")
-    clients.declare(lab, True, web={"kind": "gateway", "prefix": "/app/", "reload": "true"})
+    clients.declare(lab, auth=True, web={"kind": "gateway", "prefix": "/app/", "reload": "true"})
     drive.deploy(lab)
     drive.must(lab, "backup")
+
+    # The secrets on n3 give access.
     key, login = (execute(lab.node("n3"), f"cat {drive.PKI}/{name}.key") for name in ("token", "login"))
     user, password = login.strip().split(":")
     claims = json.loads(base64.urlsafe_b64decode(log_in(lab, user, password).split(".")[1] + "=="))
     assert 7000 < claims["exp"] - time.time() <= 7200  # seconds: the `auth-token-ttl` from above
     assert forged_token_gives_root(lab, key)
 
+    # The manual's steps: replace the host, and then the CA.
     drive.name_only(lab, "n1", "n2", "n3", "n4")
     drive.must(lab, "replace-node", "--name", "n3", "--with", "n4", "-y")
     # CUT kills the run after its fifth step.
-    killed = drive.run(lab, "any", "4", "after", "rotate-certs", "--ca", "-y", program=CUT)
+    kill_point = ("any", "4", "after")
+    killed = drive.run(lab, *kill_point, "rotate-certs", "--ca", "-y", program=CUT)
     assert killed.code == KILLED, killed
     clients.assert_canary_ran(drive.must(lab, "rotate-certs", "--ca", "-y"))
-    assert (forged_token_gives_root(lab, key), log_in(lab, user, password)) == (False, "")
+    assert not forged_token_gives_root(lab, key)
+    assert log_in(lab, user, password) == ""
 
+    # A restore does not bring the old secrets back.
     run_with_confirm(lab, "restore", "--from", "latest")
-    assert (forged_token_gives_root(lab, key), log_in(lab, user, password)) == (False, "")
+    assert not forged_token_gives_root(lab, key)
+    assert log_in(lab, user, password) == ""
     drive.assert_converged(lab)
 
 
 def test_a_password_ends_when_its_client_moves_to_a_certificate(lab_factory, tmp_path):
-    lab = lab_factory(1)
+    lab = lab_factory(nodes=1)
     (node,) = lab.nodes
     with installed(lab, INSTALLERS["percona"], tmp_path):
         adopting.write_inventory(lab)
@@ -117,7 +127,7 @@ def test_a_password_ends_when_its_client_moves_to_a_certificate(lab_factory, tmp
 
 @pytest.mark.preinstalled
 def test_the_plan_of_a_revocation_has_both_choices_for_a_declared_client(lab_factory):
-    lab = lab_factory(1)
+    lab = lab_factory(nodes=1)
     (node,) = lab.nodes
     clients.declare(lab, app={"hosts": ["n1"]})
     drive.deploy(lab)

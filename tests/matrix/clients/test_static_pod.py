@@ -8,6 +8,7 @@ import pytest
 import yaml
 
 from etcdctl_remote.lab.hosts import execute
+from tests import exit_codes
 from tests.cluster import compatibility, drive, kubelet, preinstalled
 from tests.cluster import declared_clients as clients
 from tests.lab.fixture_types import NEWEST
@@ -72,8 +73,6 @@ def test_a_static_pod_follows_new_certificates_cas_and_endpoints(lab, former):
         manifest,
     )
     unmounted = drive.run(lab, "check", "--from", "n1")
-    assert (unmounted.code, "in no volume of its pod" in unmounted.out, f"{manifest}:" in unmounted.out) == (
-        1,
-        True,
-        True,
-    )
+    assert unmounted.code == exit_codes.FAILED
+    assert "in no volume of its pod" in unmounted.out
+    assert f"{manifest}:" in unmounted.out

@@ -18,7 +18,7 @@ WEB = {"kind": "gateway", "hosts": ["n1"], "prefix": "/app/", "reload": "true"}
 
 
 def test_a_client_keeps_the_hosts_of_a_replaced_and_of_a_removed_node(lab_factory):
-    lab = lab_factory(4)
+    lab = lab_factory(nodes=4)
     drive.name_only(lab, "n1", "n2", "n3")
     clients.declare(lab, app={"hosts": ["n1", "n2", "n3"]})
     drive.deploy(lab)
@@ -33,9 +33,9 @@ def test_a_client_keeps_the_hosts_of_a_replaced_and_of_a_removed_node(lab_factor
 
 
 def test_status_says_that_an_old_password_still_works(lab_factory):
-    lab = lab_factory(1)
+    lab = lab_factory(nodes=1)
     (node,) = lab.nodes
-    clients.declare(lab, True, web=WEB)  # `True` turns auth on
+    clients.declare(lab, auth=True, web=WEB)
     drive.deploy(lab)
     old_login = f"web:{clients.read(lab, node, 'web', 'password')}"
 
@@ -43,9 +43,8 @@ def test_status_says_that_an_old_password_still_works(lab_factory):
         return execute(node, 'etcdctl.sh --user "$1" put /app/a 1 2>&1 | tail -n 1', old_login).strip()
 
     # CUT kills the run once the client has its new password, and before the old user is removed.
-    killed = drive.run(
-        lab, "all", "write /etc/etcd-clients/*", "after", "rotate-certs", "--passwords", "-y", program=CUT
-    )
+    kill_point = ("all", "write /etc/etcd-clients/*", "after")
+    killed = drive.run(lab, *kill_point, "rotate-certs", "--passwords", "-y", program=CUT)
     assert killed.code == KILLED, killed
     assert put_with_old_password() == "OK"
     assert advice_codes(lab) == ["password-change-unfinished"]
@@ -55,17 +54,18 @@ def test_status_says_that_an_old_password_still_works(lab_factory):
 
 
 def test_the_advice_in_an_outdated_folder_ends_a_killed_restore(lab_factory, tmp_path):
-    lab = lab_factory(1)
+    lab = lab_factory(nodes=1)
     (node,) = lab.nodes
     clients.declare(lab, web=WEB)
     drive.deploy(lab)
     drive.must(lab, "backup")
-    clients.declare(lab, True, web=WEB)
+    clients.declare(lab, auth=True, web=WEB)
     folders.run_with_confirm(lab, "deploy")
     outdated = folders.copy(lab, tmp_path / "colleague")
     drive.must(lab, "rotate-certs", "--passwords", "-y")
     words = ("restore", "--from", "latest", "--confirm", lab.name)
-    killed = drive.run(lab, "all", "record * that the data is in place", "after", *words, program=CUT)
+    kill_point = ("all", "record * that the data is in place", "after")
+    killed = drive.run(lab, *kill_point, *words, program=CUT)
     assert killed.code == KILLED, killed
 
     assert {"restore-unfinished", "auth-off", "store-outdated"} <= set(advice_codes(outdated))
@@ -74,5 +74,6 @@ def test_the_advice_in_an_outdated_folder_ends_a_killed_restore(lab_factory, tmp
     drive.assert_line(started, "`certs.restore --from-hosts")
     drive.must(outdated, "certs.restore", "--from-hosts")
     assert follow(outdated) == ["start"]
-    assert clients.auth_state(node)[0]
+    auth_is_on, _ = clients.auth_state(node)
+    assert auth_is_on
     assert clients.ask(lab, node, "web", "put", "/app/a", "1") == "OK"
