@@ -35,8 +35,8 @@ def downloads(done):
     return re.findall(r"downloading the database of (\w+)", done.out + done.err)
 
 
-# Returns the members whose data differs, and those whose database was downloaded for the comparison.
 def backup_from(lab, node, *flags):
+    """Return the members whose data differs, and those whose database was downloaded for the comparison."""
     done = drive.run(lab, "backup", "--node", node, *flags, "-o", "json")
     agreement = done.json()["agreement"]
     assert (agreement["verdict"], agreement["members"]) == ("confirmed", ["n1", "n2"]), done
@@ -48,14 +48,18 @@ def test_wrong_value_in_a_large_database(lab3, tmp_path):
     lab = lab3
     saved_cluster.restore(lab)
     with closing(GatewayClient(lab.nodes[0], tls_context(lab.nodes[0], tmp_path))) as client:
-        fill(client, 135)  # megabytes
+        fill(client, megabytes=135)
     assert min(in_use for _, in_use in sizes(lab).values()) > 128 << 20
     damaged_value.put(lab)
     damage(lab.node("n3"))
-    assert backup_from(lab, "n2") == (["n3"], [])
+
+    differing, downloaded = backup_from(lab, "n2")
+    assert differing == ["n3"]
+    assert downloaded == []
 
     with little_memory(lab):
-        assert backup_from(lab, "n3", "--no-drill")[0] == ["n3"]
+        differing, _ = backup_from(lab, "n3", "--no-drill")
+        assert differing == ["n3"]
         done = drive.run(lab, "compare", "-o", "json")
     drive.assert_line(done, "n3 is compared by a snapshot", "of memory")
     assert done.json()["odd"] == ["n3"]
@@ -70,4 +74,5 @@ def test_members_of_an_attached_cluster_are_prepared_and_hashed(lab3, tmp_path):
         execute(node, put, *etcdctl_flags(node, installer))
         adopting.attach(lab3)
         done = attached.run(lab3, "backup -o json")
-        assert (done.json()["agreement"]["members"], downloads(done)) == (["n1", "n2", "n3"], [])
+        assert done.json()["agreement"]["members"] == ["n1", "n2", "n3"]
+        assert downloads(done) == []

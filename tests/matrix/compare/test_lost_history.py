@@ -41,9 +41,10 @@ def start_by_systemd(*nodes):
         )
 
 
-def assert_refused(lab, code, *words):
+def assert_refused(lab, error_code, *words):
     refused = drive.run(lab, *words, "--confirm", lab.name, "-o", "json")
-    assert (refused.code, refused.json().get("error_code")) == (4, code), refused
+    assert refused.code == exit_codes.REFUSED, refused
+    assert refused.json().get("error_code") == error_code, refused
 
 
 def failing_in_health(lab):
@@ -59,13 +60,13 @@ def failing_in_health(lab):
 def restore_two_by_hand(lab):
     """Leave all members stopped: n1 and n2 with the 100 keys of a backup, and n3 without data."""
     n1, n2, _ = lab.nodes
-    put_keys(n1, "/key/", 100)
+    put_keys(n1, "/key/", count=100)
     snapshot = lab.state / "backups" / drive.document(lab, "backup")["name"]
     for node in lab.nodes:
         execute(node, "systemctl stop etcd; rm -r /var/lib/etcd/member")
     members = ",".join(f"{node.name}=http://{node.address}:2380" for node in lab.nodes)
     for node in (n1, n2):
-        write(node, "/var/tmp/snapshot.db", snapshot.read_bytes(), 0o600)
+        write(node, "/var/tmp/snapshot.db", snapshot.read_bytes(), mode=0o600)
         execute(node, RESTORE_BY_HAND, node.name, node.address, members)
 
 
@@ -89,11 +90,12 @@ def test_an_empty_member_beside_restored_ones_is_not_started_and_is_never_health
         status = attached.status(lab3)
         assert (status["state"], status["advice_codes"]) == ("degraded", ["data-differs"])
         assert "revision 104 on n1, 104 on n2, 1 on n3" in status["advice"][0]
-        backup = attached.run(lab3, "backup -o json", 1).json()
+        backup = attached.run(lab3, "backup -o json", code=exit_codes.FAILED).json()
         assert backup["name"] in attached.run(lab3, "restore --from latest -n").out
-        assert attached.run(lab3, "restart --node n3 -y -o json", 1).json()["error_code"] == "data-differs"
+        restart = attached.run(lab3, "restart --node n3 -y -o json", code=exit_codes.FAILED)
+        assert restart.json()["error_code"] == "data-differs"
 
-        assert "`replace-node --name n3`" in attached.run(lab3, "compare", 1).out
+        assert "`replace-node --name n3`" in attached.run(lab3, "compare", code=exit_codes.FAILED).out
         attached.run_advised(lab3, "replace-node --name n3")
         assert count_keys(lab3, "/key/") == [100] * 3
         attached.await_healthy(lab3)
@@ -105,7 +107,7 @@ def test_the_first_start_after_a_restore_by_hand_leaves_the_empty_member_out(lab
         restore_two_by_hand(lab3)
         adopting.edit(lab3, cluster_id=None)  # as after an `attach` to members that have had no leader
 
-        assert "left out: n3" in attached.run(lab3, "start -y", 1).out
+        assert "left out: n3" in attached.run(lab3, "start -y", code=exit_codes.FAILED).out
         assert attached.follow_status(lab3) == "replace-node --name n3"
         assert count_keys(lab3, "/key/") == [100] * 3
 
@@ -119,14 +121,14 @@ def roll_back_two_disks(lab):
         execute(node, "cp -a /var/lib/etcd/member /var/tmp/member")
     start_by_systemd(n1, n2)  # the same two as after the rollback, so that both histories get the same term
     start_by_systemd(n3)
-    put_keys(n3, "/newer/", 100)
+    put_keys(n3, "/newer/", count=100)
     for node in (n3, n1, n2):
         execute(node, "systemctl stop etcd")
     for node in (n1, n2):
         execute(node, "rm -r /var/lib/etcd/member; mv /var/tmp/member /var/lib/etcd/")
     start_by_systemd(n1, n2)
     assert drive.document(lab, "status")["advice_codes"] == ["newer-data"]
-    put_keys(n1, "/later/", 110)
+    put_keys(n1, "/later/", count=110)
 
 
 def advised_commands(lab):
@@ -152,7 +154,8 @@ def test_newer_data_comes_back_after_the_majority_has_written_past_it(lab3):
     backup = drive.run(lab3, "backup", "-o", "json").json()
     assert backup["problem_codes"] == ["newer-data"]
     unconfirmed = drive.run(lab3, "recover", "--node", "n3", "-y")
-    assert (unconfirmed.code, "n1 has 110 keys that n3 lacks" in unconfirmed.err) == (2, True), unconfirmed
+    assert unconfirmed.code == exit_codes.USAGE, unconfirmed
+    assert "n1 has 110 keys that n3 lacks" in unconfirmed.err, unconfirmed
     assert run_and_confirm(lab3, "recover", "--node", "n3").code == 0
     assert run_and_confirm(lab3, "restore", "--from", backup["name"], "--prefix", "/later/").code == 0
     assert (count_keys(lab3, "/newer/"), count_keys(lab3, "/later/")) == ([100] * 3, [110] * 3)
@@ -168,7 +171,8 @@ def test_newer_data_is_given_up_only_by_an_accepted_backup_and_a_confirmed_repla
 
     assert_refused(lab3, "newer-data", "start")
     unconfirmed = drive.run(lab3, "replace-node", "--name", "n3", "-y")
-    assert (unconfirmed.code, "100 keys that n1 lacks" in unconfirmed.err) == (2, True), unconfirmed
+    assert unconfirmed.code == exit_codes.USAGE, unconfirmed
+    assert "100 keys that n1 lacks" in unconfirmed.err, unconfirmed
     assert follow(lab3) == ["replace-node --name n3"]
     assert (count_keys(lab3, "/newer/"), count_keys(lab3, "/later/")) == ([0] * 3, [110] * 3)
 

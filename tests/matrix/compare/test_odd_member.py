@@ -27,6 +27,7 @@ def lab(lab3):
 
 
 def failure_report(lab, code, *words):
+    """Run a task that must exit with this code and show no value. Return its JSON."""
     done = drive.run(lab, *words, "-o", "json")
     assert done.code == code, done
     # `GOOD[4:]` is the part that the sound and the damaged value have in common.
@@ -38,7 +39,7 @@ def commands(hint):
     return [shlex.split(command) for command in re.findall(r"`([^`]+)`", hint)]
 
 
-def obey(lab, *advised):
+def run_advised(lab, *advised):
     for words in advised:
         done = follow_advice.run_and_confirm(lab, *words)
         assert done.code == 0, done
@@ -55,7 +56,9 @@ def test_backup_is_taken_from_the_majority_and_names_the_odd_member(lab):
     drive.must(lab, "restore", "--from", "latest", "--confirm", lab.name)
     assert_repaired(lab)
     backup = done.json()
-    assert (done.code, backup["node"], backup["problem_codes"]) == (1, "n2", ["data-differs"])
+    assert done.code == exit_codes.FAILED
+    assert backup["node"] == "n2"
+    assert backup["problem_codes"] == ["data-differs"]
     assert backup["agreement"] == {
         "verdict": "confirmed",
         "members": ["n1", "n2"],
@@ -79,9 +82,9 @@ def test_compare_finds_damage_after_a_compaction_and_its_advice_repairs_it(lab_f
     leader = drive.document(lab, "status")["leader"]
     damage(lab.node(leader))
     with drive.untouched(lab, but="/var/lib/etcd/member/"):
-        report = failure_report(lab, 1, "compare")
+        report = failure_report(lab, exit_codes.FAILED, "compare")
     assert (report["odd"], [difference["key"] for difference in report["differences"]]) == ([leader], [KEY])
-    obey(lab, *commands(report["hint"]))
+    run_advised(lab, *commands(report["hint"]))
     assert_repaired(lab)
 
 
@@ -90,35 +93,37 @@ def test_sound_follower_that_cannot_start_is_not_replaced_from_the_odd_leader(la
     execute(lab.node("n2"), "systemctl restart --no-block etcd")
     crashes = "journalctl -u etcd | grep -c 'data inconsistency' || true"
     until(lambda: int(execute(lab.node("n2"), crashes)), lambda: "n2 has started")
+
     for task in ("replace-node", "remove-node"):
-        refused = failure_report(lab, 4, task, "--name", "n2", "--confirm", lab.name)
+        refused = failure_report(lab, exit_codes.REFUSED, task, "--name", "n2", "--confirm", lab.name)
         assert "one against one" in refused["error"]
-    assert failure_report(lab, 1, "backup")["agreement"]["verdict"] == "disputed"
+    assert failure_report(lab, exit_codes.FAILED, "backup")["agreement"]["verdict"] == "disputed"
     assert drive.run(lab, "backup.list", "--check").code == exit_codes.FAILED
-    report = failure_report(lab, 1, "compare")
+
+    report = failure_report(lab, exit_codes.FAILED, "compare")
     assert (report["majority"], report["odd"]) == (["n2", "n3"], ["n1"])
-    obey(lab, *commands(report["hint"]))
+    run_advised(lab, *commands(report["hint"]))
     assert_repaired(lab)
 
 
 def test_one_against_one_shows_how_to_decide(lab):
     damage(lab.node("n1"))
     execute(lab.node("n2"), "systemctl stop etcd && rm -r /var/lib/etcd/member")
-    report = failure_report(lab, 1, "compare")
+    report = failure_report(lab, exit_codes.FAILED, "compare")
     assert (report["groups"], report["odd"]) == ([["n1"], ["n3"]], [])
     # The hint has a command to read the value on each side, and then the commands to keep either side.
     read_n1, read_n3, _, stop, _, from_n3 = commands(report["hint"])
     assert [drive.must(lab, *read).out.split()[-1] for read in (read_n1, read_n3)] == [EVIL, GOOD]
-    obey(lab, stop, from_n3)
+    run_advised(lab, stop, from_n3)
     assert_repaired(lab)
 
 
 def test_odd_member_that_cannot_start_is_named_by_its_database_file(lab):
     damage(lab.node("n3"))
     execute(lab.node("n3"), "systemctl restart etcd || true")
-    report = failure_report(lab, 1, "compare")
+    report = failure_report(lab, exit_codes.FAILED, "compare")
     assert report["odd"] == ["n3"]
-    obey(lab, *commands(report["hint"]))
+    run_advised(lab, *commands(report["hint"]))
     assert_repaired(lab)
 
 
@@ -127,7 +132,7 @@ def test_backup_without_a_quorum_passes_over_the_odd_member(lab):
     damage(lab.node("n1"))
     for node in reversed(lab.nodes):
         execute(node, "systemctl stop etcd")
-    backup = failure_report(lab, 1, "backup")
+    backup = failure_report(lab, exit_codes.FAILED, "backup")
     assert (backup["agreement"]["verdict"], backup["agreement"]["others"]) == ("unconfirmed", ["n1"])
     drive.must(lab, "restore", "--from", backup["name"], "--confirm", lab.name)
     assert_repaired(lab)
@@ -144,20 +149,21 @@ def test_undo_does_not_spread_the_odd_members_old_data(lab):
 
 
 def test_recover_does_not_choose_between_survivors_that_differ(lab_factory):
-    lab = lab_factory(4)
+    lab = lab_factory(nodes=4)
     drive.deploy(lab)
     damaged_value.put(lab)
     damage(lab.node("n2"))
     for node in lab.nodes[2:]:
         execute(node, "systemctl stop etcd && rm -r /var/lib/etcd/member")
     drive.must(lab, "stop", "--confirm", lab.name)
-    assert "one against one" in failure_report(lab, 4, "recover", "--confirm", lab.name)["error"]
+    refused = failure_report(lab, exit_codes.REFUSED, "recover", "--confirm", lab.name)
+    assert "one against one" in refused["error"]
     drive.must(lab, "recover", "--node", "n1", "--confirm", lab.name)
     assert_repaired(lab)
 
 
 def test_new_host_gets_no_data_from_the_odd_leader(lab_factory):
-    lab = lab_factory(4)
+    lab = lab_factory(nodes=4)
     drive.name_only(lab, "n1", "n2", "n3")
     drive.deploy(lab)
     damaged_value.put(lab)
@@ -170,7 +176,7 @@ def test_new_host_gets_no_data_from_the_odd_leader(lab_factory):
         "replace-node --name n2 --with n4 -y",
         "remove-node --name n3 -y",
     ):
-        assert "the data of n1 differs" in failure_report(lab, 4, *words.split())["error"]
+        assert "the data of n1 differs" in failure_report(lab, exit_codes.REFUSED, *words.split())["error"]
     drive.must(lab, "replace-node", "--name", "n1", "--with", "n4", "--confirm", lab.name)
     assert values(lab.nodes[1:]) == {GOOD}
 
@@ -179,5 +185,6 @@ def test_keys_are_not_restored_from_the_odd_leaders_history(lab):
     damage(lab.node("n1"))
     revision = execute(lab.node("n2"), 'etcdctl.sh get "$1" -w fields | grep ModRevision', KEY).split()[-1]
     execute(lab.node("n2"), 'etcdctl.sh del "$1"', KEY)
-    refused = failure_report(lab, 4, "restore", "--revision", revision, "--key", KEY, "-y")
-    assert (refused["error_code"], values(lab.nodes)) == ("data-differs", {""})
+    refused = failure_report(lab, exit_codes.REFUSED, "restore", "--revision", revision, "--key", KEY, "-y")
+    assert refused["error_code"] == "data-differs"
+    assert values(lab.nodes) == {""}

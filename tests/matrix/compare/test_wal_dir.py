@@ -11,6 +11,7 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute, write
 from etcdctl_remote.lab.model import each
+from tests import exit_codes
 from tests.cluster import adopting, attached, installers
 from tests.cluster.installers import INSTALLERS, installed
 from tests.waiting import until
@@ -65,7 +66,7 @@ def initial_cluster(nodes):
 def hand_out_snapshot(lab, installer):
     installers.etcdctl(lab.nodes[0], installer, "snapshot", "save", SNAPSHOT)
     content = bytes.fromhex(execute(lab.nodes[0], 'od -An -v -tx1 "$1"', SNAPSHOT))
-    each(lab.nodes, lambda node: write(node, SNAPSHOT, content, 0o644))
+    each(lab.nodes, lambda node: write(node, SNAPSHOT, content, mode=0o644))
 
 
 def restore_by_hand(nodes, installer, commands):
@@ -118,7 +119,7 @@ def join_after_a_restore_that_keeps_the_log(lab):
 
 def type_printed_repair(lab, name):
     """Run each command of the refusal on the host that it names, and return the commands."""
-    refusal = attached.run(lab, f"replace-node --name {name} -y", 4).err
+    refusal = attached.run(lab, f"replace-node --name {name} -y", code=exit_codes.REFUSED).err
     printed = re.findall(r"^ +on (this computer|\w+): `(.*)`$", refusal, re.M)
     for host, command in printed:
         if host == "this computer":
@@ -130,26 +131,28 @@ def type_printed_repair(lab, name):
 
 
 def test_a_member_that_joins_empty_is_found_and_gets_all_keys(lab_factory, tmp_path):
-    lab = lab_factory(4)
+    lab = lab_factory(nodes=4)
     with installed(lab, ON_3_4, tmp_path):
         fill(lab, ON_3_4)
         join_after_a_restore_that_keeps_the_log(lab)
         assert key_counts(lab, ON_3_4) == [200, 200, 200, 0]
         adopting.attach(lab)
         before = attached.owners_files(lab)
+
+        # Every task sees that the data differs, even with the empty member as the leader.
         attached.run(lab, "move-leader --to n4 -y")
-        attached.run(lab, "health", 1)
+        attached.run(lab, "health", code=exit_codes.FAILED)
         status = attached.status(lab)
         assert status["state"] == "degraded"
         advice = status["advice"][status["advice_codes"].index("data-differs")]
         assert "revision" in advice
         assert "`compare`" in advice
-        backup = attached.run(lab, "backup -o json", 1).json()
+        backup = attached.run(lab, "backup -o json", code=exit_codes.FAILED).json()
         assert backup["problem_codes"] == ["data-differs"]
         assert backup["agreement"]["members"] == ["n1", "n2", "n3"]
         assert backup["content"]["keys"] == 201  # with the installer's own key
         assert backup["stored"]
-        compared = attached.run(lab, "compare", 1)
+        compared = attached.run(lab, "compare", code=exit_codes.FAILED)
         assert "`replace-node --name n4`" in compared.out + compared.err
 
         type_printed_repair(lab, "n4")
@@ -165,14 +168,17 @@ def test_a_leader_with_wrong_values_and_a_member_without_directories_are_repaire
     with installed(lab3, ON_3_6, tmp_path):
         fill(lab3, ON_3_6)
         adopting.attach(lab3)
+
+        # The leader has wrong values.
         systemctl([node], "stop", ON_3_6)
         execute(node, DAMAGE, f"{ON_3_6.data}/member/snap/db")
         systemctl([node], "start", ON_3_6)
         attached.run(lab3, "move-leader --to n3 -y")
-        attached.run(lab3, "compare", 1)
+        attached.run(lab3, "compare", code=exit_codes.FAILED)
         assert type_printed_repair(lab3, "n3")[0] == "move-leader --to n1"
         assert "EVIL" not in installers.etcdctl(node, ON_3_6, "get", "/app/", "--prefix")
 
+        # The member has lost both directories.
         systemctl([node], "stop", ON_3_6)
         execute(node, 'rm -r "$@"', ON_3_6.data, WAL)
         type_printed_repair(lab3, "n3")
