@@ -15,6 +15,7 @@ from etcdctl_remote.lab.model import Lab, LabNode, each
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Command
 from etcdctl_remote.values.secret import Secret
+from tests import exit_codes
 from tests.cluster import drive, terminal
 from tests.lab.fixture_types import LabFactory
 
@@ -40,7 +41,7 @@ def package(tmp_path_factory: pytest.TempPathFactory) -> bytes:
 
 def test_etcd_package_and_sudo_input_logging_are_reported_with_a_fix(lab3: Lab, package: bytes) -> None:
     first, second, third = lab3.nodes
-    each(lab3.nodes, lambda node: write(node, "/etc/sudoers.d/habits", SUDOERS.encode(), 0o440))
+    each(lab3.nodes, lambda node: write(node, "/etc/sudoers.d/habits", SUDOERS.encode(), mode=0o440))
     each(lab3.nodes, lambda node: write(node, PACKAGE, package))
     # n1 has the package, disabled and without data. n3 has its running etcd.
     execute(first, f"{INSTALL} && systemctl disable -q --now etcd && mv /var/lib/etcd /srv/others")
@@ -48,7 +49,7 @@ def test_etcd_package_and_sudo_input_logging_are_reported_with_a_fix(lab3: Lab, 
     execute(third, INSTALL)
     drive.assert_fails(
         lab3,
-        4,
+        exit_codes.REFUSED,
         "n3: etcd",
         "from another installation is running here",
         "An etcd package is installed",
@@ -56,26 +57,29 @@ def test_etcd_package_and_sudo_input_logging_are_reported_with_a_fix(lab3: Lab, 
     )
     execute(third, "apt-get purge -y etcd-server")
 
+    # `check` warns of the package and of sudo's log. With the advice, no key reaches that log.
     findings = _findings(lab3)
     assert findings["package"].keys() == {"n1"}
     assert findings["sudo log"].keys() == {"n1", "n2", "n3"}
     with drive.untouched(lab3):
-        drive.assert_fails(lab3, 4, "private keys", "NOLOG_INPUT")  # exit 4: refused
+        drive.assert_fails(lab3, exit_codes.REFUSED, "private keys", "NOLOG_INPUT")
     for node in lab3.nodes:
-        _obey(node, findings["sudo log"][node.name])
+        _run_advised(node, findings["sudo log"][node.name])
     drive.deploy(lab3)
     assert each(lab3.nodes, lambda node: execute(node, FIND_LOGGED_KEYS)) == [""] * 3
 
+    # The manual's command works with this `secure_path`.
     wrapper = re.search(r"`(sudo \S+etcdctl\.sh member list)`", Path("docs/files.md").read_text("utf-8"))
     assert wrapper
     assert _as_ops(first, wrapper[1]).count("started") == 3
 
+    # The advice removes the package, and disturbs no member.
     execute(second, INSTALL)
     pids = drive.pids(lab3)
     (note,) = (note for note in drive.document(lab3, "plan")["notes"] if "etcd-server" in note)
     assert note.startswith("n1, n2: ")
     for node in (first, second):
-        _obey(node, note)
+        _run_advised(node, note)
         execute(
             node,
             "! dpkg -l etcd-server 2>/dev/null | grep -E '^[a-z]{2} ' && id etcd && systemctl is-enabled etcd",
@@ -106,7 +110,7 @@ def _findings(lab: Lab) -> dict[str, dict[str, str]]:
     return findings
 
 
-def _obey(node: LabNode, advice: str) -> None:
+def _run_advised(node: LabNode, advice: str) -> None:
     """Run the `sudo` commands in a message as the login user."""
     commands = re.findall(r"`(sudo [^`]+)`", advice)
     assert commands, advice

@@ -11,6 +11,7 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, LabNode
+from tests import exit_codes
 from tests.cluster import drive
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
@@ -31,7 +32,7 @@ def named_lab(lab3: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Ite
     for node in lab3.nodes:
         execute(node, "cp /etc/hosts /run/hosts.before; cp /etc/resolv.conf /run/resolv.before")
         execute(node, "echo nameserver 127.0.0.1 >/etc/resolv.conf")  # no query leaves the node
-        _set_resolver(lab3, node, {})
+        _set_resolver(lab3, node, overrides={})
     yield lab3
     for node in lab3.nodes:
         execute(node, "cat /run/hosts.before >/etc/hosts; cat /run/resolv.before >/etc/resolv.conf")
@@ -63,18 +64,22 @@ def test_nodes_with_only_a_name_are_deployed_and_survive_outages(named_lab: Lab)
         alt_names = execute(node, 'openssl x509 -noout -ext subjectAltName -in "$1/server.crt"', drive.PKI)
         assert f"DNS:{NAMES[node.name].lower()}" in alt_names
     drive.assert_converged(named_lab)
+
+    # The same values without units are no change.
     drive.edit(
         named_lab,
         settings="{quota-backend-bytes: 8589934592, heartbeat-interval: 250, election-timeout: 2500}",
     )
     drive.assert_converged(named_lab)
 
+    # n2 no longer resolves its own name.
     _set_resolver(named_lab, n2, {"n2": []})
     drive.assert_line(
         drive.must(named_lab, "status"), f"n2: {NAMES['n2']} does not resolve", f"using {n2.address}"
     )
-    _set_resolver(named_lab, n2, {})
+    _set_resolver(named_lab, n2, overrides={})
 
+    # n3 is down, and is removed.
     execute(n3, "systemctl stop etcd ssh.socket ssh; true")
     try:
         for task in ("status", "check", "certs.list"):
@@ -93,7 +98,9 @@ def test_a_name_that_gives_no_address_of_its_host_is_refused_before_a_change(nam
     _set_resolver(named_lab, n1, {"n1": []})
     _set_resolver(named_lab, n2, {"n2": ["192.0.2.9"]})
     with drive.untouched(named_lab):
-        done = drive.assert_fails(named_lab, 2, "etcd1.lab.test does not resolve", "resolves to 192.0.2.9")
+        done = drive.assert_fails(
+            named_lab, exit_codes.USAGE, "etcd1.lab.test does not resolve", "resolves to 192.0.2.9"
+        )
     drive.assert_line(done, f"{{address: {n2.address}, advertise: {NAMES['n2']}")
 
 

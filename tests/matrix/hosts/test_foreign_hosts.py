@@ -101,7 +101,8 @@ def test_etcd_of_another_installation_is_reported_and_left_running(lab3: Lab) ->
         for words in (*CHANGING, *((task, "--confirm", lab3.name) for task in NEED_CONFIRM)):
             assert_refused(lab3, *words, message=running)
         replacing = drive.run(lab3, "deploy", "--replace", "--confirm", lab3.name)
-        assert (replacing.code, "the key precious was written" in replacing.err) == (4, True), replacing
+        assert replacing.code == exit_codes.REFUSED, replacing
+        assert "the key precious was written" in replacing.err, replacing
     assert precious_values(lab3) == ["kept"] * 3
     assert not (lab3.state / "certs").exists()
 
@@ -149,7 +150,7 @@ def test_copied_inventory_is_refused_under_another_cluster_name(lab3: Lab, tmp_p
 def test_reinstalled_hosts_rejoin_with_their_kept_data(lab3: Lab) -> None:
     saved_cluster.restore(lab3)
     members = drive.pids(lab3).keys()
-    for count in (1, 2, 3):
+    for count in (1, 2, 3):  # how many hosts are reinstalled at once
         drive.put(lab3.nodes[0], "precious", f"kept {count}")
         each(lab3.nodes[-count:], lambda node: execute(node, REINSTALL))
         drive.deploy(lab3)
@@ -167,11 +168,14 @@ def test_reinstalled_host_with_unknown_data_is_replaced_by_the_advice(lab3: Lab)
         lab3.nodes[2], "dd if=/dev/zero of=$(echo /var/lib/etcd/member/wal/*.wal) bs=256 count=1 conv=notrunc"
     )
     execute(lab3.nodes[2], "cd /var/lib/etcd; mkdir -p default/member/wal; chown -R --reference=. default")
+
     done = drive.assert_fails(
-        lab3, 4, "n3: the cluster has a member on this host", "`replace-node --name n3`"
+        lab3, exit_codes.REFUSED, "n3: the cluster has a member on this host", "`replace-node --name n3`"
     )
-    (aside,) = re.findall(r"`sudo (sh -c '.*?')`", done.err)
-    execute(lab3.nodes[2], aside)
+    (move_aside,) = re.findall(r"`sudo (sh -c '.*?')`", done.err)
+    execute(lab3.nodes[2], move_aside)
+
+    # A directory of others still blocks the replacement.
     done = drive.run(lab3, "replace-node", "--name", "n3", "-y")
     assert done.code == exit_codes.REFUSED, done
     drive.assert_line(done, "n3: /var/lib/etcd", "does not belong to etcd: move those files elsewhere")
@@ -196,7 +200,8 @@ def test_a_directory_with_files_of_others_stays_as_it_is(lab3: Lab) -> None:
     assert owners_and_modes() == before
     drive.must(lab3, "backup")
     drive.must(lab3, "restore", "--from", "latest", "--confirm", lab3.name)
-    assert (owners_and_modes(), drive.get(lab3.nodes[1], "precious")) == (before, "kept")
+    assert owners_and_modes() == before
+    assert drive.get(lab3.nodes[1], "precious") == "kept"
     drive.assert_converged(lab3)
     drive.must(lab3, "destroy", "--confirm", lab3.name)
     assert owners_and_modes() == before
@@ -204,7 +209,7 @@ def test_a_directory_with_files_of_others_stays_as_it_is(lab3: Lab) -> None:
 
 
 def test_data_that_was_restored_by_hand_stays_where_it_is(lab_factory: drive.Factory) -> None:
-    lab = lab_factory(1)
+    lab = lab_factory(nodes=1)
     (node,) = lab.nodes
     drive.deploy(lab)
     drive.must(lab, "backup")

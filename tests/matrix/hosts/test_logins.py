@@ -122,11 +122,12 @@ def test_login_missing_from_sudoers_is_reported_and_the_advice_works(lab3: Lab, 
 def test_root_login_works_with_an_encrypted_key_in_an_agent(lab3: Lab, tmp_path: Path) -> None:
     key = terminal.encrypted_key(lab3)
     terminal.login(lab3, "root", key)
-    done = drive.assert_fails(lab3, 3, "passphrase", "ssh-add")
-    assert str(key) in done.err
+    without_agent = drive.assert_fails(lab3, exit_codes.UNREACHABLE, "passphrase", "ssh-add")
+    assert str(key) in without_agent.err
+
     with _agent(key, tmp_path) as socket:
-        done = drive.finish(drive.start(lab3, "deploy", "-y", env={"SSH_AUTH_SOCK": socket}))
-        assert done.code == 0, str(done)
+        deployed = drive.finish(drive.start(lab3, "deploy", "-y", env={"SSH_AUTH_SOCK": socket}))
+        assert deployed.code == 0, str(deployed)
     assert drive.start_counts(lab3) == {"n1": 1, "n2": 1, "n3": 1}
     for node in lab3.nodes:
         assert execute(node, f"{JOURNAL} _COMM=sudo || true") == "", "root needs no sudo"

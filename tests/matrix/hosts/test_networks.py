@@ -12,6 +12,7 @@ from cryptography.hazmat.primitives.asymmetric.rsa import RSAPublicKey
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, LabNode, each
+from tests import exit_codes
 from tests.cluster import drive
 from tests.lab.fixture_types import LabFactory
 
@@ -54,13 +55,13 @@ def test_certificates_rotate_with_a_second_peer_listener_on_another_port(lab3: L
 def test_deploy_works_with_an_interface_instead_of_an_address(lab3: Lab) -> None:
     for node in lab3.nodes:
         drive.edit_node(lab3, node.name, f"{{host: {node.address}, interface: wg0}}")
-    done = drive.assert_fails(lab3, 2, "the interface wg0 does not exist")
+    done = drive.assert_fails(lab3, exit_codes.USAGE, "the interface wg0 does not exist")
     for node in lab3.nodes:
         drive.assert_line(done, f"{node.name}:")
     with _overlay(lab3):
         _deploy_and_verify(lab3)
         health = drive.must(lab3, "health").out
-        for number, node in enumerate(lab3.nodes, 11):  # the last octets of `_overlay`
+        for number, node in enumerate(lab3.nodes, start=11):  # the last octets of `_overlay`
             assert f"https://192.0.2.{number}:2379 is healthy" in health
             assert node.address not in execute(node, "ss -Hltn 'sport = :2379 or sport = :2380'")
             alt_names = execute(node, 'openssl x509 -noout -ext subjectAltName -in "$1/peer.crt"', drive.PKI)
@@ -71,7 +72,7 @@ def test_deploy_works_with_an_interface_instead_of_an_address(lab3: Lab) -> None
 @contextmanager
 def _overlay(lab: Lab) -> Iterator[None]:
     """Give each node an address on an interface wg0, which the others reach through its first interface."""
-    addresses = {node: f"192.0.2.{number}" for number, node in enumerate(lab.nodes, 11)}
+    addresses = {node: f"192.0.2.{number}" for number, node in enumerate(lab.nodes, start=11)}
     try:
         for node, address in addresses.items():
             execute(node, 'ip link add wg0 type veth peer name wg0p && ip addr add "$1/32" dev wg0', address)
@@ -89,7 +90,7 @@ def _overlay(lab: Lab) -> Iterator[None]:
 
 
 def test_deploy_works_behind_nat(lab3: Lab) -> None:
-    public_addresses = {node: f"198.51.100.{number}" for number, node in enumerate(lab3.nodes, 11)}
+    public_addresses = {node: f"198.51.100.{number}" for number, node in enumerate(lab3.nodes, start=11)}
     for node, public in public_addresses.items():
         drive.edit_node(lab3, node.name, f"{{address: {node.address}, advertise: {public}}}")
     with _nat(public_addresses):
@@ -150,7 +151,7 @@ def test_deploy_works_through_a_jump_host_and_checks_its_host_key(lab_factory: L
     each(lab.nodes, lambda node: execute(node, ALLOW_ONLY_JUMP, jump.address))
     execute(jump, NEW_KEYS)
     try:
-        done = drive.assert_fails(lab, 3, "has changed", jump.address, "ssh-keygen -R")  # exit 3: no access
+        done = drive.assert_fails(lab, exit_codes.UNREACHABLE, "has changed", jump.address, "ssh-keygen -R")
         assert done.err.count("SHA256:") >= 2, str(done)
         # No node was logged in to: `-g Accepted` finds no line of sshd.
         assert all(
@@ -181,8 +182,8 @@ def test_deploy_works_with_custom_ports_paths_user_and_key_type(lab3: Lab) -> No
     _deploy_and_verify(lab3)
     assert drive.must(lab3, "health").out.count(":12379 is healthy") == 3
     for node in lab3.nodes:
-        client = drive.served_certificate(node, 12379)
-        peer = drive.served_certificate(node, 12380)
+        client = drive.served_certificate(node, port=12379)
+        peer = drive.served_certificate(node, port=12380)
         assert client.issuer == peer.issuer
         assert _key_type(client) == _key_type(peer) == "secp384r1"
         owners = execute(
@@ -198,34 +199,35 @@ def test_deploy_works_with_custom_ports_paths_user_and_key_type(lab3: Lab) -> No
             "/mnt/kv/wal/"
         )
         assert execute(node, "ls -d /etc/etcd /var/lib/etcd /usr/local/bin/etcd* 2>/dev/null; true") == ""
-        assert "etcd_server_has_leader 1" in _metrics(node, "-cert $p/etcdctl.crt -key $p/etcdctl.key")
-        assert "etcd_server_has_leader" not in _metrics(node, "")
+        certificate_flags = "-cert $p/etcdctl.crt -key $p/etcdctl.key"
+        assert "etcd_server_has_leader 1" in _metrics(node, certificate_flags)
+        assert "etcd_server_has_leader" not in _metrics(node, certificate_flags="")
     _unmount_and_remount_wal(lab3, lab3.node("n2"))
 
 
 def _unmount_and_remount_wal(lab: Lab, node: LabNode) -> None:
     execute(node, "systemctl stop etcd && mv /mnt/kv/wal /mnt/kv/unmounted && systemctl start etcd; true")
     assert execute(node, "systemctl show -P MainPID etcd").strip() == "0"
-    with drive.untouched(lab, "/srv/kv/"):
-        done = drive.assert_fails(lab, 4, "nothing was changed")  # exit 4: refused
+    with drive.untouched(lab, but="/srv/kv/"):
+        done = drive.assert_fails(lab, exit_codes.REFUSED, "nothing was changed")
         drive.assert_line(done, "n2:", "/mnt/kv/wal does not exist", "mount it")
     execute(node, "mv /mnt/kv/unmounted /mnt/kv/wal")
     drive.deploy(lab)
     assert drive.get(node, "deployed") == "in the end"
 
 
-def _metrics(node: LabNode, certificate: str) -> str:
+def _metrics(node: LabNode, certificate_flags: str) -> str:
     script = f"""p=/etc/kv/pki/current
     printf 'GET /metrics HTTP/1.0\\r\\n\\r\\n' |
-        openssl s_client -quiet -CAfile $p/ca.crt {certificate} -connect "$1:12381" 2>/dev/null; true"""
+        openssl s_client -quiet -CAfile $p/ca.crt {certificate_flags} -connect "$1:12381" 2>/dev/null; true"""
     return execute(node, script, node.address)
 
 
 def test_deploy_works_with_rsa_keys(lab_factory: LabFactory) -> None:
-    lab = lab_factory(1)
+    lab = lab_factory(nodes=1)
     drive.edit(lab, pki="{key: rsa-2048}")
     _deploy_and_verify(lab)
-    assert _key_type(drive.served_certificate(lab.nodes[0], 2379)) == "rsa 2048"
+    assert _key_type(drive.served_certificate(lab.nodes[0], port=2379)) == "rsa 2048"
     for authority in lab.state.glob("certs/*/ca/*/*.crt"):
         assert _key_type(x509.load_pem_x509_certificate(authority.read_bytes())) == "rsa 2048"
 

@@ -20,6 +20,7 @@ from etcdctl_remote.plan.steps.data import SetAside
 from etcdctl_remote.plan.steps.release import SaveSnapshot
 from etcdctl_remote.plan.steps.restore import PREPARED
 from etcdctl_remote.remote.fleet import Fleet
+from tests import exit_codes
 from tests.cluster import drive, invariants, saved_cluster
 from tests.unit.observed.bolt import database, log
 
@@ -61,11 +62,13 @@ def test_destroy_does_not_follow_links_planted_by_the_etcd_user(lab3: Lab, words
         as_etcd_user(second, "mkfifo etcdctl-remote.identity; mkdir a; ln -s /srv/theirs a/b")
         as_etcd_user(third, "mkdir etcdctl-remote.identity; ln -s /srv/secret etcdctl-remote.identity/a")
         drive.must(lab3, "destroy", "--confirm", lab3.name, "-y", *words)
+
     # What must remain below /var/lib on each node: the planted entries that are no member's data.
     stays = {"n1": ["etcd", "etcd/moved"], "n2": ["etcd", "etcd/a", "etcd/a/b"], "n3": []}
-    record = [] if words else ["etcdctl-remote", "etcdctl-remote/last-change"]
+    deletes_data = "--delete-data" in words
+    record = [] if deletes_data else ["etcdctl-remote", "etcdctl-remote/last-change"]
     for node in lab3.nodes:
-        if not words:
+        if not deletes_data:
             aside = f"{DATA}/moved-aside.*" if stays[node.name] else f"{DATA}.*"
             assert f'"name": "{node.name}"' in execute(
                 node, f"cat {aside}/etcdctl-remote.identity && rm -r {aside}"
@@ -99,7 +102,8 @@ def test_restore_and_undo_do_not_follow_links_planted_by_the_etcd_user(lab3: Lab
             "cd moved-aside.2*; mv etcdctl-remote.identity mine; ln -s /srv/secret etcdctl-remote.identity",
         )
         done = drive.run(lab3, "restore", "--undo", "--confirm", lab3.name)
-        assert (done.code, "the data next to it; nothing was changed" in done.err) == (4, True), done
+        assert done.code == exit_codes.REFUSED, done
+        assert "the data next to it; nothing was changed" in done.err, done
         assert "root's" not in execute(first, "cat /etc/etcd/identity")
         as_etcd_user(first, "cd moved-aside.2*[0-9]; mv -T mine etcdctl-remote.identity")
         drive.must(lab3, "restore", "--undo", "--confirm", lab3.name)
@@ -167,6 +171,8 @@ def test_snapshot_on_a_node_avoids_another_users_temporary_folder(lab3: Lab, tmp
     with files_of_root(lab3):
         each(lab3.nodes, lambda node: execute(node, 'exec runuser -u nobody -- sh -euc "$1"', PLANT_FOLDERS))
         execute(first, "mkdir /var/tmp/etcdctl-remote-snapshot.ours")
+
+        # Without the lab's archives this computer has no etcd, so a node runs the test restore.
         text = lab3.inventory.read_text("utf-8")
         drive.edit(lab3, release="{}")
         done = drive.run(lab3, "backup", "-o", "json", env={"XDG_CACHE_HOME": str(tmp_path / "cache")})
@@ -176,6 +182,7 @@ def test_snapshot_on_a_node_avoids_another_users_temporary_folder(lab3: Lab, tmp
         assert drill["ok"]
         assert drill["where"] in {node.name for node in lab3.nodes}
 
+        # Run the step that saves a snapshot on a node.
         words = ("/usr/local/bin/etcdctl", f"--endpoints=https://{first.address}:2379")
         files = (
             f"--cacert={drive.PKI}/ca.crt",

@@ -41,19 +41,24 @@ def test_mirror_login_is_used_and_never_shown_or_stored(
     lab.inventory.write_bytes(b"\xff\xfe" + text.replace("\n", "\r\n").encode("utf-16-le"))
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     try:
-        runs = [drive.must(lab, "check"), drive.run(lab, "plan"), drive.deploy(lab)]
+        first_check = drive.must(lab, "check")
+        runs = [first_check, drive.run(lab, "plan"), drive.deploy(lab)]
+
+        # The mirror now rejects the login.
         mirror.login = "me:another"
         monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "empty"))
         runs += [drive.run(lab, "check"), drive.must(lab, "audit")]
     finally:
         server.shutdown()
         server.server_close()
-    assert "laptop" in runs[0].out
-    assert "others can read a login" in runs[0].out
+
+    assert "laptop" in first_check.out
+    assert "others can read a login" in first_check.out
     output = "".join(done.out + done.err for done in runs)
     assert "s3cret" not in output + beside(lab.inventory).read_text("utf-8")
     assert execute(lab.nodes[0], FIND_LOGIN) == ""
 
+    # Standard output is a full disk.
     drive.must(lab, "backup", "--yes")
     environ = {**os.environ, "ETCDCTLREMOTE_INVENTORY": str(lab.inventory), "PYTHONPATH": str(drive.ROOT)}
     for task in ("status", "health", "logs", "etcdctl -c 'get / --prefix --keys-only -w json'"):
@@ -64,6 +69,7 @@ def test_mirror_login_is_used_and_never_shown_or_stored(
         lines = [line for line in done.stderr.splitlines() if not line.startswith("connecting to")]
         assert lines == ["error: cannot write to standard output: No space left on device"], task
         assert done.returncode == exit_codes.FAILED
+
     # etcdctl warns of every unknown `ETCDCTL_*` variable. Our own variable has no underscore there, and causes no warning.
     plain = (
         "ETCDCTLREMOTE_INVENTORY=x etcdctl.sh get a 2>&1; ETCDCTL_REMOTE_INVENTORY=x etcdctl.sh get a 2>&1"

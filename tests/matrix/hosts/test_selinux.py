@@ -7,7 +7,7 @@ import pytest
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import each
-from tests import released
+from tests import exit_codes, released
 from tests.cluster import compatibility, drive
 from tests.cluster.status_queries import DATA, status_advice, wait_until
 
@@ -43,6 +43,7 @@ def test_guard_moves_to_a_command_without_a_restart_and_still_protects(lab_facto
     drive.must(lab, "deploy", "-y", program=old_program)
     drive.put(first, "precious", "kept")
     assert "*.wal" in execute(first, ASSERTIONS)  # the release guards by the unit's assertions
+
     processes = drive.pids(lab)
     drive.deploy(lab)
     drive.assert_converged(lab)
@@ -50,15 +51,18 @@ def test_guard_moves_to_a_command_without_a_restart_and_still_protects(lab_facto
     # The unit now has no assertions.
     assert [execute(node, ASSERTIONS).split()[1] for node in lab.nodes] == ["0"] * 3
 
+    # The guard accepts a log behind a link.
     execute(first, LINK_LOG)
     assert drive.get(first, "precious") == "kept"
 
+    # Both versions report a unit that names another data directory.
     execute(second, CHANGE_DATA_DIR)
     for program in (old_program, drive.PROGRAM):
         advice = drive.run(lab, "status", "-o", "json", program=program).json()["advice"]
         assert f"points etcd to {DATA}/default, but its data is in {DATA}" in "\n".join(advice)
     drive.deploy(lab)
 
+    # A member that has lost its data does not start.
     execute(third, f"rm -r {DATA}/member; kill -9 $(systemctl show -P MainPID etcd)")
     wait_until(lambda: execute(third, "systemctl is-active etcd; :").strip() in ("failed", "inactive"))
     with pytest.raises(Failed):
@@ -66,7 +70,8 @@ def test_guard_moves_to_a_command_without_a_restart_and_still_protects(lab_facto
     wait_until(lambda: execute(third, "systemctl show -P SubState etcd").strip() in ("failed", "dead"))
     assert execute(third, f"ls {DATA}") == ""
     assert "`replace-node --name n3`" in status_advice(lab)
-    drive.assert_line(drive.assert_fails(lab, 4, "nothing was changed"), "n3:", DATA, "replace-node")
+    refused = drive.assert_fails(lab, exit_codes.REFUSED, "nothing was changed")
+    drive.assert_line(refused, "n3:", DATA, "replace-node")
     drive.must(lab, "replace-node", "--name", "n3", "-y")
     drive.assert_converged(lab)
     assert drive.get(third, "precious") == "kept"

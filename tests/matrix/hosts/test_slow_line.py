@@ -90,10 +90,8 @@ def test_hosts_download_the_release_or_get_an_upload(lab3: Lab) -> None:
         drive.edit(lab3, release=f'{{archive: "{releases.pattern()}", url: "{url}", fetch: hosts}}')
         done = drive.deploy(lab3)
     assert len(mirror.asked) == 2
-    # Only n3 was sent more than 500 kB.
-    assert [line.up.counted[node.name] < 500_000 for node in lab3.nodes] == [True, True, False], (
-        line.up.counted
-    )
+    sent_bytes = line.up.counted
+    assert [node.name for node in lab3.nodes if sent_bytes[node.name] >= 500_000] == ["n3"], sent_bytes
     assert "n3 | cannot download" in done.err
     assert "open-sesame" not in done.out + done.err + execute(lab3.nodes[0], "journalctl -q --no-pager")
     drive.assert_converged(lab3)
