@@ -103,11 +103,11 @@ def test_the_kubernetes_guide_ends_with_a_restored_namespace(release, tmp_path):
 def install_kubernetes(node):
     kubelet.prepare(node)
     (kubectl,) = applications.kubernetes("kubectl", "kubernetes-client", ["kubectl"])
-    write(node, "/usr/local/bin/kubectl", kubectl.read_bytes(), 0o755)
+    write(node, "/usr/local/bin/kubectl", kubectl.read_bytes(), mode=0o755)
     _, manager = control_plane.programs()
-    write(node, f"/opt/{manager.name}", manager.read_bytes(), 0o755)
+    write(node, f"/opt/{manager.name}", manager.read_bytes(), mode=0o755)
     script = KUBEADM_INIT.format(version=applications.KUBERNETES, address=node.address)
-    write(node, "/opt/kubeadm-init", script.encode(), 0o755)
+    write(node, "/opt/kubeadm-init", script.encode(), mode=0o755)
 
 
 def test_the_patroni_guide_ends_with_a_primary_and_a_replica(release, tmp_path):
