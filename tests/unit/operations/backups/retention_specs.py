@@ -6,7 +6,7 @@ from pathlib import Path
 
 from etcdctl_remote.desired.inventory.model import BackupSpec, ClusterSpec, KeepSpec, Version
 
-KEEP_ONE = KeepSpec(1, 0, 0, 0, 0)  # the last one, and no hourly, daily, weekly or monthly ones
+KEEP_ONE = KeepSpec(last=1, hourly=0, daily=0, weekly=0, monthly=0)
 
 
 def retention_spec(keep: KeepSpec = KEEP_ONE) -> ClusterSpec:

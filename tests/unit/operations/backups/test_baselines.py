@@ -26,32 +26,46 @@ from tests.simulation.fake_hosts import ReplaySession, cluster_spec
 from tests.unit.backups.manifests import NOW, backup_with_keys, store, with_signing_key
 from tests.unit.plan.clusters import Voter, cluster_state
 
+CLUSTER_ID = 1
+OTHER_ID = 2
 # A Baseline is a cluster ID, a revision that a task has seen, and the name of its backup, if it has one.
-GOOD = Baseline(1, 288, "good", accepted=True)
-EMPTY = Baseline(1, 7, "empty", fell_from=288)  # a backup taken after the fall
-OBSERVED_FALL = Baseline(1, 7, fell_from=288)  # the fall was seen, but no backup was taken
+GOOD = Baseline(CLUSTER_ID, 288, "good", accepted=True)
+EMPTY = Baseline(CLUSTER_ID, 7, "empty", fell_from=288)  # a backup taken after the fall
+OBSERVED_FALL = Baseline(CLUSTER_ID, 7, fell_from=288)  # the fall was seen, but no backup was taken
 # Each case: the baselines, the revision now, and Fall(revision reached, revision now, last good backup) or None.
 CASES = {
     "nothing is known": ([], 1, None),
     "an idle cluster": ([GOOD], 288, None),
     "below a backup": ([GOOD], 287, Fall(288, 287, "good")),
-    "below the attach": ([Baseline(1, 288)], 7, Fall(288, 7, "")),
-    "another cluster ID": ([replace(GOOD, cluster_id=2)], 7, None),
+    "below the attach": ([Baseline(CLUSTER_ID, 288)], 7, Fall(288, 7, "")),
+    "another cluster ID": ([replace(GOOD, cluster_id=OTHER_ID)], 7, None),
     "risen again": ([GOOD, EMPTY], 500, Fall(288, 500, "good")),
     "seen, and risen again": ([GOOD, OBSERVED_FALL], 500, Fall(288, 500, "good")),
     "seen, and its backup is gone": ([OBSERVED_FALL], 500, Fall(288, 500, "")),
     "seen below a later file": (
-        [GOOD, Baseline(1, 300, "file"), replace(OBSERVED_FALL, fell_from=300)],
+        [GOOD, Baseline(CLUSTER_ID, 300, "file"), replace(OBSERVED_FALL, fell_from=300)],
         500,
         Fall(300, 500, "file"),
     ),
-    "seen, and restored": ([replace(GOOD, cluster_id=2), replace(OBSERVED_FALL, cluster_id=2)], 500, None),
-    "seen, and accepted": ([GOOD, OBSERVED_FALL, Baseline(1, 8, "new", accepted=True)], 8, None),
-    "seen while it was accepted": ([GOOD, Baseline(1, 8, "new", accepted=True), OBSERVED_FALL], 8, None),
-    "attached again": ([GOOD, Baseline(1, 7)], 7, Fall(288, 7, "good")),
-    "accepted": ([GOOD, EMPTY, Baseline(1, 8, "new", accepted=True)], 8, None),
-    "saved while it was down": ([GOOD, Baseline(1, 300, "file")], 7, Fall(300, 7, "file")),
-    "its first ID again": ([GOOD, Baseline(2, 900, "restored", accepted=True)], 7, Fall(288, 7, "restored")),
+    "seen, and restored": (
+        [replace(GOOD, cluster_id=OTHER_ID), replace(OBSERVED_FALL, cluster_id=OTHER_ID)],
+        500,
+        None,
+    ),
+    "seen, and accepted": ([GOOD, OBSERVED_FALL, Baseline(CLUSTER_ID, 8, "new", accepted=True)], 8, None),
+    "seen while it was accepted": (
+        [GOOD, Baseline(CLUSTER_ID, 8, "new", accepted=True), OBSERVED_FALL],
+        8,
+        None,
+    ),
+    "attached again": ([GOOD, Baseline(CLUSTER_ID, 7)], 7, Fall(288, 7, "good")),
+    "accepted": ([GOOD, EMPTY, Baseline(CLUSTER_ID, 8, "new", accepted=True)], 8, None),
+    "saved while it was down": ([GOOD, Baseline(CLUSTER_ID, 300, "file")], 7, Fall(300, 7, "file")),
+    "its first ID again": (
+        [GOOD, Baseline(OTHER_ID, 900, "restored", accepted=True)],
+        7,
+        Fall(288, 7, "restored"),
+    ),
 }
 
 
@@ -62,33 +76,37 @@ def cluster(tmp_path):
 
 @pytest.mark.parametrize(("baselines", "revision", "fall"), CASES.values(), ids=CASES)
 def test_a_revision_is_judged_by_the_baselines_since_the_last_accepted_one(baselines, revision, fall):
-    assert find_fall(baselines, 1, revision) == fall
+    assert find_fall(baselines, CLUSTER_ID, revision) == fall
 
 
 def test_a_folder_without_a_journal_learns_of_a_fall_from_the_manifests(cluster, tmp_path):
-    good = backup_with_keys(195, 288, hours_ago=2)  # 195 keys at revision 288
-    for backup in (good, backup_with_keys(4, 7, hours_ago=1, fell_from=288)):
+    good = backup_with_keys(keys=195, revision=288, hours_ago=2)
+    for backup in (good, backup_with_keys(keys=4, revision=7, hours_ago=1, fell_from=288)):
         store(Folder(tmp_path / "backups"), backup)
-    assert find_fall(local_baselines(cluster), good.cluster_id, 500) == Fall(288, 500, good.name)
+    assert find_fall(local_baselines(cluster), good.cluster_id, revision=500) == Fall(288, 500, good.name)
 
 
 @pytest.mark.parametrize("forged", [False, True])
 def test_a_colleagues_later_backup_ends_the_fall_unless_it_may_be_forged(cluster, tmp_path, forged):
     Journal(beside(cluster.source), lambda: NOW - timedelta(hours=2))(EMPTY)
-    store(Folder(tmp_path / "backups"), backup_with_keys(4, 8, hours_ago=1, cluster_id=1))
+    store(
+        Folder(tmp_path / "backups"), backup_with_keys(keys=4, revision=8, hours_ago=1, cluster_id=CLUSTER_ID)
+    )
     if forged:
         with_signing_key(tmp_path / "certs/demo")  # with a key, an unsigned backup may be forged
-    assert bool(find_fall(local_baselines(cluster), 1, 8)) is forged
+    assert bool(find_fall(local_baselines(cluster), CLUSTER_ID, revision=8)) is forged
 
 
 def test_the_journals_order_counts_when_the_clock_was_set_back(cluster):
     Journal(beside(cluster.source), lambda: NOW)(EMPTY)
-    Journal(beside(cluster.source), lambda: NOW - timedelta(days=1))(Baseline(1, 8, accepted=True))
-    assert find_fall(local_baselines(cluster), 1, 8) is None
+    Journal(beside(cluster.source), lambda: NOW - timedelta(days=1))(Baseline(CLUSTER_ID, 8, accepted=True))
+    assert find_fall(local_baselines(cluster), CLUSTER_ID, revision=8) is None
 
 
 def test_a_backup_without_a_quorum_proves_its_revision_only_if_it_is_a_database_file(cluster):
-    backup = backup_with_keys(195, 288, hours_ago=1, agreement=Agreement(Confirmation.UNCONFIRMED, ("n1",)))
+    backup = backup_with_keys(
+        keys=195, revision=288, hours_ago=1, agreement=Agreement(Confirmation.UNCONFIRMED, ("n1",))
+    )
     assert baseline_of(cluster, backup) is None
     # Without a quorum, the backup of an attached cluster is a member's database file.
     assert baseline_of(replace(cluster, managed=False), backup) == Baseline(
@@ -97,19 +115,20 @@ def test_a_backup_without_a_quorum_proves_its_revision_only_if_it_is_a_database_
 
 
 def test_a_folder_that_cannot_be_looked_up_is_skipped(cluster, tmp_path):
-    store(Folder(tmp_path / "backups"), backup_with_keys(195, 288, hours_ago=1))
+    store(Folder(tmp_path / "backups"), backup_with_keys(keys=195, revision=288, hours_ago=1))
     cluster = replace(cluster, backup=BackupSpec(to=(f"{'x' * 300}/etcd", "backups")))
     assert [baseline.revision for baseline in local_baselines(cluster)] == [288]
 
 
 def state_at_revision(revision):
     host = cluster_state([Voter()]).hosts["n1"]
-    endpoint = replace(host.endpoint, cluster_id=1, revision=revision)
+    endpoint = replace(host.endpoint, cluster_id=CLUSTER_ID, revision=revision)
     return replace(cluster_state([Voter()]), hosts={"n1": replace(host, endpoint=endpoint)})
 
 
-def observe_revisions(cluster, baselines, first, *later):
-    """Observe revision `first` as `status` does, and return its warnings. A second look then sees `later`."""
+def observe_revisions(cluster, baselines, *, first, second=None):
+    """Observe revision `first` as `status` does, and return its warnings. A second look then sees `second`."""
+    later = [] if second is None else [second]
     warnings = []
     ui = UserInterface(warn=warnings.append)
     session = ReplaySession(cluster, Fleet({}), None, ui, states=map(state_at_revision, later))
@@ -118,17 +137,17 @@ def observe_revisions(cluster, baselines, first, *later):
 
 
 def test_a_fall_is_recorded_once_and_outlasts_new_writes(cluster):
-    observe_revisions(cluster, [GOOD], 7, 7)
-    observe_revisions(cluster, [GOOD, *local_baselines(cluster)], 500)
+    observe_revisions(cluster, [GOOD], first=7, second=7)
+    observe_revisions(cluster, [GOOD, *local_baselines(cluster)], first=500)
     assert local_baselines(cluster) == [OBSERVED_FALL]
 
 
 def test_a_member_that_was_only_behind_leaves_no_record(cluster):
-    observe_revisions(cluster, [GOOD], 280, 288)
+    observe_revisions(cluster, [GOOD], first=280, second=288)
     assert not beside(cluster.source).exists()
 
 
 def test_a_journal_that_cannot_be_written_causes_only_a_warning(cluster):
     beside(cluster.source).mkdir()
-    (warning,) = observe_revisions(cluster, [GOOD], 7, 7)
+    (warning,) = observe_revisions(cluster, [GOOD], first=7, second=7)
     assert "only until new writes" in warning

@@ -26,6 +26,9 @@ from tests.unit.backups.manifests import NOW, manifest, with_signing_key
 from tests.unit.operations.backups.backup_files import flip_bit, put_backup, snapshot_bytes, with_checksums
 
 HOUR = timedelta(hours=1)
+# The order of the stores, as the step of a slice.
+FORWARDS = 1
+BACKWARDS = -1
 
 
 @pytest.fixture
@@ -63,17 +66,16 @@ def fetch_backup(cluster: ClusterSpec, *stores: Folder, name: str = "latest") ->
 def test_latest_is_refused_if_an_unverified_backup_is_the_newest(
     cluster: ClusterSpec, signer: Signer, stores: tuple[Folder, Folder]
 ) -> None:
+    # An older unsigned backup does not matter.
     signed = put_signed_backup(stores[0], manifest(), signer)
     older = put_backup(stores[0], manifest(NOW - HOUR))
     fetched = fetch_backup(cluster, *stores)
     assert (fetched.manifest, fetched.doubt, fetched.notes) == (signed, "", ())
+
+    # Newer backups: one unsigned, one signed with another key, and one of ours without a test restore.
     forged = put_backup(stores[0], manifest(NOW + HOUR))
-    stranger = put_backup(
-        stores[1],
-        sign_manifest(
-            with_checksums(manifest(NOW + 2 * HOUR)), with_signing_key(cluster.source.parent / "x")
-        ),
-    )
+    other_signer = with_signing_key(cluster.source.parent / "x")
+    stranger = put_signed_backup(stores[1], manifest(NOW + 2 * HOUR), other_signer)
     untried = put_signed_backup(stores[0], manifest(NOW + HOUR / 2, drilled=None), signer)
     with pytest.raises(
         Refused,
@@ -83,6 +85,8 @@ def test_latest_is_refused_if_an_unverified_backup_is_the_newest(
     assert caught.value.hosts == {untried.name: "it has had no test restore"}
     assert f"`restore --from {signed.name}`" in caught.value.hint
     assert f"`restore --from {stranger.name}`" in caught.value.hint
+
+    # By name, each can be fetched, with the doubt about its origin.
     assert fetch_backup(cluster, *stores, name=signed.name).doubt == ""
     assert fetch_backup(cluster, *stores, name=forged.name).doubt == "it is not signed"
     assert (
@@ -137,16 +141,17 @@ def test_signed_copy_is_preferred_to_an_unsigned_copy_of_the_same_name(
 ) -> None:
     signed = put_signed_backup(stores[1], manifest(), signer)
     put_backup(stores[0], manifest())
+
     for name in ("latest", signed.name):
         fetched = fetch_backup(cluster, *stores, name=name)
         assert (fetched.manifest, fetched.doubt) == (signed, "")
         assert fetched.notes == (f"{stores[0].url}: its copy of {signed.name} was skipped: it is not signed",)
+
+    # The unsigned copy does not replace a damaged signed one, unless only its store is asked.
     flip_bit(stores[1].path / signed.name)
     with pytest.raises(Damaged):
         fetch_backup(cluster, *stores)
-    assert fetch_backup(cluster, stores[0], name=signed.name).doubt == "it is not signed", (
-        "asked for by its place"
-    )
+    assert fetch_backup(cluster, stores[0], name=signed.name).doubt == "it is not signed"
 
 
 class ChangingStore(Folder):
@@ -232,12 +237,15 @@ def test_future_dated_backup_is_latest_only_if_the_journal_records_it(
     cluster: ClusterSpec, signer: Signer, stores: tuple[Folder, Folder]
 ) -> None:
     now = datetime.now(UTC).replace(microsecond=0)
-    backups = [put_signed_backup(stores[0], manifest(now + at * HOUR), signer) for at in (-9000, 1, 2)]
+    backups = [put_signed_backup(stores[0], manifest(now + hours * HOUR), signer) for hours in (-9000, 1, 2)]
+
     with pytest.raises(
         Refused, match=f"{backups[-1].name} may not be the newest backup: it is dated"
     ) as caught:
         fetch_backup(cluster, *stores)
     assert f"to use this backup, run `restore --from {backups[-1].name}`" in caught.value.hint
+
+    # The journal tells in which order they were taken.
     journal = Journal(beside(cluster.source))
     journal.start("backup", "demo", {})
     for each in backups:
@@ -248,7 +256,7 @@ def test_future_dated_backup_is_latest_only_if_the_journal_records_it(
     assert note.startswith(f"{backups[-1].name}: it is dated")
 
 
-@pytest.mark.parametrize("order", [1, -1], ids=["signed first", "signed last"])
+@pytest.mark.parametrize("order", [FORWARDS, BACKWARDS], ids=["signed first", "signed last"])
 # A backup with `fell_from` was taken after the cluster had lost data, so `latest` skips it.
 @pytest.mark.parametrize("flaw", [{"drills": ()}, {"fell_from": 900}], ids=["undrilled", "fallen"])
 def test_an_unsigned_manifest_does_not_make_a_signed_backup_count(cluster, signer, stores, order, flaw):
@@ -260,7 +268,7 @@ def test_an_unsigned_manifest_does_not_make_a_signed_backup_count(cluster, signe
     assert [note.partition(":")[0] for note in fetched.notes] == [f"{bad.name} is newer, but was skipped"]
 
 
-@pytest.mark.parametrize("order", [1, -1], ids=["counting first", "counting last"])
+@pytest.mark.parametrize("order", [FORWARDS, BACKWARDS], ids=["counting first", "counting last"])
 def test_latest_is_fetched_with_the_manifest_that_made_it_count(cluster, stores, order):
     counting = put_backup(stores[0], manifest())
     put_backup(stores[1], replace(manifest(), fell_from=900))

@@ -1,4 +1,8 @@
-"""When tasks compare the copies of the data (members, moved-aside folders, backups), and when they then refuse."""
+"""When tasks compare the copies of the data (members, moved-aside folders, backups), and when they then refuse.
+
+The cluster is simulated. `apply_fates` stops n1, n2 and n3, and gives each its data: a CURRENT member has all 8 writes,
+a STALE one the first 4, and an EMPTIED one none.
+"""
 
 from __future__ import annotations
 
@@ -15,64 +19,75 @@ from etcdctl_remote.operations.backups.damaged_members import SalvageRequest
 from tests.simulation.damaged_cluster import WRITES, Fate
 from tests.simulation.disasters import WITHOUT_QUORUM, new_rescuer
 
-CURRENT, STALE, DAMAGED, STALE_DAMAGED, WITHOUT_LOG, EMPTIED, GONE, *_ = Fate
+CURRENT = Fate.CURRENT
+STALE = Fate.STALE
+DAMAGED = Fate.DAMAGED
+STALE_DAMAGED = Fate.STALE_DAMAGED
+EMPTIED = Fate.EMPTIED
 
 
 @pytest.fixture
-def rescuer(tmp_path, monkeypatch):
+def operator(tmp_path, monkeypatch):
+    """Return an operator who runs tasks on a simulated cluster that we manage."""
     return new_rescuer("ours", tmp_path, monkeypatch)
 
 
-def test_status_reads_nothing_of_a_healthy_cluster_and_only_the_logs_of_a_stopped_one(rescuer):
-    rescuer.back_up(3)  # a backup of 3 writes; a CURRENT member has 8, a STALE one 4
+def test_status_reads_nothing_of_a_healthy_cluster_and_only_the_logs_of_a_stopped_one(operator):
+    operator.back_up(writes=3)
     # `copies` is the ranking, if one was made; `sent` is what the hosts have sent, a `log` or all `files`.
-    assert (rescuer.status().copies, rescuer.world.sent) == (None, [])
-    rescuer.apply_fates(STALE, CURRENT, CURRENT)
-    assert (rescuer.status().copies, rescuer.world.sent) == (None, ["log"] * 3)
+    assert (operator.status().copies, operator.world.sent) == (None, [])
+    operator.apply_fates(STALE, CURRENT, CURRENT)
+    assert (operator.status().copies, operator.world.sent) == (None, ["log"] * 3)
 
 
-def test_recover_takes_data_that_is_older_than_a_backup_only_from_a_named_member(rescuer):
-    backup = rescuer.back_up(6)
-    rescuer.apply_fates(STALE, EMPTIED, EMPTIED)
+def test_recover_takes_data_that_is_older_than_a_backup_only_from_a_named_member(operator):
+    backup = operator.back_up(writes=6)
+    operator.apply_fates(STALE, EMPTIED, EMPTIED)
     with pytest.raises(Refused, match="is newer than the data of every member"):
-        rescuer.recover()
-    assert f"is newer: to use it, run `restore --from {backup}`" in str(rescuer.recover("n1").notes)
+        operator.recover()
+    assert f"is newer: to use it, run `restore --from {backup}`" in str(operator.recover("n1").notes)
 
 
-def test_recover_does_not_prefer_a_member_that_it_cannot_examine_to_a_later_backup(rescuer, monkeypatch):
+def test_recover_does_not_prefer_a_member_that_it_cannot_examine_to_a_later_backup(operator, monkeypatch):
     monkeypatch.setattr(packed, "SPARE", 1 << 60)  # no disk has room for the download
-    backup = rescuer.back_up(6)
-    rescuer.apply_fates(STALE, EMPTIED, EMPTIED)
+    backup = operator.back_up(writes=6)
+    operator.apply_fates(STALE, EMPTIED, EMPTIED)
     with pytest.raises(Refused, match="the revision of n1 is unknown") as caught:
-        rescuer.recover()
+        operator.recover()
     assert f"`restore --from {backup}`" in caught.value.hint
 
 
-def test_recover_does_not_choose_between_a_member_and_a_later_backup_of_another_cluster_id(rescuer):
-    backup = rescuer.back_up(6, cluster_id=7)
-    rescuer.apply_fates(STALE, EMPTIED, EMPTIED)
+def test_recover_does_not_choose_between_a_member_and_a_later_backup_of_another_cluster_id(operator):
+    backup = operator.back_up(writes=6, cluster_id=7)
+    operator.apply_fates(STALE, EMPTIED, EMPTIED)
     with pytest.raises(Refused, match="may be older than a backup of another history") as caught:
-        rescuer.recover()
+        operator.recover()
     assert f"`restore --from {backup}`" in caught.value.hint
     assert "`recover --node n1`" in caught.value.hint
 
 
-@pytest.mark.parametrize(("stored", "best", "sent"), [(5, "n2:moved-aside.1", ["files"]), (7, "latest", [])])
-def test_a_moved_aside_folder_is_examined_only_if_it_is_the_last_written_copy(rescuer, stored, best, sent):
-    rescuer.back_up(stored)
-    rescuer.world.kept["n2", "1"] = "", list(WRITES[:6])  # moved-aside.1 on n2, with 6 writes
-    rescuer.apply_fates(EMPTIED, EMPTIED, EMPTIED)
-    assert rescuer.advised_command().startswith(f"restore --from {best}")
-    assert rescuer.world.sent == sent
+@pytest.mark.parametrize(
+    ("writes_in_backup", "best", "sent"),
+    [(5, "n2:moved-aside.1", ["files"]), (7, "latest", [])],
+    ids=["the backup is older", "the backup is newer"],
+)
+def test_a_moved_aside_folder_is_examined_only_if_it_is_the_last_written_copy(
+    operator, writes_in_backup, best, sent
+):
+    operator.back_up(writes=writes_in_backup)
+    operator.world.kept["n2", "1"] = "", list(WRITES[:6])  # moved-aside.1 on n2, with 6 writes
+    operator.apply_fates(EMPTIED, EMPTIED, EMPTIED)
+    assert operator.advised_command().startswith(f"restore --from {best}")
+    assert operator.world.sent == sent
 
 
-def test_a_newer_backup_without_a_quorum_is_advised_by_name(rescuer):
-    rescuer.back_up(5)
-    backup = rescuer.back_up(7, agreement=WITHOUT_QUORUM)
-    rescuer.apply_fates(STALE, EMPTIED, EMPTIED)
-    assert rescuer.advised_command() == f"restore --from {backup}"
+def test_a_newer_backup_without_a_quorum_is_advised_by_name(operator):
+    operator.back_up(writes=5)
+    backup = operator.back_up(writes=7, agreement=WITHOUT_QUORUM)
+    operator.apply_fates(STALE, EMPTIED, EMPTIED)
+    assert operator.advised_command() == f"restore --from {backup}"
     with pytest.raises(Refused, match="is newer than the data of every member"):
-        rescuer.recover()
+        operator.recover()
 
 
 @pytest.mark.parametrize(
@@ -88,39 +103,43 @@ def test_a_newer_backup_without_a_quorum_is_advised_by_name(rescuer):
     ],
     ids=["no test restore", "another member differs", "a partial salvage of 0.6.0"],
 )
-def test_a_backup_without_a_quorum_is_not_advised_if_it_has_another_flaw(rescuer, flaw):
-    rescuer.back_up(7, **{"agreement": WITHOUT_QUORUM} | flaw)
-    rescuer.apply_fates(STALE, EMPTIED, EMPTIED)
-    assert rescuer.advised_command() == "recover"
+def test_a_backup_without_a_quorum_is_not_advised_if_it_has_another_flaw(operator, flaw):
+    operator.back_up(writes=7, **{"agreement": WITHOUT_QUORUM} | flaw)
+    operator.apply_fates(STALE, EMPTIED, EMPTIED)
+    assert operator.advised_command() == "recover"
 
 
-def test_a_backup_without_a_quorum_is_advised_if_members_later_serve_older_data(rescuer, tmp_path):
-    rescuer.apply_fates(STALE, STALE, CURRENT)
-    session = rescuer.session()
+def test_a_backup_without_a_quorum_is_advised_if_members_later_serve_older_data(operator, tmp_path):
+    operator.apply_fates(STALE, STALE, CURRENT)
+    session = operator.session()
     request = SalvageRequest("backup", "n3")
     without_quorum.save_from_remains(session, session.observe(), tmp_path / "b", request, with_log=False)
-    backup = rescuer.back_up(len(WRITES), agreement=WITHOUT_QUORUM)
-    rescuer.apply_fates(*[Fate.ROLLED_BACK] * 3)
-    assert rescuer.advised_command() == f"restore --from {backup}"
+    backup = operator.back_up(writes=len(WRITES), agreement=WITHOUT_QUORUM)
+    operator.apply_fates(*[Fate.ROLLED_BACK] * 3)
+    assert operator.advised_command() == f"restore --from {backup}"
 
 
-def test_a_later_backup_of_a_stale_member_does_not_outrank_a_backup_with_newer_data(rescuer):
-    rescuer.back_up(6)
-    rescuer.back_up(7, agreement=WITHOUT_QUORUM, content=Content(revision=5, compacted=0, keys=4, hash=0))
-    rescuer.apply_fates(STALE, EMPTIED, EMPTIED)
-    assert rescuer.advised_command() == "restore --from latest"
+def test_a_later_backup_of_a_stale_member_does_not_outrank_a_backup_with_newer_data(operator):
+    operator.back_up(writes=6)
+    operator.back_up(
+        writes=7, agreement=WITHOUT_QUORUM, content=Content(revision=5, compacted=0, keys=4, hash=0)
+    )
+    operator.apply_fates(STALE, EMPTIED, EMPTIED)
+    assert operator.advised_command() == "restore --from latest"
 
 
-@pytest.mark.parametrize(("node", "source", "downloads"), [("", "n2", 3), ("n3", "n3", 1)])
+@pytest.mark.parametrize(
+    ("node", "source", "downloads"), [("", "n2", 3), ("n3", "n3", 1)], ids=["the best", "the named"]
+)
 def test_a_backup_without_a_quorum_salvages_the_best_member_or_reads_only_the_named(
-    rescuer, node, source, downloads, monkeypatch
+    operator, node, source, downloads, monkeypatch
 ):
     monkeypatch.setattr(without_quorum.snapshot, "read", lambda path: None)
-    rescuer.apply_fates(STALE, DAMAGED, STALE_DAMAGED)
-    session = rescuer.session()
+    operator.apply_fates(STALE, DAMAGED, STALE_DAMAGED)
+    session = operator.session()
     request = SalvageRequest("backup", node)
     with work_folder() as folder:
         backup = without_quorum.save_from_remains(
             session, session.observe(), folder / "b", request, with_log=True
         )
-    assert (backup.node, rescuer.world.sent.count("files")) == (source, downloads)
+    assert (backup.node, operator.world.sent.count("files")) == (source, downloads)

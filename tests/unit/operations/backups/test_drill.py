@@ -21,7 +21,9 @@ from tests.simulation.fake_hosts import command_result, fake_session
 from tests.unit.observed.host_states import serving_host
 
 CONTENT = Content(revision=100, compacted=10, keys=5, hash=7)
-SOURCE = replace(serving_host("n1"), installed=UnitConfig("", "", "", "etcdctl", ""))
+SOURCE = replace(
+    serving_host("n1"), installed=UnitConfig(data="", wal="", config="", etcdctl="etcdctl", endpoint="")
+)
 
 
 @dataclass
@@ -52,12 +54,14 @@ class FakeRestore:
 
     def __call__(self, site: DrillSite, snapshot: Path, sent: object, compact: int = 0) -> DrillResult:
         self.compacted.append(compact)
-        return DrillResult(compacted_at(compact) if compact else CONTENT, (), False, "laptop", 1.0)
+        return DrillResult(
+            compacted_at(compact) if compact else CONTENT, alarms=(), auth=False, where="laptop", seconds=1.0
+        )
 
 
-def compacted_at(compacted: int) -> Content:
+def compacted_at(revision: int) -> Content:
     """Return `CONTENT` as it is after a compaction at this revision."""
-    return replace(CONTENT, compacted=compacted, hash=CONTENT.hash + compacted)
+    return replace(CONTENT, compacted=revision, hash=CONTENT.hash + revision)
 
 
 Compare = Callable[..., tuple[DrillResult, Drill]]
@@ -109,6 +113,8 @@ def test_drill_compares_only_keys_when_the_cluster_keeps_compacting(compare: Com
     _, drill = compare(compacted_at(50), compacted_at(60))
     assert drill.ok
     assert "HashKV was not compared: n1 compacts" in drill.said
+
+    # A different number of keys still fails.
     _, drill = compare(compacted_at(50), replace(compacted_at(60), keys=4))
     assert not drill.ok
 
@@ -117,10 +123,13 @@ def test_drill_compares_only_keys_when_the_cluster_keeps_compacting(compare: Com
     ("problem", "expected"),
     [
         (
-            CommandFailed("n1", "ask", 1, "mvcc: required revision has been compacted"),
+            CommandFailed("n1", "ask", exit_status=1, stderr="mvcc: required revision has been compacted"),
             "has already compacted revision 100",
         ),
-        (CommandFailed("n1", "ask", 1, "context deadline exceeded"), "context deadline exceeded"),
+        (
+            CommandFailed("n1", "ask", exit_status=1, stderr="context deadline exceeded"),
+            "context deadline exceeded",
+        ),
         (ConnectionLost("n1: the link broke"), "the link broke"),
     ],
 )

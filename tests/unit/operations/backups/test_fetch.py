@@ -49,8 +49,11 @@ def test_latest_is_the_newest_that_could_be_restored(stores: tuple[Folder, Folde
     expected = put_backup(two, manifest(NOW - 2 * HOUR))
     put_backup(one, manifest(NOW - 4 * HOUR, drilled=False))
     put_backup(one, manifest(NOW, cluster="demo-eu"))
-    (one.path / put_backup(one, manifest(NOW - HOUR / 2)).name).unlink()  # leaves only its manifest
+    only_manifest = put_backup(one, manifest(NOW - HOUR / 2))
+    (one.path / only_manifest.name).unlink()
+
     fetched = fetch_latest(spool, one, two)
+
     assert (fetched.manifest, fetched.path.read_bytes()) == (expected, snapshot_bytes(expected))
     assert fetched.notes == ()
 
@@ -60,11 +63,13 @@ def test_latest_reports_skipped_backups_and_stores_that_may_be_newer(
 ) -> None:
     one, two = stores
     put_backup(one, manifest(NOW - HOUR))
-    (one.path / manifest(NOW).name).touch()
+    (one.path / manifest(NOW).name).touch()  # newer, without a manifest
     untried = put_backup(one, manifest(NOW + HOUR, drilled=None))
-    (one.path / manifest(NOW - 2 * HOUR).name).touch()
+    (one.path / manifest(NOW - 2 * HOUR).name).touch()  # older, so it needs no note
     two.path.touch()  # a file in place of the folder makes this store fail
+
     fetched = fetch_latest(spool, two, one)
+
     assert fetched.name == manifest(NOW - HOUR).name
     store_note, manifest_note, drill_note = fetched.notes
     assert store_note.startswith(f"{two.url} did not respond, and may have a newer backup: ")
@@ -112,11 +117,15 @@ def test_backup_is_fetched_by_name_unless_missing_or_of_another_cluster(
     one, two = stores
     backup = put_backup(two, manifest(drilled=None))
     assert Fetcher(cluster_spec(), stores, spool).take(backup.name).manifest == backup
+
     with pytest.raises(UsageError, match=r"other\.db was not found"):
         Fetcher(cluster_spec(), stores, spool).take("other.db")
+
     other = put_backup(one, manifest(cluster="other"))
     with pytest.raises(Refused, match="is a backup of other, but this is the inventory of demo"):
         Fetcher(cluster_spec(), stores, spool).take(other.name)
+
+    # The manifest beside our backup is that of the other cluster's backup.
     (two.path / f"{backup.name}.json").write_bytes(other.encode())
     with pytest.raises(Refused, match=f"is the manifest of {other.name}"):
         Fetcher(cluster_spec(), stores, spool).take(backup.name)
@@ -157,6 +166,8 @@ def test_copy_that_passed_a_test_restore_is_preferred(stores: tuple[Folder, Fold
     backup = put_backup(two, manifest())
     fetched = Fetcher(cluster_spec(), stores, spool).take(backup.name)
     assert (fetched.manifest, fetched.notes) == (backup, ())
+
+    # If that copy is damaged, the other one is taken.
     fetched.path.unlink()
     flip_bit(two.path / backup.name)
     fetched = Fetcher(cluster_spec(), stores, spool).take("latest")
@@ -173,22 +184,25 @@ def test_fetch_is_refused_with_each_stores_reason_if_no_copy_is_usable(
     put_backup(two, manifest())
     flip_bit(one.path / backup.name)
     (two.path / f"{backup.name}.json").write_bytes(b"{")
-    silent = Folder(spool / "file")
-    silent.path.touch()
+    unlistable = Folder(spool / "file")
+    unlistable.path.touch()
+
     with pytest.raises(
         Refused, match=f"no backup location has a usable copy of {backup.name}; nothing was changed"
     ) as caught:
-        Fetcher(cluster_spec(), (*stores, silent), spool).take(backup.name)
+        Fetcher(cluster_spec(), (*stores, unlistable), spool).take(backup.name)
+
     reasons = caught.value.hosts
     assert "is not a complete snapshot" in reasons[one.url]
     assert "is not a backup manifest" in reasons[two.url]
-    assert reasons[silent.url] == "cannot be listed: Not a directory"
-    assert list(spool.iterdir()) == [silent.path]
+    assert reasons[unlistable.url] == "cannot be listed: Not a directory"
+    assert list(spool.iterdir()) == [unlistable.path]
 
 
 def test_damaged_certificate_archive_is_skipped_for_another_stores_copy(
     stores: tuple[Folder, Folder], spool: Path, tmp_path: Path
 ) -> None:
+    # Three stores have an encrypted backup with its certificates.
     identity = pyrage.x25519.Identity.generate()
     (tmp_path / "identity").write_text(str(identity))
     recipients = [str(identity.to_public())]
@@ -206,10 +220,14 @@ def test_damaged_certificate_archive_is_skipped_for_another_stores_copy(
         (folder.path / backup.name).write_bytes(sealed.read_bytes())
         (folder.path / backup.pki).write_bytes(encrypt(Secret(b"keys" * 99), recipients))
         store_manifest(folder, backup)
+
+    # The first has damaged certificates, and the second a damaged snapshot.
     flip_bit(stores[0].path / backup.pki)
     flip_bit(stores[1].path / backup.name)
+
     spec = replace(cluster_spec(), backup=BackupSpec(identity=tmp_path / "identity"))
     fetched = Fetcher(spec, (*stores, third), spool).take(backup.name, with_pki=True)
+
     assert fetched.pki
     assert fetched.pki.read_bytes() == (third.path / backup.pki).read_bytes()  # the only intact pair
     assert fetched.path.read_bytes() == plain.read_bytes()
@@ -224,12 +242,13 @@ def test_newest_certificate_archive_is_found_in_any_store(
     one, two = stores
     (tmp_path / "file").touch()
     backup = put_backup(one, manifest())
-    older = (manifest(NOW - hours * HOUR).name for hours in (9, 5, 7))
     two.path.mkdir()
-    for folder, name in zip((one, two, one), older, strict=True):
-        (folder.path / pki_of(name)).touch()
+    for folder, hours_ago in ((one, 9), (two, 5), (one, 7)):
+        (folder.path / pki_of(manifest(NOW - hours_ago * HOUR).name)).touch()
+
     fetcher = Fetcher(cluster_spec(), (Folder(tmp_path / "file"), one, two), spool)
     certificates = fetcher.take(backup.name, with_pki=True).other_certificates
+
     assert certificates == Certificates(two.url, pki_of(manifest(NOW - 5 * HOUR).name))
 
 
@@ -274,8 +293,10 @@ def test_damaged_encrypted_backup_is_distinguished_from_a_wrong_identity(
     assert take("mine").path.read_bytes() == snapshot_bytes(plain)
     with pytest.raises(UsageError, match="was not encrypted for"):
         take("theirs")
-    damaged = file.read_bytes()
-    file.write_bytes(damaged[:-1] + bytes([damaged[-1] ^ 1]))
+
+    # Damage is reported as such, with either identity.
+    intact = file.read_bytes()
+    file.write_bytes(intact[:-1] + bytes([intact[-1] ^ 1]))
     for identity in ("mine", "theirs"):
         with pytest.raises(Damaged, match="has changed since it was stored"):
             take(identity)

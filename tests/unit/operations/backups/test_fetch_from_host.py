@@ -22,7 +22,8 @@ from tests.unit.operations.backups.backup_files import flip_bit, put_backup, sna
 
 
 @pytest.fixture
-def timer(tmp_path):
+def timer_folder(tmp_path):
+    """Return the folder in which the timer of n1 keeps its backups."""
     return Folder(tmp_path / "timer")
 
 
@@ -55,25 +56,25 @@ def test_a_name_that_no_copy_can_have_is_refused_before_any_connection(name, tmp
 
 
 @runs("backups/sizes", "backups/send")
-def test_a_timers_backup_comes_with_its_manifest_and_is_confirmed_as_unsigned(tmp_path, timer):
-    stored = put_backup(timer, manifest(drilled=None))
+def test_a_timers_backup_comes_with_its_manifest_and_is_confirmed_as_unsigned(tmp_path, timer_folder):
+    stored = put_backup(timer_folder, manifest(drilled=None))
     fetched = fetch(tmp_path, stored.name)
     assert (fetched.manifest, fetched.path.read_bytes()) == (stored, snapshot_bytes(stored))
     unsigned = f"the origin of n1:{stored.name} is not verified (it is not signed)"
     assert unsigned in describe_danger(cluster_spec(), fetched)
 
 
-def test_a_damaged_backup_is_refused_and_a_damaged_manifest_is_not_needed(tmp_path, timer):
-    stored = put_backup(timer, manifest())
-    (timer.path / f"{stored.name}.json").write_text("{")
+def test_a_damaged_backup_is_refused_and_a_damaged_manifest_is_not_needed(tmp_path, timer_folder):
+    stored = put_backup(timer_folder, manifest())
+    (timer_folder.path / f"{stored.name}.json").write_text("{")
     assert fetch(tmp_path, stored.name).doubt == "it has no manifest"
-    flip_bit(timer.path / stored.name)
+    flip_bit(timer_folder.path / stored.name)
     with pytest.raises(Damaged):
         fetch(tmp_path, stored.name)
 
 
-def test_an_unknown_name_lists_what_the_host_has(tmp_path, timer):
-    stored = put_backup(timer, manifest())
+def test_an_unknown_name_lists_what_the_host_has(tmp_path, timer_folder):
+    stored = put_backup(timer_folder, manifest())
     (tmp_path / "etcd.20270101T000000/member/snap").mkdir(parents=True)
     with pytest.raises(UsageError, match=r"n1 has no copy named \.\.;") as caught:
         fetch(tmp_path, "..")
@@ -83,13 +84,13 @@ def test_an_unknown_name_lists_what_the_host_has(tmp_path, timer):
     }
 
 
-def test_a_file_that_became_a_link_after_the_listing_is_not_followed(tmp_path, timer):
-    stored = put_backup(timer, manifest())
-    listed = read_timer_folder(session_with_files(tmp_path).fleet.hosts["n1"], str(timer.path))
-    (timer.path / stored.name).rename(tmp_path / "elsewhere")
-    (timer.path / stored.name).symlink_to(tmp_path / "elsewhere")
+def test_a_file_that_became_a_link_after_the_listing_is_not_followed(tmp_path, timer_folder):
+    stored = put_backup(timer_folder, manifest())
+    listed = read_timer_folder(session_with_files(tmp_path).fleet.hosts["n1"], str(timer_folder.path))
+    (timer_folder.path / stored.name).rename(tmp_path / "elsewhere")
+    (timer_folder.path / stored.name).symlink_to(tmp_path / "elsewhere")
     with pytest.raises(Failed, match=f"n1: .*/{stored.name} cannot be read"):
-        listed.get(stored.name, tmp_path / "fetched", int)
+        listed.get(stored.name, tmp_path / "fetched", lambda size: None)
     assert not (tmp_path / "fetched").exists()
 
 

@@ -43,7 +43,7 @@ def run_prune(
 ) -> PruneResult:
     messages = [] if events is None else events
     report = read_listings(retention_spec(keep), stores, LATER, check_files=True)
-    return prune(report, stores, lambda: True, messages.append)
+    return prune(report, stores, agreed=lambda: True, tell=messages.append)
 
 
 @pytest.fixture
@@ -73,7 +73,7 @@ def test_failing_store_is_reported_and_other_stores_are_still_listed(
     assert (report.late(report.places[1]), report.ok) == (False, False)
 
 
-@pytest.mark.parametrize(("hours", "late"), [(24, False), (25, True)])
+@pytest.mark.parametrize(("hours", "late"), [(24, False), (25, True)])  # the maximum age is 24 h
 def test_only_drilled_backups_count_for_the_age_check(tmp_path: Path, hours: int, late: bool) -> None:
     folder = Folder(tmp_path / "backups")
     store(folder, manifest(NOW - hours * HOUR))
@@ -88,14 +88,17 @@ def test_future_dated_backup_does_not_count_for_the_age_check(tmp_path: Path) ->
     future = manifest(NOW + 30000 * HOUR)
     store(folder, future)
     store(folder, manifest(NOW - 25 * HOUR))
+
     report = list_backups(folder)
     assert not report.ok
     text = BackupsView(report).text(plain)
     assert f"does not count: {future.name}: it is dated 2030-05-23 10:15 UTC" in text
     assert "newest drilled backup is 25 h old (maximum age: 24 h)" in text
+
     write_metrics(tmp_path / "x.prom", report)
     taken = int((NOW - 25 * HOUR).timestamp())
     assert (tmp_path / "x.prom").read_text("utf-8").count(f"}} {taken}\n") == 2  # newest, and newest drilled
+
     assert run_prune(folder).deleted == ()
 
 
@@ -137,13 +140,15 @@ def test_prune_deletes_old_backups_with_their_manifests_oldest_first(five_backup
 def test_prune_deletes_nothing_without_confirmation(five_backups: Folder) -> None:
     before = file_names(five_backups)
     with pytest.raises(Declined):
-        prune(list_backups(five_backups), [five_backups], lambda: False, lambda event: None)
+        prune(list_backups(five_backups), [five_backups], agreed=lambda: False, tell=lambda event: None)
     assert file_names(five_backups) == before
+
+    # If all backups are to be kept, nobody is asked.
     prune(
         list_backups(five_backups, keep=KeepSpec()),
         [five_backups],
-        lambda: pytest.fail("asked"),
-        lambda event: None,
+        agreed=lambda: pytest.fail("asked"),
+        tell=lambda event: None,
     )
 
 
@@ -162,15 +167,19 @@ def test_prune_keeps_the_newest_intact_backup_and_the_newest_intact_drilled_one(
         folder = Folder(place / "backups")
         intact = []
         for hours, (drilled, is_damaged, keys) in enumerate(backups):
-            backup = replace(manifest(NOW - hours * HOUR, drilled=drilled), content=Content(1234, 0, keys, 1))
+            backup = replace(
+                manifest(NOW - hours * HOUR, drilled=drilled),
+                content=Content(revision=1234, compacted=0, keys=keys, hash=1),
+            )
             store(folder, backup)
             if is_damaged:
                 (folder.path / backup.name).write_text(backup.name.upper())
             elif not backup.failed:
                 intact.append(backup)
         assert run_prune(folder, keep=replace(KEEP_ONE, last=last)).problems == ()
-        best = intact[:1] + [backup for backup in intact if backup.drilled][:1]
-        assert {backup.name for backup in best} <= file_names(folder)
+        drilled_and_intact = [backup for backup in intact if backup.drilled]
+        newest_of_each = intact[:1] + drilled_and_intact[:1]
+        assert {backup.name for backup in newest_of_each} <= file_names(folder)
 
 
 def test_prune_names_and_keeps_a_damaged_backup_and_still_deletes_old_ones(five_backups):
@@ -191,7 +200,9 @@ def test_prune_reads_no_backup_if_it_has_nothing_to_delete(five_backups, monkeyp
     assert run_prune(five_backups, keep=KeepSpec()) == PruneResult((), ())
 
 
-@pytest.mark.parametrize(("content", "deleted"), [(b"keys", 1), (b"kexs", 0), (None, 0)])
+@pytest.mark.parametrize(
+    ("content", "deleted"), [(b"keys", 1), (b"kexs", 0), (None, 0)], ids=["intact", "damaged", "missing"]
+)
 def test_prune_keeps_older_certificates_if_the_newest_are_damaged_or_missing(tmp_path, content, deleted):
     folder = Folder(tmp_path / "backups")
     signer = with_signing_key(tmp_path / "certs")
@@ -199,9 +210,12 @@ def test_prune_keeps_older_certificates_if_the_newest_are_damaged_or_missing(tmp
         backup = replace(each, pki=pki_of(each.name), pki_sha256=hashlib.sha256(b"keys").hexdigest())
         store(folder, sign_manifest(backup, signer))
         (folder.path / backup.pki).write_bytes(b"keys")
+
+    # Give the newest backup's certificates this content.
     folder.remove(backup.pki)
     if content:
         (folder.path / backup.pki).write_bytes(content)
+
     assert len(run_prune(folder).deleted) == deleted
 
 
@@ -239,12 +253,12 @@ def test_prune_leaves_a_manifest_whose_backup_is_missing(five_backups: Folder) -
 class InterruptingStore(Folder):
     """A store that interrupts the run after a number of deletions."""
 
-    left: int = 0  # how many deletions still succeed
+    deletions_left: int = 0
 
     def remove(self, name: str) -> None:
-        if not self.left:
+        if not self.deletions_left:
             raise KeyboardInterrupt
-        self.left -= 1
+        self.deletions_left -= 1
         super().remove(name)
 
 
@@ -257,7 +271,7 @@ def test_interrupted_prune_leaves_no_certificate_archive_after_a_rerun(
         store(five_backups, replace(each, pki=pki_of(each.name)))
         (five_backups.path / pki_of(each.name)).touch()
     with pytest.raises(KeyboardInterrupt):
-        run_prune(InterruptingStore(five_backups.path, left=removed))
+        run_prune(InterruptingStore(five_backups.path, deletions_left=removed))
     run_prune(five_backups)
     assert file_names(five_backups).isdisjoint({old.name, pki_of(old.name)})
 
@@ -301,7 +315,9 @@ def test_prune_never_deletes_unrelated_files(
         for name in strangers:
             (folder.path / name).write_text(f"{name} is mine")
         before = file_names(folder)
+
         result = run_prune(folder, keep=replace(KEEP_ONE, last=last))
+
         ours = {f"{each.name}{suffix}" for _, each in result.deleted for suffix in ("", ".json")}
         assert before - file_names(folder) == ours
         assert ours.isdisjoint(strangers)
@@ -313,12 +329,15 @@ def test_unsigned_backups_stop_counting_once_a_signing_key_exists(tmp_path: Path
     spec = replace(retention_spec(), source=tmp_path / "inventory.yaml")
     for hours in range(5):
         store(folder, manifest(NOW - hours * HOUR))
+
+    # Without a key, they count, with a note.
     report = read_listings(spec, [folder], NOW)
     names = ", ".join(manifest(NOW - hours * HOUR).name for hours in range(3))
     expected = f"cannot verify the origin of {names} and 2 more"
     assert report.ok
     assert f"\n{expected}\n" in BackupsView(report).text(plain)
 
+    # With a key, they do not.
     signer = with_signing_key(tmp_path / "certs" / "demo")
     report = read_listings(spec, [folder], NOW)
     text = BackupsView(report).text(plain)
@@ -327,10 +346,14 @@ def test_unsigned_backups_stop_counting_once_a_signing_key_exists(tmp_path: Path
     assert "there is no drilled backup signed with this cluster's key" in text
     assert json.dumps(document(report)).count('"doubt": "it is not signed"') == 5
 
-    store(folder, sign_manifest(ours := manifest(NOW - 26 * HOUR), signer))
+    # Only the signed backup counts, although it is the oldest. It is not pruned.
+    ours = manifest(NOW - 26 * HOUR)
+    store(folder, sign_manifest(ours, signer))
     report = read_listings(spec, [folder], NOW)
     assert "newest drilled backup is 26 h old" in BackupsView(report).text(plain)
     assert ours.name not in BackupsView(report).text(plain).partition("cannot verify the origin")[2]
-    result = prune(read_listings(spec, [folder], LATER), [folder], lambda: True, lambda event: None)
+    result = prune(
+        read_listings(spec, [folder], LATER), [folder], agreed=lambda: True, tell=lambda event: None
+    )
     assert ours.name not in {each.name for _, each in result.deleted}
     assert len(result.deleted) == 4  # all but the newest of the five unsigned ones

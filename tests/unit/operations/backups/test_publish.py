@@ -27,7 +27,9 @@ def snapshot(tmp_path):
     return SnapshotFile(replace(session, cluster=replace(session.cluster, backup=settings)), path)
 
 
-@pytest.mark.parametrize(("room_for_drill", "files_after_drill"), [(0, 2), (1 << 60, 1)])
+@pytest.mark.parametrize(
+    ("room_for_drill", "files_after_drill"), [(0, 2), (1 << 60, 1)], ids=["enough room", "a small disk"]
+)
 def test_encryption_waits_for_the_drill_only_on_a_small_disk(
     snapshot, monkeypatch, room_for_drill, files_after_drill
 ):
@@ -35,6 +37,8 @@ def test_encryption_waits_for_the_drill_only_on_a_small_disk(
     with snapshot.encrypting():
         pass
     assert len(list(snapshot.path.parent.iterdir())) == files_after_drill  # 2 if it is encrypted already
+
+    # Either way, the stores get the encrypted file.
     stored = snapshot.prepare_for_stores(manifest())
     sealed = snapshot.path.with_name(stored.name).read_bytes()
     assert stored.stored_sha256 == hashlib.sha256(sealed).hexdigest()

@@ -50,36 +50,39 @@ BODY = b"all that was written"
 
 def with_applied(state: ClusterState, **entries: int) -> ClusterState:
     """Return the state with these applied indexes. All members know the commit index."""
-    hosts = dict(state.hosts)
+    endpoints = {name: host.endpoint for name, host in state.hosts.items()}
     for name, index in entries.items():
-        endpoint = hosts[name].endpoint
+        endpoint = endpoints[name]
         assert endpoint
-        hosts[name] = replace(hosts[name], endpoint=replace(endpoint, raft_applied=index))
-    endpoints = {name: host.endpoint for name, host in hosts.items()}
+        endpoints[name] = replace(endpoint, raft_applied=index)
     commit_index = max(endpoint.raft_applied for endpoint in endpoints.values() if endpoint)
-    updated = {
-        name: endpoint and replace(endpoint, raft_index=commit_index) for name, endpoint in endpoints.items()
+    hosts = {
+        name: replace(state.hosts[name], endpoint=endpoint and replace(endpoint, raft_index=commit_index))
+        for name, endpoint in endpoints.items()
     }
-    return replace(state, hosts={name: replace(host, endpoint=updated[name]) for name, host in hosts.items()})
+    return replace(state, hosts=hosts)
 
 
 def with_version(state: ClusterState, version: str) -> ClusterState:
     """Return the state with all members reporting this version."""
-    current = {name: host.endpoint for name, host in state.hosts.items()}
-    endpoints = {name: endpoint and replace(endpoint, version=version) for name, endpoint in current.items()}
-    return replace(
-        state, hosts={name: replace(host, endpoint=endpoints[name]) for name, host in state.hosts.items()}
-    )
+    hosts = {
+        name: replace(host, endpoint=host.endpoint and replace(host.endpoint, version=version))
+        for name, host in state.hosts.items()
+    }
+    return replace(state, hosts=hosts)
 
 
 def test_snapshot_is_taken_from_an_up_to_date_follower_by_default(tmp_path: Path) -> None:
     state = with_applied(deployed_world(desired_cluster(tmp_path)).observe(), n1=9000, n2=8999, n3=9000)
     assert state.leader == "n1"
     assert choose_member(state) == "n3"
+
+    # A follower that lags is passed over, unless it is asked for by name.
     assert choose_member(with_applied(state, n3=10)) == "n2"
     assert choose_member(with_applied(state, n2=10, n3=10)) == "n1"
     assert choose_member(with_applied(state, n3=10), "n3") == "n3"
-    alone = deployed_world(desired_cluster(tmp_path, 1)).observe()
+
+    alone = deployed_world(desired_cluster(tmp_path, size=1)).observe()
     assert choose_member(alone) == "n1"
 
 
@@ -115,18 +118,24 @@ def test_snapshot_denied_by_auth_names_the_missing_root_role(tmp_path: Path) -> 
     result = command_result(stderr=f'{{"level":"warn","error":"{denial}"}}\nError: {denial}\n', exit=1)
     host = CannedHost("n2", {"save a snapshot": result})
     session = replace(fake_session(host), ui=UserInterface())
+
+    # The snapshot itself is denied.
     with pytest.raises(
         Refused, match="only users with the role root may take a snapshot; nothing was saved"
     ) as caught:
-        save_from_member(StageReporter(session, 1), state, "n2", tmp_path / "x.db")
+        save_from_member(StageReporter(session, total=1), state, "n2", tmp_path / "x.db")
     assert caught.value.hosts == {"n2": "etcdctl-n2 does not have that role (permission denied)"}
     assert f"{GRANT.format('n2')}. Do the same for etcdctl-n1, etcdctl-n3" in caught.value.hint
-    silent = {name: replace(host, endpoint=None, endpoint_error=denial) for name, host in state.hosts.items()}
+
+    # Even the status is denied: by all members, and then by all but n2.
+    denying = {
+        name: replace(host, endpoint=None, endpoint_error=denial) for name, host in state.hosts.items()
+    }
     for node, member in (("", "n1"), ("n3", "n3")):
         with pytest.raises(Refused, match="only users with the role root") as caught:
-            choose_member(replace(state, hosts=silent), node)
+            choose_member(replace(state, hosts=denying), node)
         assert GRANT.format(member) in caught.value.hint
-    assert choose_member(replace(state, hosts={**silent, "n2": state.hosts["n2"]})) == "n2"
+    assert choose_member(replace(state, hosts={**denying, "n2": state.hosts["n2"]})) == "n2"
 
 
 class BrokenStore(Folder):
@@ -141,7 +150,10 @@ SaveBackup = Callable[..., SavedBackup]
 
 @pytest.fixture
 def save(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> SaveBackup:
-    """Return a function that backs up a fake snapshot into the given stores."""
+    """Return a function that backs up a fake snapshot into the given stores.
+
+    `ok` is the outcome of the drill. `diverged` has the members whose data differs, each with a label of its data.
+    """
     state = deployed_world(desired_cluster(tmp_path)).observe()
 
     def fetch(host: object, etcdctl: object, into: Path, sent: object, messages: int) -> snapshot.Sums:
@@ -160,11 +172,25 @@ def save(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> SaveBackup:
         clock_skew: timedelta | None = None,
         diverged: dict[str, str] | None = None,
     ) -> SavedBackup:
-        at = time.time() + clock_skew.total_seconds() if clock_skew is not None else 0.0
-        observed = replace(state, hosts={name: replace(host, clock=at) for name, host in state.hosts.items()})
+        host_clock = time.time() + clock_skew.total_seconds() if clock_skew is not None else 0.0
+        observed = replace(
+            state, hosts={name: replace(host, clock=host_clock) for name, host in state.hosts.items()}
+        )
         monkeypatch.setattr(Session, "observe", lambda self, *args: with_version(observed, version))
-        drill = Drill(datetime(2026, 12, 20, tzinfo=UTC), "laptop", ok, 1.0, "" if ok else "n2 has 57 keys")
-        restored = DrillResult(Content(1, 0, 2, 3), (), False, "laptop", 1.0)
+        drill = Drill(
+            at=datetime(2026, 12, 20, tzinfo=UTC),
+            where="laptop",
+            ok=ok,
+            seconds=1.0,
+            said="" if ok else "n2 has 57 keys",
+        )
+        restored = DrillResult(
+            Content(revision=1, compacted=0, keys=2, hash=3),
+            alarms=(),
+            auth=False,
+            where="laptop",
+            seconds=1.0,
+        )
         monkeypatch.setattr(operation, "drill_and_compare", lambda *args: (restored, drill))
         folder = tmp_path / "run"
         folder.mkdir(exist_ok=True)
@@ -186,7 +212,11 @@ def test_manifest_records_the_upstream_version_of_a_vendor_build(
     assert (saved.manifest.version, saved.problems) == (recorded, ())
 
 
-@pytest.mark.parametrize(("hours", "offset_hours"), [(-2, -2), (0, 0), (2, 0)])
+@pytest.mark.parametrize(
+    ("hours", "offset_hours"),
+    [(-2, -2), (0, 0), (2, 0)],
+    ids=["the hosts are behind", "no skew", "the hosts are ahead"],
+)
 def test_clock_skew_is_reported_and_no_backup_is_dated_in_the_future(
     save: SaveBackup, tmp_path: Path, hours: int, offset_hours: int
 ) -> None:
@@ -235,16 +265,14 @@ def test_backup_origin_is_verified_by_signature_or_by_journal(save: SaveBackup, 
     assert manifest.pki_sha256 == hashlib.sha256(b"keys").hexdigest()
     provenance = read_provenance(cluster_spec())
     assert read_listing(folder, "demo", provenance).manifests == (manifest,)
-    assert (
-        provenance.doubt(manifest),
-        replace(provenance, journal_checksums=frozenset()).doubt(manifest),
-    ) == ("", "")
-    assert replace(provenance, signer=Signer()).doubt(manifest) == ""
-    assert (
-        replace(provenance, journal_checksums=frozenset(), signer=Signer())
-        .doubt(manifest)
-        .startswith("it is signed, but this computer has no")
-    )
+
+    only_key = replace(provenance, journal_checksums=frozenset())
+    only_journal = replace(provenance, signer=Signer())
+    neither = replace(provenance, journal_checksums=frozenset(), signer=Signer())
+    assert provenance.doubt(manifest) == ""
+    assert only_key.doubt(manifest) == ""
+    assert only_journal.doubt(manifest) == ""
+    assert neither.doubt(manifest).startswith("it is signed, but this computer has no")
 
 
 def test_backup_is_stored_unsigned_when_there_are_no_certificates(save: SaveBackup, tmp_path: Path) -> None:
@@ -256,11 +284,10 @@ def test_backup_is_stored_unsigned_when_there_are_no_certificates(save: SaveBack
         "is not signed, so other computers cannot verify its origin: certs/demo contains no certificates"
         in messages[0]
     )
-    assert (
-        json.loads((folder.path / f"{saved.manifest.name}.json").read_bytes())
-        .keys()
-        .isdisjoint({"signature", "pki_sha256"})
-    )
+    document = json.loads((folder.path / f"{saved.manifest.name}.json").read_bytes())
+    assert document.keys().isdisjoint({"signature", "pki_sha256"})
+
+    # Only this computer's journal proves its origin.
     assert read_listing(folder, "demo", read_provenance(cluster_spec())).doubts == {}
     assert read_listing(folder, "demo").doubts == {saved.manifest.name: "it is not signed"}
 
@@ -281,6 +308,7 @@ def test_mismatching_snapshot_is_stored_but_marked_as_failed(save: SaveBackup, t
         ({"n1": "x"}, "n3", "confirmed", ("n2", "n3"), ("n1",), True),
         ({"n1": "x", "n2": "y"}, "n3", "disputed", ("n3",), ("n1", "n2"), False),
     ],
+    ids=["all agree", "the first choice differs", "the leader differs", "all differ"],
 )
 def test_backup_counts_only_if_a_majority_holds_its_data(
     save, tmp_path, diverged, node, verdict, members, others, counts
@@ -289,12 +317,8 @@ def test_backup_counts_only_if_a_majority_holds_its_data(
     saved = save(folder, diverged=diverged)
     (stored,) = read_listing(folder, "demo").manifests
     agreement = stored.agreement
-    assert (stored.node, agreement.verdict, agreement.members, agreement.others) == (
-        node,
-        verdict,
-        members,
-        others,
-    )
+    assert stored.node == node
+    assert (agreement.verdict, agreement.members, agreement.others) == (verdict, members, others)
     assert stored.counts is counts
     assert [problem.code for problem in saved.problems] == (["data-differs"] if diverged else [])
 

@@ -46,7 +46,19 @@ NO_OPTIONS = ScheduleRequest()
 
 def manifest(at: datetime) -> Manifest:
     """Return the manifest of a backup that was taken at this time."""
-    return Manifest(name_of("demo", at), "demo", 1, "n1", 2, "3.6.14", at, 9, "", 9, "")
+    return Manifest(
+        name_of("demo", at),
+        cluster="demo",
+        cluster_id=1,
+        node="n1",
+        member_id=2,
+        version="3.6.14",
+        taken_at=at,
+        size=9,
+        sha256="",
+        stored_size=9,
+        stored_sha256="",
+    )
 
 
 def observe_schedule(desired: DesiredState, world: ClusterWorld, at: datetime = AT) -> ScheduleState:
@@ -57,10 +69,9 @@ def observe_schedule(desired: DesiredState, world: ClusterWorld, at: datetime = 
     for name, machine in world.machines.items():
         script = machine.paths.get(cluster.paths.backup_script)
         installed = schedule.read((script.text or "") if script else "")
-        waits = schedule.UNITS[-1] in machine.paths  # whether its timer is active
-        reports[name] = OnNode(
-            name, installed, waits, backups=(manifest(AT),) if taken and name == max(world.machines) else ()
-        )
+        timer_is_on = schedule.UNITS[-1] in machine.paths
+        has_backup = taken and name == max(world.machines)  # the last node has taken it
+        reports[name] = OnNode(name, installed, timer_is_on, backups=(manifest(AT),) if has_backup else ())
     state = world.observe(dict.fromkeys(world.machines, paths(cluster)))
     return ScheduleState(state, reports, at, desired.generation.token)
 
@@ -94,40 +105,42 @@ def test_schedule_is_installed_once_without_restarting_members(tmp_path: Path, s
 
 def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path)
-    for cut in range(plan_schedule(desired, deployed_world(desired)).changes):
+    for steps_done in range(plan_schedule(desired, deployed_world(desired)).changes):
         world = deployed_world(desired)
-        world.steps_until_kill = cut  # kills the run after this many steps
+        world.steps_until_kill = steps_done
         with pytest.raises(Crash):
             run(plan_schedule(desired, world), world)
         world.steps_until_kill = None
         run(plan_schedule(desired, world), world)
-        assert not plan_schedule(desired, world), f"killed at step {cut}"
+        assert not plan_schedule(desired, world), f"killed at step {steps_done}"
 
 
 def test_options_that_are_not_given_keep_their_values(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path)
-    world = scheduled_world(desired, ScheduleRequest(HOUR, 5))  # every hour, and keep 5
+    world = scheduled_world(desired, ScheduleRequest(every=HOUR, keep=5))
     assert not plan_schedule(desired, world)
     run(plan_schedule(desired, world, ScheduleRequest(max_size=1 << 30)), world)
-    assert installed_schedules(desired, world) == {Schedule(("n1", "n2", "n3"), HOUR, 5, max_size=1 << 30)}
+    assert installed_schedules(desired, world) == {
+        Schedule(("n1", "n2", "n3"), every=HOUR, keep=5, max_size=1 << 30)
+    }
 
 
 def test_node_with_an_outdated_schedule_gets_the_majoritys_schedule(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path)
-    world = scheduled_world(desired, ScheduleRequest(HOUR))
-    old = schedule.files(desired.cluster, Schedule(("n1", "n2", "n3"), 6 * HOUR), "n1")
+    world = scheduled_world(desired, ScheduleRequest(every=HOUR))
+    old = schedule.files(desired.cluster, Schedule(("n1", "n2", "n3"), every=6 * HOUR), "n1")
     world.write_files("n1", old)
     changes = plan_schedule(desired, world)
     assert {step.host for stage in changes.stages for step in stage.steps} == {"n1"}
     run(changes, world)
-    assert installed_schedules(desired, world) == {Schedule(("n1", "n2", "n3"), HOUR)}
+    assert installed_schedules(desired, world) == {Schedule(("n1", "n2", "n3"), every=HOUR)}
 
 
 def test_a_script_of_a_former_release_is_replaced(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path)
-    world = scheduled_world(desired, ScheduleRequest(HOUR, 5))
+    world = scheduled_world(desired, ScheduleRequest(every=HOUR, keep=5))
     for name in world.machines:
-        script = schedule.files(desired.cluster, Schedule(("n1", "n2", "n3"), HOUR, 5), name)[0]
+        script = schedule.files(desired.cluster, Schedule(("n1", "n2", "n3"), every=HOUR, keep=5), name)[0]
         former = script.data.decode().replace(f"name={name}\n", "")  # as a former release wrote it
         world.write_files(name, [replace(script, content=former.encode())])
     changes = plan_schedule(desired, world)
@@ -135,18 +148,18 @@ def test_a_script_of_a_former_release_is_replaced(tmp_path: Path) -> None:
         "write /etc/etcd/backup.sh"
     ] * 3
     run(changes, world)
-    assert installed_schedules(desired, world) == {Schedule(("n1", "n2", "n3"), HOUR, 5)}
+    assert installed_schedules(desired, world) == {Schedule(("n1", "n2", "n3"), every=HOUR, keep=5)}
     assert not plan_schedule(desired, world)
 
 
 def test_new_node_gets_the_schedule_of_the_other_nodes(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path)
-    world = scheduled_world(desired, ScheduleRequest(HOUR))
+    world = scheduled_world(desired, ScheduleRequest(every=HOUR))
     for path in schedule.file_paths(desired.cluster):
         del world.machines["n3"].paths[path]
     assert {step.host for stage in plan_schedule(desired, world).stages for step in stage.steps} == {"n3"}
     run(plan_schedule(desired, world), world)
-    assert installed_schedules(desired, world) == {Schedule(("n1", "n2", "n3"), HOUR)}
+    assert installed_schedules(desired, world) == {Schedule(("n1", "n2", "n3"), every=HOUR)}
 
 
 def test_a_backup_is_taken_if_only_a_removed_node_has_a_recent_one(tmp_path):
@@ -184,6 +197,8 @@ def test_unreachable_node_keeps_its_turn_only_if_already_scheduled(tmp_path: Pat
         return plan(desired.cluster, replace(observed, state=state, reports=reports), ScheduleRequest())
 
     assert not without_n3(scheduled_world(desired))
+
+    # A new schedule is made without n3.
     world = deployed_world(desired)
     changes = without_n3(world)
     assert (changes.left_out, changes.incomplete) == (("n3",), False)
@@ -212,14 +227,15 @@ def test_a_timer_that_was_switched_off_is_started(tmp_path: Path) -> None:
 
 def test_no_backup_for_two_intervals_is_late(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path)
-    world = scheduled_world(desired, ScheduleRequest(HOUR))
+    world = scheduled_world(desired, ScheduleRequest(every=HOUR))
     reports = observe_schedule(desired, world).reports
-    assert [is_late(reports, Schedule((), HOUR), AT + age * HOUR) for age in (0, 2, 2.1)] == [
-        False,
-        False,
-        True,
-    ]
+    hourly = Schedule((), every=HOUR)
+    assert not is_late(reports, hourly, AT)
+    assert not is_late(reports, hourly, AT + 2 * HOUR)
+    assert is_late(reports, hourly, AT + 2.1 * HOUR)
     assert is_late({}, Schedule(()), AT)
+
+    # A late schedule gets a backup at once, and no other change.
     changes = plan(desired.cluster, observe_schedule(desired, world, AT + 3 * HOUR), ScheduleRequest())
     assert {type(step) for stage in changes.stages for step in stage.steps} == {TakeBackup}
 
@@ -264,12 +280,16 @@ def test_conflicting_or_invalid_flags_are_refused() -> None:
         {"show": False, "remove": True},
         {"show": True, "remove": False},
     ):
-        request = ScheduleRequest() if all(flags.values()) else parse_schedule_flags("1h", 0, 0, "")
+        request = (
+            ScheduleRequest()
+            if all(flags.values())
+            else parse_schedule_flags(every="1h", keep=0, days=0, max_size="")
+        )
         with pytest.raises(UsageError, match="cannot be combined"):
             refuse_mixed(request, **flags)
-    refuse_mixed(parse_schedule_flags("1d", 1, 2, "3G"), show=False, remove=False)
+    refuse_mixed(parse_schedule_flags(every="1d", keep=1, days=2, max_size="3G"), show=False, remove=False)
     with pytest.raises(UsageError, match="--every"):
-        parse_schedule_flags("5h", 0, 0, "")
+        parse_schedule_flags(every="5h", keep=0, days=0, max_size="")
 
 
 def test_cron_line_uses_absolute_quoted_paths(tmp_path: Path) -> None:
@@ -279,13 +299,18 @@ def test_cron_line_uses_absolute_quoted_paths(tmp_path: Path) -> None:
         "'/opt/x y/etcdctl-remote' backup.prune -y -i '/home/ann'\"'\"'s/100\\%/inventory.yaml'; } "
         ">>'/home/ann'\"'\"'s/100\\%/backup.log' 2>&1"
     )
+
     encrypted = replace(cluster, backup=replace(cluster.backup, encrypt=("age1…",)))
-    assert "--with-pki" not in cron(encrypted, Path("x")), "no certificates lie there"
-    policies = {48: "3", 24: "*/12", 7: "*/3", 1: "*"}  # `max_age` in hours, and cron's hour field
-    for hours, hour_field in policies.items():
+    assert "--with-pki" not in cron(encrypted, Path("x")), "this folder has no certificates"
+
+    hour_fields = {48: "3", 24: "*/12", 7: "*/3", 1: "*"}  # cron's hour field, by `max_age` in hours
+    for hours, hour_field in hour_fields.items():
         line = cron(replace(cluster, backup=replace(cluster.backup, max_age=hours * HOUR)), Path("x"))
         assert line.startswith(f"48 {hour_field} * * * {{ x backup ")
-    assert cron(replace(cluster, name="prod"), Path("x")).startswith("19 "), "each at a minute of its own"
+
+    assert cron(replace(cluster, name="prod"), Path("x")).startswith("19 "), (
+        "the minute depends on the cluster's name"
+    )
 
 
 @pytest.mark.parametrize("protect", ["none", "passphrase"])

@@ -27,7 +27,7 @@ from tests.unit.program import PROGRAM, Done, run
 
 DATA = Path(manifests.__file__).parent / "data"
 SNAPSHOT = b"x" * 512 + hashlib.sha256(b"x" * 512).digest()
-HEAD = 'cluster: demo\nversion: "3.6.14"\nnodes: {n1: 127.0.0.1}\nssh: {port: 9, user: nobody}\n'
+INVENTORY = 'cluster: demo\nversion: "3.6.14"\nnodes: {n1: 127.0.0.1}\nssh: {port: 9, user: nobody}\n'
 
 
 @pytest.fixture
@@ -36,7 +36,7 @@ def laptop(tmp_path: Path) -> Path:
     identity = pyrage.x25519.Identity.generate()
     (tmp_path / "identity").write_text(str(identity))
     backup = f"backup: {{encrypt: [{identity.to_public()}], identity: {tmp_path}/identity}}\n"
-    (tmp_path / "inventory.yaml").write_text(HEAD + backup)
+    (tmp_path / "inventory.yaml").write_text(INVENTORY + backup)
     (tmp_path / "backups").mkdir()
     beside(tmp_path / "inventory.yaml").write_bytes((DATA / "unsigned.journal").read_bytes())
     for file in ("unsigned.json", "unsigned.age.json"):
@@ -44,7 +44,8 @@ def laptop(tmp_path: Path) -> Path:
         path = tmp_path / "backups" / document["name"]
         path.write_bytes(SNAPSHOT)
         if ".age" in file:  # no encryption gives the same bytes twice
-            path.write_bytes(sealed := pyrage.encrypt(SNAPSHOT, [identity.to_public()]))
+            sealed = pyrage.encrypt(SNAPSHOT, [identity.to_public()])
+            path.write_bytes(sealed)
             document |= {"stored_size": len(sealed), "stored_sha256": hashlib.sha256(sealed).hexdigest()}
         path.with_name(f"{path.name}.json").write_text(json.dumps(document, indent=1))
     return tmp_path
@@ -55,13 +56,16 @@ def test_unsigned_backups_are_fetched_and_marked_as_unverified(laptop: Path) -> 
     store = Store.beside(cluster)
     store.save(store.prepare(cluster, datetime.now(UTC)))
     assert read_provenance(cluster) == Provenance()
+
     folder = Folder(laptop / "backups")
     plain, sealed = sorted(name for name in folder.sizes() if not name.endswith(".json"))
     for number, (name, expected) in enumerate((("latest", sealed), (sealed, sealed), (plain, plain))):
-        (spool := laptop / f"own{number}").mkdir()
+        spool = laptop / f"own{number}"
+        spool.mkdir()
         fetched = Fetcher(cluster, [folder], spool).take(name)
         assert (fetched.name, fetched.doubt, fetched.notes) == (expected, "it is not signed", ())
         assert fetched.path.read_bytes() == SNAPSHOT
+
     process = run("backup.list", "--check", folder=laptop)
     assert f"cannot verify the origin of {sealed}, {plain}\n" in process.stdout
 
@@ -77,19 +81,21 @@ def test_former_release_shares_certificates_but_rejects_signed_backups(laptop: P
     def run_former(*words: str) -> Done:
         return run(*words, folder=laptop, program=PROGRAM, env={"PYTHONPATH": str(former)})
 
+    # The former release makes the store. This one adds a key, and signs a backup.
     assert run_former("certs.init").returncode == 0
     cluster = reader.load(laptop / "inventory.yaml")
     store = Store.beside(cluster)
     signer = store.ensure_backup_signer()
     generation = store.load()
     folder = Folder(laptop / "backups")
-    (plain, *_) = read_listing(folder, "demo").manifests[1:]
+    _, plain, *_ = read_listing(folder, "demo").manifests  # the newest is the encrypted one
     store_manifest(folder, sign_manifest(plain, signer))
     assert (
         f"{plain.name}.2.json: was written by a newer release of this program"
         in run_former("backup.list").stdout
     )
 
+    # The former release backs up and restores the store with that key.
     recipient = (laptop / "inventory.yaml").read_text().partition("encrypt: [")[2].partition("]")[0]
     process = run_former("certs.backup", "--out", "copy.age", "--recipient", recipient)
     assert process.returncode == 0, process.stderr

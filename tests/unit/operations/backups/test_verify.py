@@ -44,7 +44,7 @@ class FakeRestore:
     def __call__(self, at: DrillSite, snapshot: Path, sent: object, compact: int = 0) -> DrillResult:
         if isinstance(self.outcome, Problem):
             raise self.outcome
-        return DrillResult(self.outcome, (), False, "laptop", 1.0)
+        return DrillResult(self.outcome, alarms=(), auth=False, where="laptop", seconds=1.0)
 
 
 Drill = Callable[[Content | Problem], VerifyResult]
@@ -79,6 +79,8 @@ def test_successful_test_restore_is_recorded_in_the_manifest(folder: Folder, dri
 def test_failed_test_restore_is_recorded_in_the_manifest(folder: Folder, drill: Drill) -> None:
     backup = store_backup(folder)
     assert backup.content
+
+    # Each failure is recorded, and a later success too.
     for outcome, message in (
         (Unrestorable("etcd does not take it"), "does not take it"),
         (replace(backup.content, keys=1), "it holds 1 key "),
@@ -87,6 +89,8 @@ def test_failed_test_restore_is_recorded_in_the_manifest(folder: Folder, drill: 
         assert not read_listing(folder, "demo").manifests[0].drilled
         assert drill(backup.content).problem == ""
         assert read_listing(folder, "demo").manifests[0].drilled
+
+    # So is a damaged file.
     (folder.path / backup.name).write_bytes(SNAPSHOT[:-1] + b"x")
     assert "not a complete snapshot" in drill(backup.content).problem
     assert not read_listing(folder, "demo").manifests[0].drilled
@@ -109,14 +113,14 @@ def test_failing_store_is_reported_and_other_stores_are_still_verified(
 ) -> None:
     backup = store_backup(folder)
     assert backup.content
-    drill(backup.content)
-    silent = Folder(tmp_path / "not mounted" / "backups")
-    report = verify(fake_session(), [silent, folder], tmp_path)
+    drill(backup.content)  # leaves the fake test restore in place
+    unmounted = Folder(tmp_path / "not mounted" / "backups")
+    report = verify(fake_session(), [unmounted, folder], tmp_path)
     assert [each.problem for each in report.backups] == [""]
     assert "not mounted does not exist" in report.silent[0]
     assert not report.ok
     with pytest.raises(Failed, match="not mounted does not exist"):
-        verify(fake_session(), [silent], tmp_path)
+        verify(fake_session(), [unmounted], tmp_path)
 
 
 def test_verify_skips_a_backup_dated_in_the_future(folder: Folder, drill: Drill) -> None:
@@ -148,16 +152,20 @@ def test_verify_does_not_sign_unsigned_or_foreign_backups(
     backup = store_backup(folder)
     assert backup.content
     signer = with_signing_key(laptop / "certs" / "demo")
+
+    # An unsigned backup gets the result, but no signature.
     for restorable in (False, True):
         verified = drill(backup.content if restorable else Unrestorable("etcd does not take it"))
         assert (verified.doubt, recorded_drill(folder)) == ("it is not signed", (restorable, ""))
 
+    # A manifest that another key has signed is not changed.
     theirs = sign_manifest(backup, with_signing_key(laptop / "theirs"))
     store_manifest(folder, theirs)
     verified = drill(Unrestorable("etcd does not take it"))
     assert verified.doubt == "it is not signed with this cluster's key"
     assert read_listing(folder, "demo").manifests == (theirs,)
 
+    # Our own manifest is signed again.
     store_manifest(folder, sign_manifest(backup, signer))
     for restorable in (False, True):
         assert drill(backup.content if restorable else Unrestorable("etcd does not take it")).doubt == ""
@@ -181,7 +189,7 @@ def test_result_is_not_recorded_if_the_manifest_changes_during_verify(
 ) -> None:
     backup = store_backup(folder)
     assert backup.content
-    drill(backup.content)
+    drill(backup.content)  # leaves the fake test restore in place
     (verified,) = verify(fake_session(), [ChangingStore(folder.path)], tmp_path).backups
     assert verified.problem == "its manifest changed during the check; run the task again"
     assert len(read_listing(folder, "demo").manifests[0].drills) == 2  # the original and `drill()`'s

@@ -47,10 +47,10 @@ def damaged_store(request: pytest.FixtureRequest, tmp_path: Path) -> tuple[Folde
     text = manifest_file.read_text()
     document = json.loads(text)
     if request.param in DAMAGED:
-        text = json.dumps(document | {request.param: DAMAGED[request.param]})
-    manifest_file.write_text(
-        {"missing": "{}", "a list": json.dumps([document]), "half": text[:200]}.get(request.param, text)
-    )
+        damaged = json.dumps(document | {request.param: DAMAGED[request.param]})
+    else:
+        damaged = {"missing": "{}", "a list": json.dumps([document]), "half": text[:200]}[request.param]
+    manifest_file.write_text(damaged)
     return folder, newest
 
 
@@ -58,15 +58,19 @@ def test_damaged_manifest_is_reported_and_skipped_by_all_backup_tasks(
     damaged_store: tuple[Folder, Manifest], tmp_path: Path
 ) -> None:
     folder, bad = damaged_store
+
+    # backup.list
     report = read_listings(retention_spec(KEEP_ONE), [folder], NOW)
     (place,) = report.places
     assert f"{bad.name}.json is not a backup manifest" in place.listing.unknown[bad.name]
     assert len(place.verdicts) == 2
 
+    # restore --from latest
     latest = find_latest([folder], "demo", datetime.now(UTC), Provenance())
     assert latest.best_first[0].name == manifest(NOW - timedelta(hours=1)).name
     assert [bad.name in note for note in latest.notes] == [True]
 
+    # backup.verify
     messages: list[str] = []
     verified = verify(replace(fake_session(), ui=UserInterface(tell=messages.append)), [folder], tmp_path)
     assert [each.manifest.taken_at for each in verified.backups] == [NOW - timedelta(hours=1)]
@@ -74,8 +78,9 @@ def test_damaged_manifest_is_reported_and_skipped_by_all_backup_tasks(
     with pytest.raises(Refused, match=f"{bad.name} is not a valid backup: {bad.name}.json"):
         verify(fake_session(), [folder], tmp_path, bad.name)
 
+    # backup.prune
     assert [f"keeping {bad.name}:" in line for line in describe_unknown_files(report)] == [True]
-    prune(report, [folder], lambda: True, lambda event: None)
+    prune(report, [folder], agreed=lambda: True, tell=lambda event: None)
     assert {bad.name, f"{bad.name}.json"} <= folder.sizes().keys()
     assert manifest(NOW - timedelta(hours=2)).name not in folder.sizes()
 
@@ -88,10 +93,12 @@ def test_latest_follows_the_journal_when_dates_and_revisions_disagree(tmp_path: 
     assert newer.content
     store(folder, older)
     store(folder, replace(newer, content=replace(newer.content, revision=5000)))
+
     latest = find_latest(
         [folder], "demo", datetime.now(UTC), Provenance(journal_order=(older.name, newer.name))
     )
     assert latest.best_first[0].name == newer.name
+
     with pytest.raises(
         Refused, match=f"{older.name} has the later date, but {newer.name} has the higher"
     ) as caught:
@@ -108,6 +115,8 @@ def test_refusal_of_a_damaged_manifest_shows_how_to_restore_the_file(tmp_path: P
     with pytest.raises(Refused, match="it is not a JSON object") as caught:
         Fetcher(retention_spec(KEEP_ONE), (folder,), spool).take(backup.name)
     assert f"`cp {folder.path}/{backup.name} .`, then `restore --from ./{backup.name}`" in caught.value.hint
+
+    # Follow that advice.
     elsewhere = Folder(tmp_path)
     (elsewhere.path / backup.name).write_bytes((folder.path / backup.name).read_bytes())
     assert (
