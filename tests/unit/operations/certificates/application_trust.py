@@ -8,6 +8,9 @@ from etcdctl_remote.pki import chain
 from etcdctl_remote.pki.profiles import Kind
 from tests.simulation.deployment import Deployment
 
+BOTH_WAYS = (True, True)
+"""What `mutual_trust` returns if the application can connect."""
+
 
 def mutual_trust(deployment: Deployment, folder: Path, name: str) -> tuple[bool, bool]:
     """Return whether an application trusts the members' certificate, and whether they trust the application's."""

@@ -37,9 +37,9 @@ def desired_with_store(tmp_path: Path, version: str = "3.6.14", extra: str = "")
     cluster = reader.parse(INVENTORY.format(version=version, extra=extra), tmp_path / "inventory.yaml")
     store = Store.beside(cluster)
     store.save(store.prepare(cluster, NOW))
-    return DesiredState(
-        cluster, stored_generation(DesiredState(cluster, store.prepare(cluster, NOW), {})), {}
-    )
+    generation = store.load()
+    assert generation is not None
+    return DesiredState(cluster, generation, archives={})
 
 
 def stored_generation(desired: DesiredState) -> Generation:
@@ -60,7 +60,9 @@ def without_ca_key(desired: DesiredState) -> tuple[DesiredState, Authority]:
     """Return the desired state without the client CA's key, and that CA with its key."""
     generation = stored_generation(desired)
     ca = generation.authorities.client
-    keyless = replace(generation.authorities, client=Authority(ca.certificate, None, ca.key_file))
+    keyless = replace(
+        generation.authorities, client=Authority(ca.certificate, key=None, key_file=ca.key_file)
+    )
     return replace(desired, generation=replace(generation, authorities=keyless)), ca
 
 
@@ -77,9 +79,9 @@ def refuse_clients(monkeypatch: pytest.MonkeyPatch, deployment: Deployment) -> s
 
     def probe(host: Any, address: str, port: int, credential: Credential, protocol: str) -> Acceptance:
         if credential.certificate_pem in good:
-            return Acceptance(True, "answered")
+            return Acceptance(accepted=True, detail="answered")
         refusing_ports.add(port)
-        return Acceptance(False, "closed")
+        return Acceptance(accepted=False, detail="closed")
 
     monkeypatch.setattr(revocation_check, "probe", probe)
     return refusing_ports

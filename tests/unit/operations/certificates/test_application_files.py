@@ -20,6 +20,7 @@ from etcdctl_remote.pki.store import Store
 from tests.simulation.fake_hosts import cluster_spec
 
 NOW = datetime(2030, 5, 17, 12, tzinfo=UTC)
+ROOT = 0
 POSTGRES = 54321  # the UID and GID of another user
 as_root = pytest.mark.skipif(os.geteuid() != 0, reason="only root can give files to others")
 
@@ -39,20 +40,20 @@ def owners_and_modes(folder: Path) -> dict[str, tuple[int, int, str]]:
     return {name: (stat.st_uid, stat.st_gid, f"{stat.st_mode & 0o7777:o}") for name, stat in stats.items()}
 
 
-def give_folder_to(folder: Path, owner: int, group: int, mode: int) -> None:
+def give_folder_to(folder: Path, owner: int, group: int, key_mode: int) -> None:
     for path in (folder, *folder.iterdir()):
         os.chown(path, owner, group)
-    (folder / "patroni.key").chmod(mode)
+    (folder / "patroni.key").chmod(key_mode)
 
 
 @as_root
-@pytest.mark.parametrize(("owner", "mode"), [(POSTGRES, 0o600), (0, 0o640), (POSTGRES, 0o400)])
+@pytest.mark.parametrize(("owner", "mode"), [(POSTGRES, 0o600), (ROOT, 0o640), (POSTGRES, 0o400)])
 def test_reissued_key_keeps_the_owner_and_mode_of_the_old_key(
     spec: ClusterSpec, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, owner: int, mode: int
 ) -> None:
     out = tmp_path / "out"
     issue(spec, IssueOptions(kind="patroni", out=str(out)), NOW)
-    give_folder_to(out, owner, POSTGRES, mode)
+    give_folder_to(out, owner, group=POSTGRES, key_mode=mode)
     before = owners_and_modes(out)
     first = (out / "patroni.key").read_bytes()
     listings = []
@@ -63,8 +64,10 @@ def test_reissued_key_keeps_the_owner_and_mode_of_the_old_key(
         sync(number)
 
     monkeypatch.setattr(os, "fsync", record_and_sync)
+
     assert issue(spec, IssueOptions(kind="patroni", out=str(out)), NOW).notes == ()
     assert export(spec, IssueOptions(out=str(out), name="patroni"), NOW).notes == ()
+
     assert owners_and_modes(out) == before
     assert (out / "patroni.key").read_bytes() != first
     keys = [access for listing in listings for name, access in listing.items() if "patroni.key" in name]
@@ -89,12 +92,12 @@ def test_first_issue_says_which_user_must_be_able_to_read_the_key(spec: ClusterS
 def test_inaccessible_output_folder_is_refused(spec: ClusterSpec, tmp_path: Path) -> None:
     (tmp_path / "theirs").mkdir(0o700)
     bundle = Bundle(tmp_path / "theirs" / "out", {"ca.crt": frozenset()}, frozenset())
-    os.setresuid(POSTGRES, POSTGRES, 0)
+    os.setresuid(POSTGRES, POSTGRES, ROOT)
     try:
         with pytest.raises(UsageError, match="is not writable"):
             bundle.refuse_others()
     finally:
-        os.setresuid(0, 0, 0)
+        os.setresuid(ROOT, ROOT, ROOT)
 
 
 def test_non_root_user_cannot_overwrite_another_users_files(
@@ -119,12 +122,16 @@ def test_root_refuses_to_follow_another_users_symlink(spec: ClusterSpec, tmp_pat
     (theirs / "out").symlink_to(elsewhere)
     (tmp_path / "mine").symlink_to(elsewhere)
     os.chown(theirs, POSTGRES, POSTGRES)
+
     for folder in (theirs / "out", theirs / "out" / "below"):
         with pytest.raises(UsageError, match="a link that is unsafe for root to follow"):
             issue(spec, IssueOptions("app", out=str(folder)), NOW)
     assert not list(elsewhere.iterdir())
+
     issue(spec, IssueOptions("app", out=str(tmp_path / "mine")), NOW)
     assert len(list(elsewhere.iterdir())) == 4  # root's own link is followed
+
+    # Nor is a pipe in place of the key written to.
     os.mkfifo(theirs / "app.key")
     with pytest.raises(Refused, match="already exists and was not issued here"):
         issue(spec, IssueOptions("app", out=str(theirs)), NOW)

@@ -21,10 +21,13 @@ from etcdctl_remote.pki.clients.applications import IssueOptions
 from etcdctl_remote.pki.clients.delivery import deliveries, holders
 from etcdctl_remote.pki.crl import Revoked, revoke
 from etcdctl_remote.pki.generation import State
+from tests import exit_codes
 from tests.simulation.consent import Person
 from tests.simulation.deployment import Deployment, DeploymentFactory, ca_state
-from tests.unit.operations.certificates.application_trust import mutual_trust
+from tests.unit.operations.certificates.application_trust import BOTH_WAYS, mutual_trust
 from tests.unit.pki import openssl
+
+OTHER_USER = 54321  # a UID and GID
 
 
 def issue_certificate(deployment: Deployment, out: Path | str = "", **options: Any) -> None:
@@ -59,6 +62,7 @@ def test_ca_replacement_waits_twice_for_applications_to_be_updated(
     out = tmp_path / "sql"
     issue_certificate(deployment, out, kind="patroni", days=30)
     before = deployment.held.credentials
+
     for reached, command in (
         (State.TRUST_BOTH, f"certs.export --name patroni --out {out}"),
         (State.NEW_LEAVES, f"certs.issue --name patroni --kind patroni --days 30 --out {out}"),
@@ -66,13 +70,14 @@ def test_ca_replacement_waits_twice_for_applications_to_be_updated(
         for _ in range(3):  # a rerun gets no further until the application is updated
             assert advised_commands(deployment) == [command]
             assert ca_state(deployment) is reached
-            assert mutual_trust(deployment, out, "patroni") == (True, True)
+            assert mutual_trust(deployment, out, "patroni") == BOTH_WAYS
         run_commands(deployment, command)
-        assert mutual_trust(deployment, out, "patroni") == (True, True)
+        assert mutual_trust(deployment, out, "patroni") == BOTH_WAYS
+
     assert deployment.held.credentials != before
     deployment.replace_ca()
     assert ca_state(deployment) is None
-    assert mutual_trust(deployment, out, "patroni") == (True, True)
+    assert mutual_trust(deployment, out, "patroni") == BOTH_WAYS
     deployment.assert_never_disrupted()
     deployment.assert_converged()
 
@@ -113,7 +118,7 @@ def test_without_a_terminal_a_lockout_keeps_its_exit_code_and_json_code(
     for dry_run in (False, False, True):
         with pytest.raises(Refused, match="The next state would lock out patroni") as caught:
             deployment.replace_ca(dry_run=dry_run)
-        assert (caught.value.exit_code, caught.value.code) == (4, "refused")
+        assert (caught.value.exit_code, caught.value.code) == (exit_codes.REFUSED, "refused")
         assert ca_state(deployment) is State.TRUST_BOTH
 
 
@@ -124,9 +129,12 @@ def test_a_person_confirms_each_lockout_after_a_run_has_stopped_before_it(
     deployment = make_deployment()
     issue_certificate(deployment, tmp_path / "sql", kind="patroni")
     for reached, why in ((State.TRUST_BOTH, "does not trust"), (State.NEW_LEAVES, "has a certificate from")):
+        # The run that reaches this state stops, and offers no way around the application.
         with pytest.raises(Refused, match="The next state would lock out") as stopped:
             deployment.replace_ca(asker=Person())
         assert "--confirm" not in stopped.value.hint
+
+        # The next run asks, and shows the lockout as a danger.
         with pytest.raises(Declined):
             deployment.replace_ca(asker=Person(agrees=False))
         assert ca_state(deployment) is reached
@@ -135,6 +143,7 @@ def test_a_person_confirms_each_lockout_after_a_run_has_stopped_before_it(
         assert danger.startswith(f"will be locked out: patroni ({why}")
         assert any(note.startswith("the safe way: run `certs.") for note in offered.notes)
         assert deployment.replace_ca(asker=Person(), dry_run=True).dangers == (danger,)
+
     deployment.replace_ca(asker=Person())
     assert ca_state(deployment) is None
 
@@ -142,7 +151,7 @@ def test_a_person_confirms_each_lockout_after_a_run_has_stopped_before_it(
 def test_confirmed_lockout_does_not_cover_an_application_that_appears_later(
     make_deployment: DeploymentFactory, tmp_path: Path
 ) -> None:
-    class Overtaken(Person):
+    class InterruptedPerson(Person):
         """An operator during whose answer another application's folder appears."""
 
         def confirm_by_name(self, cluster: str, cost: str) -> bool:
@@ -154,10 +163,11 @@ def test_confirmed_lockout_does_not_cover_an_application_that_appears_later(
     for folder in ("billing", "updated"):
         issue_certificate(deployment, tmp_path / folder, name="billing")
     late = (tmp_path / "billing").rename(tmp_path / "away")  # hidden until the question is answered
-    advised_commands(deployment)
+    advised_commands(deployment)  # reaches state 1
     run_commands(deployment, f"certs.export --name billing --out {tmp_path / 'updated'}")
+
     with pytest.raises(Refused, match=r"would lock out .*billing"):
-        deployment.replace_ca(asker=Overtaken())
+        deployment.replace_ca(asker=InterruptedPerson())
     assert ca_state(deployment) is State.TRUST_BOTH
 
 
@@ -168,7 +178,7 @@ def test_confirm_continues_without_waiting_for_applications(
     deployment = make_deployment()
     issue_certificate(deployment, tmp_path / "sql", kind="patroni")
     if begun:
-        advised_commands(deployment)
+        advised_commands(deployment)  # reaches state 1
     with pytest.raises(UsageError, match="--confirm prod is not the cluster's name"):
         deployment.replace_ca(confirm="prod")
     plan = deployment.replace_ca(confirm="demo")
@@ -184,11 +194,14 @@ def test_no_wait_for_a_peer_ca_or_expired_or_revoked_certificates(
     deployment = make_deployment()
     now = datetime.now(UTC)
     issue_certificate(deployment, tmp_path / "sql", kind="patroni", days=1)
+
     deployment.replace_ca(which=frozenset(("peer",)))
     assert ca_state(deployment) is None
+
+    # An application counts only until its certificate expires, or is revoked.
     (holder,) = holders(deployment.store.root, deployment.held, now)
     assert holders(deployment.store.root, deployment.held, now + timedelta(days=2)) == ()
-    entry = Revoked(holder.entry.leaf.serial, "patroni", now, None, ("client",))
+    entry = Revoked(holder.entry.leaf.serial, name="patroni", when=now, until=None, ports=("client",))
     lists = revoke(deployment.held.revocations, [entry], {"client": deployment.held.authorities.client}, now)
     assert holders(deployment.store.root, replace(deployment.held, revocations=lists), now) == ()
 
@@ -197,14 +210,16 @@ def test_each_output_folder_counts_as_a_separate_application(
     make_deployment: DeploymentFactory, tmp_path: Path
 ) -> None:
     deployment = make_deployment()
-    folders = [tmp_path / name for name in ("one", "two", "gone")]
-    for folder in (folders[2], *folders[:2]):
+    gone = tmp_path / "gone"
+    folders = [tmp_path / "one", tmp_path / "two"]
+    for folder in (gone, *folders):
         issue_certificate(deployment, folder, kind="patroni")
-    for path in folders[2].iterdir():
+    for path in gone.iterdir():
         path.unlink()
-    folders[2].rmdir()
+    gone.rmdir()
+
     commands = advised_commands(deployment)
-    assert commands == [f"certs.export --name patroni --out {folder}" for folder in folders[:2]]
+    assert commands == [f"certs.export --name patroni --out {folder}" for folder in folders]
     run_commands(deployment, commands[0])
     assert advised_commands(deployment) == commands[1:]
 
@@ -220,7 +235,8 @@ def test_new_output_folder_replaces_a_folder_owned_by_another_user(
     )  # as for a user other than root
     issue_certificate(deployment, tmp_path / "sql", kind="patroni")
     for path in (tmp_path / "sql", tmp_path / "sql" / "patroni.key"):
-        os.chown(path, 54321, 54321)
+        os.chown(path, OTHER_USER, OTHER_USER)
+
     assert advised_commands(deployment) == ["certs.export --name patroni --out FOLDER"]
     run_commands(deployment, f"certs.export --name patroni --out {out}")
     assert advised_commands(deployment) == [f"certs.issue --name patroni --kind patroni --out {out}"]
@@ -240,7 +256,7 @@ def test_refusal_lists_every_output_folder_owned_by_another_user(
     for folder in folders:
         issue_certificate(deployment, folder, kind="patroni")
         for path in (folder, folder / "patroni.key"):
-            os.chown(path, 54321, 54321)
+            os.chown(path, OTHER_USER, OTHER_USER)
     with pytest.raises(Refused) as caught:
         deployment.replace_ca()
     assert f"You cannot write to {folders[0]}, {folders[1]}:" in caught.value.hint
@@ -276,17 +292,12 @@ def test_certificate_issued_from_a_csr_needs_a_csr_again(
     deployment = make_deployment()
     out = tmp_path / "app"
     request = tmp_path / "app.csr"
-    words = (
-        "-newkey",
-        "ec",
-        "-pkeyopt",
-        "ec_paramgen_curve:P-256",
-        "-nodes",
-        "-keyout",
-        tmp_path / "app.key",
+    new_key = ("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes")
+    openssl.openssl(
+        "req", "-new", *new_key, "-keyout", tmp_path / "app.key", "-subj", "/CN=app", "-out", request
     )
-    openssl.openssl("req", "-new", *words, "-subj", "/CN=app", "-out", request)
     issue(deployment.cluster, IssueOptions("app", csr=str(request), out=str(out)), datetime.now(UTC))
+
     run_commands(deployment, *advised_commands(deployment))
     assert advised_commands(deployment) == [f"certs.issue --name app --out {out} --csr FILE"]
 
@@ -294,21 +305,27 @@ def test_certificate_issued_from_a_csr_needs_a_csr_again(
 def test_confirming_a_single_members_restart_does_not_skip_applications(
     make_deployment: DeploymentFactory, tmp_path: Path
 ) -> None:
-    deployment = make_deployment(1)
+    deployment = make_deployment(size=1)
     out = tmp_path / "sql"
     issue_certificate(deployment, out, kind="patroni")
+
+    # The advised confirmation covers only the first restart.
     with pytest.raises(UsageError, match="nobody to ask") as caught:
         deployment.replace_ca()
     assert "to confirm, give --confirm demo --pause-before-leaves " in caught.value.hint
     deployment.replace_ca(pause="before-leaves", confirm="demo")
     assert ca_state(deployment) is State.TRUST_BOTH
+
+    # Export the new CA, and then issue a new certificate.
     run_commands(deployment, *advised_commands(deployment))
     run_commands(deployment, *advised_commands(deployment))
+
+    # The last restart needs a confirmation of its own.
     with pytest.raises(UsageError, match="nobody to ask"):
         deployment.replace_ca()
     deployment.replace_ca(confirm="demo")
     assert ca_state(deployment) is None
-    assert mutual_trust(deployment, out, "patroni") == (True, True)
+    assert mutual_trust(deployment, out, "patroni") == BOTH_WAYS
 
 
 def test_repeated_export_is_recorded_once_and_a_damaged_record_is_named(
@@ -320,6 +337,7 @@ def test_repeated_export_is_recorded_once_and_a_damaged_record_is_named(
     for _ in range(3):
         run_commands(deployment, f"certs.export --name patroni --out {tmp_path / 'sql'}")
     assert len(deliveries(deployment.store.root)) == 1
+
     note = deployment.store.root / "given" / "0001" / "given.json"
     note.write_text("[]")
     with pytest.raises(UsageError, match=r"given\.json cannot be read") as caught:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import io
 import itertools
 import os
@@ -20,7 +21,6 @@ from etcdctl_remote.operations.certificates.backup import backup
 from etcdctl_remote.operations.certificates.restore import restore
 from etcdctl_remote.pki import backup_key
 from etcdctl_remote.pki.archive import StoreArchive, pack, tree
-from etcdctl_remote.pki.backup_key import FILE
 from etcdctl_remote.pki.generation import Due, Formed
 from etcdctl_remote.pki.keyring import Keyring, Passphrase, encrypt
 from etcdctl_remote.pki.store import Store
@@ -58,7 +58,7 @@ def store(cluster: ClusterSpec) -> Store:
     store.save(store.prepare(cluster, NOW, Due(force=True)))
     generation = store.load()
     assert generation
-    store.record_formed(generation.token, Formed(0xABC, NOW))
+    store.record_formed(generation.token, Formed(cluster_id=0xABC, seen=NOW))
     return store
 
 
@@ -83,19 +83,27 @@ def test_backup_and_restore_reproduce_the_store_byte_for_byte(
     assert out.stat().st_mode & 0o777 == 0o600
     before = tree(store.root)
     assert b"PRIVATE" not in out.read_bytes()
+
+    # Over an equal store, nothing is done.
     assert restore(cluster, store, out, keyring_of(identity), NOW) == ""
+
+    # A changed store is moved aside.
     store.save(store.prepare(cluster, NOW, Due(force=True)))
     changed = tree(store.root)
     message = restore(cluster, store, out, keyring_of(identity), NOW)
     assert "the previous folder was moved to demo.moved-aside.20300517T120000" in message
     assert tree(store.root) == before
     assert tree(store.root.with_name("demo.moved-aside.20300517T120000")) == changed
+
+    # A missing store is created, with private files.
     store.root.rename(store.root.with_name("gone"))
     assert restore(cluster, store, out, keyring_of(identity), NOW) == f"{store.root} restored"
     assert tree(store.root) == before
     modes = {path.stat().st_mode & 0o777 for path in store.root.rglob("*") if not path.is_symlink()}
     assert modes == {0o600, 0o700}
     assert store.prepare(cluster, NOW).issued == ()
+
+    # A backup is never overwritten.
     with pytest.raises(UsageError, match="already exists"):
         save_backup(cluster, store, identity)
 
@@ -136,6 +144,7 @@ def test_restore_of_an_invalid_file_changes_nothing(
 ) -> None:
     out = save_backup(cluster, store, identity)
     before = tree(store.root)
+
     other = tmp_path / "other.txt"
     other.write_text(str(pyrage.x25519.Identity.generate()))
     content = out.read_bytes()
@@ -146,9 +155,12 @@ def test_restore_of_an_invalid_file_changes_nothing(
     outside = write_archive(tmp_path / "outside.age", identity, {"../../evil": b"x"})
     linked = write_archive(tmp_path / "linked.age", identity, {"ca/0001": "/etc"})
     damaged = write_archive(
-        tmp_path / "damaged.age", identity, {k: v for k, v in before.items() if k != "ca/0001/ca.crt"}
+        tmp_path / "damaged.age",
+        identity,
+        {name: entry for name, entry in before.items() if name != "ca/0001/ca.crt"},
     )
     empty = write_archive(tmp_path / "empty.age", identity, {"readme": b"x"})
+
     for path, identity_file, message in (
         (tmp_path / "cut.age", identity, "is wrong, or the file is damaged"),
         (tmp_path / "changed.age", identity, "is wrong, or the file is damaged"),
@@ -165,15 +177,20 @@ def test_restore_of_an_invalid_file_changes_nothing(
             with pytest.raises(UsageError, match=message):
                 restore(cluster, place, path, keyring_of(identity_file), NOW)
         assert tree(store.root) == before
+
     assert not (tmp_path / "evil").exists()
     assert sorted(path.name for path in (tmp_path / "certs").iterdir()) == ["demo"]
 
 
 def test_another_clusters_backup_is_refused(cluster: ClusterSpec, store: Store, identity: Path) -> None:
     out = save_backup(cluster, store, identity)
+
+    # Another name.
     renamed = replace(cluster, name="other")
     with pytest.raises(UsageError, match="is a backup of 'demo', but the inventory is for 'other'"):
         restore(renamed, Store.beside(renamed), out, keyring_of(identity), NOW)
+
+    # The same name, on other hosts.
     store.root.rename(store.root.with_name("gone"))
     moved = replace(cluster, nodes=(NodeSpec("n1", "n1", address="10.9.0.1"),))
     with pytest.raises(Refused, match="belongs to a cluster on n1"):
@@ -193,7 +210,7 @@ def test_a_restore_killed_anywhere_is_finished_by_the_next(
         def run_restore() -> None:
             restore(cluster, store, out, keyring_of(identity), NOW)
 
-        status = killed_at(change, run_restore, "rename")
+        status = killed_at(change, run_restore, kind="rename")
         restore(cluster, store, out, keyring_of(identity), NOW)
         assert tree(store.root) == backed_up
         aside = store.root.with_name("demo.moved-aside.20300517T120000")
@@ -217,16 +234,17 @@ def test_non_age_file_is_refused_before_asking_for_a_passphrase(
 def test_a_backup_that_cannot_be_written_leaves_nothing(
     cluster: ClusterSpec, store: Store, identity: Path, tmp_path: Path
 ) -> None:
-    public_keys = [str(pyrage.x25519.Identity.from_str(identity.read_text()).to_public())]
+    public_keys = recipients(identity)
     phrase = Passphrase("ask")
     with pytest.raises(UsageError, match="none is not a folder; nothing was written"):
         backup(cluster, store, tmp_path / "none" / "x.age", public_keys, phrase)
 
     def fill_disk(change: str) -> None:
         if change.startswith("fsync"):
-            raise OSError(28, "No space left on device")
+            raise OSError(errno.ENOSPC, "No space left on device")
 
-    (out := tmp_path / "out").mkdir()
+    out = tmp_path / "out"
+    out.mkdir()
     with pytest.raises(Failed, match="No space left"), before_each_change(fill_disk):
         backup(cluster, store, out / "x.age", public_keys, phrase)
     assert list(out.iterdir()) == []
@@ -238,17 +256,21 @@ def test_restoring_an_old_copy_keeps_the_backup_signing_key(
     old = save_backup(cluster, store, identity)
     signer = store.ensure_backup_signer()
     new = save_backup(cluster, store, identity, "new.age")
+
+    # The old copy has no key, so the store's key stays. Each restore needs its own time, to name the moved-aside folder.
     for change in (0, 1, 2):  # killed before the first rename, before the second, and not at all
         store.save(store.prepare(cluster, NOW, Due(force=True)))
 
         def run_restore(at: datetime = NOW + timedelta(seconds=2 * change)) -> None:
             restore(cluster, store, old, keyring_of(identity), at)
 
-        assert os.WIFSIGNALED(killed_at(change, run_restore, "rename")) is (change < 2)
+        assert os.WIFSIGNALED(killed_at(change, run_restore, kind="rename")) is (change < 2)
         restore(cluster, store, old, keyring_of(identity), NOW + timedelta(seconds=2 * change + 1))
         assert store.ensure_backup_signer().has_signed(b"x", signer.sign(b"x"))
     assert restore(cluster, store, old, keyring_of(identity), NOW) == ""
-    (store.root / FILE).write_bytes(backup_key.new())
+
+    # The new copy brings its key back, although the store has another one by now.
+    (store.root / backup_key.FILE).write_bytes(backup_key.new())
     restore(cluster, store, new, keyring_of(identity), NOW + timedelta(seconds=9))
     assert store.ensure_backup_signer().has_signed(b"x", signer.sign(b"x"))
 

@@ -10,12 +10,12 @@ from etcdctl_remote.plan.steps.node import RestartEtcd, StartEtcd
 from tests.simulation.cluster import Crash
 from tests.simulation.deployment import Deployment, DeploymentFactory, days_ago, step_hosts
 
-SHORT = "leaf_days: 90, ca_days: 100"
+SHORT_VALIDITY = "leaf_days: 90, ca_days: 100"
 
 
 def expired_deployment(make_deployment: DeploymentFactory, pki: str = "") -> Deployment:
     """Return a cluster whose CAs expired 20 days ago. Its members still run, on their old connections."""
-    deployment = make_deployment(born=days_ago(120), pki=", ".join(filter(None, (SHORT, pki))))
+    deployment = make_deployment(born=days_ago(120), pki=", ".join(filter(None, (SHORT_VALIDITY, pki))))
     assert not deployment.world.observe().has_quorum  # as we see it: no new connection succeeds
     return deployment
 
@@ -30,9 +30,11 @@ def test_expired_ca_is_replaced_and_all_members_restart_together(
     make_deployment: DeploymentFactory, task: str, pki: str
 ) -> None:
     deployment = expired_deployment(make_deployment, pki)
-    before = deployment.starts()
+    starts_before = deployment.starts()
     old = deployment.held
+
     plan = getattr(deployment, task)(confirm="demo")
+
     assert step_types(plan)[-3:] == [RestartEtcd.__name__] * 3
     assert plan.stages[-1].hosts == ("n1", "n2", "n3")
     assert any("(new, used immediately because the old CA has expired)" in note for note in plan.notes)
@@ -40,7 +42,7 @@ def test_expired_ca_is_replaced_and_all_members_restart_together(
         "all members restart together: clients that are still connected lose service for some seconds"
         in plan.notes
     )
-    assert deployment.starts() == {name: count + 1 for name, count in before.items()}
+    assert deployment.starts() == {name: count + 1 for name, count in starts_before.items()}
     assert deployment.held.authorities != old.authorities
     assert deployment.held.rotation is None
     assert not deployment.rotate()
@@ -49,19 +51,19 @@ def test_expired_ca_is_replaced_and_all_members_restart_together(
 
 def test_replacing_an_expired_ca_requires_the_cluster_name(make_deployment: DeploymentFactory) -> None:
     deployment = expired_deployment(make_deployment)
-    before = deployment.held.state_when_read  # changes whenever the store is written
+    store_before = deployment.held.state_when_read  # changes whenever the store is written
     for confirm in ("", "prod"):
         with pytest.raises(UsageError):
             deployment.rotate(confirm=confirm)
-    assert (deployment.held.state_when_read, deployment.world.done) == (before, [])
+    assert (deployment.held.state_when_read, deployment.world.done) == (store_before, [])
 
 
 def test_dry_run_shows_a_plan_and_changes_nothing(make_deployment: DeploymentFactory) -> None:
     deployment = expired_deployment(make_deployment)
-    before = deployment.held.state_when_read
+    store_before = deployment.held.state_when_read
     assert deployment.rotate(dry_run=True)
     assert deployment.replace_ca(dry_run=True)
-    assert (deployment.held.state_when_read, deployment.world.done) == (before, [])
+    assert (deployment.held.state_when_read, deployment.world.done) == (store_before, [])
 
 
 def test_members_that_are_down_are_started(make_deployment: DeploymentFactory) -> None:
@@ -75,21 +77,21 @@ def test_members_that_are_down_are_started(make_deployment: DeploymentFactory) -
 @pytest.mark.long
 def test_replacement_killed_at_any_step_can_be_finished(make_deployment: DeploymentFactory) -> None:
     total = expired_deployment(make_deployment).rotate(dry_run=True).changes
-    for cut in range(total):
+    for steps_done in range(total):
         deployment = expired_deployment(make_deployment)
-        deployment.world.steps_until_kill = cut  # kills the run after this many steps
+        deployment.world.steps_until_kill = steps_done
         with pytest.raises(Crash):
             deployment.rotate(confirm="demo")
         new_cas = deployment.held.authorities
         deployment.world.steps_until_kill = None
-        if cut < total - 1:
+        if steps_done < total - 1:
             assert deployment.rotate(confirm="demo")
         else:  # only the last restart is missing
             with pytest.raises(Refused) as caught:
                 deployment.rotate(confirm="demo")
             assert caught.value.hint.startswith("run `rotate-certs --ca` to finish")
             assert deployment.replace_ca()
-        assert deployment.held.authorities == new_cas, cut
+        assert deployment.held.authorities == new_cas, steps_done
         deployment.assert_converged()
 
 
@@ -107,7 +109,7 @@ def test_unreachable_host_is_skipped_and_updated_by_a_later_run(make_deployment:
 
 def test_leaves_that_expired_need_no_restart(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment(born=days_ago(120), pki="leaf_days: 90, ca_days: 1000")
-    before = deployment.starts()
+    starts_before = deployment.starts()
     deployment.rotate(Due())
-    assert deployment.starts() == before
+    assert deployment.starts() == starts_before
     deployment.assert_converged()

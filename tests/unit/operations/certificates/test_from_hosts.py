@@ -26,8 +26,9 @@ from etcdctl_remote.pki.store import Store
 from etcdctl_remote.remote.host import Command, Result
 from etcdctl_remote.remote.sudo_log import DETECT_RECORDING
 from etcdctl_remote.values.secret import Secret
+from tests import exit_codes
 from tests.simulation.deployment import FORCED, Deployment, DeploymentFactory, ca_state
-from tests.unit.operations.certificates.application_trust import mutual_trust
+from tests.unit.operations.certificates.application_trust import BOTH_WAYS, mutual_trust
 
 
 def lose_and_rebuild_store(deployment: Deployment, *nodes: str) -> None:
@@ -72,10 +73,8 @@ def test_one_ca_is_replaced_while_the_key_of_the_other_is_lost(make_deployment: 
     lose_and_rebuild_store(deployment)
     deployment.replace_ca(which=frozenset(("peer",)))
     assert ca_state(deployment) is None
-    assert (deployment.held.authorities.client.key_lost, deployment.held.authorities.peer.key_lost) == (
-        True,
-        False,
-    )
+    assert deployment.held.authorities.client.key_lost is True
+    assert deployment.held.authorities.peer.key_lost is False
     deployment.assert_converged()
     deployment.assert_never_disrupted()
 
@@ -102,6 +101,7 @@ def test_ca_replacement_refuses_to_lock_out_unknown_applications(
     now = datetime.now(UTC)
     issue(deployment.cluster, IssueOptions(kind="patroni", out=str(out)), now)
     lose_and_rebuild_store(deployment)
+
     for reached, confirmed in (
         (State.TRUST_BOTH, "--confirm demo --pause-before-drop"),
         (State.NEW_LEAVES, "--confirm demo"),
@@ -113,8 +113,10 @@ def test_ca_replacement_refuses_to_lock_out_unknown_applications(
                 deployment.replace_ca()
             assert "Then continue with `rotate-certs --ca`" in caught.value.hint
             assert ca_state(deployment) is reached
-            assert mutual_trust(deployment, out, "patroni") == (True, True)
+            assert mutual_trust(deployment, out, "patroni") == BOTH_WAYS
         assert f"to confirm, give {confirmed} (" in caught.value.hint
+
+        # Update the application by hand, and confirm: first it gets both CAs, then a new certificate.
         if reached is State.TRUST_BOTH:
             bundle = deployment.store.root / "current" / "ca.crt"
             assert str(bundle) in caught.value.hint
@@ -128,7 +130,8 @@ def test_ca_replacement_refuses_to_lock_out_unknown_applications(
             shutil.rmtree(out)
             issue(deployment.cluster, IssueOptions(kind="patroni", out=str(out)), now)
             deployment.replace_ca(confirm="demo")
-        assert mutual_trust(deployment, out, "patroni") == (True, True)
+        assert mutual_trust(deployment, out, "patroni") == BOTH_WAYS
+
     assert ca_state(deployment) is None
     deployment.assert_converged()
     deployment.assert_never_disrupted()
@@ -151,7 +154,9 @@ def test_ca_trusted_by_only_one_host_is_reported_and_not_imported(make_deploymen
     deployment = make_deployment()
     files = files_on_nodes(deployment)
     generation = deployment.held
-    foreign_ca = Authority.create("strange", "ecdsa-p256", 30, datetime.now(UTC))
+
+    # n1 also trusts a foreign CA, which has signed its server certificate.
+    foreign_ca = Authority.create("strange", "ecdsa-p256", days=30, now=datetime.now(UTC))
     profile = node_profiles(deployment.cluster, deployment.cluster.node("n1"))[Kind.SERVER]
     leaf = new_credential(foreign_ca, profile, datetime.now(UTC))
     files["n1"]["ca.crt"] = foreign_ca.certificate + files["n1"]["ca.crt"]
@@ -159,8 +164,10 @@ def test_ca_trusted_by_only_one_host_is_reported_and_not_imported(make_deploymen
         "server.crt": leaf.certificate_pem + foreign_ca.certificate,
         "server.key": leaf.key_pem.reveal,
     }
+
     shutil.rmtree(deployment.store.root)
     deployment.store.save(from_nodes.rebuild_generation(deployment.cluster, generation.token, files))
+
     assert deployment.held.ca_bundle == generation.ca_bundle
     assert deployment.held.authorities.client.certificate == generation.authorities.client.certificate
     assert from_nodes.minority_cas(files) == {foreign_ca.common_name: ("n1",)}
@@ -175,11 +182,11 @@ class HostWithFiles:
 
     def run(self, command: Command) -> Result:
         if command is DETECT_RECORDING:
-            return Result(0, b"", b"")
+            return Result(exit=0, stdout=b"", stderr=b"")
         if self.files is None:
-            raise CommandFailed(self.name, command.about, 1, "cd: no such directory")
+            raise CommandFailed(self.name, command.about, exit_status=1, stderr="cd: no such directory")
         lines = (f"{name}|{b64encode(content).decode()}" for name, content in self.files.items())
-        return Result(0, "\n".join(lines).encode(), b"")
+        return Result(exit=0, stdout="\n".join(lines).encode(), stderr=b"")
 
 
 @pytest.mark.parametrize("fault", ["no folder", "no bundle", "damaged"])
@@ -197,6 +204,8 @@ def test_host_without_certificates_is_skipped_and_reported(
     session = deployment.session()
     state = deployment.world.observe()
     session.fleet.hosts = {name: HostWithFiles(name, node_files) for name, node_files in files.items()}
+
+    # The store is rebuilt from the other hosts, with a note.
     read_files, left_out = from_hosts._read_hosts(session, state.hosts)
     assert (list(read_files), list(left_out)) == (["n1", "n3"], ["n2"])
     lose_and_rebuild_store(deployment, *read_files)
@@ -206,9 +215,13 @@ def test_host_without_certificates_is_skipped_and_reported(
         if "n2" in each
     ]
     assert note.startswith("n2 was left out: ")
+
+    # Its CAs cannot be replaced without n2.
     with pytest.raises(Refused, match="certificates of n2 are not on this computer") as caught:
         deployment.replace_ca()
     assert "`remove-node --name n2`" in caught.value.hint
+
+    # If no other host is there, the task fails.
     session.fleet.hosts = {"n2": HostWithFiles("n2", files["n2"])}
     with pytest.raises(Failed, match="n2"):
         from_hosts._read_hosts(session, {"n2": state.hosts["n2"]})
@@ -222,6 +235,8 @@ def test_added_names_must_wait_until_the_lost_ca_is_replaced(make_deployment: De
     with pytest.raises(Refused, match=r"ca.key is missing") as caught:
         deployment.replace_ca()
     assert "if you added names, remove them and add them again afterwards" in caught.value.hint
+
+    # Follow that advice.
     deployment.cluster = before
     deployment.replace_ca(confirm="demo")
     deployment.cluster = replace(before, pki=replace(before.pki, names=("db.example.org",)))
@@ -236,14 +251,16 @@ def test_revocation_lists_are_recovered_from_hosts(make_deployment: DeploymentFa
     now = datetime.now(UTC)
     generation = deployment.held
     signers = {"client": generation.authorities.client, "peer": generation.authorities.peer}
-    entry = Revoked(leaf.serial, "n1", now, now + timedelta(days=1), ("client", "peer"))
+    entry = Revoked(leaf.serial, name="n1", when=now, until=now + timedelta(days=1), ports=("client", "peer"))
     store.save(
         replace(
             generation, revocations=revoke(generation.revocations, [entry], signers, now), issued=("revoked",)
         )
     )
     files = deployment.held.revocations.files
+
     lose_and_rebuild_store(deployment)
+
     assert deployment.held.revocations.files == files
     assert deployment.held.revocations.serials == {leaf.serial}
     assert deployment.held.revocations.entries[0].ports == ("client", "peer")
@@ -254,14 +271,14 @@ def test_journal_shows_a_cluster_as_deployed_until_destroy_succeeds(
 ) -> None:
     deployment = make_deployment()
     assert not was_deployed(deployment.cluster)
-    for task, exit, is_deployed in (
+    for task, exit_code, is_deployed in (
         ("deploy", 0, True),
-        ("destroy", 4, True),
+        ("destroy", exit_codes.REFUSED, True),
         ("destroy", 0, False),
-        ("add-node", 1, True),
+        ("add-node", exit_codes.FAILED, True),
     ):
         journal = deployment.session().journal
         journal.start(task, "demo", {})
         journal._write("step", host="n1", step="install")
-        journal.end(exit)
+        journal.end(exit_code)
         assert was_deployed(deployment.cluster) is is_deployed, task

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import json
 import os
 import subprocess
@@ -60,7 +61,9 @@ def modes(folder: Path) -> dict[str, str]:
 
 def test_a_client_is_signed_by_the_ca_for_clients_and_registered(spec: ClusterSpec) -> None:
     before = contents(store_root(spec))
+
     issuance = issue(spec, IssueOptions("app"), NOW)
+
     generation = Store.beside(spec).load()
     assert generation is not None
     (entry,) = read_register(store_root(spec))
@@ -73,7 +76,8 @@ def test_a_client_is_signed_by_the_ca_for_clients_and_registered(spec: ClusterSp
     assert modes(store_root(spec) / "issued" / "0001") == dict.fromkeys(
         ("app.crt", "app.key", "issued.json"), "600"
     )
-    assert {k: v for k, v in contents(store_root(spec)).items() if not k.startswith("issued/")} == before
+    after = contents(store_root(spec))
+    assert {path: content for path, content in after.items() if not path.startswith("issued/")} == before
     assert not issuance.bundle
     assert not issuance.notes
 
@@ -98,6 +102,7 @@ def test_each_kind_gets_its_files_and_a_configuration_snippet(
         f"{stem}.crt": "644",
         f"{stem}.key": "600",
     }
+
     document = applications.document(spec, issuance)
     snippet = str(document["kubeadm" if kind == "apiserver" else kind])
     config = yaml.safe_load(snippet)
@@ -128,21 +133,21 @@ def test_prometheus_snippet_uses_the_metrics_port(spec: ClusterSpec) -> None:
     one, two, three = spec.nodes
     nodes = (replace(one, advertise="fd00::1"), replace(two, address=None, interface="eth1"), three)
     with_metrics = replace(spec, nodes=nodes, ports=replace(spec.ports, metrics=2381))
-    documents = [
+    for_prometheus, for_patroni = [
         applications.document(with_metrics, issue(spec, IssueOptions(kind=kind), NOW))
         for kind in ("prometheus", "patroni")
     ]
-    (job,) = yaml.safe_load(str(documents[0]["prometheus"]))["scrape_configs"]
+    (job,) = yaml.safe_load(str(for_prometheus["prometheus"]))["scrape_configs"]
     targets = ["[fd00::1]:2381", "ADDRESS-OF-n2:2381", "10.0.0.3:2381"]
     assert job["static_configs"] == [{"targets": targets}]
-    assert yaml.safe_load(str(documents[1]["patroni"]))["etcd3"]["hosts"][0] == "[fd00::1]:2379"
+    assert yaml.safe_load(str(for_patroni["patroni"]))["etcd3"]["hosts"][0] == "[fd00::1]:2379"
 
 
 @pytest.mark.parametrize("kind", ["patroni", "gateway"])
 def test_json_gateway_clients_get_a_certificate_without_a_common_name(
     spec: ClusterSpec, tmp_path: Path, kind: str
 ) -> None:
-    issuance = issue(spec, IssueOptions("db", kind, out=str(tmp_path / "out")), NOW)
+    issuance = issue(spec, IssueOptions("db", kind=kind, out=str(tmp_path / "out")), NOW)
     certificate = issuance.certificate.leaf.certificate
     assert len(certificate.subject.rdns) == 0
     assert certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).critical
@@ -177,12 +182,16 @@ def test_issue_warns_while_the_signing_ca_is_being_replaced(spec: ClusterSpec) -
     generation = store.prepare(spec, NOW)
     store.save(rotation.trust_both(generation, spec, NOW, {"peer"}))  # this CA signs no application
     assert notes_now() == []
+
+    # State 1 for both CAs: the old one still signs.
     store.save(
         rotation.trust_both(
             replace(generation, state_when_read=store.prepare(spec, NOW).state_when_read), spec, NOW
         )
     )
     assert notes_now() == ["issue it again after state 2"]
+
+    # State 2: the new one signs.
     store.save(rotation.next_ca_state(store.prepare(spec, NOW)))
     assert notes_now() == []
 
@@ -237,7 +246,7 @@ def test_a_bad_request_or_folder_changes_nothing(spec: ClusterSpec, tmp_path: Pa
 
 
 def test_reissue_command_repeats_kind_usage_names_and_csr(spec: ClusterSpec, tmp_path: Path) -> None:
-    options = IssueOptions("a", "patroni", "server,client", "b.example.net,10.0.0.9")
+    options = IssueOptions("a", kind="patroni", usage="server,client", names="b.example.net,10.0.0.9")
     assert issue(spec, options, NOW).certificate.reissue_command() == (
         "certs.issue --name a --kind patroni --usage server,client --names 10.0.0.9,b.example.net"
     )
@@ -263,6 +272,8 @@ def test_issue_overwrites_only_files_that_it_issued_earlier(spec: ClusterSpec, t
     assert (out / "app.key").read_bytes() != first
     issue(spec, IssueOptions("app", out=str(out)), NOW)
     assert [path.name for path in sorted(out.iterdir())] == [".gitignore", "app.crt", "app.key", "ca.crt"]
+
+    # A file with other content, or a link, is not ours.
     for name in ("app.key", "app.crt", "ca.crt"):
         original = (out / name).read_bytes()
         before = len(read_register(store_root(spec)))
@@ -282,6 +293,8 @@ def test_issue_from_a_csr_writes_certificates_but_no_key(spec: ClusterSpec, tmp_
     issuance = issue(spec, IssueOptions("app", out=str(tmp_path / "out"), csr=write_csr(tmp_path)), NOW)
     assert modes(tmp_path / "out") == {"app.crt": "644", "ca.crt": "644"}
     assert read_register(store_root(spec))[0].credential is None
+
+    # An export has no key either.
     text, document = applications.export_result(
         spec, export(spec, IssueOptions(out=str(tmp_path / "again"), name="app"), NOW)
     )
@@ -289,6 +302,8 @@ def test_issue_from_a_csr_writes_certificates_but_no_key(spec: ClusterSpec, tmp_
     assert "app.key" not in text
     assert f"--key={application_config.OWN_KEY}" in str(document["etcdctl"])
     assert "kubeadm" not in document
+
+    # kubeadm's section names the application's own key.
     issue(spec, IssueOptions(kind="apiserver", csr=write_csr(tmp_path)), NOW)
     _, theirs = applications.export_result(
         spec, export(spec, IssueOptions(out=str(tmp_path / "api"), name="apiserver"), NOW)
@@ -302,13 +317,16 @@ def test_a_damaged_register_is_named(spec: ClusterSpec) -> None:
     issue(spec, IssueOptions("other"), NOW)
     app_entry = store_root(spec) / "issued" / "0001"
     other_entry = store_root(spec) / "issued" / "0002"
+
     (app_entry / "app.key").chmod(0o640)
     with pytest.raises(UsageError, match=r"app\.key is accessible to other users"):
         read_register(store_root(spec))
+
     (app_entry / "app.key").write_bytes((other_entry / "other.key").read_bytes())
     (app_entry / "app.key").chmod(0o600)
     with pytest.raises(UsageError, match="do not belong together"):
         read_register(store_root(spec))
+
     (app_entry / "issued.json").write_text("{")
     with pytest.raises(UsageError, match="is damaged"):
         read_register(store_root(spec))
@@ -318,7 +336,7 @@ def test_a_full_disk_leaves_no_partial_files(
     spec: ClusterSpec, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def fail_with_full_disk(name: str, place: str, **at: int) -> None:
-        raise OSError(28, "No space left on device", name)
+        raise OSError(errno.ENOSPC, "No space left on device", name)
 
     out = tmp_path / "out"
     out.mkdir()
@@ -332,7 +350,7 @@ def test_a_full_disk_leaves_no_partial_files(
 def test_export_of_an_application_prints_no_kubeadm_section(
     spec: ClusterSpec, tmp_path: Path, kind: str
 ) -> None:
-    issue(spec, IssueOptions("app", kind), NOW)
+    issue(spec, IssueOptions("app", kind=kind), NOW)
     text, document = applications.export_result(
         spec, export(spec, IssueOptions(out=str(tmp_path / "app"), name="app"), NOW)
     )
@@ -342,11 +360,13 @@ def test_export_of_an_application_prints_no_kubeadm_section(
 
 
 def test_reissue_command_repeats_the_requested_days(spec: ClusterSpec) -> None:
-    issue(spec, IssueOptions("short", "patroni", days=7), NOW)
+    issue(spec, IssueOptions("short", kind="patroni", days=7), NOW)
     issue(spec, IssueOptions("usual", usage="client,server", names="a.example"), NOW)
     short, usual = read_register(store_root(spec))
     assert short.reissue_command() == "certs.issue --name short --kind patroni --days 7"
     assert usual.reissue_command() == "certs.issue --name usual --usage server,client --names a.example"
+
+    # An entry that does not record the days.
     meta = store_root(spec) / "issued" / short.number / "issued.json"
     metadata = json.loads(meta.read_text())
     del metadata["days"]
@@ -360,6 +380,8 @@ def test_export_issues_the_operators_certificate_only_once(spec: ClusterSpec, tm
     again = export(spec, IssueOptions(out=str(tmp_path / "c")), NOW)
     assert len(read_register(store_root(spec))) == 1
     assert again.certificate.leaf.serial == document["serial"]
+
+    # A shell splits the printed etcdctl command correctly, although the folder's name has a space.
     words = subprocess.run(
         ["sh", "-c", f"set -- {document['etcdctl']}; for w do echo \"$w\"; done"],
         capture_output=True, text=True, check=True,
@@ -367,6 +389,7 @@ def test_export_issues_the_operators_certificate_only_once(spec: ClusterSpec, tm
     assert words[1] == "--endpoints=https://10.0.0.1:2379,https://10.0.0.2:2379,https://10.0.0.3:2379"
     assert words[2:5] == [f"--cacert={out}/ca.crt", f"--cert={out}/operator.crt", f"--key={out}/operator.key"]
     assert all(Path(word.partition("=")[2]).is_file() for word in words[2:5])
+
     external = yaml.safe_load(str(document["kubeadm"]))["etcd"]["external"]
     assert set(external) == {"endpoints", "caFile", "certFile", "keyFile"}
     assert str(document["etcdctl"]) in text
@@ -378,15 +401,18 @@ def test_export_never_writes_a_revoked_or_expired_certificate(spec: ClusterSpec,
         store = Store.beside(spec)
         generation = store.load()
         assert generation is not None
-        entry = Revoked(issued.leaf.serial, name, NOW, None, ("client",))
+        entry = Revoked(issued.leaf.serial, name=name, when=NOW, until=None, ports=("client",))
         lists = crl.revoke(generation.revocations, (entry,), {"client": generation.authorities.client}, NOW)
         store.save(replace(generation, revocations=lists, issued=("revoked",)))
+
     with pytest.raises(Refused, match="expired, revoked"):
         export(spec, IssueOptions(out=str(tmp_path / "out"), name="app"), NOW)
+
     # 0001 and 0002 are revoked, so the operator gets a new certificate. 400 days later, that one has expired.
     assert export(spec, IssueOptions(out=str(tmp_path / "out")), NOW).certificate.number == "0003"
     later = NOW + timedelta(days=400)
     assert export(spec, IssueOptions(out=str(tmp_path / "out")), later).certificate.number == "0004"
+
     with pytest.raises(UsageError, match="known names: app, operator"):
         export(spec, IssueOptions(out=str(tmp_path / "out"), name="nobody"), NOW)
     with pytest.raises(UsageError, match="--out is missing"):

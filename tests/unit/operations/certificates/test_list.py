@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
@@ -27,7 +28,7 @@ from tests.unit.memory_folders import in_memory
 from tests.unit.observed.certificates.certificate_states import CLUSTER
 
 GONE = Unreachable("n3: no route to host", "is it up?")
-BLANK = command_result("\n@@facts\nMainPID=0\n@@end\n")
+BLANK = command_result("\n@@facts\nMainPID=0\n@@end\n")  # the answer of a host without etcd
 
 
 @dataclass
@@ -35,7 +36,7 @@ class ClosedHost(CannedHost):
     """A host on which no port is open."""
 
     def dial(self, address: str, port: int, timeout: float) -> Tunnel:
-        raise ConnectionRefusedError(111, "Connection refused")
+        raise ConnectionRefusedError(errno.ECONNREFUSED, "Connection refused")
 
 
 @pytest.fixture
@@ -73,7 +74,7 @@ def test_list_before_the_first_deploy_shows_missing_certificates(folder: Path) -
 def test_unreachable_hosts_are_listed_with_their_reasons(folder: Path) -> None:
     create_store(folder)
     for answer in (LoginFailed("n1: sudo asks for a password"), TimedOut("n1: read certificates: 30 s")):
-        report = certs(open_session(folder, answer, GONE))
+        report = certs(open_session(folder, answer, unreachable=GONE))
         assert set(report.unreachable) == {"n1", "n2", "n3"}
         assert report.unreachable["n3"] == "no route to host"
         assert {fault.fix for row in report.rows if row.node == "n3" for fault in row.faults} == {"is it up?"}
@@ -138,6 +139,8 @@ def test_application_certificates_are_listed(folder: Path) -> None:
     create_store(folder)
     session = open_session(folder)
     store = Store.beside(session.cluster)
+
+    # Each application gets two certificates, and those of `gone` are revoked.
     leaves = {
         name: [
             issue(session.cluster, IssueOptions(name), datetime.now(UTC)).certificate.leaf for _ in range(2)
@@ -146,7 +149,10 @@ def test_application_certificates_are_listed(folder: Path) -> None:
     }
     generation = store.load()
     assert generation is not None
-    entries = [Revoked(leaf.serial, "gone", datetime.now(UTC), None, ("client",)) for leaf in leaves["gone"]]
+    entries = [
+        Revoked(leaf.serial, name="gone", when=datetime.now(UTC), until=None, ports=("client",))
+        for leaf in leaves["gone"]
+    ]
     lists = revoke(
         generation.revocations,
         entries,
@@ -154,6 +160,8 @@ def test_application_certificates_are_listed(folder: Path) -> None:
         datetime.now(UTC),
     )
     store.save(replace(generation, revocations=lists, issued=("revoked",)))
+
+    # The report has the newest certificate of `app`, and both revoked ones.
     report = certs(session)
     listed = [row for row in report.rows if row.role == "application"]
     assert [(row.node, row.leaf and row.leaf.serial, row.verdict) for row in listed] == [
@@ -161,17 +169,22 @@ def test_application_certificates_are_listed(folder: Path) -> None:
         *(("gone", leaf.serial, Validity.REVOKED) for leaf in leaves["gone"]),
     ]
     assert not report.damaged
+
+    # The table.
     ca = generation.authorities.client.common_name
     text = CertificatesView(report).text(lambda text, style: text)
     app, *gone = [line for line in text.splitlines() if " application " in line]
     assert app.split()[3:5] == [f"{leaves['app'][1].not_after:%Y-%m-%d}", str(listed[0].days)]
     assert app.endswith(f"ok, issued by {ca}")
     assert all(line.endswith(f"revoked: issued by {ca}") for line in gone)
+
+    # Revoked certificates cause no alert, and have no metrics.
     assert not [row for row in listed[1:] if row.failing(timedelta(days=10000))]
     assert listed[0].failing(timedelta(days=10000))
     assert 'node="app"' in exposition(report)
     assert 'node="gone"' not in exposition(report)
 
+    # A damaged register hides only the applications.
     (store.root / "issued" / "0001" / "issued.json").write_text("{")
     damaged = certs(session)
     assert len(damaged.rows) == len(report.rows) - len(listed)

@@ -26,14 +26,15 @@ def make_report(survey: Survey | None = None) -> CertReport:
 
 
 def parse_samples(text: str) -> dict[tuple[str, str], int]:
-    """Parse the samples, and assert that each is well formed and unique."""
+    """Return the values by metric and labels, and assert that each sample is well formed and unique."""
     values: dict[tuple[str, str], int] = {}
     for line in text.splitlines():
         if not line.startswith("#"):
             match = LINE.fullmatch(line)
             assert match, line
-            assert (match[1], match[2]) not in values, line
-            values[match[1], match[2]] = int(match[3])
+            name, labels, value = match.groups()
+            assert (name, labels) not in values, line
+            values[name, labels] = int(value)
     return values
 
 
@@ -80,14 +81,15 @@ def test_missing_certificate_sets_the_ok_metric_to_zero() -> None:
 
 def test_two_cas_with_the_same_labels_give_one_sample() -> None:
     """A duplicate label set invalidates the whole file, so only the worse result is written."""
-    bad = Row("n1", "peer CA", "disk", None, None, (Flaw(Validity.MISSING, "x", "y"),))
-    rows = (Row("n1", "peer CA", "disk"), bad, Row("n1", "peer CA", "disk"))
+    good = Row("n1", role="peer CA", place="disk")
+    bad = replace(good, faults=(Flaw(Validity.MISSING, symptom="x", fix="y"),))
+    rows = (good, bad, good)
     values = parse_samples(metrics.exposition(CertReport("demo", BORN, rows)))
     assert values["etcdctl_remote_ca_ok", 'cluster="demo",node="n1",role="peer CA",place="disk"'] == 0
 
 
 def test_labels_are_escaped() -> None:
-    text = metrics.exposition(CertReport('a"b\\c\nd', BORN, ()))
+    text = metrics.exposition(CertReport('a"b\\c\nd', BORN, rows=()))
     assert 'cluster="a\\"b\\\\c\\nd"' in text
     assert parse_samples(text)
 

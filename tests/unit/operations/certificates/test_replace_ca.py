@@ -25,7 +25,7 @@ from tests.simulation.fake_hosts import CannedHost, fake_session
 from tests.unit.pki import openssl
 
 
-def steps_of(number: int, plan: object) -> list[str]:
+def step_types_in_state(number: int, plan: object) -> list[str]:
     return [
         type(step).__name__
         for stage in plan.stages  # type: ignore[attr-defined]
@@ -40,17 +40,20 @@ def test_replacement_takes_two_rolling_restarts_and_none_for_leaves(
     make_deployment: DeploymentFactory, size: int, pki: str
 ) -> None:
     deployment = make_deployment(size, pki=pki)
-    before = deployment.starts()
+    starts_before = deployment.starts()
     old = deployment.held
     if size == 1:
         with pytest.raises(UsageError, match="nobody to ask"):
             deployment.replace_ca()
         deployment.shown.clear()
+
     plan = deployment.replace_ca(confirm="demo" if size == 1 else "")
+
     assert len(deployment.shown) == 1, "asked once"
     for number, restarted in ((1, size), (2, 0), (3, size)):  # each state, and its restarts
-        assert steps_of(number, plan).count("RestartEtcd") == restarted
-    assert restarts_since(deployment, before) == dict.fromkeys(before, 2)
+        assert step_types_in_state(number, plan).count("RestartEtcd") == restarted
+    assert restarts_since(deployment, starts_before) == dict.fromkeys(starts_before, 2)
+
     new = deployment.held
     assert new.rotation is None
     assert new.ca_bundle == new.authorities.client.certificate != old.ca_bundle
@@ -64,9 +67,9 @@ def test_replacement_takes_two_rolling_restarts_and_none_for_leaves(
 
 def test_dry_run_shows_the_same_stages_as_the_real_run(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
-    before = deployment.held.state_when_read  # changes whenever the store is written
+    store_before = deployment.held.state_when_read  # changes whenever the store is written
     plan = deployment.replace_ca(dry_run=True)
-    assert (deployment.held.state_when_read, deployment.world.done) == (before, [])
+    assert (deployment.held.state_when_read, deployment.world.done) == (store_before, [])
     titles = {stage.title.partition(":")[0] for stage in plan.stages}
     assert titles == {
         "State 1 of 3, trust both CAs",
@@ -81,7 +84,8 @@ def test_dry_run_shows_the_same_stages_as_the_real_run(make_deployment: Deployme
 def test_the_plan_on_a_terminal_is_short_and_says_why_members_restart(make_deployment):
     text = PlanView(make_deployment().replace_ca(dry_run=True), diffs=False).text(width=80)
     assert text.count("the restart loads the new list of trusted CAs") == 2  # in states 1 and 3
-    assert (text.count("(like "), text.count("note: ")) == (10, 5)
+    assert text.count("(like ") == 10  # stages that only refer to an earlier one
+    assert text.count("note: ") == 5
     assert len(text.splitlines()) < 50
 
 
@@ -103,7 +107,7 @@ def test_plan_warns_clients_with_the_old_cas_expiry_date(make_deployment: Deploy
 
 def test_applications_with_certificates_of_the_old_ca_are_named(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
-    issue(deployment.cluster, IssueOptions("billing", "", "client", "", 30), datetime.now(UTC))
+    issue(deployment.cluster, IssueOptions("billing", days=30), datetime.now(UTC))
     notes = "\n".join(deployment.replace_ca(dry_run=True).notes)
     assert "after state 2 and before the last state, issue new certificates for: billing (serial " in notes
     assert "billing" not in "\n".join(deployment.replace_ca(dry_run=True, which=frozenset(("peer",))).notes)
@@ -115,7 +119,7 @@ def test_replacing_one_ca_keeps_the_other_ca_and_its_leaves(
 ) -> None:
     deployment = make_deployment()
     old = deployment.held
-    before = deployment.starts()
+    starts_before = deployment.starts()
     deployment.replace_ca(which=frozenset((which,)))
     new = deployment.held
     assert (new.ca_bundle == old.ca_bundle) is (which == "peer")
@@ -123,7 +127,7 @@ def test_replacing_one_ca_keeps_the_other_ca_and_its_leaves(
     for (node, kind), leaf in new.leaves.items():
         stays = (kind is Kind.PEER) is (which == "client")
         assert (leaf == old.leaves[node, kind]) is stays
-    assert restarts_since(deployment, before) == dict.fromkeys(before, 2)
+    assert restarts_since(deployment, starts_before) == dict.fromkeys(starts_before, 2)
     deployment.assert_never_disrupted()
     deployment.assert_converged()
 
@@ -132,26 +136,30 @@ def test_replacing_only_the_client_ca_is_refused_if_the_ca_is_shared(
     make_deployment: DeploymentFactory,
 ) -> None:
     deployment = make_deployment(pki="peer_ca: same")
-    before = deployment.held.state_when_read
+    store_before = deployment.held.state_when_read
     with pytest.raises(UsageError, match="share one CA"):
         deployment.replace_ca(which=frozenset(("client",)))
-    assert deployment.held.state_when_read == before
+    assert deployment.held.state_when_read == store_before
 
 
 def test_leaf_renewal_is_refused_while_members_run_with_old_cas(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
     plan = deployment.replace_ca(dry_run=True)
-    first = next(n for n, stage in enumerate(plan.stages) if stage.title.startswith("State 3 of 3"))
+    last_state_at = next(
+        index for index, stage in enumerate(plan.stages) if stage.title.startswith("State 3 of 3")
+    )
     # Kill the run two stages into the last state, so that not every member has restarted.
-    deployment.world.steps_until_kill = sum(len(stage.steps) for stage in plan.stages[: first + 2])
+    deployment.world.steps_until_kill = sum(len(stage.steps) for stage in plan.stages[: last_state_at + 2])
     with pytest.raises(Crash):
         deployment.replace_ca()
     deployment.world.steps_until_kill = None
-    before = deployment.held.state_when_read
+
+    store_before = deployment.held.state_when_read
     with pytest.raises(Refused, match=r"n[23]: not yet restarted with the current CAs") as caught:
         deployment.rotate(FORCED)
     assert caught.value.hint.startswith("run `rotate-certs --ca` to finish")
-    assert deployment.held.state_when_read == before
+    assert deployment.held.state_when_read == store_before
+
     deployment.replace_ca()
     deployment.assert_never_disrupted()
     deployment.assert_converged()
@@ -164,7 +172,9 @@ def test_status_reports_an_unfinished_ca_replacement(
     monkeypatch.setattr(Session, "observe", lambda self, *args: deployment.world.observe())
     session = fake_session(*map(CannedHost, deployment.world.machines), spec=deployment.cluster)
     assert not [line for line in status(session).advice if "CA" in line]
-    deployment.world.steps_until_kill = 5  # kills the run after this many steps
+
+    # A killed replacement is reported, even after a deploy.
+    deployment.world.steps_until_kill = 5
     with pytest.raises(Crash):
         deployment.replace_ca()
     deployment.world.steps_until_kill = None
@@ -173,6 +183,8 @@ def test_status_reports_an_unfinished_ca_replacement(
     assert status(session).advice[-1] == (
         "a CA is being replaced (state 1 of 3, trust both CAs): run `rotate-certs --ca` to continue"
     )
+
+    # A pause before the last state is not.
     deployment.replace_ca(pause="before-drop")
     assert not [line for line in status(session).advice if "CA" in line]
 
@@ -181,30 +193,30 @@ def test_replacement_is_refused_if_a_host_is_unreachable(make_deployment: Deploy
     """The last phase would lock that host's member out."""
     deployment = make_deployment()
     deployment.lose("n2")
-    before = deployment.held.state_when_read
+    store_before = deployment.held.state_when_read
     with pytest.raises(Unreachable):
         deployment.replace_ca()
-    assert (deployment.held.state_when_read, deployment.world.done) == (before, [])
+    assert (deployment.held.state_when_read, deployment.world.done) == (store_before, [])
 
 
 def test_replacement_is_refused_if_a_host_lacks_the_etcd_release(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
     deployment.world.machines["n2"].releases.clear()
-    before = deployment.held.state_when_read
+    store_before = deployment.held.state_when_read
     with pytest.raises(Refused, match="must match the inventory") as caught:
         deployment.replace_ca()
     assert set(caught.value.hosts) == {"n2"}
-    assert deployment.held.state_when_read == before
+    assert deployment.held.state_when_read == store_before
 
 
 def test_no_quorum_is_refused(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
     for name in ("n1", "n2"):
         deployment.world.stop(name)
-    before = deployment.held.state_when_read
+    store_before = deployment.held.state_when_read
     with pytest.raises(Refused, match="no quorum"):
         deployment.replace_ca()
-    assert deployment.held.state_when_read == before
+    assert deployment.held.state_when_read == store_before
 
 
 def test_replacement_succeeds_while_the_leader_keeps_changing(make_deployment: DeploymentFactory) -> None:
@@ -256,18 +268,21 @@ def test_outdated_store_is_refused_and_no_member_restarts(make_deployment: Deplo
     deployment.store.save(
         replace(older, state_when_read=deployment.held.state_when_read, issued=("restored",))
     )
-    before = deployment.held.state_when_read
+    store_before = deployment.held.state_when_read
     starts = deployment.starts()
+
     with pytest.raises(
         Refused, match="n1, n2, n3: running with other CAs than those in certs/demo"
     ) as caught:
         deployment.rotate(FORCED)
     assert "if certs/demo is an old copy, replace it with the newer one" in (caught.value.hint or "")
+
     with pytest.raises(Refused, match="new certificates would not work") as caught:
         deployment.replace_ca()
     assert "n2 rejects the new peer certificate" in caught.value.hosts["n1"]
     assert "old copy" in (caught.value.hint or "")
-    assert (deployment.held.state_when_read, deployment.starts()) == (before, starts)
+
+    assert (deployment.held.state_when_read, deployment.starts()) == (store_before, starts)
 
 
 def test_plan_lists_the_certificates_an_external_ca_must_sign(
@@ -275,8 +290,10 @@ def test_plan_lists_the_certificates_an_external_ca_must_sign(
 ) -> None:
     deployment = make_deployment(pki="peer_ca: same")
     ca = openssl.root(tmp_path, "theirs")
-    external = ExternalSpec(ca.certificate, None, tmp_path / "requests", (), ())
+    external = ExternalSpec(trust=ca.certificate, folder=tmp_path / "requests")
     deployment.cluster = replace(deployment.cluster, pki=replace(deployment.cluster.pki, external=external))
+
+    # The plan lists the requests.
     plan = deployment.replace_ca(dry_run=True)
     signing_notes = [note for note in plan.notes if "to be signed externally, from requests" in note]
     assert len(signing_notes) == 1
@@ -287,11 +304,15 @@ def test_plan_lists_the_certificates_an_external_ca_must_sign(
     )
     assert "the task then stops with exit code 4; when they are signed, run the task again" in plan.notes
     assert not [note for note in plan.notes if "stand-in" in note]
+
+    # The run writes them, and stops.
     with pytest.raises(
         Refused, match=r"9 of 9 certificates must be signed by the external CA before the task can continue"
     ):
         deployment.replace_ca()
     assert ca_state(deployment) is State.TRUST_BOTH
+
+    # Once they are signed, the next run finishes.
     for csr in (tmp_path / "requests").glob("*.csr"):
         csr.with_suffix(".crt").write_bytes(openssl.sign(ca, csr.read_bytes(), tmp_path))
     # openssl's certificates are valid only from now on.

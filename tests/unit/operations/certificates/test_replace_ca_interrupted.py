@@ -16,30 +16,37 @@ from tests.simulation.deployment import DeploymentFactory, ca_state, restarts_si
 @pytest.mark.long
 @pytest.mark.parametrize(
     ("pki", "ca_request", "stride"),
-    [("", CaRequest(), 1), ("peer_ca: same", CaRequest(), 5), ("", CaRequest({"peer"}), 6)],
+    [("", CaRequest(), 1), ("peer_ca: same", CaRequest(), 5), ("", CaRequest(which={"peer"}), 6)],
+    ids=["both CAs, every step", "a shared CA, every fifth step", "the peer CA, every sixth step"],
 )
 def test_killed_at_every_step_the_next_run_finishes(
     make_deployment: DeploymentFactory, pki: str, ca_request: CaRequest, stride: int
 ) -> None:
     total = make_deployment(pki=pki).replace_ca(dry_run=True, which=ca_request.which).changes
-    for cut in range(0, total, stride):
+    for steps_done in range(0, total, stride):
         deployment = make_deployment(pki=pki)
-        before = deployment.starts()
+        starts_before = deployment.starts()
         old = deployment.held
-        deployment.world.steps_until_kill = cut  # kills the run after this many steps
+        deployment.world.steps_until_kill = steps_done
         with pytest.raises(Crash):
             deployment.replace_ca(which=ca_request.which)
+
         begun = deployment.held
         deployment.world.steps_until_kill = None
         new = begun.authorities
         if begun.rotation and begun.rotation.state is State.TRUST_BOTH:
             new = begun.rotation.other  # in the first state, the new CAs do not sign yet
+
         deployment.world.write("between")
         deployment.replace_ca(which=ca_request.which)
-        assert deployment.held.rotation is None, cut
-        assert deployment.held.authorities == new, f"another replacement was begun after a kill at {cut}"
+
+        assert deployment.held.rotation is None, steps_done
+        assert deployment.held.authorities == new, (
+            f"another replacement was begun after a kill at {steps_done}"
+        )
         assert new != old.authorities
-        assert max(restarts_since(deployment, before).values()) <= 3, cut  # two, and one repeated
+        most_restarts = max(restarts_since(deployment, starts_before).values())
+        assert most_restarts <= 3, steps_done  # two, and one repeated
         deployment.assert_never_disrupted()
         deployment.assert_converged()
 
@@ -60,13 +67,13 @@ def test_replacement_finishes_although_killed_repeatedly(make_deployment: Deploy
     deployment.assert_converged()
 
 
-@pytest.mark.parametrize("cut", range(0, 24, 2))
+@pytest.mark.parametrize("steps_done", range(0, 24, 2))
 @pytest.mark.long
 def test_deploy_after_a_kill_completes_the_current_state_only(
-    make_deployment: DeploymentFactory, cut: int
+    make_deployment: DeploymentFactory, steps_done: int
 ) -> None:
     deployment = make_deployment()
-    deployment.world.steps_until_kill = cut
+    deployment.world.steps_until_kill = steps_done
     try:
         deployment.replace_ca()
     except Crash:
@@ -78,7 +85,7 @@ def test_deploy_after_a_kill_completes_the_current_state_only(
         assert deployment.held.ca_bundle == generation.ca_bundle
         deployment.assert_converged()
     else:
-        pytest.fail("nothing was cut off")
+        pytest.fail("nothing was killed")
     if stopped:
         deployment.replace_ca()
     assert ca_state(deployment) is None
@@ -87,17 +94,20 @@ def test_deploy_after_a_kill_completes_the_current_state_only(
 
 
 @pytest.mark.parametrize(
-    ("pause", "back"),
+    ("pause", "state_after"),
     [("before-leaves", None), ("before-drop", State.TRUST_BOTH), ("", State.NEW_LEAVES)],
+    ids=["from state 1", "from state 2", "from the end"],
 )
 def test_rollback_goes_back_one_state_from_each_state(
-    make_deployment: DeploymentFactory, pause: str, back: State | None
+    make_deployment: DeploymentFactory, pause: str, state_after: State | None
 ) -> None:
     deployment = make_deployment()
     deployment.replace_ca(pause=pause)
-    before = deployment.starts()
+    starts_before = deployment.starts()
+
     plan = deployment.rotate(back=True)
-    assert ca_state(deployment) is back
+
+    assert ca_state(deployment) is state_after
     assert plan.title == "roll back to the previous certificates of demo"
     assert any("will be trusted again" in note for note in plan.notes) is (pause == "")
     assert any("will no longer be trusted" in note for note in plan.notes) is (pause == "before-leaves")
@@ -106,9 +116,11 @@ def test_rollback_goes_back_one_state_from_each_state(
     assert (
         any(isinstance(step, RestartEtcd) for stage in plan.stages for step in stage.steps) is not leaves_only
     )
-    assert restarts_since(deployment, before) == dict.fromkeys(before, 0 if leaves_only else 1)
+    assert restarts_since(deployment, starts_before) == dict.fromkeys(starts_before, 0 if leaves_only else 1)
     deployment.assert_never_disrupted()
     deployment.assert_converged()
+
+    # The replacement can still be finished.
     deployment.replace_ca()
     assert ca_state(deployment) is None
     deployment.assert_never_disrupted()
@@ -120,10 +132,10 @@ def test_rollback_goes_back_one_state_from_each_state(
 def test_rollback_killed_at_any_step_is_finished_by_deploy(
     make_deployment: DeploymentFactory, pause: str
 ) -> None:
-    for cut in (0, 1, 3, 4, 7, 10):
+    for steps_done in (0, 1, 3, 4, 7, 10):
         deployment = make_deployment()
         deployment.replace_ca(pause=pause)
-        deployment.world.steps_until_kill = cut
+        deployment.world.steps_until_kill = steps_done
         try:
             deployment.rotate(back=True)
         except Crash:
@@ -139,11 +151,13 @@ def test_rollback_killed_at_any_step_is_finished_by_deploy(
         deployment.assert_converged()
 
 
-@pytest.mark.parametrize("cut", [1, 4, 10, 13, 16, 20, 23])
+@pytest.mark.parametrize("steps_done", [1, 4, 10, 13, 16, 20, 23])
 @pytest.mark.long
-def test_interrupted_replacement_can_be_rolled_back(make_deployment: DeploymentFactory, cut: int) -> None:
+def test_interrupted_replacement_can_be_rolled_back(
+    make_deployment: DeploymentFactory, steps_done: int
+) -> None:
     deployment = make_deployment()
-    deployment.world.steps_until_kill = cut
+    deployment.world.steps_until_kill = steps_done
     with pytest.raises(Crash):
         deployment.replace_ca()
     deployment.world.steps_until_kill = None

@@ -19,22 +19,27 @@ def test_a_pause_is_kept_and_a_later_run_finishes(
     make_deployment: DeploymentFactory, pause: str, stopped: State
 ) -> None:
     deployment = make_deployment()
-    before = deployment.starts()
+    starts_before = deployment.starts()
+
     deployment.replace_ca(pause=pause)
     assert ca_state(deployment) is stopped
     assert deployment.messages[-1].startswith("paused after ")
     assert "no longer trusted" not in "".join(deployment.shown[-1].notes), "the plan ends where the run does"
+
+    # Other tasks, and the same command again, keep the state.
     assert not deployment.deploy()
     assert not deployment.rotate()
     deployment.rotate(FORCED)
     assert ca_state(deployment) is stopped
-    assert restarts_since(deployment, before) == dict.fromkeys(before, 1)
+    assert restarts_since(deployment, starts_before) == dict.fromkeys(starts_before, 1)
     assert not deployment.deploy()
     deployment.replace_ca(pause=pause)
     assert ca_state(deployment) is stopped
+
+    # Without the flag, it ends.
     deployment.replace_ca()
     assert ca_state(deployment) is None
-    assert restarts_since(deployment, before) == dict.fromkeys(before, 2)
+    assert restarts_since(deployment, starts_before) == dict.fromkeys(starts_before, 2)
     deployment.assert_never_disrupted()
     deployment.assert_converged()
 
@@ -42,12 +47,12 @@ def test_a_pause_is_kept_and_a_later_run_finishes(
 def test_pause_at_a_point_already_passed_is_a_usage_error(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
     deployment.replace_ca(pause="before-drop")
-    before = deployment.held.state_when_read  # changes whenever the store is written
+    store_before = deployment.held.state_when_read  # changes whenever the store is written
     with pytest.raises(
         UsageError, match="the replacement is already past that point, in state 2 of 3, use new certificates"
     ):
         deployment.replace_ca(pause="before-leaves")
-    assert deployment.held.state_when_read == before
+    assert deployment.held.state_when_read == store_before
 
 
 def test_old_client_certificate_is_accepted_until_the_old_ca_is_dropped(
@@ -85,6 +90,8 @@ def test_leaves_are_renewed_during_a_pause(make_deployment: DeploymentFactory) -
     before = deployment.served_certificates()  # the certificates that each running member presents
     deployment.rotate(FORCED)
     assert not set(deployment.served_certificates().values()) & set(before.values())
+
+    # Edited settings must be deployed first.
     edited = "heartbeat-interval: 200, election-timeout: 2000"
     deployment.cluster = parse_inventory(deployment.cluster.source.parent, settings=edited)
     with pytest.raises(Refused, match="with edited settings") as caught:
@@ -95,6 +102,7 @@ def test_leaves_are_renewed_during_a_pause(make_deployment: DeploymentFactory) -
     deployment.rotate(FORCED)
     assert not set(deployment.served_certificates().values()) & set(before.values())
     assert ca_state(deployment) == "new-leaves"
+
     deployment.replace_ca()
     deployment.assert_never_disrupted()
     deployment.assert_converged()
@@ -108,14 +116,17 @@ def test_leaves_that_a_running_member_would_reject_are_not_installed(
     old = deployment.world.machines["n3"].trusts
     deployment.replace_ca(pause="before-leaves")
     deployment.world.machines["n3"].trusts = old
-    before = deployment.held.state_when_read
+    store_before = deployment.held.state_when_read
     step_count = len(deployment.world.done)
+
     with pytest.raises(Refused, match="new certificates would not work; nothing was installed") as caught:
         deployment.replace_ca()
     assert "n3 rejects the new peer certificate: tls alert" in caught.value.hosts["n1"]
     assert "n3 rejects the new peer certificate: tls alert" in caught.value.hosts["n2"]
     assert "its own client port rejects the new client certificate" in caught.value.hosts["n3"]
-    assert (deployment.held.state_when_read, len(deployment.world.done)) == (before, step_count)
+    assert (deployment.held.state_when_read, len(deployment.world.done)) == (store_before, step_count)
+
+    # After a restart, n3 trusts both.
     deployment.world.stop("n3")
     deployment.world.start("n3")
     deployment.replace_ca()
@@ -125,9 +136,9 @@ def test_leaves_that_a_running_member_would_reject_are_not_installed(
 def test_replacing_the_other_ca_during_a_replacement_is_refused(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
     deployment.replace_ca(which=frozenset(("client",)), pause="before-leaves")
-    before = deployment.held.state_when_read
+    store_before = deployment.held.state_when_read
     with pytest.raises(Refused, match="--ca-only peer"):
         deployment.replace_ca(which=frozenset(("peer",)))
-    assert deployment.held.state_when_read == before
+    assert deployment.held.state_when_read == store_before
     deployment.replace_ca()
     deployment.assert_converged()

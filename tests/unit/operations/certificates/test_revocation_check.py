@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 import pytest
 
@@ -21,26 +21,35 @@ from tests.simulation.fake_hosts import CannedHost, fake_session
 from .revocations import desired_with_store, issue_client, revocation_targets, without_ca_key
 
 
+class Probe(NamedTuple):
+    """One connection of the check: to which node, with which kind of certificate, and over which protocol."""
+
+    node: str
+    revoked: bool
+    protocol: str
+
+
 def fake_probes(
     desired: DesiredState,
     monkeypatch: pytest.MonkeyPatch,
-    answers: dict[tuple[str, bool, str], Sequence[Acceptance]],
+    answers: dict[Probe, Sequence[Acceptance]],
 ) -> list[Credential]:
     """Fake the probes: a revoked certificate is refused and any other accepted, unless `answers` overrides that.
 
-    The keys of `answers` are (node, is revoked, protocol). The returned list collects the revoked certificates presented.
+    The returned list collects the revoked certificates presented.
     """
-    good = [c.certificate_pem for c in desired.generation.credentials.values()]
+    good = [credential.certificate_pem for credential in desired.generation.credentials.values()]
     presented: list[Credential] = []
 
     def probe(host: Any, address: str, port: int, credential: Credential, protocol: str) -> Acceptance:
         revoked = credential.certificate_pem not in good
         if revoked:
             presented.append(credential)
-        queued = list(answers.get((host.name, revoked, protocol), ()))
+        case = Probe(host.name, revoked, protocol)
+        queued = list(answers.get(case, ()))
         if not queued:
-            return Acceptance(not revoked, "as it should")
-        answers[host.name, revoked, protocol] = queued[1:] or queued  # the last answer repeats
+            return Acceptance(accepted=not revoked, detail="as it should")
+        answers[case] = queued[1:] or queued  # the last answer repeats
         return queued[0]
 
     monkeypatch.setattr(revocation_check, "probe", probe)
@@ -56,27 +65,31 @@ def verify(desired: DesiredState, options: RevokeOptions) -> None:
     ("case", "answer", "message"),
     [
         (
-            ("n2", True, "h2"),
-            Acceptance(True, "answered"),
+            Probe("n2", revoked=True, protocol="h2"),
+            Acceptance(accepted=True, detail="answered"),
             r"port 2379 \(gRPC\) accepts the revoked certificate",
         ),
         (
-            ("n2", True, "http/1.1"),
-            Acceptance(True, "answered"),
+            Probe("n2", revoked=True, protocol="http/1.1"),
+            Acceptance(accepted=True, detail="answered"),
             r"port 2379 \(HTTP\) accepts the revoked certificate",
         ),
         (
-            ("n2", True, "h2"),
-            Acceptance(None, "it did not respond in time"),
+            Probe("n2", revoked=True, protocol="h2"),
+            Acceptance(accepted=None, detail="it did not respond in time"),
             "may still accept the revoked certificate",
         ),
-        (("n2", False, "h2"), Acceptance(False, "closed"), "does not accept a valid certificate: closed"),
+        (
+            Probe("n2", revoked=False, protocol="h2"),
+            Acceptance(accepted=False, detail="closed"),
+            "does not accept a valid certificate: closed",
+        ),
     ],
 )
 def test_check_fails_if_any_member_gives_the_wrong_answer(
     tmp_path: Path,
     monkeypatch: pytest.MonkeyPatch,
-    case: tuple[str, bool, str],
+    case: Probe,
     answer: Acceptance,
     message: str,
 ) -> None:
@@ -94,8 +107,11 @@ def test_check_presents_the_revoked_certificate_if_its_key_is_stored(
 ) -> None:
     desired = desired_with_store(tmp_path)
     issued = issue_client(desired)
-    busy = (Acceptance(None, "it did not respond in time"), Acceptance(False, "closed"))
-    presented = fake_probes(desired, monkeypatch, {("n1", True, "h2"): busy})
+    busy = (
+        Acceptance(accepted=None, detail="it did not respond in time"),
+        Acceptance(accepted=False, detail="closed"),
+    )
+    presented = fake_probes(desired, monkeypatch, {Probe("n1", revoked=True, protocol="h2"): busy})
     verify(desired, RevokeOptions("app"))
     assert presented == [issued.credential] * 7  # 3 members by 2 protocols, and one retry on n1
 

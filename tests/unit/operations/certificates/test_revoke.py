@@ -45,7 +45,7 @@ from tests.unit.operations.certificates.revocations import (
 
 def deploy_world(desired: DesiredState) -> ClusterWorld:
     world = blank_world(desired)
-    with_archive = replace(desired, archives={"amd64": Archive(Path("etcd.tar.gz"), "0" * 64, 1)})
+    with_archive = replace(desired, archives={"amd64": Archive(Path("etcd.tar.gz"), sha256="0" * 64, size=1)})
     run(converge.plan(with_archive, world.observe()), world)
     world.write("first")
     return world
@@ -71,7 +71,10 @@ def restarted_hosts(plan: Plan) -> list[str]:
 def test_the_first_revocation_restarts_one_by_one_and_the_next_none(tmp_path: Path) -> None:
     desired = desired_with_store(tmp_path)
     world = deploy_world(desired)
-    issue_client(desired), issue_client(desired, "other")
+    issue_client(desired)
+    issue_client(desired, "other")
+
+    # The first revocation.
     first, make_plan = revoke_and_save(desired, RevokeOptions("app"))
     plan = make_plan(first, world.observe())
     assert sorted(restarted_hosts(plan)) == ["n1", "n2", "n3"]
@@ -83,6 +86,7 @@ def test_the_first_revocation_restarts_one_by_one_and_the_next_none(tmp_path: Pa
     assert not make_plan(first, world.observe())
     assert not converge.plan(first, world.observe())
 
+    # The second one only switches the lists.
     second, make_plan = revoke_and_save(desired, RevokeOptions("other"))
     plan = make_plan(second, world.observe())
     assert plan
@@ -92,7 +96,7 @@ def test_the_first_revocation_restarts_one_by_one_and_the_next_none(tmp_path: Pa
         f"Switch {name} to its new list of revoked certificates" for name in ("n1", "n2", "n3")
     ]
     assert switch_certificates.switched_members(plan) == ("n1", "n2", "n3"), (
-        "known again as what changes under a running member"
+        "the stages count as switches under a running member"
     )
     assert all(len(stage.hosts) == 1 for stage in plan.stages)
     assert all(stage.until for stage in plan.stages)
@@ -104,12 +108,14 @@ def test_revocation_interrupted_after_any_stage_is_finished_by_the_next_run(tmp_
     issue_client(desired)
     later, make_plan = revoke_and_save(desired, RevokeOptions("app"))
     stages = make_plan(later, start.observe()).stages
-    for cut in range(len(stages) + 1):
+    for stages_done in range(len(stages) + 1):
         world = deploy_world(desired)
-        run(replace(plan := make_plan(later, world.observe()), stages=plan.stages[:cut]), world)
-        again = revocation_planner(later.generation, revocation_targets(desired, RevokeOptions("app")))
-        run(again(later, world.observe()), world)
-        assert not again(later, world.observe())
+        plan = make_plan(later, world.observe())
+        run(replace(plan, stages=plan.stages[:stages_done]), world)
+
+        plan_again = revocation_planner(later.generation, revocation_targets(desired, RevokeOptions("app")))
+        run(plan_again(later, world.observe()), world)
+        assert not plan_again(later, world.observe())
         assert world.has_quorum()
 
 
@@ -164,6 +170,8 @@ def test_revoke_includes_pending_deploy_changes_and_says_so(tmp_path: Path) -> N
     assert any(
         "also includes the changes of `deploy`" in note for note in make_plan(later, world.observe()).notes
     )
+
+    # With such changes, an unknown serial is refused.
     plan_unknown_serial = revocation_planner(
         stored_generation(desired), revocation_targets(desired, RevokeOptions(serial="abc"))
     )
@@ -178,11 +186,14 @@ def test_a_certificate_that_a_node_uses_is_refused(tmp_path: Path) -> None:
     with pytest.raises(Refused, match="the peer certificate that n2 uses") as caught:
         revocation_targets(desired, RevokeOptions(serial=leaf.serial))
     assert "rotate-certs --node n2 --force" in caught.value.hint
+
     with pytest.raises(Refused, match="is a CA"):
         revocation_targets(
             desired,
             RevokeOptions(serial=f"{stored_generation(desired).authorities.peer.parsed.serial_number:x}"),
         )
+
+    # Once the node has a new certificate, the old one can be revoked.
     store = Store.beside(desired.cluster)
     store.save(store.prepare(desired.cluster, NOW, Due(force=True)))
     (target,) = revocation_targets(desired, RevokeOptions(serial=leaf.serial))
@@ -213,7 +224,7 @@ def test_shared_ca_revokes_on_both_client_and_peer_port(tmp_path: Path) -> None:
     ("options", "message"),
     [
         (RevokeOptions(), "either --name or --serial"),
-        (RevokeOptions("app", "77"), "either --name or --serial"),
+        (RevokeOptions("app", serial="77"), "either --name or --serial"),
         (RevokeOptions("nobody"), "known names: app"),
         (RevokeOptions(serial="xyz"), "--serial xyz"),
         (RevokeOptions(serial="-1"), "--serial -1"),
@@ -252,6 +263,7 @@ def test_revoke_by_name_covers_all_unexpired_certificates(tmp_path: Path) -> Non
     for options in (RevokeOptions("app"), RevokeOptions(serial=short_lived)):
         with pytest.raises(UsageError, match="every member already refuses it"):
             revocation_targets(desired, options, later)
+
     serials = {issue_client(desired).leaf.serial, issue_client(desired).leaf.serial}
     assert {
         target.revoked.serial for target in revocation_targets(desired, RevokeOptions("app"), later)
@@ -277,27 +289,39 @@ def test_without_the_ca_key_a_supplied_revocation_list_is_used(tmp_path: Path) -
     serial = issue_client(desired).leaf.serial
     desired, ca = without_ca_key(desired)
     targets = revocation_targets(desired, RevokeOptions("app"))
+
     with pytest.raises(Refused, match="no revocation list can be signed") as caught:
         build_revocations(desired.generation, targets, RevokeOptions("app"), NOW)
     assert "--crl FILE" in caught.value.hint
+
+    # A list that has the certificate is taken, with its other serials.
     path = tmp_path / "owner.crl"
     path.write_bytes(external_crl(ca, serial, "77"))
     lists = build_revocations(desired.generation, targets, RevokeOptions("app", crl=str(path)), NOW)
     assert lists.serials == {serial, "77"}
     assert crl.parse_serials(lists.files["ca.crl"]) == {serial, "77"}
 
+    # Refused: a list that drops an earlier revocation,
     path.write_bytes(external_crl(ca, serial))
     with_lists = replace(desired.generation, revocations=lists)
     with pytest.raises(UsageError, match="77 was revoked earlier, but is not in the list"):
         build_revocations(with_lists, targets, RevokeOptions("app", crl=str(path)), NOW)
+
+    # one without the certificate,
     path.write_bytes(external_crl(ca, "77"))
     with pytest.raises(UsageError, match="is not in the list"):
         build_revocations(desired.generation, targets, RevokeOptions("app", crl=str(path)), NOW)
+
+    # one that revokes a node's certificate,
     path.write_bytes(external_crl(ca, serial, desired.generation.leaf("n1", Kind.SERVER).serial))
     with pytest.raises(Refused, match="server of n1"):
         build_revocations(desired.generation, targets, RevokeOptions("app", crl=str(path)), NOW)
+
+    # one of the other CA,
     path.write_bytes(external_crl(stored_generation(desired).authorities.peer, serial))
     with pytest.raises(UsageError, match="would still be accepted on the client port"):
         build_revocations(desired.generation, targets, RevokeOptions("app", crl=str(path)), NOW)
+
+    # and a missing file.
     with pytest.raises(UsageError, match="--crl"):
         build_revocations(desired.generation, targets, RevokeOptions("app", crl=str(tmp_path / "none")), NOW)

@@ -54,7 +54,7 @@ def install_revocations(deployment: Deployment, *serials: str, port: crl.Port = 
     """Revoke these bare serials for one port, and install the list on all nodes."""
     generation = deployment.held
     now = datetime.now(UTC)
-    new = [Revoked(serial, "", now, None, (port,)) for serial in serials]
+    new = [Revoked(serial, name="", when=now, until=None, ports=(port,)) for serial in serials]
     signers: dict[crl.Port, Authority] = {
         "client": generation.authorities.client,
         "peer": generation.authorities.peer,
@@ -125,11 +125,12 @@ def test_imported_list_is_saved_even_if_the_nodes_already_have_it(
     consent = unattended_consent(deployment.shown, dry_run=True)
     assert KNOWN_THERE in revoke(deployment.session(), consent, options).notes
     assert deployment.held.revocations.serials == {"abc"}, "a dry run takes nothing in"
+
     assert not revoke(deployment.session(), unattended_consent(deployment.shown), options)
     assert deployment.held.revocations.serials == {"abc", "def"}
     assert not plan_deploy(deployment)
     assert not revoke(deployment.session(), unattended_consent(deployment.shown), RevokeOptions(serial="def"))
-    assert ports == {2379}, "no list of peers holds it"
+    assert ports == {2379}, "it is not revoked for the peer port"
 
 
 def test_revocation_that_nodes_already_enforce_is_saved_in_the_store(
@@ -137,6 +138,8 @@ def test_revocation_that_nodes_already_enforce_is_saved_in_the_store(
 ) -> None:
     deployment = new_deployment(tmp_path)
     serial = issue(deployment.cluster, IssueOptions("app"), datetime.now(UTC)).certificate.leaf.serial
+
+    # The nodes refuse the serial, but the store is a copy from before that.
     install_revocations(deployment, "abc")
     root = deployment.store.root
     old_store = deployment.store.root.with_name("kept")
@@ -144,15 +147,13 @@ def test_revocation_that_nodes_already_enforce_is_saved_in_the_store(
     install_revocations(deployment, serial)
     shutil.rmtree(root)
     old_store.rename(root)
+
     skip_host_checks(monkeypatch)
     refuse_clients(monkeypatch, deployment)
-    assert set(
-        revoke(deployment.session(), unattended_consent(deployment.shown), RevokeOptions("app")).hosts
-    ) == {
-        "n1",
-        "n2",
-        "n3",
-    }
+
+    plan = revoke(deployment.session(), unattended_consent(deployment.shown), RevokeOptions("app"))
+
+    assert set(plan.hosts) == {"n1", "n2", "n3"}
     assert deployment.held.revocations.serials == {"abc", serial}
     assert not plan_deploy(deployment)
 
@@ -170,6 +171,8 @@ def test_store_missing_both_revocation_lists_must_import_both(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     deployment = new_deployment(tmp_path)
+
+    # The nodes have a list for each port, but the store is a copy from before both.
     old_store = deployment.store.root.with_name("kept")
     shutil.copytree(deployment.store.root, old_store, symlinks=True)
     install_revocations(deployment, "abc", "def")
@@ -179,14 +182,18 @@ def test_store_missing_both_revocation_lists_must_import_both(
         path.write_bytes(deployment.held.revocations.files[name])
     shutil.rmtree(deployment.store.root)
     old_store.rename(deployment.store.root)
+
     with pytest.raises(Refused) as caught:
         plan_deploy(deployment)
     assert "`certs.revoke --serial 77 --crl ca.crl,peer-ca.crl` to import" in caught.value.hint
+
+    # One list is not enough.
     ports = refuse_clients(monkeypatch, deployment)
     client_only = RevokeOptions(serial="abc", crl=str(lists["ca.crl"]))
     with pytest.raises(Refused, match="older than a revocation") as caught:
         revoke(deployment.session(), unattended_consent(deployment.shown), client_only)
     assert "`certs.revoke --serial 77 --crl ca.crl,peer-ca.crl` to import" in caught.value.hint
+
     both = RevokeOptions(serial="77", crl=",".join(map(str, lists.values())))
     assert not revoke(deployment.session(), unattended_consent(deployment.shown), both)
     assert {(entry.serial, entry.ports) for entry in deployment.held.revocations.entries} == {
@@ -206,6 +213,7 @@ def test_revoking_an_unknown_serial_requires_the_cluster_name(
     skip_host_checks(monkeypatch)
     refuse_clients(monkeypatch, deployment)
     deployment.world.done.clear()
+
     for confirm, message in (
         ("", "there is nobody to ask"),
         ("other", "--confirm other is not the cluster's name"),
@@ -219,6 +227,7 @@ def test_revoking_an_unknown_serial_requires_the_cluster_name(
     assert deployment.world.done == []
     assert deployment.held.revocations.serials == frozenset()
     assert UNKNOWN in deployment.shown[-1].notes
+
     assert revoke(
         deployment.session(),
         unattended_consent(deployment.shown, confirm="demo"),
@@ -240,11 +249,14 @@ def test_deploy_replaces_an_unreadable_revocation_list(tmp_path: Path) -> None:
 
 def test_expired_certificates_may_be_dropped_from_the_revocation_list() -> None:
     now = datetime(2026, 11, 21, tzinfo=UTC)
-    ca = Authority.create("demo", "ecdsa-p256", 900, now)
-    short = Revoked("abc", "app", now, now + timedelta(days=1), ("client",))
+    ca = Authority.create("demo", "ecdsa-p256", days=900, now=now)
+    short = Revoked("abc", name="app", when=now, until=now + timedelta(days=1), ports=("client",))
     older = crl.revoke(Revocations(), [short], {"client": ca}, now)
     later = crl.revoke(
-        older, [Revoked("def", "", now, None, ("client",))], {"client": ca}, now + timedelta(days=2)
+        older,
+        [Revoked("def", name="", when=now, until=None, ports=("client",))],
+        {"client": ca},
+        now + timedelta(days=2),
     )
     assert crl.parse_serials(later.files["ca.crl"]) == {"def"}
     # `forgotten` gives the serials in a node's list that the store has never revoked for that port.

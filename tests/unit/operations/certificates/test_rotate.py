@@ -14,6 +14,7 @@ from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.pki.renewal import renew_leaves
 from etcdctl_remote.plan.step import Fact, Plan
 from etcdctl_remote.plan.steps.node import WriteFiles
+from tests import exit_codes
 from tests.simulation.cluster import Crash, Machine
 from tests.simulation.deployment import (
     FORCED,
@@ -28,14 +29,16 @@ from tests.simulation.deployment import (
 def test_every_leaf_is_renewed_without_a_restart(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
     deployment.world.leader = "n2"
-    before = deployment.starts()
+    starts_before = deployment.starts()
     served = deployment.served_certificates()  # the certificates that each running member presents
+
     plan = deployment.rotate(FORCED)
-    assert [stage.hosts for stage in plan.stages] == [("n1",), ("n3",), ("n2",)]
+
+    assert [stage.hosts for stage in plan.stages] == [("n1",), ("n3",), ("n2",)]  # the leader is last
     assert all(isinstance(step, WriteFiles) for stage in plan.stages for step in stage.steps)
     assert len(plan.notes) == 9  # one for each of the 3 leaves of the 3 nodes
     assert plan.notes[0] == "server certificate for n1 (requested)"
-    assert deployment.starts() == before
+    assert deployment.starts() == starts_before
     assert all(deployment.served_certificates()[name] != served[name] for name in served)
     assert not deployment.rotate()
     deployment.assert_never_disrupted()
@@ -44,15 +47,15 @@ def test_every_leaf_is_renewed_without_a_restart(make_deployment: DeploymentFact
 
 def test_nothing_is_planned_if_no_leaf_is_due(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
-    before = deployment.held.state_when_read  # changes whenever the store is written
+    store_before = deployment.held.state_when_read  # changes whenever the store is written
     assert not deployment.rotate()
     assert deployment.shown == []
-    assert deployment.held.state_when_read == before
+    assert deployment.held.state_when_read == store_before
 
 
 def test_leaves_are_due_in_the_last_third_of_their_validity(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment(born=days_ago(250))
-    assert not deployment.rotate(Due(timedelta(days=30)), dry_run=True)
+    assert not deployment.rotate(Due(within=timedelta(days=30)), dry_run=True)
     plan = deployment.rotate()
     assert plan.notes[0].startswith("server certificate for n1 (expires in 11")  # about 115 days
     deployment.assert_never_disrupted()
@@ -62,9 +65,9 @@ def test_leaves_are_due_in_the_last_third_of_their_validity(make_deployment: Dep
 @pytest.mark.parametrize(
     ("due", "renewed"),
     [
-        (Due(None, (Kind.PEER,), force=True), {("n1", "peer"), ("n2", "peer"), ("n3", "peer")}),
-        (Due(None, only=("n2",), force=True), {("n2", "server"), ("n2", "peer"), ("n2", "client")}),
-        (Due(timedelta(days=400), (Kind.SERVER,), ("n3",)), {("n3", "server")}),
+        (Due(within=None, kinds=(Kind.PEER,), force=True), {("n1", "peer"), ("n2", "peer"), ("n3", "peer")}),
+        (Due(within=None, only=("n2",), force=True), {("n2", "server"), ("n2", "peer"), ("n2", "client")}),
+        (Due(within=timedelta(days=400), kinds=(Kind.SERVER,), only=("n3",)), {("n3", "server")}),
     ],
 )
 def test_only_the_selected_kinds_and_nodes_are_renewed(
@@ -74,53 +77,52 @@ def test_only_the_selected_kinds_and_nodes_are_renewed(
     before = dict(deployment.held.leaves)
     plan = deployment.rotate(due)
     after = deployment.held.leaves
-    assert {
-        (node, kind.value) for (node, kind), leaf in after.items() if leaf != before[node, kind]
-    } == renewed
+    changed = {(node, kind.value) for (node, kind), leaf in after.items() if leaf != before[node, kind]}
+    assert changed == renewed
     assert set(step_hosts(plan)) == {node for node, _ in renewed}
     deployment.assert_converged()
 
 
 def test_an_unknown_node_is_a_usage_error(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
-    before = deployment.held.state_when_read
+    store_before = deployment.held.state_when_read
     with pytest.raises(UsageError, match="--node n7, n9") as caught:
-        deployment.rotate(Due(None, only=("n9", "n1", "n7"), force=True))
+        deployment.rotate(Due(within=None, only=("n9", "n1", "n7"), force=True))
     assert caught.value.hint == "choose from: n1, n2, n3; repeat --node NAME for several nodes"
-    assert deployment.held.state_when_read == before
+    assert deployment.held.state_when_read == store_before
 
 
 def test_a_dry_run_changes_nothing(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
-    before = deployment.held.state_when_read
+    store_before = deployment.held.state_when_read
     served = deployment.served_certificates()
     assert deployment.rotate(FORCED, dry_run=True).changes == 3
-    assert (deployment.held.state_when_read, deployment.served_certificates(), deployment.shown) == (
-        before,
-        served,
-        [],
-    )
+    assert deployment.held.state_when_read == store_before
+    assert deployment.served_certificates() == served
+    assert deployment.shown == []
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("size", [1, 3, 5])
 def test_killed_after_any_step_the_next_run_finishes(make_deployment: DeploymentFactory, size: int) -> None:
-    for cut in range(size):
+    for steps_done in range(size):
         deployment = make_deployment(size)
-        before = deployment.starts()
-        deployment.world.steps_until_kill = cut  # kills the run after this many steps
+        starts_before = deployment.starts()
+        deployment.world.steps_until_kill = steps_done
         with pytest.raises(Crash):
             deployment.rotate(FORCED)
         issued = deployment.held.leaves
         deployment.world.steps_until_kill = None
         deployment.world.write("between")
+
         plan = deployment.rotate()
-        assert len(step_hosts(plan)) == size - cut
+
+        assert len(step_hosts(plan)) == size - steps_done
         assert any(
-            "differ from the certificate store: an earlier run was interrupted" in x for x in plan.notes
+            "differ from the certificate store: an earlier run was interrupted" in note for note in plan.notes
         )
         assert deployment.held.leaves == issued
-        assert deployment.starts() == before
+        assert deployment.starts() == starts_before
         deployment.assert_never_disrupted()
         deployment.assert_converged()
 
@@ -130,7 +132,7 @@ def test_names_that_changed_in_the_inventory_reissue_the_leaves_concerned(
 ) -> None:
     for task in ("rotate", "deploy"):
         deployment = make_deployment()
-        before = deployment.starts()
+        starts_before = deployment.starts()
         nodes = [replace(n, names=("x.example",)) if n.name == "n2" else n for n in deployment.cluster.nodes]
         deployment.cluster = replace(deployment.cluster, nodes=tuple(nodes))
         plan: Plan = getattr(deployment, task)()
@@ -139,7 +141,7 @@ def test_names_that_changed_in_the_inventory_reissue_the_leaves_concerned(
         if task == "rotate":
             assert set(step_hosts(plan)) == {"n2"}
             assert "server certificate for n2 (names changed: +x.example)" in plan.notes
-        assert deployment.starts() == before
+        assert deployment.starts() == starts_before
         assert "x.example" in deployment.held.leaf("n2", Kind.SERVER).names
         deployment.assert_never_disrupted()
 
@@ -190,6 +192,8 @@ def test_host_certificates_that_differ_from_the_store_are_replaced(
     deployment = make_deployment()
     former = deployment.held.node_files("n2")
     deployment.rotate(FORCED)
+
+    # Point n2 back at its former certificates.
     machine = deployment.world.machines["n2"]
     for name, content in former.items():
         if isinstance(content, bytes):
@@ -199,6 +203,7 @@ def test_host_certificates_that_differ_from_the_store_are_replaced(
             )
     link = machine.paths["/etc/etcd/pki/current"]
     machine.paths["/etc/etcd/pki/current"] = replace(link, target="old")
+
     plan = deployment.rotate()
     assert step_hosts(plan) == ["n2"]
     assert plan.notes[0].startswith("the certificates on n2 differ from the certificate store")
@@ -226,6 +231,8 @@ def test_an_unreachable_host_is_left_out(make_deployment: DeploymentFactory) -> 
     assert set(step_hosts(plan)) == {"n1", "n3"}
     assert (plan.left_out, plan.incomplete) == (("n2",), True)
     assert [note for note in plan.notes if not isinstance(note, Fact)] == ["n2 is left out: no route to host"]
+
+    # When it is back, the next run updates it.
     deployment.lost.clear()
     assert step_hosts(deployment.rotate()) == ["n2"]
     assert not deployment.rotate()
@@ -235,25 +242,25 @@ def test_an_unreachable_host_is_left_out(make_deployment: DeploymentFactory) -> 
 
 def test_rotate_exits_3_if_no_host_is_reachable(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
-    before = deployment.held.state_when_read
+    store_before = deployment.held.state_when_read
     for name in deployment.world.machines:
         deployment.lose(name)
     with pytest.raises(Exception, match="reach") as caught:
         deployment.rotate(FORCED)
-    assert getattr(caught.value, "exit_code", None) == 3
-    assert deployment.held.state_when_read == before
+    assert getattr(caught.value, "exit_code", None) == exit_codes.UNREACHABLE
+    assert deployment.held.state_when_read == store_before
 
 
 def test_rotate_is_refused_if_a_host_is_not_a_member(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
     deployment.world.machines["n2"] = Machine("n2", deployment.world.machines["n2"].peer)
-    before = deployment.held.state_when_read
+    store_before = deployment.held.state_when_read
     with pytest.raises(Refused, match="not every host is a member of demo; nothing was changed") as caught:
         deployment.rotate(FORCED)
     assert caught.value.hosts == {
         "n2": "etcdctl-remote has not installed etcd on this host: run `deploy` first"
     }
-    assert deployment.held.state_when_read == before
+    assert deployment.held.state_when_read == store_before
 
 
 def test_rotate_is_refused_without_a_local_certificate_store(make_deployment: DeploymentFactory) -> None:
@@ -294,8 +301,11 @@ def test_members_that_trust_other_cas_than_the_store_are_left_alone(
     make_deployment: DeploymentFactory,
 ) -> None:
     deployment = make_deployment()
+
+    # The store is in state 2 of a CA replacement, of which no member knows.
     both = rotation.trust_both(deployment.held, deployment.cluster, days_ago(0))
     deployment.store.save(renew_leaves(rotation.next_ca_state(both), deployment.cluster, days_ago(0)))
+
     with pytest.raises(Refused, match="n1, n2, n3: not yet restarted with the current CAs"):
         deployment.rotate()
     assert deployment.world.done == []
@@ -310,7 +320,7 @@ def test_rotate_is_refused_while_another_member_is_unhealthy(make_deployment: De
     with pytest.raises(
         Refused, match="n3: running but unhealthy, although the certificates are correct"
     ) as caught:
-        deployment.rotate(Due(None, only=("n1",), force=True))
+        deployment.rotate(Due(within=None, only=("n1",), force=True))
     assert list(caught.value.hosts) == ["n3"]
     assert deployment.served_certificates() == served
 
@@ -358,11 +368,16 @@ def test_auth_that_is_not_deployed_yet_is_left_to_deploy(make_deployment: Deploy
 @pytest.mark.parametrize("deployed", [True, False])
 def test_an_edit_of_auth_does_not_change_who_reads_the_root_key(make_deployment, deployed) -> None:
     deployment = make_deployment()
+
+    # Auth has been on once, and is now as `deployed` says.
     for auth in (True, deployed):
         deployment.cluster = replace(deployment.cluster, auth=auth)
         deployment.deploy()
+
+    # Renew with an inventory that says the opposite.
     deployment.cluster = replace(deployment.cluster, auth=not deployed)
     assert not deployment.rotate()
     deployment.rotate(FORCED)
+
     deployment.cluster = replace(deployment.cluster, auth=deployed)
     deployment.assert_converged()

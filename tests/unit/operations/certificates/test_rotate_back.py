@@ -11,7 +11,12 @@ from etcdctl_remote.pki.crl import Revoked, revoke
 from etcdctl_remote.pki.generation import Due
 from etcdctl_remote.plan.steps.node import StartEtcd
 from tests.simulation.cluster import Crash
-from tests.simulation.deployment import FORCED, DeploymentFactory, days_ago
+from tests.simulation.deployment import FORCED, Deployment, DeploymentFactory, days_ago
+
+
+def with_expired_leaves(make_deployment: DeploymentFactory) -> Deployment:
+    """Return a cluster whose leaves expired yesterday, and whose CAs are still valid."""
+    return make_deployment(born=days_ago(300), pki="leaf_days: 299, ca_days: 3000")
 
 
 def test_rollback_restores_the_previous_leaves_without_a_restart(make_deployment: DeploymentFactory) -> None:
@@ -20,10 +25,13 @@ def test_rollback_restores_the_previous_leaves_without_a_restart(make_deployment
     starts = deployment.starts()
     deployment.rotate(FORCED)
     second = deployment.served_certificates()
+
     plan = deployment.rotate(back=True)
     assert plan.notes == ("all certificates (back to generation 0001)",)
     assert deployment.served_certificates() == first
     deployment.assert_converged()
+
+    # A second rollback undoes the first.
     deployment.rotate(back=True)
     assert deployment.served_certificates() == second
     assert deployment.starts() == starts
@@ -39,21 +47,21 @@ def test_rollback_is_refused_without_earlier_certificates(make_deployment: Deplo
 
 def test_rollback_to_expired_leaves_is_refused(make_deployment: DeploymentFactory) -> None:
     """After the switch, no client or peer could connect."""
-    deployment = make_deployment(born=days_ago(300), pki="leaf_days: 299, ca_days: 3000")
+    deployment = with_expired_leaves(make_deployment)
     deployment.world.clock = days_ago(0)
     deployment.rotate()
-    before = deployment.held.state_when_read  # changes whenever the store is written
+    store_before = deployment.held.state_when_read  # changes whenever the store is written
     with pytest.raises(Refused, match="new certificates would not work; nothing was installed") as caught:
         deployment.rotate(back=True)
     assert set(caught.value.hosts) == {"n1", "n2", "n3"}
     assert "server: not valid after" in caught.value.hosts["n1"]
-    assert deployment.held.state_when_read == before
+    assert deployment.held.state_when_read == store_before
     deployment.assert_converged()
 
 
 def test_expired_leaves_are_replaced_under_members_that_still_run(make_deployment: DeploymentFactory) -> None:
     """We cannot connect to the members any more, but etcd reads the new files at the next handshake, without a restart."""
-    deployment = make_deployment(born=days_ago(300), pki="leaf_days: 299, ca_days: 3000")
+    deployment = with_expired_leaves(make_deployment)
     starts = deployment.starts()
     assert not deployment.world.observe().has_quorum
     plan = deployment.rotate(Due())
@@ -64,7 +72,7 @@ def test_expired_leaves_are_replaced_under_members_that_still_run(make_deploymen
 
 
 def test_members_that_crashed_on_expired_leaves_are_started(make_deployment: DeploymentFactory) -> None:
-    deployment = make_deployment(born=days_ago(300), pki="leaf_days: 299, ca_days: 3000")
+    deployment = with_expired_leaves(make_deployment)
     deployment.world.cut_links()
     for name in ("n1", "n2", "n3"):
         deployment.world.stop(name)
@@ -78,17 +86,17 @@ def test_interrupted_renewal_of_expired_leaves_is_finished_by_a_rerun(
     make_deployment: DeploymentFactory,
 ) -> None:
     """Some hosts have new certificates, and the others expired ones."""
-    for cut in range(6):  # three steps write the certificates, and three start the members
-        deployment = make_deployment(born=days_ago(300), pki="leaf_days: 299, ca_days: 3000")
+    for steps_done in range(6):  # three steps write the certificates, and three start the members
+        deployment = with_expired_leaves(make_deployment)
         for name in ("n1", "n2", "n3"):
             deployment.world.stop(name)
             deployment.world.machines[name].failed = True
-        deployment.world.steps_until_kill = cut  # kills the run after this many steps
+        deployment.world.steps_until_kill = steps_done
         with pytest.raises(Crash):
             deployment.rotate(Due())
         deployment.world.steps_until_kill = None
         plan = deployment.rotate(Due())
-        if cut == 5:  # two of three are a quorum, so the third is left to `start`
+        if steps_done == 5:  # two of three are a quorum, so the third is left to `start`
             assert not plan
             assert plan.notes == (
                 "n3 has crashed, and this task does not start it because its certificates are correct; "
@@ -102,18 +110,21 @@ def test_store_older_than_a_revocation_is_refused(make_deployment: DeploymentFac
     """Members refuse every connection if the revocation list that they were started with is missing."""
     deployment = make_deployment()
     older = deployment.held
-    entry = Revoked("abc", "app", days_ago(1), None, ("client",))
+    entry = Revoked("abc", name="app", when=days_ago(1), until=None, ports=("client",))
     lists = revoke(older.revocations, [entry], {"client": older.authorities.client}, days_ago(0))
     deployment.store.save(replace(older, revocations=lists, issued=("revoked",)))
     deployment.deploy()
+
+    # Put the store from before the revocation back.
     deployment.store.save(
         replace(older, state_when_read=deployment.held.state_when_read, issued=("restored",))
     )
-    before = deployment.held.state_when_read
+    store_before = deployment.held.state_when_read
     served = deployment.served_certificates()
+
     with pytest.raises(Refused, match="they would reject every connection") as caught:
         deployment.rotate(FORCED)
     assert caught.value.hosts == dict.fromkeys(("n1", "n2", "n3"), "runs with ca.crl")
     with pytest.raises(Refused, match="they would reject every connection"):
         deployment.replace_ca()
-    assert (deployment.held.state_when_read, deployment.served_certificates()) == (before, served)
+    assert (deployment.held.state_when_read, deployment.served_certificates()) == (store_before, served)

@@ -75,7 +75,7 @@ def with_external_ca(
     """Return the cluster with an external CA, which signs through a command or a folder."""
     root = ca.certificate.with_name("root.crt")
     folder = spec.source.parent / "requests"
-    external = ExternalSpec(root, None, None if command else folder, tuple(command or ()), ())
+    external = ExternalSpec(trust=root, folder=None if command else folder, command=tuple(command or ()))
     return replace(spec, pki=PkiSpec(peer_ca="same", external=external))
 
 
@@ -119,6 +119,11 @@ def keyring_and_typist(spec: ClusterSpec, passphrase: str = PASSPHRASE) -> tuple
     return Keyring(spec.pki.ca_key, person), person
 
 
+def keyring_with_passphrase(spec: ClusterSpec, passphrase: str = PASSPHRASE) -> Keyring:
+    keyring, _ = keyring_and_typist(spec, passphrase)
+    return keyring
+
+
 def issue_certificate(spec: ClusterSpec, name: str = "app", *, out: str = "", csr: str = "") -> Issuance:
     return issue(spec, IssueOptions(name, out=out, csr=csr), datetime.now(UTC))
 
@@ -137,7 +142,12 @@ def handshake_with_member(spec: ClusterSpec, out: Path, name: str, folder: Path)
     generation = load_generation(spec)
     server = generation.credential("n1", Kind.SERVER)
     return handshakes.handshake(
-        folder, server, generation.ca_bundle, "10.0.0.1", credential, (out / "ca.crt").read_bytes()
+        folder,
+        server=server,
+        server_trusts=generation.ca_bundle,
+        name="10.0.0.1",
+        client=credential,
+        client_trusts=(out / "ca.crt").read_bytes(),
     )
 
 
@@ -156,16 +166,18 @@ def test_a_sealed_key_is_opened_once(sealed: ClusterSpec, tmp_path: Path) -> Non
         "etcd-server-n1",
         "operator",
     )
+
+    # The operator's certificate exists by now, so another export needs no key.
     keys, person = keyring_and_typist(sealed)
     export(sealed, IssueOptions(out=str(tmp_path / "out")), now, keys=keys)
     assert person.asked == []
 
 
 def test_a_wrong_passphrase_changes_nothing(sealed: ClusterSpec, tmp_path: Path) -> None:
-    issue(sealed, IssueOptions("app"), datetime.now(UTC), keys=keyring_and_typist(sealed)[0])
+    issue(sealed, IssueOptions("app"), datetime.now(UTC), keys=keyring_with_passphrase(sealed))
     before = contents(tmp_path)
     for keys, message in (
-        (keyring_and_typist(sealed, "wrong")[0], "the passphrase is wrong"),
+        (keyring_with_passphrase(sealed, "wrong"), "the passphrase is wrong"),
         (None, "no terminal to ask for it"),
     ):
         with pytest.raises(UsageError, match=message):
@@ -195,9 +207,9 @@ def revoke_app(spec: ClusterSpec, keys: Keyring | None, *, planned: bool = False
 
 def test_revoking_opens_the_key_once_and_planning_does_not_open_it(sealed: ClusterSpec) -> None:
     issued = issue(
-        sealed, IssueOptions("app"), datetime.now(UTC), keys=keyring_and_typist(sealed)[0]
+        sealed, IssueOptions("app"), datetime.now(UTC), keys=keyring_with_passphrase(sealed)
     ).certificate
-    planned = revoke_app(sealed, None, planned=True)
+    planned = revoke_app(sealed, keys=None, planned=True)
     keys, person = keyring_and_typist(sealed)
     revocations = revoke_app(sealed, keys)
     assert len(person.asked) == 1
@@ -216,10 +228,12 @@ def test_certificate_files_include_the_intermediate_ca(
     spec = replace(plain, pki=PkiSpec(peer_ca="same"))
     certs_init(spec, Store.beside(spec), Imports(f"{ca.chain},{ca.key}"), dry_run=False)
     create_store(spec)
+
     issue_certificate(spec, out=str(tmp_path / "app"))
     issue_certificate(spec, "theirs", csr=write_csr(tmp_path), out=str(tmp_path / "theirs"))
     export(spec, IssueOptions(out=str(tmp_path / "out")), datetime.now(UTC))
     export(spec, IssueOptions(out=str(tmp_path / "out")), datetime.now(UTC))
+
     assert [entry.name for entry in read_register(store_root(spec))] == ["app", "theirs", "operator"]
     for path in (tmp_path / "app/app.crt", tmp_path / "theirs/theirs.crt", tmp_path / "out/operator.crt"):
         _, *intermediates = chain.load(path.read_bytes())
@@ -241,8 +255,18 @@ def test_certificate_signed_by_an_intermediate_is_listed_as_ok(
         create_store(spec)
     issue_certificate(spec)
     now = datetime.now(UTC)
-    used = for_listing(store_root(spec), (), now)
-    *_, row = judge(Survey(spec, load_generation(spec), {}, {}, now, timedelta(0), used))
+    used = for_listing(store_root(spec), revoked=(), now=now)
+    *_, row = judge(
+        Survey(
+            spec,
+            load_generation(spec),
+            nodes={},
+            unreachable={},
+            now=now,
+            within=timedelta(0),
+            applications=used,
+        )
+    )
     assert (row.node, row.verdict) == ("app", Validity.OK)
 
 
@@ -260,6 +284,8 @@ def test_external_command_signs_an_application_certificate(
     assert handshake_with_member(spec, tmp_path / "app", "app", tmp_path) == ("etcd-server-n1", "app")
     assert issuance.certificate.authority == "0001"
     assert issuance.certificate.leaf.days_left(datetime.now(UTC)) == 19  # 20 days, rounded down
+
+    # An export uses the stored certificate, and the operator's is signed only once.
     export(spec, IssueOptions(out=str(tmp_path / "again"), name="app"), datetime.now(UTC))
     assert contents(tmp_path / "again") == contents(tmp_path / "app")
     for _ in range(2):
@@ -271,10 +297,14 @@ def test_a_command_that_fails_leaves_nothing(plain: ClusterSpec, ca: openssl.CaF
     spec = create_store(with_external_ca(plain, ca, command=openssl.command(ca, tmp_path)))
     before = contents(store_root(spec))
     log = (tmp_path / "log").read_text()
+
+    # A file in the way is refused before the command runs.
     (tmp_path / "app.key").write_text("mine")
     with pytest.raises(Refused, match="already exists and was not issued here"):
         issue_certificate(spec, out=str(tmp_path))
     assert (tmp_path / "log").read_text() == log
+
+    # Without its key, the command fails.
     ca.key.unlink()
     with pytest.raises(Failed, match="not signed as requested") as caught:
         issue_certificate(spec, out=str(tmp_path / "out"))
@@ -290,6 +320,7 @@ def test_issue_waits_for_an_external_ca_to_sign_through_a_folder(
     folder = tmp_path / "requests"
     serials = []
     for _ in range(2):
+        # Until the request is signed, each run stops.
         with pytest.raises(Refused, match="must be signed by the external CA") as caught:
             issue_certificate(spec, out=str(tmp_path / "out"))
         assert "in the same folder as app-application.crt, then run the task again" in caught.value.hint
@@ -298,10 +329,12 @@ def test_issue_waits_for_an_external_ca_to_sign_through_a_folder(
         assert (store_root(spec) / "pending/app-application.key").stat().st_mode & 0o777 == 0o600
         with pytest.raises(Refused):
             issue_certificate(spec, out=str(tmp_path / "out"))
+
         sign_requests(spec, ca)
         serials.append(issue_certificate(spec, out=str(tmp_path / "out")).certificate.leaf.serial)
         assert not list(folder.glob("*.csr"))
         assert not list((store_root(spec) / "pending").iterdir())
+
     assert [entry.leaf.serial for entry in read_register(store_root(spec))] == serials
     assert len(set(serials)) == 2
     assert handshake_with_member(spec, tmp_path / "out", "app", tmp_path) == ("etcd-server-n1", "app")
@@ -332,13 +365,15 @@ def test_external_ca_cannot_sign_a_supplied_csr_or_a_revocation_list(
     sign_requests(spec, ca)
     issue_certificate(spec)
     before = contents(tmp_path)
+
     csr = write_csr(tmp_path)
     with pytest.raises(Refused, match="cannot be signed here") as caught:
         issue_certificate(spec, "theirs", csr=csr)
     assert "CN theirs and the usages clientAuth" in caught.value.hint
     (tmp_path / "theirs.csr").unlink()
+
     with pytest.raises(Refused, match=r"no revocation list can be signed") as caught:
-        revoke_app(spec, None)
+        revoke_app(spec, keys=None)
     assert "--crl FILE" in caught.value.hint
     assert contents(tmp_path) == before
 
@@ -374,7 +409,10 @@ def test_only_the_issuing_cas_revocation_list_is_accepted(
     )
     assert revocations.serials == {issued.leaf.serial}
     assert revocations.files.keys() == {"ca.crl", "peer-ca.crl"}
-    (other := tmp_path / "other").mkdir()
+
+    # Another CA with the same names.
+    other = tmp_path / "other"
+    other.mkdir()
     impostor = openssl.intermediate(openssl.root(other, "root"), other, "signer")
     options = RevokeOptions("app", crl=str(openssl.revoke(impostor, tmp_path / "app/app.crt", other)))
     with pytest.raises(UsageError, match="was not signed by 'root'"):
@@ -388,18 +426,17 @@ def test_holders_are_the_newest_valid_certificates_of_each_application(plain: Cl
     now = datetime.now(UTC)
     spec = create_store(plain)
     assert holders(store_root(spec), load_generation(spec), now) == ()
+
     issue(spec, IssueOptions("old", days=50), now)
     issue(spec, IssueOptions("old", days=1), now)
     issued = issue(spec, IssueOptions("old", days=50), now).certificate
     issue(spec, IssueOptions("short", days=1), now)
     revoked = issue_certificate(spec).certificate
-    lists = revoke_app(spec, None)
+    lists = revoke_app(spec, keys=None)
     Store.beside(spec).save(replace(load_generation(spec), revocations=lists, issued=("revoked",)))
     assert revoked.leaf.serial in lists.serials
-    assert [
-        each.entry.leaf for each in holders(store_root(spec), load_generation(spec), now + timedelta(days=2))
-    ] == [issued.leaf]
-    assert [each.entry.name for each in holders(store_root(spec), load_generation(spec), now)] == [
-        "old",
-        "short",
-    ]
+
+    in_two_days = holders(store_root(spec), load_generation(spec), now + timedelta(days=2))
+    assert [each.entry.leaf for each in in_two_days] == [issued.leaf]
+    today = holders(store_root(spec), load_generation(spec), now)
+    assert [each.entry.name for each in today] == ["old", "short"]

@@ -57,6 +57,10 @@ def sealed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Deployment:
     return deployment
 
 
+def bring_identity_back(tmp_path: Path) -> None:
+    (tmp_path / "kept.txt").rename(tmp_path / "away.txt")
+
+
 def test_a_declined_plan_opens_no_key(sealed: Deployment) -> None:
     before = sealed.served_certificates()  # the certificates that each running member presents
     shown = list[Plan]()
@@ -64,6 +68,8 @@ def test_a_declined_plan_opens_no_key(sealed: Deployment) -> None:
         rotate(sealed.session(), Consent(shown.append, FixedAnswer(answer=False)), FORCED)
     (plan,) = shown
     assert SEALED_NOTE in plan.notes
+
+    # Only after a yes is the identity missed.
     with pytest.raises(UsageError, match="identity"):
         rotate(sealed.session(), Consent(shown.append, FixedAnswer(answer=True)), FORCED)
     assert sealed.served_certificates() == before
@@ -76,7 +82,7 @@ def test_a_dry_run_opens_no_key(sealed: Deployment) -> None:
 
 
 def test_a_confirmed_plan_is_signed_and_executed(sealed: Deployment, tmp_path: Path) -> None:
-    (tmp_path / "kept.txt").rename(tmp_path / "away.txt")
+    bring_identity_back(tmp_path)
     before = sealed.served_certificates()
     sealed.rotate(FORCED)
     assert not set(sealed.served_certificates().values()) & set(before.values())
@@ -90,13 +96,15 @@ def test_the_sealed_key_signs_a_revocation_list_only_after_confirmation(
     skip_host_checks(monkeypatch)
     refuse_clients(monkeypatch, sealed)
     options = RevokeOptions(serial="abc")
-    assert (
-        revoke(sealed.session(), unattended_consent([], dry_run=True), options).notes.count(SEALED_NOTE) == 1
-    )
+
+    plan = revoke(sealed.session(), unattended_consent([], dry_run=True), options)
+    assert plan.notes.count(SEALED_NOTE) == 1
+
     with pytest.raises(UsageError, match="identity"):
         revoke(sealed.session(), unattended_consent([], confirm="demo"), options)
     assert (sealed.world.done, sealed.held.revocations.files) == ([], {})
-    (tmp_path / "kept.txt").rename(tmp_path / "away.txt")
+
+    bring_identity_back(tmp_path)
     revoke(sealed.session(), unattended_consent([], confirm="demo"), options)
     shipped = x509.load_der_x509_crl(sealed.held.revocations.files["ca.crl"])
     assert shipped.is_signature_valid(sealed.held.authorities.client.parsed.public_key())
@@ -119,6 +127,6 @@ def test_a_key_that_should_be_sealed_is_named_in_every_plan(
         deployment.rotate(FORCED, dry_run=True),
         deployment.replace_ca(dry_run=True),
     ]
-    assert [bool(plan) for plan in plans] == [False, False, True, True]
+    assert [bool(plan) for plan in plans] == [False, False, True, True]  # the first two have no steps
     warning = "the key of ca/0001/ca.crt is stored unencrypted, but the inventory says `pki.ca_key.protect: passphrase`"
     assert all([note.startswith(warning) for note in plan.notes].count(True) == 1 for plan in plans)

@@ -50,14 +50,18 @@ def test_sealed_key_signs_due_leaves_for_rebuilt_hosts(
     )
     deployment = new_deployment(tmp_path, pki=sealing)
     world = deployment.world = SnapshotWorld(**vars(deployment.world), snapshots={BACKUP.path: ["first"]})
+
+    # Skip what needs a real etcd or real files.
     monkeypatch.setattr(restore.rebuild, "verify_members", lambda *args: None)
     for module in (from_survivor, recover, undo):
         monkeypatch.setattr(module, "read_logs", lambda session, state: survivor_logs(world, state))
     monkeypatch.setattr(old_keys, "on_host", lambda *args: old_keys.OldKeys(revision=2))
     monkeypatch.setattr(restore, "trial_restore", lambda *args, **kwargs: None)
-    monkeypatch.setattr(restore.old_keys, "in_file", lambda path: restore.old_keys.OldKeys(1))
+    monkeypatch.setattr(restore.old_keys, "in_file", lambda path: restore.old_keys.OldKeys(revision=1))
     monkeypatch.setattr(from_survivor, "refuse_full", lambda *args: None)
-    desired = DesiredState(deployment.cluster, deployment.session().certs.prepare(), {})
+
+    # An earlier restore, so that there is one to undo.
+    desired = DesiredState(deployment.cluster, deployment.session().certs.prepare(), archives={})
     run(plan_restore(desired, world.observe(), BACKUP), world)
 
     deployment.cluster = parse_inventory(tmp_path, pki=f"{sealing}, names: [db.example.org]")

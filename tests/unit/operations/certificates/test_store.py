@@ -69,7 +69,12 @@ def test_store_of_a_cluster_on_other_nodes_is_refused_and_unchanged(
 def test_hosts_with_our_token_are_accepted_at_new_addresses(spec: ClusterSpec) -> None:
     other = on_other_hosts(spec)
     config = UnitConfig(
-        "/var/lib/etcd", "", "/etc/etcd", "etcdctl", "https://10.0.0.1:2379", load_generation(spec).token
+        data="/var/lib/etcd",
+        wal="",
+        config="/etc/etcd",
+        etcdctl="etcdctl",
+        endpoint="https://10.0.0.1:2379",
+        token=load_generation(spec).token,
     )
     with pytest.raises(Refused):
         refuse_other_store(other, load_generation(spec), ClusterState({"n1": HostState("n1")}))
@@ -82,18 +87,22 @@ def test_destroy_on_blank_hosts_removes_the_clusters_record(spec: ClusterSpec) -
     blank = fake_session(*(CannedHost(node.name, BLANK) for node in spec.nodes), spec=spec)
     before = load_generation(spec).token
     shown = list[Plan]()
+
+    # A dry run, or one without a confirmation, keeps the record.
     assert not run_destroy(blank, unattended_consent(shown, dry_run=True))
     with pytest.raises(UsageError):
         destroy(blank, unattended_consent(shown), delete_data=False)
     assert load_generation(spec).token == before
+
     shown.clear()
     assert not run_destroy(blank, unattended_consent(shown))
     assert "its record is removed from certs/demo" in shown[0].notes[0]
     assert load_generation(spec).token != before  # a new token marks a new cluster
+
     shown.clear()
     after = load_generation(spec).token
     assert not run_destroy(blank, unattended_consent(shown))
-    assert (shown, load_generation(spec).token) == ([], after), "twice is once"
+    assert (shown, load_generation(spec).token) == ([], after), "a second destroy changes nothing"
 
 
 def test_store_records_a_cluster_only_once_it_serves(tmp_path: Path) -> None:
@@ -103,14 +112,17 @@ def test_store_records_a_cluster_only_once_it_serves(tmp_path: Path) -> None:
     store.save(store.prepare(spec, NOW))
     session = fake_session(spec=spec)
     generation = load_generation(spec)
+
+    # Neither blank hosts nor stopped members count.
     session.certs.remember(generation, blank_world(desired).observe())
     world = deployed_world(desired)
-    state = world.observe()
+    serving = world.observe()
     for name in world.machines:
         world.stop(name)
     session.certs.remember(generation, world.observe())
     assert load_generation(spec).formed is None  # `formed` records that the cluster has run
-    session.certs.remember(generation, state)
+
+    session.certs.remember(generation, serving)
     formed = load_generation(spec).formed
     assert formed is not None
-    assert [formed.cluster_id] == list(state.cluster_ids)
+    assert [formed.cluster_id] == list(serving.cluster_ids)
