@@ -18,4 +18,4 @@ from etcdctl_remote.operations.clients.endpoint_change import seconds_until_othe
 )
 def test_an_endpoint_stays_until_patroni_must_know_another(own, others, seconds):
     """`own` and `others` are the seconds for which members have run. Patroni reads the member list every 320 s."""
-    assert seconds_until_others_known(own, others, 320) == seconds
+    assert seconds_until_others_known(own, others, refresh=320) == seconds

@@ -19,7 +19,7 @@ CLUSTER = parse_inventory(
     extra="auth: true\nclients: {pg: {kind: patroni, hosts: [db1]}, app: {prefix: /app/}}\n"
 )
 LOGIN = Login("pg", Secret(b"old"))
-DESIRED = DesiredClients(CLUSTER, None, True, {"pg": LOGIN}, nodes=("n1",))
+DESIRED = DesiredClients(CLUSTER, generation=None, auth=True, logins={"pg": LOGIN}, nodes=("n1",))
 PG = Place("pg", "db1")  # a client, and the host that has its files
 APP = Place("app", "laptop")
 
@@ -33,19 +33,19 @@ def accounts(desired=DESIRED, *, enabled=True, **extra_users):
 
 
 def state_with(existing):
-    return ClientState(None, {}, {}, Admin("n1", None, existing))
+    return ClientState(
+        cluster_state=None, places={}, problems={}, admin=Admin("n1", connect=None, accounts=existing)
+    )
 
 
-def restriction_titles(desired, existing, *behind):
+def restriction_titles(desired, existing, *, behind=()):
     """Return the planned changes that take access away. `behind` has the places whose files are still old."""
     return [change.title for change in planner.restrictions(desired, state_with(existing), behind)]
 
 
 def test_nothing_is_written_that_is_there_already():
-    assert (planner.access(DESIRED, state_with(accounts())), restriction_titles(DESIRED, accounts())) == (
-        [],
-        [],
-    )
+    assert planner.access(DESIRED, state_with(accounts())) == []
+    assert restriction_titles(DESIRED, accounts()) == []
 
 
 def test_only_clients_of_the_gateway_get_a_password():
@@ -54,31 +54,36 @@ def test_only_clients_of_the_gateway_get_a_password():
 
 def test_auth_waits_for_a_client_that_lacks_its_password():
     off = accounts(enabled=False)
-    assert restriction_titles(DESIRED, off, PG) == []
-    assert restriction_titles(DESIRED, off, APP) == restriction_titles(DESIRED, off) == ["enable etcd's auth"]
+    assert restriction_titles(DESIRED, off, behind=(PG,)) == []
+    assert (
+        restriction_titles(DESIRED, off, behind=(APP,))
+        == restriction_titles(DESIRED, off)
+        == ["enable etcd's auth"]
+    )
 
 
 def test_after_a_restore_auth_waits_for_no_client():
-    assert restriction_titles(replace(DESIRED, data_replaced=True), accounts(enabled=False), PG) == [
-        "enable etcd's auth"
-    ]
+    assert restriction_titles(
+        replace(DESIRED, data_replaced=True), accounts(enabled=False), behind=(PG,)
+    ) == ["enable etcd's auth"]
 
 
 def test_the_old_user_stays_until_every_host_has_the_new_password():
     desired = with_logins(DESIRED, accounts(), renew=True)
     # A new password comes with a new user.
-    assert (desired.logins["pg"].user, desired.logins["pg"].password == LOGIN.password) == ("pg@2", False)
+    assert desired.logins["pg"].user == "pg@2"
+    assert desired.logins["pg"].password != LOGIN.password
+
     both = accounts(desired, pg=frozenset({MARK}))
-    assert (restriction_titles(desired, both, PG), restriction_titles(desired, both)) == (
-        [],
-        ["delete the user pg"],
-    )
+    assert restriction_titles(desired, both, behind=(PG,)) == []
+    assert restriction_titles(desired, both) == ["delete the user pg"]
 
 
 def test_an_old_store_does_not_bring_an_old_password_back():
     existing = accounts(replace(DESIRED, logins={"pg": Login("pg@2", Secret(b"new"))}))
     login = with_logins(DESIRED, existing, renew=False).logins["pg"]
-    assert (login.user, login.password == LOGIN.password) == ("pg@3", False)
+    assert login.user == "pg@3"
+    assert login.password != LOGIN.password
 
 
 @pytest.mark.parametrize("auth", [True, False, None])
@@ -93,24 +98,20 @@ def test_users_and_roles_of_others_are_never_deleted(auth):
 def test_without_an_auth_setting_only_the_users_of_former_nodes_are_deleted():
     existing = accounts(**{"etcdctl-n9": frozenset({MARK, "root"}), "gone": frozenset({MARK})})
     desired = replace(DESIRED, auth=None)
-    assert (planner.access(desired, state_with(existing)), restriction_titles(desired, existing)) == (
-        [],
-        ["delete the user etcdctl-n9"],
-    )
+    assert planner.access(desired, state_with(existing)) == []
+    assert restriction_titles(desired, existing) == ["delete the user etcdctl-n9"]
 
 
 def test_any_task_finishes_a_change_of_passwords_once_no_host_is_behind():
     desired = with_logins(DESIRED, accounts(), renew=True)
     both = accounts(desired, pg=frozenset({MARK}))
     later = replace(desired, auth=None)
-    assert (restriction_titles(later, both, PG), restriction_titles(later, both)) == (
-        [],
-        ["delete the user pg"],
-    )
-    assert (
-        restriction_titles(replace(later, logins=DESIRED.logins), replace(both, logins=frozenset({LOGIN})))
-        == []
-    ), "an old store"
+    assert restriction_titles(later, both, behind=(PG,)) == []
+    assert restriction_titles(later, both) == ["delete the user pg"]
+
+    # A store that has only the old login deletes nothing.
+    from_old_store = replace(later, logins=DESIRED.logins)
+    assert restriction_titles(from_old_store, replace(both, logins=frozenset({LOGIN}))) == []
 
 
 @pytest.mark.parametrize("clients", ["{app: {prefix: /ap/}}", "{ap: {prefix: /app/}}"])

@@ -21,7 +21,19 @@ from tests.simulation.damaged_cluster import Base, Fate
 from tests.simulation.disasters import new_rescuer
 from tests.simulation.fake_hosts import CannedHost, command_result
 
-STATUS = Endpoint(1, 1, "3.6.18", 1, 2, 9, 9, 1, 1, learner=False, revision=0)
+STATUS = Endpoint(
+    cluster_id=1,
+    member_id=1,
+    version="3.6.18",
+    leader=1,
+    raft_term=2,
+    raft_index=9,
+    raft_applied=9,
+    db_size=1,
+    db_in_use=1,
+    learner=False,
+    revision=0,
+)
 
 
 def revision_answer(revision):
@@ -38,41 +50,45 @@ def compare(revisions, second_read, **n3_changes):
 
 
 def test_equal_revisions_need_no_request():
-    assert compare((9, 9, 9), revision_answer(1)) == (None, [])
+    assert compare(revisions=(9, 9, 9), second_read=revision_answer(1)) == (None, [])
 
 
 @pytest.mark.parametrize("revision", [9, 50])
 def test_members_that_have_caught_up_show_no_gap(revision):
-    assert compare((8, 9, 2), revision_answer(revision)) == (None, ["n1", "n3"])
+    assert compare(revisions=(8, 9, 2), second_read=revision_answer(revision)) == (None, ["n1", "n3"])
 
 
 @pytest.mark.parametrize("revisions", [(9, 9, 5), (5, 5, 9)])
 def test_the_smaller_side_is_named_whether_it_is_lower_or_higher(revisions):
-    gap, _ = compare(revisions, revision_answer(8))
+    gap, _ = compare(revisions=revisions, second_read=revision_answer(8))
     assert gap.minority == ("n3",)
 
 
 @pytest.mark.parametrize("other", [{"learner": True}, {"cluster_id": 2}], ids=str)
 def test_a_learner_or_another_cluster_is_not_compared(other):
-    assert compare((9, 9, 1), revision_answer(1), **other) == (None, [])
+    assert compare(revisions=(9, 9, 1), second_read=revision_answer(1), **other) == (None, [])
 
 
 @pytest.mark.parametrize(
     "answer",
-    [CommandFailed("n3", "read", 1, "etcdserver: permission denied"), command_result('{"header": {}}')],
+    [
+        CommandFailed("n3", "read", exit_status=1, stderr="etcdserver: permission denied"),
+        command_result('{"header": {}}'),
+    ],
     ids=["denied", "invalid"],
 )
 def test_a_failed_read_proves_nothing(answer):
-    assert compare((9, 9, 1), answer) == (None, ["n3"])
+    assert compare(revisions=(9, 9, 1), second_read=answer) == (None, ["n3"])
 
 
 @pytest.fixture
 def with_empty_n3(tmp_path, monkeypatch):
-    rescuer = new_rescuer("ours", tmp_path, monkeypatch)
-    rescuer.apply_fates(*[Fate.RESTORED_BY_HAND] * 3)
-    rescuer.world.bases["n3"] = Base()  # n3 has none of the restored keys
-    rescuer.world.machines["n3"].log = []
-    return rescuer
+    """Return an operator of a simulated cluster that was restored by hand, but on n3 without the snapshot."""
+    operator = new_rescuer("ours", tmp_path, monkeypatch)
+    operator.apply_fates(*[Fate.RESTORED_BY_HAND] * 3)
+    operator.world.bases["n3"] = Base()  # n3 has none of the restored keys
+    operator.world.machines["n3"].log = []
+    return operator
 
 
 def test_health_fails_and_status_shows_the_revisions(with_empty_n3):
@@ -95,6 +111,6 @@ def test_a_gap_fails_any_change_but_a_repair_only_if_it_started_that_member(with
 def test_a_new_member_without_the_keys_is_not_told_to_join_again(with_empty_n3):
     session = with_empty_n3.session()
     session.observe()
-    plan = Plan("add", (Stage("Promote", (PromoteMember("n1", "n3", "", ()),)),))
+    plan = Plan("add", (Stage("Promote", (PromoteMember(host="n1", target="n3", peer_url="", client=()),)),))
     with pytest.raises(Failed, match="`backup`, then `restore --from latest`"):
-        RevisionsPart(is_repair=False).finish(ChangeRun(session, None, ()), plan)
+        RevisionsPart(is_repair=False).finish(ChangeRun(session, consent=None, parts=()), plan)

@@ -16,8 +16,8 @@ from tests.unit.operations.team.team import OperatorFolder
 
 @pytest.fixture
 def folder(tmp_path):
-    folder = OperatorFolder(tmp_path / "my etcd").write(clients={"web": {}}).deploy()
-    cluster = folder.connected().cluster
+    folder = OperatorFolder(tmp_path / "my etcd").write_inventory(clients={"web": {}}).deploy()
+    cluster = folder.unchecked_session().cluster
     issue(cluster, IssueOptions("app", out=str(folder.path / "app")), datetime.now(UTC))
     Folder(folder.path / "backups").put("demo-20260101T000000Z.db", cluster.source, lambda size: None)
     return folder
@@ -32,6 +32,7 @@ def stage_files(folder, script="git init -q . && git add -A"):
 
 
 def imitate_older_release(folder):
+    """Remove the `.gitignore` files, and add a client's password and a file of the operator's own."""
     for path in list(folder.path.rglob(".gitignore")):
         path.unlink()
     files = folder.path / "clients/demo/web/0123456789abcdef"
@@ -49,12 +50,16 @@ def test_older_folders_hide_their_secrets_but_not_the_operators_files(folder, tr
     imitate_older_release(folder)
     if tracked:
         stage_files(folder)
-    session = folder.connected()
+
+    session = folder.unchecked_session()
     guard(session.cluster, session.ui)
+
     assert len(folder.warnings) == (4 if tracked else 0)
     assert ("`rotate-certs --ca`" in "".join(folder.warnings)) == tracked
+
     for warning in folder.warnings:
         stage_files(folder, warning.split("`")[1])  # runs the command that the warning advises
     tracked_files = stage_files(folder)
     secrets = [name for name in tracked_files if name.endswith((".key", ".db", "password"))]
-    assert ("backups/notes.txt" in tracked_files, secrets) == (True, [])
+    assert "backups/notes.txt" in tracked_files
+    assert secrets == []

@@ -28,7 +28,7 @@ def choose_address(on_n1: str, on_n2: str = "", before: str = "") -> str | Probl
     fleet = Fleet(
         {host: CannedHost(host, {"resolve etcd1": command_result(text)}) for host, text in answers.items()}
     )
-    session = Session(reader.parse(INVENTORY, Path("inv.yaml")), fleet, None, UserInterface())
+    session = Session(reader.parse(INVENTORY, Path("inv.yaml")), fleet, journal=None, ui=UserInterface())
     addresses, problems = name_addresses.read(session, {"n1": before} if before else {})
     return {**addresses, **problems}["n1"]
 
@@ -43,6 +43,15 @@ def choose_address(on_n1: str, on_n2: str = "", before: str = "") -> str | Probl
         ("10.0.0.1 10.9.0.1", "", "10.9.0.1", "10.9.0.1"),
         ("10.0.0.1 fd00::1", "", "fd00::1", "fd00::1"),
         ("", "", "10.9.0.1", "10.9.0.1"),
+    ],
+    ids=[
+        "its own IPv4 address",
+        "only IPv6",
+        "not loopback",
+        "loopback, so n2's answer counts",
+        "it keeps one of several",
+        "it keeps IPv6",
+        "it keeps its address without DNS",
     ],
 )
 def test_one_of_the_hosts_own_addresses_is_chosen(on_n1: str, on_n2: str, before: str, address: str) -> None:
@@ -62,6 +71,7 @@ def test_one_of_the_hosts_own_addresses_is_chosen(on_n1: str, on_n2: str, before
         ),
         ("", "", "10.5.0.1", "n1: etcd1 does not resolve on this host"),
     ],
+    ids=["several of its own", "none of its own", "no DNS, and the former address is gone"],
 )
 def test_no_address_is_guessed(on_n1: str, on_n2: str, before: str, message: str) -> None:
     problem = choose_address(on_n1, on_n2, before)
@@ -77,6 +87,7 @@ def test_dns_is_asked_only_if_the_name_is_loopback(tmp_path: Path) -> None:
         "getent",
         'case $2 in dns|plain) echo "10.0.0.1 STREAM";; debian) echo "127.0.1.1 STREAM";; *) exit 2;; esac',
     )
+    # The exit code and the output, for each name.
     outputs = {name: host.run("observe/name_addresses", name)[:2] for name in ("plain", "debian", "unknown")}
     assert outputs == {
         "plain": (0, "own 10.0.0.1\n10.0.0.1 STREAM\n"),

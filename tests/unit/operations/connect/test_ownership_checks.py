@@ -15,20 +15,24 @@ from etcdctl_remote.operations.connect.ownership_checks import refuse_foreign_ho
 from etcdctl_remote.pki.store import Store
 from tests.simulation.fake_hosts import Answer, CannedHost, cluster_spec, command_result, fake_session
 
-INSTALLED = (
+# Answers of the script that observes a host. Each `@@` begins a section.
+OTHER_ETCD = (
     "@@foreign\nprocess=7\ndata=/srv/kv\nsize=20480\nunit=kv.service\nprogram=/usr/bin/etcd\nversion=3.5.30\n"
 )
 BLANK = command_result("@@data\nempty\n\n@@end\n")
 
 
+def marker_section(cluster: str) -> str:
+    identity = Identity(cluster, cluster_id="1f", member_id="2f", name="n1")
+    return f"@@marker\n{identity.encode().decode()}\n"
+
+
 def member_answer(cluster: str) -> Answer:
     """Answer as a host that once was a member of a cluster."""
-    return command_result(
-        f"@@marker\n{Identity(cluster, '1f', '2f', 'n1').encode().decode()}\n@@data\nmember\n\n@@end\n"
-    )
+    return command_result(f"{marker_section(cluster)}@@data\nmember\n\n@@end\n")
 
 
-FOREIGN = command_result(f"{INSTALLED}\n@@end\n")
+FOREIGN = command_result(f"{OTHER_ETCD}\n@@end\n")
 
 
 @pytest.mark.parametrize("partial", [True, False])
@@ -81,7 +85,7 @@ def test_silent_blank_or_unreadable_hosts_are_not_refused_as_foreign() -> None:
 
 
 def test_other_etcd_with_different_unit_paths_and_ports_is_tolerated() -> None:
-    beside = command_result(f"{INSTALLED}port=4001\nport=4002\n\n@@end\n")
+    beside = command_result(f"{OTHER_ETCD}port=4001\nport=4002\n\n@@end\n")
     session = fake_session(CannedHost("n1", {"observe": beside}))
     assert refuse_foreign_hosts(session, TaskPolicy("deploy")) is session
 
@@ -91,9 +95,7 @@ def test_certificates_of_another_cluster_of_the_same_name_are_refused(tmp_path: 
     unit = (
         "@@installed\ndata=/var/lib/etcd\nconfig=/etc/etcd\netcdctl=/usr/local/bin/etcdctl\ntoken=another\n"
     )
-    host = command_result(
-        f"@@marker\n{Identity('demo', '1f', '2f', 'n1').encode().decode()}\n{unit}@@data\nmember\n\n@@end\n"
-    )
+    host = command_result(f"{marker_section('demo')}{unit}@@data\nmember\n\n@@end\n")
     spec = replace(cluster_spec(), source=tmp_path / "inventory.yaml")
     store = Store.beside(spec)
     store.save(store.prepare(spec, datetime.now(UTC)))

@@ -28,6 +28,7 @@ STATE = ClusterState({})
 
 
 def plan_of(title):
+    """Return a plan with one stage of this title."""
     return Plan(title, (Stage(title, (Remove("n1", title, ("/file",)),)),))
 
 
@@ -65,6 +66,7 @@ class Run:
         return run_with_parts(replace(session, guards=guards), consent, TaskPolicy("deploy"), operation)
 
     def execute(self, session, plan):
+        """Stand in for `ConfirmedSession.execute`: call its guards, and record each stage."""
         session.confirmed.admit(plan)
         session.begin()
         session.guards.record_change()
@@ -81,6 +83,7 @@ class Run:
 
 @pytest.fixture
 def run(monkeypatch):
+    """Return a `Run`, and have the clients, the schedule and Patroni report to it instead of doing their work."""
     run = Run()
 
     def hook(part):
@@ -98,6 +101,14 @@ def run(monkeypatch):
     def plan_schedule(session, reports):
         return Plan("") if "schedule" in run.events else plan_of("schedule")
 
+    def deliver(session, job):
+        session.execute(plan_of("clients"))
+        return {}
+
+    def resume(session):
+        run.events.append("resume")
+        return Plan("")
+
     real_forecast = PlannedOutage.forecast
     monkeypatch.setattr(ConfirmedSession, "execute", lambda session, plan: run.execute(session, plan))
     monkeypatch.setattr(EndpointChange, "forecast", forecast_endpoints)
@@ -106,13 +117,11 @@ def run(monkeypatch):
     monkeypatch.setattr(PlannedOutage, "before_stage", hook("patroni"))
     monkeypatch.setattr(clients_part, "survey", lambda *args, ahead: (None, None))
     monkeypatch.setattr(clients_part, "forecast", lambda *args: plan_of("clients"))
-    monkeypatch.setattr(
-        clients_part, "deliver", lambda session, job: session.execute(plan_of("clients")) or {}
-    )
+    monkeypatch.setattr(clients_part, "deliver", deliver)
     monkeypatch.setattr(schedule, "read_node_reports", lambda session: {"n1": SimpleNamespace()})
     monkeypatch.setattr(schedule_part, "_plan_update", plan_schedule)
     monkeypatch.setattr(schedule_part, "WriteFiles", Remove)
-    monkeypatch.setattr(patroni_part, "resume", lambda session: run.events.append("resume") or Plan(""))
+    monkeypatch.setattr(patroni_part, "resume", resume)
     return run
 
 

@@ -18,6 +18,7 @@ GONE = Unreachable("n3: no route to host", "see that the host is up")
 
 
 def hint_for(spec: ClusterSpec, hosts: dict[str, HostState], problem: Problem = GONE) -> str:
+    """Return the error's hint if these hosts are observed, and n3 fails with this problem."""
     session: Any = fake_session(*map(CannedHost, hosts), unreachable={"n3": problem}, spec=spec)
 
     class FixedSession(type(session)):  # type: ignore[misc]
@@ -35,8 +36,11 @@ def test_hint_for_a_lost_host_names_replace_node_or_remove_node(monkeypatch: pyt
         "see that the host is up; if n3 is lost permanently, run `replace-node --name n3 --with n4`"
     )
     remove_hint = "see that the host is up; if n3 is lost permanently, run `remove-node --name n3`"
+
     assert hint_for(four, hosts_without("n3", n4=BLANK_HOST)) == replace_hint
     assert hint_for(three, hosts_without("n3")).startswith(remove_hint)
+
+    # Without the CA's key, n4 could get no certificates.
     monkeypatch.setattr(lost_certificates, "ca_key_is_lost", lambda session: True)
     assert hint_for(four, hosts_without("n3", n4=BLANK_HOST)).startswith(remove_hint)
 

@@ -33,7 +33,7 @@ class OperatorFolder:
     path: Path
     warnings: list[str] = field(default_factory=list)
 
-    def write(self, **keys):
+    def write_inventory(self, **keys):
         """Write the inventory, with these additional keys."""
         self.path.mkdir(exist_ok=True)
         inventory = {"cluster": "demo", "version": "3.6.18", "nodes": NODES, **keys}
@@ -41,18 +41,22 @@ class OperatorFolder:
         return self
 
     def copy(self, name, *without):
+        """Return a copy beside this folder, without the files that match these patterns."""
         place = self.path.with_name(name)
-        return OperatorFolder(shutil.copytree(self.path, place, True, shutil.ignore_patterns(*without)))
+        shutil.copytree(self.path, place, symlinks=True, ignore=shutil.ignore_patterns(*without))
+        return OperatorFolder(place)
 
-    def on(self, node, path="/var/lib/etcdctl-remote/last-change"):
+    def node_file(self, node, path="/var/lib/etcdctl-remote/last-change"):
         """Return the local path of a node's file: by default, its change record."""
         return self.path.with_name(node) / path.lstrip("/")
 
-    def connected(self, hosts=NODES):
+    def unchecked_session(self, hosts=NODES):
         """Return a session whose store has not been checked against the hosts."""
 
         def host(name):
-            return LocalHost(name, rename=lambda word: str(self.on(name, word)) if word[:1] == "/" else word)
+            return LocalHost(
+                name, rename=lambda word: str(self.node_file(name, word)) if word[:1] == "/" else word
+            )
 
         session = fake_session(*map(host, hosts), spec=reader.load(self.path / "inventory.yaml"))
         return replace(
@@ -61,14 +65,14 @@ class OperatorFolder:
 
     def session(self, policy=DEPLOY, hosts=NODES):
         """Return a session as a task gets it: the store has caught up, if it is shared, and has been checked."""
-        session = self.connected(hosts)
+        session = self.unchecked_session(hosts)
         records = read_records(session, policy)
         if session.cluster.pki.shared:
             shared_store.catch_up(session, policy, records)
         return check_store(session, policy, records)
 
     @contextmanager
-    def changing(self, policy=DEPLOY, hosts=NODES):
+    def recording_change(self, policy=DEPLOY, hosts=NODES):
         """Yield a session whose change is recorded on the hosts."""
         session = self.session(policy, hosts)
         recorder = Recorder(session, policy, Journal(beside(session.cluster.source)))
@@ -76,28 +80,29 @@ class OperatorFolder:
         recorder.finish()
 
     def renew(self, policy=RENEW, hosts=NODES):
-        with self.changing(policy, hosts) as session:
+        with self.recording_change(policy, hosts) as session:
             self.install(session, session.certs.prepare(Due(force=True)))
 
     def renew_without_record(self, only=None):
         """Renew the certificates a minute later, without updating the record, as releases before 0.4.0 do."""
-        session = self.connected()
+        session = self.unchecked_session()
         later = datetime.now(UTC) + timedelta(minutes=1)
         self.install(
             session, session.certs.store().prepare(session.cluster, later, Due(force=True, only=only))
         )
 
     def deploy(self):
-        with self.changing() as session:
+        with self.recording_change() as session:
             self.install(session, session.certs.prepare())
         return self
 
     def install(self, session, generation):
+        """Save the certificates, record the change, and put them on the session's hosts."""
         session.certs.save(generation)
         session.guards.record_change()
         for node in session.fleet.hosts:
-            place = self.on(node, f"/etc/etcd/pki/{by_certificates.directory(generation, node)}")
-            for folder in (place, self.on(node, "/var/lib")):
+            place = self.node_file(node, f"/etc/etcd/pki/{by_certificates.directory(generation, node)}")
+            for folder in (place, self.node_file(node, "/var/lib")):
                 folder.mkdir(parents=True, exist_ok=True)
             for name, content in generation.node_files(node).items():
                 (place / name).write_bytes(FileSpec("", content).data)
@@ -105,11 +110,12 @@ class OperatorFolder:
             place.with_name("current").symlink_to(place.name)
 
     def edit_record(self, node, edit):
-        first, text = self.on(node).read_text().splitlines()  # the certificates in use, then JSON
+        """Let `edit` change the JSON of a node's change record in place."""
+        first, text = self.node_file(node).read_text().splitlines()  # the certificates in use, then JSON
         record = json.loads(text)
         edit(record)
-        self.on(node).write_text(f"{first}\n{json.dumps(record)}\n")
+        self.node_file(node).write_text(f"{first}\n{json.dumps(record)}\n")
 
     @property
     def certificates(self):
-        return self.connected().certs.load().credentials
+        return self.unchecked_session().certs.load().credentials

@@ -20,9 +20,9 @@ def reverted_keys(folder, policy=DEPLOY):
 
 
 @pytest.mark.parametrize(
-    ("before", "after", "by_deploy", "by_cron"),
+    ("before", "after", "by_deploy", "by_renewal"),
     [
-        # `by_deploy` and `by_cron` are what a deploy and a renewal would revert: each key, and whether it changes access.
+        # `by_deploy` and `by_renewal` are what a deploy and a renewal would revert: each key, and whether it changes access.
         ({}, {"settings": {"snapshot-count": 7}}, {"settings.snapshot-count": False}, {}),
         ({}, {"auth": False}, {"auth": False}, {}),
         ({"tls": {"clients": "both"}}, {}, {"tls.clients": True}, {}),
@@ -33,27 +33,30 @@ def reverted_keys(folder, policy=DEPLOY):
         (APP, {}, {"clients.app": True}, {"clients.app": True}),
     ],
 )
-def test_only_the_folder_that_never_had_the_value_reverts_it(tmp_path, before, after, by_deploy, by_cron):
-    first = OperatorFolder(tmp_path / "a").write(**before).deploy()
+def test_only_the_folder_that_never_had_the_value_reverts_it(tmp_path, before, after, by_deploy, by_renewal):
+    first = OperatorFolder(tmp_path / "a").write_inventory(**before).deploy()
     old = first.copy("b")
-    first.write(**after).deploy()
-    assert (reverted_keys(old), reverted_keys(old, RENEW)) == (by_deploy, by_cron)
-    assert reverted_keys(first.write(**before)) == {}
+    first.write_inventory(**after).deploy()
+
+    assert reverted_keys(old) == by_deploy
+    assert reverted_keys(old, RENEW) == by_renewal
+    assert reverted_keys(first.write_inventory(**before)) == {}
 
 
 def test_a_task_with_nothing_to_do_sees_a_change_only_with_the_new_inventory(tmp_path):
-    first = OperatorFolder(tmp_path / "a").write().deploy()
+    first = OperatorFolder(tmp_path / "a").write_inventory().deploy()
     other = first.copy("b")
-    first.write(**APP).deploy()
+    first.write_inventory(**APP).deploy()
     for inventory, reverted in (({}, {"clients.app": True}), (APP, {})):
-        with other.write(**inventory).changing():
-            pass
-        assert reverted_keys(other.write()) == reverted
+        with other.write_inventory(**inventory).recording_change():
+            pass  # a task with nothing to do
+        assert reverted_keys(other.write_inventory()) == reverted
 
 
 def test_the_record_has_no_private_value(tmp_path):
     private = {"service": {"Environment": "KEY=hunter2"}, "clients": {"app": {"prefix": "/hunter2/"}}}
-    first = OperatorFolder(tmp_path / "a").write(**private).deploy()
-    record = first.on("n1").read_text()
-    assert ("clients.app" in record, "hunter2" in record) == (True, False)
-    assert first.connected().certs.load().token not in record
+    first = OperatorFolder(tmp_path / "a").write_inventory(**private).deploy()
+    record = first.node_file("n1").read_text()
+    assert "clients.app" in record
+    assert "hunter2" not in record
+    assert first.unchecked_session().certs.load().token not in record

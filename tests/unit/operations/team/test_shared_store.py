@@ -35,19 +35,22 @@ def shared_pki(*recipients):
 
 @pytest.fixture
 def recipients(tmp_path, monkeypatch):
+    """Give the folders `a` and `b` an age identity each, and return their public keys."""
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
     (tmp_path / "disk").mkdir()
-    return [new_identity(OperatorFolder(tmp_path / name).write().path) for name in "ab"]
+    return [new_identity(OperatorFolder(tmp_path / name).write_inventory().path) for name in "ab"]
 
 
 @pytest.fixture
 def first(tmp_path, recipients):
-    return OperatorFolder(tmp_path / "a").write(pki=shared_pki(*recipients)).deploy()
+    """Return the folder that has deployed the cluster."""
+    return OperatorFolder(tmp_path / "a").write_inventory(pki=shared_pki(*recipients)).deploy()
 
 
 @pytest.fixture
 def second(tmp_path, recipients, first):
-    folder = OperatorFolder(tmp_path / "b").write(pki=shared_pki(*recipients))
+    """Return a colleague's folder, which has got its store from the shared location."""
+    folder = OperatorFolder(tmp_path / "b").write_inventory(pki=shared_pki(*recipients))
     folder.session()
     return folder
 
@@ -64,7 +67,8 @@ def test_folders_take_turns_and_no_file_is_overwritten_or_written_in_vain(first,
     first.deploy()
     assert first.certificates == second.certificates
     # One file for the first deploy and for each renewal; the last deploy changed nothing.
-    assert (len(list(oldest.parent.iterdir())), oldest.read_bytes()) == (4, content)
+    assert len(list(oldest.parent.iterdir())) == 4
+    assert oldest.read_bytes() == content
     assert first.warnings + second.warnings == []
 
 
@@ -83,10 +87,12 @@ def test_a_forged_file_is_not_taken_even_if_one_host_names_it(first, second, rec
     first.renew()
     newest_shared_file(first).write_bytes(forged)
     first.edit_record("n1", lambda record: record["shared"].update(sha256=hashlib.sha256(forged).hexdigest()))
+
     for hosts in (NODES, ["n1", "n2"], ["n1"]):
         with pytest.raises(Refused, match="old copy"):
             second.session(hosts=hosts)
     assert not list(second.path.rglob("forged"))
+
     newest_shared_file(first).unlink()  # as the warning advises
     first.deploy()
     assert not second.session().access.outdated_parts
@@ -96,28 +102,36 @@ def test_a_location_that_is_down_blocks_no_task_and_gets_the_store_later(first, 
     (tmp_path / "disk").rename(tmp_path / "unmounted")
     first.renew()
     assert ["NOT SHARED" in line for line in first.warnings] == [True]
+
+    # The location is back, but has the old store.
     (tmp_path / "unmounted").rename(tmp_path / "disk")
     with pytest.raises(Refused, match="A deploy in that folder"):
         second.session()
-    with first.changing():
+
+    # Any change in the first folder shares the new one.
+    with first.recording_change():
         pass
     assert second.session().certs.load().credentials == first.certificates
 
 
 def test_two_changed_folders_are_not_merged_and_no_key_is_deleted(first, second):
-    certs = second.connected().certs
+    certs = second.unchecked_session().certs
     certs.save(certs.prepare(Due(force=True)))
     first.renew()
+
     with pytest.raises(Refused, match="old copy"):
         second.session()
     assert "run `certs.restore --from-shared`" in second.warnings[0]
-    restore_from_shared(second.connected(), DEPLOY)
+
+    restore_from_shared(second.unchecked_session(), DEPLOY)
     assert second.certificates == first.certificates
     assert len(list(second.path.glob("certs/demo.moved-aside.*/generations/0002/n1/peer.key"))) == 1
 
 
 def test_catching_up_keeps_an_issued_certificate_and_the_next_change_shares_it(first, second, tmp_path):
-    issue(second.connected().cluster, IssueOptions("app", out=str(tmp_path / "app")), datetime.now(UTC))
+    issue(
+        second.unchecked_session().cluster, IssueOptions("app", out=str(tmp_path / "app")), datetime.now(UTC)
+    )
     first.renew()
     second.deploy()
     certs = first.session().certs
@@ -126,16 +140,19 @@ def test_catching_up_keeps_an_issued_certificate_and_the_next_change_shares_it(f
 
 
 def test_a_clients_certificate_is_kept_but_is_no_part_of_the_state(first, second, recipients):
-    session = second.write(pki=shared_pki(*recipients), clients={"app": {"hosts": ["n1"]}}).connected()
+    second.write_inventory(pki=shared_pki(*recipients), clients={"app": {"hosts": ["n1"]}})
+    session = second.unchecked_session()
     store = session.certs.store()
     client_certificates.issue(
         store, session.cluster, store.load(), session.cluster.clients, datetime.now(UTC)
     )
     store.root.rename(store.root.with_name("demo.moved-aside.1"))  # as a killed run leaves it
+
     state = second.session().records.last.store
     assert [entry.name for entry in read_register(store.root)] == ["app"]
-    assert (history.parts(store.root, store.load()), client_certificates.newest(store)) == (state.digests, {})
-    assert restore_from_shared(second.connected(), DEPLOY) == "nothing to do"
+    assert history.parts(store.root, store.load()) == state.digests
+    assert client_certificates.newest(store) == {}
+    assert restore_from_shared(second.unchecked_session(), DEPLOY) == "nothing to do"
 
 
 def begin_replacement(session):
@@ -143,69 +160,79 @@ def begin_replacement(session):
 
 
 def test_no_task_installs_an_unshared_ca_unless_the_operator_says_so(first, tmp_path):
-    with first.changing() as session:
+    with first.recording_change() as session:
         session.guards.before_new_ca()
     assert len(list(newest_shared_file(first).parent.iterdir())) == 2, (
-        "only a new file proves that the location takes one"
+        "only a new file proves that the location is writable"
     )
+
+    # While the location is down, the new CA is saved, but no task installs it.
     (tmp_path / "disk").rename(tmp_path / "unmounted")
-    with pytest.raises(Refused, match="no host gets a new CA"), first.changing() as session:
+    with pytest.raises(Refused, match="no host gets a new CA"), first.recording_change() as session:
         first.install(session, begin_replacement(session))
     with pytest.raises(Refused, match="no host gets a new CA"):
         first.renew()
-    with first.changing(replace(DEPLOY, unshared=True)) as session:
+
+    # The operator overrules that.
+    with first.recording_change(replace(DEPLOY, unshared=True)) as session:
         first.install(session, session.certs.load())
     assert [part.left_out for part in session.ui.undone] == [("the shared store",)]
 
 
 def test_blank_hosts_get_a_ca_only_if_it_was_shared_before(recipients, tmp_path):
-    folder = OperatorFolder(tmp_path / "a").write(pki=shared_pki(*recipients))
+    folder = OperatorFolder(tmp_path / "a").write_inventory(pki=shared_pki(*recipients))
     (tmp_path / "disk").rmdir()
     with pytest.raises(Refused, match="no host gets a new CA"):
         folder.deploy()
+
+    # Once the CA is shared, blank hosts get it even while the location is down.
     (tmp_path / "disk").mkdir()
     folder.deploy()
     (tmp_path / "disk").rename(tmp_path / "unmounted")
     for node in NODES:
-        folder.on(node, "/etc/etcd/pki/current").unlink()
+        folder.node_file(node, "/etc/etcd/pki/current").unlink()
     folder.renew()
-    assert folder.on("n1", "/etc/etcd/pki/current").exists()
+    assert folder.node_file("n1", "/etc/etcd/pki/current").exists()
 
 
-@pytest.mark.parametrize("leaves_first", [True, False])
+@pytest.mark.parametrize("removed_first", [True, False])
 def test_a_ca_replacement_is_incomplete_only_if_begun_before_a_colleague_was_removed(
-    first, recipients, leaves_first
+    first, recipients, removed_first
 ):
-    if leaves_first:
-        first.write(pki=shared_pki(recipients[0]))
-    with first.changing() as session:
+    # The colleague's key is removed before the replacement begins, or only before it ends.
+    if removed_first:
+        first.write_inventory(pki=shared_pki(recipients[0]))
+    with first.recording_change() as session:
         first.install(session, begin_replacement(session))
-    first.write(pki=shared_pki(recipients[0]))
-    with first.changing() as session:
+    first.write_inventory(pki=shared_pki(recipients[0]))
+    with first.recording_change() as session:
         while (generation := session.certs.load()).rotation:
             first.install(session, rotation.next_ca_state(generation))
-    assert bool(session.ui.undone) is not leaves_first
+
+    assert bool(session.ui.undone) is not removed_first
     assert NOT_LOCKED_OUT in first.warnings
     later = first.session()
-    assert later.found_unfinished is not leaves_first
-    assert unfinished_changes(later, ClusterState({})) == ([] if leaves_first else [NOT_LOCKED_OUT])
+    assert later.found_unfinished is not removed_first
+    assert unfinished_changes(later, ClusterState({})) == ([] if removed_first else [NOT_LOCKED_OUT])
 
 
 def test_an_old_inventory_encrypts_nothing_for_a_colleague_who_has_left(first, second, recipients):
     cron = first.copy("cron")
-    first.write(pki=shared_pki(recipients[0])).deploy()
+    first.write_inventory(pki=shared_pki(recipients[0])).deploy()
     cron.renew(TaskPolicy("rotate-certs", clients=ClientUpdate(sets_auth=True, new_passwords=True)))
     with pytest.raises(UsageError, match="cannot decrypt"):
         decrypt(newest_shared_file(first).read_bytes(), "store", second.path / "identity")
     assert first.certificates == cron.certificates
-    first.write(pki=shared_pki(*recipients)).renew()  # an old branch in the folder that removed the key
+
+    # An old branch in the folder that removed the key.
+    first.write_inventory(pki=shared_pki(*recipients)).renew()
     assert len(first.session().records.last.shared.recipients) == 1
 
 
 def test_a_forged_record_on_one_of_two_hosts_is_not_copied_to_the_other(first):
     first.edit_record("n2", lambda record: record["by"].update(at="2099-01-01T00:00:00Z"))
     first.edit_record("n2", lambda record: record["shared"].update(sha256="0" * 64))
-    with first.changing(hosts=["n1", "n2"]) as session:
+    with first.recording_change(hosts=["n1", "n2"]) as session:
         session.guards.record_change()
     assert (
         first.session().records.shared.sha256
@@ -214,7 +241,7 @@ def test_a_forged_record_on_one_of_two_hosts_is_not_copied_to_the_other(first):
 
 
 def test_the_only_current_store_is_never_replaced_by_the_shared_one(first, second, tmp_path):
-    with second.changing() as session:
+    with second.recording_change() as session:
         issue(session.cluster, IssueOptions("app"), datetime.now(UTC))
     (tmp_path / "disk").rename(tmp_path / "unmounted")
     first.renew()
@@ -246,6 +273,6 @@ def test_an_ssh_key_with_a_passphrase_is_an_identity(tmp_path):
 
 @pytest.mark.parametrize("change", [OperatorFolder.deploy, OperatorFolder.renew])
 def test_the_folder_that_destroyed_the_cluster_catches_up_after_anothers_undo(first, second, change):
-    first.connected().certs.save(first.connected().certs.load().with_new_token())
+    first.unchecked_session().certs.save(first.unchecked_session().certs.load().with_new_token())
     change(second)
     assert first.session().certs.load().credentials == second.certificates

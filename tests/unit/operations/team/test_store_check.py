@@ -16,11 +16,13 @@ from tests.unit.operations.team.team import NODES, RENEW, OperatorFolder
 
 @pytest.fixture
 def first(tmp_path):
-    return OperatorFolder(tmp_path / "a").write().deploy()
+    """Return the folder that has deployed the cluster."""
+    return OperatorFolder(tmp_path / "a").write_inventory().deploy()
 
 
 @pytest.fixture
 def old(first):
+    """Return a copy of that folder, made right after the deploy."""
     return first.copy("b")
 
 
@@ -34,7 +36,7 @@ def assert_outdated(
 @runs("record/read", "record/write")
 def test_a_restart_from_the_old_copy_does_not_make_it_current(first, old):
     first.renew()
-    with old.changing(upkeep_policy("restart")) as session:
+    with old.recording_change(upkeep_policy("restart")) as session:
         session.guards.record_change()
     assert_outdated(old)
     assert first.session().records.last.by.task == "restart"
@@ -44,15 +46,14 @@ def test_a_restart_from_the_old_copy_does_not_make_it_current(first, old):
 def test_after_a_rollback_the_copy_with_the_later_certificates_is_outdated(first, old):
     first.renew()
     later = first.copy("c")
-    with first.changing(RENEW) as session:
+    with first.recording_change(RENEW) as session:
         first.install(session, session.certs.store().require_former())
     assert_outdated(later)
     assert not old.session().access.outdated_parts
 
 
 def test_a_run_that_was_killed_before_its_first_step_is_continued_only_by_its_folder(first, old):
-
-    with first.changing(RENEW) as session:
+    with first.recording_change(RENEW) as session:
         session.certs.save(session.certs.prepare(Due(force=True)))
         session.guards.record_change()
     assert_outdated(old)
@@ -61,7 +62,7 @@ def test_a_run_that_was_killed_before_its_first_step_is_continued_only_by_its_fo
 
 def test_a_host_that_missed_the_change_does_not_let_the_old_copy_in(first, old):
     first.renew(hosts=["n1", "n2"])
-    assert_outdated(old, ["n2", "n3"])
+    assert_outdated(old, hosts=["n2", "n3"])
     assert not first.session(hosts=["n2", "n3"]).access.outdated_parts
 
 
@@ -77,7 +78,7 @@ def test_one_forged_record_is_outvoted_and_its_number_is_ignored(first):
 def test_without_a_readable_record_the_certificates_decide(first, old, text):
     first.renew_without_record()
     for node in NODES:
-        first.on(node).write_text(text)
+        first.node_file(node).write_text(text)
     assert_outdated(old, message="left no record")
     assert not first.session().access.outdated_parts
 
@@ -94,23 +95,27 @@ def test_a_record_carries_no_command_or_control_character_to_the_terminal(first)
 
 
 def test_a_host_that_cannot_write_the_record_causes_only_a_warning(first):
-    first.on("n1").with_suffix(".new").mkdir()  # blocks the record's temporary file
+    first.node_file("n1").with_suffix(".new").mkdir()  # blocks the record's temporary file
     first.renew()
-    assert ([line[:3] for line in first.warnings], first.session().access.outdated_parts) == (["n1:"], {})
+    assert [line[:3] for line in first.warnings] == ["n1:"]  # one warning, about n1
+    assert first.session().access.outdated_parts == {}
 
 
 @pytest.mark.parametrize("past", ["n3 missed the change and survives", "destroyed and deployed again"])
 def test_a_backups_record_exposes_the_old_copy_when_the_hosts_are_lost(first, old, past):
-    store = old.connected().certs.store()
+    store = old.unchecked_session().certs.store()
     lost = ["n1", "n2"] if "n3" in past else NODES
-    store.record_formed(store.load().token, Formed(1, datetime.now(UTC)))
+    store.record_formed(store.load().token, Formed(cluster_id=1, seen=datetime.now(UTC)))
     if "destroyed" in past:
-        first.connected().certs.save(first.connected().certs.load().with_new_token())
-    with first.changing(RENEW, lost) as session:
+        first.unchecked_session().certs.save(first.unchecked_session().certs.load().with_new_token())
+
+    # The first folder renews the certificates on some hosts and takes a backup. Then these hosts are lost.
+    with first.recording_change(RENEW, hosts=lost) as session:
         first.install(session, session.certs.prepare(Due(force=True)))
     backup = BackupRecord("demo.db", first.session().records.last.encode(), proven=True)
     for node in lost:
-        shutil.rmtree(first.on(node, "/"))
+        shutil.rmtree(first.node_file(node, "/"))
+
     restore = rebuild_policy("restore", outdated=False, backup=backup)  # without `--outdated`
     assert not first.session(restore).access.outdated_parts
     with pytest.raises(Refused, match="--outdated"):
@@ -119,9 +124,9 @@ def test_a_backups_record_exposes_the_old_copy_when_the_hosts_are_lost(first, ol
 
 def test_upkeep_from_an_old_copy_does_not_outdate_the_newer_store_if_hosts_have_no_record(first, old):
     for node in NODES:
-        first.on(node).unlink()
+        first.node_file(node).unlink()
     (first.path / "certs/demo/passwords.key").write_text("{}")
-    with old.changing(upkeep_policy("defrag")) as session:
+    with old.recording_change(upkeep_policy("defrag")) as session:
         session.guards.record_change()
     assert not first.session().access.outdated_parts
 
@@ -130,4 +135,5 @@ def test_only_commands_for_this_folder_are_printed_as_commands(first, old):
     first.renew()
     with pytest.raises(Refused) as refused:
         old.session()
-    assert refused.value.hint.split("`")[1::2] == ["certs.restore --from FILE", "certs.restore --from-hosts"]
+    in_backticks = refused.value.hint.split("`")[1::2]
+    assert in_backticks == ["certs.restore --from FILE", "certs.restore --from-hosts"]
