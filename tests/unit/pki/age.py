@@ -26,6 +26,8 @@ def encrypt(content: bytes, passphrase: str) -> bytes:
     key = os.urandom(16)
     salt = os.urandom(16)
     nonce = os.urandom(16)
+
+    # The header has the file's key, encrypted with the passphrase.
     label = b"age-encryption.org/v1/scrypt"
     wrap = Scrypt(salt=label + salt, length=32, n=1 << COST, r=8, p=1).derive(passphrase.encode())
     wrapped = ChaCha20Poly1305(wrap).encrypt(bytes(12), key, None)
@@ -33,10 +35,15 @@ def encrypt(content: bytes, passphrase: str) -> bytes:
     header = b"age-encryption.org/v1\n" + stanza + b"---"
     mac = HMAC(_derive_key(key, b"", b"header"), hashes.SHA256())
     mac.update(header)
+
+    # The payload is encrypted in chunks.
     stream = ChaCha20Poly1305(_derive_key(key, nonce, b"payload"))
     chunks = [content[at : at + CHUNK] for at in range(0, len(content), CHUNK)] or [b""]
-    numbered = ((number, number == len(chunks) - 1, chunk) for number, chunk in enumerate(chunks))
-    sealed = (stream.encrypt(n.to_bytes(11) + bytes([last]), chunk, None) for n, last, chunk in numbered)
+    sealed = []
+    for number, chunk in enumerate(chunks):
+        is_last = number == len(chunks) - 1
+        chunk_nonce = number.to_bytes(11) + bytes([is_last])
+        sealed.append(stream.encrypt(chunk_nonce, chunk, None))
     return b"%s %s\n" % (header, _base64(mac.finalize())) + nonce + b"".join(sealed)
 
 

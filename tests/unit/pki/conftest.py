@@ -53,7 +53,9 @@ def folder_cluster(cluster: ClusterSpec, ca: openssl.CaFiles, peer_ca: openssl.C
     """Return a cluster with two external CAs, which get their requests through a folder."""
     root = ca.certificate.with_name("root.crt")
     place = cluster.source.parent / "certs/demo/requests"
-    return replace(cluster, pki=PkiSpec(external=ExternalSpec(root, peer_ca.certificate, place)))
+    return replace(
+        cluster, pki=PkiSpec(external=ExternalSpec(trust=root, peer_trust=peer_ca.certificate, folder=place))
+    )
 
 
 @pytest.fixture

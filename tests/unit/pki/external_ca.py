@@ -25,7 +25,9 @@ def with_sign_commands(
     peer_command: list[str],
 ) -> ClusterSpec:
     root = ca.certificate.with_name("root.crt")
-    spec = ExternalSpec(root, peer_ca.certificate, None, tuple(command), tuple(peer_command))
+    spec = ExternalSpec(
+        trust=root, peer_trust=peer_ca.certificate, command=tuple(command), peer_command=tuple(peer_command)
+    )
     return replace(cluster, pki=PkiSpec(external=spec))
 
 
@@ -57,15 +59,27 @@ def assert_mutual_trust(generation: Generation, cluster: ClusterSpec, tmp_path: 
     client = generation.client("n2")
     assert server.certificate_pem.count(b"BEGIN CERT") == 2  # the leaf and the intermediate CA
     names = handshakes.handshake(
-        tmp_path, server, generation.ca_bundle, "10.0.0.1", client, generation.ca_bundle
+        tmp_path,
+        server=server,
+        server_trusts=generation.ca_bundle,
+        name="10.0.0.1",
+        client=client,
+        client_trusts=generation.ca_bundle,
     )
     assert names == ("etcd-server-n1", "etcdctl-n2")
+
     n1_peer = generation.credential("n1", Kind.PEER)
     n2_peer = generation.credential("n2", Kind.PEER)
     names = handshakes.handshake(
-        tmp_path, n1_peer, generation.peer_ca_bundle, "10.0.0.1", n2_peer, generation.peer_ca_bundle
+        tmp_path,
+        server=n1_peer,
+        server_trusts=generation.peer_ca_bundle,
+        name="10.0.0.1",
+        client=n2_peer,
+        client_trusts=generation.peer_ca_bundle,
     )
     assert names == ("etcd-peer-n1", "etcd-peer-n2")
+
     assert generation.ca_bundle.count(b"BEGIN CERT") == generation.peer_ca_bundle.count(b"BEGIN CERT") == 1
     assert planned_generation(cluster).issued == ()
     assert not list(Store.beside(cluster).root.glob("ca/*/*.key*"))  # the store has no key of a CA

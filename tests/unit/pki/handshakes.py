@@ -9,16 +9,22 @@ from etcdctl_remote.pki.authority import Credential
 
 
 def handshake(
-    folder: Path, server: Credential, trust: bytes, name: str, client: Credential | None, roots: bytes
+    folder: Path,
+    *,
+    server: Credential,
+    server_trusts: bytes,
+    name: str,
+    client: Credential | None,
+    client_trusts: bytes,
 ) -> tuple[str, str]:
-    """Do a handshake. The server demands a certificate from `trust`, and the client expects `name` and trusts `roots`.
+    """Do a handshake. The server demands a certificate, and the client expects the server to have `name`.
 
     Returns the common names of the server's certificate and of the client's.
     """
-    listener = _context(ssl.PROTOCOL_TLS_SERVER, folder / "server", server, trust)
+    listener = _context(ssl.PROTOCOL_TLS_SERVER, folder / "server", server, server_trusts)
     listener.verify_mode = ssl.CERT_REQUIRED
-    dialler = _context(ssl.PROTOCOL_TLS_CLIENT, folder / "client", client, roots)
-    return _pump(listener, dialler, name)
+    dialler = _context(ssl.PROTOCOL_TLS_CLIENT, folder / "client", client, client_trusts)
+    return _exchange(listener, dialler, name)
 
 
 def _context(protocol: int, place: Path, credential: Credential | None, trust: bytes) -> ssl.SSLContext:
@@ -31,12 +37,12 @@ def _context(protocol: int, place: Path, credential: Credential | None, trust: b
     return context
 
 
-def _pump(listener: ssl.SSLContext, dialler: ssl.SSLContext, name: str) -> tuple[str, str]:
+def _exchange(listener: ssl.SSLContext, dialler: ssl.SSLContext, name: str) -> tuple[str, str]:
     """Carry bytes between both ends until each has finished; raise what either raises."""
-    up = ssl.MemoryBIO()
-    down = ssl.MemoryBIO()
-    server = listener.wrap_bio(up, down, server_side=True)
-    client = dialler.wrap_bio(down, up, server_hostname=name)
+    to_server = ssl.MemoryBIO()
+    to_client = ssl.MemoryBIO()
+    server = listener.wrap_bio(to_server, to_client, server_side=True)
+    client = dialler.wrap_bio(to_client, to_server, server_hostname=name)
     waiting = {server, client}
     for _ in range(10):
         for end in (client, server):

@@ -11,9 +11,9 @@ from etcdctl_remote.values.secret import Secret
 class PassphraseTypist:
     """Gives the same passphrase at every prompt, and records the prompts."""
 
-    types: str = "correct horse"
+    passphrase: str = "correct horse"
     asked: list[str] = field(default_factory=list)
 
     def __call__(self, prompt: str) -> Secret:
         self.asked.append(prompt)
-        return Secret(self.types.encode())
+        return Secret(self.passphrase.encode())

@@ -110,12 +110,13 @@ INTACT = pack(STORE).reveal
 
 
 @settings(deadline=None)
-@given(st.integers(0, len(INTACT)), st.binary(max_size=12), st.integers(0, 9))
-@example(0, long_name_headers(5000), 0)
+@given(at=st.integers(0, len(INTACT)), piece=st.binary(max_size=12), removed=st.integers(0, 9))
+@example(at=0, piece=long_name_headers(5000), removed=0)
 # Byte 124 of a header begins the file's size: these two are huge and negative.
-@example(124, b"\x80" + struct.pack(">QHB", 1 << 60, 0, 0), 0)
-@example(124, b"\xff" * 12, 0)
+@example(at=124, piece=b"\x80" + struct.pack(">QHB", 1 << 60, 0, 0), removed=0)
+@example(at=124, piece=b"\xff" * 12, removed=0)
 def test_damaged_archive_unpacks_or_is_refused_without_a_crash(at: int, piece: bytes, removed: int) -> None:
+    """`piece` overwrites the bytes from `at` on, and the next `removed` bytes are cut out."""
     try:
         unpacked = unpack(Secret(INTACT[:at] + piece + INTACT[at + len(piece) + removed :]), "x.age")
     except UsageError:

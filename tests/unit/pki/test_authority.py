@@ -24,13 +24,20 @@ from etcdctl_remote.pki.profiles import Profile, split_names
 
 NOW = datetime(2030, 5, 17, 12, 0, 0, 123456, tzinfo=UTC)
 SERVER = Profile(
-    "etcd-server-n1",
-    ("localhost", "n1"),
-    (ipaddress.ip_address("10.0.0.1"), ipaddress.ip_address("fd00::1")),
-    ("server", "client"),
-    365,
+    common_name="etcd-server-n1",
+    dns=("localhost", "n1"),
+    addresses=(ipaddress.ip_address("10.0.0.1"), ipaddress.ip_address("fd00::1")),
+    usages=("server", "client"),
+    days=365,
 )
-CLIENT = Profile("etcdctl-n1", (), (), ("client",), 365, uris=("urn:etcdctl-remote:demo:n1",))
+CLIENT = Profile(
+    common_name="etcdctl-n1",
+    dns=(),
+    addresses=(),
+    usages=("client",),
+    days=365,
+    uris=("urn:etcdctl-remote:demo:n1",),
+)
 KEYS: tuple[KeyType, ...] = ("ecdsa-p256", "ecdsa-p384", "rsa-2048", "rsa-3072")
 
 
@@ -45,12 +52,12 @@ def _policy(ca: Authority) -> verification.PolicyBuilder:
 
 @pytest.fixture(scope="module")
 def ca() -> Authority:
-    return Authority.create("demo etcd CA", "ecdsa-p256", 3650, NOW)
+    return Authority.create("demo etcd CA", "ecdsa-p256", days=3650, now=NOW)
 
 
 @pytest.mark.parametrize("key", KEYS)
 def test_strict_verifiers_accept_every_key_type(key: KeyType) -> None:
-    ca = Authority.create("demo etcd CA", key, 3650, NOW)
+    ca = Authority.create("demo etcd CA", key, days=3650, now=NOW)
     server = _certificate(new_credential(ca, replace(SERVER, key=key), NOW))
     for name in SERVER.dns:
         assert _policy(ca).build_server_verifier(x509.DNSName(name)).verify(server, [])
@@ -69,7 +76,7 @@ def test_client_certificate_is_refused_as_a_server_certificate(ca: Authority) ->
 
 
 def test_leaf_of_another_ca_with_the_same_name_is_refused(ca: Authority) -> None:
-    twin = Authority.create("demo etcd CA", "ecdsa-p256", 3650, NOW)
+    twin = Authority.create("demo etcd CA", "ecdsa-p256", days=3650, now=NOW)
     leaf = _certificate(new_credential(twin, SERVER, NOW))
     assert twin.has_signed(leaf)
     assert not ca.has_signed(leaf)
@@ -79,7 +86,7 @@ def test_leaf_of_another_ca_with_the_same_name_is_refused(ca: Authority) -> None
 
 def test_two_cas_of_a_cluster_have_different_names(ca: Authority) -> None:
     assert ca.common_name.startswith("demo etcd CA ")
-    assert ca.common_name != Authority.create("demo etcd CA", "ecdsa-p256", 3650, NOW).common_name
+    assert ca.common_name != Authority.create("demo etcd CA", "ecdsa-p256", days=3650, now=NOW).common_name
 
 
 def test_a_ca_signs_leaves_but_no_cas(ca: Authority) -> None:
@@ -95,9 +102,8 @@ def test_a_ca_signs_leaves_but_no_cas(ca: Authority) -> None:
 @pytest.mark.parametrize(("key", "enciphers"), [("ecdsa-p256", False), ("rsa-2048", True)])
 def test_only_rsa_leaves_have_key_encipherment_usage(ca: Authority, key: KeyType, enciphers: bool) -> None:
     """Key encipherment applies only to RSA key exchange. A leaf never signs certificates."""
-    usage = _certificate(
-        new_credential(ca, replace(SERVER, key=key), NOW)
-    ).extensions.get_extension_for_class(x509.KeyUsage)
+    leaf = _certificate(new_credential(ca, replace(SERVER, key=key), NOW))
+    usage = leaf.extensions.get_extension_for_class(x509.KeyUsage)
     assert usage.value.digital_signature
     assert usage.value.key_encipherment is enciphers
     assert not usage.value.key_cert_sign
@@ -120,7 +126,7 @@ def test_a_leaf_is_backdated_by_five_minutes(ca: Authority) -> None:
 
 
 def test_a_leaf_never_outlives_its_ca() -> None:
-    ca = Authority.create("short", "ecdsa-p256", 30, NOW)
+    ca = Authority.create("short", "ecdsa-p256", days=30, now=NOW)
     leaf = _certificate(new_credential(ca, SERVER, NOW))
     assert leaf.not_valid_after_utc == ca.not_after
     assert leaf.not_valid_before_utc == ca.parsed.not_valid_before_utc
@@ -129,9 +135,10 @@ def test_a_leaf_never_outlives_its_ca() -> None:
 @pytest.mark.parametrize(
     ("days", "word", "hint"),
     [(31, "expired", "`rotate-certs --ca`"), (-1, "clock", "move the cluster's folder in certs/ aside")],
+    ids=["after its 30 days", "before its creation"],
 )
 def test_ca_refuses_to_sign_outside_its_validity_period(days: int, word: str, hint: str) -> None:
-    ca = Authority.create("short", "ecdsa-p256", 30, NOW)
+    ca = Authority.create("short", "ecdsa-p256", days=30, now=NOW)
     with pytest.raises(Refused) as caught:
         new_credential(ca, SERVER, NOW + timedelta(days=days))
     assert word in str(caught.value)
@@ -142,7 +149,7 @@ def test_ca_refuses_to_sign_outside_its_validity_period(days: int, word: str, hi
 
 def test_ca_without_its_key_names_the_missing_file(ca: Authority) -> None:
     with pytest.raises(Refused, match=r"certs/demo/ca/0001/ca\.key is missing"):
-        new_credential(Authority(ca.certificate, None, "certs/demo/ca/0001/ca.key"), SERVER, NOW)
+        new_credential(Authority(ca.certificate, key=None, key_file="certs/demo/ca/0001/ca.key"), SERVER, NOW)
 
 
 def test_serials_and_keys_never_repeat(ca: Authority) -> None:
@@ -168,7 +175,7 @@ def test_keys_are_pkcs8_and_redacted(ca: Authority) -> None:
 @pytest.mark.skipif(shutil.which("openssl") is None, reason="needs the openssl program")
 @pytest.mark.parametrize("key", ["ecdsa-p256", "ecdsa-p384", "rsa-2048"])
 def test_openssl_verifies_strictly(tmp_path: Path, key: KeyType) -> None:
-    ca = Authority.create("demo etcd CA", key, 3650, NOW)
+    ca = Authority.create("demo etcd CA", key, days=3650, now=NOW)
     (tmp_path / "ca").write_bytes(ca.certificate)
     (tmp_path / "leaf").write_bytes(new_credential(ca, replace(SERVER, key=key), NOW).certificate_pem)
     at = str(int(NOW.timestamp()))
@@ -187,7 +194,7 @@ def test_openssl_verifies_strictly(tmp_path: Path, key: KeyType) -> None:
 @given(st.from_regex(r"[a-z]([a-z0-9-]{0,20}[a-z0-9])?(\.[a-z]([a-z0-9]{0,10})?){0,3}", fullmatch=True))
 @settings(max_examples=40, deadline=None)
 def test_any_host_name_the_profile_accepts_verifies(name: str) -> None:
-    authority = Authority.create("demo etcd CA", "ecdsa-p256", 3650, NOW)
+    authority = Authority.create("demo etcd CA", "ecdsa-p256", days=3650, now=NOW)
     dns, _ = split_names([name])
     leaf = _certificate(new_credential(authority, replace(SERVER, dns=dns), NOW))
     assert _policy(authority).build_server_verifier(x509.DNSName(name)).verify(leaf, [])

@@ -46,9 +46,8 @@ def test_killed_key_creation_leaves_a_whole_key_or_none(store: Store) -> None:
         status = killed_at(change, store.ensure_backup_signer)
         surviving_keys = backup_key.read(store.root).keys
         assert store.ensure_backup_signer().has_signed(TEXT, store.ensure_backup_signer().sign(TEXT))
-        assert not surviving_keys or surviving_keys[0].sign(TEXT).hex() == store.ensure_backup_signer().sign(
-            TEXT
-        )
+        if surviving_keys:
+            assert surviving_keys[0].sign(TEXT).hex() == store.ensure_backup_signer().sign(TEXT)
         (store.root / backup_key.FILE).unlink()
         if not os.WIFSIGNALED(status):
             break

@@ -19,7 +19,7 @@ from etcdctl_remote.pki.store import Store
 
 from .stores import NOW, killed_at
 
-SERVED = Formed(0xABC123, NOW)  # the cluster's ID, and when it was seen running
+SERVED = Formed(cluster_id=0xABC123, seen=NOW)
 
 
 def nodes(addresses: Mapping[str, str]) -> tuple[NodeSpec, ...]:
@@ -61,6 +61,7 @@ def test_same_cluster_name_with_other_addresses_is_refused(store: Store, cluster
         {"renamed": "10.0.0.1"},
         {"n3": "FD00:0::3"},
     ],
+    ids=["two have moved", "other nodes", "another name", "another spelling"],
 )
 def test_store_accepts_an_inventory_with_one_address_in_common(
     store: Store, cluster: ClusterSpec, addresses: Mapping[str, str]
@@ -148,7 +149,6 @@ def test_first_destroy_can_be_undone_after_a_second_one(store: Store, cluster: C
 
 def test_killed_write_of_the_cluster_record_is_all_or_nothing(store: Store, cluster: ClusterSpec) -> None:
     for change in itertools.count():
-        token = load_generation(store).token
         store.save(load_generation(store).with_new_token())
         token = load_generation(store).token
         status = killed_at(change, partial(store.record_formed, token, SERVED))
@@ -160,7 +160,7 @@ def test_killed_write_of_the_cluster_record_is_all_or_nothing(store: Store, clus
         if not os.WIFSIGNALED(status):
             break
     assert os.waitstatus_to_exitcode(status) == 0
-    assert change > 5
+    assert change > 5  # the loop has really killed it at several places
 
 
 @pytest.mark.parametrize("content", ["", "{}", "[]", '{"cluster_id": "xyz", "seen": "2030-05-17"}'])

@@ -28,9 +28,13 @@ from etcdctl_remote.values.secret import Secret
 
 from .stores import NOW
 
-YEAR = NOW + timedelta(days=365)
-# The serial, the holder, when it was revoked, when it expires, and the ports that would accept it.
-APP = Revoked("abc123", "app", NOW, YEAR, ("client",))
+NEXT_YEAR = NOW + timedelta(days=365)
+APP = Revoked("abc123", name="app", when=NOW, until=NEXT_YEAR, ports=("client",))
+
+
+def bare_serial(serial: str, *ports: Port) -> Revoked:
+    """Return the revocation of a certificate whose holder and expiry are unknown."""
+    return Revoked(serial, name="", when=NOW, until=None, ports=ports)
 
 
 def signers(generation: Generation) -> Mapping[Port, Authority]:
@@ -56,7 +60,8 @@ def as_version_1(der: bytes) -> bytes:
     parsed = x509.load_der_x509_crl(der)
     inner = parsed.tbs_certlist_bytes
     # Drop the sequence's tag and length, and then the version: the INTEGER 1.
-    rest = inner[2 + (inner[1] & 0x7F if inner[1] & 0x80 else 0) :].removeprefix(b"\x02\x01\x01")
+    extra_length_bytes = inner[1] & 0x7F if inner[1] & 0x80 else 0
+    rest = inner[2 + extra_length_bytes :].removeprefix(b"\x02\x01\x01")
     # The extensions are the last element, with the tag 0xA0.
     end = next(i for i, tag in enumerate(rest) if tag == 0xA0 and i + 2 + rest[i + 1] == len(rest))
     signature = der[der.index(inner) + len(inner) :]
@@ -75,7 +80,7 @@ def test_revocations_are_saved_in_the_crl_of_each_port(store: Store) -> None:
     assert crl.parse_serials(generation.revocations.files["ca.crl"]) == {"abc123"}
     assert generation.node_files("n1")["ca.crl"] == generation.revocations.files["ca.crl"]
     assert "peer-ca.crl" not in generation.node_files("n1")
-    both = revoke_and_save(store, Revoked("77", "", NOW, None, ("client", "peer")))
+    both = revoke_and_save(store, bare_serial("77", "client", "peer"))
     assert crl.parse_serials(both.revocations.files["ca.crl"]) == {"abc123", "77"}
     assert crl.parse_serials(both.revocations.files["peer-ca.crl"]) == {"77"}
 
@@ -94,8 +99,10 @@ def test_openssl_reads_the_list_and_its_signature(store: Store, tmp_path: Path) 
 
 
 def test_expired_certificates_leave_the_crl_but_stay_recorded(store: Store) -> None:
-    revoke_and_save(store, APP, Revoked("77", "", NOW, None, ("client",)))
-    later = revoke_and_save(store, Revoked("88", "", YEAR, None, ("client",)), now=YEAR)
+    revoke_and_save(store, APP, bare_serial("77", "client"))
+    later = revoke_and_save(
+        store, Revoked("88", name="", when=NEXT_YEAR, until=None, ports=("client",)), now=NEXT_YEAR
+    )
     assert crl.parse_serials(later.revocations.files["ca.crl"]) == {"77", "88"}
     assert later.revocations.serials == {"abc123", "77", "88"}
 
@@ -124,9 +131,11 @@ def test_later_generations_keep_the_list(store: Store, cluster: ClusterSpec) -> 
     assert renewed.with_new_token().revocations == revocations
     store.save(renewed)
     assert store.require_former().revocations == revocations
+
+    # A rollback keeps a later revocation too.
     serial = renewed.leaf("n1", Kind.CLIENT).serial
     store.save(store.prepare(cluster, NOW, Due(force=True)))
-    revoke_and_save(store, Revoked(serial, "", NOW, None, ("client",)))
+    revoke_and_save(store, bare_serial(serial, "client"))
     store.save(store.prepare(cluster, NOW, Due(force=True)))
     assert store.require_former().revocations.serials == {"abc123", serial}
 
@@ -135,7 +144,7 @@ def test_rollback_to_revoked_certificates_is_refused(store: Store, cluster: Clus
     """A node with a revoked leaf would be cut off."""
     serial = load_generation(store).leaf("n1", Kind.PEER).serial
     fresh = store.prepare(cluster, NOW, Due(force=True))
-    entry = Revoked(serial, "", NOW, None, ("peer",))
+    entry = bare_serial(serial, "peer")
     lists = crl.revoke(fresh.revocations, (entry,), signers(fresh), NOW)
     store.save(replace(fresh, revocations=lists))
     with pytest.raises(Refused, match="are now revoked"):
@@ -146,7 +155,7 @@ def test_rollback_to_revoked_certificates_is_refused(store: Store, cluster: Clus
 def test_imported_crl_is_converted_to_der(store: Store, encoding: Encoding) -> None:
     der = revoke_and_save(store, APP).revocations.files["ca.crl"]
     encoded = x509.load_der_x509_crl(der).public_bytes(encoding)
-    assert crl.import_list(encoded, "f", signers(load_generation(store))) == (("client",), der)
+    assert crl.import_list(encoded, source="f", signers=signers(load_generation(store))) == (("client",), der)
 
 
 def test_the_documented_crl_cnf_makes_a_list_that_can_be_imported(store: Store, tmp_path: Path) -> None:
@@ -158,6 +167,7 @@ def test_the_documented_crl_cnf_makes_a_list_that_can_be_imported(store: Store, 
     ca = load_generation(store).authorities.client
     leaf = load_generation(store).credential("n1", Kind.SERVER)
     assert isinstance(ca.key, Secret)
+
     (tmp_path / "issuing.crt").write_bytes(ca.certificate)
     (tmp_path / "issuing.key").write_bytes(ca.key.reveal)
     (tmp_path / "billing.crt").write_bytes(leaf.certificate_pem)
@@ -166,8 +176,9 @@ def test_the_documented_crl_cnf_makes_a_list_that_can_be_imported(store: Store, 
     (tmp_path / "crlnumber").write_text("01\n")
     for words in (["-revoke", "billing.crt"], ["-gencrl", "-out", "etcd.crl"]):
         subprocess.run([program, "ca", "-config", "crl.cnf", *words], cwd=tmp_path, check=True)
+
     ports, der = crl.import_list(
-        (tmp_path / "etcd.crl").read_bytes(), "etcd.crl", signers(load_generation(store))
+        (tmp_path / "etcd.crl").read_bytes(), source="etcd.crl", signers=signers(load_generation(store))
     )
     assert ports == ("client",)
     assert crl.parse_serials(der) == {load_generation(store).leaf("n1", Kind.SERVER).serial}
@@ -175,16 +186,18 @@ def test_the_documented_crl_cnf_makes_a_list_that_can_be_imported(store: Store, 
 
 def test_foreign_version_1_and_garbage_crls_are_refused(store: Store, cluster: ClusterSpec) -> None:
     ours = signers(load_generation(store))
-    stranger = Authority.create("another", "ecdsa-p256", 10, NOW)
+    stranger = Authority.create("another", "ecdsa-p256", days=10, now=NOW)
     foreign = crl.revoke(Revocations(), (APP,), {"client": stranger}, NOW).files["ca.crl"]
     with pytest.raises(UsageError, match="f was not signed by"):
-        crl.import_list(foreign, "f", ours)
+        crl.import_list(foreign, source="f", signers=ours)
+
     old = as_version_1(foreign)
-    x509.load_der_x509_crl(old)
+    x509.load_der_x509_crl(old)  # it is still a well-formed list
     with pytest.raises(UsageError, match="version 2"):
-        crl.import_list(old, "f", ours)
+        crl.import_list(old, source="f", signers=ours)
+
     with pytest.raises(UsageError, match="f is not a revocation list"):
-        crl.import_list(b"garbage", "f", ours)
+        crl.import_list(b"garbage", source="f", signers=ours)
 
 
 def test_crl_flag_is_set_only_when_a_crl_exists(store: Store, cluster: ClusterSpec) -> None:
@@ -193,16 +206,22 @@ def test_crl_flag_is_set_only_when_a_crl_exists(store: Store, cluster: ClusterSp
     member = partial(Membership, "token", "existing")
     before = load_generation(store).node_files("n1")
     assert not [name for name in flags(cluster, node, member(before)) if "crl" in name]
+
     first = revoke_and_save(store, APP).node_files("n1")
     assert flags(cluster, node, member(first))["client-crl-file"] == "/etc/etcd/pki/current/ca.crl"
     assert "peer-crl-file" not in flags(cluster, node, member(first))
-    second = revoke_and_save(store, Revoked("77", "", NOW, None, ("client",))).node_files("n1")
-    third = revoke_and_save(store, Revoked("78", "", NOW, None, ("peer",))).node_files("n1")
+
+    second = revoke_and_save(store, bare_serial("77", "client")).node_files("n1")
+    third = revoke_and_save(store, bare_serial("78", "peer")).node_files("n1")
     assert flags(cluster, node, member(third))["peer-crl-file"] == "/etc/etcd/pki/current/peer-ca.crl"
-    digests = [
-        host_spec(cluster, node, member(files), Platform()).digest for files in (before, first, second, third)
-    ]
-    assert digests[0] != digests[1] == digests[2] != digests[3]
+
+    def digest(files):
+        return host_spec(cluster, node, member(files), Platform()).digest
+
+    assert digest(before) != digest(first)  # the first list for clients
+    assert digest(first) == digest(second)  # a longer one
+    assert digest(second) != digest(third)  # the first list for peers
+
     listed = {
         file.path.rpartition("/")[2]: file
         for file in host_spec(cluster, node, member(third), Platform()).files

@@ -59,9 +59,9 @@ def test_each_certificate_has_its_request_beside_it(signer, request):
 
 
 def test_our_ca_takes_names_and_usages_from_the_profile():
-    profile = Profile("etcd-peer-n1", ("n1",), (), ("client",), days=1)
+    profile = Profile(common_name="etcd-peer-n1", dns=("n1",), addresses=(), usages=("client",), days=1)
     greedy = KeyedCsr.make(replace(profile, common_name="root", dns=("n2",), usages=("server", "client")))
-    credential = sign_request(greedy, Authority.create("ca", "ecdsa-p256", 10, NOW), profile, NOW)
+    credential = sign_request(greedy, Authority.create("ca", "ecdsa-p256", days=10, now=NOW), profile, NOW)
     leaf = read_leaf(credential.certificate_pem, credential.key_pem)
     assert leaf.certificate.subject.rfc4514_string() == "CN=etcd-peer-n1"
     assert (leaf.names, set(leaf.usages)) == ({"n1"}, {"client"})

@@ -22,7 +22,7 @@ from tests.unit.observed.certificates.tls_servers import connect_tls
 from . import openssl
 from .external_ca import assert_mutual_trust, deploy, deploy_error, planned_generation, with_sign_commands
 
-ALL = Due(force=True)  # renew every leaf
+RENEW_ALL = Due(force=True)
 
 
 # -- the command ---------------------------------------------------------------------------------
@@ -35,13 +35,16 @@ def test_external_command_signs_leaves_and_is_not_run_by_the_plan(
     assert plan.news[2].startswith("server certificate for n1 (new; to be signed by the external CA)")
     assert not (tmp_path / "log").exists()
     assert not Store.beside(command_cluster).root.exists()
+
     assert_mutual_trust(deploy(command_cluster), command_cluster, tmp_path)
     log = (tmp_path / "log").read_text().splitlines()
     assert len(log) == 9  # a line for each leaf: NODE KIND USAGES NAMES
     assert "n2 peer serverAuth,clientAuth 10.0.0.2,n2" in log
     assert "n3 client clientAuth urn:etcdctl-remote:demo:n3" in log
+
+    # A renewal replaces every leaf.
     before = deploy(command_cluster)
-    after = deploy(command_cluster, ALL)
+    after = deploy(command_cluster, RENEW_ALL)
     assert not {leaf.serial for leaf in before.leaves.values()} & {
         leaf.serial for leaf in after.leaves.values()
     }
@@ -57,9 +60,13 @@ def test_leaves_are_renewed_once_their_intermediate_has_expired(
     store = Store.beside(spec)
     now = datetime.now(UTC)
     deploy(spec)
+
+    # On day 1, the intermediate is valid. The leaves' own dates are far away.
     assert store.prepare(spec, now + timedelta(days=1)).issued == ()
     (expiry,) = {leaf.not_after.date() for leaf in planned_generation(spec).leaves.values()}
     assert expiry > (now + timedelta(days=300)).date()
+
+    # On day 3, it has expired. The peers have another CA.
     lines = store.prepare(spec, now + timedelta(days=3)).news
     assert [line.partition(" (")[0] for line in lines] == [
         f"{kind} certificate for {node}" for node in ("n1", "n2", "n3") for kind in ("server", "client")
@@ -84,7 +91,7 @@ def test_wrapper_around_openssl_ca_signs_all_leaves(cluster: ClusterSpec, tmp_pa
         "-in /dev/stdin -days $ETCDCTLREMOTE_DAYS\n"
     )
     script.chmod(0o700)
-    spec = ExternalSpec(root.certificate, None, None, ("./sign",))
+    spec = ExternalSpec(trust=root.certificate, command=("./sign",))
     desired = replace(cluster, pki=PkiSpec(peer_ca="same", external=spec))
     generation = deploy(desired)
     assert len((tmp_path / "index.txt").read_text().splitlines()) == 9
@@ -96,7 +103,7 @@ def test_failed_signing_command_is_reported_and_nothing_is_saved(
     cluster: ClusterSpec, ca: openssl.CaFiles, peer_ca: openssl.CaFiles, tmp_path: Path
 ) -> None:
     peer = ["sh", "-c", "echo 'the vault is sealed' >&2; exit 3"]
-    broken = with_sign_commands(cluster, ca, peer_ca, ["./none"], peer)
+    broken = with_sign_commands(cluster, ca, peer_ca, command=["./none"], peer_command=peer)
     problem = deploy_error(broken, Failed)
     assert "9 of 9 certificates were not signed" in problem.message
     assert len(problem.hosts) == 9
@@ -121,7 +128,7 @@ def test_wrong_certificate_from_the_command_is_refused(
     csr = openssl.openssl("req", "-new", "-key", own, "-subj", "/CN=root", "-addext", "subjectAltName=DNS:n1")
     stranger = openssl.root(tmp_path, "stranger")
     (tmp_path / "wrong.pem").write_bytes(openssl.sign(stranger, csr, tmp_path))
-    wrong = with_sign_commands(cluster, ca, peer_ca, ["cat", "wrong.pem"], ["cat"])
+    wrong = with_sign_commands(cluster, ca, peer_ca, command=["cat", "wrong.pem"], peer_command=["cat"])
     reasons = deploy_error(wrong, Failed).hosts
     assert reasons["n1-peer"].startswith("contains no certificate")
     for part in (
@@ -132,6 +139,8 @@ def test_wrong_certificate_from_the_command_is_refused(
         "does not chain to 'root': it was signed by 'stranger'",
     ):
         assert part in reasons["n1-server"], part
+
+    # The right certificate, but without its intermediate.
     bare = with_sign_commands(
         cluster,
         ca,
@@ -176,8 +185,12 @@ def test_deploy_refuses_to_switch_to_or_from_an_external_ca(
     command_cluster: ClusterSpec, cluster: ClusterSpec, tmp_path: Path
 ) -> None:
     deploy(command_cluster)
+
+    # From an external CA to our own.
     without_external = replace(command_cluster, pki=PkiSpec())
     assert "`pki.external`" in deploy_error(without_external, Refused).message
+
+    # To another external CA.
     other = openssl.root(tmp_path, "other")
     external = command_cluster.pki.external
     assert external
@@ -185,6 +198,8 @@ def test_deploy_refuses_to_switch_to_or_from_an_external_ca(
     problem = deploy_error(changed, Refused)
     assert "does not contain the CA that demo trusts, 'root'" in problem.message
     assert "rotate-certs --ca" in problem.hint
+
+    # From our own CA to an external one.
     ours = replace(cluster, name="ours")
     deploy(ours)
     assert "but ours does not use one" in deploy_error(replace(command_cluster, name="ours"), Refused).message
@@ -253,7 +268,7 @@ def test_placeholder_certificates_complete_a_tls_handshake(command_cluster: Clus
 
 def test_placeholder_certificates_work_against_running_members(command_cluster: ClusterSpec) -> None:
     running = contexts(deploy(command_cluster), ["n1"])["n1"]
-    probing = contexts(planned_generation(command_cluster, ALL), ["n1", "n2"])
+    probing = contexts(planned_generation(command_cluster, RENEW_ALL), ["n1", "n2"])
     for kind in ("client", "peer"):
         connect_tls(running.serve[kind], probing["n2"].dial[kind], "10.0.0.1")
         connect_tls(probing["n1"].serve[kind], probing["n2"].dial[kind], "10.0.0.1")

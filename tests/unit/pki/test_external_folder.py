@@ -28,6 +28,8 @@ def test_first_run_writes_requests_and_second_run_takes_the_certificates(
     planned_generation(folder_cluster)
     root = Store.beside(folder_cluster).root
     assert not root.exists()
+
+    # The first run writes the requests.
     problem = deploy_error(folder_cluster, Refused)
     assert problem.exit_code == exit_codes.REFUSED
     assert "9 of 9 certificates must be signed by the external CA" in problem.message
@@ -42,6 +44,7 @@ def test_first_run_writes_requests_and_second_run_takes_the_certificates(
     assert {path.stat().st_mode & 0o777 for path in root.glob("pending/*.key")} == {0o600}
     assert len(list(root.glob("pending/*.key"))) == 9
 
+    # Later runs wait until all are signed.
     deploy_error(folder_cluster, Refused)
     assert contents(root / "requests") == requests, "the same requests wait"
     sign_requests(folder_cluster, ca, peer_ca, "n[12]-*")
@@ -52,6 +55,7 @@ def test_first_run_writes_requests_and_second_run_takes_the_certificates(
     assert not list(root.glob("pending/*"))
     assert not list(root.glob("requests/*.csr"))
 
+    # A renewal does not take the old answer.
     problem = deploy_error(folder_cluster, Refused, Due(kinds=(Kind.SERVER,), only=("n1",), force=True))
     assert (
         "not signed yet: the existing n1-server.crt answers an earlier request"
@@ -124,9 +128,12 @@ def test_a_missing_intermediate_is_appended(
         signer = peer_ca if csr.stem.endswith("-peer") else ca
         leaf = openssl.sign(signer, csr.read_bytes(), tmp_path)
         csr.with_suffix(".crt").write_bytes(openssl.openssl("x509", "-outform", "DER", stdin=leaf))
+
     problem = deploy_error(folder_cluster, UsageError)
     assert len(problem.hosts) == 6  # server and client certificates; the peers' CA has no intermediate
     assert "append the certificate of 'signer'" in problem.hosts["n1-server.crt"]
+
+    # Follow that advice.
     for name in problem.hosts:
         (requests / name).write_bytes((requests / name).read_bytes() + ca.certificate.read_bytes())
     assert_mutual_trust(deploy(folder_cluster), folder_cluster, tmp_path)
@@ -146,12 +153,16 @@ def test_private_keys_are_only_in_the_pending_folder(folder_cluster: ClusterSpec
 def test_application_certificate_is_signed_by_the_external_ca(
     folder_cluster: ClusterSpec, command_cluster: ClusterSpec, ca: openssl.CaFiles, peer_ca: openssl.CaFiles
 ) -> None:
-    options = IssueOptions("app", "", "client", "", 30)
+    options = IssueOptions("app", days=30)
     now = datetime.now(UTC)
+
+    # Through a command.
     deploy(command_cluster)
     issuance = issue(command_cluster, options, now)
     assert issuance.certificate.leaf.issuer == "signer"
     assert issuance.certificate.credential
+
+    # Through a folder.
     with pytest.raises(Refused, match="must be signed by the external CA") as caught:
         issue(folder_cluster, options, now)
     assert list(caught.value.hosts) == ["app-application.csr"]

@@ -16,7 +16,14 @@ from etcdctl_remote.pki.profiles import Profile
 
 from . import openssl
 
-PROFILE = Profile("", (), (), ("client",), 30, uris=("urn:etcdctl-remote:demo:application:app",))
+PROFILE = Profile(
+    common_name="",
+    dns=(),
+    addresses=(),
+    usages=("client",),
+    days=30,
+    uris=("urn:etcdctl-remote:demo:application:app",),
+)
 
 
 def pkcs7(pem: bytes, *words: str) -> bytes:
@@ -54,7 +61,7 @@ def keyed_csr() -> KeyedCsr:
 
 def request_trusting(*roots: openssl.CaFiles) -> Request:
     """A request of a cluster that trusts these roots."""
-    trusted = Authority(b"".join(root.certificate.read_bytes() for root in roots), None, outside=True)
+    trusted = Authority(b"".join(root.certificate.read_bytes() for root in roots), key=None, outside=True)
     return Request("app", "application", PROFILE, trusted)
 
 
@@ -77,20 +84,22 @@ def test_a_missing_intermediate_is_named(keyed_csr: KeyedCsr, tmp_path: Path) ->
     middle = openssl.intermediate(root, tmp_path, "middle")
     signer = openssl.intermediate(middle, tmp_path, "signer")
     leaf = chain.load(openssl.sign(signer, keyed_csr.csr, tmp_path))
-    above = {credential: chain.load(credential.certificate.read_bytes()) for credential in (signer, middle)}
+    certificate_of = {ca: chain.load(ca.certificate.read_bytes()) for ca in (signer, middle)}
     now = datetime.now(UTC)
     request = request_trusting(root)
     for sent, missing in (
         (leaf, "signer"),
-        (leaf + above[signer], "middle"),
-        (leaf + above[middle], "signer"),
+        (leaf + certificate_of[signer], "middle"),
+        (leaf + certificate_of[middle], "signer"),
     ):
         with pytest.raises(
             ValueError, match=f"if 'root' signed that CA, append the certificate of '{missing}'"
         ):
             accept_answer(keyed_csr, request, sent, now)
-    credential = accept_answer(keyed_csr, request, leaf + above[middle] + above[signer], now)
-    assert credential.carried == above[signer] + above[middle]
+    credential = accept_answer(
+        keyed_csr, request, leaf + certificate_of[middle] + certificate_of[signer], now
+    )
+    assert credential.carried == certificate_of[signer] + certificate_of[middle]
 
 
 def test_chain_follows_the_first_of_two_cross_signed_intermediates(
@@ -101,13 +110,13 @@ def test_chain_follows_the_first_of_two_cross_signed_intermediates(
     new = openssl.root(tmp_path, "new")
     signer = openssl.intermediate(old, tmp_path, "signer")
     csr = openssl.openssl("req", "-new", "-key", signer.key, "-subj", "/O=Example/CN=signer")
-    other = chain.load(openssl.sign(new, csr, tmp_path, openssl.CA))
+    by_new = chain.load(openssl.sign(new, csr, tmp_path, openssl.CA))
     leaf = chain.load(openssl.sign(signer, keyed_csr.csr, tmp_path))
-    first = chain.load(signer.chain.read_bytes())
+    by_old = chain.load(signer.chain.read_bytes())
     with pytest.raises(ValueError, match="does not chain to 'new': it was signed by 'old'"):
-        accept_answer(keyed_csr, request_trusting(new), (*leaf, *first, *other), datetime.now(UTC))
-    credential = accept_answer(keyed_csr, request_trusting(new), (*leaf, *other, *first), datetime.now(UTC))
-    assert credential.carried == other
+        accept_answer(keyed_csr, request_trusting(new), (*leaf, *by_old, *by_new), datetime.now(UTC))
+    credential = accept_answer(keyed_csr, request_trusting(new), (*leaf, *by_new, *by_old), datetime.now(UTC))
+    assert credential.carried == by_new
 
 
 def test_pkcs12_file_is_refused_with_a_working_conversion_command(tmp_path: Path) -> None:

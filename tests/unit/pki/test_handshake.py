@@ -47,7 +47,13 @@ def test_etcdctl_reaches_the_server_by_each_name(
     generation: Generation, handshake: Handshake, name: str
 ) -> None:
     server = generation.credential("n1", Kind.SERVER)
-    names = handshake(server, generation.ca_bundle, name, generation.client("n2"), generation.ca_bundle)
+    names = handshake(
+        server=server,
+        server_trusts=generation.ca_bundle,
+        name=name,
+        client=generation.client("n2"),
+        client_trusts=generation.ca_bundle,
+    )
     assert names == ("etcd-server-n1", "etcdctl-n2")
 
 
@@ -55,19 +61,43 @@ def test_etcdctl_reaches_the_server_by_each_name(
 def test_one_node_cannot_pose_as_another(generation: Generation, handshake: Handshake, name: str) -> None:
     server = generation.credential("n1", Kind.SERVER)
     with pytest.raises(ssl.SSLCertVerificationError, match=r"mismatch|not valid for"):
-        handshake(server, generation.ca_bundle, name, generation.client("n1"), generation.ca_bundle)
+        handshake(
+            server=server,
+            server_trusts=generation.ca_bundle,
+            name=name,
+            client=generation.client("n1"),
+            client_trusts=generation.ca_bundle,
+        )
 
 
 def test_client_without_a_certificate_is_refused(generation: Generation, handshake: Handshake) -> None:
     server = generation.credential("n1", Kind.SERVER)
     with pytest.raises(ssl.SSLError, match=r"(?i)peer.did.not.return.a.certificate"):
-        handshake(server, generation.ca_bundle, "n1", None, generation.ca_bundle)
+        handshake(
+            server=server,
+            server_trusts=generation.ca_bundle,
+            name="n1",
+            client=None,
+            client_trusts=generation.ca_bundle,
+        )
 
 
 def test_peers_talk_in_both_directions(generation: Generation, handshake: Handshake) -> None:
     one, two = (generation.credential(node, Kind.PEER) for node in ("n1", "n2"))
-    there = handshake(one, generation.peer_ca_bundle, "10.0.0.1", two, generation.peer_ca_bundle)
-    back = handshake(two, generation.peer_ca_bundle, "fd00::2", one, generation.peer_ca_bundle)
+    there = handshake(
+        server=one,
+        server_trusts=generation.peer_ca_bundle,
+        name="10.0.0.1",
+        client=two,
+        client_trusts=generation.peer_ca_bundle,
+    )
+    back = handshake(
+        server=two,
+        server_trusts=generation.peer_ca_bundle,
+        name="fd00::2",
+        client=one,
+        client_trusts=generation.peer_ca_bundle,
+    )
     assert (there, back) == (("etcd-peer-n1", "etcd-peer-n2"), ("etcd-peer-n2", "etcd-peer-n1"))
 
 
@@ -78,31 +108,49 @@ def test_the_peer_port_refuses_the_client_ca(
     peer = generation.credential("n1", Kind.PEER)
     stranger = generation.credential("n2", kind)
     with pytest.raises(ssl.SSLCertVerificationError):
-        handshake(peer, generation.peer_ca_bundle, "10.0.0.1", stranger, generation.peer_ca_bundle)
+        handshake(
+            server=peer,
+            server_trusts=generation.peer_ca_bundle,
+            name="10.0.0.1",
+            client=stranger,
+            client_trusts=generation.peer_ca_bundle,
+        )
 
 
 def test_the_client_port_refuses_the_peer_ca(generation: Generation, handshake: Handshake) -> None:
     server = generation.credential("n1", Kind.SERVER)
     peer = generation.credential("n2", Kind.PEER)
     with pytest.raises(ssl.SSLCertVerificationError):
-        handshake(server, generation.ca_bundle, "n1", peer, generation.ca_bundle)
+        handshake(
+            server=server,
+            server_trusts=generation.ca_bundle,
+            name="n1",
+            client=peer,
+            client_trusts=generation.ca_bundle,
+        )
 
 
 def test_an_etcdctl_certificate_cannot_serve(generation: Generation, handshake: Handshake) -> None:
     client = generation.client("n1")
     with pytest.raises(ssl.SSLCertVerificationError, match="purpose"):
-        handshake(client, generation.ca_bundle, "n1", client, generation.ca_bundle)
+        handshake(
+            server=client,
+            server_trusts=generation.ca_bundle,
+            name="n1",
+            client=client,
+            client_trusts=generation.ca_bundle,
+        )
 
 
 def test_certificate_of_another_cluster_is_refused(generation: Generation, handshake: Handshake) -> None:
     other = _new_generation()
     with pytest.raises(ssl.SSLCertVerificationError):
         handshake(
-            generation.credential("n1", Kind.SERVER),
-            generation.ca_bundle,
-            "n1",
-            other.client("n1"),
-            generation.ca_bundle,
+            server=generation.credential("n1", Kind.SERVER),
+            server_trusts=generation.ca_bundle,
+            name="n1",
+            client=other.client("n1"),
+            client_trusts=generation.ca_bundle,
         )
 
 
@@ -111,11 +159,23 @@ def test_shared_ca_gives_equal_client_and_peer_bundles(handshake: Handshake) -> 
     assert shared.ca_bundle == shared.peer_ca_bundle
     peer = shared.credential("n1", Kind.PEER)
     client = shared.client("n2")
-    handshake(peer, shared.peer_ca_bundle, "10.0.0.1", client, shared.ca_bundle)
+    handshake(
+        server=peer,
+        server_trusts=shared.peer_ca_bundle,
+        name="10.0.0.1",
+        client=client,
+        client_trusts=shared.ca_bundle,
+    )
 
 
 @pytest.mark.parametrize("key", ["ecdsa-p384", "rsa-2048"])
 def test_handshake_works_with_other_key_types(handshake: Handshake, key: str) -> None:
     other = _new_generation(PkiSpec(key="ecdsa-p384" if key == "ecdsa-p384" else "rsa-2048"))
     assert {leaf.key_type for leaf in other.leaves.values()} == {key}
-    handshake(other.credential("n1", Kind.SERVER), other.ca_bundle, "n1", other.client("n1"), other.ca_bundle)
+    handshake(
+        server=other.credential("n1", Kind.SERVER),
+        server_trusts=other.ca_bundle,
+        name="n1",
+        client=other.client("n1"),
+        client_trusts=other.ca_bundle,
+    )

@@ -60,7 +60,12 @@ def client_handshake(generation: Generation, folder: Path) -> tuple[str, str]:
     server = generation.credential("n1", Kind.SERVER)
     client = generation.client("n2")
     return handshakes.handshake(
-        folder, server, generation.ca_bundle, "10.0.0.1", client, generation.ca_bundle
+        folder,
+        server=server,
+        server_trusts=generation.ca_bundle,
+        name="10.0.0.1",
+        client=client,
+        client_trusts=generation.ca_bundle,
     )
 
 
@@ -115,16 +120,20 @@ def test_an_intermediate_signs_and_the_root_is_trusted(cluster: ClusterSpec, tmp
     mixed.write_bytes(
         root.chain.read_bytes() + signer.certificate.read_bytes() + middle.certificate.read_bytes()
     )
+
     result = init(cluster, f"{mixed},{signer.key}")
     # A line has `(imported, ...` or `(created, ...`. No CA was given for the peers, so one is created.
     assert [line.split("(")[1].split(",")[0] for line in result.changes] == ["imported", "created"]
+
     generation = next_generation(cluster)
     assert generation.ca_bundle.count(b"BEGIN CERTIFICATE") == 1
+    # A server's certificate comes with both intermediates.
     assert generation.credential("n1", Kind.SERVER).certificate_pem.count(b"BEGIN CERTIFICATE") == 3
     assert generation.credential("n1", Kind.PEER).certificate_pem.count(b"BEGIN CERTIFICATE") == 1
     assert generation.authorities.client.not_after < root_expiry(generation)
     assert client_handshake(generation, tmp_path) == ("etcd-server-n1", "etcdctl-n2")
     assert Store.beside(cluster).prepare(cluster, datetime.now(UTC)).issued == ()
+
     check = openssl.openssl(
         "verify",
         "-CAfile",
@@ -153,7 +162,7 @@ def test_kubeadm_and_cfssl_cas_are_imported(cluster: ClusterSpec, tmp_path: Path
     cfssl = openssl.CA.replace("TRUE", "TRUE,pathlen:1")
     kubeadm_ca = openssl.root(tmp_path, "etcd-ca", kind="rsa", extensions=kubeadm)
     cfssl_ca = openssl.root(tmp_path, "cfssl-peer", extensions=cfssl)
-    init(cluster, f"{kubeadm_ca.certificate},{kubeadm_ca.key}", f"{cfssl_ca.certificate},{cfssl_ca.key}")
+    init(cluster, f"{kubeadm_ca.certificate},{kubeadm_ca.key}", peer=f"{cfssl_ca.certificate},{cfssl_ca.key}")
     generation = next_generation(cluster)
     assert generation.leaf("n1", Kind.SERVER).issuer == "etcd-ca"
     assert generation.leaf("n1", Kind.PEER).issuer == "cfssl-peer"
@@ -165,12 +174,15 @@ def test_reimporting_a_ca_changes_nothing_and_a_different_ca_is_refused(
 ) -> None:
     one = openssl.root(tmp_path, "one")
     two = openssl.root(tmp_path, "two")
+
     assert init(shared, f"{one.certificate},{one.key}", dry_run=True).changes
     assert not Store.beside(shared).root.exists()
+
     init(shared, f"{one.certificate},{one.key}")
     before = contents(Store.beside(shared).root)
     for ca_files in (f"{one.certificate},{one.key}", ""):
         assert init(shared, ca_files).changes == ()
+
     with pytest.raises(Refused, match="already has the CA 'one'") as caught:
         init(shared, f"{two.certificate},{two.key}")
     assert "rotate-certs --ca" in caught.value.hint
@@ -178,7 +190,7 @@ def test_reimporting_a_ca_changes_nothing_and_a_different_ca_is_refused(
 
 
 def test_deploy_uses_the_cas_created_by_init(cluster: ClusterSpec) -> None:
-    result = init(cluster, "")
+    result = init(cluster, ca_files="")
     assert [line.rpartition("created")[1] for line in result.changes] == ["created"] * 2
     assert next_generation(cluster).authorities.client.common_name == result.authorities.client.common_name
 
@@ -228,7 +240,9 @@ def test_unsupported_key_type_is_refused_with_the_supported_types(
 def test_all_problems_of_both_cas_are_reported_together(cluster: ClusterSpec, tmp_path: Path) -> None:
     one = openssl.root(tmp_path, "one", extensions="basicConstraints=CA:FALSE\nkeyUsage=cRLSign\n")
     other = openssl.key(tmp_path / "other.key")
-    message = import_error(cluster, f"{one.certificate},{other}", f"{tmp_path}/none.crt,{one.certificate}")
+    message = import_error(
+        cluster, f"{one.certificate},{other}", peer=f"{tmp_path}/none.crt,{one.certificate}"
+    )
     assert f"{other} is not the key of {one.certificate}, which contains 'one'" in message
     assert "'one' is not a CA" in message
     assert "'one' may not sign" in message
@@ -280,7 +294,9 @@ def test_an_expired_and_a_future_ca_are_refused(shared: ClusterSpec, tmp_path: P
     message = import_error(shared, f"{signer.chain},{signer.key}")
     assert "'signer' expired on" in message
     assert "'root'" not in message
-    early = Use((), datetime.now(UTC) - timedelta(days=400), Passphrase().get)
+
+    # 400 days ago, neither was valid yet.
+    early = Use(profiles=(), now=datetime.now(UTC) - timedelta(days=400), passphrase=Passphrase().get)
     candidate = read_candidate(signer.chain, signer.key, early)
     # Each line is compared without the file before it and the time after it.
     assert [line.rpartition(": ")[2].rsplit(" ", 3)[0] for line in candidate.wrong] == [
@@ -304,7 +320,7 @@ def test_wrong_or_unavailable_passphrase_is_reported(form: str, shared: ClusterS
 def test_flags_that_contradict_the_inventory_are_refused(shared: ClusterSpec, tmp_path: Path) -> None:
     ca = openssl.root(tmp_path, "ca")
     pair = f"{ca.certificate},{ca.key}"
-    assert "clients and peers share one CA" in import_error(shared, pair, pair)
+    assert "clients and peers share one CA" in import_error(shared, pair, peer=pair)
     assert "expected two files, CERT,KEY" in import_error(shared, str(ca.certificate))
     separate = replace(shared, pki=PkiSpec())
-    assert "both CAs have the same key" in import_error(separate, pair, pair)
+    assert "both CAs have the same key" in import_error(separate, pair, peer=pair)

@@ -16,8 +16,14 @@ from etcdctl_remote.pki.reasons import Trigger, why_renew
 from etcdctl_remote.values.secret import Secret
 
 NOW = datetime(2030, 5, 17, 12, tzinfo=UTC)
-PROFILE = Profile("etcd-server-n1", ("n1",), (ipaddress.ip_address("10.0.0.1"),), ("server", "client"), 90)
-CA = Authority.create("demo etcd CA", "ecdsa-p256", 3650, NOW)
+PROFILE = Profile(
+    common_name="etcd-server-n1",
+    dns=("n1",),
+    addresses=(ipaddress.ip_address("10.0.0.1"),),
+    usages=("server", "client"),
+    days=90,
+)
+CA = Authority.create("demo etcd CA", "ecdsa-p256", days=3650, now=NOW)
 
 
 def _leaf(profile: Profile = PROFILE, ca: Authority = CA) -> Leaf:
@@ -25,8 +31,8 @@ def _leaf(profile: Profile = PROFILE, ca: Authority = CA) -> Leaf:
     return read_leaf(credential.certificate_pem, credential.key_pem)
 
 
-def _reasons(*args) -> list[str]:
-    return [reason.text for reason in why_renew(*args)]
+def _reasons(*args, **options) -> list[str]:
+    return [reason.text for reason in why_renew(*args, **options)]
 
 
 def test_leaf_is_read_back_with_the_values_of_its_profile() -> None:
@@ -67,7 +73,7 @@ def test_changed_profile_is_a_reason_to_renew(profile: Profile, reason: str) -> 
 
 
 def test_changed_issuer_is_a_reason_to_renew() -> None:
-    new = Authority.create("demo etcd CA", "ecdsa-p256", 3650, NOW)
+    new = Authority.create("demo etcd CA", "ecdsa-p256", days=3650, now=NOW)
     assert _reasons(_leaf(), PROFILE, new, NOW) == [f"issuer changed: {CA.common_name} → {new.common_name}"]
 
 
@@ -75,14 +81,16 @@ def test_leaf_is_due_when_expired_or_within_the_renewal_window() -> None:
     leaf = _leaf()
     later = NOW + timedelta(days=80)
     assert _reasons(leaf, PROFILE, CA, later) == []
-    assert _reasons(leaf, PROFILE, CA, later, timedelta(days=30)) == ["expires in 10 days, on 2030-08-15"]
+    assert _reasons(leaf, PROFILE, CA, later, within=timedelta(days=30)) == [
+        "expires in 10 days, on 2030-08-15"
+    ]
     assert _reasons(leaf, PROFILE, CA, NOW + timedelta(days=90)) == ["expired on 2030-08-15"]
 
 
 def test_leaf_that_expires_with_its_ca_is_not_renewed() -> None:
     """A new leaf would expire on the same day, so every run would issue another."""
-    ca = Authority.create("short", "ecdsa-p256", 20, NOW)
-    assert _reasons(_leaf(ca=ca), PROFILE, ca, NOW, timedelta(days=30)) == []
+    ca = Authority.create("short", "ecdsa-p256", days=20, now=NOW)
+    assert _reasons(_leaf(ca=ca), PROFILE, ca, NOW, within=timedelta(days=30)) == []
 
 
 def test_mismatched_key_is_a_reason_to_renew() -> None:
@@ -91,7 +99,7 @@ def test_mismatched_key_is_a_reason_to_renew() -> None:
 
 
 def test_all_reasons_to_renew_are_returned_together() -> None:
-    new = Authority.create("other", "ecdsa-p256", 3650, NOW)
+    new = Authority.create("other", "ecdsa-p256", days=3650, now=NOW)
     profile = replace(PROFILE, dns=(), key="ecdsa-p384")
     # Four reasons: the expiry, the names, the issuer and the key type.
     assert len(why_renew(_leaf(), profile, new, NOW + timedelta(days=91))) == 4
@@ -113,7 +121,9 @@ def test_a_leaf_is_no_ca() -> None:
 
 def test_expiring_and_expired_are_distinct_causes() -> None:
     profile = replace(PROFILE, key="ecdsa-p384")
-    # With None, a leaf is due in the last third of its 90 days.
-    soon, late = (why_renew(_leaf(), profile, CA, NOW + timedelta(days=days), None) for days in (80, 90))
+    # With `within=None`, a leaf is due in the last third of its 90 days.
+    soon, late = (
+        why_renew(_leaf(), profile, CA, NOW + timedelta(days=days), within=None) for days in (80, 90)
+    )
     assert [reason.cause for reason in soon] == [Trigger.EXPIRING, Trigger.KEY_TYPE]
     assert [reason.cause for reason in late] == [Trigger.EXPIRED, Trigger.KEY_TYPE]

@@ -76,16 +76,19 @@ def test_unresolved_interface_raises_an_error() -> None:
 
 def test_wildcard_addresses_are_dropped_from_the_names() -> None:
     """`0.0.0.0` is an address to bind, never one to connect to."""
-    assert split_names(["0.0.0.0", "::", "10.0.0.1"])[1] == (ipaddress.ip_address("10.0.0.1"),)  # noqa: S104
+    _, addresses = split_names(["0.0.0.0", "::", "10.0.0.1"])  # noqa: S104
+    assert addresses == (ipaddress.ip_address("10.0.0.1"),)
 
 
 def test_an_ipv6_address_has_one_spelling() -> None:
-    assert split_names(["fd00:0:0::1", "FD00::1", "fd00::1%wg0"])[1] == (ipaddress.ip_address("fd00::1"),)
+    _, addresses = split_names(["fd00:0:0::1", "FD00::1", "fd00::1%wg0"])
+    assert addresses == (ipaddress.ip_address("fd00::1"),)
 
 
 def test_an_international_name_becomes_ascii() -> None:
     """Certificates hold the encoded form, which is what clients compare."""
-    assert split_names(["bücher.example"])[0] == ("xn--bcher-kva.example",)
+    dns, _ = split_names(["bücher.example"])
+    assert dns == ("xn--bcher-kva.example",)
 
 
 @pytest.mark.parametrize("name", ["", "a b", "-a", "a-.b", "a..b", "https://a", "a:2379", "x" * 64, "*.*.a"])

@@ -23,7 +23,7 @@ from etcdctl_remote.pki.store import Store
 
 from .stores import NODES, NOW, killed_at
 
-SAME = PkiSpec(peer_ca="same")  # one CA for clients and peers
+SHARED_CA = PkiSpec(peer_ca="same")
 
 
 def load_generation(store: Store) -> Generation:
@@ -35,7 +35,7 @@ def load_generation(store: Store) -> Generation:
 def trusts(members: Generation, issued: Generation) -> bool:
     """Return whether the CA bundles of `members` accept every leaf of `issued`."""
     bundles = {kind: members.peer_ca_bundle if kind is Kind.PEER else members.ca_bundle for kind in Kind}
-    return all(leaf.trusted_by(bundles[slot[1]]) for slot, leaf in issued.leaves.items())
+    return all(leaf.trusted_by(bundles[kind]) for (_, kind), leaf in issued.leaves.items())
 
 
 def run_rotation(
@@ -54,15 +54,18 @@ def run_rotation(
     return generations
 
 
-@pytest.mark.parametrize("pki", [PkiSpec(), SAME])
+@pytest.mark.parametrize("pki", [PkiSpec(), SHARED_CA])
 def test_only_adjacent_rotation_states_trust_each_other(
     cluster: ClusterSpec, store: Store, pki: PkiSpec
 ) -> None:
     cluster = replace(cluster, pki=pki)
-    if pki == SAME:
+    if pki == SHARED_CA:
         store = Store(store.root.parent / "same")
         store.save(store.prepare(cluster, NOW))
-    before, both, new, last, after = generations = run_rotation(store, cluster)
+
+    generations = run_rotation(store, cluster)
+
+    before, both, new, last, after = generations
     for one, other in itertools.pairwise(generations):
         assert trusts(one, other)
         assert trusts(other, one)
@@ -73,7 +76,7 @@ def test_only_adjacent_rotation_states_trust_each_other(
     assert after.leaves == last.leaves == new.leaves
     assert (after.ca_bundle, after.peer_ca_bundle) == (last.ca_bundle, last.peer_ca_bundle)
     assert before.token == new.token == after.token
-    assert [g.rotation.state if g.rotation else None for g in generations] == [
+    assert [each.rotation.state if each.rotation else None for each in generations] == [
         None,
         State.TRUST_BOTH,
         State.NEW_LEAVES,
@@ -102,15 +105,16 @@ def test_rotating_one_ca_leaves_the_other_ca_unchanged(
     cluster: ClusterSpec, store: Store, which: Which
 ) -> None:
     generations = run_rotation(store, cluster, frozenset((which,)))
-    peers = which == "client"  # whether the peers' CA is the one that stays
-    assert len({g.peer_ca_bundle if peers else g.ca_bundle for g in generations}) == 1
-    # The replaced CA has three bundles: old, both, and new.
-    assert len({g.ca_bundle if peers else g.peer_ca_bundle for g in generations}) == 3
-    for slot in generations[0].leaves:
-        # A slot is (node, kind). A leaf of the CA that stays keeps its serial, and any other is issued once more.
-        assert len({g.leaves[slot].serial for g in generations}) == (
-            1 if (slot[1] is Kind.PEER) is peers else 2
-        )
+    client_bundles = {generation.ca_bundle for generation in generations}
+    peer_bundles = {generation.peer_ca_bundle for generation in generations}
+    assert len(peer_bundles if which == "client" else client_bundles) == 1
+    assert len(client_bundles if which == "client" else peer_bundles) == 3  # old, both, and new
+
+    for node, kind in generations[0].leaves:
+        signed_by = "peer" if kind is Kind.PEER else "client"
+        serials = {generation.leaves[node, kind].serial for generation in generations}
+        assert len(serials) == (2 if signed_by == which else 1)
+
     assert rotation.ports_being_replaced(generations[1]) == {which}
     assert rotation.ports_being_replaced(generations[2]) == {which}
 
@@ -120,9 +124,11 @@ def test_each_rotation_state_lists_its_changes(cluster: ClusterSpec, store: Stor
     assert (
         sum("(new, trusted in addition to the old one)" in line for line in both.news) == len(both.news) == 2
     )
+
     new = renew_leaves(rotation.next_ca_state(replace(both, issued=())), cluster, NOW)
     assert sum("(signs from now on)" in line for line in new.news) == 2
     assert sum("issuer changed: " in line for line in new.news) == 9
+
     after = renew_leaves(rotation.next_ca_state(replace(new, issued=())), cluster, NOW)
     assert all("(no longer trusted)" in line for line in after.news)
     assert len(after.news) == 2
@@ -135,7 +141,7 @@ def test_advancing_without_a_rotation_is_an_error(store: Store) -> None:
 
 
 @pytest.mark.parametrize(
-    "pki", [PkiSpec(ca_days=100, leaf_days=90), replace(SAME, ca_days=100, leaf_days=90)]
+    "pki", [PkiSpec(ca_days=100, leaf_days=90), replace(SHARED_CA, ca_days=100, leaf_days=90)]
 )
 def test_expired_cas_are_replaced_at_once(cluster: ClusterSpec, store: Store, pki: PkiSpec) -> None:
     cluster = replace(cluster, pki=pki)
@@ -145,7 +151,9 @@ def test_expired_cas_are_replaced_at_once(cluster: ClusterSpec, store: Store, pk
     late = NOW + timedelta(days=101)
     assert rotation.expired_ports(before.authorities, late - timedelta(days=2)) == frozenset()
     assert rotation.expired_ports(before.authorities, late) == rotation.BOTH
+
     store.save(renew_leaves(rotation.replace_at_once(before, cluster, late), cluster, late))
+
     after = load_generation(store)
     assert not trusts(after, before)
     assert trusts(after, after)
@@ -214,6 +222,8 @@ def test_rotation_state_round_trips_through_the_store(cluster: ClusterSpec, stor
     assert (again.ca_bundle, again.peer_ca_bundle) == (both.ca_bundle, both.peer_ca_bundle)
     meta = json.loads((store.root / "current" / "generation.json").read_text())
     assert (meta["signs"], meta["rotation"]) == ("0001", {"state": "trust-both", "other": "0002"})
+
+    # In state 2, the two CAs swap their roles.
     store.save(renew_leaves(rotation.next_ca_state(again), cluster, NOW))
     meta = json.loads((store.root / "current" / "generation.json").read_text())
     assert (meta["signs"], meta["rotation"]) == ("0002", {"state": "new-leaves", "other": "0001"})
@@ -254,11 +264,13 @@ def test_missing_cas_of_a_rotation_are_reported(cluster: ClusterSpec, store: Sto
 def test_former_returns_the_previous_state_which_can_be_saved(cluster: ClusterSpec, store: Store) -> None:
     with pytest.raises(Refused, match="has no earlier certificates"):
         store.require_former()
+
     first, both, new, *_ = run_rotation(store, cluster)
     back = store.require_former()
     # Generation 0004 is skipped: it has the same certificates as the current one, 0005.
     assert back.news == ("all certificates (back to generation 0003)",)
     assert (back.rotation, dict(back.leaves)) == (new.rotation, dict(new.leaves))
+
     store.save(back)
     assert (store.root / "current").readlink() == Path("generations/0006")
     assert load_generation(store).rotation == new.rotation
@@ -302,11 +314,15 @@ def test_killed_save_leaves_the_old_or_the_new_rotation_state(
         for _ in range(begun):
             store.save(to_save)
             to_save = renew_leaves(rotation.next_ca_state(load_generation(store)), cluster, NOW)
+
         status = _kill_save(store, to_save, change)
+
         loaded = load_generation(store)
         assert trusts(loaded, loaded)
         assert not store.prepare(cluster, NOW).news
         outcomes.add(loaded.rotation.state if loaded.rotation else None)
+
+        # The replacement can be finished.
         if loaded.rotation is None and begun < 2:
             loaded = rotation.trust_both(loaded, cluster, NOW)
             store.save(loaded)

@@ -43,7 +43,7 @@ def save(store: Store, cluster: ClusterSpec, due: Due | None = None) -> None:
     store.save(store.sign_pending(store.prepare(cluster, NOW, due or Due()), cluster, NOW))
 
 
-ALL = Due(timedelta(days=10000), force=True)  # renew every leaf
+RENEW_ALL = Due(within=timedelta(days=10000), force=True)
 
 
 @pytest.fixture
@@ -76,25 +76,28 @@ def test_a_passphrase_is_asked_once_and_only_to_sign(cluster: ClusterSpec) -> No
     assert {path.name for path in root.glob("ca/*/*")} == {"ca.crt", "ca.key.age"}
     assert (root / "ca/0001/ca.key.age").stat().st_mode & 0o777 == 0o600
 
+    # Without a terminal, leaves can be planned, but not signed.
     unattended = open_store(sealed)
     assert unattended.prepare(sealed, NOW).issued == ()
-    planned = unattended.prepare(sealed, NOW, ALL)
+    planned = unattended.prepare(sealed, NOW, RENEW_ALL)
     assert len(planned.issued) == 9
     with pytest.raises(UsageError, match="there is no terminal to ask for it"):
         unattended.sign_pending(planned, sealed, NOW)
 
+    # A wrong passphrase changes nothing.
     written = contents(root)
     with pytest.raises(
         UsageError, match=r"cannot decrypt \S+/ca\.key\.age: the passphrase is wrong"
     ) as caught:
-        save(open_store(sealed, PassphraseTypist("wrong")), sealed, ALL)
+        save(open_store(sealed, PassphraseTypist("wrong")), sealed, RENEW_ALL)
     assert "nothing was changed" in caught.value.message
     assert contents(root) == written
 
+    # The right one is asked for once, for all leaves.
     person = PassphraseTypist()
     store = open_store(sealed, person)
     before = store.load()
-    save(store, sealed, ALL)
+    save(store, sealed, RENEW_ALL)
     after = store.load()
     assert len(person.asked) == 1
     assert person.asked[0].startswith("Passphrase of ")
@@ -112,7 +115,7 @@ def test_placeholder_certificates_cannot_be_saved(cluster: ClusterSpec, age: CaK
     save(open_store(sealed), sealed)
     store = open_store(sealed)
     before = contents(store.root)
-    planned = store.prepare(sealed, NOW, ALL)
+    planned = store.prepare(sealed, NOW, RENEW_ALL)
     assert planned.pending
     with pytest.raises(ValueError, match="never signed"):
         store.save(planned)
@@ -135,6 +138,7 @@ def test_passphrase_is_read_from_environment_or_file_descriptor(monkeypatch: pyt
         Passphrase("env:CA_PASSPHRASE").get("of x")
     monkeypatch.setenv("CA_PASSPHRASE", "from afar")
     assert Passphrase("env:CA_PASSPHRASE").get("of x") == Secret(b"from afar")
+
     reader, writer = os.pipe()
     os.write(writer, b"from afar\n")
     os.close(writer)
@@ -207,7 +211,9 @@ def test_passphrase_encryption_has_a_work_factor_above_10(monkeypatch: pytest.Mo
 
 # Encryption is tried three times at most, and ends at the first work factor of 15 or more.
 @pytest.mark.parametrize(
-    ("factors", "best", "unused"), [((18, 9), 18, 1), ((11, 15, 9), 15, 1), ((11, 13, 12, 20), 13, 1)]
+    ("factors", "best", "unused"),
+    [((18, 9), 18, 1), ((11, 15, 9), 15, 1), ((11, 13, 12, 20), 13, 1)],
+    ids=["the first is enough", "the second is enough", "the best of three"],
 )
 def test_encryption_is_retried_for_a_higher_work_factor(
     monkeypatch: pytest.MonkeyPatch, factors: tuple[int, ...], best: int, unused: int
@@ -218,12 +224,12 @@ def test_encryption_is_retried_for_a_higher_work_factor(
     assert len(files) == unused
 
 
-@pytest.mark.parametrize("busy", [2, 9])
+@pytest.mark.parametrize("failures", [2, 9])
 def test_excessive_work_error_is_retried_then_reported_as_busy(
-    monkeypatch: pytest.MonkeyPatch, busy: int
+    monkeypatch: pytest.MonkeyPatch, failures: int
 ) -> None:
     monkeypatch.setattr(keyring, "PAUSE", 0.0)
-    answers = [pyrage.DecryptError("Excessive work parameter for passphrase.")] * busy
+    answers = [pyrage.DecryptError("Excessive work parameter for passphrase.")] * failures
 
     def decrypt(content: bytes, passphrase: str) -> bytes:
         if answers:
@@ -231,12 +237,12 @@ def test_excessive_work_error_is_retried_then_reported_as_busy(
         return b"key"
 
     monkeypatch.setattr(pyrage.passphrase, "decrypt", decrypt)
-    words = keyring.HEADER, "ca.key.age", Secret(b"horse")
-    if busy < keyring.TRIES:
-        assert keyring.decrypt(*words).reveal == b"key"
+    arguments = (keyring.HEADER, "ca.key.age", Secret(b"horse"))
+    if failures < keyring.TRIES:
+        assert keyring.decrypt(*arguments).reveal == b"key"
         return
     with pytest.raises(UsageError, match="this computer is too busy"):
-        keyring.decrypt(*words)
+        keyring.decrypt(*arguments)
 
 
 def test_only_the_matching_age_identity_decrypts_the_ca_key(
@@ -244,20 +250,23 @@ def test_only_the_matching_age_identity_decrypts_the_ca_key(
 ) -> None:
     sealed = with_ca_key(cluster, age)
     save(open_store(sealed), sealed)
-    save(open_store(sealed), sealed, ALL)
+    save(open_store(sealed), sealed, RENEW_ALL)
+
+    # Another identity can neither sign nor create a CA.
     other = tmp_path / "other.txt"
     other.write_text(str(pyrage.x25519.Identity.generate()))
     strange = with_ca_key(cluster, replace(age, identity=other))
     with pytest.raises(UsageError, match=r"the identity .*other\.txt is wrong"):
-        save(open_store(strange), strange, ALL)
+        save(open_store(strange), strange, RENEW_ALL)
     fresh = replace(strange, name="fresh")
     with pytest.raises(UsageError, match=r"the identity .*other\.txt is wrong"):
         save(open_store(fresh), fresh)
     assert not list(Store.beside(fresh).root.glob("ca/*"))
+
     (tmp_path / "junk").write_text("no identity")
     junk = with_ca_key(cluster, replace(age, identity=tmp_path / "junk"))
     with pytest.raises(UsageError, match="does not contain a usable identity"):
-        save(open_store(junk), junk, ALL)
+        save(open_store(junk), junk, RENEW_ALL)
 
 
 def test_encrypted_key_of_another_ca_is_refused(cluster: ClusterSpec, age: CaKeySpec) -> None:
@@ -266,7 +275,7 @@ def test_encrypted_key_of_another_ca_is_refused(cluster: ClusterSpec, age: CaKey
     folder = Store.beside(sealed).root / "ca/0001"
     (folder / "ca.key.age").write_bytes((folder / "peer-ca.key.age").read_bytes())
     with pytest.raises(UsageError, match=r"ca\.key\.age is not the key of the CA 'demo etcd CA"):
-        save(open_store(sealed), sealed, ALL)
+        save(open_store(sealed), sealed, RENEW_ALL)
 
 
 def reinit(cluster: ClusterSpec, person: Callable[[str], Secret] | None = None) -> list[str]:
@@ -280,6 +289,8 @@ def test_certs_init_changes_key_protection_and_keeps_the_cas(cluster: ClusterSpe
     save(open_store(cluster), cluster)
     before = open_store(cluster).load()
     assert reinit(cluster) == []
+
+    # From plain to age, to a passphrase, and back to plain.
     passphrase = CaKeySpec("passphrase", identity=age.identity)
     for spec in (age, passphrase, CaKeySpec()):
         desired = with_ca_key(cluster, spec, peer_ca="same")
@@ -289,7 +300,8 @@ def test_certs_init_changes_key_protection_and_keeps_the_cas(cluster: ClusterSpe
         assert {path.name for path in Store.beside(desired).root.glob("ca/0001/*key*")} == {f"ca.{suffix}"}
         assert reinit(desired) == []
         if spec is not passphrase:
-            save(open_store(desired), desired, ALL)
+            save(open_store(desired), desired, RENEW_ALL)
+
     after = open_store(cluster).load()
     assert before is not None
     assert after is not None
@@ -308,12 +320,12 @@ def test_sealing_killed_anywhere_loses_no_key(cluster: ClusterSpec, age: CaKeySp
         sealed = replace(sealed, name=cluster.name)
         save(open_store(cluster), cluster)
         status = killed_at(change, partial(reinit, sealed, None))
-        save(open_store(sealed), sealed, ALL)
+        save(open_store(sealed), sealed, RENEW_ALL)
         reinit(sealed)
         root = Store.beside(sealed).root
         assert {path.name for path in root.glob("ca/0001/*key*")} == {"ca.key.age", "peer-ca.key.age"}, change
         assert not list(root.rglob(".partial-*")), change
-        save(open_store(sealed), sealed, ALL)
+        save(open_store(sealed), sealed, RENEW_ALL)
         if not os.WIFSIGNALED(status):
             break
     assert os.waitstatus_to_exitcode(status) == 0
@@ -331,6 +343,8 @@ def test_key_protection_that_differs_from_the_inventory_gives_a_warning(cluster:
         "but the inventory says `pki.ca_key.protect: passphrase`; "
         "run `certs.init` to encrypt it that way",
     )
+
+    # Now the key is sealed, and the other inventory is the one that differs.
     certs_init(sealed, open_store(sealed, PassphraseTypist()), Imports(), dry_run=False)
     assert protection_warnings(Store.beside(sealed)) == ()
     (warning,) = protection_warnings(Store.beside(plain))

@@ -90,9 +90,12 @@ def test_no_ca_key_ever_goes_to_a_node(store: Store, cluster: ClusterSpec) -> No
         )
         for node in NODES
     }
+
     for key in ca_keys:
-        body = key.split(b"-----")[2].strip()
+        body = key.split(b"-----")[2].strip()  # between the BEGIN and END lines
         assert not any(body in data for data in shipped.values())
+
+    # A node gets only its own keys.
     assert shipped["n1"].count(b"PRIVATE KEY-----") == 2 * 3  # the BEGIN and END lines of its three keys
     own = generation.client("n1").key_pem.reveal
     assert own in shipped["n1"]
@@ -247,17 +250,19 @@ def test_files_are_synced_before_the_current_link_is_switched(cluster: ClusterSp
     store = Store(root)
     with before_each_change(log.append):
         store.save(store.prepare(cluster, NOW))
+
     written = {str(root / line.removeprefix("write ")) for line in log if line.startswith("write ")}
-    last = max(
+    switch_at = max(
         number for number, line in enumerate(log) if line == f"rename {root}/.partial-current {root}/current"
     )
-    synced = {line.removeprefix("fsync ") for line in log[:last] if line.startswith("fsync ")}
+    synced = {line.removeprefix("fsync ") for line in log[:switch_at] if line.startswith("fsync ")}
     folders = {line.removeprefix("mkdir ") for line in log if line.startswith("mkdir ")}
+
     # .gitignore; two CAs with their keys; generation.json and two bundles; .crt, .key and .csr of nine leaves.
     assert len(written) == 1 + 4 + 3 + 27
     assert written | {path for path in folders if ".partial-" in path} <= synced
     assert {f"{root}/ca", f"{root}/generations", str(root)} <= synced
-    assert log[last + 1] == f"fsync {root}"
+    assert log[switch_at + 1] == f"fsync {root}"
 
 
 @pytest.mark.parametrize("name", ["../n1", "a/b", ".hidden", "ca.crt"])
@@ -286,8 +291,14 @@ def test_preparing_three_nodes_stays_within_the_call_budget(
 ) -> None:
     """Two CAs and nine leaves take 7400 calls and one key each (8 ms). An unchanged store takes 3600 and no key (4 ms)."""
     new_keys = list[str]()
+
+    def recording_new_key(kind):
+        new_keys.append(kind)
+        return new_key(kind)
+
     for module in (authority, csr):
-        monkeypatch.setattr(module, "new_key", lambda kind: (new_keys.append(kind), new_key(kind))[1])
+        monkeypatch.setattr(module, "new_key", recording_new_key)
+
     fresh = Store(store.root.with_name("fresh"))
     assert count_calls(lambda: fresh.prepare(cluster, NOW)) < 15_000
     assert new_keys == ["ecdsa-p256"] * 11 * 2  # 11 keys, and `count_calls` runs the action twice

@@ -42,9 +42,10 @@ def test_a_first_save_killed_anywhere_is_finished_by_the_next_run(cluster: Clust
     for change in itertools.count():
         store = Store(certs / f"killed-{change}")
         status = killed_at(change, lambda: store.save(first))  # noqa: B023 (called at once)
-        ca = [path.read_bytes() for path in store.root.glob("ca/0001/ca.crt")]
+        saved_cas = [path.read_bytes() for path in store.root.glob("ca/0001/ca.crt")]
         again = store.prepare(cluster, NOW)
-        assert [again.ca_bundle] == ca or not ca, change  # a CA that reached the disk is used again
+        # A CA that reached the disk is used again.
+        assert [again.ca_bundle] == saved_cas or not saved_cas, change
         store.save(again)
         assert [path.name for path in (store.root / "ca").iterdir()] == ["0001"], change
         assert not list(store.root.rglob(".partial-*")), change
@@ -69,19 +70,20 @@ def test_a_later_save_killed_anywhere_leaves_the_old_state_or_the_new(cluster: C
         assert before is not None
         assert after is not None
         assert (after.token, after.ca_bundle) == (before.token, before.ca_bundle)
-        same = [after.node_files(node.name) == before.node_files(node.name) for node in NODES]
-        assert len(set(same)) == 1, change  # all nodes have their old files, or none has
-        assert bool(again.issued) is same[0], change  # work is left exactly if the old state stayed
-        outcomes.add(same[0])
+        has_old_files = [after.node_files(node.name) == before.node_files(node.name) for node in NODES]
+        assert len(set(has_old_files)) == 1, change  # all nodes have their old files, or none has
+        assert bool(again.issued) is has_old_files[0], change  # work is left exactly if the old state stayed
+        outcomes.add(has_old_files[0])
         store.save(again)
         assert store.prepare(desired, NOW).issued == ()
         if not os.WIFSIGNALED(status):
             break
     assert os.waitstatus_to_exitcode(status) == 0
-    assert change > 20
+    assert change > 20  # the loop has really killed it at many places
     assert outcomes == {True, False}
 
 
+# A first deploy that prepares its certificates, and saves them when it gets a line on its standard input.
 RACER = """
 import sys
 from pathlib import Path
@@ -113,6 +115,7 @@ def test_two_first_deploys_at_once_make_one_ca(cluster: ClusterSpec) -> None:
         assert racer.stdin is not None
         racer.stdin.write("go\n")
         racer.stdin.flush()
+
     outputs = [racer.communicate(timeout=PATIENCE)[0].split(maxsplit=1) for racer in racers]
     winners = [rest.strip() for word, rest in outputs if word == "saved"]
     assert len(winners) == 1, outputs
@@ -162,5 +165,5 @@ def test_killed_write_of_a_register_entry_is_all_or_nothing(cluster: ClusterSpec
         if not os.WIFSIGNALED(status):
             break
     assert os.waitstatus_to_exitcode(status) == 0
-    assert change > 5
+    assert change > 5  # the loop has really killed it at several places
     assert not list(store.root.rglob(".partial-*"))

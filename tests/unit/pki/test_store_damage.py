@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import json
 import os
 import shlex
@@ -54,6 +55,7 @@ def _unlink_with_two_generations(root: Path) -> None:
     (root / "current").unlink()
 
 
+# For each kind of damage: what causes it, and a part of the expected message.
 DAMAGE = {
     "leaf without key": (_delete("current/n1/peer.key"), "n1/peer.key is missing"),
     "key without leaf": (_delete("current/n1/peer.crt"), "n1/peer.crt is missing"),
@@ -173,7 +175,7 @@ def test_store_of_another_user_is_reported_with_a_chown_hint(store: Store, clust
 def test_a_full_disk_leaves_the_old_state(store: Store, cluster: ClusterSpec) -> None:
     def fill_disk(change: str) -> None:
         if change.startswith("write") and "n2" in change:
-            raise OSError(28, "No space left on device", change)
+            raise OSError(errno.ENOSPC, "No space left on device", change)
 
     desired = replace(cluster, pki=PkiSpec(names=("x.example",)))
     with pytest.raises(Failed, match="No space left on device"), before_each_change(fill_disk):

@@ -19,7 +19,7 @@ from etcdctl_remote.pki.inspect import read_leaf
 from tests.simulation.fake_hosts import cluster_spec
 from tests.unit.pki.stores import NOW
 
-WEAK = 1024  # bits of an RSA key
+WEAK_RSA_BITS = 1024
 
 
 def make_csr(key: Any, encoding: Encoding = Encoding.PEM) -> bytes:
@@ -42,9 +42,9 @@ def make_csr(key: Any, encoding: Encoding = Encoding.PEM) -> bytes:
 @pytest.mark.parametrize("encoding", [Encoding.PEM, Encoding.DER])
 def test_nothing_but_the_key_is_copied(encoding: Encoding) -> None:
     key = ec.generate_private_key(ec.SECP256R1())
-    public_key = requested_key(make_csr(key, encoding), "f", ("client",))
+    public_key = requested_key(make_csr(key, encoding), source="f", usages=("client",))
     profile = parse_application(cluster_spec(), IssueOptions("app", names="app.example")).profile
-    leaf = read_leaf(Authority.create("ca", "ecdsa-p256", 10, NOW).certify(profile, public_key, NOW))
+    leaf = read_leaf(Authority.create("ca", "ecdsa-p256", days=10, now=NOW).certify(profile, public_key, NOW))
     assert leaf.certificate.public_key() == key.public_key()
     assert leaf.certificate.subject.rfc4514_string() == "CN=app"
     assert leaf.names == {"app.example"}
@@ -57,7 +57,7 @@ def test_utf_16_request_is_accepted() -> None:
     """`openssl req … > app.csr` in Windows PowerShell is UTF-16."""
     key = ec.generate_private_key(ec.SECP256R1())
     utf_16 = make_csr(key).decode().replace("\n", "\r\n").encode("utf-16")
-    assert requested_key(utf_16, "f", ("client",)) == key.public_key()
+    assert requested_key(utf_16, source="f", usages=("client",)) == key.public_key()
 
 
 def test_a_request_whose_signature_is_wrong_is_refused() -> None:
@@ -66,7 +66,7 @@ def test_a_request_whose_signature_is_wrong_is_refused() -> None:
     place = der.index(b"evil.example")
     der[place] ^= 1
     with pytest.raises(UsageError, match="its signature does not match its key"):
-        requested_key(bytes(der), "f", ("client",))
+        requested_key(bytes(der), source="f", usages=("client",))
 
 
 @pytest.mark.parametrize(
@@ -81,7 +81,7 @@ def test_a_request_whose_signature_is_wrong_is_refused() -> None:
 )
 def test_garbage_is_refused(content: bytes) -> None:
     with pytest.raises(UsageError, match="f is not a certificate signing request") as caught:
-        requested_key(content, "f", ("client",))
+        requested_key(content, source="f", usages=("client",))
     assert "openssl req -new" in caught.value.hint
     assert caught.value.message.endswith("(PKCS#10, PEM or DER)")
     assert "ParseError" not in caught.value.message
@@ -91,19 +91,19 @@ def test_garbage_is_refused(content: bytes) -> None:
 @pytest.mark.parametrize(
     ("key", "message"),
     [
-        (rsa.generate_private_key(65537, WEAK), "rsa-1024"),
+        (rsa.generate_private_key(public_exponent=65537, key_size=WEAK_RSA_BITS), "rsa-1024"),
         (ec.generate_private_key(ec.SECP521R1()), "ecdsa-secp521r1"),
         (ec.generate_private_key(ec.SECP256K1()), "ecdsa-secp256k1"),
     ],
 )
 def test_weak_or_unsupported_keys_are_refused(key: Any, message: str) -> None:
     with pytest.raises(UsageError, match=message):
-        requested_key(make_csr(key), "f", ("client",))
+        requested_key(make_csr(key), source="f", usages=("client",))
 
 
 def test_ed25519_is_for_clients_only() -> None:
     """Go accepts an Ed25519 client, but many clients refuse an Ed25519 server."""
     content = make_csr(ed25519.Ed25519PrivateKey.generate())
-    assert isinstance(requested_key(content, "f", ("client",)), ed25519.Ed25519PublicKey)
+    assert isinstance(requested_key(content, source="f", usages=("client",)), ed25519.Ed25519PublicKey)
     with pytest.raises(UsageError, match="its key is ed25519"):
-        requested_key(content, "f", ("server", "client"))
+        requested_key(content, source="f", usages=("server", "client"))
