@@ -81,7 +81,7 @@ def unseal(sealed: bytes) -> bytes:
             if isinstance(opener, str):
                 return bytes(pyrage.passphrase.decrypt(sealed, opener))
             return bytes(pyrage.decrypt(sealed, [opener]))
-    raise AssertionError("no test has told what opens a sealed key: see secrets.opened_by")
+    raise AssertionError("no test has told what opens a sealed key: see secrets.register_opener")
 
 
 @functools.lru_cache(maxsize=4096)

@@ -175,7 +175,7 @@ class Catalog:
         ordered = newest_first(self.manifests.values(), self.doubted, self.journal_order)
         return tuple(backup.name for backup in ordered)
 
-    @cached_property
+    @property
     def doubted(self) -> Collection[str]:
         """The unproven backups. If no backup is proven, none is doubted."""
         return self.manifests.keys() - self.proven_names if self.proven_names else ()

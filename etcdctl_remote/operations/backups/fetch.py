@@ -8,7 +8,7 @@ from __future__ import annotations
 import hashlib
 import shlex
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from concurrent.futures import Future
+from concurrent.futures import Future, wait
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
@@ -181,9 +181,12 @@ class Fetcher:
         if raw:
             append_checksum(path)
         key_scan = start_in_background(old_keys.in_file, path) if self.scan_keys else None
-        sums = snapshot.read(path)
-        if manifest:
-            _refuse_mismatch(path, sums, manifest)
+        try:
+            _refuse_damaged(path, manifest)
+        except Problem:
+            if key_scan:  # while the scan has the file open, its space is not free for the next copy
+                wait([key_scan])
+            raise
         minor = stored_cluster(path).minor
         backup = FetchedBackup(
             path, copy.name, manifest, pki, doubt=copy.doubt, raw=raw, minor=minor, key_scan=key_scan
@@ -298,8 +301,9 @@ def _refuse_changed(name: str, sha256: str, stored_sha256: str) -> None:
         raise mark_unchanged(Damaged(f"{name} has changed since it was stored", hint))
 
 
-def _refuse_mismatch(path: Path, sums: snapshot.Sums, manifest: Manifest) -> None:
-    if (sums.size, sums.sha256) != (manifest.size, manifest.sha256):
+def _refuse_damaged(path: Path, manifest: Manifest | None) -> None:
+    sums = snapshot.read(path)
+    if manifest and (sums.size, sums.sha256) != (manifest.size, manifest.sha256):
         raise mark_unchanged(
             Damaged(
                 f"{path.name} does not match its manifest: its checksum is {sums.sha256} ({sums.size} bytes), "

@@ -77,7 +77,7 @@ class ByApi:
 
     def snapshot(self, take: Callable[[bytes], None], size: int) -> str:
         def receive(message: bytes) -> None:
-            if isinstance(blob := dict(protobuf.fields(message)).get(_BLOB_FIELD), bytes):
+            if isinstance(blob := protobuf.by_number(message).get(_BLOB_FIELD), bytes):
                 take(blob)
 
         try:

@@ -65,8 +65,9 @@ def test_auth_stays_as_it_is_and_every_task_works(lab_factory, tmp_path, monkeyp
         assert adopting.files(lab) ^ before == set()
 
         # Adopt for good.
-        drive.must(lab, "adopt", "-y", *PASSWORD_FLAG)
-        assert "se:c ret" not in adopted.err + "".join(path.read_text() for path in lab.state.glob("*.jsonl"))
+        adopted_again = drive.must(lab, "adopt", "-y", *PASSWORD_FLAG)
+        journal = "".join(path.read_text() for path in lab.state.glob("*.jsonl"))
+        assert "se:c ret" not in adopted.err + adopted_again.err + journal
         assert ("--client-cert-auth=false" in execute(node, "systemctl cat etcd")) is (installer is PIGSTY)
         drive.assert_converged(lab)
         assert drive.get(node, "precious") == "kept"  # `installed` wrote this key
