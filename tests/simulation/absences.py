@@ -9,8 +9,8 @@ import pytest
 
 from etcdctl_remote.errors import Refused, Unreachable
 from tests.simulation.endings import (
-    MOST_COMMANDS,
-    MOST_FAILURES,
+    MAX_COMMANDS,
+    MAX_FAILURES,
     Change,
     commands_in,
     mentions_open_record,
@@ -34,7 +34,7 @@ def assert_ends_well_without(host: str, change: Change, moments: Iterable[Moment
             Absence(change, host).run()
         except AssertionError as failure:
             failures.append("\n".join([f"=== killed {moment.title}: {failure}", *change.terminal.transcript]))
-        if len(failures) == MOST_FAILURES:
+        if len(failures) == MAX_FAILURES:
             break
     if failures:
         titles = [failure.partition("\n")[0] for failure in failures]
@@ -64,7 +64,7 @@ class Absence:
 
         terminal.world.bring_back(self.host)
         terminal.transcript.append(f"({self.host} is back)")
-        change.follow_status([], put_off=self.postponed)
+        change.follow_status(commands_run=[], postponed=self.postponed)
 
     def _read_status(self) -> bool:
         """Run `status`, store its lines about unfinished changes, and return whether a change's record is still open."""
@@ -78,7 +78,7 @@ class Absence:
         while commands := commands_in(line for line in lines if not _is_postponed(line)):
             command = commands[0]
             assert command not in commands_run, f"the advice is a circle: {[*commands_run, command]}"
-            assert len(commands_run) < MOST_COMMANDS, f"the advice does not end: {commands_run}"
+            assert len(commands_run) < MAX_COMMANDS, f"the advice does not end: {commands_run}"
             commands_run.append(command)
             answer = self.change.terminal.run(command)
             if answer.code == Unreachable.exit_code:
@@ -87,8 +87,8 @@ class Absence:
                 self._read_status()
                 self.postponed += commands_in(filter(_is_postponed, f"{answer.out}{answer.err}".splitlines()))
             lines = _error_lines(answer) or self.unfinished
-            # The error's hint says to wait for the host.
-            if answer.code and any(map(_is_postponed, lines[:1])):
+            hint_says_to_wait = any(map(_is_postponed, lines[:1]))
+            if answer.code and hint_says_to_wait:
                 return
 
 

@@ -94,9 +94,9 @@ class EtcdConnection:
             raise ConnectionError("etcdserver: no leader")
         if path == AUTHENTICATE:
             password = body["password"]
-            self._log_in(
-                Login(body["name"], Secret(password.encode()) if isinstance(password, str) else password)
-            )
+            if isinstance(password, str):
+                password = Secret(password.encode())
+            self._log_in(Login(body["name"], password))
         elif path == READ:
             self._require(self.accounts.may_read(self._user(), body["key"]))
         elif path not in (STATUS, MEMBERS, ALARM):  # these three need no permission

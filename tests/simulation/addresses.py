@@ -7,15 +7,14 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.engine.rollout import apply
-from etcdctl_remote.engine.rollout import stability as settle
+from etcdctl_remote.engine.rollout import apply, stability
 from etcdctl_remote.engine.session.local_certificates import StoreAccess
 from etcdctl_remote.engine.session.session import Session
 from etcdctl_remote.operations.members import readdress_rebuild
 from etcdctl_remote.operations.members.readdress import follow_inventory
 from etcdctl_remote.operations.recovery import from_survivor, other_members, rebuild, recover, resume
 from etcdctl_remote.plan.step import Plan
-from etcdctl_remote.releases.acquire import Archive as Release
+from tests.simulation.builders import FAKE_ARCHIVE
 from tests.simulation.consent import unattended_consent
 from tests.simulation.deployment import Deployment, new_deployment
 from tests.simulation.machine import Machine
@@ -28,18 +27,22 @@ class AddressWorld(SnapshotWorld):
 
     def members(self) -> list[Machine]:
         """Leave out the members that were started for another address, because no peer reaches them."""
-        return [m for m in super().members() if f"initial-advertise-peer-urls={m.peer}" in " ".join(m.flags)]
+        return [
+            machine
+            for machine in super().members()
+            if f"initial-advertise-peer-urls={machine.peer}" in " ".join(machine.flags)
+        ]
 
 
 def moved_deployment(folder: Path, monkeypatch: pytest.MonkeyPatch, size: int = 3) -> Deployment:
     """Return a cluster whose hosts all have new addresses, with an inventory that names the new addresses."""
     deployment = new_deployment(folder, size)
     world = deployment.world = AddressWorld(**vars(deployment.world))
-    monkeypatch.setattr(settle, "SETTLE", 0.0)
-    monkeypatch.setattr(settle, "INTERVAL", 0.0)
+    monkeypatch.setattr(stability, "SETTLE", 0.0)
+    monkeypatch.setattr(stability, "INTERVAL", 0.0)
     monkeypatch.setattr(rebuild, "verify_members", lambda *_: None)
     monkeypatch.setattr(from_survivor, "refuse_full", lambda *_: None)
-    archives = {"amd64": Release(Path("etcd.tar.gz"), "0" * 64, 1)}
+    archives = {"amd64": FAKE_ARCHIVE}
     monkeypatch.setattr(apply, "acquire_archives", lambda *_: archives)
     for module in (from_survivor, recover, readdress_rebuild, resume):
         monkeypatch.setattr(module, "read_logs", lambda session, state: world.logs(state))
@@ -64,7 +67,7 @@ def change_addresses(deployment: Deployment) -> None:
 def readdress(deployment: Deployment, folder: Path, *, dry_run: bool = False) -> Plan:
     """Run `readdress`, as the advice says."""
     consent = unattended_consent(deployment.shown, dry_run=dry_run, confirm="demo")
-    return follow_inventory(proven_session(deployment), consent, folder, "")
+    return follow_inventory(proven_session(deployment), consent, folder, name="")
 
 
 def proven_session(deployment: Deployment) -> Session:

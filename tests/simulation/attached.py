@@ -32,6 +32,7 @@ from tests.simulation.machine import DATA
 from tests.simulation.snapshots import SnapshotWorld
 
 RUNNER = Unit("theirs.service")
+THEIR_UNIT_CONFIG = UnitConfig(data=DATA, wal="", config="", etcdctl="", endpoint="", runner=RUNNER)
 
 
 @dataclass
@@ -53,7 +54,7 @@ class AttachedWorld(SnapshotWorld):
         super().start(name)
 
     def marker(self, name, token):
-        """Return the cluster and member IDs that this member's log has under this cluster token."""
+        """Return the cluster and member IDs that this member's log has under this cluster token; empty for the unit's."""
         token = token or self.machines[name].flag("initial-cluster-token")
         ids = {each.name: member_id([each.peer], token) for each in self.machines.values()}
         return Marker("demo", cluster_id(ids.values()), ids[name], name)
@@ -73,7 +74,7 @@ class AttachedWorld(SnapshotWorld):
     def _host(self, machine, dialled):
         return replace(
             super()._host(machine, dialled),
-            installed=UnitConfig(DATA, "", "", "", "", runner=RUNNER),
+            installed=THEIR_UNIT_CONFIG,
             releases=frozenset(),
             paths={},
             marker=None if machine.log is None else self.marker(machine.name, machine.token),
@@ -151,10 +152,10 @@ class AttachedSession(SimulatedSession):
 
 def attached_session(cluster, world):
     """Open a session whose inventory has the cluster's original ID, even if a restore has changed that ID."""
-    cluster = replace(cluster, managed=False, cluster_id=world.marker("n1", "").cluster_id)
+    cluster = replace(cluster, managed=False, cluster_id=world.marker("n1", token="").cluster_id)
     fleet = Fleet({name: AttachedHost(name, world) for name in world.machines})
     return AttachedSession(
-        cluster, fleet, None, UserInterface(), access=StoreAccess(ignored=True), world=world
+        cluster, fleet, journal=None, ui=UserInterface(), access=StoreAccess(ignored=True), world=world
     )
 
 

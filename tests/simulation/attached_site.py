@@ -54,7 +54,8 @@ def attached_site(world, folder, monkeypatch):
 def _connect_members(terminal, patch):
     def read_host(cluster, member, host):
         folder = member.data.removeprefix(DATA).lstrip("/")  # empty for the data directory itself
-        host_state = (terminal.world.data_in(folder) if folder else terminal.world.observe().hosts)[host.name]
+        hosts = terminal.world.data_in(folder) if folder else terminal.world.observe().hosts
+        host_state = hosts[host.name]
         if host_state.marker:
             observer._refuse_other_cluster(cluster, host, host_state.marker.cluster_id)
         return host_state

@@ -1,14 +1,16 @@
-"""Build the desired state of n1 … nN, and a world for it: blank, half deployed or deployed."""
+"""Build the desired state of n1 … nN, and a world for it: blank, half deployed or deployed. Vary what is observed."""
 
 from __future__ import annotations
 
 from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
+from typing import Any
 
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.engine.rollout.planner import plan
+from etcdctl_remote.observed.state import ClusterState, HostState
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.releases.acquire import Archive
@@ -20,8 +22,9 @@ version: "3.6.14"
 nodes: {{{nodes}}}
 settings: {{{settings}}}
 """
-AGED = "has known vulnerabilities"
+OLD_RELEASE_WARNING = "has known vulnerabilities"
 """The warning that etcd 3.6.14 gets once we know of newer patches. It is removed, so that tests do not age."""
+FAKE_ARCHIVE = Archive(Path("etcd.tar.gz"), sha256="0" * 64, size=1)
 
 
 def desired_cluster(tmp_path: Path, size: int = 3, settings: str = "") -> DesiredState:
@@ -34,8 +37,9 @@ def desired_cluster(tmp_path: Path, size: int = 3, settings: str = "") -> Desire
     store.save(generation)
     # Prepare again from the saved store, so that no certificate counts as newly issued.
     generation = store.prepare(cluster, datetime(2026, 11, 21, tzinfo=UTC))
-    cluster = replace(cluster, warnings=tuple(each for each in cluster.warnings if AGED not in each))
-    return DesiredState(cluster, generation, {"amd64": Archive(Path("etcd.tar.gz"), "0" * 64, 1)})
+    warnings = tuple(each for each in cluster.warnings if OLD_RELEASE_WARNING not in each)
+    cluster = replace(cluster, warnings=warnings)
+    return DesiredState(cluster, generation, {"amd64": FAKE_ARCHIVE})
 
 
 def blank_world(desired: DesiredState) -> ClusterWorld:
@@ -66,3 +70,13 @@ def foreign_world(tmp_path: Path) -> ClusterWorld:
     theirs = desired_cluster(tmp_path / "other")
     theirs = replace(theirs, cluster=replace(theirs.cluster, name="theirs"))
     return deployed_world(theirs)
+
+
+def with_host(state: ClusterState, name: str, host: HostState) -> ClusterState:
+    """Return the state with `host` as what was observed on the node `name`."""
+    return replace(state, hosts={**state.hosts, name: host})
+
+
+def with_host_fields(state: ClusterState, name: str, **fields: Any) -> ClusterState:
+    """Return the state with other values in some fields of one node's `HostState`."""
+    return with_host(state, name, replace(state.hosts[name], **fields))

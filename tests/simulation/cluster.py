@@ -135,9 +135,11 @@ class ClusterWorld:
             machine.log = list(self.acknowledged)
             machine.paths[MARKER] = PathState("link", 0o777, "root", "root", target="identity")
         if self.led:
-            self.lowest_alive = min(
-                len(serving), len(serving) if self.lowest_alive is None else self.lowest_alive
-            )
+            self._note_serving(len(serving))
+
+    def _note_serving(self, count: int) -> None:
+        if self.lowest_alive is None or count < self.lowest_alive:
+            self.lowest_alive = count
 
     def write(self, key: str) -> None:
         """Write a key as a client, and fail if there is no quorum."""
@@ -195,7 +197,8 @@ class ClusterWorld:
         if self.steps_until_kill is not None:
             if self.steps_until_kill == 0:
                 if isinstance(step, Remove):
-                    self._remove(self.machines[step.host], (step.certificates, *step.paths)[: self.torn])
+                    removed_before_kill = (step.certificates, *step.paths)[: self.torn]
+                    self._remove(self.machines[step.host], removed_before_kill)
                 raise Crash
             self.steps_until_kill -= 1
         self.done.append((step.host, str(step)))
@@ -238,14 +241,14 @@ class ClusterWorld:
             case ForgetUnit():
                 assert not machine.running, "the unit of a running member was removed"
                 machine.paths.pop(Layout.UNIT, None)
-            case Remove(paths=paths, certificates=sets):
-                self._remove(machine, (sets, *paths))
+            case Remove(paths=paths, certificates=certificates):
+                self._remove(machine, (certificates, *paths))
             case DeleteData(path=path):
                 assert path == DATA
-                self._take_data(machine, machine.deleted)
+                self._take_data(machine, into=machine.deleted)
             case MoveAside(path=path):
                 assert path == DATA
-                self._take_data(machine, machine.aside)
+                self._take_data(machine, into=machine.aside)
             case SetAside(data=path):
                 assert path == DATA
                 assert not machine.running, "set aside under an etcd"
@@ -302,8 +305,9 @@ class ClusterWorld:
         machine = next((m for m in self.machines.values() if m.peer.startswith(f"https://{address}:")), None)
         if machine is None:
             return Served(error="no route to host")
-        port_kind, stem = ("peer", "peer") if machine.peer.endswith(f":{port}") else ("client", "server")
-        served_certificate = machine.file(f"{stem}.crt").encode()
+        is_peer_port = machine.peer.endswith(f":{port}")
+        port_kind = "peer" if is_peer_port else "client"
+        served_certificate = machine.file("peer.crt" if is_peer_port else "server.crt").encode()
         if not machine.running:
             return Served(error="connection refused")
         accepted = bool(served_certificate) and machine.takes(port_kind, certificate, self.clock)
@@ -313,16 +317,16 @@ class ClusterWorld:
         """Connect to both ports with the host's own certificates, and list the peers that its member is linked to."""
         address = machine.peer.removeprefix("https://").rpartition(":")[0]
         client = self.dial(address, 2379, machine.file("etcdctl.crt"))
+        peer = self.dial(address, 2380, machine.file("peer.crt"))
         links = frozenset(ids[m.name] for m in self._connected_members(machine.name)) - {ids[machine.name]}
-        return Wire(
-            client, self.dial(address, 2380, machine.file("peer.crt")), links if client.accepted else None
-        )
+        return Wire(client, peer, links if client.accepted else None)
 
     def _host(self, machine: Machine, dialled: bool) -> HostState:
         token = machine.token or machine.flag("initial-cluster-token")
         ids = {m.name: member_id([m.peer], token) for m in self.machines.values()}
+        cluster_and_member_id = cluster_id(list(ids.values())), ids[machine.name]
         answers = machine.running and machine.ready and machine.answers(self.clock)
-        led = self.leader is not None and machine in self._connected_members(self.leader)
+        has_leader = self.leader is not None and machine in self._connected_members(self.leader)
         return HostState(
             node=machine.name,
             installed=machine.installed() if machine.unit else None,
@@ -333,30 +337,39 @@ class ClusterWorld:
             unit=machine.unit_state(),
             data=machine.data(),
             marker=machine.marker,
-            written_by=(cluster_id(list(ids.values())), ids[machine.name])
-            if machine.log is not None
-            else None,
-            endpoint=self._endpoint(machine, ids, led) if answers else None,
-            members=self._members(ids) if answers and led else None,
+            written_by=cluster_and_member_id if machine.log is not None else None,
+            endpoint=self._endpoint(machine, ids, has_leader) if answers else None,
+            members=self._members(ids) if answers and has_leader else None,
             wire=self._wire(machine, ids) if dialled else None,
         )
 
-    def _endpoint(self, machine: Machine, ids: Mapping[str, int], led: bool) -> Endpoint:
+    def _endpoint(self, machine: Machine, ids: Mapping[str, int], has_leader: bool) -> Endpoint:
         cluster = cluster_id(list(ids.values()))
         # The Raft index: an entry for each founder, and once there has been a leader, 10 more and one for each write.
         index = len(self.machines) + (10 + len(self.acknowledged) if self.led else 0)
-        leader = ids[self.leader] if self.leader and led else 0
-        # After the leader: Raft term, index and applied index; size and size in use; learner; revision.
-        return Endpoint(cluster, ids[machine.name], "3.6.14", leader, 2, index, index, 1, 1, False, 1)
+        leader = ids[self.leader] if self.leader and has_leader else 0
+        return Endpoint(
+            cluster_id=cluster,
+            member_id=ids[machine.name],
+            version="3.6.14",
+            leader=leader,
+            raft_term=2,
+            raft_index=index,
+            raft_applied=index,
+            db_size=1,
+            db_in_use=1,
+            learner=False,
+            revision=1,
+        )
 
     def _members(self, ids: Mapping[str, int]) -> tuple[Member, ...]:
         """Return the member list. A member that has never started has published no client URL."""
         return tuple(
             Member(
-                ids[m.name],
-                m.name,
-                (m.peer,),
-                (m.peer.replace("2380", "2379"),) if m.name in self.history else (),
+                id=ids[m.name],
+                name=m.name,
+                peer_urls=(m.peer,),
+                client_urls=(m.peer.replace("2380", "2379"),) if m.name in self.history else (),
             )
             for m in self.machines.values()
         )

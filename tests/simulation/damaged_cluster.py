@@ -26,12 +26,17 @@ from tests.simulation.member_files import LOG_NAME, MemberData
 from tests.simulation.snapshots import SnapshotWorld
 
 WRITES = ("first", "second", "k3", "k4", "k5", "k6", "k7", "k8")
-STALE_WRITES = 4
+STALE_WRITES = 4  # how many of them a member has that stopped early
+# Values of `MemberData.birth`, which tell histories apart.
+NEVER_HAD_LEADER = 0
+ORIGINAL_HISTORY = 1
+BEGAN_AGAIN_EMPTY = 2
 
 
 class Fate(Enum):
     """What has become of a member: how many writes it had, what it has lost since, and who has started it again."""
 
+    # The arguments of `__init__`: writes, lost, started_by.
     CURRENT = len(WRITES), ""
     STALE = STALE_WRITES, ""
     DAMAGED = len(WRITES), "database"
@@ -51,7 +56,9 @@ class Fate(Enum):
     @property
     def gives(self):
         """How many writes can be recovered from its files. Without the log, the last write is lost."""
-        return {"": self.writes, "database": self.writes, "log": self.writes - 1}.get(self.lost, 0)
+        if self.lost == "log":
+            return self.writes - 1
+        return self.writes if self.lost in ("", "database") else 0
 
 
 def time_of(writes):
@@ -88,17 +95,20 @@ class WithFiles:
     def data_of(self, name, place=DATA):
         token, log = self.data_at(name, place)
         cluster, member = self.ids(name, token)
-        founders = tuple(self.ids(other, token)[1] for other in self.machines)
+        founders = tuple(AttachedWorld.marker(self, other, token).member_id for other in self.machines)
         base = self.bases.get(name, Base()) if place == DATA else Base()
         restored = base.keys if base.restored else ()
         log = log[len(restored) :]
-        # `birth` tells histories apart: 0 never had a leader, 1 is the original, 2 began again empty.
-        birth = 0 if name in self.unled else 1 if self.is_original_history(log) else 2
+        if name in self.unled:
+            birth = NEVER_HAD_LEADER
+        else:
+            birth = ORIGINAL_HISTORY if self.is_original_history(log) else BEGAN_AGAIN_EMPTY
         return MemberData(
             tuple(log), member, founders, cluster, birth, lost=self.lost.get(name, ""), restored=restored
         )
 
     def ids(self, name, token=""):
+        """Return the cluster ID and the member ID."""
         marker = AttachedWorld.marker(self, name, token)
         return marker.cluster_id, marker.member_id
 
@@ -121,8 +131,9 @@ class WithFiles:
             name = machine.name
             self.unled.discard(name)
             base = self.bases.get(name, Base())
-            # The member's log is not a prefix of the leader's, so its keys so far become its base.
-            if logs[name] != self.acknowledged[base.skipped :][: len(logs[name])]:
+            leaders_log = self.acknowledged[base.skipped :]
+            has_diverged = logs[name] != leaders_log[: len(logs[name])]
+            if has_diverged:  # its keys so far become its base
                 base = self.bases[name] = Base(tuple(keys[name]), skipped=len(self.acknowledged))
             keys[name] = [*base.keys, *self.acknowledged[base.skipped :]]
         for name, log in keys.items():
@@ -130,11 +141,9 @@ class WithFiles:
 
     def served(self):
         """Return the keys of each member that serves."""
-        return (
-            {machine.name: machine.log for machine in self._connected_members(self.leader)}
-            if self.has_quorum()
-            else {}
-        )
+        if not self.has_quorum():
+            return {}
+        return {machine.name: machine.log for machine in self._connected_members(self.leader)}
 
     def replace_member(self, name):
         """Replace a member as `replace-node` would. It gets all keys of a serving member, including that one's `Base`."""
@@ -165,11 +174,11 @@ class WithFiles:
             scheduled=machine.name in self.timers,
         )
 
-    def _endpoint(self, machine, ids, led):
+    def _endpoint(self, machine, ids, has_leader):
         index = len(self.data_of(machine.name).entries)
         # An empty cluster is at revision 1.
         revision = 1 + len(machine.log) + self.raised.get(machine.token, 0)
-        endpoint = super()._endpoint(machine, ids, led)
+        endpoint = super()._endpoint(machine, ids, has_leader)
         return replace(endpoint, raft_index=index, raft_applied=index, revision=revision)
 
     def _members(self, ids):
@@ -197,6 +206,8 @@ class TheirWorld(WithFiles, AttachedWorld):
 
 @dataclass(frozen=True)
 class HostWithFiles:
+    """Answers the commands about a member's files and backups, and passes all others on to the host `usual`."""
+
     usual: object
     world: WithFiles
 
@@ -227,6 +238,7 @@ class HostWithFiles:
         return {"revision": self.world.observe().endpoints[self.name].revision}
 
     def stream(self, command, stdin, out, err):
+        """Send a member's files. The first argument of each of these scripts is the data's directory."""
         if command.script == scripts.load("salvage/send_files"):
             self.world.sent.append("files")
             out(self.world.data_of(self.name, command.args[0]).archive())

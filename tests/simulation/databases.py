@@ -36,6 +36,8 @@ from tests.simulation.fake_hosts import command_result
 from tests.simulation.machine import Machine
 
 MIB = 1 << 20
+REVISION = 1000
+"""The cluster's current revision."""
 
 
 @dataclass
@@ -61,12 +63,12 @@ class Database:
 @dataclass
 class DatabaseWorld(ClusterWorld):
     databases: dict[str, Database] = field(default_factory=dict)
-    quota: int = 2048
-    alarms: list[tuple[int, str]] = field(default_factory=list)
+    quota: int = 2048  # MiB
+    alarms: list[tuple[int, str]] = field(default_factory=list)  # the member's ID, and the kind
     version: str = "3.6.14"
     speed: float = 100.0
     """The speed of a defragmentation, in MiB a second."""
-    compacted: int = 0
+    compacted: int = 0  # the revision of the last compaction
     led: bool = False
     leading: list[str] = field(default_factory=list)
     """The members that were the leader while they were defragmented."""
@@ -90,9 +92,8 @@ class DatabaseWorld(ClusterWorld):
                 super()._do(step)
 
     def _defragment(self, name: str) -> None:
-        # The members that serve during the defragmentation.
-        others = len(self._connected_members(self.leader or "")) - 1
-        self.lowest_alive = min(others, others if self.lowest_alive is None else self.lowest_alive)
+        serving_before = len(self._connected_members(self.leader or ""))
+        self._note_serving(serving_before - 1)  # this member does not serve meanwhile
         if self.leader == name:
             self.leading.append(name)
         database = self.databases[name]
@@ -109,8 +110,8 @@ class DatabaseWorld(ClusterWorld):
         assert endpoint
         return endpoint.member_id
 
-    def _endpoint(self, machine: Machine, ids: Mapping[str, int], led: bool) -> Endpoint:
-        endpoint = super()._endpoint(machine, ids, led)
+    def _endpoint(self, machine: Machine, ids: Mapping[str, int], has_leader: bool) -> Endpoint:
+        endpoint = super()._endpoint(machine, ids, has_leader)
         database = self.databases[machine.name]
         errors = tuple(f"memberID:{id} alarm:{kind}" if id else f"alarm:{kind}" for id, kind in self.alarms)
         size = database.file * MIB
@@ -118,10 +119,6 @@ class DatabaseWorld(ClusterWorld):
         return replace(
             endpoint, db_size=size, db_in_use=used, errors=errors, version=self.version, revision=REVISION
         )
-
-
-REVISION = 1000
-"""The cluster's current revision."""
 
 
 @dataclass(frozen=True)
@@ -138,9 +135,11 @@ class DatabaseHost:
     def run(self, command: Command, *, check: bool = True) -> Result:
         database = self.world.databases[self.name]
         match command.about.split():
-            case ["check", "free", "space", *_]:  # answer: the free bytes, then those of leftover copies
+            case ["check", "free", "space", *_]:
+                free_bytes = database.room * MIB
+                leftover_bytes = database.left * MIB
                 return command_result(
-                    "\n".join(map(str, (database.room * MIB, *filter(None, [database.left * MIB]))))
+                    f"{free_bytes}\n{leftover_bytes}" if leftover_bytes else str(free_bytes)
                 )
             case ["compute", "the", "hash", *_]:
                 reply = {"header": {"revision": REVISION}, "hash": zlib.crc32(database.holds.encode())}
@@ -179,7 +178,7 @@ class DatabaseSession(SimulatedSession):
 def add_databases(deployment: Deployment, **databases: Database) -> DatabaseWorld:
     """Give the members of a deployment databases."""
     world_fields = {each.name: getattr(deployment.world, each.name) for each in fields(ClusterWorld)}
-    by_node = {name: databases.get(name, Database(1, 1)) for name in deployment.world.machines}
+    by_node = {name: databases.get(name, Database(file=1, keys=1)) for name in deployment.world.machines}
     deployment.world = DatabaseWorld(**world_fields, databases=by_node)
     return deployment.world
 

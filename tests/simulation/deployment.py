@@ -29,15 +29,14 @@ from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.journal import Journal
 from etcdctl_remote.plan.journal_entries import beside
 from etcdctl_remote.plan.step import Plan
-from etcdctl_remote.releases.acquire import Archive
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Command, Result
-from tests.simulation.builders import blank_world
+from tests.simulation.builders import FAKE_ARCHIVE, blank_world
 from tests.simulation.cluster import ClusterWorld, run
 from tests.simulation.consent import unattended_consent
 from tests.simulation.execution import NamedHost
 from tests.simulation.fake_hosts import PermissiveSession, SimulatedObserver, command_result, list_aside
-from tests.simulation.machine import PKI
+from tests.simulation.machine import PKI, Machine
 
 INVENTORY = """
 cluster: demo
@@ -47,8 +46,8 @@ pki: {{{pki}}}
 settings: {{{settings}}}
 """
 
-ALL = Due(None)  # renews each certificate that is in the last third of its lifetime
-FORCED = Due(None, force=True)  # renews every certificate
+WHEN_DUE = Due(within=None)  # renews each certificate that is in the last third of its lifetime
+FORCED = Due(within=None, force=True)  # renews every certificate
 
 
 def parse_inventory(folder: Path, size: int = 3, pki: str = "", settings: str = "") -> ClusterSpec:
@@ -146,7 +145,9 @@ class Deployment:
         journal = Journal(beside(self.cluster.source))
         return SimulatedSession(self.cluster, Fleet(hosts), journal, ui, self.lost, world=self.world)
 
-    def rotate(self, due: Due = ALL, *, back: bool = False, dry_run: bool = False, confirm: str = "") -> Plan:
+    def rotate(
+        self, due: Due = WHEN_DUE, *, back: bool = False, dry_run: bool = False, confirm: str = ""
+    ) -> Plan:
         consent = unattended_consent(self.shown, dry_run=dry_run, confirm=confirm)
         return roll_back(self.session(), consent) if back else rotate(self.session(), consent, due)
 
@@ -208,7 +209,7 @@ def new_deployment(
     store = Store.beside(cluster)
     store.save(store.prepare(cluster, born or now))
     generation = store.prepare(cluster, born or now)
-    desired = DesiredState(cluster, generation, {"amd64": Archive(Path("etcd.tar.gz"), "0" * 64, 1)})
+    desired = DesiredState(cluster, generation, {"amd64": FAKE_ARCHIVE})
     world = blank_world(desired)
     world.clock = born or now
     run(planner.plan(desired, world.observe()), world)
@@ -232,15 +233,20 @@ def simulated_handshake(world: ClusterWorld) -> Any:
     return handshake
 
 
+def _current_pki_path(machine: Machine, file: str) -> str:
+    current_set = machine.paths[f"{PKI}/current"].target
+    return f"{PKI}/{current_set}/{file}"
+
+
 def remove_pki_file(world: ClusterWorld, node: str, file: str) -> None:
     """Delete a file from a node's current set of certificates."""
     machine = world.machines[node]
-    del machine.paths[f"{PKI}/{machine.paths[f'{PKI}/current'].target}/{file}"]
+    del machine.paths[_current_pki_path(machine, file)]
 
 
 def change_pki_file(world: ClusterWorld, node: str, file: str, **change: Any) -> None:
     machine = world.machines[node]
-    path = f"{PKI}/{machine.paths[f'{PKI}/current'].target}/{file}"
+    path = _current_pki_path(machine, file)
     machine.paths[path] = replace(machine.paths[path], **change)
 
 

@@ -1,4 +1,4 @@
-"""An operator who obeys `status` after a disaster. `damaged_cluster.py` has the hosts."""
+"""An operator who follows the advice of `status` after a disaster. `damaged_cluster.py` has the hosts."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ _COMMAND = re.compile(r"`((?:backup --accept|start|recover|restore|replace-node|
 
 
 @dataclass
-class Rescuer(Operator):
+class DisasterOperator(Operator):
     """An operator who also takes backups, and runs the commands that `status` advises."""
 
     backups: dict[str, FetchedBackup] = field(default_factory=dict)
@@ -87,9 +87,10 @@ class Rescuer(Operator):
     def back_up(self, writes, node="", **changes):
         """Store a backup with this number of writes, and return its name. With `node`, that node's timer has taken it."""
         cluster = self.deployment.cluster
-        content = Content(1 + writes, 0, writes, 0)  # revision, compacted revision, keys, hash
+        content = Content(revision=1 + writes, compacted=0, keys=writes, hash=0)
         taken_at = changes.get("taken_at", time_of(writes))
-        backup = replace(manifest(taken_at), cluster_id=self.world.ids("n1")[0], content=content)
+        cluster_id, _ = self.world.ids("n1")
+        backup = replace(manifest(taken_at), cluster_id=cluster_id, content=content)
         backup = replace(backup, **changes)
         name = f"{node}:{backup.name}" if node else backup.name
         if node:
@@ -160,8 +161,8 @@ class Rescuer(Operator):
             case ["recover", "--node", node]:
                 return self.recover(node)
             case ["restore", "--from", name]:
-                # A name with a colon is NODE:NAME, a backup on a host.
-                name = max(each for each in self.backups if ":" not in each) if name == "latest" else name
+                if name == "latest":  # which leaves out NODE:NAME, a backup on a host
+                    name = max(each for each in self.backups if ":" not in each)
                 return self._run(RESTORE, restore.restore, self.backups[name], self.folder)
             case ["replace-node", "--name", node]:
                 return self._run(upkeep_policy("replace-node"), self._replace, node)
@@ -181,7 +182,7 @@ class Rescuer(Operator):
 def _session_limited_to(hosts, session):
     """Return a session that observes only these hosts, and records their state in `contact` as real observers do."""
 
-    class Seeing(type(session)):
+    class LimitedSession(type(session)):
         def observe(self, paths=None, dials=()):
             state = super().observe(paths, dials)
             state = replace(state, hosts={name: host for name, host in state.hosts.items() if name in hosts})
@@ -196,7 +197,7 @@ def _session_limited_to(hosts, session):
             members = {name: observer.connections.members[name] for name in hosts}
             return replace(observer, connections=AttachedConnections(members, None))
 
-    return Seeing(**{name: getattr(session, name) for name in session.__dataclass_fields__})
+    return LimitedSession(**{name: getattr(session, name) for name in session.__dataclass_fields__})
 
 
 def new_rescuer(installation, folder, monkeypatch):
@@ -213,12 +214,18 @@ def new_rescuer(installation, folder, monkeypatch):
 
     def prove(snapshot):
         keys = len(world.snapshots[snapshot])
-        return DrillResult(Content(1 + keys, 0, keys, 0), (), auth=False, where="laptop", seconds=0)
+        return DrillResult(
+            Content(revision=1 + keys, compacted=0, keys=keys, hash=0),
+            (),
+            auth=False,
+            where="laptop",
+            seconds=0,
+        )
 
     def read_database(session, node, *places):
         keys = len(world.machines[node].log or ())
         peers = frozenset(machine.peer for machine in world.machines.values())
-        return old_keys.OldKeys(1 + keys, keys, cluster=StoredCluster(peer_urls=peers))
+        return old_keys.OldKeys(revision=1 + keys, count=keys, cluster=StoredCluster(peer_urls=peers))
 
     etcd = TemporaryEtcd(replay_log, prove)
     monkeypatch.setattr(damaged_members, "choose_temporary_etcd", lambda *_, dry_run: etcd)
@@ -232,13 +239,13 @@ def new_rescuer(installation, folder, monkeypatch):
     monkeypatch.setattr(status_module, "_read_evidence", lambda *_: None)
     _connect_health(monkeypatch.setattr)
     _connect_backups(world, monkeypatch.setattr)
-    return Rescuer(deployment, folder)
+    return DisasterOperator(deployment, folder)
 
 
 def _connect_health(patch):
     def ask(session, host):
         observed = session.observe().hosts[host.name]
-        return EndpointHealth(host.name, "", observed.health.serves_reads), observed.endpoint
+        return EndpointHealth(host.name, endpoint="", healthy=observed.health.serves_reads), observed.endpoint
 
     patch(health_module, "_ask", ask)
     patch(health_module, "_ask_directly", ask)
@@ -250,14 +257,15 @@ def _connect_backups(world, patch):
 
     def take_snapshot(reporter, state, request, folder):
         comparison = compare_serving(reporter.session, state)
-        node = comparison.groups[0][0]
+        node = comparison.groups[0][0]  # a member of the first group with equal data
         status = state.endpoints[node]
+        taken_at = datetime.now(UTC).replace(microsecond=0) + timedelta(seconds=next(seconds))
         backup = replace(
-            with_checksums(
-                manifest(datetime.now(UTC).replace(microsecond=0) + timedelta(seconds=next(seconds)))
-            ),
+            with_checksums(manifest(taken_at)),
             cluster_id=status.cluster_id,
-            content=Content(status.revision, 0, len(world.machines[node].log), 0),
+            content=Content(
+                revision=status.revision, compacted=0, keys=len(world.machines[node].log), hash=0
+            ),
             agreement=agreement(comparison, node),
         )
         (folder / backup.name).write_bytes(snapshot_bytes(backup))

@@ -34,9 +34,9 @@ clients:
 nodes:
 """
 UNDO = "restore --undo"
-MOST_COMMANDS = 5
-MOST_FAILURES = 4
-MEANWHILE = "written after the kill"
+MAX_COMMANDS = 5  # advice that needs more commands counts as endless
+MAX_FAILURES = 4  # after so many bad kill points, the others are not tried
+KEY_AFTER_KILL = "written after the kill"
 
 
 def deployed_site(kind, folder: Path, monkeypatch, *, size=3, version="3.6.14", with_auth=True) -> Terminal:
@@ -53,8 +53,8 @@ def deployed_site(kind, folder: Path, monkeypatch, *, size=3, version="3.6.14", 
     terminal.must("deploy")
     terminal.must("backup.schedule")
     world.write("first")
-    # Only a world for member changes gets the spare host.
-    if hasattr(world, "list_founders") and not isinstance(world, SnapshotWorld):
+    is_for_member_changes = hasattr(world, "list_founders") and not isinstance(world, SnapshotWorld)
+    if is_for_member_changes:
         world.list_founders()
         world.machines[spare.name] = spare
     return terminal
@@ -119,9 +119,11 @@ def _access(client: ClientHost, world: SiteWorld) -> dict[str, object]:
         "endpoints": files["endpoints"],
         "CAs": files["ca.crt"].count("BEGIN CERTIFICATE"),
         "trusts": all(
-            is_trusted(member.file("server.crt"), files["ca.crt"], None) for member in world.members()
+            is_trusted(member.file("server.crt"), files["ca.crt"], clock=None) for member in world.members()
         ),
-        "is trusted": all(member.takes("client", files["client.crt"], None) for member in world.members()),
+        "is trusted": all(
+            member.takes("client", files["client.crt"], clock=None) for member in world.members()
+        ),
         "has a user": has_user,
     }
 
@@ -152,6 +154,10 @@ def mentions_open_record(line: str) -> bool:
     return mentions_unfinished(line) and "old password" not in line
 
 
+def _differing_items(actual: dict, expected: dict) -> dict:
+    return {key: value for key, value in actual.items() if value != expected[key]}
+
+
 @dataclass
 class Change:
     """One change, its kill points, and the outcomes that it may have."""
@@ -160,11 +166,11 @@ class Change:
     command: str
     outcomes: list[dict] = field(default_factory=list)
     """The first is the outcome before the change, and the last is that of an uninterrupted run."""
-    plans_nothing: list[bool] = field(default_factory=list)
+    plan_is_empty: list[bool] = field(default_factory=list)
     """For each outcome, whether `plan` is empty. Before a change, the inventory may already ask for it."""
     usual_advice: set[str] = field(default_factory=set)
     """The advice that `status` gives before the change and after an uninterrupted run."""
-    written_to: tuple[str, ...] | None = None
+    keys_before_write: tuple[str, ...] | None = None
     """The keys that the cluster had when a client wrote after the kill; None if it took no writes."""
 
     was_unfinished: bool = False
@@ -190,18 +196,18 @@ class Change:
         """Let a client write after the kill, if the cluster takes writes."""
         self.was_unfinished = was_unfinished
         world = self.terminal.world
-        self.written_to = keys_in(world.acknowledged) if world.has_quorum() else None
-        if self.written_to is not None:
-            world.write(MEANWHILE)
+        self.keys_before_write = keys_in(world.acknowledged) if world.has_quorum() else None
+        if self.keys_before_write is not None:
+            world.write(KEY_AFTER_KILL)
 
-    def may_lose_write(self, done: Sequence[str]) -> bool:
-        """Whether the commands that were `done` may discard the write that came after the kill."""
+    def may_lose_write(self, commands_run: Sequence[str]) -> bool:
+        """Whether these commands may discard the write that came after the kill."""
         return False
 
     def _note_outcome(self) -> list[str]:
         """Record the current state as an allowed outcome, and return its advice."""
         self.outcomes.append(self.outcome())
-        self.plans_nothing.append(self.terminal.run("plan").code == 0)
+        self.plan_is_empty.append(self.terminal.run("plan").code == 0)
         advice = self.advice()
         self.usual_advice |= {line for line in advice if not mentions_unfinished(line)}
         return advice
@@ -215,45 +221,49 @@ class Change:
             mishap(self.terminal)
             self.write_meanwhile(was_unfinished=any(map(mentions_unfinished, self.advice())))
             try:
-                self.follow_status([], also=[self.command])
+                self.follow_status(commands_run=[], also_try=[self.command])
             except AssertionError as failure:
                 failures.append(
                     "\n".join([f"=== killed {moment.title}: {failure}", *self.terminal.transcript])
                 )
-            if len(failures) == MOST_FAILURES:
+            if len(failures) == MAX_FAILURES:
                 break
         titles = [failure.partition("\n")[0] for failure in failures]
         if failures:
             pytest.fail("\n".join([*titles, "", failures[0]]), pytrace=False)
 
-    def follow_status(self, done: list[str], also: Collection[str] = (), put_off: Sequence[str] = ()) -> None:
-        """Try each advised command and those in `also`. Once `status` advises nothing, run those in `put_off`.
+    def follow_status(
+        self, commands_run: list[str], also_try: Collection[str] = (), postponed: Sequence[str] = ()
+    ) -> None:
+        """Try each advised command and those in `also_try`. Once `status` advises nothing, run those in `postponed`.
 
-        Each command is tried from the same state, and then the advice is followed again. `done` has the commands so far.
+        Each command is tried from the same state, and then the advice is followed again.
         """
         terminal = self.terminal
         advice = [line for line in self.advice() if line not in self.usual_advice]
         assert not (self.has_ended and any(map(mentions_open_record, advice))), "the change is open again"
         commands = commands_in(advice)
-        if put_off and not commands:
-            self.follow_status([*done, self._run_or_follow_refusal(put_off[0])], put_off=put_off[1:])
+        if postponed and not commands:
+            self.follow_status(
+                [*commands_run, self._run_or_follow_refusal(postponed[0])], postponed=postponed[1:]
+            )
             return
         if not commands:
             assert not advice, "the advice names no command"
-            self.judge(done)
-            for command in also:  # with nothing left to do, it may be refused
+            self.judge(commands_run)
+            for command in also_try:  # with nothing left to do, it may be refused
                 terminal.run(command)
-                self.follow_status([*done, command])
+                self.follow_status([*commands_run, command])
             return
-        assert len(done) < MOST_COMMANDS, f"the advice does not end: {done}"
+        assert len(commands_run) < MAX_COMMANDS, f"the advice does not end: {commands_run}"
         if all("has missed the last steps" in line for line in advice):
-            also = ()  # the change itself has finished
+            also_try = ()  # the change itself has finished
         moment = terminal.save()
         transcript = terminal.transcript
-        for command in dict.fromkeys([*commands, *also]):
+        for command in dict.fromkeys([*commands, *also_try]):
             terminal.return_to(moment)
             terminal.transcript = list(transcript)
-            self.follow_status([*done, self._run_or_follow_refusal(command)], put_off=put_off)
+            self.follow_status([*commands_run, self._run_or_follow_refusal(command)], postponed=postponed)
 
     def _run_or_follow_refusal(self, command: str) -> str:
         """Run a command. If it is refused, run the first one that the refusal names. Return the one that ran."""
@@ -270,37 +280,37 @@ class Change:
             assert command not in refused, f"the advice is a circle: {[*refused, command]}"
         return command
 
-    def judge(self, done: list[str]) -> None:
-        """Assert that the commands in `done` have led to an allowed outcome, and have lost no write that must stay."""
+    def judge(self, commands_run: list[str]) -> None:
+        """Assert that these commands have led to an allowed outcome, and have lost no write that must stay."""
         actual = self.outcome()
-        lacking = [name for name, keys in actual["data"].items() if MEANWHILE not in keys]
-        may_lose_write = not self.has_ended and self.may_lose_write(done)
-        if lacking and self.written_to is not None and not may_lose_write:
-            raise AssertionError(f"after {done}, {lacking} lack the write that came after the kill")
+        lacking = [name for name, keys in actual["data"].items() if KEY_AFTER_KILL not in keys]
+        may_lose_write = not self.has_ended and self.may_lose_write(commands_run)
+        if lacking and self.keys_before_write is not None and not may_lose_write:
+            raise AssertionError(f"after {commands_run}, {lacking} lack the write that came after the kill")
         actual["data"] = {
-            name: tuple(key for key in keys if key != MEANWHILE) for name, keys in actual["data"].items()
+            name: tuple(key for key in keys if key != KEY_AFTER_KILL) for name, keys in actual["data"].items()
         }
-        before, after = (
-            {key: actual[key] for key in actual if actual[key] != other[key]}
-            for other in (self.outcomes[0], self.outcomes[-1])
-        )
         if actual not in self.outcomes:
+            from_before = _differing_items(actual, self.outcomes[0])
+            from_after = _differing_items(actual, self.outcomes[-1])
             differences = (
-                f"{list(before)} differ from before, and {list(after)} from after\n{before}\n{after}"
+                f"{list(from_before)} differ from before, and {list(from_after)} from after\n"
+                f"{from_before}\n{from_after}"
             )
-            raise AssertionError(f"nothing is advised after {done}, but {differences}")
+            raise AssertionError(f"nothing is advised after {commands_run}, but {differences}")
         # A host that was away must have caught up, so `plan` must be empty if this outcome's plan was.
-        if self.terminal.world.returned and self.plans_nothing[self.outcomes.index(actual)]:
+        if self.terminal.world.returned and self.plan_is_empty[self.outcomes.index(actual)]:
             self.terminal.must("plan")
 
 
 class Rebuild(Change):
-    def may_lose_write(self, done):
+    def may_lose_write(self, commands_run):
         """Any loss needs the cluster's name typed. A write to an unfinished run's new data may be lost only by an undo."""
-        is_in_new_data = self.written_to in self.outcomes[-1]["data"].values()
-        asked_for_undo = UNDO in done and self.command != UNDO
+        is_in_new_data = self.keys_before_write in self.outcomes[-1]["data"].values()
+        asked_for_undo = UNDO in commands_run and self.command != UNDO
         confirmed = any(line.startswith(TYPED) for line in self.terminal.transcript)
-        return confirmed and (asked_for_undo or not (is_in_new_data and self.was_unfinished))
+        needs_undo = is_in_new_data and self.was_unfinished
+        return confirmed and (asked_for_undo or not needs_undo)
 
 
 def take_simulated_backups(terminal: Terminal, folder: Path, monkeypatch) -> Callable[[str], None]:

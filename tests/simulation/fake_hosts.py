@@ -22,7 +22,7 @@ from etcdctl_remote.remote.host import Command, Host, Result
 from tests.shells import sh
 
 Answer = Result | Exception
-Take = Callable[[bytes], None]
+Take = Callable[[bytes], None]  # receives a piece of a stream
 
 
 def stream_result(result: Result, out: Take, err: Take) -> int:
@@ -120,7 +120,12 @@ def fake_session(
     """Return a session that is connected to these hosts."""
     fleet = Fleet({host.name: host for host in hosts})  # type: ignore[misc]
     return Session(
-        spec or cluster_spec(), fleet, None, UserInterface(), unreachable or {}, make_observer=OfflineObserver
+        spec or cluster_spec(),
+        fleet,
+        journal=None,
+        ui=UserInterface(),
+        unreachable=unreachable or {},
+        make_observer=OfflineObserver,
     )
 
 
@@ -173,4 +178,4 @@ class ReplaySession(PermissiveSession):
 
 
 def replay_session(desired: DesiredState, *states: ClusterState) -> ReplaySession:
-    return ReplaySession(desired.cluster, Fleet({}), None, UserInterface(), states=iter(states))
+    return ReplaySession(desired.cluster, Fleet({}), journal=None, ui=UserInterface(), states=iter(states))

@@ -10,9 +10,7 @@ from typing import Any
 import pytest
 
 from etcdctl_remote.engine.rollout.trials import new_certificates
-from etcdctl_remote.operations.releases import downgrade as down
-from etcdctl_remote.operations.releases import restarts
-from etcdctl_remote.operations.releases import upgrade as up
+from etcdctl_remote.operations.releases import downgrade, restarts, upgrade
 from etcdctl_remote.plan import execute
 from tests.simulation import releases
 from tests.simulation.deployment import Deployment, new_deployment, simulated_handshake
@@ -53,13 +51,13 @@ def make_deployment(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable
 @pytest.fixture
 def deploy_release(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[..., Deployment]:
     """Return a factory of deployments with a given version of etcd, without waits or downloads."""
-    for module in (up, down):
+    for module in (upgrade, downgrade):
         monkeypatch.setattr(module, "acquire_all_archives", releases.fake_archives)
     monkeypatch.setattr(restarts, "AGREEMENT", 0.0)
-    count = iter(range(1000))
+    numbers = itertools.count()
 
     def build(version: str, **options: object) -> Deployment:
-        folder = tmp_path / str(next(count))
+        folder = tmp_path / str(next(numbers))
         folder.mkdir()
         return release_deployment(folder, version, **options)  # type: ignore[arg-type]
 

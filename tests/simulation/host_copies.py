@@ -22,7 +22,7 @@ def session_with_files(root, **changes):
     cluster = replace(cluster_spec(paths=paths), source=root / "inventory.yaml", **changes)
     host = LocalHost("n1", rename=lambda word: word.replace(schedule.folder(cluster), str(root / "timer")))
     states = repeat(ClusterState({"n1": HostState("n1")}))
-    return ReplaySession(cluster, Fleet({"n1": host}), None, UserInterface(), states=states)
+    return ReplaySession(cluster, Fleet({"n1": host}), journal=None, ui=UserInterface(), states=states)
 
 
 def fetch(root, name, **changes):

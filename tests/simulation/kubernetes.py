@@ -17,6 +17,7 @@ from dataclasses import dataclass, field, fields, replace
 from datetime import timedelta
 from hashlib import sha256
 from itertools import count
+from typing import NamedTuple
 
 from etcdctl_remote.backups.folder import Folder
 from etcdctl_remote.backups.listing import store_manifest
@@ -40,12 +41,18 @@ MAX_OPERATIONS = 128
 MAX_BYTES = 3 << 19  # 1.5 MiB; this and the line above are etcd's limits for a transaction
 
 
+class KeyState(NamedTuple):
+    value: bytes
+    mod_revision: int
+    create_revision: int
+
+
 class KubeEtcd:
     """A fake connection to a member, which holds the keys and runs the controllers on them."""
 
     def __init__(self):
         self.history = [{}, {}]
-        """For each revision: the value, the last revision and the first revision of each key."""
+        """For each revision, the `KeyState` of each key. An empty etcd is at revision 1."""
         self.by_value = {}
         """The object that each stored value encodes. The controllers can read it even if the value is encrypted."""
         self.transactions = []
@@ -57,13 +64,14 @@ class KubeEtcd:
         self.unseen = []
         """The objects written since the last pause. The garbage collector may see them in any order."""
         self.collected = []
+        """The objects that the controllers have deleted."""
 
     @property
     def objects(self):
         return {
-            key: self.by_value[value]
-            for key, (value, _, _) in self.history[-1].items()
-            if value in self.by_value
+            key: self.by_value[state.value]
+            for key, state in self.history[-1].items()
+            if state.value in self.by_value
         }
 
     def put(self, *objects):
@@ -76,11 +84,13 @@ class KubeEtcd:
         self.commit(dict.fromkeys(each.key for each in (*objects, *endpoints)))
 
     def commit(self, values):
+        """Add a revision with these values, by key. None deletes a key."""
+        revision = len(self.history)
         keys = dict(self.history[-1])
         for key, value in values.items():
-            _, _, created = keys.pop(key, (None, 0, len(self.history)))
+            old = keys.pop(key, None)
             if value is not None:
-                keys[key] = value, len(self.history), created
+                keys[key] = KeyState(value, revision, old.create_revision if old else revision)
         self.history.append(keys)
 
     def ask(self, path, body):
@@ -96,9 +106,9 @@ class KubeEtcd:
         page = [
             {
                 "key": to_base64(key),
-                "value": to_base64(keys[key][0]),
-                "mod_revision": keys[key][1],
-                "create_revision": keys[key][2],
+                "value": to_base64(keys[key].value),
+                "mod_revision": keys[key].mod_revision,
+                "create_revision": keys[key].create_revision,
             }
             for key in matching[: body["limit"]]
         ]
@@ -113,16 +123,16 @@ class KubeEtcd:
         }
         if len(puts) > MAX_OPERATIONS or sum(map(len, puts.values())) > MAX_BYTES:
             raise ConnectionError("etcdserver: request is too large")
-        revisions = {key: revision for key, (_, revision, _) in self.history[-1].items()}
+        revisions = {key: state.mod_revision for key, state in self.history[-1].items()}
         if any(revisions.get(b64decode(each["key"]), 0) != each["mod_revision"] for each in body["compare"]):
             return {}  # a comparison failed, so the answer lacks `succeeded`
-        self.transactions_until_kill = self.transactions_until_kill and self.transactions_until_kill - 1
+        if self.transactions_until_kill:
+            self.transactions_until_kill -= 1
         self.transactions.append(list(puts))
-        before = self.objects
+        uids_before = {each.uid for each in self.objects.values()}
         self.commit(puts)
-        self.overwritten |= {each.uid for each in before.values()} - {
-            each.uid for each in self.objects.values()
-        }
+        uids_after = {each.uid for each in self.objects.values()}
+        self.overwritten |= uids_before - uids_after
         header = {"revision": len(self.history) - 1}
         self.control([self.by_value[value] for value in puts.values() if value in self.by_value])
         return {"header": header, "succeeded": True}
@@ -130,12 +140,12 @@ class KubeEtcd:
     def control(self, arrived=()):
         """Run the controllers once. A call without new objects stands for a pause."""
         self.unseen = [*self.unseen, *arrived] if arrived else []
-        examined = {owner.uid for each in arrived for owner in each.owners}
-        doomed = [
-            each
-            for each in self.unseen
-            if each.uid in examined and {owner.uid for owner in each.owners} & self.deleted_owners
-        ]
+        owners_of_arrived = {owner.uid for each in arrived for owner in each.owners}
+
+        def had_owner_deleted(each):
+            return any(owner.uid in self.deleted_owners for owner in each.owners)
+
+        doomed = [each for each in self.unseen if each.uid in owners_of_arrived and had_owner_deleted(each)]
         while doomed := doomed or self._garbage():
             self.collected += doomed
             self.delete(*doomed)
@@ -155,7 +165,8 @@ class KubeEtcd:
         def is_abandoned(each):
             if claim := each.body.get("spec", {}).get("claimRef"):
                 return claim["uid"] not in uids
-            return each.owners and not {owner.uid for owner in each.owners} & (uids | self.overwritten)
+            has_owner_left = any(owner.uid in uids or owner.uid in self.overwritten for owner in each.owners)
+            return each.owners and not has_owner_left
 
         return [
             each
@@ -216,8 +227,8 @@ class Kubernetes:
         path = folder.path / record.name
         rows = (
             # etcd's row: the revision as MAIN_SUB, and a KeyValue whose field 1 is the key and 5 the value.
-            (b"%s_%s" % (number.to_bytes(8), bytes(8)), message({1: key, 5: value}))
-            for number, (key, (value, _, _)) in enumerate(self.etcd.history[-1].items(), 1)
+            (b"%s_%s" % (number.to_bytes(8), bytes(8)), message({1: key, 5: state.value}))
+            for number, (key, state) in enumerate(self.etcd.history[-1].items(), 1)
         )
         write_database(path, {b"key": rows})
         append_checksum(path)

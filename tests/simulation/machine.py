@@ -93,7 +93,7 @@ class Machine:
         """The unit's state as systemd reports it."""
         return UnitState(
             active=self.active(),
-            sub="running" if self.running else "auto-restart" if self.looping else "dead",
+            sub=self._sub_state(),
             result="exit-code" if self.failed and not self.running else "success",
             enabled="enabled" if self.unit else "",
             fragment=Layout.UNIT if self.unit else "",
@@ -107,21 +107,28 @@ class Machine:
         """The unit's ActiveState."""
         if self.running:
             return "active" if self.ready or self.loading else "activating"
-        return "activating" if self.looping else "failed" if self.failed else "inactive"
+        if self.looping:
+            return "activating"
+        return "failed" if self.failed else "inactive"
+
+    def _sub_state(self) -> str:
+        if self.running:
+            return "running"
+        return "auto-restart" if self.looping else "dead"
 
     def installed(self) -> UnitConfig:
         """The settings on the unit's command line."""
         return UnitConfig(
-            self.flag("data-dir"),
-            self.flag("wal-dir").removesuffix("/wal"),
-            self.flag("cert-file").removesuffix("/pki/current/server.crt"),
-            "/usr/local/bin/etcdctl",
-            self.flag("listen-client-urls").partition(",")[0],
-            self.flag("initial-cluster-token"),
-            tuple(filter(None, self.flag("initial-cluster").split(","))),
+            data=self.flag("data-dir"),
+            wal=self.flag("wal-dir").removesuffix("/wal"),
+            config=self.flag("cert-file").removesuffix("/pki/current/server.crt"),
+            etcdctl="/usr/local/bin/etcdctl",
+            endpoint=self.flag("listen-client-urls").partition(",")[0],
+            token=self.flag("initial-cluster-token"),
+            listed=tuple(filter(None, self.flag("initial-cluster").split(","))),
         )
 
-    # -- the wire ------------------------------------------------------------------------------
+    # -- certificates --------------------------------------------------------------------------
 
     def file(self, name: str) -> str:
         """Return the content of a file below `pki/current`; empty if it is missing."""
@@ -132,9 +139,13 @@ class Machine:
     def visible_paths(self) -> dict[str, PathState]:
         """Return all paths, including those reached through the link `pki/current`."""
         link = self.paths.get(f"{PKI}/current")
-        place = f"{PKI}/{link.target}/" if link else "none"  # no path starts with "none"
+        if link is None:
+            return dict(self.paths)
+        target = f"{PKI}/{link.target}/"
         through_link = {
-            p.replace(place, f"{PKI}/current/"): s for p, s in self.paths.items() if p.startswith(place)
+            path.replace(target, f"{PKI}/current/"): state
+            for path, state in self.paths.items()
+            if path.startswith(target)
         }
         return self.paths | through_link
 

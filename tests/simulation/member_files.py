@@ -66,10 +66,11 @@ class MemberData:
     def entries(self):
         """List the term, the type and the data of each entry."""
         founding = [(1, *change_member(ADD, member)) for member in self.founders]
-        led = [publish(self.birth), *map(put, self.keys), *self.later] if self.birth else []
-        return founding + [(TERM, *entry) for entry in led]
+        after_election = [publish(self.birth), *map(put, self.keys), *self.later] if self.birth else []
+        return founding + [(TERM, *entry) for entry in after_election]
 
     def log(self):
+        """Return the content of the write-ahead log. The numbers in `message` are protobuf fields."""
         records = [(wal.CRC, b""), (wal.METADATA, message({1: self.member, 2: self.cluster}))]
         for index, (term, kind, data) in enumerate(self.entries, 1):
             records.append((wal.ENTRY, message({1: kind, 2: term, 3: index, 4: data})))
@@ -91,7 +92,10 @@ class MemberData:
         # The last applied entry: founding entries, the publish request, then the writes.
         index = len(self.founders) + bool(self.birth) + len(applied)
         buckets = {
-            b"key": [_revision(number, key) for number, key in enumerate((*self.restored, *applied), 2)],
+            # The first write gets revision 2.
+            b"key": [
+                _revision(number, key) for number, key in enumerate((*self.restored, *applied), start=2)
+            ],
             b"members": sorted((b"%x" % member, b"{}") for member in self.founders),
             b"meta": [(b"consistent_index", index.to_bytes(8))],
         }
@@ -122,7 +126,8 @@ def replayed_keys(folder):
     """Return the keys that etcd would have after the replay which is prepared in this folder."""
     requests = MemberLog([folder / replay.LOG]).requests(after=0)
     in_base = [revision.key for revision in Revisions(folder / replay.BASE)]
-    return [key.decode() for key in in_base + [key for request in requests for key in written_keys(request)]]
+    in_log = [key for request in requests for key in written_keys(request)]
+    return [key.decode() for key in in_base + in_log]
 
 
 def _revision(number, key):

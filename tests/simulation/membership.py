@@ -49,13 +49,13 @@ class MembershipWorld(ClusterWorld):
     most_learners: int = 0  # the most learners that the list has had at once
     removed_leading: list[str] = field(default_factory=list)
     """The members that were the leader when their removal was requested."""
-    slow: bool = False
+    loads_slowly: bool = False
     """Whether a process needs time to load its data."""
-    forgets: bool = False
+    loses_leaders_removal: bool = False
     """Whether a removal of the leader is lost in the election that it causes."""
     outages: list[str] = field(default_factory=list)
     """The steps after which no leader could be elected."""
-    numbers: Iterator[int] = field(default_factory=lambda: iter(range(0xABC0, 0xFFFF)))
+    free_ids: Iterator[int] = field(default_factory=lambda: iter(range(0xABC0, 0xFFFF)))
     """The IDs for new members. An `itertools.count` would not do, because Python 3.14 cannot copy one."""
 
     # -- the member list -----------------------------------------------------------------------
@@ -84,16 +84,16 @@ class MembershipWorld(ClusterWorld):
 
     def serving_voters(self) -> int:
         """Return the number of voters that serve."""
-        return sum(self.votes(m.name) for m in self._connected_members(self.leader)) if self.leader else 0
+        return self._voters_with(self.leader) if self.leader else 0
 
     def listing(self) -> tuple[Member, ...]:
         members = (
             Member(
-                entry.id,
-                entry.name,
-                (entry.peer,),
-                (entry.peer.replace("2380", "2379"),) if entry.started else (),
-                entry.learner,
+                id=entry.id,
+                name=entry.name,
+                peer_urls=(entry.peer,),
+                client_urls=(entry.peer.replace("2380", "2379"),) if entry.started else (),
+                learner=entry.learner,
             )
             for entry in self.roster.values()
         )
@@ -115,11 +115,12 @@ class MembershipWorld(ClusterWorld):
         self._link()
         majority = quorum(len(self.voters()))
         return [
-            m.name
-            for m in self.members()
-            if self.votes(m.name)
-            and sum(self.votes(other.name) for other in self._connected_members(m.name)) >= majority
+            m.name for m in self.members() if self.votes(m.name) and self._voters_with(m.name) >= majority
         ]
+
+    def _voters_with(self, name: str) -> int:
+        """Count the voters among a member and the peers that it is connected to."""
+        return sum(self.votes(machine.name) for machine in self._connected_members(name))
 
     def settle(self) -> None:
         super().settle()
@@ -140,7 +141,8 @@ class MembershipWorld(ClusterWorld):
 
     def start(self, name: str) -> None:
         machine = self.machines[name]
-        if not self.roster or (machine.marker and machine.log is None):
+        is_wiped = machine.marker and machine.log is None
+        if not self.roster or is_wiped:
             super().start(name)
             return
         if machine.running:
@@ -151,7 +153,7 @@ class MembershipWorld(ClusterWorld):
             machine.failed = True
             return
         machine.peer = machine.flag("initial-advertise-peer-urls")
-        machine.loading = self.slow and bool(machine.log)
+        machine.loading = self.loads_slowly and bool(machine.log)
         super().start(name)
 
     def _begin(self, machine: Machine) -> None:
@@ -205,11 +207,10 @@ class MembershipWorld(ClusterWorld):
     def enlist(self, url: str, *, learner: bool) -> MemberEntry:
         """Add a member to the list, under etcd's conditions."""
         voters = len(self.voters())
-        assert self.serving_voters() >= (quorum(voters + 1) if voters > 1 else 1), (
-            "etcdserver: unhealthy cluster"
-        )
+        needed = quorum(voters + 1) if voters > 1 else 1
+        assert self.serving_voters() >= needed, "etcdserver: unhealthy cluster"
         assert not any(entry.learner for entry in self.roster.values()), "too many learner members"
-        own_entry = MemberEntry(next(self.numbers), "", url, learner=learner, started=False)
+        own_entry = MemberEntry(next(self.free_ids), name="", peer=url, learner=learner, started=False)
         self.roster[own_entry.id] = own_entry
         self.settle()
         return own_entry
@@ -229,7 +230,7 @@ class MembershipWorld(ClusterWorld):
         name = next((name for name, owner_id in self.member_id_on.items() if owner_id == id), "")
         if name and self.leader == name:
             self.removed_leading.append(name)
-            if self.forgets:
+            if self.loses_leaders_removal:
                 return
         del self.roster[id]
         if name and self.machines[name].running:
@@ -247,7 +248,8 @@ class MembershipWorld(ClusterWorld):
             return host
         host = replace(host, halting=machine.halting)
         if host.written_by:  # a new peer URL changes no ID in a log
-            member = self.member_id_on.get(machine.name, host.written_by[1])
+            _, id_from_peer_url = host.written_by
+            member = self.member_id_on.get(machine.name, id_from_peer_url)
             host = replace(host, written_by=(self.cluster, member))
         leader = self.entry(self.leader) if self.leader else None
         if host.endpoint and own_entry:

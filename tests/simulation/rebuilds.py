@@ -35,9 +35,9 @@ from etcdctl_remote.operations.recovery import (
     undo,
     undo_renames,
 )
-from etcdctl_remote.releases.acquire import Archive
 from etcdctl_remote.tasks.deploy import START
 from tests.simulation.attached import AttachedWorld, attached_session
+from tests.simulation.builders import FAKE_ARCHIVE
 from tests.simulation.cluster import Crash
 from tests.simulation.consent import unattended_consent
 from tests.simulation.deployment import Deployment, new_deployment
@@ -119,10 +119,11 @@ class Operator:
     def kill_before(self, title, task):
         """Kill the task before the first stage whose title starts with `title`."""
         stages = task(self.copy()).stages
-        place = next(place for place, stage in enumerate(stages) if stage.title.startswith(title))
-        self.kill(task, sum(len(stage.steps) for stage in stages[:place]))
+        index = next(index for index, stage in enumerate(stages) if stage.title.startswith(title))
+        self.kill(task, steps=sum(len(stage.steps) for stage in stages[:index]))
 
     def kill(self, task, steps):
+        """Run `task(self)`, and kill it after this many steps."""
         self.world.steps_until_kill = steps
         with pytest.raises(Crash):
             task(self)
@@ -155,6 +156,7 @@ class Operator:
 
 
 def new_operator(installation, folder, monkeypatch, size=3):
+    """Deploy a cluster and return its `Operator`. `installation` is "ours" or "attached"."""
     deployment = new_deployment(folder, size)
     snapshots = {folder / "old": ["first"], folder / "other": ["other"]}
     for path in snapshots:
@@ -175,7 +177,7 @@ def read_simulated_data(monkeypatch, world_of, waits=()):
     for module in (ending, rebuild):
         monkeypatch.setattr(module, "verify_members", lambda *_: None)
     monkeypatch.setattr(drill.DrillSite, "possible", False)
-    monkeypatch.setattr(apply, "acquire_for_hosts", lambda *_: Archive(Path("etcd.tar.gz"), "0" * 64, 1))
+    monkeypatch.setattr(apply, "acquire_for_hosts", lambda *_: FAKE_ARCHIVE)
     skip_settling(monkeypatch)
     _advance_clocks(monkeypatch, waits)
 

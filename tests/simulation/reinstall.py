@@ -100,14 +100,15 @@ class ReinstallWorld(SiteWorld):
         old = self.old[machine.name]
         if old.data is None:
             return host
-        return replace(host, data=Data.MEMBER, foreign=(Foreign(DATA, old.running, unit=OLD_UNIT.name),))
+        return replace(host, data=Data.MEMBER, foreign=(Foreign(DATA, runs=old.running, unit=OLD_UNIT.name),))
 
 
 def first_logs(state):
     """Return the logs that our members write at their first start. They begin with no snapshot."""
-    tail = Tail(1, 3, HardState(1, 0, 3), 100, 0, 1)  # term 1, and three entries, one for each founder
+    # Three entries, one for each founder.
+    tail = Tail(term=1, index=3, state=HardState(term=1, commit=3), end=100, crc=0, member=1)
     names = (name for name in state.installed if state.hosts[name].data is Data.MEMBER)
-    return {name: Survivor(name, tail, FIRST_FILE, datetime.now(UTC), 1000) for name in names}
+    return {name: Survivor(name, tail, FIRST_FILE, written=datetime.now(UTC), size=1000) for name in names}
 
 
 def failed_site(folder, monkeypatch) -> Terminal:

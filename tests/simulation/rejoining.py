@@ -7,7 +7,6 @@ from dataclasses import dataclass, field, replace
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.observed.diagnosis.split import without_split
 from etcdctl_remote.observed.host.file_state import Marker
-from etcdctl_remote.observed.host.unit_state import UnitConfig
 from etcdctl_remote.observed.member.member_state import Endpoint, Member
 from etcdctl_remote.plan.steps.api_server import StartApiServer, StopApiServer
 from etcdctl_remote.plan.steps.first_start import ReceiveData, UseReceivedData
@@ -15,16 +14,15 @@ from etcdctl_remote.plan.steps.install import InstallRelease
 from etcdctl_remote.plan.steps.membership import AddLearner
 from etcdctl_remote.plan.steps.next_start import TryNextStart
 from etcdctl_remote.plan.steps.node import Remove
-from tests.simulation.attached import RUNNER
-from tests.simulation.machine import DATA
+from tests.simulation.attached import THEIR_UNIT_CONFIG
 from tests.simulation.membership import MembershipWorld
 
 
 @dataclass
 class RejoinWorld(MembershipWorld):
     stopped_api_servers: set[str] = field(default_factory=set)
-    # Those that ran while their etcd was a cluster of one.
     stale_api_servers: set[str] = field(default_factory=set)
+    """The API servers that ran while their etcd was a cluster of one."""
     alone: set[str] = field(default_factory=set)
     """The hosts whose data is that of a cluster of one."""
     received: dict[str, int] = field(default_factory=dict)
@@ -50,14 +48,14 @@ class RejoinWorld(MembershipWorld):
             super().start(name)
 
     def observe(self, wanted_paths=None, dials=()):
-        return without_split(super().observe(None, dials))
+        return without_split(super().observe(wanted_paths=None, dials=dials))
 
     def _host(self, machine, dialled):
         name = machine.name
         host = super()._host(machine, dialled)
         host = replace(
             host,
-            installed=UnitConfig(DATA, "", "", "", "", runner=RUNNER),
+            installed=THEIR_UNIT_CONFIG,
             releases=frozenset(),
             unit=replace(host.unit, flags=(f"--initial-cluster={name}={machine.peer}",)),
             paths={path: file for path, file in host.paths.items() if path == Layout.PENDING_CHANGE},
@@ -67,8 +65,23 @@ class RejoinWorld(MembershipWorld):
         )
         if not (name in self.alone and machine.running):
             return host
-        own = Member(self.member_id_on[name], name, (machine.peer,), (machine.peer,))
-        endpoint = Endpoint(self.cluster, own.id, "3.6.14", own.id, 2, 4, 4, 1, 1, False, 1)
+        # It leads its own cluster of one.
+        own = Member(
+            id=self.member_id_on[name], name=name, peer_urls=(machine.peer,), client_urls=(machine.peer,)
+        )
+        endpoint = Endpoint(
+            cluster_id=self.cluster,
+            member_id=own.id,
+            version="3.6.14",
+            leader=own.id,
+            raft_term=2,
+            raft_index=4,
+            raft_applied=4,
+            db_size=1,
+            db_in_use=1,
+            learner=False,
+            revision=1,
+        )
         return replace(host, endpoint=endpoint, members=(own,), own_members=(own,))
 
     def _remove_member(self, id):

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from pathlib import Path
@@ -30,12 +30,12 @@ from etcdctl_remote.plan.steps.release import (
 )
 from etcdctl_remote.plan.steps.trial_start import TrialStart
 from etcdctl_remote.releases.acquire import Archive
-from tests.simulation.builders import blank_world
+from tests.simulation.builders import FAKE_ARCHIVE, blank_world
 from tests.simulation.cluster import ClusterWorld, run
 from tests.simulation.deployment import INVENTORY, Deployment
 from tests.simulation.machine import Machine
 
-LINK = "/usr/local/bin/etcd"
+ETCD_LINK = "/usr/local/bin/etcd"
 RELEASE_STEPS = (
     TrialStart,
     CheckV2Store,
@@ -81,11 +81,12 @@ class ReleaseWorld(ClusterWorld):
         if exit_reason:
             self.ends.append(f"{name} {new}: {exit_reason}")
             machine.failed = True
-            machine.starts = machine.starts + 1
+            machine.starts += 1
             self.settle()
             return
         old = self.runs.get(name, new)
-        assert not (new.line == "3.6" and old.line == "3.5" and old < Version(3, 5, 32)), "members get lost"
+        is_early_3_5 = old.line == "3.5" and old < Version(3, 5, 32)
+        assert not (new.line == "3.6" and is_early_3_5), "members get lost"
         assert not (self.downgrade and machine.log in (None, [])), (
             "etcd: incompatible with current running cluster"
         )
@@ -107,9 +108,9 @@ class ReleaseWorld(ClusterWorld):
         unknown = [flag for flag in _flags(machine) if not settings.flags()[flag].known_to(new)]
         if unknown:
             return f"unknown flags {unknown}"
-        if self.agreed and new.minor < int(self.agreed[2:]):  # "3.6"[2:] is the minor version
+        if self.agreed and new.minor < _minor(self.agreed):
             return f"lower than the cluster version {self.agreed}"
-        if self.agreed and new.minor > int(self.agreed[2:]) + 1:
+        if self.agreed and new.minor > _minor(self.agreed) + 1:
             return f"two lines above the cluster version {self.agreed}"
         if new.minor >= 6 and name in self.v2:
             return "v2 data"
@@ -120,7 +121,7 @@ class ReleaseWorld(ClusterWorld):
 
     @staticmethod
     def _linked_version(machine: Machine) -> Version:
-        match = re.search(r"/v([0-9.]+)/", machine.paths[LINK].target or "")
+        match = re.search(r"/v([0-9.]+)/", machine.paths[ETCD_LINK].target or "")
         assert match
         return Version.parse(match[1])
 
@@ -135,15 +136,16 @@ class ReleaseWorld(ClusterWorld):
             self.downgrade = ""
         if not self.downgrade and low > self.agreed:
             self.looks_to_agree -= 1
-            self.agreed = low if self.looks_to_agree < 0 else self.agreed
+            if self.looks_to_agree < 0:
+                self.agreed = low
 
     def _do(self, step: Step) -> None:
         if isinstance(step, RELEASE_STEPS):
-            self._ask(step)
+            self._do_release_step(step)
         else:
             super()._do(step)
 
-    def _ask(self, step: Step) -> None:
+    def _do_release_step(self, step: Step) -> None:
         machine = self.machines[step.host]
         match step:
             case TrialStart(version=version, words=words):
@@ -162,7 +164,7 @@ class ReleaseWorld(ClusterWorld):
                 self.snapshots.append(str(step.into))
             case EnableDowngrade(line=line):
                 assert self.runs[step.host].minor >= 6, "3.5 knows no downgrade"
-                assert int(self.agreed[2:]) - int(line[2:]) == 1 or self.downgrade == line
+                assert _minor(self.agreed) - _minor(line) == 1 or self.downgrade == line
                 self.downgrade = self.agreed = line
                 self.unread -= {name for name, runs in self.runs.items() if runs.minor >= 6}
             case CancelDowngrade():
@@ -177,8 +179,8 @@ class ReleaseWorld(ClusterWorld):
 
     # -- what an observation sees --------------------------------------------------------------
 
-    def _endpoint(self, machine: Machine, ids: Mapping[str, int], led: bool) -> Endpoint:
-        endpoint = super()._endpoint(machine, ids, led)
+    def _endpoint(self, machine: Machine, ids: Mapping[str, int], has_leader: bool) -> Endpoint:
+        endpoint = super()._endpoint(machine, ids, has_leader)
         runs = self.runs[machine.name]
         if runs.minor < 6:
             return replace(endpoint, version=str(runs))
@@ -194,10 +196,10 @@ class ReleaseWorld(ClusterWorld):
         program = f"/opt/etcd/v{self.runs[machine.name]}/etcd" if machine.running else None
         return replace(host, unit=replace(host.unit, program=program))
 
-    def observe(
-        self, wanted_paths: Mapping[str, Collection[str]] | None = None, dials: Collection[str] = ()
-    ) -> ClusterState:
-        return super().observe(wanted_paths, dials)
+
+def _minor(line: str) -> int:
+    """Return 6 for "3.6"."""
+    return int(line.removeprefix("3."))
 
 
 def _flags(machine: Machine) -> list[str]:
@@ -216,9 +218,7 @@ def release_deployment(folder: Path, version: str, size: int = 3, settings: str 
     now = datetime.now(UTC)
     store = Store.beside(cluster)
     store.save(store.prepare(cluster, now))
-    desired = DesiredState(
-        cluster, store.prepare(cluster, now), {"amd64": Archive(Path("etcd.tar.gz"), "0" * 64, 1)}
-    )
+    desired = DesiredState(cluster, store.prepare(cluster, now), {"amd64": FAKE_ARCHIVE})
     world = ReleaseWorld(blank_world(desired).machines, clock=now)
     run(planner.plan(desired, world.observe()), world)
     world.write("first")
@@ -237,4 +237,4 @@ def fake_archives(
     session: Any, releases: Any, state: ClusterState, dry_run: bool, why: Any = None
 ) -> dict[tuple[str, Version], Archive]:
     """Return made-up archives instead of downloading them."""
-    return {("amd64", version): Archive(Path("etcd.tar.gz"), "0" * 64, 1) for version in releases}
+    return {("amd64", version): FAKE_ARCHIVE for version in releases}

@@ -27,8 +27,7 @@ from tests.simulation.machine import IDENTITY, MARKER, Machine
 
 # Saved at import, because a `Terminal` replaces the `run` of every step.
 SEND_AUTH_REQUESTS = ChangeAuth.run
-# The scripts whose output is always empty here.
-FIND_NOTHING = (
+SCRIPTS_WITHOUT_OUTPUT = (
     "observe/evidence",
     "preflight/packages",
     "releases/read_v2",
@@ -92,7 +91,7 @@ class SiteWorld(ClusterWorld):
             case Reload():
                 self.clients[step.host].links["loaded"] = step.files
             case ChangeAuth():
-                SEND_AUTH_REQUESTS(step, None, None)
+                SEND_AUTH_REQUESTS(step, None, None)  # it needs no host and no progress
             case TakeBackup():
                 self.manifests[step.host] = _manifest(self.machines[step.host])
             case _:
@@ -102,11 +101,8 @@ class SiteWorld(ClusterWorld):
         host = replace(super()._host(machine, dialled), scheduled=has_timer(machine))
         accounts = accounts_in(machine.log)
         # With auth on, a member denies the requests of a host whose certificate is not that of a root user.
-        if (
-            host.endpoint
-            and accounts.enabled
-            and not accounts.is_root(common_name(machine.file("etcdctl.crt")))
-        ):
+        needs_root = host.endpoint and accounts.enabled
+        if needs_root and not accounts.is_root(common_name(machine.file("etcdctl.crt"))):
             denial = "etcdserver: user name not found"
             return replace(host, endpoint=None, members=None, endpoint_error=denial, members_error=denial)
         return host
@@ -141,7 +137,7 @@ class SiteHost(NamedHost):
             "clients/patroni": lambda: "patroni 4.1.3",
             "backups/list": self._schedule,
             "etcdctl/hash": lambda *_: '[{"HashKV": {"header": {"revision": 1}, "hash": 1}}]',
-            **dict.fromkeys(FIND_NOTHING, lambda *_: ""),
+            **dict.fromkeys(SCRIPTS_WITHOUT_OUTPUT, lambda *_: ""),
         }
         for name, answer in answers.items():
             if command.script == scripts.load(name):

@@ -16,7 +16,7 @@ from etcdctl_remote.plan.step import Step
 from etcdctl_remote.plan.steps.data import ASIDE
 from etcdctl_remote.plan.steps.edit_snapshot import EditSnapshot
 from etcdctl_remote.plan.steps.recover import SnapshotFromData
-from etcdctl_remote.plan.steps.restore import IDENTITY as BESIDE
+from etcdctl_remote.plan.steps.restore import IDENTITY as IDENTITY_COPY
 from etcdctl_remote.plan.steps.restore import RAISE, PrepareData, PutBack, SwapData
 from tests.simulation.cluster import ClusterWorld
 from tests.simulation.machine import DATA, IDENTITY, MARKER, Machine
@@ -24,7 +24,7 @@ from tests.simulation.machine import DATA, IDENTITY, MARKER, Machine
 TokenAndLog = tuple[str, list[str] | None]
 """A cluster token, and a member's log or None if it has no data."""
 
-LINK = PathState("link", target="identity")
+MARKER_LINK = PathState("link", target="identity")
 
 
 def restored_revision(words: Sequence[str], revision: int) -> int:
@@ -61,16 +61,16 @@ class SnapshotWorld(ClusterWorld):
                 # Restored data stays in the term RESTORED until its first election.
                 term = self.terms.get(token, RESTORED) if token else 2
                 tail = Tail(
-                    term,
-                    8 + len(log or ()),  # the last index
-                    HardState(term, 0, 1),
-                    100,  # the log's size in bytes
-                    0,  # its checksum
-                    int(name[1:]),  # the member's ID
+                    term=term,
+                    index=8 + len(log or ()),
+                    state=HardState(term=term, commit=1),
+                    end=100,
+                    crc=0,
+                    member=int(name[1:]),
                     cluster=hash(token) & 0xFFFF,
                     restored=bool(token),
                 )
-                survivors[name] = Survivor(name, tail, FIRST_FILE, datetime.now(UTC), 1000)
+                survivors[name] = Survivor(name, tail, FIRST_FILE, written=datetime.now(UTC), size=1000)
         return survivors
 
     def holds(self) -> list[list[str] | None]:
@@ -80,9 +80,8 @@ class SnapshotWorld(ClusterWorld):
     def settle(self) -> None:
         candidates = self._electable()
         if candidates and self.leader not in candidates:
-            self.acknowledged = max(
-                (each.log or [] for each in self._connected_members(candidates[0])), key=len
-            )
+            logs = [each.log or [] for each in self._connected_members(candidates[0])]
+            self.acknowledged = max(logs, key=len)
         super().settle()
         if self.leader:
             self.terms.setdefault(self.machines[self.leader].token, 2)
@@ -105,38 +104,38 @@ class SnapshotWorld(ClusterWorld):
                 revision = restored_revision(words, self.raised.get(snapshot, 0) + len(log))
                 self.raised[token] = revision - len(log)
             case SwapData(places=places, mark=text):
-                key = step.host, places.old_data_stamp
                 # A rerun keeps the original data, and moves the earlier run's data aside under another stamp.
-                key = (step.host, places.superseded_stamp) if key in self.kept else key
-                self._swap(machine, key, self.restored.pop(step.host))
+                is_rerun = (step.host, places.old_data_stamp) in self.kept
+                stamp = places.superseded_stamp if is_rerun else places.old_data_stamp
+                self._swap(machine, stamp, new_data=self.restored.pop(step.host))
                 self._write(machine, [FileSpec(IDENTITY, text.encode())])
-                machine.paths[MARKER] = LINK
+                machine.paths[MARKER] = MARKER_LINK
             case PutBack(places=places) if (step.host, places.old_data_stamp) in self.kept:
-                mark = self._forget(machine, places.old_data_stamp)
-                self._swap(
-                    machine,
-                    (step.host, places.superseded_stamp),
-                    self.kept.pop((step.host, places.old_data_stamp)),
-                )
+                old_identity = self._delete_aside(machine, places.old_data_stamp)
+                old_data = self.kept.pop((step.host, places.old_data_stamp))
+                self._swap(machine, places.superseded_stamp, new_data=old_data)
                 machine.paths.pop(MARKER, None)
-                if mark:
-                    machine.paths |= {IDENTITY: mark, MARKER: LINK}
+                if old_identity:
+                    machine.paths |= {IDENTITY: old_identity, MARKER: MARKER_LINK}
             case PutBack():
                 pass
             case _:
                 super()._do(step)
 
-    def _swap(self, machine: Machine, key: tuple[str, str], new_data: TokenAndLog) -> None:
-        """Move a machine's data aside under `key`, and put `new_data` in its place."""
+    def _swap(self, machine: Machine, stamp: str, new_data: TokenAndLog) -> None:
+        """Move a machine's data aside under `stamp`, and put `new_data` in its place."""
         assert not machine.running, "data was taken from under a running member"
-        self.kept[key] = machine.token, machine.log
+        had_data = machine.log is not None
+        self.kept[machine.name, stamp] = machine.token, machine.log
         machine.token, machine.log = new_data
         self.history.add(machine.name)
-        # The file `whole` marks a folder that has all of the old data.
-        for name in ("whole", *(["member"] if self.kept[key][1] is not None else [])):
-            machine.paths[f"{DATA}/{ASIDE}.{key[1]}/{name}"] = PathState("other")
+
+        aside = f"{DATA}/{ASIDE}.{stamp}"
+        machine.paths[f"{aside}/whole"] = PathState("other")  # marks a folder that has all of the old data
+        if had_data:
+            machine.paths[f"{aside}/member"] = PathState("other")
         if MARKER in machine.paths:
-            machine.paths[f"{DATA}/{ASIDE}.{key[1]}/{BESIDE}"] = machine.paths[IDENTITY]
+            machine.paths[f"{aside}/{IDENTITY_COPY}"] = machine.paths[IDENTITY]
 
     def data_at(self, name: str, place: str) -> TokenAndLog:
         """Return the data at a path, which is the data directory or a folder that was moved aside."""
@@ -144,8 +143,8 @@ class SnapshotWorld(ClusterWorld):
         stamp = place.partition(f"/{ASIDE}.")[2]
         return self.kept[name, stamp] if stamp else (machine.token, machine.log)
 
-    def _forget(self, machine: Machine, stamp: str) -> PathState | None:
+    def _delete_aside(self, machine: Machine, stamp: str) -> PathState | None:
         """Delete a folder that was moved aside, and return the identity file that it had."""
         place = f"{DATA}/{ASIDE}.{stamp}/"
         gone = {path: machine.paths.pop(path) for path in list(machine.paths) if path.startswith(place)}
-        return gone.get(place + BESIDE)
+        return gone.get(place + IDENTITY_COPY)

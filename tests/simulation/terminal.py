@@ -39,22 +39,26 @@ from etcdctl_remote.operations.connect import git_secrets, other_owners
 from etcdctl_remote.pki import reading
 from etcdctl_remote.plan import execute, steps
 from etcdctl_remote.preflight import checks
-from etcdctl_remote.releases.acquire import Archive
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.tasks.collection import all_tasks
 from etcdctl_remote.tasks.runner import checked_session
 from etcdctl_remote.tasks.runner.inventory_choice import ENVIRONMENT
 from tests.simulation.accounts import EtcdConnection, accounts_in
+from tests.simulation.builders import FAKE_ARCHIVE
 from tests.simulation.cluster import SimulatedClock
 from tests.simulation.settling import skip_settling
 from tests.simulation.site import SiteWorld, common_name
 
 CONTEXT = Context()
-TYPED = "(typed the name of the cluster, for this risk:)"
+# What the transcript keeps of standard error: an error with all that follows it, warnings, and unfinished changes.
+_MESSAGES = re.compile(r"^(?:error:(?s:.*)|warning: .*\n|unfinished: .*\n)", re.MULTILINE)
+TYPED = "(typed the name of the cluster, for this risk:)"  # begins a line of the transcript
 
 
 @dataclass(frozen=True)
 class Answer:
+    """The exit code and the output of a command line."""
+
     code: int
     out: str
     err: str
@@ -91,9 +95,7 @@ class Terminal:
             except Exit as end:
                 code = end.code
         stdout = out.getvalue()
-        messages = "".join(
-            re.findall(r"^(?:error:(?s:.*)|warning: .*\n|unfinished: .*\n)", err.getvalue(), re.M)
-        )
+        messages = "".join(_MESSAGES.findall(err.getvalue()))
         self.transcript.append(f"$ {line}\n{stdout}{messages}[exit {code}]")
         if "Traceback" in err.getvalue():
             raise AssertionError(f"`{line}` has crashed:\n{err.getvalue()[-1500:]}")
@@ -127,7 +129,9 @@ class Terminal:
 
         def save(title: str) -> None:
             files = {path: path.read_bytes() for path in self.folder.rglob("*") if _is_state(path)}
-            if (state := (len(self.world.done), files)) not in saved_states:
+            steps_done = len(self.world.done)
+            state = steps_done, files
+            if state not in saved_states:
                 saved_states.append(state)
                 moments.append(self.save(title))
 
@@ -217,7 +221,7 @@ def _connect_hosts(terminal: Terminal, patch) -> None:
     patch(Observer, "observe", observe)
     patch(Observer, "examine", lambda observer, state: state)
     patch(Observer, "certificates", lambda observer: {})
-    patch(apply, "acquire_for_hosts", lambda *_: Archive(Path("etcd.tar.gz"), "0" * 64, 1))
+    patch(apply, "acquire_for_hosts", lambda *_: FAKE_ARCHIVE)
 
 
 def _connect_steps(terminal: Terminal, patch) -> None:
@@ -232,6 +236,7 @@ def _connect_steps(terminal: Terminal, patch) -> None:
         )
 
     patch(execute, "Executor", executor)
+    # Every class of step is applied to the world, instead of running on its host.
     for module in pkgutil.iter_modules(steps.__path__, f"{steps.__name__}."):
         for _, kind in inspect.getmembers(import_module(module.name), inspect.isclass):
             if kind.__module__ == module.name and "run" in vars(kind):
@@ -241,7 +246,7 @@ def _connect_steps(terminal: Terminal, patch) -> None:
 def _connect_etcd(terminal: Terminal, patch) -> None:
     def connect(session, node, caller, **options):
         certificate = caller.certificate.certificate_pem.decode()
-        if not terminal.world.machines[node].takes("client", certificate, None):
+        if not terminal.world.machines[node].takes("client", certificate, clock=None):
             raise ConnectionError("tls alert bad certificate")
         return EtcdConnection(terminal.world, node, common_name(certificate), caller.login)
 
