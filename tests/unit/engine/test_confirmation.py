@@ -11,7 +11,7 @@ import pytest
 
 import etcdctl_remote
 from etcdctl_remote.console.run.plans import document
-from etcdctl_remote.engine import confirmation as module
+from etcdctl_remote.engine import confirmation
 from etcdctl_remote.engine.confirmation import confirm_and_execute
 from etcdctl_remote.engine.session.consent import Consent
 from etcdctl_remote.engine.session.session import ConfirmedSession, Session
@@ -36,7 +36,7 @@ class NoTerminal:
 @pytest.fixture
 def run(make_deployment, monkeypatch):
     """Carry a plan out on a simulated cluster, and return what happened, in order."""
-    cluster = make_deployment()
+    deployment = make_deployment()
 
     def run(plan, **flags):
         events = []
@@ -53,16 +53,15 @@ def run(make_deployment, monkeypatch):
                 session.begin()
                 events.append("changed")
 
-        monkeypatch.setattr(module, "with_canary", canary)
+        monkeypatch.setattr(confirmation, "with_canary", canary)
         monkeypatch.setattr(
-            module, "refuse_unreachable_peers", lambda *_, dry_run: events.append("peers checked")
+            confirmation, "refuse_unreachable_peers", lambda *_, dry_run: events.append("peers checked")
         )
         consent = Consent(lambda plan: events.append("shown"), NoTerminal(), cluster="demo", **flags)
-        # The call returns True if it has executed the plan, which a dry run never does.
-        assert (
-            confirm_and_execute(cluster.session(), consent, plan, cluster.world.observe(), change)
-            != consent.dry_run
+        was_executed = confirm_and_execute(
+            deployment.session(), consent, plan, deployment.world.observe(), change
         )
+        assert was_executed != consent.dry_run
         return events
 
     return run
@@ -126,11 +125,11 @@ def test_no_task_calls_a_shared_check_itself(check):
 
 
 def test_a_task_cannot_execute_a_step_that_it_did_not_show(make_deployment):
-    cluster = make_deployment()
+    deployment = make_deployment()
     other = Plan("reload demo", (Stage("Reload", (LoadUnit("n2"),)),))
     consent = Consent(lambda plan: None, NoTerminal(), yes=True)
-    state = cluster.world.observe()
+    state = deployment.world.observe()
     with pytest.raises(Refused, match="not in the confirmed plan"):
         confirm_and_execute(
-            cluster.session(), consent, PLAN, state, lambda ready: ConfirmedSession.execute(ready, other)
+            deployment.session(), consent, PLAN, state, lambda ready: ConfirmedSession.execute(ready, other)
         )

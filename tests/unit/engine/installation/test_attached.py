@@ -33,9 +33,9 @@ from tests.simulation.fake_hosts import fake_session
 INVENTORY = 'cluster: k8s\nmanaged: false\ncluster_id: a\nversion: "3.6.18"\nnodes: {n1: 192.0.2.1}\n'
 CLUSTER = reader.parse(INVENTORY, Path("inventory.yaml"))
 UNIT = Unit("etcd.service")
-FIRST = RestoreRun("restore", "a.db", "20260102T030405", ("n1",), (0xA, 0xB))
+FIRST_RUN = RestoreRun(task="restore", source="a.db", stamp="20260102T030405", nodes=("n1",), ids=(0xA, 0xB))
 # The later run, because it lists more cluster IDs, although its stamp is earlier.
-SECOND = replace(FIRST, stamp="20250102T030405", ids=(0xA, 0xB, 0xC))
+SECOND_RUN = replace(FIRST_RUN, stamp="20250102T030405", ids=(0xA, 0xB, 0xC))
 
 
 def member(runner=UNIT, flags=None, **options):
@@ -59,6 +59,7 @@ def member(runner=UNIT, flags=None, **options):
     ],
 )
 def test_obstacles(located, facts, message):
+    """`facts` is what the host reports before a restore."""
     (obstacle,) = obstacles_to_new_data(located, HostState("n1"), facts)
     assert message in obstacle
 
@@ -78,8 +79,13 @@ def test_other_runners_get_their_own_way(located, advice):
     assert advice in refused.value.hint
 
 
+def record(*, unfinished=None, last=None):
+    """Return one host's record: its unfinished run, and its last finished one."""
+    return unfinished, last
+
+
 def read(*records):
-    """Read the records of the hosts n0, n1, …. Each record is a pair (unfinished run, last run); either may be None."""
+    """Return what the program concludes from these records of the hosts n0, n1, …."""
 
     def host(name, runs):
         files = (write_step(name, "/record", run).files[0].data if run else b"" for run in runs)
@@ -91,23 +97,30 @@ def read(*records):
 
 
 def test_the_newest_record_counts_whatever_its_date():
-    assert read((None, FIRST), (SECOND, FIRST)) == Restores(SECOND, FIRST)
-    assert read((FIRST, None), (None, SECOND)) == Restores(None, SECOND, returned_hosts=("n0",))
+    restores = read(record(last=FIRST_RUN), record(unfinished=SECOND_RUN, last=FIRST_RUN))
+    assert restores == Restores(unfinished=SECOND_RUN, last=FIRST_RUN)
+
+    restores = read(record(unfinished=FIRST_RUN), record(last=SECOND_RUN))
+    assert restores == Restores(last=SECOND_RUN, returned_hosts=("n0",))
 
 
 def test_a_host_that_was_away_does_not_open_a_run_again():
-    serving = replace(SECOND, serving=True)
-    assert read((SECOND, FIRST), (serving, FIRST)) == Restores(serving, FIRST)
-    assert read((SECOND, FIRST), (None, SECOND)) == Restores(None, SECOND, returned_hosts=("n0",))
+    was_away = record(unfinished=SECOND_RUN, last=FIRST_RUN)
+    serving = replace(SECOND_RUN, serving=True)
+    restores = read(was_away, record(unfinished=serving, last=FIRST_RUN))
+    assert restores == Restores(unfinished=serving, last=FIRST_RUN)
+
+    restores = read(was_away, record(last=SECOND_RUN))
+    assert restores == Restores(last=SECOND_RUN, returned_hosts=("n0",))
 
 
 def test_the_record_of_another_cluster_is_ignored():
-    assert read((replace(FIRST, ids=(1, 2)), None)) == Restores()  # the inventory's ID is 0xA
+    assert read(record(unfinished=replace(FIRST_RUN, ids=(1, 2)))) == Restores()  # the inventory's ID is 0xA
 
 
 def test_a_stamp_cannot_name_another_path():
     with pytest.raises(Refused, match="is damaged"):
-        read((replace(FIRST, stamp="20260102T030405/../.."), None))
+        read(record(unfinished=replace(FIRST_RUN, stamp="20260102T030405/../..")))
 
 
 @pytest.mark.parametrize("id", [0xABC, 0x123, 0x1E5])  # YAML could read 123 and 1e5 as numbers

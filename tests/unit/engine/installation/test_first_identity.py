@@ -36,4 +36,5 @@ def test_the_advice_follows_the_files_if_etcd_counts_no_keys(tmp_path, file, con
     if path.parent.name == "wal-dir":
         flags["wal-dir"] = str(path.parent)
     member = AttachedMember(FoundEtcd(OUR_UNIT, flags), urlsplit("http://127.0.0.1:2379"), Access())
+
     assert expected in first_identity(LocalHost("n1"), member, v3_keys=0).advice(ClusterState({}))

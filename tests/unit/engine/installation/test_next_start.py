@@ -14,7 +14,7 @@ from etcdctl_remote.errors import Refused
 from etcdctl_remote.remote.runners import Unit
 from tests.simulation.rebuilds import Operator, new_operator
 
-FORCE = "force-new-cluster"
+FORCE_NEW_CLUSTER = "force-new-cluster"
 
 
 @pytest.fixture
@@ -30,9 +30,10 @@ def starts(operator):
 @pytest.mark.parametrize(
     ("flags", "changed", "program", "forbidden"),
     [
-        ({FORCE: "true"}, (), "/bin/etcd", True),
-        ({}, (FORCE,), "/bin/etcd", True),
-        ({FORCE: "true"}, (FORCE,), "/bin/etcd", False),  # the unit no longer has the flag
+        ({FORCE_NEW_CLUSTER: "true"}, (), "/bin/etcd", True),
+        ({}, (FORCE_NEW_CLUSTER,), "/bin/etcd", True),
+        # The unit no longer has the flag.
+        ({FORCE_NEW_CLUSTER: "true"}, (FORCE_NEW_CLUSTER,), "/bin/etcd", False),
         ({}, ("data-dir",), "/bin/etcd", True),
         ({}, ("config-file",), "", False),  # started by a script, so nothing is known
     ],
@@ -52,8 +53,10 @@ def test_k3s_is_not_restarted():
 def test_bad_settings_of_the_last_member_stop_none(operator, task):
     before = starts(operator)
     operator.world.bad_settings.add(operator.world.leader)  # the leader restarts last
+
     with pytest.raises(Refused, match="would not start"):
         task(operator)
+
     assert starts(operator) == before
     operator.assert_serves("first", "second")
 

@@ -30,15 +30,18 @@ etcdctl() { [ "$1" != snapshot ] || echo -n copied >"$3"; }
 def commands(data="/d", wal="/w", runner=OUR_UNIT, user="0", client_files=None):
     etcd = FoundEtcd(runner, {"name": "n1", "data-dir": str(data), "wal-dir": str(wal)}, user)
     member = AttachedMember(etcd, urlsplit("https://127.0.0.1:2379"), Access(client_files=client_files))
-    # No old entry in the member list; "1" is the stamp in the names of folders.
-    return list(RejoinByHand(member, None, ("https://n1:2380",), ("etcdctl",), ("etcd",), "1").commands())
+    rejoin = RejoinByHand(
+        member, old=None, peer_urls=("https://n1:2380",), etcdctl=("etcdctl",), etcd=("etcd",), stamp="1"
+    )
+    return list(rejoin.commands())
 
 
 @pytest.mark.parametrize("has_data", [True, False])
 @pytest.mark.parametrize("wal", ["log", "data/wal", "data/member/wal"])
 def test_old_files_are_kept_and_new_ones_take_their_place_whatever_the_path(tmp_path, wal, has_data):
     root = tmp_path / "it's a $(false) *"
-    for name in ("data/member/snap/db", f"{wal}/0.wal") if has_data else ():
+    old_files = ("data/member/snap/db", f"{wal}/0.wal") if has_data else ()
+    for name in old_files:
         (root / name).parent.mkdir(parents=True)
         (root / name).write_text("old")
 
@@ -57,5 +60,5 @@ def test_a_pods_manifest_goes_where_the_task_finds_it_again():
 
 
 def test_a_database_that_root_has_fetched_is_given_to_etcds_user():
-    printed = commands(user="etcd", client_files=BorrowedFiles("/c.crt", "/c.key", "0"))
+    printed = commands(user="etcd", client_files=BorrowedFiles("/c.crt", "/c.key", reader="0"))
     assert "sudo chown -h etcd /d/etcdctl-remote.restored/1/member/snap/db" in printed

@@ -18,7 +18,7 @@ from tests.simulation.deployment import Deployment, SimulatedSession
 from tests.simulation.releases import release_deployment
 
 # A restart that allows two risks. THIN needs `--confirm`; SPARE comes with any restart among three members.
-THIN = Stage(
+RISKY_RESTART = Stage(
     "Restart n1",
     (RestartEtcd("n1"),),
     gate=permit(Intent(Act.RESTART, "n1"), accepted=(Risk.THIN, Risk.SPARE)),
@@ -32,7 +32,8 @@ def two_members(tmp_path: Path) -> Deployment:
 
 
 def test_plan_allows_only_the_risks_that_were_confirmed() -> None:
-    assert risks(limit_risks(Plan("a", (THIN,)), [Risk.SPARE, Risk.OUTAGE])) == (Risk.SPARE,)
+    confirmed = [Risk.SPARE, Risk.OUTAGE]
+    assert risks(limit_risks(Plan("a", (RISKY_RESTART,)), confirmed)) == (Risk.SPARE,)
 
 
 def test_rollback_takes_only_the_confirmed_risks(
@@ -40,7 +41,7 @@ def test_rollback_takes_only_the_confirmed_risks(
 ) -> None:
     two_members.world.stop("n1")
     executed: list[Plan] = []
-    monkeypatch.setattr(put_back, "plan", lambda *args: Plan("put n1 back", (THIN,)))
+    monkeypatch.setattr(put_back, "plan", lambda *args: Plan("put n1 back", (RISKY_RESTART,)))
     monkeypatch.setattr(put_back, "_was_started", lambda *args: True)
     monkeypatch.setattr(SimulatedSession, "execute", lambda self, plan: executed.append(plan))
     release_change = ReleaseChange(two_members.cluster, two_members.held, agreed=(Risk.SPARE,))
@@ -48,6 +49,8 @@ def test_rollback_takes_only_the_confirmed_risks(
     change = put_back.Fallback(
         version, version, release_change.spec(version, two_members.world.observe(), "n1")
     )
+
     with pytest.raises(Failed, match="was rolled back to"):
         put_back.put_back(two_members.session(), release_change, change, Failed("it is gone"))
+
     assert [risks(plan) for plan in executed] == [(Risk.SPARE,)]

@@ -21,13 +21,13 @@ STATE = ClusterState({"n1": HostState("n1", arch="amd64")})
 
 def session(release: ReleaseSpec, messages: list[str]) -> Session:
     cluster = ClusterSpec("demo", NEW, (NodeSpec("n1", "h1"),), Path("i.yaml"), release=release)
-    return Session(cluster, Fleet({}), None, UserInterface(messages.append))
+    return Session(cluster, Fleet({}), journal=None, ui=UserInterface(messages.append))
 
 
 def test_a_release_that_is_not_there_is_refused_in_a_dry_run(tmp_path: Path) -> None:
     nowhere = ReleaseSpec(archive=f"{tmp_path}/etcd-v{{version}}-linux-{{arch}}.tar.gz")
     with pytest.raises(UsageError, match=r"there is no such archive \(etcd 3\.6\.99, amd64\)"):
-        acquire_archives(session(nowhere, []), NEW, STATE, dry_run=True)
+        acquire_archives(session(nowhere, messages=[]), NEW, STATE, dry_run=True)
 
 
 @pytest.mark.parametrize("dry_run", [True, False])
@@ -37,8 +37,10 @@ def test_all_missing_archives_are_named_at_once(tmp_path: Path, dry_run: bool) -
     stops = upgrade_path.find_upgrade_path(running, Version(3, 6, 18))
     state = ClusterState({"n1": HostState("n1", arch="amd64"), "n2": HostState("n2", arch="arm64")})
     why = upgrade_path.intermediates(running, stops)
+
     with pytest.raises(UsageError) as caught:
-        acquire_all_archives(session(nowhere, []), stops, state, dry_run, why)
+        acquire_all_archives(session(nowhere, messages=[]), stops, state, dry_run, why)
+
     message = caught.value.message
     assert message.startswith(
         "intermediate version 3.5.37 is required because every member must run 3.5.32 or newer before"

@@ -45,13 +45,15 @@ def test_member_ids_come_from_the_member_list_when_status_is_denied(tmp_path: Pa
     state = with_status_denied(deployed_world(desired).observe())
     host = state.hosts["n2"]
     assert host.marker
+    # n2 has another ID than its marker says, and only the member list shows that.
     hosts = {**state.hosts, "n2": replace(host, listed_by=(host.marker.cluster_id, 0xBEEF))}
     members = tuple(replace(each, id=0xBEEF) if each.name == "n2" else each for each in state.members)
-    deploy_plan = plan(
-        desired, replace(state, hosts={name: replace(each, members=members) for name, each in hosts.items()})
-    )
-    (step,) = [step for stage in deploy_plan.stages for step in stage.steps]
-    assert (step.host, "beef" in step.diff) == ("n2", True)  # the one step records n2's new ID
+    hosts = {name: replace(each, members=members) for name, each in hosts.items()}
+
+    (step,) = plan(desired, replace(state, hosts=hosts)).steps
+
+    assert step.host == "n2"
+    assert "beef" in step.diff
 
 
 @pytest.mark.parametrize("nodes", [ALL, ("n2",)])
@@ -84,6 +86,7 @@ def test_a_start_is_done_when_reads_go_through(tmp_path: Path) -> None:
     (stage,) = deploy_plan.stages
     assert stage.until
     assert stage.until(with_status_denied(world.observe())) is not None  # a reason to keep waiting
+
     for step in stage.steps:
         world.apply(step)
     assert stage.until(with_status_denied(world.observe())) is None

@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 
-from etcdctl_remote.engine.rollout import canary as operation
+from etcdctl_remote.engine.rollout import canary as canary_module
 from etcdctl_remote.engine.rollout.canary import EXPIRED, Canary, with_canary
 from etcdctl_remote.engine.session.session import Session
 from etcdctl_remote.engine.session.user_interface import UserInterface
@@ -26,8 +26,8 @@ from tests.simulation.deployment import parse_inventory
 from tests.simulation.execution import NamedHost
 from tests.waiting import PATIENCE, until
 
-RESTARTS = Plan("restart", (Stage("Restart n1", (RestartEtcd("n1"),)),))
-LOADS = Plan("load", (Stage("Load", (LoadUnit("n1"),)),))
+RESTART_PLAN = Plan("restart", (Stage("Restart n1", (RestartEtcd("n1"),)),))
+HARMLESS_PLAN = Plan("load", (Stage("Load", (LoadUnit("n1"),)),))
 
 
 @dataclass
@@ -35,17 +35,16 @@ class Store:
     """What all members share."""
 
     keys: dict[str, str] = field(default_factory=dict)
-    away: dict[str, Exception] = field(default_factory=dict)
+    unavailable: dict[str, Exception] = field(default_factory=dict)
     """The exception that a request to each unavailable member raises."""
     missed: set[str] = field(default_factory=set)
     """The members that were unavailable when their status was requested."""
     dialled: list[str] = field(default_factory=list)
-    asked: list[tuple[str, str]] = field(default_factory=list)
+    asked: list[tuple[str, str]] = field(default_factory=list)  # the member and the path of each request
     stalled: set[str] = field(default_factory=set)
     """The members that accept requests, but apply them only in `resume_stalled`."""
     pending: list[tuple[FakeConnection, str, Mapping[str, Any]]] = field(default_factory=list)
-    blind: bool = False
-    """Whether the next read returns nothing."""
+    next_read_is_empty: bool = False
     leases: set[str] = field(default_factory=set)
     lock: threading.Lock = field(default_factory=threading.Lock)
 
@@ -59,8 +58,8 @@ class Store:
 
     def connect(self, session: Session, name: str) -> FakeConnection:
         self.dialled.append(name)
-        if name in self.away:
-            raise self.away[name]
+        if name in self.unavailable:
+            raise self.unavailable[name]
         return FakeConnection(self, name)
 
 
@@ -73,10 +72,10 @@ class FakeConnection:
     closed: bool = False
 
     def ask(self, path: str, body: Mapping[str, Any]) -> dict[str, Any]:
-        if self.name in self.store.away:
+        if self.name in self.store.unavailable:
             if path == STATUS:
                 self.store.missed.add(self.name)
-            raise self.store.away[self.name]
+            raise self.store.unavailable[self.name]
         if self.name in self.store.stalled and path != STATUS:
             self.store.pending.append((self, path, body))
             raise TimeoutError("timed out")
@@ -86,22 +85,25 @@ class FakeConnection:
 
     def _answer(self, verb: str, body: Mapping[str, Any]) -> dict[str, Any]:
         keys = self.store.keys
-        low = str(body.get("key", ""))
-        inside = [
+        start = str(body.get("key", ""))
+        keys_in_range = [
             key
             for key in sorted(keys, key=from_base64)
-            if key == low
-            or ("range_end" in body and from_base64(low) <= from_base64(key) < from_base64(body["range_end"]))
+            if key == start
+            or (
+                "range_end" in body
+                and from_base64(start) <= from_base64(key) < from_base64(body["range_end"])
+            )
         ]
         match verb:
             case "put" if body["lease"] not in self.store.leases:
                 raise ConnectionError('HTTP 404: {"error":"etcdserver: requested lease not found"}')
             case "put":
-                keys[low] = str(body["value"])
-            case "range" if self.store.blind:
-                self.store.blind = False
+                keys[start] = str(body["value"])
+            case "range" if self.store.next_read_is_empty:
+                self.store.next_read_is_empty = False
             case "range":
-                return {"kvs": [{"key": key, "value": keys[key]} for key in inside]}
+                return {"kvs": [{"key": key, "value": keys[key]} for key in keys_in_range]}
             case "grant" if body["ID"] in self.store.leases:
                 raise ConnectionError('HTTP 400: {"error":"etcdserver: lease already exists"}')
             case "grant":
@@ -124,10 +126,10 @@ class FakeConnection:
 def store(monkeypatch: pytest.MonkeyPatch) -> Store:
     """Members that answer at once."""
     store = Store()
-    monkeypatch.setattr(operation, "connect", store.connect)
-    monkeypatch.setattr(operation, "PAUSE", 0.001)
-    monkeypatch.setattr(operation, "STATUS_PAUSE", 0.001)
-    monkeypatch.setattr(operation, "FINISH_SECONDS", PATIENCE)
+    monkeypatch.setattr(canary_module, "connect", store.connect)
+    monkeypatch.setattr(canary_module, "PAUSE", 0.001)
+    monkeypatch.setattr(canary_module, "STATUS_PAUSE", 0.001)
+    monkeypatch.setattr(canary_module, "FINISH_SECONDS", PATIENCE)
     return store
 
 
@@ -138,15 +140,15 @@ def session(tmp_path: Path) -> Callable[..., Session]:
     def make(events: list[Event], *, canary: bool = True, settings: str = "") -> Session:
         hosts: dict[str, Any] = {f"n{number}": NamedHost(f"n{number}") for number in (1, 2, 3)}
         ui = UserInterface(listen=events.append, canary=canary)
-        return Session(parse_inventory(tmp_path, settings=settings), Fleet(hosts), None, ui)
+        return Session(parse_inventory(tmp_path, settings=settings), Fleet(hosts), journal=None, ui=ui)
 
     return make
 
 
 @pytest.fixture
-def impatient(monkeypatch: pytest.MonkeyPatch) -> None:
+def no_wait_for_first_write(monkeypatch: pytest.MonkeyPatch) -> None:
     """Do not wait for the first write, in tests where none succeeds."""
-    monkeypatch.setattr(operation, "START_SECONDS", 0.0)
+    monkeypatch.setattr(canary_module, "START_SECONDS", 0.0)
 
 
 def wait_for_writes(canary: Canary, count: int = 5) -> None:
@@ -159,7 +161,7 @@ def test_canary_writes_during_a_plan_and_cleans_up_afterwards(
     store: Store, session: Callable[..., Session]
 ) -> None:
     events: list[Event] = []
-    with with_canary(session(events), RESTARTS) as canary:
+    with with_canary(session(events), RESTART_PLAN) as canary:
         wait_for_writes(canary)
     assert events == [Watched(canary.report)]  # type: ignore[arg-type]
     assert canary.report
@@ -173,9 +175,9 @@ def test_canary_writes_during_a_plan_and_cleans_up_afterwards(
 @pytest.mark.parametrize(
     "open_canary",
     [
-        partial(with_canary, plan=LOADS),
+        partial(with_canary, plan=HARMLESS_PLAN),
         partial(with_canary, plan=Plan("nothing")),
-        partial(with_canary, plan=RESTARTS, on=False),
+        partial(with_canary, plan=RESTART_PLAN, on=False),
     ],
 )
 def test_no_canary_without_disruptive_steps_or_without_a_quorum(
@@ -184,43 +186,49 @@ def test_no_canary_without_disruptive_steps_or_without_a_quorum(
     events: list[Event] = []
     with open_canary(session(events)) as canary:
         pass
-    assert (canary.report, events, store.dialled) == (None, [], [])
+    assert canary.report is None
+    assert events == []
+    assert store.dialled == []
 
 
 def test_no_canary_option_disables_the_canary(store: Store, session: Callable[..., Session]) -> None:
     events: list[Event] = []
-    with with_canary(session(events, canary=False), RESTARTS) as canary:
+    with with_canary(session(events, canary=False), RESTART_PLAN) as canary:
         pass
-    assert (canary.report, events, store.dialled) == (None, [], [])
+    assert canary.report is None
+    assert events == []
+    assert store.dialled == []
 
 
 @pytest.mark.parametrize("trouble", [TimeoutError("no answer"), EOFError(), ValueError("no JSON")])
 def test_canary_fails_over_to_the_next_member(
     store: Store, session: Callable[..., Session], trouble: Exception
 ) -> None:
-    with with_canary(session([]), RESTARTS) as canary:
+    with with_canary(session(events=[]), RESTART_PLAN) as canary:
         for name in ("n1", "n2", "n3"):
             wait_for_writes(canary)
-            store.away[name] = trouble
+            store.unavailable[name] = trouble
             wait_for_writes(canary)
             until(lambda: name in store.missed)  # noqa: B023 (asked at once)
-            del store.away[name]
+
+            # Bring the member back, and go on until the canary has connected to all three.
+            del store.unavailable[name]
             before = len(store.dialled)
             while not {"n1", "n2", "n3"} <= set(store.dialled[: before + 50]):
-                wait_for_writes(canary, 1)
+                wait_for_writes(canary, count=1)
     assert canary.report
     assert canary.report.lost == 0
     assert any(canary.report.stops.values())  # some member was measured as down
 
 
 def test_lost_ssh_connection_is_not_reopened(store: Store, session: Callable[..., Session]) -> None:
-    with with_canary(session([]), RESTARTS) as canary:
+    with with_canary(session(events=[]), RESTART_PLAN) as canary:
         wait_for_writes(canary)
-        store.away["n1"] = ConnectionLost("n1: lost the SSH connection")
+        store.unavailable["n1"] = ConnectionLost("n1: lost the SSH connection")
         wait_for_writes(canary)
         tries = store.dialled.count("n1")
         until(lambda: not canary._tally.knows("n1"))
-        wait_for_writes(canary, 20)
+        wait_for_writes(canary, count=20)
         assert store.dialled.count("n1") - tries <= 1
     assert canary.report
     assert canary.report.stops["n1"] is None  # n1's downtime is unknown
@@ -232,10 +240,10 @@ def test_request_applied_late_by_a_stalled_member_loses_no_write(
 ) -> None:
     """A member with a stalled disk applies a request after the others have answered. That must lose no write."""
     store.stalled.add("n1")
-    with with_canary(session([]), RESTARTS) as canary:
+    with with_canary(session(events=[]), RESTART_PLAN) as canary:
         wait_for_writes(canary)
         while not store.pending:
-            wait_for_writes(canary, 1)
+            wait_for_writes(canary, count=1)
         store.resume_stalled()
         wait_for_writes(canary)
         assert len(store.keys) >= 10  # two waits for five writes each
@@ -246,7 +254,7 @@ def test_request_applied_late_by_a_stalled_member_loses_no_write(
 
 def test_expired_lease_is_not_counted_as_lost_writes(store: Store, session: Callable[..., Session]) -> None:
     """A suspended laptop does not renew its lease. The keys then expire, which is no loss."""
-    with with_canary(session([]), RESTARTS) as canary:
+    with with_canary(session(events=[]), RESTART_PLAN) as canary:
         wait_for_writes(canary)
         with store.lock:
             store.leases.clear()
@@ -254,11 +262,13 @@ def test_expired_lease_is_not_counted_as_lost_writes(store: Store, session: Call
         canary._writer.join(PATIENCE)
         assert not canary._writer.is_alive()
     assert canary.report
-    assert (canary.report.lost, canary.report.stale, canary.report.why) == (None, 0, EXPIRED)
+    assert canary.report.lost is None
+    assert canary.report.stale == 0
+    assert canary.report.why == EXPIRED
 
 
 def test_missing_key_is_counted_as_a_lost_write(store: Store, session: Callable[..., Session]) -> None:
-    with with_canary(session([]), RESTARTS) as canary:
+    with with_canary(session(events=[]), RESTART_PLAN) as canary:
         wait_for_writes(canary)
         with store.lock:
             del store.keys[min(store.keys, key=from_base64)]
@@ -270,23 +280,23 @@ def test_missing_key_is_counted_as_a_lost_write(store: Store, session: Callable[
 def test_a_read_that_misses_a_write_is_stale(
     store: Store, session: Callable[..., Session], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(operation, "READ_PAUSE", 0.001)
-    with with_canary(session([]), RESTARTS) as canary:
+    monkeypatch.setattr(canary_module, "READ_PAUSE", 0.001)
+    with with_canary(session(events=[]), RESTART_PLAN) as canary:
         wait_for_writes(canary)
-        store.blind = True
-        while store.blind:
-            wait_for_writes(canary, 1)
+        store.next_read_is_empty = True
+        while store.next_read_is_empty:
+            wait_for_writes(canary, count=1)
     assert canary.report
     assert (canary.report.stale, canary.report.lost) == (1, 0)
 
 
-@pytest.mark.usefixtures("impatient")
+@pytest.mark.usefixtures("no_wait_for_first_write")
 def test_sshd_that_forbids_forwarding_is_tried_once_and_reported(
     store: Store, session: Callable[..., Session]
 ) -> None:
     message = "to 10.0.0.1 port 2379: sshd forbids forwarding"
-    store.away = dict.fromkeys(("n1", "n2", "n3"), PermissionError(1, message))
-    with with_canary(session([]), RESTARTS) as canary:
+    store.unavailable = dict.fromkeys(("n1", "n2", "n3"), PermissionError(1, message))
+    with with_canary(session(events=[]), RESTART_PLAN) as canary:
         until(lambda: len(store.dialled) == 3 and canary.trouble)
     assert canary.report
     assert canary.report.why == "n1: to 10.0.0.1 port 2379: sshd forbids forwarding"
@@ -299,7 +309,7 @@ def test_canary_reports_and_cleans_up_when_the_plan_fails(
     events: list[Event] = []
 
     def fail() -> None:
-        with with_canary(session(events), RESTARTS) as canary:
+        with with_canary(session(events), RESTART_PLAN) as canary:
             wait_for_writes(canary)
             raise Failed("the step")
 
@@ -316,9 +326,9 @@ def test_an_interrupted_run_waits_for_nothing(store: Store, session: Callable[..
     waited = list[float]()
 
     def press_ctrl_c() -> None:
-        with with_canary(interrupted, RESTARTS) as canary:
+        with with_canary(interrupted, RESTART_PLAN) as canary:
             wait_for_writes(canary)
-            store.away = dict.fromkeys(("n1", "n2", "n3"), OSError("Socket is closed"))
+            store.unavailable = dict.fromkeys(("n1", "n2", "n3"), OSError("Socket is closed"))
             interrupted.fleet.stopping.set()
             canary._writer.join = waited.append  # type: ignore[assignment]
             raise KeyboardInterrupt
@@ -334,7 +344,7 @@ def test_an_interrupted_run_waits_for_nothing(store: Store, session: Callable[..
 
 def test_no_canary_thread_outlives_the_run(store: Store, session: Callable[..., Session]) -> None:
     others = threading.enumerate()  # threads of an earlier interrupted run may still exist
-    with with_canary(session([]), RESTARTS) as canary:
+    with with_canary(session(events=[]), RESTART_PLAN) as canary:
         wait_for_writes(canary)
         canary_threads = [
             each for each in threading.enumerate() if each.name.startswith("canary-") and each not in others
@@ -346,30 +356,30 @@ def test_no_canary_thread_outlives_the_run(store: Store, session: Callable[..., 
         assert not thread.is_alive()
 
 
-@pytest.mark.usefixtures("impatient")
+@pytest.mark.usefixtures("no_wait_for_first_write")
 def test_report_gives_the_reason_when_no_member_answers(
     store: Store, session: Callable[..., Session]
 ) -> None:
-    store.away = dict.fromkeys(("n1", "n2", "n3"), ConnectionRefusedError("refused"))
+    store.unavailable = dict.fromkeys(("n1", "n2", "n3"), ConnectionRefusedError("refused"))
     events: list[Event] = []
-    with with_canary(session(events), RESTARTS) as canary:
+    with with_canary(session(events), RESTART_PLAN) as canary:
         until(lambda: canary.trouble)
     assert canary.report
     assert (canary.report.acknowledged, canary.report.why) == (0, "n1: refused")
 
 
-@pytest.mark.usefixtures("impatient")
+@pytest.mark.usefixtures("no_wait_for_first_write")
 def test_report_says_when_auth_denies_the_canary(store: Store, session: Callable[..., Session]) -> None:
-    store.away = dict.fromkeys(("n1", "n2", "n3"), PermissionError("etcd's auth denies it"))
-    with with_canary(session([]), RESTARTS) as canary:
+    store.unavailable = dict.fromkeys(("n1", "n2", "n3"), PermissionError("etcd's auth denies it"))
+    with with_canary(session(events=[]), RESTART_PLAN) as canary:
         until(lambda: canary.trouble)
     assert canary.report
     assert "auth denies" in canary.report.why
 
 
 def test_election_timeout_comes_from_the_inventory_or_the_default(session: Callable[..., Session]) -> None:
-    assert session([]).cluster.election_timeout == 1.0
-    assert session([], settings="election-timeout: 2500").cluster.election_timeout == 2.5
+    assert session(events=[]).cluster.election_timeout == 1.0
+    assert session(events=[], settings="election-timeout: 2500").cluster.election_timeout == 2.5
 
 
 def test_canary_connects_through_the_hosts_loopback_address_and_never_by_a_relay(tmp_path: Path) -> None:
@@ -382,6 +392,7 @@ def test_canary_connects_through_the_hosts_loopback_address_and_never_by_a_relay
             raise PermissionError
 
     cluster = parse_inventory(tmp_path)
+    fleet = Fleet({"n1": Unforwarding("n1")})  # type: ignore[dict-item]
     with pytest.raises(PermissionError):
-        operation.connect(Session(cluster, Fleet({"n1": Unforwarding("n1")}), None, UserInterface()), "n1")  # type: ignore[dict-item]
+        canary_module.connect(Session(cluster, fleet, journal=None, ui=UserInterface()), "n1")
     assert dialled == [("127.0.0.1", 2379)]

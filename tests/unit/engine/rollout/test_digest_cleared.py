@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.engine.rollout.checks.host_setup import digest_cleared
-from tests.simulation.builders import deployed_world, desired_cluster
+from tests.simulation.builders import deployed_world, desired_cluster, with_host
 
 
 @pytest.mark.parametrize(("active", "blamed"), [("active", ["n1"]), ("activating", [])])
@@ -20,4 +20,4 @@ def test_drop_in_is_blamed_for_a_missing_digest_only_on_a_live_process(
     state = deployed_world(desired).observe()
     host = state.hosts["n1"]
     host = replace(host, unit=replace(host.unit, active=active, digest=None), dropins=("mine.conf",))
-    assert list(digest_cleared(desired, replace(state, hosts={**state.hosts, "n1": host}))) == blamed
+    assert list(digest_cleared(desired, with_host(state, "n1", host))) == blamed

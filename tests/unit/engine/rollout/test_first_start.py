@@ -15,7 +15,7 @@ from etcdctl_remote.observed.state import ClusterState, Data
 from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.plan.steps.data import SetAside
 from etcdctl_remote.plan.steps.node import StartEtcd, StopEtcd
-from tests.simulation.builders import desired_cluster, first_stage_done
+from tests.simulation.builders import desired_cluster, first_stage_done, with_host
 from tests.simulation.cluster import ClusterWorld, run
 
 LOOPING = UnitState(active="activating", sub="auto-restart", enabled="enabled")  # systemd keeps restarting it
@@ -26,13 +26,14 @@ def state_with_remains(
     desired: DesiredState, data: Data, unit: UnitState | None = None, on: str = "n1"
 ) -> ClusterState:
     """Return the state of installed hosts, one of which has the remains of a first start."""
-    state = first_stage_done(desired)[0].observe()
+    world, _ = first_stage_done(desired)
+    state = world.observe()
     host = replace(state.hosts[on], data=data)
-    return replace(state, hosts={**state.hosts, on: replace(host, unit=unit) if unit else host})
+    return with_host(state, on, replace(host, unit=unit) if unit else host)
 
 
 def hosts_with_step(deploy_plan: Plan, kind: type) -> list[str]:
-    return [step.host for stage in deploy_plan.stages for step in stage.steps if isinstance(step, kind)]
+    return [step.host for step in deploy_plan.steps if isinstance(step, kind)]
 
 
 @pytest.mark.parametrize(
@@ -51,18 +52,16 @@ def test_data_without_wal_records_or_marker_is_moved_aside(
 ) -> None:
     desired = desired_cluster(tmp_path)
     deploy_plan = plan(desired, state_with_remains(desired, data, unit))
-    assert (hosts_with_step(deploy_plan, StopEtcd), hosts_with_step(deploy_plan, SetAside)) == (
-        stopped,
-        aside,
-    )
+    assert hosts_with_step(deploy_plan, StopEtcd) == stopped
+    assert hosts_with_step(deploy_plan, SetAside) == aside
     assert hosts_with_step(deploy_plan, StartEtcd) == list(NAMES)
     titles = [stage.title for stage in deploy_plan.stages]
     assert titles.index("Start all members together") == len(titles) - 1
 
 
-def formed_without(desired: DesiredState, name: str) -> ClusterWorld:
+def world_with_stuck_member(desired: DesiredState, name: str) -> ClusterWorld:
     """Return a world in which two members serve, and the third founding member exits at each start."""
-    world = first_stage_done(desired)[0]
+    world, _ = first_stage_done(desired)
     world.machines[name].stuck = True
     for each in NAMES:
         world.start(each)
@@ -76,15 +75,15 @@ def stage(deploy_plan: Plan, title: str) -> Stage:
 def test_crash_looping_founding_member_is_reset_beside_a_quorum(tmp_path: Path) -> None:
     """Otherwise every deploy would be refused with the promise that the next run moves the data aside."""
     desired = desired_cluster(tmp_path)
-    world = formed_without(desired, "n1")
+    world = world_with_stuck_member(desired, "n1")
     state = world.observe()
     assert state.has_quorum
     assert (state.hosts["n1"].unit.sub, state.hosts["n1"].data) == ("auto-restart", Data.NO_LOG)
+
     deploy_plan = plan(desired, state)
-    assert (hosts_with_step(deploy_plan, StopEtcd), hosts_with_step(deploy_plan, SetAside)) == (
-        ["n1"],
-        ["n1"],
-    )
+    assert hosts_with_step(deploy_plan, StopEtcd) == ["n1"]
+    assert hosts_with_step(deploy_plan, SetAside) == ["n1"]
+
     run(deploy_plan, world)
     assert all(host.health.serves_reads and host.marker for host in world.observe().hosts.values())
     assert not plan(desired, world.observe()).stages
@@ -92,27 +91,34 @@ def test_crash_looping_founding_member_is_reset_beside_a_quorum(tmp_path: Path) 
 
 def test_member_with_a_process_or_with_data_is_not_reset(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path)
-    world = formed_without(desired, "n1")
+    world = world_with_stuck_member(desired, "n1")
     state = world.observe()
     host = state.hosts["n1"]
     for other in (replace(host, unit=replace(LOOPING, pid=7)), replace(host, data=Data.MEMBER)):
-        deploy_plan = plan(desired, replace(state, hosts={**state.hosts, "n1": other}))
-        assert (hosts_with_step(deploy_plan, StopEtcd), hosts_with_step(deploy_plan, SetAside)) == ([], [])
+        deploy_plan = plan(desired, with_host(state, "n1", other))
+        assert hosts_with_step(deploy_plan, StopEtcd) == []
+        assert hosts_with_step(deploy_plan, SetAside) == []
 
 
 def test_a_member_that_began_since_the_plan_was_made_is_not_stopped(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path)
-    world = formed_without(desired, "n1")
+    world = world_with_stuck_member(desired, "n1")
     gate = stage(plan(desired, world.observe()), "Stop first starts that are stuck").gate
     assert gate
     assert gate(world.observe()) is None  # None means that the gate is open
+
+    # n1 cannot be reached.
     state = world.observe()
     assert (
         gate(replace(state, hosts={"n2": state.hosts["n2"]}, unreachable={"n1": "no route"}))
         == "n1: no route"
     )
+
+    # The others lose their quorum.
     world.stop("n2")
     assert "n1: the other members no longer report" in (gate(world.observe()) or "")
+
+    # n1 starts after all.
     world.start("n2")
     world.stop("n1")
     world.machines["n1"].stuck = False
@@ -127,7 +133,7 @@ def test_no_member_is_stopped_once_a_leader_is_elected(tmp_path: Path) -> None:
     stop = plan(desired, running).stages[0]
     assert stop.gate
     assert stop.gate(running) is None
-    assert "elected a leader" in (stop.gate(formed_without(desired, "n1").observe()) or "")
+    assert "elected a leader" in (stop.gate(world_with_stuck_member(desired, "n1").observe()) or "")
 
 
 @pytest.mark.parametrize(
@@ -147,6 +153,7 @@ def test_no_member_is_stopped_once_a_leader_is_elected(tmp_path: Path) -> None:
 def test_start_gate_accepts_only_expected_data_directory_changes(
     tmp_path: Path, before: Data, unit: UnitState | None, after: Data, accepted: bool
 ) -> None:
+    """`before` and `unit` are what the plan saw on n1, and `after` is its data when the gate looks."""
     desired = desired_cluster(tmp_path)
     gate = data_unchanged(desired, state_with_remains(desired, before, unit), NAMES)
     reason = gate(state_with_remains(desired, after))

@@ -22,7 +22,6 @@ from __future__ import annotations
 import json
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
-from datetime import UTC, datetime
 from pathlib import Path
 
 import pytest
@@ -46,8 +45,6 @@ from tests.simulation.cluster import run
 from tests.simulation.membership import MemberEntry, MembershipWorld, membership_world
 from tests.unit.operations.members.removal_plans import leaving_member
 from tests.unit.operations.plan_steps import plan_restart
-
-AT = datetime(2026, 11, 22, tzinfo=UTC)
 
 
 def leaderless_steps(world: MembershipWorld) -> Sequence[str]:
@@ -96,30 +93,32 @@ def active_is_not_serving(tmp_path: Path) -> Story:
     """Row 1: the next member was stopped once systemd called the previous one active, 6 s before that served."""
     desired = desired_cluster(tmp_path)
     world = membership_world(desired)
-    world.slow = True
+    world.loads_slowly = True
     return Story(
         world,
         stages_without_waits(plan_restart(desired, world.observe(), ())),
-        "only 1 of 3 voters would be available",
+        refusal="only 1 of 3 voters would be available",
     )
 
 
 def all_in_one_batch(tmp_path: Path) -> Story:
     """Row 1: up to 30 members were restarted in parallel."""
     world = membership_world(desired_cluster(tmp_path))
-    world.slow = True
-    return Story(world, [restart_together(["n1", "n2", "n3"])], "the cluster will be unavailable")
+    world.loads_slowly = True
+    return Story(world, [restart_together(["n1", "n2", "n3"])], refusal="the cluster will be unavailable")
 
 
 def all_restart_for_a_new_one(tmp_path: Path) -> Story:
     """Row 2: adding a node changed `initial-cluster`, so every etcd that ran was restarted, all at once."""
-    desired = desired_cluster(tmp_path, 4)
-    world = membership_world(desired_cluster(tmp_path), [desired])
-    world.slow = True
+    desired = desired_cluster(tmp_path, size=4)
+    world = membership_world(desired_cluster(tmp_path), extra=[desired])
+    world.loads_slowly = True
     plan = add_node.plan(desired, world.observe(), ["n4"])
-    assert not [s for stage in plan.stages for s in stage.steps if isinstance(s, RestartEtcd | StopEtcd)]
+    assert not [step for step in plan.steps if isinstance(step, RestartEtcd | StopEtcd)]
     return Story(
-        world, [*plan.stages, restart_together(["n1", "n2", "n3"])], "only 1 of 4 voters would be available"
+        world,
+        [*plan.stages, restart_together(["n1", "n2", "n3"])],
+        refusal="only 1 of 4 voters would be available",
     )
 
 
@@ -129,7 +128,7 @@ def another_host_reboots(tmp_path: Path) -> Story:
     world = membership_world(desired)
     plan = plan_restart(desired, world.observe(), ("n1",))
     world.machines["n3"].halting = "a reboot is scheduled"
-    return Story(world, stages_without_waits(plan), "n3 is shutting down")
+    return Story(world, stages_without_waits(plan), refusal="n3 is shutting down")
 
 
 def restart_without_a_gate(tmp_path: Path) -> Story:
@@ -137,7 +136,9 @@ def restart_without_a_gate(tmp_path: Path) -> Story:
     world = membership_world(desired_cluster(tmp_path))
     world.stop("n3")
     return Story(
-        world, [Stage("By the way", (RestartEtcd("n1"),))], "the plan has no safety check for 'restart n1'"
+        world,
+        [Stage("By the way", (RestartEtcd("n1"),))],
+        refusal="the plan has no safety check for 'restart n1'",
     )
 
 
@@ -149,7 +150,7 @@ def voters_outside_the_inventory(tmp_path: Path) -> Story:
     for id in (0xD1, 0xD2):
         world.roster[id] = MemberEntry(id, f"old{id:x}", f"https://10.0.9.{id}:2380")
     world.settle()
-    return Story(world, stages_without_waits(plan), "is a voter but is not in the inventory")
+    return Story(world, stages_without_waits(plan), refusal="is a voter but is not in the inventory")
 
 
 def a_voter_that_never_started(tmp_path: Path) -> Story:
@@ -158,17 +159,17 @@ def a_voter_that_never_started(tmp_path: Path) -> Story:
     world = membership_world(desired)
     plan = plan_restart(desired, world.observe(), ())
     world.enlist("https://10.0.9.1:2380", learner=False)
-    return Story(world, stages_without_waits(plan), "is a voter that never started")
+    return Story(world, stages_without_waits(plan), refusal="is a voter that never started")
 
 
 def a_learner_that_is_gone(tmp_path: Path) -> Story:
     """Row 7: etcd checks only a learner's log, not whether it runs. After the promotion, one of two voters is dead."""
     desired, world = cluster_with_learner(tmp_path)
     plan = promote.plan(desired.cluster, world.observe(), "n2")
-    step_hosts = {step.host for stage in plan.stages for step in stage.steps}
+    step_hosts = {step.host for step in plan.steps}
     assert step_hosts == {"n1"}, "the learner itself cannot tell"
     world.stop("n2")
-    return Story(world, stages_without_waits(plan), "n2 does not respond: start it first")
+    return Story(world, stages_without_waits(plan), refusal="n2 does not respond: start it first")
 
 
 def removal_lost_in_the_election(tmp_path: Path) -> Story:
@@ -176,15 +177,15 @@ def removal_lost_in_the_election(tmp_path: Path) -> Story:
     desired = desired_cluster(tmp_path)
     world = membership_world(desired)
     world.leader = "n1"
-    world.forgets = True
+    world.loses_leaders_removal = True
     plan = plan_removal(desired, world.observe(), "n1")
     (remove,) = (stage for stage in plan.stages if isinstance(stage.steps[0], RemoveMember))
     after = plan.stages[plan.stages.index(remove) :]
     return Story(
         world,
         stages_without_waits(replace(plan, stages=after)),
-        r"n1 \(\w+\) is still in the member list",
-        voters_without_data,
+        refusal=r"n1 \(\w+\) is still in the member list",
+        harm=voters_without_data,
     )
 
 
@@ -199,7 +200,7 @@ def hosts_wiped_before_removal(tmp_path: Path) -> Story:
         for stage in plan_removal(desired, state, name).stages
         if all(step.host == name for step in stage.steps)
     ]
-    return Story(world, stages, r"n3 \(\w+\) is still in the member list")
+    return Story(world, stages, refusal=r"n3 \(\w+\) is still in the member list")
 
 
 def removal_misses_the_member(tmp_path: Path) -> Story:
@@ -216,7 +217,7 @@ def removal_misses_the_member(tmp_path: Path) -> Story:
         )
         for stage in plan.stages
     ]
-    return Story(world, stages, r"n3 \(\w+\) is still in the member list", voters_without_data)
+    return Story(world, stages, refusal=r"n3 \(\w+\) is still in the member list", harm=voters_without_data)
 
 
 def with_unknown_member(step: RemoveMember) -> RemoveMember:
@@ -231,8 +232,8 @@ def plan_removal(desired: DesiredState, state: ClusterState, name: str) -> Plan:
 
 def cluster_with_learner(tmp_path: Path) -> tuple[DesiredState, MembershipWorld]:
     """A cluster of one, and a learner that has caught up with it."""
-    desired = desired_cluster(tmp_path, 2)
-    world = membership_world(desired_cluster(tmp_path, 1), [desired])
+    desired = desired_cluster(tmp_path, size=2)
+    world = membership_world(desired_cluster(tmp_path, size=1), extra=[desired])
     plan = add_node.plan(desired, world.observe(), ["n2"])
     run(replace(plan, stages=tuple(s for s in plan.stages if not s.title.startswith("Promote"))), world)
     return desired, world
@@ -298,7 +299,9 @@ def test_wiping_two_hosts_before_removal_loses_the_quorum_without_gates(
     incident.replay()
     assert voters_without_data(incident.world) == ["n2", "n3"]
     with pytest.raises(AssertionError, match="the list cannot change without a quorum"):
-        incident.world.apply(RemoveMember("n1", "n3", incident.world.member_id_on["n3"], ()))
+        incident.world.apply(
+            RemoveMember("n1", target="n3", member_id=incident.world.member_id_on["n3"], client=())
+        )
 
 
 def test_restart_step_without_a_matching_gate_is_refused(tmp_path: Path) -> None:
@@ -316,12 +319,14 @@ def test_promote_refuses_a_learner_that_never_started(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Row 7: etcd's error "in sync with leader" does not tell a slow learner from a dead one, so our message must."""
-    desired = desired_cluster(tmp_path, 2)
-    world = membership_world(desired_cluster(tmp_path, 1), [desired])
+    desired = desired_cluster(tmp_path, size=2)
+    world = membership_world(desired_cluster(tmp_path, size=1), extra=[desired])
     url = desired.cluster.peer_url(desired.cluster.node("n2"))
     world.enlist(url, learner=True)
     with pytest.raises(Refused, match="n2 was added and never started"):
         promote.plan(desired.cluster, world.observe(), "n2")
+
+    # The gate refuses it too, and without the gate only etcd's own error is left.
     plan = Plan("promote", tuple(promote.promote_stages(world.observe(), "n2", url)))
     with pytest.raises(Refused):
         run(plan, world)
@@ -335,10 +340,11 @@ def test_leader_hands_over_before_being_removed(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path)
     world = membership_world(desired)
     world.leader = "n1"
-    world.forgets = True
+    world.loses_leaders_removal = True
     plan = plan_removal(desired, world.observe(), "n1")
     run(plan, world)
-    assert (world.removed_leading, len(world.roster)) == ([], 2)
+    assert world.removed_leading == []
+    assert len(world.roster) == 2
     # Row 8's story is this plan without its first two stages.
     assert removal_lost_in_the_election(tmp_path).stages[0].title == plan.stages[2].title
 
@@ -372,12 +378,14 @@ def test_unstarted_second_member_is_harmless_only_as_a_learner(tmp_path: Path, i
 
     No gate could help here, because the only member is healthy. Our request to etcd has to be right.
     """
-    desired = desired_cluster(tmp_path, 2)
-    world = membership_world(desired_cluster(tmp_path, 1), [desired])
-    steps = [s for stage in add_node.plan(desired, world.observe(), ["n2"]).stages for s in stage.steps]
+    desired = desired_cluster(tmp_path, size=2)
+    world = membership_world(desired_cluster(tmp_path, size=1), extra=[desired])
+    steps = add_node.plan(desired, world.observe(), ["n2"]).steps
     (add,) = (step for step in steps if isinstance(step, JoinAsLearner))
     add.run(Etcdctl("n2", world, ignores_learner), lambda done, total: None)  # type: ignore[arg-type]
-    remove = RemoveMember("n1", "n2", next(id for id in world.roster if id != world.member_id_on["n1"]), ())
+    new_id = next(id for id in world.roster if id != world.member_id_on["n1"])
+    remove = RemoveMember("n1", target="n2", member_id=new_id, client=())
+
     if ignores_learner:
         assert leaderless_steps(world)
         with pytest.raises(AssertionError, match="the list cannot change without a quorum"):
@@ -385,4 +393,5 @@ def test_unstarted_second_member_is_harmless_only_as_a_learner(tmp_path: Path, i
         return
     world.write("meanwhile")
     world.apply(remove)
-    assert (leaderless_steps(world), len(world.roster)) == ([], 1)
+    assert leaderless_steps(world) == []
+    assert len(world.roster) == 1

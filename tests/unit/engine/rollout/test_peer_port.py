@@ -31,11 +31,12 @@ def cluster_with_new_ports(tmp_path: Path, size: int, **ports: int) -> tuple[Des
 def test_each_member_gets_its_new_peer_url_and_then_restarts(tmp_path: Path, size: int) -> None:
     desired, world = cluster_with_new_ports(tmp_path, size, peer=12380)
     deploy_plan = plan(desired, world.observe())
-    turns = [host for kind, host in moves_and_restarts(deploy_plan) if kind == "RestartEtcd"]
+    restarted = [host for kind, host in moves_and_restarts(deploy_plan) if kind == "RestartEtcd"]
     assert moves_and_restarts(deploy_plan) == [
-        (kind, host) for host in turns for kind in ("MoveMember", "RestartEtcd")
+        (kind, host) for host in restarted for kind in ("MoveMember", "RestartEtcd")
     ]
-    assert turns[-1] == world.leader
+    assert restarted[-1] == world.leader
+
     run(deploy_plan, world)
     assert not plan(desired, world.observe())
     assert {entry.peer.rpartition(":")[2] for entry in world.roster.values()} == {"12380"}
@@ -45,16 +46,16 @@ def test_each_member_gets_its_new_peer_url_and_then_restarts(tmp_path: Path, siz
 
 @pytest.mark.slow
 def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path) -> None:
-    desired, start = cluster_with_new_ports(tmp_path, 3, peer=12380)
-    for cut, world in enumerate(killed_runs(start, lambda world: plan(desired, world.observe()))):
+    desired, start = cluster_with_new_ports(tmp_path, size=3, peer=12380)
+    for kill_step, world in enumerate(killed_runs(start, lambda world: plan(desired, world.observe()))):
         world.write("between")
         run(plan(desired, world.observe()), world)
-        assert not plan(desired, world.observe()), f"not converged after a kill at step {cut}"
+        assert not plan(desired, world.observe()), f"not converged after a kill at step {kill_step}"
         assert all(machine.log == world.acknowledged for machine in world.machines.values())
 
 
 def test_stopped_member_gets_its_new_peer_url_before_starting(tmp_path: Path) -> None:
-    desired, world = cluster_with_new_ports(tmp_path, 3, peer=12380)
+    desired, world = cluster_with_new_ports(tmp_path, size=3, peer=12380)
     world.stop("n3")
     deploy_plan = plan(desired, world.observe())
     assert moves_and_restarts(deploy_plan)[0] == ("MoveMember", "n3")
@@ -69,24 +70,25 @@ def test_rerun_converges_if_a_member_reboots_during_the_port_change(tmp_path: Pa
 
     Then the first member's host boots, perhaps with the new port in its unit.
     """
-    for cut in range(1, 5):
-        desired, world = cluster_with_new_ports(tmp_path, 3, peer=12380)
+    for kill_step in range(1, 5):
+        desired, world = cluster_with_new_ports(tmp_path, size=3, peer=12380)
         deploy_plan = plan(desired, world.observe())
         first = deploy_plan.stages[0].hosts[0]
-        world.steps_until_kill = cut
+        world.steps_until_kill = kill_step
         with pytest.raises(Crash):
             run(deploy_plan, world)
         world.steps_until_kill = None
+
         world.stop(first)
         world.start(first)
         run(plan(desired, world.observe()), world)
-        assert not plan(desired, world.observe()), f"not converged after a kill at step {cut}"
+        assert not plan(desired, world.observe()), f"not converged after a kill at step {kill_step}"
 
 
 def test_last_peer_url_update_goes_through_a_member_on_the_new_port(tmp_path: Path) -> None:
-    desired, world = cluster_with_new_ports(tmp_path, 3, peer=12380, client=12379)
+    desired, world = cluster_with_new_ports(tmp_path, size=3, peer=12380, client=12379)
     deploy_plan = plan(desired, world.observe())
-    moves = [step for stage in deploy_plan.stages for step in stage.steps if isinstance(step, MoveMember)]
+    moves = [step for step in deploy_plan.steps if isinstance(step, MoveMember)]
     # The last member sends the first two updates. Its own goes through the first member, which has the new ports.
     assert [step.host for step in moves] == [moves[2].target, moves[2].target, moves[0].target]
     assert [":12379" in " ".join(step.etcdctl) for step in moves] == [False, False, True]
@@ -94,7 +96,7 @@ def test_last_peer_url_update_goes_through_a_member_on_the_new_port(tmp_path: Pa
 
 def test_peer_port_change_is_refused_while_a_learner_exists(tmp_path: Path) -> None:
     """etcd has had a bug that made a voter of a learner whose URL was changed, so a learner must be promoted first."""
-    desired, world = cluster_with_new_ports(tmp_path, 3, peer=12380)
+    desired, world = cluster_with_new_ports(tmp_path, size=3, peer=12380)
     world.roster[world.member_id_on["n2"]].learner = True
     with pytest.raises(Refused) as caught:
         plan(desired, world.observe())

@@ -35,9 +35,9 @@ from tests.simulation.membership import MembershipWorld, lose_data, membership_w
 from tests.unit.operations.members.inventories import THREE_NODES
 from tests.unit.operations.members.replacement_plans import plan_replacement, with_ending
 
-REMOVAL = "`remove-node --name n3` has not finished: run it again before you do anything else to n3"
+FINISH_REMOVAL = "`remove-node --name n3` has not finished: run it again before you do anything else to n3"
 
-OFF_THE_LIST = 3
+STEPS_UNTIL_UNLISTED = 3
 """The number of steps until a removed follower is off the list: the note, the handover, the removal."""
 
 
@@ -57,18 +57,19 @@ def open_session(desired: DesiredState, world: MembershipWorld) -> SimulatedSess
     """Open a session on the inventory as it is now, without a journal."""
     cluster = reader.load(desired.cluster.source)
     fleet = Fleet({node.name: FileDeletingHost(node.name, world) for node in cluster.nodes})
-    return SimulatedSession(cluster, fleet, None, UserInterface(), world=world)
+    return SimulatedSession(cluster, fleet, journal=None, ui=UserInterface(), world=world)
 
 
 def remove(desired: DesiredState, world: MembershipWorld, name: str) -> Plan:
     return with_ending(
-        remove_node, open_session(desired, world), unattended_consent([], confirm="demo"), name
+        remove_node, open_session(desired, world), unattended_consent(shown=[], confirm="demo"), name
     )
 
 
 def half_removed_world(desired: DesiredState) -> MembershipWorld:
+    """Return a world in which `remove-node --name n3` was killed once n3 was off the member list."""
     world = membership_world(desired)
-    world.steps_until_kill = OFF_THE_LIST
+    world.steps_until_kill = STEPS_UNTIL_UNLISTED
     with pytest.raises(Crash):
         remove(desired, world, "n3")
     world.steps_until_kill = None
@@ -83,11 +84,11 @@ def pending_commands(world: MembershipWorld) -> list[str]:
 def test_members_and_deploy_advise_to_finish_a_removal(desired: DesiredState) -> None:
     """The node is in the inventory but no longer in the member list, so the usual advice would add it again."""
     world = half_removed_world(desired)
-    assert [row.fix for row in members(open_session(desired, world)).rows] == ["", "", REMOVAL]
+    assert [row.fix for row in members(open_session(desired, world)).rows] == ["", "", FINISH_REMOVAL]
     with pytest.raises(Refused) as caught:
-        deploy(open_session(desired, world), unattended_consent([], dry_run=True))
+        deploy(open_session(desired, world), unattended_consent(shown=[], dry_run=True))
     assert list(caught.value.hosts) == ["n3"]
-    assert caught.value.hosts["n3"] == REMOVAL
+    assert caught.value.hosts["n3"] == FINISH_REMOVAL
 
 
 def test_status_advises_only_to_finish_the_removal(
@@ -96,24 +97,31 @@ def test_status_advises_only_to_finish_the_removal(
     world = half_removed_world(desired)
     monkeypatch.setattr(Session, "observe", lambda self, *arguments: world.observe(*arguments))
     monkeypatch.setattr(lost_certificates, "store_is_lost", lambda session: False)
-    assert status(fake_session(*map(CannedHost, world.machines), spec=desired.cluster)).advice == (REMOVAL,)
+    assert status(fake_session(*map(CannedHost, world.machines), spec=desired.cluster)).advice == (
+        FINISH_REMOVAL,
+    )
 
 
 def test_the_note_goes_when_the_removal_is_done(desired: DesiredState) -> None:
     world = half_removed_world(desired)
-    remove_node(open_session(desired, world), unattended_consent([], dry_run=True), "n3")
+    remove_node(open_session(desired, world), unattended_consent(shown=[], dry_run=True), "n3")
     assert pending_commands(world) == ["remove-node --name n3"]
+
     assert remove(desired, world, "n3")
     assert pending_commands(world) == []
+
+    # A repeated removal or replacement has nothing to do.
     del world.machines["n3"]
     again = remove(desired, world, "n3")
     assert not again
     assert "n3 was already removed" in again.notes[0]
-    assert not replace_node(open_session(desired, world), unattended_consent([]), "n3", "n2")
+    assert not replace_node(open_session(desired, world), unattended_consent(shown=[]), "n3", "n2")
+
+    # A name that never existed is still a mistake.
     with pytest.raises(UsageError, match="no node or member is named n9"):
         remove(desired, world, "n9")
     with pytest.raises(UsageError, match="no node or member is named n9"):
-        replace_node(open_session(desired, world), unattended_consent([]), "n9", "n2")
+        replace_node(open_session(desired, world), unattended_consent(shown=[]), "n9", "n2")
 
 
 def test_replacing_an_already_removed_node_is_refused(desired: DesiredState) -> None:
@@ -124,20 +132,20 @@ def test_replacing_an_already_removed_node_is_refused(desired: DesiredState) -> 
     del world.machines["n3"]
     world.machines["n4"] = Machine("n4", "https://10.0.0.4:2380")
     with pytest.raises(UsageError, match="n3 is no longer a node or a member") as caught:
-        replace_node(open_session(desired, world), unattended_consent([], dry_run=True), "n3", "n4")
+        replace_node(open_session(desired, world), unattended_consent(shown=[], dry_run=True), "n3", "n4")
     assert "`add-node --name n4`" in caught.value.hint
 
 
 def test_replacing_a_removed_node_keeps_another_replacements_note(desired: DesiredState) -> None:
     """Without its note, the next run would replace the new member once more."""
     world = membership_world(desired)
-    run(plan_replacement(desired, world.observe(), "n2", ""), world)
+    run(plan_replacement(desired, world.observe(), "n2", by=""), world)
     noted = {Layout.PENDING_CHANGE: world.machines["n2"].paths[Layout.PENDING_CHANGE]}
     remove(desired, world, "n3")
     del world.machines["n3"]
     world.machines["n2"].paths.update(noted)
     with pytest.raises(UsageError, match="n3 is no longer a node or a member") as caught:
-        replace_node(open_session(desired, world), unattended_consent([]), "n3", "n2")
+        replace_node(open_session(desired, world), unattended_consent(shown=[]), "n3", "n2")
     assert caught.value.hint.startswith("another change of n2 has not finished")
     assert pending_commands(world) == ["replace-node --name n2"]
 
@@ -156,11 +164,13 @@ def test_the_note_stays_while_the_node_is_in_the_inventory(
     monkeypatch.setattr(editing, "drop_node", fail_on_full_disk)
     with pytest.raises(Failed, match="no space"):
         remove(desired, world, "n3")
-    assert members(open_session(desired, world)).rows[-1].fix == REMOVAL
+    assert members(open_session(desired, world)).rows[-1].fix == FINISH_REMOVAL
+
+    # The operator edits the inventory. Only a real run then deletes the note.
     monkeypatch.setattr(editing, "drop_node", drop_node)
     editing.drop_node(desired.cluster.source, "n3")
     del world.machines["n3"]
-    remove_node(open_session(desired, world), unattended_consent([], dry_run=True), "n3")
+    remove_node(open_session(desired, world), unattended_consent(shown=[], dry_run=True), "n3")
     assert pending_commands(world) == ["remove-node --name n3"]
     remove(desired, world, "n3")
     assert pending_commands(world) == []
@@ -174,7 +184,7 @@ def test_a_removal_that_was_given_up_is_not_advised_during_a_replacement(desired
     with pytest.raises(Crash):
         remove(desired, world, "n2")
     world.steps_until_kill = None
-    plan = plan_replacement(desired, world.observe(), "n2", "")
+    plan = plan_replacement(desired, world.observe(), "n2", by="")
     run(replace(plan, stages=plan.stages[:3]), world)  # up to the removal of the old member
     assert world.entry("n2") is None
     assert pending_change.advice(desired.cluster, world.observe())["n2"].startswith(
@@ -193,21 +203,22 @@ def test_unfinished_removal_of_a_node_not_in_the_inventory_is_refused(desired: D
 
 def test_a_replacement_that_did_all_its_steps_only_deletes_its_note(desired: DesiredState) -> None:
     world = membership_world(desired)
-    run(plan_replacement(desired, world.observe(), "n2", ""), world)
-    new = world.member_id_on["n2"]
+    run(plan_replacement(desired, world.observe(), "n2", by=""), world)
+    new_id = world.member_id_on["n2"]
     assert pending_commands(world) == ["replace-node --name n2"]
     assert not with_ending(
-        replace_node, open_session(desired, world), unattended_consent([], confirm="demo"), "n2", "n2"
+        replace_node, open_session(desired, world), unattended_consent(shown=[], confirm="demo"), "n2", "n2"
     )
-    assert (world.member_id_on["n2"], pending_commands(world)) == (new, [])
+    assert world.member_id_on["n2"] == new_id
+    assert pending_commands(world) == []
 
 
 def test_the_advice_names_both_nodes_of_a_replacement(tmp_path: Path) -> None:
     """Otherwise the new node would be added, and the old one stay."""
-    wider = desired_cluster(tmp_path, 4)
-    world = membership_world(desired_cluster(tmp_path), [wider])
+    wider = desired_cluster(tmp_path, size=4)
+    world = membership_world(desired_cluster(tmp_path), extra=[wider])
     lose_data(world, "n3")
-    plan = plan_replacement(wider, world.observe(), "n3", "n4")
+    plan = plan_replacement(wider, world.observe(), "n3", by="n4")
     run(replace(plan, stages=plan.stages[:3]), world)  # the binaries, the note, the removal
     advice = pending_change.advice(wider.cluster, world.observe())
     assert list(advice) == ["n3", "n4"]
@@ -235,10 +246,10 @@ def test_a_note_that_is_stale_or_damaged_gives_no_advice(desired: DesiredState, 
 
 
 def test_a_repair_of_the_host_with_a_removals_note_keeps_that_note(tmp_path: Path) -> None:
-    five = desired_cluster(tmp_path, 5)
+    five = desired_cluster(tmp_path, size=5)
     world = membership_world(five)
     world.write_files("n1", [FileSpec(Layout.PENDING_CHANGE, b"remove-node n5 77\n")])
-    run(plan_replacement(five, world.observe(), "n1", ""), world)
+    run(plan_replacement(five, world.observe(), "n1", by=""), world)
     assert pending_commands(world) == ["remove-node --name n5", "replace-node --name n1"]
 
 

@@ -22,6 +22,7 @@ from tests.simulation.builders import (
     deployed_world,
     desired_cluster,
     first_stage_done,
+    with_host_fields,
 )
 from tests.simulation.cluster import MARKER, Crash, run
 from tests.unit.operations.plan_steps import restart_order
@@ -52,6 +53,7 @@ def test_a_first_deploy_writes_each_unit_once(tmp_path: Path) -> None:
     world = deployed_world(desired)
     assert sorted(host for host, step in world.done if Layout.UNIT in step) == ["n1", "n2", "n3"]
     assert {machine.flag("initial-cluster-state") for machine in world.machines.values()} == {"existing"}
+
     # Although the unit was written only once, it refuses to start a wiped member.
     world.stop("n2")
     world.machines["n2"].log = None
@@ -65,13 +67,14 @@ def test_a_first_deploy_writes_each_unit_once(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("settings", "dropins", "tried"),
     [("", "", []), ("heartbeat-interval: 150", "", ["n1", "n2", "n3"]), ("", "0" * 64, ["n2"])],
+    ids=["plain", "a setting", "a drop-in on n2"],
 )
 def test_only_a_customised_unit_is_linted_and_tried(
     tmp_path: Path, settings: str, dropins: str, tried: list[str]
 ) -> None:
     desired = desired_cluster(tmp_path, settings=settings)
     state = blank_world(desired).observe()
-    state = replace(state, hosts={**state.hosts, "n2": replace(state.hosts["n2"], dropins_hash=dropins)})
+    state = with_host_fields(state, "n2", dropins_hash=dropins)
     steps = plan(desired, state).stages[0].steps
     assert [step.host for step in steps if isinstance(step, InstallUnit) and step.lint] == tried
     assert [step.host for step in steps if isinstance(step, TrialStart)] == tried
@@ -94,9 +97,8 @@ def test_lost_marker_is_restored_with_cluster_state_existing(tmp_path: Path) -> 
     paths = {path: state for path, state in state.hosts["n2"].paths.items() if path != MARKER}
     spec = desired.spec(desired.cluster.node("n2"), replace(state.hosts["n2"], paths=paths), formed=True)
     assert MARKER in [link.path for link in spec.links]
-    assert b"--initial-cluster-state=existing \\\n" in next(
-        f.data for f in spec.files if f.path == Layout.UNIT
-    )
+    unit = next(file.data for file in spec.files if file.path == Layout.UNIT)
+    assert b"--initial-cluster-state=existing \\\n" in unit
 
 
 def test_unit_with_a_literal_cluster_state_new_is_rewritten(tmp_path: Path) -> None:
@@ -118,7 +120,7 @@ def test_members_that_wait_for_their_first_quorum_are_not_done(tmp_path: Path) -
         machine.token = name  # different tokens, so that they never connect
         world.start(name)
     deploy_plan = plan(desired, world.observe())
-    assert [str(step) for stage in deploy_plan.stages for step in stage.steps] == ["start etcd"] * 3
+    assert [str(step) for step in deploy_plan.steps] == ["start etcd"] * 3
     assert deploy_plan.stages[0].until
     assert deploy_plan.stages[0].until(world.observe())  # a reason to keep waiting
 
@@ -137,17 +139,18 @@ def test_interrupted_after_every_step_the_rest_is_planned(tmp_path: Path, size: 
     desired = desired_cluster(tmp_path, size)
     total = plan(desired, blank_world(desired).observe()).changes
     order = shuffled_order(seed)
-    for cut in range(total + 1):
+    for kill_step in range(total + 1):
         world = blank_world(desired)
-        world.steps_until_kill = cut
-        if cut < total:
+        world.steps_until_kill = kill_step
+        if kill_step < total:
             with pytest.raises(Crash):
                 run(plan(desired, world.observe()), world, order)
         if world.has_quorum():
             world.write("between")
+
         world.steps_until_kill = None
         run(plan(desired, world.observe()), world, order)
-        assert not plan(desired, world.observe()), f"not converged after a kill at step {cut}"
+        assert not plan(desired, world.observe()), f"not converged after a kill at step {kill_step}"
         assert world.has_quorum()
         assert all(machine.log == world.acknowledged for machine in world.machines.values())
 
@@ -212,8 +215,8 @@ def test_deploy_interrupted_twice_still_converges(tmp_path: Path, seed: int) -> 
     # The steps after which the two runs are killed.
     for first, second in itertools.product(range(0, 18, 2), range(0, 18, 3)):
         world = blank_world(desired)
-        for cut in (first, second):
-            world.steps_until_kill = cut
+        for kill_step in (first, second):
+            world.steps_until_kill = kill_step
             try:
                 run(plan(desired, world.observe()), world, order)
             except Crash:

@@ -23,17 +23,21 @@ from etcdctl_remote.plan.steps.node import StartEtcd, StopEtcd
 from tests.simulation.builders import (
     deployed_world,
     desired_cluster,
+    with_host,
+    with_host_fields,
 )
 from tests.simulation.cluster import MARKER, run
 from tests.simulation.kills import killed_runs
 from tests.unit.operations.plan_steps import restart_order
+
+NEW_SETTINGS = "heartbeat-interval: 200, election-timeout: 2000"  # every member must restart for them
 
 
 def test_a_changed_setting_restarts_one_at_a_time_leader_last(tmp_path: Path) -> None:
     world = deployed_world(desired_cluster(tmp_path))
     world.leader = "n2"
     world.reset_run()
-    desired = desired_cluster(tmp_path, settings="heartbeat-interval: 200, election-timeout: 2000")
+    desired = desired_cluster(tmp_path, settings=NEW_SETTINGS)
     deploy_plan = plan(desired, world.observe())
     assert restart_order(deploy_plan) == ["n1", "n3", "n2"]
     run(deploy_plan, world)
@@ -59,13 +63,12 @@ def test_a_member_that_runs_and_does_not_serve_is_restarted_first(tmp_path: Path
     world.leader = "n2"
     state = world.observe()
     silent = replace(state.hosts["n3"], endpoint=None, members=None)
-    state = replace(state, hosts={**state.hosts, "n3": silent})
-    deploy_plan = plan(
-        desired_cluster(tmp_path, settings="heartbeat-interval: 200, election-timeout: 2000"), state
-    )
+    state = with_host(state, "n3", silent)
+    deploy_plan = plan(desired_cluster(tmp_path, settings=NEW_SETTINGS), state)
     assert restart_order(deploy_plan) == ["n3", "n1", "n2"]
     first, second, third, *_ = deploy_plan.stages  # two stages for n3, then the first for n1
-    assert (first.gate and first.gate(state), second.gate and second.gate(state)) == (None, None)
+    for stage in (first, second):
+        assert stage.gate is None or stage.gate(state) is None  # nothing holds it back
     assert third.gate
     assert third.gate(state)  # a reason: the gate is closed while n3 does not serve
     assert not any(isinstance(step, MoveLeader) for step in first.steps), (
@@ -80,18 +83,25 @@ def test_unhealthy_member_with_correct_files_marks_the_plan_incomplete(tmp_path:
     hung_host = replace(
         state.hosts["n3"], endpoint=None, members=None, endpoint_error="context deadline exceeded"
     )
-    hung = replace(state, hosts={**state.hosts, "n3": hung_host})
+    hung = with_host(state, "n3", hung_host)
     deploy_plan = plan(desired, hung)
-    assert (bool(deploy_plan), deploy_plan.incomplete) == (False, True)
+    assert not deploy_plan
+    assert deploy_plan.incomplete is True
     (note,) = deploy_plan.notes
     assert note.startswith("n3 is running but unhealthy: context deadline exceeded. See `logs --node n3`")
+
+    # With a step for another host, only the note remains.
     world.machines["n1"].paths.pop("/etc/etcd/etcdctl.env")
     state = world.observe()
-    deploy_plan = plan(desired, replace(state, hosts={**state.hosts, "n3": hung_host}))
-    assert (bool(deploy_plan), deploy_plan.incomplete, deploy_plan.notes) == (True, False, (note,))
+    deploy_plan = plan(desired, with_host(state, "n3", hung_host))
+    assert deploy_plan
+    assert deploy_plan.incomplete is False
+    assert deploy_plan.notes == (note,)
+
+    # The member may be silent only because its etcdctl is missing.
     without_binaries = replace(hung_host, missing=("/usr/local/bin/etcdctl",), releases=frozenset())
-    deploy_plan = plan(desired, replace(state, hosts={**state.hosts, "n3": without_binaries}))
-    assert {step.host for stage in deploy_plan.stages for step in stage.steps} == {"n1", "n3"}
+    deploy_plan = plan(desired, with_host(state, "n3", without_binaries))
+    assert {step.host for step in deploy_plan.steps} == {"n1", "n3"}
     assert deploy_plan.notes == (), "what is missing is put back by this very plan"
 
 
@@ -103,25 +113,28 @@ def test_a_member_that_has_to_be_replaced_waits_for_the_others(tmp_path: Path) -
     misdirected = replace(
         state.hosts["n3"], unit=replace(state.hosts["n3"].unit, flags=("--data-dir=/srv/etcd",))
     )
-    deploy_plan = plan(desired, replace(state, hosts={**state.hosts, "n3": misdirected}))
-    assert [step.host for stage in deploy_plan.stages for step in stage.steps] == ["n2"]
+    deploy_plan = plan(desired, with_host(state, "n3", misdirected))
+    assert [step.host for step in deploy_plan.steps] == ["n2"]
     assert deploy_plan.notes[-1].startswith(
         "n3 is skipped for now: etcd has been running with its data in /srv/etcd"
     )
-    with pytest.raises(Refused):  # a new CA, say, has to reach all of them
-        plan(desired_cluster(tmp_path), replace(state, hosts={**state.hosts, "n3": misdirected}))
+
+    # Without `defer_replacements` it is refused at once: a new CA, say, has to reach all members.
+    with pytest.raises(Refused):
+        plan(desired_cluster(tmp_path), with_host(state, "n3", misdirected))
+
+    # Once the others are done, the refusal names the replacement.
     run(deploy_plan, world)
     state = world.observe()
     with pytest.raises(Refused) as caught:
-        plan(desired, replace(state, hosts={**state.hosts, "n3": misdirected}))
+        plan(desired, with_host(state, "n3", misdirected))
     assert "`replace-node --name n3`" in caught.value.hosts["n3"]
 
 
 def test_interrupted_rolling_restart_restarts_each_member_only_once(tmp_path: Path) -> None:
-    changed = "heartbeat-interval: 200, election-timeout: 2000"
     first = deployed_world(desired_cluster(tmp_path))
     first.reset_run()
-    desired = desired_cluster(tmp_path, settings=changed)
+    desired = desired_cluster(tmp_path, settings=NEW_SETTINGS)
     for world in killed_runs(first, lambda world: plan(desired, world.observe())):
         run(plan(desired, world.observe()), world)
         assert world.lowest_alive == 2
@@ -132,7 +145,7 @@ def test_interrupted_rolling_restart_restarts_each_member_only_once(tmp_path: Pa
 def test_a_file_written_before_a_crash_still_leads_to_the_restart(tmp_path: Path) -> None:
     """The need for a restart is observed, not remembered: the running process shows what it was started with."""
     world = deployed_world(desired_cluster(tmp_path))
-    desired = desired_cluster(tmp_path, settings="heartbeat-interval: 200, election-timeout: 2000")
+    desired = desired_cluster(tmp_path, settings=NEW_SETTINGS)
     spec = desired.spec(desired.cluster.node("n3"), world.observe().hosts["n3"], formed=True)
     world.write_files("n3", spec.files)
     assert "n3" in restart_order(plan(desired, world.observe()))
@@ -149,8 +162,10 @@ def test_a_flag_that_was_edited_by_hand_is_undone(tmp_path: Path) -> None:
     machine.paths[Layout.UNIT] = replace(unit, text=edited)
     world.stop("n2")
     world.start("n2")
+
     deploy_plan = plan(desired, world.observe())
     assert restart_order(deploy_plan) == ["n2"]
+
     machine.paths[Layout.UNIT] = unit
     assert restart_order(plan(desired, world.observe())) == ["n2"], "killed between writing and restarting"
     run(deploy_plan, world)
@@ -174,7 +189,7 @@ def test_changed_drop_in_restarts_the_member(tmp_path: Path) -> None:
     n1 = state.hosts["n1"]
     drop_in = "/etc/systemd/system/etcd.service.d/mine.conf"
     n1 = replace(n1, dropins_hash="abc", dropins=(drop_in,))
-    state = replace(state, hosts={**state.hosts, "n1": n1})
+    state = with_host(state, "n1", n1)
     deploy_plan = plan(desired, state)
     assert restart_order(deploy_plan) == ["n1"]
     assert deploy_plan.notes == (f"n1 has drop-ins, and restarts whenever they change: {drop_in}",)
@@ -184,7 +199,7 @@ def test_changed_drop_in_restarts_the_member(tmp_path: Path) -> None:
 
 def test_restart_is_refused_if_another_member_goes_down_after_planning(tmp_path: Path) -> None:
     world = deployed_world(desired_cluster(tmp_path))
-    desired = desired_cluster(tmp_path, settings="heartbeat-interval: 200, election-timeout: 2000")
+    desired = desired_cluster(tmp_path, settings=NEW_SETTINGS)
     deploy_plan = plan(desired, world.observe())
     world.stop("n3")
     with pytest.raises(Refused, match="without n2, only 1 of 3 voters would be available"):
@@ -207,7 +222,7 @@ def test_a_member_whose_data_goes_meanwhile_is_not_started(tmp_path: Path, down:
     world = deployed_world(desired_cluster(tmp_path))
     for name in down:
         world.stop(name)
-    desired = desired_cluster(tmp_path, settings="heartbeat-interval: 200, election-timeout: 2000")
+    desired = desired_cluster(tmp_path, settings=NEW_SETTINGS)
     deploy_plan = plan(desired, world.observe())
     world.machines["n3"].log = None
     del world.machines["n3"].paths[MARKER]
@@ -222,15 +237,16 @@ def test_a_member_whose_data_goes_meanwhile_is_not_started(tmp_path: Path, down:
 def test_a_member_whose_data_goes_meanwhile_is_not_restarted(tmp_path: Path, stage: int) -> None:
     world = deployed_world(desired_cluster(tmp_path))
     world.leader = "n3"
-    desired = desired_cluster(tmp_path, settings="heartbeat-interval: 200, election-timeout: 2000")
+    desired = desired_cluster(tmp_path, settings=NEW_SETTINGS)
     state = world.observe()
     deploy_plan = plan(desired, state)
     assert restart_order(deploy_plan)[0] == "n1"
     gate = deploy_plan.stages[stage].gate
     assert gate
     assert gate(state) is None
+
     without_data = replace(state.hosts["n1"], data=Data.ABSENT)
-    reason = gate(replace(state, hosts={**state.hosts, "n1": without_data}))
+    reason = gate(with_host(state, "n1", without_data))
     assert reason == 'n1: the state of its data directory changed from "member" to "absent"'
 
 
@@ -251,7 +267,7 @@ def test_deploy_fixes_a_bad_setting_that_cost_the_quorum(tmp_path: Path) -> None
     world = deployed_world(desired_cluster(tmp_path))
     world.stop("n2")
     world.stop("n3")
-    desired = desired_cluster(tmp_path, settings="heartbeat-interval: 200, election-timeout: 2000")
+    desired = desired_cluster(tmp_path, settings=NEW_SETTINGS)
     run(plan(desired, world.observe()), world)
     assert world.has_quorum()
     assert all(machine.log == ["first"] for machine in world.machines.values())
@@ -270,7 +286,7 @@ def state_with_retrying_member(
         unit=replace(state.hosts["n2"].unit, active="activating", **unit),
         wrong_dir=WrongDataDir("/srv/etcd") if wrong_dir else None,
     )
-    return replace(state, hosts={**state.hosts, "n2": host})
+    return with_host(state, "n2", host)
 
 
 @pytest.mark.parametrize(
@@ -296,7 +312,7 @@ def test_operator_must_stop_a_retrying_member_if_another_is_silent(tmp_path: Pat
     desired = desired_cluster(tmp_path)
     state = state_with_retrying_member(desired, needs_reload=True)
     unit = deployed_world(desired).observe().hosts["n1"].unit
-    state = replace(state, hosts={**state.hosts, "n1": replace(state.hosts["n1"], unit=unit)})
+    state = with_host_fields(state, "n1", unit=unit)
     with pytest.raises(Refused) as caught:
         plan(desired, state)
     assert caught.value.hint == "stop it yourself: run `sudo systemctl stop etcd` on n2, then `deploy`"

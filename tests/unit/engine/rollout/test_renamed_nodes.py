@@ -39,12 +39,16 @@ def test_renamed_node_is_reported_with_the_inventory_line_to_fix(tmp_path: Path)
     with pytest.raises(Refused) as caught:
         planner.plan(desired, state)
     assert caught.value.hosts == {"db2": f"is member n2, not db2: {advice}"}
+
+    # `members` gives the same advice.
     rows = {row.node: row for row in _rows(desired.cluster, state)}
     assert {name: row.fix for name, row in rows.items()} == {
         "n1": "",
         "db2": f"its member is named n2: {advice}",
         "n3": "",
     }
+
+    # So does a task that is given the node's name.
     with pytest.raises(Refused) as refusal:
         find(desired.cluster, state, "db2")
     assert advice in refusal.value.hosts["db2"]
@@ -62,6 +66,7 @@ def test_swapped_node_names_are_reported_for_both_nodes(tmp_path: Path) -> None:
     with pytest.raises(Refused) as caught:
         planner.plan(desired, state)
     assert sorted(caught.value.hosts) == ["n2", "n3"]
+
     with pytest.raises(Refused) as refusal:
         find(desired.cluster, state, "n2")
     assert "it belongs to node n3" in refusal.value.hosts["n2"]

@@ -36,20 +36,21 @@ from etcdctl_remote.operations.status.status import status
 from etcdctl_remote.operations.team import inventory_check
 from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.tasks.deploy import START
+from tests.simulation.builders import with_host
 from tests.simulation.consent import unattended_consent
 from tests.simulation.deployment import Deployment, new_deployment
 from tests.simulation.fake_hosts import CannedHost, cluster_spec, fake_session
 
-PAST = RestoreNote("20261121T050000", ("n1", "n2", "n3"), done=False)
+UNFINISHED = RestoreNote("20261121T050000", ("n1", "n2", "n3"), done=False)
 
 
 @pytest.fixture
 def deployment(tmp_path: Path) -> Deployment:
     """Return a cluster whose last restore was interrupted."""
-    cluster = new_deployment(tmp_path)
-    for machine in cluster.world.machines.values():
-        machine.paths[cluster.cluster.paths.restore_note] = PathState("file", text=f"{PAST.stamp}\n")
-    return cluster
+    deployment = new_deployment(tmp_path)
+    for machine in deployment.world.machines.values():
+        machine.paths[deployment.cluster.paths.restore_note] = PathState("file", text=f"{UNFINISHED.stamp}\n")
+    return deployment
 
 
 def observe_notes(deployment: Deployment) -> ClusterState:
@@ -61,11 +62,15 @@ def observe_notes(deployment: Deployment) -> ClusterState:
 def test_restore_notes_are_parsed_and_invalid_notes_ignored(deployment: Deployment) -> None:
     path = deployment.cluster.paths.restore_note
     machines = deployment.world.machines
-    assert read_note(deployment.cluster, observe_notes(deployment)) == PAST
-    machines["n2"].paths[path] = PathState("file", text=f"{PAST.stamp} recover done\n")
-    past = read_note(deployment.cluster, observe_notes(deployment))
-    assert past == replace(PAST, done=True, task="recover")
-    assert str(past).startswith("the recovery that started on 2026-11-21")
+    assert read_note(deployment.cluster, observe_notes(deployment)) == UNFINISHED
+
+    # One host's `done` is enough.
+    machines["n2"].paths[path] = PathState("file", text=f"{UNFINISHED.stamp} recover done\n")
+    note = read_note(deployment.cluster, observe_notes(deployment))
+    assert note == replace(UNFINISHED, done=True, task="recover")
+    assert str(note).startswith("the recovery that started on 2026-11-21")
+
+    # No stamp, an impossible date, no text.
     for text in ("restore done\n", "20269999T999999 restore\n", ""):
         for machine in machines.values():
             machine.paths[path] = PathState("file", text=text)
@@ -77,30 +82,34 @@ def test_restore_notes_are_parsed_and_invalid_notes_ignored(deployment: Deployme
 def test_a_stopped_restore_is_continued_only_if_its_data_never_had_a_leader(deployment, term, continued):
     mark_swapped(deployment, "n1", "n2", "n3")
     deployment.world.stop_all()
-    log = Survivor("n1", Tail(term, 9, HardState(term, 0, 1), 100, 0, 7), "0.wal", PAST.began, 1)
+    tail = Tail(term=term, index=9, state=HardState(term=term, commit=1), end=100, crc=0, member=7)
+    log = Survivor("n1", tail, "0.wal", written=UNFINISHED.began, size=1)
     note = note_to_continue(OurInstallation(deployment.session()), observe_notes(deployment), {"n1": log})
-    assert (note == PAST) is continued
+    assert (note == UNFINISHED) is continued
 
 
 def test_a_note_keeps_its_phase_and_any_name_of_a_backup():
-    note = replace(PAST, serving=True, next_run_began=True, backup="my done copy, 100%.db")
-    assert note_from(*3 * [note.encode().decode()]) == note
+    note = replace(UNFINISHED, serving=True, next_run_began=True, backup="my done copy, 100%.db")
+    text = note.encode().decode()
+    assert note_from(text, text, text) == note
 
 
 def test_undo_noted_on_only_one_host_is_not_taken_for_a_serving_undo():
-    serving = f"{PAST.stamp} restore serving\n"
-    assert note_from(f"{PAST.stamp} restore undone=ab\n", serving, serving) == replace(PAST, serving=True)
+    serving = f"{UNFINISHED.stamp} restore serving\n"
+    assert note_from(f"{UNFINISHED.stamp} restore undone=ab\n", serving, serving) == replace(
+        UNFINISHED, serving=True
+    )
 
 
 @pytest.mark.parametrize(
     "older", ["restore", "restore undone=ab", "restore undone=ab serving", "restore done"]
 )
 def test_an_ending_outranks_the_older_note_of_a_host_that_returns(older):
-    assert note_from(f"{PAST.stamp} {older}\n", f"ended {PAST.stamp} done\n") is None
+    assert note_from(f"{UNFINISHED.stamp} {older}\n", f"ended {UNFINISHED.stamp} done\n") is None
 
 
 def test_an_ending_does_not_hide_a_later_run():
-    assert note_from(f"{PAST.stamp} restore\n", "ended 20250101T000000 done\n").switching
+    assert note_from(f"{UNFINISHED.stamp} restore\n", "ended 20250101T000000 done\n").switching
 
 
 def test_run_has_ended_if_an_earlier_release_deleted_most_of_its_notes(deployment):
@@ -120,7 +129,7 @@ def note_from(*texts: str | Exception) -> RestoreNote | None:
 @pytest.mark.parametrize("task", ["deploy", "replace-node", "upgrade", "defrag", "rotate-certs", "readdress"])
 def test_other_tasks_are_refused_during_an_unfinished_restore(task: str) -> None:
     note = note_from(
-        f"{PAST.stamp} restore\n", "20250101T000000 restore done\n", Unreachable("n3: timed out")
+        f"{UNFINISHED.stamp} restore\n", "20250101T000000 restore done\n", Unreachable("n3: timed out")
     )
     with pytest.raises(
         Refused, match=r"the restore that started on 2026-11-21 .* has not finished"
@@ -132,20 +141,28 @@ def test_other_tasks_are_refused_during_an_unfinished_restore(task: str) -> None
 
 def test_start_applies_no_auth_from_an_old_inventory(deployment, monkeypatch):
     revert = inventory_check.Revert(
-        "auth", "false", "true", Author("run", "ann", "deploy", "2026-11-21T05:00:00Z")
+        "auth",
+        ours="false",
+        applied="true",
+        by=Author(run="run", who="ann", task="deploy", at="2026-11-21T05:00:00Z"),
     )
     monkeypatch.setattr(inventory_check, "unseen_changes", lambda session: [revert])
-    assert with_ending(deployment.session(), START, PAST) == START  # the policy gets no added work
+    assert with_ending(deployment.session(), START, UNFINISHED) == START  # the policy gets no added work
 
 
 def test_tasks_that_can_end_an_unfinished_restore_are_allowed() -> None:
-    note = f"{PAST.stamp} readdress\n"
+    note = f"{UNFINISHED.stamp} readdress\n"
     for task in (rebuild_policy("restore", outdated=False), START, TaskPolicy("readdress")):
         refuse_task(cluster_spec(), note_from(note, note, note), task)
+
     with pytest.raises(Refused) as caught:
         refuse_task(cluster_spec(), note_from(note, note, note), TaskPolicy("deploy"))
     assert caught.value.hint.startswith("run `readdress` to finish it")
-    refuse_task(cluster_spec(), note_from(note, f"{PAST.stamp} readdress done\n", ""), TaskPolicy("deploy"))
+
+    # A finished run blocks nothing, and neither do hosts without a note.
+    refuse_task(
+        cluster_spec(), note_from(note, f"{UNFINISHED.stamp} readdress done\n", ""), TaskPolicy("deploy")
+    )
     refuse_task(cluster_spec(), note_from("", "", ""), TaskPolicy("deploy"))
 
 
@@ -155,7 +172,7 @@ def test_tasks_that_can_end_an_unfinished_restore_are_allowed() -> None:
     [("restore", REBUILT), ("readdress", ClientUpdate()), ("readdress undone=ab", REBUILT)],
 )
 def test_task_that_ends_a_rebuild_takes_over_its_client_update(deployment, policy, words, client_update):
-    note = note_from(f"{PAST.stamp} {words} serving\n")
+    note = note_from(f"{UNFINISHED.stamp} {words} serving\n")
     assert with_ending(deployment.session(), policy, note).clients == client_update
 
 
@@ -163,14 +180,14 @@ def test_start_delivers_nothing_from_a_store_that_may_be_outdated(deployment):
     """A store with a damaged history counts as behind, but is still read."""
     session = deployment.session()
     session = replace(session, access=replace(session.access, outdated_parts={"nodes": None}))
-    assert with_ending(session, START, replace(PAST, serving=True)) == START
+    assert with_ending(session, START, replace(UNFINISHED, serving=True)) == START
 
 
 def mark_swapped(deployment: Deployment, *names: str) -> None:
     """Make these hosts look as if the restore had moved all of their old data aside."""
     for name in names:
-        deployment.world.machines[name].paths[f"/var/lib/etcd/moved-aside.{PAST.stamp}/whole"] = PathState(
-            "file"
+        deployment.world.machines[name].paths[f"/var/lib/etcd/moved-aside.{UNFINISHED.stamp}/whole"] = (
+            PathState("file")
         )
 
 
@@ -179,10 +196,12 @@ def test_start_ends_an_unfinished_restore_without_stopping_members(deployment: D
     mark_swapped(deployment, "n1", "n2", "n3")
     starts = deployment.starts()
     with pytest.raises(Refused, match="has not finished"):
-        deploy(deployment.session(), unattended_consent([], dry_run=True))
-    start(deployment.session(), unattended_consent([]))
-    assert read_note(deployment.cluster, observe_notes(deployment)) == replace(PAST, serving=True)
-    assert not deploy(deployment.session(), unattended_consent([], dry_run=True))
+        deploy(deployment.session(), unattended_consent(shown=[], dry_run=True))
+
+    start(deployment.session(), unattended_consent(shown=[]))
+
+    assert read_note(deployment.cluster, observe_notes(deployment)) == replace(UNFINISHED, serving=True)
+    assert not deploy(deployment.session(), unattended_consent(shown=[], dry_run=True))
     assert deployment.starts() == starts
 
 
@@ -197,7 +216,9 @@ def test_start_ends_a_half_swapped_restore_if_a_majority_serves(
     other = replace(other, marker=replace(other.marker, cluster_id=0xBAD), members=None)
     assert other.endpoint
     other = replace(other, endpoint=replace(other.endpoint, cluster_id=0xBAD))
-    state = replace(state, hosts={**state.hosts, "n3": other})
+    state = with_host(state, "n3", other)
+
+    # What `start` plans.
     refuse_half_swapped(OurInstallation(deployment.session()), state)
     plan = with_restore_ended(
         OurInstallation(deployment.session()), state, Plan("start demo", (Stage("Start all members", ()),))
@@ -209,6 +230,8 @@ def test_start_ends_a_half_swapped_restore_if_a_majority_serves(
     assert plan.notes[1:] == (
         "n3 is not in the running cluster: run `sudo systemctl stop etcd` on n3, then `replace-node --name n3`",
     )
+
+    # What `status` advises.
     monkeypatch.setattr(Session, "observe", lambda self, *_: state)
     advice = status(fake_session(*map(CannedHost, state.hosts), spec=deployment.cluster)).advice
     assert "has not finished: run `start` to end it" in advice[0]
@@ -221,6 +244,7 @@ def test_start_says_whether_the_data_is_from_the_backup_or_from_before(deploymen
     before_swap = with_restore_ended(OurInstallation(deployment.session()), observe_notes(deployment), plan)
     assert before_swap.notes[0].startswith("the data is from before the restore that started on 2026-11-21")
     assert "that the task has ended" in str(before_swap.stages[0].steps[0])
+
     mark_swapped(deployment, "n1", "n2", "n3")
     after_swap = with_restore_ended(OurInstallation(deployment.session()), observe_notes(deployment), plan)
     assert after_swap.notes[0].startswith(

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
+from typing import NamedTuple
 
 import pytest
 
@@ -40,19 +41,24 @@ def with_silent(state: ClusterState, *names: str) -> ClusterState:
     return with_changes(state, *names, endpoint=None, members=None)
 
 
-def observe_until_stable(*states: ClusterState) -> tuple[ClusterState, int]:
-    """Replay these states. Return the one that counts as stable, and the number of states left unobserved."""
+class Outcome(NamedTuple):
+    stable: ClusterState
+    unobserved: int  # how many of the replayed states were left over
+
+
+def observe_until_stable(*states: ClusterState) -> Outcome:
+    """Let each observation return the next of these states, until one counts as stable."""
     remaining: Iterator[ClusterState] = iter(states)
     stable = stability.observe_stable(
         ReplaySession(cluster_spec(), Fleet({}), None, UserInterface(), states=remaining)
     )
-    return stable, len(list(remaining))
+    return Outcome(stable, len(list(remaining)))
 
 
 def test_an_answer_an_election_and_a_first_log_are_awaited(healthy: ClusterState) -> None:
     starting = with_changes(healthy, "n2", data=Data.ABSENT, marker=None)
     for transient in (with_silent(healthy, "n3"), with_silent(healthy, "n1", "n2", "n3"), starting):
-        assert observe_until_stable(transient, healthy, healthy) == (healthy, 1)
+        assert observe_until_stable(transient, healthy, healthy) == Outcome(healthy, unobserved=1)
 
 
 def test_a_first_start_that_systemd_repeats_is_awaited(healthy: ClusterState) -> None:
@@ -61,15 +67,17 @@ def test_a_first_start_that_systemd_repeats_is_awaited(healthy: ClusterState) ->
         with_silent(healthy, "n3"), "n3", data=Data.NO_LOG, marker=None, unit=UnitState(active="failed")
     )
     again = with_changes(failed, "n3", unit=UnitState(active="activating", sub="auto-restart"))
-    assert observe_until_stable(again, healthy, healthy) == (healthy, 1)
-    assert observe_until_stable(failed, healthy) == (failed, 1)
+    assert observe_until_stable(again, healthy, healthy) == Outcome(healthy, unobserved=1)
+    assert observe_until_stable(failed, healthy) == Outcome(failed, unobserved=1)
 
 
 def test_status_ignores_a_single_late_answer(healthy: ClusterState, monkeypatch: pytest.MonkeyPatch) -> None:
     remaining = [with_silent(healthy, "n1"), healthy]
     monkeypatch.setattr(Session, "observe", lambda self, *words: remaining.pop(0))
     report = status(fake_session(*(CannedHost(name) for name in healthy.hosts)))
-    assert (report.tolerates, report.advice, remaining) == (1, (), [])
+    assert report.tolerates == 1
+    assert report.advice == ()
+    assert remaining == []
 
 
 def test_pending_restart_is_awaited(healthy: ClusterState) -> None:
@@ -80,7 +88,7 @@ def test_pending_restart_is_awaited(healthy: ClusterState) -> None:
         with_silent(healthy, "n3"), "n3", unit=UnitState(active="deactivating", pid=5, job=77)
     )
     for transient in (queued, ending):
-        assert observe_until_stable(transient, healthy, healthy) == (healthy, 1)
+        assert observe_until_stable(transient, healthy, healthy) == Outcome(healthy, unobserved=1)
 
 
 def test_stable_state_is_accepted_without_waiting(healthy: ClusterState) -> None:
@@ -89,36 +97,37 @@ def test_stable_state_is_accepted_without_waiting(healthy: ClusterState) -> None
     down = with_changes(with_silent(healthy, "n2", "n3"), "n2", "n3", unit=UnitState())
     alone = with_changes(down, "n1", members=None, endpoint=replace(endpoint, leader=0))
     for settled in (healthy, alone):
-        assert observe_until_stable(settled, healthy) == (settled, 1)
+        assert observe_until_stable(settled, healthy) == Outcome(settled, unobserved=1)
     for transient in (with_silent(down, "n1"), with_changes(down, "n1", members=None)):
-        assert observe_until_stable(transient, alone, healthy) == (alone, 1)
+        assert observe_until_stable(transient, alone, healthy) == Outcome(alone, unobserved=1)
 
 
 def test_member_without_etcdctl_is_not_waited_for(healthy: ClusterState) -> None:
     gone = with_changes(with_silent(healthy, "n3"), "n3", missing=("/usr/local/bin/etcdctl",))
-    assert observe_until_stable(gone, gone) == (gone, 1)
+    assert observe_until_stable(gone, gone) == Outcome(gone, unobserved=1)
+
     all_gone = with_changes(
         with_silent(healthy, *healthy.hosts), *healthy.hosts, missing=("/usr/local/bin/etcdctl",)
     )
-    assert observe_until_stable(all_gone, all_gone) == (all_gone, 1)
+    assert observe_until_stable(all_gone, all_gone) == Outcome(all_gone, unobserved=1)
 
 
 def test_wait_for_a_silent_member_times_out(healthy: ClusterState, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(stability, "SETTLE", -1.0)  # the deadline has already passed
     hung = with_silent(healthy, "n3")
-    assert observe_until_stable(hung, hung, healthy) == (hung, 1)
+    assert observe_until_stable(hung, hung, healthy) == Outcome(hung, unobserved=1)
 
 
 def test_answer_that_took_all_the_time_gets_a_second_look(healthy, monkeypatch):
     monkeypatch.setattr(stability, "SETTLE", -1.0)  # the deadline has already passed
-    assert observe_until_stable(with_silent(healthy, "n3"), healthy) == (healthy, 0)
+    assert observe_until_stable(with_silent(healthy, "n3"), healthy) == Outcome(healthy, unobserved=0)
 
 
 def test_member_that_is_frozen_for_a_moment_is_awaited(healthy):
     frozen = with_changes(
         with_silent(healthy, "n3"), "n3", unit=replace(healthy.hosts["n3"].unit, frozen="signal")
     )
-    assert observe_until_stable(frozen, healthy, healthy) == (healthy, 1)
+    assert observe_until_stable(frozen, healthy, healthy) == Outcome(healthy, unobserved=1)
 
 
 def test_a_wait_says_its_reason_once_and_a_single_late_answer_says_nothing(healthy):

@@ -19,6 +19,8 @@ from tests.simulation.deployment import (
     remove_pki_file,
 )
 
+FILES_IN_A_SET = 8  # two CA bundles, and three certificates with their keys
+
 
 def desired_and_observed(
     deployment: Deployment, node: str = "n1", generation: Generation | None = None
@@ -38,14 +40,14 @@ def test_spec_is_split_into_certificates_and_the_rest_without_loss(
 ) -> None:
     desired, spec, _ = desired_and_observed(make_deployment())
     certificates, rest = switch_certificates.split_off_pki(desired, spec)
-    for each in ("dirs", "files", "links"):
-        every = getattr(spec, each)
-        assert sorted((*getattr(certificates, each), *getattr(rest, each)), key=str) == sorted(every, key=str)
+    for kind in ("dirs", "files", "links"):
+        both_parts = (*getattr(certificates, kind), *getattr(rest, kind))
+        assert sorted(both_parts, key=str) == sorted(getattr(spec, kind), key=str)
     assert all("/pki/" in file.path for file in certificates.files)
     assert [link.path for link in certificates.links] == ["/etc/etcd/pki/current"]
     assert not any("/pki/" in file.path for file in rest.files)
     assert not any("/pki/" in link.path for link in rest.links)
-    assert len(certificates.files) == 8  # two CA bundles, and three certificates with their keys
+    assert len(certificates.files) == FILES_IN_A_SET
 
 
 def test_correct_certificates_need_no_step(make_deployment: DeploymentFactory) -> None:
@@ -61,7 +63,7 @@ def test_a_switch_is_one_step_that_shows_no_key(make_deployment: DeploymentFacto
     (step,) = switch_certificates.write_steps(desired, spec, host)
     assert str(step).startswith("switch to the certificates pki/")
     assert [link.path for link in step.links] == ["/etc/etcd/pki/current"]
-    assert len(step.files) == 8
+    assert len(step.files) == FILES_IN_A_SET
     assert "PRIVATE" not in step.diff
     assert step.diff.count("(private key, not shown)") == 3
     assert not switch_certificates.linked_to(desired, spec, host)
@@ -88,11 +90,11 @@ def test_only_damaged_files_are_rewritten(make_deployment: DeploymentFactory) ->
 def test_unobserved_files_are_not_reported_as_missing(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
     desired, spec, host = desired_and_observed(deployment)
-    unseen = {path: state for path, state in host.paths.items() if path == "/etc/etcd/pki/current"}
-    (step,) = switch_certificates.write_steps(desired, spec, replace(host, paths=unseen))
+    only_the_link = {path: state for path, state in host.paths.items() if path == "/etc/etcd/pki/current"}
+    (step,) = switch_certificates.write_steps(desired, spec, replace(host, paths=only_the_link))
     target = host.paths["/etc/etcd/pki/current"].target
     assert str(step) == f"install the certificates pki/{target} if they are missing"
-    assert len(step.files) == 8
+    assert len(step.files) == FILES_IN_A_SET
 
 
 @pytest.mark.parametrize("bundle", ["ca_bundle", "peer_ca_bundle"])
@@ -100,6 +102,7 @@ def test_different_ca_bundle_is_detected_by_checksum(make_deployment: Deployment
     deployment = make_deployment()
     desired, _, host = desired_and_observed(deployment)
     assert not switch_certificates.has_other_bundle(desired, "n1", host)
+
     generation = desired.generation
     both = generation.ca_bundle + generation.peer_ca_bundle
     wider = (
@@ -110,6 +113,7 @@ def test_different_ca_bundle_is_detected_by_checksum(make_deployment: Deployment
     other = replace(desired, generation=wider)
     assert switch_certificates.has_other_bundle(other, "n1", host)
     assert not switch_certificates.has_other_bundle(other, "n1", replace(host, paths={}))
+
     unseen = set(switch_certificates.bundle_paths(desired)) - set(host.paths)
     assert {path.rpartition("/")[2] for path in unseen} == {"token.key", "login.key"}, (
         "a cluster without auth has none"
@@ -122,6 +126,7 @@ def test_switching_lists_the_running_nodes_whose_certificates_change(
     deployment = make_deployment()
     plan = deployment.rotate(FORCED, dry_run=True)
     assert set(switch_certificates.switched_members(plan)) == {"n1", "n2", "n3"}
+
     deployment.world.stop("n2")
     plan = deployment.rotate(FORCED, dry_run=True)
     assert set(switch_certificates.switched_members(plan)) == {"n1", "n3"}, (

@@ -30,6 +30,7 @@ from etcdctl_remote.operations.upkeep import compact
 from etcdctl_remote.remote import fence
 from etcdctl_remote.remote.host import Host
 from etcdctl_remote.values import untrusted
+from tests.simulation.builders import with_host
 from tests.simulation.fake_hosts import CannedHost, cluster_spec, command_result, fake_session
 from tests.unit import untrusted_input
 from tests.unit.desired import systemd
@@ -38,26 +39,43 @@ from tests.unit.observed.recorded_answers import recorded_host
 UNIT = (recorded_host("deployed").paths[Layout.UNIT].text or "").replace("10.212.158.1", "10.0.0.")
 CLUSTER = cluster_spec()
 IDS = {"n1": 0xA1, "n2": 0xA2, "n3": 0xA3}
-OURS = [
+OUR_MEMBERS = [
     {"ID": id, "name": name, "peerURLs": [f"https://10.0.0.{name[1]}:2380"], "clientURLs": ["https://x:1"]}
     for name, id in IDS.items()
 ]
 URLS = st.lists(st.just("https://10.9.9.9:2380") | untrusted_input.TEXT, max_size=3)
 UNIT_CONFIG = UnitConfig(
-    "/var/lib/etcd", "", "/etc/etcd", "/usr/local/bin/etcdctl", "https://10.0.0.1:2379", "token"
+    data="/var/lib/etcd",
+    wal="",
+    config="/etc/etcd",
+    etcdctl="/usr/local/bin/etcdctl",
+    endpoint="https://10.0.0.1:2379",
+    token="token",
 )
 
 
 def member_list(*extra: dict[str, object]) -> tuple[Member, ...]:
     """Parse a member list of our three members and the `extra` ones."""
-    return etcdctl.members(json.dumps({"members": [*OURS, *extra]}))
+    return etcdctl.members(json.dumps({"members": [*OUR_MEMBERS, *extra]}))
 
 
 def serving_state(members: tuple[Member, ...], spec: ClusterSpec = CLUSTER) -> ClusterState:
     """Return a state in which all nodes serve and report this member list."""
 
     def host(name: str) -> HostState:
-        endpoint = Endpoint(1, IDS[name], "3.6.14", IDS["n1"], 2, 9, 9, 1, 1, False, 5)
+        endpoint = Endpoint(
+            cluster_id=1,
+            member_id=IDS[name],
+            version="3.6.14",
+            leader=IDS["n1"],
+            raft_term=2,
+            raft_index=9,
+            raft_applied=9,
+            db_size=1,
+            db_in_use=1,
+            learner=False,
+            revision=5,
+        )
         return HostState(
             name, unit=UnitState("active", "running", pid=1), installed=UNIT_CONFIG, data=Data.MEMBER, endpoint=endpoint,
             members=members, marker=Marker(spec.name, 1, IDS[name], name),
@@ -67,23 +85,28 @@ def serving_state(members: tuple[Member, ...], spec: ClusterSpec = CLUSTER) -> C
     return ClusterState({node.name: host(node.name) for node in spec.nodes})
 
 
+def command_and_other_lines(unit: str) -> tuple[list[str], list[tuple[str, str, str]]]:
+    """Return the words of a unit's only `ExecStart`, and all its other lines."""
+    lines = systemd.lines(unit)
+    (words,) = (systemd.arguments(value) for _, key, value in lines if key == "ExecStart")
+    return words, [(section, key, value) for section, key, value in lines if key != "ExecStart"]
+
+
 @untrusted_input.few_examples
 @given(untrusted_input.TEXT, URLS)
 def test_hostile_member_name_cannot_inject_lines_into_units(name: str, urls: list[str]) -> None:
     members = member_list({"ID": 0xBAD, "name": name, "peerURLs": urls, "clientURLs": urls})
     flag_value = initial_cluster.format_members(CLUSTER, members)
-    before, after = (systemd.lines(text) for text in (UNIT, initial_cluster.in_unit(UNIT, flag_value)))
-    # Each line is (section, key, value). Only ExecStart may differ.
-    assert [line for line in after if line[1] != "ExecStart"] == [
-        line for line in before if line[1] != "ExecStart"
-    ]
-    (old_words,), (new_words,) = (
-        [systemd.arguments(value) for _, key, value in lines if key == "ExecStart"]
-        for lines in (before, after)
-    )
-    assert [word for word in new_words if word not in old_words] == (
-        [f"--initial-cluster={flag_value}"] if flag_value not in str(old_words) else []
-    )
+    old_words, old_other_lines = command_and_other_lines(UNIT)
+    new_words, new_other_lines = command_and_other_lines(initial_cluster.in_unit(UNIT, flag_value))
+
+    # At most one word of the unit is new.
+    assert new_other_lines == old_other_lines
+    added_words = [word for word in new_words if word not in old_words]
+    is_unchanged = flag_value in str(old_words)
+    assert added_words == ([] if is_unchanged else [f"--initial-cluster={flag_value}"])
+
+    # That word lists all our nodes under distinct names, and only valid URLs.
     pairs = [pair.partition("=") for pair in flag_value.split(",")]  # each pair is NAME=URL
     assert {(who, url) for who, _, url in pairs} >= {
         (node.name, CLUSTER.peer_url(node)) for node in CLUSTER.nodes
@@ -96,8 +119,8 @@ def test_hostile_member_name_cannot_inject_lines_into_units(name: str, urls: lis
 @given(untrusted_input.TEXT, URLS)
 def test_member_with_a_hostile_name_can_be_selected_for_removal(name: str, urls: list[str]) -> None:
     state = serving_state(member_list({"ID": 0xBAD, "name": name, "peerURLs": urls, "clientURLs": urls}))
-    (ghost,) = (member for member in state.members if member.id == 0xBAD)
-    for called in (membership.gate_name(state, ghost), "bad"):  # "bad" is its ID in hex
+    (hostile,) = (member for member in state.members if member.id == 0xBAD)
+    for called in (membership.gate_name(state, hostile), "bad"):  # "bad" is its ID in hex
         member = find(CLUSTER, state, called).member
         assert member
         assert member.id == 0xBAD
@@ -137,7 +160,7 @@ def test_any_hashkv_output_gives_valid_numbers_or_an_error(text: str) -> None:
         Host, CannedHost("n1", {"compute the hash": command_result(text.encode("utf-8", "replace").decode())})
     )
     member_hash, why = untrusted_input.result_or_refusal(
-        lambda: hashes.ask_for_hash(host, UNIT_CONFIG, 0), Failed
+        lambda: hashes.ask_for_hash(host, UNIT_CONFIG, revision=0), Failed
     )
     if member_hash is None:
         assert "unexpected output from `etcdctl endpoint hashkv`" in why
@@ -156,9 +179,12 @@ def test_hash_of_a_never_compacted_member_is_parsed(before: str) -> None:
         '1904773793635818400,"revision":3,"raft_term":2},"hash":3628877040,"compact_revision":-1,"hash_revision":2}}]\n'
     )
     host = cast(Host, CannedHost("n1", {"compute the hash": command_result(before + text)}))
-    # Revision, compacted revision, hash.
-    assert hashes.ask_for_hash(host, UNIT_CONFIG, 2) == hashes.Hash(2, 0, 3628877040)
-    assert hashes.ask_for_hash(host, UNIT_CONFIG, hashes.NEWEST) == hashes.Hash(3, 0, 3628877040)
+    assert hashes.ask_for_hash(host, UNIT_CONFIG, revision=2) == hashes.Hash(
+        revision=2, compacted=0, value=3628877040
+    )
+    assert hashes.ask_for_hash(host, UNIT_CONFIG, hashes.NEWEST) == hashes.Hash(
+        revision=3, compacted=0, value=3628877040
+    )
 
 
 @untrusted_input.few_examples
@@ -186,10 +212,10 @@ def test_one_members_implausible_revision_is_ignored_for_compaction() -> None:
     state = serving_state(member_list())
     endpoint = state.hosts["n3"].endpoint
     assert endpoint
-    odd = replace(state.hosts["n3"], endpoint=replace(endpoint, revision=1 << 63))
+    implausible = replace(state.hosts["n3"], endpoint=replace(endpoint, revision=1 << 63))
     assert (
         compact.require_revision(state)
-        == compact.require_revision(replace(state, hosts={**state.hosts, "n3": odd}))
+        == compact.require_revision(with_host(state, "n3", implausible))
         == (5, 1)  # the revision and the cluster ID
     )
 
@@ -201,7 +227,7 @@ def test_one_members_implausible_revision_is_ignored_for_compaction() -> None:
 )
 def test_any_journal_line_gives_a_valid_timestamp_or_is_skipped(text: str) -> None:
     host = cast(Host, CannedHost("n1", journal=(text, *untrusted_input.DEEP)))
-    for at, node, _ in logs.entries(host, logs.LogFilter(1)):
+    for at, node, _ in logs.entries(host, logs.LogFilter(lines=1)):
         assert node == "n1"
         assert 0 <= at < 10**16  # microseconds since 1970
 
@@ -214,9 +240,7 @@ def test_any_restore_note_is_well_formed_or_ignored(text: str) -> None:
     state = serving_state(member_list())
     host = state.hosts["n2"]
     paths = {**host.paths, CLUSTER.paths.restore_note: PathState("file", text=text)}
-    note = restore_state.read_note(
-        CLUSTER, replace(state, hosts={**state.hosts, "n2": replace(host, paths=paths)})
-    )
+    note = restore_state.read_note(CLUSTER, with_host(state, "n2", replace(host, paths=paths)))
     if note:
         assert note.stamp == stamp_of(note.began)
         assert note.hosts == ("n2",)
@@ -259,4 +283,4 @@ def test_host_claiming_another_members_id_cannot_move_that_member() -> None:
     assert endpoint
     forged = replace(state.hosts["n1"], endpoint=replace(endpoint, member_id=IDS["n2"]))
     with pytest.raises(Refused, match="not certain which member n1 is"):
-        readdress_rolling.refuse_taken(CLUSTER, replace(state, hosts={**state.hosts, "n1": forged}), ["n1"])
+        readdress_rolling.refuse_taken(CLUSTER, with_host(state, "n1", forged), ["n1"])

@@ -14,7 +14,10 @@ def test_member_that_was_stopped_during_the_run_is_reported_and_not_started(make
     session = deployment.session()
     before = deployment.starts()
     deployment.world.stop("n2")
+
     with pytest.raises(Failed) as failed:
         verify_converged(DesiredState(deployment.cluster, session.certs.prepare()), session)
-    assert (failed.value.code, failed.value.hosts) == ("not-in-plan", {"n2": "start etcd"})
+
+    assert failed.value.code == "not-in-plan"
+    assert failed.value.hosts == {"n2": "start etcd"}
     assert deployment.starts() == before

@@ -48,7 +48,7 @@ def test_plan_is_shown_and_then_confirmed_with_one_question() -> None:
 
 def test_answering_no_exits_4() -> None:
     with pytest.raises(Declined, match="nothing was changed") as caught:
-        consent(RecordingAsker(answer=False), []).obtain(PLAN)
+        consent(RecordingAsker(answer=False), shown=[]).obtain(PLAN)
     assert caught.value.exit_code == exit_codes.REFUSED
 
 
@@ -63,7 +63,7 @@ def test_yes_shows_the_plan_without_asking() -> None:
 @pytest.mark.parametrize("confirm", ["", "demo", "other"])
 def test_a_dry_run_agrees_to_nothing(yes: bool, confirm: str) -> None:
     asker = RecordingAsker()
-    chosen = consent(asker, [], yes=yes, dry_run=True, confirm=confirm)
+    chosen = consent(asker, shown=[], yes=yes, dry_run=True, confirm=confirm)
     assert not chosen.obtain(PLAN)
     assert not chosen.obtain(DANGEROUS)
     assert not asker.asked
@@ -72,15 +72,15 @@ def test_a_dry_run_agrees_to_nothing(yes: bool, confirm: str) -> None:
 def test_yes_does_not_skip_the_question_for_the_cluster_name() -> None:
     asker = RecordingAsker(answer=False)
     with pytest.raises(Declined):
-        consent(asker, [], yes=True).obtain(DANGEROUS)
+        consent(asker, shown=[], yes=True).obtain(DANGEROUS)
     assert asker.asked == ["demo: all is lost"]
 
 
 def test_cluster_name_is_accepted_as_a_flag_or_at_the_prompt() -> None:
     asker = RecordingAsker()
-    assert consent(asker, [], confirm="demo").obtain(DANGEROUS)
+    assert consent(asker, shown=[], confirm="demo").obtain(DANGEROUS)
     assert not asker.asked
-    assert consent(asker, []).obtain(DANGEROUS)
+    assert consent(asker, shown=[]).obtain(DANGEROUS)
 
 
 @pytest.mark.parametrize("name", ["other", "Demo", "demo ", "yes"])
@@ -88,7 +88,7 @@ def test_another_name_is_wrong_usage(name: str) -> None:
     """The operator most likely has the wrong inventory, so no question is asked."""
     asker = RecordingAsker()
     with pytest.raises(UsageError, match="is not the cluster's name"):
-        consent(asker, [], yes=True, confirm=name).obtain(DANGEROUS)
+        consent(asker, shown=[], yes=True, confirm=name).obtain(DANGEROUS)
     assert not asker.asked
 
 
@@ -104,7 +104,7 @@ def test_the_name_also_confirms_a_plan_without_risk() -> None:
 def test_another_name_is_refused_for_a_plan_without_risk(yes: bool) -> None:
     """The operator meant another cluster, so --yes does not help."""
     with pytest.raises(UsageError, match="--confirm staging is not the cluster's name"):
-        replace(consent(RecordingAsker(), [], yes=yes), cluster="prod", confirm="staging").obtain(PLAN)
+        replace(consent(RecordingAsker(), shown=[], yes=yes), cluster="prod", confirm="staging").obtain(PLAN)
 
 
 def test_another_name_points_to_the_inventory_and_not_to_the_right_name() -> None:
@@ -115,26 +115,34 @@ def test_another_name_points_to_the_inventory_and_not_to_the_right_name() -> Non
         wrong.obtain(DANGEROUS)
     assert "eu/inventory.yaml, which holds the cluster prod" in caught.value.message
     assert caught.value.hint == "if you meant the cluster staging, give its inventory with -i"
-    assert (caught.value.exit_code, caught.value.code) == (2, "usage")
+    assert caught.value.exit_code == exit_codes.USAGE
+    assert caught.value.code == "usage"
 
 
 def test_without_a_terminal_the_flag_is_named_below_the_plan() -> None:
     shown = list[Plan]()
     with pytest.raises(UsageError) as caught:
         unattended_consent(shown).obtain(DANGEROUS)
-    assert (shown, caught.value.exit_code, caught.value.code) == ([DANGEROUS], 2, "no-terminal")
+    assert shown == [DANGEROUS]
+    assert caught.value.exit_code == exit_codes.USAGE
+    assert caught.value.code == "no-terminal"
     assert caught.value.hint == "to confirm, give --confirm demo (--yes is not enough)"
 
 
 def test_an_objection_ends_the_task_only_if_nobody_can_overrule_it() -> None:
     plan = DANGEROUS.with_objection(Refused(Coded("plain-clients", "clients use http"), "give them https"))
     shown = list[Plan]()
+
+    # --confirm can overrule it, and so can a person.
     unattended_consent(shown, confirm="demo").uphold_objection(plan)
     replace(unattended_consent(shown), asker=Person()).uphold_objection(plan)
     assert not shown
+
     with pytest.raises(Refused) as caught:
         unattended_consent(shown).uphold_objection(plan)
-    assert (shown, caught.value.exit_code, caught.value.code) == ([plan], 4, "plain-clients")
+    assert shown == [plan]
+    assert caught.value.exit_code == exit_codes.REFUSED
+    assert caught.value.code == "plain-clients"
     assert caught.value.hint.startswith("give them https. Otherwise, to confirm, give --confirm demo ")
 
 
@@ -142,7 +150,7 @@ def test_an_objection_ends_the_task_only_if_nobody_can_overrule_it() -> None:
 class SlowAsker(RecordingAsker):
     """Says yes after a while."""
 
-    after: float = 0.0
+    after: float = 0.0  # seconds
     now: float = 0.0
 
     def confirm(self, question: str) -> bool:
@@ -157,12 +165,12 @@ class SlowAsker(RecordingAsker):
 def test_two_minutes_are_time_enough_to_read_a_plan() -> None:
     for after in (120.0, STALE):
         asker = SlowAsker(after=after)
-        assert replace(consent(asker, []), clock=lambda who=asker: who.now).obtain(PLAN)
+        assert replace(consent(asker, shown=[]), clock=lambda who=asker: who.now).obtain(PLAN)
 
 
 def test_a_yes_to_a_stale_plan_is_refused() -> None:
     asker = SlowAsker(after=STALE + 1)
-    asking = replace(consent(asker, []), clock=lambda: asker.now)
+    asking = replace(consent(asker, shown=[]), clock=lambda: asker.now)
     with pytest.raises(Refused, match=r"was not run: it is more than 5 minutes old") as caught:
         asking.obtain(PLAN)
     assert "run the task again" in caught.value.hint
@@ -175,6 +183,6 @@ def test_inventory_edited_during_the_question_is_refused() -> None:
         raise Refused("edited", "")
 
     with pytest.raises(Refused, match="edited"):
-        replace(consent(RecordingAsker(), []), unedited=refuse_edit).obtain(PLAN)
+        replace(consent(RecordingAsker(), shown=[]), unedited=refuse_edit).obtain(PLAN)
     # With --yes there is no question, so no time for an edit.
-    assert replace(consent(RecordingAsker(), [], yes=True), unedited=refuse_edit).obtain(PLAN)
+    assert replace(consent(RecordingAsker(), shown=[], yes=True), unedited=refuse_edit).obtain(PLAN)

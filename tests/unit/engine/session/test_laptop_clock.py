@@ -16,16 +16,20 @@ from tests.simulation.deployment import FORCED, DeploymentFactory, days_ago
 from tests.simulation.fake_hosts import cluster_spec, fake_session
 
 HOUR = 3600.0
+YEARS = 9e7  # nearly three
+TOLERATED = 300  # seconds of difference between two clocks
 
 
-# `ahead` has each node's lead over this computer's clock, in seconds. 9e7 is nearly three years.
-@pytest.mark.parametrize("ahead", [(-HOUR,) * 3, (9e7, 9e7, 0.0), (400.0, -400.0, 1.0)])
+# `ahead` has each node's lead over this computer's clock, in seconds.
+@pytest.mark.parametrize("ahead", [(-HOUR,) * 3, (YEARS, YEARS, 0.0), (400.0, -400.0, 1.0)])
 def test_local_clock_that_disagrees_with_most_nodes_is_refused(
     make_deployment: DeploymentFactory, monkeypatch: pytest.MonkeyPatch, ahead: tuple[float, ...]
 ) -> None:
     deployment = make_deployment()
     set_node_clocks(deployment, monkeypatch, *ahead)
     before = deployment.held
+    disagreeing = [f"n{number}" for number, seconds in enumerate(ahead, 1) if abs(seconds) > TOLERATED]
+
     for run in (
         lambda: deployment.rotate(FORCED),
         deployment.rotate,
@@ -34,9 +38,9 @@ def test_local_clock_that_disagrees_with_most_nodes_is_refused(
     ):
         with pytest.raises(Refused, match=r"this computer's clock \(.* UTC\) disagrees with") as caught:
             run()
-        # A difference of up to five minutes is tolerated.
-        assert sorted(caught.value.hosts) == [f"n{i}" for i, off in enumerate(ahead, 1) if abs(off) > 300]
+        assert sorted(caught.value.hosts) == disagreeing
         assert "timedatectl" in caught.value.hint
+
     assert deployment.held == before
     assert deployment.shown == []
 
@@ -61,7 +65,7 @@ def test_one_node_with_a_wrong_clock_does_not_block_rotation(
 
 @pytest.mark.parametrize(
     ("ahead", "refused"),
-    [((-HOUR,) * 3, True), ((9e7,) * 3, True), ((-HOUR, 0.0, 0.0), False), ((HOUR,) * 3, False)],
+    [((-HOUR,) * 3, True), ((YEARS,) * 3, True), ((-HOUR, 0.0, 0.0), False), ((HOUR,) * 3, False)],
 )
 def test_certificates_issued_under_a_wrong_clock_are_not_saved(
     tmp_path: Path, ahead: tuple[float, ...], refused: bool
@@ -74,6 +78,7 @@ def test_certificates_issued_under_a_wrong_clock_are_not_saved(
     }
     session.contact.listening.update(hosts)
     generation = session.certs.prepare()
+
     if not refused:
         session.certs.issue(generation)
         assert session.certs.load()
@@ -90,7 +95,9 @@ def test_other_nodes_expired_certificates_do_not_block_a_renewal(tmp_path: Path)
     names = [node.name for node in session.cluster.nodes]
     store.save(store.prepare(session.cluster, days_ago(2000)))
     session.contact.listening.update({name: HostState(name, clock=1e9, asked_at=1e9) for name in names})
+
     session.certs.issue(session.certs.prepare(Due(only=names[:1])))
+
     stored = session.certs.load()
     assert stored
     # Only the first node's certificate is renewed.

@@ -29,49 +29,59 @@ class CannedConnections(MemberConnections):
     def __init__(self, answers: Answers | None) -> None:
         super().__init__(lambda node: pytest.fail(f"{node} is dialled"))
         self.answers = answers
-        self.page = ""
+        self.metrics_page = ""
 
     def ask(self, host: Host, address: str, port: int) -> Answers | None:
         return self.answers
 
     def metrics(self, host, address, port):
-        return self.page
+        return self.metrics_page
 
 
 class OneHost:
-    """A session with one host, which records whether each observation used `etcdctl`."""
+    """A session with one host, which records whether each observation used `etcdctl`.
+
+    An observation through `etcdctl` finds `with_answers`. One without it finds `without_answers`, to which the session
+    adds what `members` answers directly.
+    """
 
     def __init__(self, folder: Path, patch: pytest.MonkeyPatch, *, answers_directly: bool = True) -> None:
         desired = desired_cluster(folder)
         self.with_answers = replace(deployed_world(desired).observe().hosts["n1"], listed_by=(1, 2))
         endpoint = url(desired.cluster.node("n1").bind, desired.cluster.ports.client)
         # Only the endpoint and the number of listed members matter.
-        self.installed = UnitConfig("", "", "", "", endpoint, "", ("n1=",) * 3)
+        self.installed = UnitConfig(
+            data="", wal="", config="", etcdctl="", endpoint=endpoint, listed=("n1=",) * 3
+        )
         self.without_answers = replace(
             self.with_answers, installed=self.installed, endpoint=None, members=None, listed_by=None
         )
         assert self.with_answers.endpoint
         assert self.with_answers.members
-        self.answers = Answers(self.with_answers.endpoint, self.with_answers.members, (1, 2))
+        self.answers = Answers(self.with_answers.endpoint, self.with_answers.members, listed_by=(1, 2))
         self.members = CannedConnections(self.answers if answers_directly else None)
         host = type("Named", (), {"name": "n1"})()
         self.session = Session(
             desired.cluster,
             Fleet({"n1": host}),
-            None,
-            UserInterface(),
+            journal=None,
+            ui=UserInterface(),
             contact=Contact(self.members),
         )
         self.used_etcdctl: list[bool] = []
         patch.setattr(observer, "observe", self.observe)
-        self.unchanged = True  # what the check of a host's activity reports
-        patch.setattr(observer, "same_activity", lambda state, host: self.unchanged)
+        self.same_activity = True  # what the check of a host's activity reports
+        patch.setattr(observer, "same_activity", lambda state, host: self.same_activity)
 
     def observe(self, cluster: ClusterSpec, question: Question, host: Host) -> HostState:
         self.used_etcdctl.append(question.etcdctl)
         return (
             replace(self.with_answers, installed=self.installed) if question.etcdctl else self.without_answers
         )
+
+    def change_host(self, **fields) -> None:
+        """Change what an observation without `etcdctl` finds."""
+        self.without_answers = replace(self.without_answers, **fields)
 
     def host_state(self) -> HostState:
         return self.session.observe().hosts["n1"]
@@ -101,9 +111,7 @@ def test_member_listening_on_another_endpoint_is_asked_through_etcdctl(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     one_host = OneHost(tmp_path, monkeypatch)
-    one_host.without_answers = replace(
-        one_host.without_answers, installed=replace(one_host.installed, endpoint="https://10.9.9.9:2379")
-    )
+    one_host.change_host(installed=replace(one_host.installed, endpoint="https://10.9.9.9:2379"))
     one_host.host_state()
     assert one_host.used_etcdctl == [False, True]
 
@@ -112,18 +120,14 @@ def test_member_with_missing_keys_is_asked_through_etcdctl(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     one_host = OneHost(tmp_path, monkeypatch)
-    one_host.without_answers = replace(
-        one_host.without_answers, missing=("/etc/etcd/pki/current/server.key",)
-    )
+    one_host.change_host(missing=("/etc/etcd/pki/current/server.key",))
     one_host.host_state()
     assert one_host.used_etcdctl == [False, True]
 
 
 def test_a_member_without_binaries_is_still_asked(tmp_path, monkeypatch):
     one_host = OneHost(tmp_path, monkeypatch)
-    one_host.without_answers = replace(
-        one_host.without_answers, missing=("/usr/local/bin/etcd", "/usr/local/bin/etcdctl")
-    )
+    one_host.change_host(missing=("/usr/local/bin/etcd", "/usr/local/bin/etcdctl"))
     assert one_host.host_state().health.serves_reads
     assert one_host.used_etcdctl == [False]
 
@@ -133,9 +137,7 @@ def test_member_is_asked_only_once_its_unit_is_active(
 ) -> None:
     one_host = OneHost(tmp_path, monkeypatch)
     running = one_host.without_answers
-    one_host.without_answers = replace(
-        one_host.without_answers, unit=replace(one_host.without_answers.unit, active="activating")
-    )
+    one_host.change_host(unit=replace(one_host.without_answers.unit, active="activating"))
     assert one_host.host_state().endpoint is None
     one_host.without_answers = running
     assert one_host.host_state().health.serves_reads
@@ -166,9 +168,7 @@ def test_hosts_must_be_read_again_if_a_member_falls_silent_or_changes_its_id(tmp
 
 def test_hosts_must_be_read_again_once_a_stopped_member_answers(tmp_path, monkeypatch):
     one_host = OneHost(tmp_path, monkeypatch, answers_directly=False)
-    one_host.without_answers = replace(
-        one_host.without_answers, unit=replace(one_host.without_answers.unit, active="inactive", pid=0)
-    )
+    one_host.change_host(unit=replace(one_host.without_answers.unit, active="inactive", pid=0))
     state = one_host.session.observe()
     assert one_host.session.observer.refresh(state).hosts == state.hosts
     one_host.members.answers = one_host.answers
@@ -178,10 +178,8 @@ def test_hosts_must_be_read_again_once_a_stopped_member_answers(tmp_path, monkey
 @pytest.mark.parametrize(("page", "links"), [("etcd_server_id 1", set()), ("", {2})])
 def test_links_are_asked_again_and_kept_without_metrics(tmp_path, monkeypatch, page, links):
     one_host = OneHost(tmp_path, monkeypatch)
-    one_host.without_answers = replace(
-        one_host.without_answers, wire=Wire(Served(), Served(), frozenset({2}))
-    )
-    one_host.members.page = page
+    one_host.change_host(wire=Wire(Served(), Served(), links=frozenset({2})))
+    one_host.members.metrics_page = page
     assert one_host.session.observer.refresh(one_host.session.observe()).hosts["n1"].wire.links == links
 
 
@@ -195,12 +193,11 @@ def test_activity_is_checked_on_a_host_that_was_read_earlier_or_has_no_healthy_m
     one_host = OneHost(tmp_path, monkeypatch, answers_directly=active == "active")
     now = clock()
     monkeypatch.setattr(observer, "clock", lambda: now)
-    one_host.without_answers = replace(
-        one_host.without_answers,
+    one_host.change_host(
         read_at=now - age,
         unit=replace(one_host.without_answers.unit, active=active),
     )
-    one_host.unchanged = False
+    one_host.same_activity = False
     assert (one_host.session.observer.refresh(one_host.session.observe()) is None) == checked
 
 
@@ -208,7 +205,7 @@ def test_activity_is_checked_on_a_host_whose_reading_was_slow_and_has_just_ended
     one_host = OneHost(tmp_path, monkeypatch, answers_directly=True)
     now = clock()
     monkeypatch.setattr(observer, "clock", lambda: now)
-    one_host.without_answers = replace(one_host.without_answers, read_at=now)
-    one_host.unchanged = False
+    one_host.change_host(read_at=now)
+    one_host.same_activity = False
     state = replace(one_host.session.observe(), taken_at=now - 3)  # an observation is fresh for 2 s
     assert one_host.session.observer.refresh(state) is None

@@ -15,6 +15,8 @@ from etcdctl_remote.observed.state import ClusterState, HostState
 from etcdctl_remote.pki.generation import Formed
 from tests.simulation.builders import deployed_world, desired_cluster
 
+MARKER_WITHOUT_IDENTITY = Marker(cluster="", cluster_id=0, member_id=0, name="")
+
 
 def reinstalled_host(host: HostState, written_by: tuple[int, int]) -> HostState:
     """Return the host as reinstalled, with a data disk whose log has the cluster ID and member ID in `written_by`."""
@@ -45,13 +47,20 @@ def test_reinstalled_host_is_recognised_only_by_its_own_members_data(
         name: (host.marker.cluster_id, host.marker.member_id) for name, host in hosts.items() if host.marker
     }
     cluster, own_id = ids["n3"]
-    log = {"n2's": ids["n2"], "another cluster's": (cluster + 1, own_id)}.get(whose, (cluster, own_id))
-    hosts["n3"] = reinstalled_host(hosts["n3"], log)
+    ids_in_log = {
+        "its own": ids["n3"],
+        "a copy of its own": ids["n3"],
+        "n2's": ids["n2"],
+        "another cluster's": (cluster + 1, own_id),
+    }[whose]
+    hosts["n3"] = reinstalled_host(hosts["n3"], ids_in_log)
     if whose == "a copy of its own":
-        hosts["n1"] = reinstalled_host(hosts["n1"], log)
+        hosts["n1"] = reinstalled_host(hosts["n1"], ids_in_log)
+
     with_markers: ClusterState = with_lost_markers(
         desired.cluster, replace(state, hosts=hosts), desired.generation
     )
+
     marker = with_markers.hosts["n3"].marker
     assert (marker is not None) is (whose == "its own")
     assert marker is None or (marker.cluster, marker.member_id, marker.name) == ("demo", own_id, "n3")
@@ -65,22 +74,25 @@ def test_a_marker_without_its_identity_file_is_completed_only_by_the_own_log(
     state = deployed_world(desired).observe()
     own = state.hosts["n3"].marker
     second = state.hosts["n2"].marker
-    unknown = Marker("", 0, 0, "")  # how a marker without its identity file is observed
-    log = {
+
+    ids_in_log = {
         "its own": (own.cluster_id, own.member_id),
         "n2's": (own.cluster_id, second.member_id),
         "another cluster's": (own.cluster_id + 1, own.member_id),
     }.get(whose)
-    hosts = {**state.hosts, "n3": replace(state.hosts["n3"], marker=unknown, written_by=log)}
+    hosts = {
+        **state.hosts,
+        "n3": replace(state.hosts["n3"], marker=MARKER_WITHOUT_IDENTITY, written_by=ids_in_log),
+    }
     with_markers = with_lost_markers(desired.cluster, replace(state, hosts=hosts), desired.generation)
-    assert with_markers.hosts["n3"].marker == (own if whose == "its own" else unknown)
+    assert with_markers.hosts["n3"].marker == (own if whose == "its own" else MARKER_WITHOUT_IDENTITY)
 
 
 def test_a_host_without_its_identity_file_does_not_vouch_for_itself(tmp_path: Path) -> None:
     """The host may belong to another cluster, and be the only host that responds."""
     desired = desired_cluster(tmp_path)
     host = deployed_world(desired).observe().hosts["n3"]
-    host = replace(host, marker=Marker("", 0, 0, ""), written_by=(host.cluster_id, host.member_id))
+    host = replace(host, marker=MARKER_WITHOUT_IDENTITY, written_by=(host.cluster_id, host.member_id))
     assert with_lost_markers(desired.cluster, ClusterState({"n3": host}), None).hosts["n3"] == host
 
 
@@ -114,15 +126,12 @@ def test_replaced_member_without_a_marker_is_recognised_by_its_wal(tmp_path: Pat
     assert (marker.cluster_id, marker.member_id) == ids
 
     # If no host has a marker or answers, the logs count only once the store records that the cluster has run.
-    alone = {
+    only_logs = {
         name: replace(lost, node=name, written_by=(0xC5, 0xD0 + at)) for at, name in enumerate(state.hosts)
     }
-    assert not any(
-        host.marker
-        for host in with_lost_markers(
-            desired.cluster, replace(state, hosts=alone), desired.generation
-        ).hosts.values()
-    )
-    served = replace(desired.generation, formed=Formed(0xC4, datetime.now(UTC)))  # restored since
-    with_markers = with_lost_markers(desired.cluster, replace(state, hosts=alone), served)
+    with_markers = with_lost_markers(desired.cluster, replace(state, hosts=only_logs), desired.generation)
+    assert not any(host.marker for host in with_markers.hosts.values())
+    recorded_run = Formed(cluster_id=0xC4, seen=datetime.now(UTC))  # the cluster was restored since
+    served = replace(desired.generation, formed=recorded_run)
+    with_markers = with_lost_markers(desired.cluster, replace(state, hosts=only_logs), served)
     assert {each.marker.cluster_id for each in with_markers.hosts.values() if each.marker} == {0xC5}

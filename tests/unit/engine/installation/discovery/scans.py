@@ -12,16 +12,19 @@ from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.engine.installation.discovery.candidates import HostScan
 from etcdctl_remote.engine.installation.discovery.locate import locate
 
+ETCD_PID = 7
+
 
 def to_base64(text):
     return base64.b64encode(text.encode()).decode()
 
 
 def section(title, facts):
+    """Return one section of the output: its title, then a line KEY=BASE64 for each fact."""
     return f"@@{title}\n" + "".join(f"{key}={to_base64(text)}\n" for key, text in facts.items())
 
 
-def process(*words, pid=7, **overrides):
+def process(*words, pid=ETCD_PID, **overrides):
     """Describe a running process with this command line."""
     facts = {
         "words": "\0".join(words) + "\0",
@@ -35,7 +38,10 @@ def process(*words, pid=7, **overrides):
 
 
 def unit(command, pid=0, variables="", name="store.service", shown="", **overrides):
-    """Describe a systemd unit. `variables` is its environment file, and `shown` has more lines of `systemctl show`."""
+    """Describe a systemd unit, which is stopped unless it has a `pid`.
+
+    `variables` is its environment file, and `shown` has more lines of `systemctl show`.
+    """
     show = (
         f"Id={name}\nMainPID={pid}\nExecStart={{ path=x ; argv[]={command} ; ignore_errors=no }}\n"
         f"EnvironmentFiles=/etc/default/etcd (ignore_errors=yes)\nActiveState={'active' if pid else 'inactive'}\n{shown}"
@@ -45,7 +51,7 @@ def unit(command, pid=0, variables="", name="store.service", shown="", **overrid
 
 
 def container(name="store", command="etcd --data-dir /d", pid=0, image="etcd", labels=None, **overrides):
-    """Describe a container. By default, /srv/NAME is mounted at /d."""
+    """Describe a container, which is stopped unless it has a `pid`. By default, /srv/NAME is mounted at /d."""
     path, *arguments = command.split()
     details = {
         "Id": f"id-of-{name}",

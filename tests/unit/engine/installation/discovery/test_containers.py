@@ -1,4 +1,4 @@
-"""Who starts a member in a container, and where its files lie."""
+"""Who starts a member in a container, and where its files lie. The tests read made-up output of a host's scan."""
 
 from __future__ import annotations
 
@@ -7,8 +7,9 @@ import pytest
 from etcdctl_remote.engine.installation.attached.owners_only import owners_only
 from etcdctl_remote.errors import Refused
 
-from .scans import candidates, container, find, process, unit
+from .scans import ETCD_PID, candidates, container, find, process, unit
 
+WRAPPER_PID = 5  # a unit's main process that is not etcd, but `docker` or a script
 ANONYMOUS = "a" * 64  # Docker names an anonymous volume with 64 hex digits
 # Each line is NAME|DRIVER|MOUNTPOINT|TYPE|DEVICE.
 VOLUMES = f"""@@volumes docker
@@ -17,8 +18,8 @@ bound|local|/volumes/bound|none|/disk
 remote|local|/volumes/remote|nfs|:/export
 {ANONYMOUS}|local|/volumes/anonymous||
 """
-RUN = "/usr/bin/docker run --rm --name store -v /srv/store:/d etcd:v3.5.21 etcd --data-dir /d"
-PROJECT = {"com.docker.compose.project.working_dir": "/app"}
+DOCKER_RUN = "/usr/bin/docker run --rm --name store -v /srv/store:/d etcd:v3.5.21 etcd --data-dir /d"
+COMPOSE_LABELS = {"com.docker.compose.project.working_dir": "/app"}
 
 
 def volume(name):
@@ -44,9 +45,9 @@ def test_the_data_of_a_stopped_unit_is_where_its_command_mounts_it(options, data
 @pytest.mark.parametrize(
     ("command", "script", "run_by"),
     [
-        (RUN, "", "store.service"),
-        (RUN.replace("--name store ", ""), "", "store.service"),
-        ("/usr/local/bin/etcd", f'{RUN} "$@"', "store.service"),
+        (DOCKER_RUN, "", "store.service"),
+        (DOCKER_RUN.replace("--name store ", ""), "", "store.service"),
+        ("/usr/local/bin/etcd", f'{DOCKER_RUN} "$@"', "store.service"),
         ("/usr/bin/docker start -a store", "", "store.service"),
         ("/usr/bin/docker compose -f /app/compose.yml up", "", "store.service"),
         ("/usr/bin/docker compose -f /app/compose.yml up -d", "", "docker:store"),
@@ -58,24 +59,26 @@ def test_the_data_of_a_stopped_unit_is_where_its_command_mounts_it(options, data
     ],
 )
 def test_only_the_unit_that_would_start_a_container_again_runs_it(command, script, run_by):
-    # The unit's main process is 5, and etcd's is 7.
-    (etcd,) = candidates(container(pid=7, labels=PROJECT) + unit(command, 5, script=script))
+    (etcd,) = candidates(
+        container(pid=ETCD_PID, labels=COMPOSE_LABELS) + unit(command, pid=WRAPPER_PID, script=script)
+    )
     assert etcd.runner.key == run_by
     assert etcd.differs_from_unit == ()
 
 
 def test_a_container_that_runs_beside_its_stopped_unit_was_started_by_hand():
-    assert find(container(pid=7) + unit(RUN), run_by="store.service", data_dir="/srv/store").pid == 7
+    output = container(pid=ETCD_PID) + unit(DOCKER_RUN)
+    assert find(output, run_by="store.service", data_dir="/srv/store").pid == ETCD_PID
 
 
 def test_an_edited_unit_would_start_with_other_data():
-    edited = RUN.replace("/srv/store", "/new")
-    assert find(container(pid=7) + unit(edited, 5)).differs_from_unit == ("volume",)
+    edited = DOCKER_RUN.replace("/srv/store", "/new")
+    assert find(container(pid=ETCD_PID) + unit(edited, pid=WRAPPER_PID)).differs_from_unit == ("volume",)
     assert find(container() + unit(edited)).data == "/new"
 
 
 def test_the_inventory_tells_what_the_variables_of_a_script_hide():
-    output = unit("/usr/local/bin/etcd", script=RUN.replace("/srv", "$BASE"))
+    output = unit("/usr/local/bin/etcd", script=DOCKER_RUN.replace("/srv", "$BASE"))
     assert not find(output).has_volume
     etcd = find(output, run_by="store.service", data_dir="/srv/store")
     assert etcd.data == "/srv/store"
@@ -84,27 +87,36 @@ def test_the_inventory_tells_what_the_variables_of_a_script_hide():
 
 # For each case: the scan's output, and words of the reason why only the owner may restart the member.
 REASONS = {
-    "no mount": (container(pid=7, Mounts=[]), "no volume"),
+    "no mount": (container(pid=ETCD_PID, Mounts=[]), "no volume"),
     "nfs": (container(Mounts=volume("remote")), "no volume"),
-    "anonymous": (container(pid=7, Mounts=volume(ANONYMOUS)) + unit(RUN, 5), "no volume"),
+    "anonymous": (
+        container(pid=ETCD_PID, Mounts=volume(ANONYMOUS)) + unit(DOCKER_RUN, pid=WRAPPER_PID),
+        "no volume",
+    ),
     "other engine": (unit("/usr/bin/nerdctl run -v /q:/d etcd etcd --data-dir /d"), "no volume"),
-    "own mounts": (process("etcd", own_mounts="yes") + unit("/usr/bin/etcd", 7), "no volume"),
-    "--rm": (container(pid=7, HostConfig={"AutoRemove": True}), "delete its container"),
+    "own mounts": (process("etcd", own_mounts="yes") + unit("/usr/bin/etcd", pid=ETCD_PID), "no volume"),
+    "--rm": (container(pid=ETCD_PID, HostConfig={"AutoRemove": True}), "delete its container"),
     "down -v": (
-        container(pid=7, labels=PROJECT)
-        + unit("docker compose up", 5, shown="WorkingDirectory=/app\nExecStop=docker compose down -v"),
+        container(pid=ETCD_PID, labels=COMPOSE_LABELS)
+        + unit(
+            "docker compose up",
+            pid=WRAPPER_PID,
+            shown="WorkingDirectory=/app\nExecStop=docker compose down -v",
+        ),
         "deletes volumes",
     ),
     "down -v in a script": (
-        container(pid=7) + unit("/run.sh", 5, script=f"docker compose down -v\n{RUN}"),
+        container(pid=ETCD_PID)
+        + unit("/run.sh", pid=WRAPPER_PID, script=f"docker compose down -v\n{DOCKER_RUN}"),
         "deletes",
     ),
     "variables": (
-        container(pid=7) + unit("/run.sh", 5, script="docker run --name $NAME $IMAGE"),
+        container(pid=ETCD_PID) + unit("/run.sh", pid=WRAPPER_PID, script="docker run --name $NAME $IMAGE"),
         "may start it",
     ),
     "unknown project": (
-        container(pid=7, labels=PROJECT) + unit("/run.sh", 5, script="docker compose up"),
+        container(pid=ETCD_PID, labels=COMPOSE_LABELS)
+        + unit("/run.sh", pid=WRAPPER_PID, script="docker compose up"),
         "may start it",
     ),
     "RKE1": (container(labels={"io.rancher.rke.container.name": "etcd"}), "RKE1"),
@@ -123,18 +135,20 @@ def test_an_inline_script_is_read_from_the_call_of_etcd():
 
 
 def test_old_data_is_not_taken_while_a_member_of_that_name_runs_in_a_container():
-    output = container(command="etcd --name n1 --data-dir /d", pid=7) + unit("/usr/bin/etcd --data-dir /old")
+    running = container(command="etcd --name n1 --data-dir /d", pid=ETCD_PID)
+    output = running + unit("/usr/bin/etcd --data-dir /old")
     with pytest.raises(Refused, match="one with its name runs"):
         find(output, run_by="store.service", data_dir="/old")
 
 
 def test_a_plain_unit_may_start_a_container_beside_etcd():
-    output = process("etcd", "--data-dir=/d") + unit("/run.sh", 7, script="docker start exporter")
+    output = process("etcd", "--data-dir=/d") + unit("/run.sh", pid=ETCD_PID, script="docker start exporter")
     assert find(output).data == "/d"
 
 
 def test_the_name_of_a_container_leads_to_the_unit_around_it():
-    assert find(container(pid=7) + unit(RUN, 5), run_by="docker:store").runner.key == "store.service"
+    output = container(pid=ETCD_PID) + unit(DOCKER_RUN, pid=WRAPPER_PID)
+    assert find(output, run_by="docker:store").runner.key == "store.service"
 
 
 @pytest.mark.parametrize(

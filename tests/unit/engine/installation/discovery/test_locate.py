@@ -11,34 +11,35 @@ from etcdctl_remote.engine.installation.discovery.listeners import endpoint_of, 
 from etcdctl_remote.errors import Failed, Refused
 from etcdctl_remote.remote.runners import KUBEADM_MANIFEST, Container, MissingRunner, StaticPod, Unit
 
-from .scans import candidates, container, find, process, section, unit
+from .scans import ETCD_PID, candidates, container, find, process, section, unit
 
 
 def test_a_stopped_unit_is_read_with_its_variables_and_despite_a_wrong_flag():
     (etcd,) = candidates(
         unit("/usr/bin/etcd --nonsense 1 $MORE", variables='ETCD_NAME="a"\nMORE=--data-dir /d')
     )
-    assert (etcd.runner, etcd.flags, etcd.pid) == (
-        Unit("store.service"),
-        {"name": "a", "data-dir": "/d"},
-        0,
-    )
+    assert etcd.runner == Unit("store.service")
+    assert etcd.flags == {"name": "a", "data-dir": "/d"}
+    assert etcd.pid == 0
 
 
 def test_a_running_member_has_the_settings_of_its_process():
-    (etcd,) = candidates(process("etcd", "--name", "then") + unit("/usr/bin/etcd --name=edited", 7))
-    assert (etcd.flags, etcd.user, etcd.pid) == ({"name": "then"}, "998", 7)
+    (etcd,) = candidates(
+        process("etcd", "--name", "then") + unit("/usr/bin/etcd --name=edited", pid=ETCD_PID)
+    )
+    assert (etcd.flags, etcd.user, etcd.pid) == ({"name": "then"}, "998", ETCD_PID)
 
 
 def test_a_unit_that_merely_contains_the_process_does_not_run_it():
-    assert list(candidates(process("etcd") + unit("/usr/sbin/cron -f", 3))) == []
+    assert list(candidates(process("etcd") + unit("/usr/sbin/cron -f", pid=3))) == []
 
 
 @pytest.mark.parametrize("program", ["/usr/local/bin/k3s", "/proc/self/exe"])
 def test_k3s_has_its_settings_beside_its_data_and_a_port_for_metrics(program):
     config = "listen-client-http-urls: https://127.0.0.1:2382\nlisten-metrics-urls: http://127.0.0.1:2381"
     etcd = find(
-        process(program, "server") + unit("/usr/local/bin/k3s server", 7), {"/srv/etcd/config": config}
+        process(program, "server") + unit("/usr/local/bin/k3s server", pid=ETCD_PID),
+        files={"/srv/etcd/config": config},
     )
     assert etcd.platform.name == "k3s"
     assert metrics_endpoint_of(etcd).geturl() == "http://127.0.0.1:2381"
@@ -48,9 +49,8 @@ def test_rke2_is_found_without_its_manifest_below_its_own_data_dir():
     output = unit(
         "/usr/bin/rke2 server --data-dir /r", name="rke2-server.service", config="data-dir: /overruled"
     )
-    assert (
-        find(output, {"/r/server/db/etcd/config": "data-dir: /r/server/db/etcd"}).data == "/r/server/db/etcd"
-    )
+    etcd = find(output, files={"/r/server/db/etcd/config": "data-dir: /r/server/db/etcd"})
+    assert etcd.data == "/r/server/db/etcd"
 
 
 def test_the_data_of_a_pod_is_where_its_volume_says():
@@ -63,17 +63,15 @@ def test_the_data_of_a_pod_is_where_its_volume_says():
     }
     spec = {"containers": [container], "volumes": [{"name": "data", "hostPath": {"path": "/restored"}}]}
     (etcd,) = candidates(section(f"pod {KUBEADM_MANIFEST}", {"manifest": yaml.safe_dump({"spec": spec})}))
-    assert etcd.runner == StaticPod(KUBEADM_MANIFEST, 70)  # seconds: 8 - 1 probes, 10 s apart
+    assert etcd.runner == StaticPod(KUBEADM_MANIFEST, patience=70)  # seconds: 8 - 1 probes, 10 s apart
     assert etcd.on_host("/var/lib/etcd") == "/restored"
     assert etcd.on_host("/var/lib/etcd2") == "/proc/0/root/var/lib/etcd2"  # not in the volume
 
 
 def test_a_container_with_its_own_network_is_never_asked_at_the_loopback_of_the_host():
     (etcd,) = candidates(container())
-    assert (etcd.runner, endpoint_of(etcd).geturl()) == (
-        Container("docker", "store"),
-        "http://192.0.2.7:2379",
-    )
+    assert etcd.runner == Container("docker", "store")
+    assert endpoint_of(etcd).geturl() == "http://192.0.2.7:2379"
 
 
 @pytest.mark.parametrize("text", ["", "[]", "{", "spec: 1", "[{}]", "spec: {containers: [1]}"])
@@ -85,27 +83,28 @@ def test_what_cannot_be_read_is_left_out(text):
 
 
 def test_a_stopped_member_is_preferred_to_another_etcd_that_runs():
-    other = container("events", "etcd --listen-client-urls https://0.0.0.0:2383", pid=7)
+    other = container("events", "etcd --listen-client-urls https://0.0.0.0:2383", pid=ETCD_PID)
     assert find(other + container()).runner.key == "docker:store"
 
 
 def test_no_etcd_and_two_equal_ones_are_refused():
     with pytest.raises(Failed, match="no etcd was found"):
         find("")
-    for pid in (0, 7):  # both stopped, then both running
+    for pid_a, pid_b in ((0, 0), (7, 14)):  # both stopped, then both running
         with pytest.raises(Refused, match="several etcd"):
-            find(container("a", pid=pid) + container("b", pid=2 * pid))
+            find(container("a", pid=pid_a) + container("b", pid=pid_b))
 
 
 def test_what_is_observed_wins_over_the_inventory():
     assert find(container(), run_by="docker:store", data_dir="/former").data == "/srv/store"
     assert find(container(), run_by="former.service", data_dir="/srv/store").runner.key == "docker:store"
-    moved = process("etcd", "--name=n1", "--data-dir=/new") + unit("/usr/bin/etcd", 7)
+
+    moved = process("etcd", "--name=n1", "--data-dir=/new") + unit("/usr/bin/etcd", pid=ETCD_PID)
     assert find(moved, run_by="docker:former", data_dir="/former").data == "/new"
 
 
 def test_another_container_does_not_stand_in_for_one_that_is_gone():
-    etcd = find(container("other", pid=7), run_by="docker:store", data_dir="/srv/store")
+    etcd = find(container("other", pid=ETCD_PID), run_by="docker:store", data_dir="/srv/store")
     assert etcd.runner == MissingRunner("docker:store", "/srv/store")
 
 

@@ -14,7 +14,7 @@ from etcdctl_remote.errors import Refused
 from etcdctl_remote.observed.host.file_state import PathState
 from etcdctl_remote.observed.host.unit_state import ClearedKey
 from etcdctl_remote.observed.state import HostState
-from tests.simulation.builders import blank_world, deployed_world, desired_cluster
+from tests.simulation.builders import blank_world, deployed_world, desired_cluster, with_host_fields
 from tests.unit.engine.rollout.refusals import deploy_refusal
 
 
@@ -37,6 +37,7 @@ def test_log_directory_that_etcd_cannot_write_to_is_refused(
     world = deployed_world(desired_cluster(tmp_path))
     world.machines["n2"].paths["/var/log/kv"] = path_state
     desired = desired_cluster(tmp_path, settings="log-outputs: [stderr, /var/log/kv/etcd.log]")
+
     if accepted:
         refuse_unsafe(desired, world.observe())
         return
@@ -68,6 +69,7 @@ def test_shared_directory_with_unsuitable_permissions_is_refused(
     blank = blank_world(desired)
     for world in (ours, blank):
         world.machines["n2"].paths[path] = path_state
+
     refuse_unsafe(desired, ours.observe())  # a deployed host is never refused for this
     if accepted:
         refuse_unsafe(desired, blank.observe())
@@ -75,15 +77,15 @@ def test_shared_directory_with_unsuitable_permissions_is_refused(
     assert f"{path} holds other files (theirs)" in deploy_refusal(desired, blank).hosts["n2"]
 
 
-@pytest.mark.parametrize("fresh", [True, False])
-def test_refuses_a_drop_in_that_clears_the_guards(tmp_path: Path, fresh: bool) -> None:
+@pytest.mark.parametrize("first_deploy", [True, False])
+def test_refuses_a_drop_in_that_clears_the_guards(tmp_path: Path, first_deploy: bool) -> None:
     """Nothing would write or check the member's marker, so the member could start without its data."""
     desired = desired_cluster(tmp_path)
-    state = (blank_world(desired) if fresh else deployed_world(desired)).observe()
+    state = (blank_world(desired) if first_deploy else deployed_world(desired)).observe()
     file = "/etc/systemd/system/etcd.service.d/mine.conf"
-    hosts = {**state.hosts, "n2": replace(state.hosts["n2"], emptied=(ClearedKey(file, "ExecStartPost"),))}
+    state = with_host_fields(state, "n2", emptied=(ClearedKey(file, "ExecStartPost"),))
     with pytest.raises(Refused) as caught:
-        plan(desired, replace(state, hosts=hosts))
+        plan(desired, state)
     assert list(caught.value.hosts) == ["n2"]
     assert f"remove the empty setting {file}:ExecStartPost=" in caught.value.hosts["n2"]
 
@@ -92,9 +94,9 @@ def test_refuses_a_drop_in_that_clears_the_guards(tmp_path: Path, fresh: bool) -
 def test_refuses_a_drop_in_that_clears_a_key_needed_for_the_first_start(tmp_path: Path, key: str) -> None:
     desired = desired_cluster(tmp_path)
     state = blank_world(desired).observe()
-    hosts = {**state.hosts, "n2": replace(state.hosts["n2"], emptied=(ClearedKey("/mine.conf", key),))}
+    state = with_host_fields(state, "n2", emptied=(ClearedKey("/mine.conf", key),))
     with pytest.raises(Refused) as caught:
-        plan(desired, replace(state, hosts=hosts))
+        plan(desired, state)
     assert list(caught.value.hosts) == ["n2"]
     assert f"its first start: remove the empty setting /mine.conf:{key}=" in caught.value.hosts["n2"]
 
@@ -114,22 +116,22 @@ def test_cleared_unit_key_is_refused_only_if_it_guards_the_members_data(
     """With SELinux or a systemd after 252, a wiped member could be started again without `ExecStartPre`."""
     desired = desired_cluster(tmp_path)
     state = deployed_world(desired).observe()
-    host = replace(state.hosts["n2"], **platform, emptied=(ClearedKey("/mine.conf", key),))
-    state = replace(state, hosts={**state.hosts, "n2": host})
+    state = with_host_fields(state, "n2", **platform, emptied=(ClearedKey("/mine.conf", key),))
+
     if guards:
         with pytest.raises(Refused) as caught:
             plan(desired, state)
         assert f"without its data: remove the empty setting /mine.conf:{key}=" in caught.value.hosts["n2"]
     else:
-        assert {step.host for stage in plan(desired, state).stages for step in stage.steps} <= {"n2"}
+        assert {step.host for step in plan(desired, state).steps} <= {"n2"}
 
 
-@pytest.mark.parametrize("fresh", [True, False])
-def test_refuses_a_masked_unit(tmp_path: Path, fresh: bool) -> None:
+@pytest.mark.parametrize("first_deploy", [True, False])
+def test_refuses_a_masked_unit(tmp_path: Path, first_deploy: bool) -> None:
     desired = desired_cluster(tmp_path)
-    state = (blank_world(desired) if fresh else deployed_world(desired)).observe()
+    state = (blank_world(desired) if first_deploy else deployed_world(desired)).observe()
     unit = replace(state.hosts["n2"].unit, enabled="masked")
-    masked = replace(state, hosts={**state.hosts, "n2": replace(state.hosts["n2"], unit=unit)})
+    masked = with_host_fields(state, "n2", unit=unit)
     with pytest.raises(Refused) as caught:
         plan(desired, masked)
     assert caught.value.hosts.keys() == {"n2"}

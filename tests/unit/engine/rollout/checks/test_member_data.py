@@ -18,18 +18,24 @@ from etcdctl_remote.observed.host.unit_state import UnitState
 from etcdctl_remote.observed.report import status
 from etcdctl_remote.observed.state import Data
 from etcdctl_remote.pki.generation import Formed
-from tests.simulation.builders import blank_world, deployed_world, desired_cluster
+from tests.simulation.builders import (
+    blank_world,
+    deployed_world,
+    desired_cluster,
+    with_host,
+    with_host_fields,
+)
 from tests.simulation.cluster import MARKER, Machine
 from tests.unit.engine.rollout.refusals import deploy_refusal
 
 
-@pytest.mark.parametrize("fresh", [True, False])
-def test_data_directory_of_unknown_state_is_refused(tmp_path: Path, fresh: bool) -> None:
+@pytest.mark.parametrize("first_deploy", [True, False])
+def test_data_directory_of_unknown_state_is_refused(tmp_path: Path, first_deploy: bool) -> None:
     desired = desired_cluster(tmp_path)
-    state = (blank_world(desired) if fresh else deployed_world(desired)).observe()
+    state = (blank_world(desired) if first_deploy else deployed_world(desired)).observe()
     unknown = replace(state.hosts["n2"], data=Data.UNKNOWN)
     with pytest.raises(Refused) as caught:
-        refuse_unsafe(desired, replace(state, hosts={**state.hosts, "n2": unknown}))
+        refuse_unsafe(desired, with_host(state, "n2", unknown))
     assert set(caught.value.hosts) == {"n2"}
     assert "/var/lib/etcd" in caught.value.hosts["n2"]
 
@@ -38,15 +44,17 @@ def test_advice_for_a_reinstalled_host_moves_both_data_and_wal_aside(tmp_path: P
     desired = desired_cluster(tmp_path)
     desired = replace(desired, cluster=replace(desired.cluster, paths=Layout(wal="/srv/wal")))
     state = deployed_world(desired).observe()
-    new = replace(
+    reinstalled = replace(
         state.hosts["n2"], installed=None, marker=None, unit=UnitState(), wal=Data.MEMBER, endpoint=None
     )
-    hosts = {**state.hosts, "n2": new}
+    hosts = {**state.hosts, "n2": reinstalled}
+
     with pytest.raises(Refused) as caught:
         refuse_unsafe(desired, replace(state, hosts=hosts))
     advice = caught.value.hosts["n2"]
     assert "mv /var/lib/etcd/member /var/lib/etcd/moved-aside.old/" in advice
     assert "mv /srv/wal/*wal /srv/wal/moved-aside.old/" in advice
+
     # If no member answers, this data may be the only copy.
     silent = {name: replace(host, endpoint=None) for name, host in hosts.items()}
     with pytest.raises(Refused) as caught:
@@ -54,12 +62,12 @@ def test_advice_for_a_reinstalled_host_moves_both_data_and_wal_aside(tmp_path: P
     assert "leave it untouched" in caught.value.hosts["n2"]
 
 
-SERVED = Formed(0xABC123, datetime(2026, 11, 21, tzinfo=UTC))
+RECORDED_RUN = Formed(cluster_id=0xABC123, seen=datetime(2026, 11, 21, tzinfo=UTC))
 
 
 def with_recorded_run(desired: DesiredState) -> DesiredState:
     """Return the desired state with a store that records that the cluster has run."""
-    return replace(desired, generation=replace(desired.generation, formed=SERVED))
+    return replace(desired, generation=replace(desired.generation, formed=RECORDED_RUN))
 
 
 def test_cluster_that_once_ran_is_not_bootstrapped_again_on_blank_hosts(tmp_path: Path) -> None:
@@ -95,8 +103,10 @@ def test_recorded_cluster_id_does_not_block_ordinary_plans(tmp_path: Path) -> No
     desired = desired_cluster(tmp_path)
     world = deployed_world(desired)
     assert not plan(with_recorded_run(desired), world.observe())
+
     world.stop("n2")
     assert plan(with_recorded_run(desired), world.observe()).changes == 1  # the start of n2
+
     changed = with_recorded_run(desired_cluster(tmp_path, settings="heartbeat-interval: 150"))
     assert plan(changed, world.observe())
 
@@ -110,7 +120,7 @@ def test_refuses_a_wiped_member(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("gone", "advice"),
+    ("wiped", "advice"),
     [
         (("n3",), "`start`"),
         (("n2", "n3"), "`recover`"),
@@ -118,17 +128,17 @@ def test_refuses_a_wiped_member(tmp_path: Path) -> None:
     ],
 )
 def test_without_a_quorum_the_advice_is_to_regain_the_quorum_first(
-    tmp_path: Path, gone: tuple[str, ...], advice: str
+    tmp_path: Path, wiped: tuple[str, ...], advice: str
 ) -> None:
     """`replace-node` would be refused without a quorum."""
     desired = desired_cluster(tmp_path)
     world = deployed_world(desired)
-    for name in ("n2", "n3", *gone):
+    for name in ("n2", "n3", *wiped):
         world.stop(name)
-    for name in gone:
+    for name in wiped:
         world.machines[name].log = None
     reasons = deploy_refusal(desired, world).hosts
-    assert set(reasons) == set(gone)
+    assert set(reasons) == set(wiped)
     assert all(
         f"mount it. Otherwise get the quorum back first: run {advice}" in line for line in reasons.values()
     )
@@ -139,9 +149,10 @@ def test_a_wiped_member_that_runs_must_not_be_restarted(tmp_path: Path, answers:
     desired = desired_cluster(tmp_path)
     state = deployed_world(desired).observe()
     host = replace(state.hosts["n2"], data=Data.EMPTY)
-    state = replace(
-        state, hosts={**state.hosts, "n2": host if answers else replace(host, endpoint=None, members=None)}
-    )
+    if not answers:
+        host = replace(host, endpoint=None, members=None)
+    state = with_host(state, "n2", host)
+
     with pytest.raises(Refused) as caught:
         plan(desired, state)
     assert caught.value.hosts["n2"].startswith(
@@ -179,13 +190,11 @@ def test_refuses_foreign_data(tmp_path: Path) -> None:
 
 def test_refuses_leftover_files_of_another_etcd(tmp_path: Path) -> None:
     """A database without a log counts as an unfinished first start only under our own unit."""
-    data = Data.NO_LOG
     expected = "no write-ahead log with records, and no etcd installed by etcdctl-remote wrote these files"
     desired = desired_cluster(tmp_path)
     state = blank_world(desired).observe()
-    hosts = {**state.hosts, "n2": replace(state.hosts["n2"], data=data)}
     with pytest.raises(Refused) as caught:
-        plan(desired, replace(state, hosts=hosts))
+        plan(desired, with_host_fields(state, "n2", data=Data.NO_LOG))
     assert expected in caught.value.hosts["n2"]
     assert caught.value.hosts.keys() == {"n2"}
 
@@ -194,9 +203,8 @@ def test_refuses_leftover_files_of_another_etcd(tmp_path: Path) -> None:
 def test_former_member_without_usable_data_is_not_bootstrapped_again(tmp_path: Path, data: Data) -> None:
     desired = desired_cluster(tmp_path)
     state = deployed_world(desired).observe()
-    hosts = {**state.hosts, "n2": replace(state.hosts["n2"], data=data)}
     with pytest.raises(Refused) as caught:
-        plan(desired, replace(state, hosts=hosts))
+        plan(desired, with_host_fields(state, "n2", data=data))
     assert caught.value.hosts.keys() == {"n2"}
     assert HOLDS[data] in caught.value.hosts["n2"]
 
@@ -213,7 +221,7 @@ def test_a_member_of_another_cluster_is_not_started_beside_the_one_that_serves(t
     desired = desired_cluster(tmp_path)
     state = deployed_world(desired).observe()
     host = state.hosts["n3"]
-    gone = replace(
+    of_other_cluster = replace(
         host,
         unit=UnitState(),
         endpoint=None,
@@ -223,5 +231,5 @@ def test_a_member_of_another_cluster_is_not_started_beside_the_one_that_serves(t
         data=Data.MEMBER,
     )
     with pytest.raises(Refused) as caught:
-        refuse_unsafe(desired, replace(state, hosts={**state.hosts, "n3": gone}))
+        refuse_unsafe(desired, with_host(state, "n3", of_other_cluster))
     assert "`replace-node --name n3` to move this data aside" in caught.value.hosts["n3"]

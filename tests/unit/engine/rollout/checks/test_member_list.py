@@ -12,7 +12,7 @@ from etcdctl_remote.engine.rollout.planner import plan
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.observed.state import HostState
 from etcdctl_remote.operations.deploy.start_stop import plan_start
-from tests.simulation.builders import deployed_world, desired_cluster
+from tests.simulation.builders import deployed_world, desired_cluster, with_host
 from tests.simulation.cluster import ClusterWorld, Machine
 from tests.unit.engine.rollout.refusals import deploy_refusal
 
@@ -20,13 +20,14 @@ from tests.unit.engine.rollout.refusals import deploy_refusal
 def test_refuses_membership_differences(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path)
     world = deployed_world(desired)
-    fewer = replace(desired.cluster, nodes=desired.cluster.nodes[:2])
-    gone = ClusterWorld(
-        {name: world.machines[name] for name in ("n1", "n2", "n3")}, world.acknowledged, True, "n1"
-    )
-    state = gone.observe()
+    without_n3 = replace(desired.cluster, nodes=desired.cluster.nodes[:2])
+    same_cluster = ClusterWorld(dict(world.machines), world.acknowledged, led=True, leader="n1")
+    state = same_cluster.observe()
     with pytest.raises(Refused) as caught:
-        plan(replace(desired, cluster=fewer), replace(state, hosts={n: state.hosts[n] for n in ("n1", "n2")}))
+        plan(
+            replace(desired, cluster=without_n3),
+            replace(state, hosts={n: state.hosts[n] for n in ("n1", "n2")}),
+        )
     assert "remove-node" in caught.value.hosts["n3"]
 
 
@@ -68,10 +69,9 @@ def test_first_start_is_refused_once_the_member_list_has_changed(tmp_path: Path,
     }
     state = replace(state, hosts=hosts)
     resized = replace(desired, cluster=desired_cluster(tmp_path, size).cluster)
+
     if size == 3:
-        assert ("n3", "start etcd") in [
-            (s.host, str(s)) for stage in plan(resized, state).stages for s in stage.steps
-        ]
+        assert ("n3", "start etcd") in [(step.host, str(step)) for step in plan(resized, state).steps]
         return
     state = replace(state, hosts={**hosts, "n4": HostState("n4")})
     with pytest.raises(Refused) as caught:
@@ -113,9 +113,10 @@ def test_member_readded_by_hand_with_its_old_data_is_refused(tmp_path: Path) -> 
     with pytest.raises(Refused) as caught:
         plan(desired, replace(state, hosts=hosts))
     assert re.search(r"the removed member \w+: run `replace-node --name n3`", caught.value.hosts["n3"])
-    others = replace(hosts["n3"], written_by=(0xBAD, 0xBEEF))  # the log of another cluster
+
+    of_other_cluster = replace(hosts["n3"], written_by=(0xBAD, 0xBEEF))  # the log of another cluster
     with pytest.raises(Refused) as caught:
-        plan(desired, replace(state, hosts={**hosts, "n3": others}))
+        plan(desired, replace(state, hosts={**hosts, "n3": of_other_cluster}))
     assert "removed" not in caught.value.hosts["n3"], "another cluster's data may be the only copy"
 
 
@@ -130,10 +131,11 @@ def test_member_with_a_copy_of_another_members_data_is_not_started(
     for name in down:
         world.stop(name)
     state = world.observe()
-    own = state.hosts["n1"].marker
-    assert own
-    copy = replace(state.hosts["n3"], written_by=(own.cluster_id, ids["n2"]))
-    state = replace(state, hosts={**state.hosts, "n3": copy})
+    marker = state.hosts["n1"].marker
+    assert marker
+    copy = replace(state.hosts["n3"], written_by=(marker.cluster_id, ids["n2"]))
+    state = with_host(state, "n3", copy)
+
     start_plan = plan_start(desired.cluster, state, desired.generation)
     assert start_plan.hosts == down[:-1]  # all but n3
     assert "n3 is not started: has the data of n2, so" in start_plan.notes[0]

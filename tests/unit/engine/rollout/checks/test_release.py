@@ -16,19 +16,19 @@ from etcdctl_remote.observed.state import HostState
 from etcdctl_remote.operations.members.hosts.ours import OurHosts
 from etcdctl_remote.operations.members.replace import refuse
 from etcdctl_remote.operations.members.replaced_member import identify
-from tests.simulation.builders import deployed_world, desired_cluster
+from tests.simulation.builders import deployed_world, desired_cluster, with_host
 from tests.simulation.membership import membership_world
 from tests.unit.engine.rollout.refusals import with_release
 from tests.unit.operations.members.removal_plans import leaving_member
 
-BIN = "/usr/local/bin/etcd"
-FILE = PathState("file", 0o755, "root", "root")
+ETCD_LINK = "/usr/local/bin/etcd"
+REGULAR_FILE = PathState("file", 0o755, "root", "root")
 QEMU = "/usr/libexec/qemu-binfmt/aarch64-binfmt-P"
 
 
-def with_bin(host: HostState, place: PathState) -> HostState:
+def with_link_replaced(host: HostState, replacement: PathState) -> HostState:
     """Return the host with something else in the place of our link to etcd."""
-    return replace(host, paths={**host.paths, BIN: place})
+    return replace(host, paths={**host.paths, ETCD_LINK: replacement})
 
 
 @pytest.mark.parametrize("copied", ["over the link", "through the link"])
@@ -36,10 +36,10 @@ def test_refuses_to_undo_an_upgrade_by_hand(tmp_path: Path, copied: str) -> None
     """All members run a newer etcd, whose data the inventory's version cannot read. The version counts, not the path."""
     desired = desired_cluster(tmp_path)
     state = deployed_world(desired).observe()
-    program = BIN if copied == "over the link" else None
+    program = ETCD_LINK if copied == "over the link" else None
     hosts = {name: with_release(host, "3.7.1", program) for name, host in state.hosts.items()}
     if program:
-        hosts = {name: with_bin(host, FILE) for name, host in hosts.items()}
+        hosts = {name: with_link_replaced(host, REGULAR_FILE) for name, host in hosts.items()}
     state = replace(state, hosts=hosts)
     with pytest.raises(Refused) as caught:
         plan(desired, state)
@@ -48,20 +48,22 @@ def test_refuses_to_undo_an_upgrade_by_hand(tmp_path: Path, copied: str) -> None
         assert (
             "runs etcd 3.7.1, but the inventory asks for 3.6.14: set version 3.7.1 in the inventory" in reason
         )
+
+    # Follow the advice.
     upgraded = replace(desired, cluster=replace(desired.cluster, version=Version(3, 7, 1)))
     # Two stages for each member: one prepares it, and one restarts it.
     assert len(plan(upgraded, state).stages) == 6, "the way out: each is restarted from our own copy of it"
 
 
-@pytest.mark.parametrize(("version", "named"), [("3.6.14", {"n1"}), ("3.7.1", {"n2", "n3"})])
-def test_refuses_half_an_upgrade_by_hand(tmp_path: Path, version: str, named: set[str]) -> None:
+@pytest.mark.parametrize(("version", "refused_hosts"), [("3.6.14", {"n1"}), ("3.7.1", {"n2", "n3"})])
+def test_refuses_half_an_upgrade_by_hand(tmp_path: Path, version: str, refused_hosts: set[str]) -> None:
     desired = desired_cluster(tmp_path)
     desired = replace(desired, cluster=replace(desired.cluster, version=Version.parse(version)))
     state = deployed_world(desired_cluster(tmp_path)).observe()
-    hosts = {**state.hosts, "n1": with_release(state.hosts["n1"], "3.7.1", BIN)}
+    hosts = {**state.hosts, "n1": with_release(state.hosts["n1"], "3.7.1", program=ETCD_LINK)}
     with pytest.raises(Refused) as caught:
         plan(desired, replace(state, hosts=hosts))
-    assert set(caught.value.hosts) == named
+    assert set(caught.value.hosts) == refused_hosts
     assert all(
         "members run 3.6.14 and 3.7.1; `upgrade --to 3.7.1` (or `downgrade --to 3.6`) brings all" in reason
         for reason in caught.value.hosts.values()
@@ -69,22 +71,25 @@ def test_refuses_half_an_upgrade_by_hand(tmp_path: Path, version: str, named: se
 
 
 @pytest.mark.parametrize("running", [True, False])
-@pytest.mark.parametrize("place", [FILE, PathState("link", target="/root/etcd-v3.7.1/etcd")])
-def test_refuses_a_program_of_unknown_release(tmp_path: Path, running: bool, place: PathState) -> None:
+@pytest.mark.parametrize("replacement", [REGULAR_FILE, PathState("link", target="/root/etcd-v3.7.1/etcd")])
+def test_refuses_a_program_of_unknown_release(tmp_path: Path, running: bool, replacement: PathState) -> None:
     desired = desired_cluster(tmp_path)
     world = deployed_world(desired)
     if not running:
         world.stop("n2")
     state = world.observe()
-    host = with_release(state.hosts["n2"], None, BIN) if running else state.hosts["n2"]
+    host = with_release(state.hosts["n2"], version=None, program=ETCD_LINK) if running else state.hosts["n2"]
     with pytest.raises(Refused) as caught:
-        refuse_unsafe(desired, replace(state, hosts={**state.hosts, "n2": with_bin(host, place)}))
+        refuse_unsafe(desired, with_host(state, "n2", with_link_replaced(host, replacement)))
     assert set(caught.value.hosts) == {"n2"}
-    assert f"etcdctl-remote did not install {BIN}" in caught.value.hosts["n2"]
-    assert f"`{BIN} --version`" in caught.value.hosts["n2"]
+    assert f"etcdctl-remote did not install {ETCD_LINK}" in caught.value.hosts["n2"]
+    assert f"`{ETCD_LINK} --version`" in caught.value.hosts["n2"]
+
     # Without the unknown program, nothing is refused.
-    away = replace(host, paths={path: state for path, state in host.paths.items() if path != BIN})
-    refuse_unsafe(desired, replace(state, hosts={**state.hosts, "n2": away}))
+    without_program = replace(
+        host, paths={path: state for path, state in host.paths.items() if path != ETCD_LINK}
+    )
+    refuse_unsafe(desired, with_host(state, "n2", without_program))
 
 
 @pytest.mark.parametrize("version", ["3.6.14", None])
@@ -94,18 +99,17 @@ def test_etcd_running_under_qemu_is_not_taken_for_another_release(
     """/proc names the emulator. The release is taken from the member's answer, or else from our link."""
     desired = desired_cluster(tmp_path)
     state = deployed_world(desired).observe()
-    emulated = with_release(state.hosts["n1"], version, QEMU)
-    assert not plan(desired, replace(state, hosts={**state.hosts, "n1": emulated}))
+    emulated = with_release(state.hosts["n1"], version, program=QEMU)
+    assert not plan(desired, with_host(state, "n1", emulated))
 
 
 def test_replaced_binary_link_is_restored_without_a_restart(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path)
     state = deployed_world(desired).observe()
-    deploy_plan = plan(
-        desired, replace(state, hosts={**state.hosts, "n1": with_bin(state.hosts["n1"], FILE)})
-    )
-    (step,) = [step for stage in deploy_plan.stages for step in stage.steps]
-    assert (step.host, BIN in str(step)) == ("n1", True)
+    deploy_plan = plan(desired, with_host(state, "n1", with_link_replaced(state.hosts["n1"], REGULAR_FILE)))
+    (step,) = deploy_plan.steps
+    assert step.host == "n1"
+    assert ETCD_LINK in str(step)
 
 
 @pytest.mark.parametrize(
@@ -118,10 +122,10 @@ def test_member_running_an_unofficial_version_is_refused(
 ) -> None:
     desired = desired_cluster(tmp_path)
     state = deployed_world(desired).observe()
-    state = replace(state, hosts={**state.hosts, "n2": with_release(state.hosts["n2"], unofficial)})
+    state = with_host(state, "n2", with_release(state.hosts["n2"], unofficial))
     message = (
         f"runs etcd {unofficial}, which is not a released version (X.Y.Z). "
-        f"On that host, replace {BIN} with {advised} by hand"
+        f"On that host, replace {ETCD_LINK} with {advised} by hand"
     )
     with pytest.raises(Refused) as caught:
         refuse_unsafe(desired, state, any_release=any_release)
@@ -133,11 +137,13 @@ def test_member_running_an_unofficial_version_is_refused(
 
 
 @pytest.mark.parametrize(
-    ("running", "named"), [("3.6.14 3.7.1", "3.6.14"), ("3.7.1 3.7.1", "3.7.1"), ("3.6.13 3.6.14", "3.6.14")]
+    ("running", "advised"),
+    [("3.6.14 3.7.1", "3.6.14"), ("3.7.1 3.7.1", "3.7.1"), ("3.6.13 3.6.14", "3.6.14")],
 )
 def test_lost_member_can_be_replaced_during_an_unfinished_upgrade(
-    tmp_path: Path, running: str, named: str
+    tmp_path: Path, running: str, advised: str
 ) -> None:
+    """`running` has the versions of n1 and n2. n3 has lost its data."""
     desired = desired_cluster(tmp_path)
     world = membership_world(desired)
     world.stop("n3")
@@ -148,7 +154,8 @@ def test_lost_member_can_be_replaced_during_an_unfinished_upgrade(
     with pytest.raises(Refused) as caught:
         refuse_unsafe(desired, state, any_release=True)
     assert "`replace-node --name n3`" in caught.value.hosts["n3"], "what an upgrade says"
-    for version in ("3.5.33", named):  # a wrong version is refused, and the advised one is accepted
+
+    for version in ("3.5.33", advised):  # a wrong version is refused, and the advised one is accepted
         with_version = replace(desired, cluster=replace(desired.cluster, version=Version.parse(version)))
         change = identify(
             OurHosts(with_version).is_joining,
@@ -156,9 +163,9 @@ def test_lost_member_can_be_replaced_during_an_unfinished_upgrade(
             leaving_member(with_version, state, "n3"),
             desired.cluster.node("n3"),
         )
-        if version == named:
+        if version == advised:
             refuse(OurHosts(with_version), state, change)
             continue
         with pytest.raises(Refused) as caught:
             refuse(OurHosts(with_version), state, change)
-        assert f"Set version {named} in the inventory" in caught.value.hosts["n3"]
+        assert f"Set version {advised} in the inventory" in caught.value.hosts["n3"]

@@ -14,15 +14,15 @@ from etcdctl_remote.errors import Refused, Unreachable
 from etcdctl_remote.observed.diagnosis.other_clusters import inventory_cluster_id
 from etcdctl_remote.observed.state import ClusterState, Data
 from etcdctl_remote.pki.store import Store
-from tests.simulation.builders import blank_world, deployed_world, desired_cluster
+from tests.simulation.builders import blank_world, deployed_world, desired_cluster, with_host
 from tests.simulation.cluster import IDENTITY
 from tests.unit.engine.rollout.refusals import deploy_refusal, with_release
 
 
-@pytest.mark.parametrize("fresh", [True, False])
-def test_host_lost_after_connecting_ends_planning_as_unreachable(tmp_path: Path, fresh: bool) -> None:
+@pytest.mark.parametrize("first_deploy", [True, False])
+def test_host_lost_after_connecting_ends_planning_as_unreachable(tmp_path: Path, first_deploy: bool) -> None:
     desired = desired_cluster(tmp_path)
-    state = (blank_world(desired) if fresh else deployed_world(desired)).observe()
+    state = (blank_world(desired) if first_deploy else deployed_world(desired)).observe()
     hosts = {name: host for name, host in state.hosts.items() if name != "n2"}
     with pytest.raises(Unreachable) as caught:
         plan(desired, replace(state, hosts=hosts, unreachable={"n2": "the link broke"}))
@@ -34,9 +34,12 @@ def test_unreachable_hosts_are_refused_with_their_reasons() -> None:
     with pytest.raises(Unreachable) as caught:
         refuse_unreachable(ClusterState({}, unreachable={"n2": "no route to host"}))
     assert caught.value.hosts == {"n2": "no route to host"}
-    barred = {"n1": "sudo asks", "n2": "sudo asks"}
+
+    reasons = {"n1": "sudo asks", "n2": "sudo asks"}
     with pytest.raises(Unreachable) as caught:
-        refuse_unreachable(ClusterState({}, barred, hints=dict.fromkeys(barred, "allow NOPASSWD")))
+        refuse_unreachable(
+            ClusterState({}, unreachable=reasons, hints=dict.fromkeys(reasons, "allow NOPASSWD"))
+        )
     assert caught.value.hint == "allow NOPASSWD"
 
 
@@ -49,6 +52,7 @@ def test_one_refusal_lists_the_problems_of_all_hosts(tmp_path: Path) -> None:
     assert marker
     hosts["n2"] = replace(hosts["n2"], marker=replace(marker, cluster="theirs"))
     hosts["n3"] = with_release(hosts["n3"], "3.5.33")
+
     with pytest.raises(Refused) as caught:
         refuse_unsafe(desired, replace(state, hosts=hosts))
     assert set(caught.value.hosts) == {"n1", "n2", "n3"}
@@ -76,8 +80,9 @@ def test_lowering_the_quota_below_the_database_size_is_refused(
     assert host.endpoint
     endpoint = replace(host.endpoint, db_size=3 << 29)  # 1.5 GiB
     unit = replace(host.unit, flags=(f"--quota-backend-bytes={running_quota}",))
-    state = replace(state, hosts={**state.hosts, "n2": replace(host, endpoint=endpoint, unit=unit)})
+    state = with_host(state, "n2", replace(host, endpoint=endpoint, unit=unit))
     desired = desired_cluster(tmp_path, settings=f"quota-backend-bytes: {desired_quota}")
+
     if not refused:
         refuse_unsafe(desired, state)
         return
@@ -93,9 +98,10 @@ def test_two_clusters_are_refused(tmp_path: Path) -> None:
     assert other.endpoint
     hosts = {**state.hosts, "n3": replace(other, endpoint=replace(other.endpoint, cluster_id=0xBAD))}
     state = replace(state, hosts=hosts)
-    own = inventory_cluster_id(state, 3)  # 3 nodes
-    assert own == state.hosts["n1"].cluster_id
-    for id in (own, None):  # with None, it is unknown which cluster is ours, so all hosts are named
+
+    our_id = inventory_cluster_id(state, nodes=3)
+    assert our_id == state.hosts["n1"].cluster_id
+    for id in (our_id, None):  # with None, it is unknown which cluster is ours, so all hosts are named
         with pytest.raises(Refused) as caught:
             refuse_unsafe(desired, replace(state, inventory_cluster_id=id))
         assert "is a member of cluster bad" in caught.value.hosts["n3"]
@@ -121,6 +127,7 @@ def test_changed_cluster_id_is_refused_with_the_command_to_accept_it(tmp_path: P
     assert set(caught.value.hosts) == {"n1", "n2", "n3"}
     assert all(command in reason for reason in caught.value.hosts.values())
 
+    # Do what that command does.
     for name, host in hosts.items():
         if host.marker:
             hosts[name] = replace(host, marker=replace(host.marker, cluster_id=0xDEAD))
@@ -185,7 +192,8 @@ def test_wrong_cluster_id_in_one_marker_is_tolerated_but_not_in_all(tmp_path: Pa
     host = state.hosts["n3"]
     assert host.marker
     wrong = replace(host, marker=replace(host.marker, cluster_id=0xBAD))
-    refuse_unsafe(desired, replace(state, hosts={**state.hosts, "n3": wrong}))
+    refuse_unsafe(desired, with_host(state, "n3", wrong))
+
     all_wrong = {
         name: replace(each, marker=replace(each.marker, cluster_id=0xBAD))
         for name, each in state.hosts.items()

@@ -16,6 +16,7 @@ from etcdctl_remote.pki.authority import Credential
 from etcdctl_remote.pki.generation import Generation
 from etcdctl_remote.pki.inspect import read_leaf
 from etcdctl_remote.pki.profiles import Kind
+from tests.simulation.builders import with_host
 from tests.simulation.deployment import Deployment, DeploymentFactory
 
 
@@ -47,16 +48,14 @@ def state_with_clock(deployment: Deployment, node: str, ahead: timedelta) -> Clu
     state = deployment.world.observe({})
     local_time = datetime.now(UTC)
     host = replace(state.hosts[node], clock=(local_time + ahead).timestamp(), asked_at=local_time.timestamp())
-    return replace(state, hosts={**state.hosts, node: host})
+    return with_host(state, node, host)
 
 
 def test_freshly_issued_certificates_pass_the_check(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
     assert faults_by_node(deployment, deployment.held) == {}
-    assert (
-        faults_by_node(deployment, deployment.held, state_with_clock(deployment, "n2", timedelta(minutes=4)))
-        == {}
-    )
+    slightly_ahead = state_with_clock(deployment, "n2", ahead=timedelta(minutes=4))
+    assert faults_by_node(deployment, deployment.held, slightly_ahead) == {}
 
 
 def test_another_nodes_certificate_is_detected(make_deployment: DeploymentFactory) -> None:
@@ -113,10 +112,12 @@ def test_validity_is_checked_against_the_nodes_clock(
 def test_leaf_of_a_ca_outside_the_bundle_is_detected(make_deployment: DeploymentFactory) -> None:
     other = make_deployment()
     deployment = make_deployment()
-    strange = with_leaf(deployment.held, "n3", Kind.CLIENT, other.held.client("n3"))
-    assert faults_by_node(deployment, strange) == {
+    with_foreign_leaf = with_leaf(deployment.held, "n3", Kind.CLIENT, other.held.client("n3"))
+    assert faults_by_node(deployment, with_foreign_leaf) == {
         "n3": "client: the certificate is not signed by a CA in the bundle"
     }
+
+    # The peers have a CA of their own.
     peer = with_leaf(deployment.held, "n3", Kind.SERVER, deployment.held.credential("n3", Kind.PEER))
     assert (
         "server: the certificate is not signed by a CA in the bundle"
@@ -132,8 +133,9 @@ def test_one_refusal_lists_the_invalid_certificates_of_all_nodes(make_deployment
     with pytest.raises(Refused, match="nothing was installed") as caught:
         refuse_invalid_leaves(DesiredState(deployment.cluster, wrong, {}), deployment.world.observe({}))
     assert set(caught.value.hosts) == {"n1", "n3"}
+
     with pytest.raises(Refused) as caught:
         refuse_invalid_leaves(
-            DesiredState(deployment.cluster, wrong, {}), deployment.world.observe({}), ("n1", "n2")
+            DesiredState(deployment.cluster, wrong, {}), deployment.world.observe({}), nodes=("n1", "n2")
         )
     assert set(caught.value.hosts) == {"n1"}

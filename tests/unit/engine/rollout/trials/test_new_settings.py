@@ -8,6 +8,7 @@ from dataclasses import replace
 from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.engine.rollout.trials.new_settings import refuse_unstartable, trial_starts
 from etcdctl_remote.observed.host.file_state import PathState
+from tests.simulation.builders import with_host_fields
 from tests.simulation.deployment import Deployment
 from tests.simulation.fake_hosts import CannedHost, fake_session
 
@@ -45,6 +46,7 @@ def test_trial_start_does_not_write_to_a_data_directory_owned_by_root(
     desired = DesiredState(deployment.cluster, deployment.session().certs.prepare(), {})
     state = deployment.world.observe({})
     assert "/var/lib/etcd/." in next(trial_starts(desired, state, ["n1"])).writes
+
     paths = {**state.hosts["n1"].paths, "/var/lib/etcd": PathState("directory", 0o755, "root", "root")}
-    state = replace(state, hosts={**state.hosts, "n1": replace(state.hosts["n1"], paths=paths)})
+    state = with_host_fields(state, "n1", paths=paths)
     assert next(trial_starts(desired, state, ["n1"])).writes == ()

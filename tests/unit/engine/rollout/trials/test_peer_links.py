@@ -28,7 +28,7 @@ from etcdctl_remote.values.codes import Coded
 from tests import exit_codes
 from tests.simulation.fake_hosts import CannedHost, fake_session
 
-CLOSED = {
+CLOSED_PORTS = {
     "n1": "port 2380 of n1 cannot be reached from n2 and n3",
     "n2": "port 2380 of n2 cannot be reached from n1",
 }
@@ -36,8 +36,20 @@ CLOSED = {
 
 def cluster(*silent: HostState) -> ClusterState:
     """Return a state with three serving members. Each given host replaces the one of the same name."""
-    members = (Member(1, "n1", ("p",), ("c",)),)
-    serving = Endpoint(7, 1, "3.6.14", 1, 2, 9, 9, 1, 1, False, 1)
+    members = (Member(id=1, name="n1", peer_urls=("p",), client_urls=("c",)),)
+    serving = Endpoint(
+        cluster_id=7,
+        member_id=1,
+        version="3.6.14",
+        leader=1,
+        raft_term=2,
+        raft_index=9,
+        raft_applied=9,
+        db_size=1,
+        db_in_use=1,
+        learner=False,
+        revision=1,
+    )
     hosts = {
         name: HostState(name, unit=UnitState(active="active", pid=5), endpoint=serving, members=members)
         for name in ("n1", "n2", "n3")
@@ -52,12 +64,13 @@ def silent_host(active: str = "active", pid: int = 5) -> HostState:
 
 @pytest.mark.parametrize("active", ["active", "activating"])
 def test_partitioned_member_is_refused_with_the_blocked_ports(active: str) -> None:
-    # The state before the test of the ports, the closed ports, and the state afterwards.
-    refusal = closed_port_refusal(cluster(silent_host(active)), CLOSED, cluster(silent_host(active)))
+    refusal = closed_port_refusal(
+        before=cluster(silent_host(active)), reasons=CLOSED_PORTS, after=cluster(silent_host(active))
+    )
     assert refusal is not None
     assert refusal.exit_code == exit_codes.REFUSED
     assert refusal.message.startswith("n1 is running but disconnected from its peers")
-    assert refusal.hosts == CLOSED
+    assert refusal.hosts == CLOSED_PORTS
 
 
 @pytest.mark.parametrize(
@@ -66,7 +79,8 @@ def test_partitioned_member_is_refused_with_the_blocked_ports(active: str) -> No
     ids=["restarted", "gone", "being stopped", "serves by now"],
 )
 def test_port_closed_by_a_restart_is_not_taken_for_a_firewall(after: HostState | None) -> None:
-    assert closed_port_refusal(cluster(silent_host()), CLOSED, cluster(*([after] if after else []))) is None
+    state_after = cluster(after) if after else cluster()
+    assert closed_port_refusal(before=cluster(silent_host()), reasons=CLOSED_PORTS, after=state_after) is None
 
 
 def test_no_links_are_probed_while_all_running_members_are_healthy() -> None:
