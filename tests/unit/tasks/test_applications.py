@@ -87,7 +87,7 @@ def test_bad_input_ends_with_2(path: Path, name: str, capsys: pytest.CaptureFixt
     assert caught.value.code == exit_codes.USAGE
     assert "--name" in capsys.readouterr().err
     assert read_register(path.parent / "certs" / "demo") == ()
-    assert journal(path)[-1]["exit"] == 2
+    assert journal(path)[-1]["exit"] == exit_codes.USAGE
 
 
 @pytest.mark.parametrize(
@@ -127,12 +127,13 @@ def test_printed_etcdctl_command_unsets_the_inventory_variable(
     paragraphs = capsys.readouterr().out.rpartition("until")[2].split("\n\n")
     assert paragraphs[1].startswith("etcdctl --endpoints=https://10.255.255.1:2379,")
     assert ["ClusterConfiguration" in part for part in paragraphs] == [False, False, True]
+
     monkeypatch.setenv("ETCDCTL_REMOTE_INVENTORY", str(path))
     certs_export(Context(), out=str(path.parent / "two"))
     assert "\nenv -u ETCDCTL_REMOTE_INVENTORY etcdctl --endpoints=" in capsys.readouterr().out
 
 
-SEALED = INVENTORY + "pki: {peer_ca: same, ca_key: {protect: passphrase, passphrase: 'SOURCE'}}\n"
+WITH_ENCRYPTED_CA = INVENTORY + "pki: {peer_ca: same, ca_key: {protect: passphrase, passphrase: 'SOURCE'}}\n"
 
 
 @pytest.mark.slow
@@ -140,11 +141,13 @@ def test_passphrase_is_taken_from_environment_or_file_descriptor(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     path = tmp_path / "inventory.yaml"
-    path.write_text(SEALED.replace("SOURCE", "env:CA_PHRASE"))
+    path.write_text(WITH_ENCRYPTED_CA.replace("SOURCE", "env:CA_PHRASE"))
     monkeypatch.setenv("CA_PHRASE", "right")
     certs_init(Context(), inventory=str(path))
     monkeypatch.delenv("CA_PHRASE")
     words = ("certs.issue", "--name", "app", "--out", "out")
+
+    # From the environment: wrong, missing, then right.
     for env in ({"CA_PHRASE": "wrong"}, {}):
         wrong = run(*words, folder=tmp_path, env=env)
         assert wrong.returncode == exit_codes.USAGE, wrong
@@ -154,7 +157,8 @@ def test_passphrase_is_taken_from_environment_or_file_descriptor(
     process = run(*words, folder=tmp_path, env={"CA_PHRASE": "right"})
     assert process.returncode == 0, process.stderr
 
-    path.write_text(SEALED.replace("SOURCE", "fd:3"))
+    # From a file descriptor.
+    path.write_text(WITH_ENCRYPTED_CA.replace("SOURCE", "fd:3"))
     (tmp_path / "phrase").write_text("right\n")
     (tmp_path / "phrase").chmod(0o600)
     shell = ["sh", "-c", 'exec "$@" 3<phrase', "sh", *PROGRAM, "certs.export", "--out", "bundle"]

@@ -24,7 +24,7 @@ ssh: {port: 1}
 nodes: {n1: 127.0.0.1}
 pki: {peer_ca: same}
 """
-SEALED = "\npki: {peer_ca: same, ca_key: {protect: passphrase, passphrase: 'env:PHRASE'}}\n"
+ENCRYPTED_CA = "\npki: {peer_ca: same, ca_key: {protect: passphrase, passphrase: 'env:PHRASE'}}\n"
 
 
 @pytest.fixture(scope="module")
@@ -56,7 +56,7 @@ def csr_with_bad_signature(key: Path) -> bytes:
 
 
 @pytest.fixture
-def folder(prepared_folder: Path, tmp_path: Path) -> Callable[[bool], Path]:
+def copy_folder(prepared_folder: Path, tmp_path: Path) -> Callable[..., Path]:
     """Return a function that copies the prepared folder, with or without the CA."""
 
     def make(has_ca: bool) -> Path:
@@ -77,8 +77,8 @@ def files_without_journal(folder: Path) -> dict[str, bytes]:
 IMPORT = ("certs.init", "--import")
 ISSUE = ("certs.issue", "--name", "app", "--out", "out")
 
-# For each case: the command line, and two texts that its error must contain.
-IMPORTS = {
+# For each case: the command line, and two texts that its error must contain. An empty text asks for nothing.
+BAD_IMPORTS = {
     "missing": ((*IMPORT, "none.crt,none.key"), "none.crt cannot be read: No such file", "none.key cannot"),
     "unreadable": ((*IMPORT, "garbage.crt,good.key"), "garbage.crt contains no certificate in PEM, DER", ""),
     "no key": ((*IMPORT, "good.crt,good.crt"), "good.crt: contains no private key", ""),
@@ -95,13 +95,13 @@ IMPORTS = {
 }
 
 
-@pytest.mark.parametrize("case", IMPORTS)
-def test_unusable_ca_import_is_refused(case: str, folder: Callable[[bool], Path]) -> None:
-    words, *messages = IMPORTS[case]
-    assert_refused(folder(False), words, *messages)
+@pytest.mark.parametrize("case", BAD_IMPORTS)
+def test_unusable_ca_import_is_refused(case: str, copy_folder: Callable[..., Path]) -> None:
+    words, *messages = BAD_IMPORTS[case]
+    assert_refused(copy_folder(has_ca=False), words, *messages)
 
 
-OTHERS = {
+BAD_COMMANDS = {
     "a changed request": ((*ISSUE, "--csr", "bad.csr"), "bad.csr: its signature does not match its key", ""),
     "no request": ((*ISSUE, "--csr", "good.crt"), "good.crt is not a certificate signing request", "openssl req -new"),
     "a node's name": (("certs.issue", "--name", "n1"), "--name n1: this name is used by the node n1", ""),
@@ -116,16 +116,16 @@ OTHERS = {
 }  # fmt: skip
 
 
-@pytest.mark.parametrize("case", OTHERS)
-def test_invalid_certificate_commands_are_refused(case: str, folder: Callable[[bool], Path]) -> None:
-    words, *messages = OTHERS[case]
-    assert_refused(folder(True), words, *messages)
+@pytest.mark.parametrize("case", BAD_COMMANDS)
+def test_invalid_certificate_commands_are_refused(case: str, copy_folder: Callable[..., Path]) -> None:
+    words, *messages = BAD_COMMANDS[case]
+    assert_refused(copy_folder(has_ca=True), words, *messages)
 
 
-def test_wrong_ca_passphrase_is_refused(folder: Callable[[bool], Path]) -> None:
-    place = folder(False)
+def test_wrong_ca_passphrase_is_refused(copy_folder: Callable[..., Path]) -> None:
+    place = copy_folder(has_ca=False)
     inventory = place / "inventory.yaml"
-    inventory.write_text(INVENTORY.replace("\npki: {peer_ca: same}\n", SEALED))
+    inventory.write_text(INVENTORY.replace("\npki: {peer_ca: same}\n", ENCRYPTED_CA))
     process = run("certs.init", folder=place, env={"PHRASE": "right"})
     assert process.returncode == 0, process
     assert_refused(place, ISSUE, "cannot decrypt", "the passphrase is wrong")

@@ -1,4 +1,4 @@
-"""`certs` from its flags to its exit code."""
+"""The task `certs`, from its flags to its exit code. A fixed report stands in for the look at the hosts."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def report_of(survey: Survey) -> CertReport:
 
 FINE = report_of(healthy_certificates())
 BROKEN = report_of(with_files(healthy_certificates(), "n1", {"server.crt": None}))
-LOST = replace(FINE, unreachable={"n3": "no route to host"})
+WITH_UNREACHABLE_HOST = replace(FINE, unreachable={"n3": "no route to host"})
 
 
 @pytest.mark.parametrize(
@@ -33,13 +33,13 @@ LOST = replace(FINE, unreachable={"n3": "no route to host"})
     [
         (FINE, {}, 0),
         (FINE, {"fail_within": "30d"}, 0),
-        (FINE, {"fail_within": "365d"}, 1),
+        (FINE, {"fail_within": "365d"}, exit_codes.FAILED),
         (FINE, {"within": "365d"}, 0),
         (BROKEN, {}, 0),
-        (BROKEN, {"fail_within": "0d"}, 1),
-        (replace(FINE, damaged="no"), {"fail_within": "0d"}, 1),
-        (LOST, {}, 3),
-        (LOST, {"fail_within": "365d"}, 3),
+        (BROKEN, {"fail_within": "0d"}, exit_codes.FAILED),
+        (replace(FINE, damaged="no"), {"fail_within": "0d"}, exit_codes.FAILED),
+        (WITH_UNREACHABLE_HOST, {}, exit_codes.UNREACHABLE),
+        (WITH_UNREACHABLE_HOST, {"fail_within": "365d"}, exit_codes.UNREACHABLE),
     ],
 )
 def test_exit_code_follows_the_report_and_json_is_always_printed(
@@ -63,7 +63,7 @@ def test_metrics_are_written_even_with_an_unreachable_host(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Otherwise a dead host would suppress the alert about itself."""
-    monkeypatch.setattr(certificates, "look", lambda *_: LOST)
+    monkeypatch.setattr(certificates, "look", lambda *_: WITH_UNREACHABLE_HOST)
     with pytest.raises(Exit):
         certificates.certs_list(Context(), metrics=str(tmp_path / "x.prom"))
     assert 'etcdctl_remote_certs_unreachable_hosts{cluster="demo"} 1' in (tmp_path / "x.prom").read_text(

@@ -28,7 +28,7 @@ from tests.simulation.fake_hosts import CannedHost, fake_session
 from tests.unit.console.streams import files, terminals
 from tests.unit.tasks.all_tasks import TASKS
 
-CHANGING = {
+CHANGING_TASKS = {
     "deploy", "start", "stop", "destroy", "rotate-certs", "certs.revoke", "restart", "upgrade", "downgrade",
     "move-leader", "add-node", "promote", "remove-node", "replace-node", "readdress", "backup.schedule", "backup.prune",
     "restore", "recover", "defrag", "compact", "alarms.resolve", "adopt", "reboot",
@@ -38,7 +38,7 @@ YES_WITHOUT_QUESTION = {
     "backup.save", "backup.verify", "certs.init", "certs.issue", "certs.export", "certs.backup", "certs.restore",
     "lab.up", "lab.down",
 }  # fmt: skip
-PRINTING = {
+OTHER_TASKS = {
     "may",
     "check",
     "plan",
@@ -63,7 +63,7 @@ def flags(name: str) -> dict[str, Argument]:
 
 
 def test_all_documented_tasks_exist() -> None:
-    assert CHANGING | PRINTING | {"etcdctl", "certs.issue", "certs.export"} <= set(TASKS)
+    assert CHANGING_TASKS | OTHER_TASKS | {"etcdctl", "certs.issue", "certs.export"} <= set(TASKS)
 
 
 @EVERY_TASK
@@ -80,15 +80,15 @@ def test_short_flags_mean_the_same_in_every_task(name: str) -> None:
         assert short == ([letter] if letter else []), long
 
 
-@pytest.mark.parametrize("name", sorted(CHANGING))
+@pytest.mark.parametrize("name", sorted(CHANGING_TASKS))
 def test_every_changing_task_has_yes_and_dry_run_flags(name: str) -> None:
     assert {"inventory", "output", "yes", "dry_run"} <= set(flags(name))
     assert flags(name)["yes"].kind is flags(name)["dry_run"].kind is bool
 
 
 def test_only_the_expected_tasks_have_yes_and_dry_run_flags() -> None:
-    assert {name for name in TASKS if "yes" in flags(name)} == CHANGING | YES_WITHOUT_QUESTION
-    assert {name for name in TASKS if "dry_run" in flags(name)} == CHANGING | {"certs.init"}
+    assert {name for name in TASKS if "yes" in flags(name)} == CHANGING_TASKS | YES_WITHOUT_QUESTION
+    assert {name for name in TASKS if "dry_run" in flags(name)} == CHANGING_TASKS | {"certs.init"}
 
 
 @EVERY_TASK
@@ -156,7 +156,7 @@ def test_destroy_has_a_confirm_flag_and_keeps_data_by_default() -> None:
 
 
 def fake_open_session(opened: Session, journaled: list[object]) -> Callable[..., Any]:
-    """Return a replacement for `open_session` that always yields this session."""
+    """Return a replacement for `open_session` that always yields this session, and adds its arguments to `journaled`."""
 
     @contextmanager
     def session(*arguments: object, **options: object) -> Iterator[Session]:
@@ -171,13 +171,15 @@ def test_logs_warns_about_unreachable_nodes_and_exits_3(
 ) -> None:
     session = fake_session(CannedHost("n1"), unreachable={"n2": Unreachable("n2: no route to host")})
     monkeypatch.setattr(
-        "etcdctl_remote.tasks.runner.open_session.open_session", fake_open_session(session, [])
+        "etcdctl_remote.tasks.runner.open_session.open_session", fake_open_session(session, journaled=[])
     )
     (tmp_path / "i.yaml").touch()
     with pytest.raises(Exit) as caught:
         TASKS["logs"](Context(), inventory=str(tmp_path / "i.yaml"))
     assert caught.value.code == exit_codes.UNREACHABLE
     assert "warning: n2: no route to host" in capsys.readouterr().err
+
+    # For a reachable node alone, it succeeds.
     TASKS["logs"](Context(), inventory=str(tmp_path / "i.yaml"), node="n1")
 
 
@@ -198,7 +200,8 @@ def test_etcdctl_member_remove_is_refused_before_connecting(
     )
     with pytest.raises(Exit) as caught:
         TASKS["etcdctl"](Context(), command="-w json member remove 1")
-    assert (caught.value.code, journaled) == (2, [])
+    assert caught.value.code == exit_codes.USAGE
+    assert journaled == []
     assert "use the task `remove-node --name NODE` instead" in capsys.readouterr().err
 
 
@@ -242,12 +245,15 @@ def test_plan_is_journaled_even_without_confirmation(tmp_path: Path) -> None:
 )
 def test_logs_is_short_only_on_a_terminal_and_says_so(terminal, flags, lines, tmp_path, monkeypatch):
     host = CannedHost("n1")
-    out, _, err = (terminals if terminal else files)(flags.get("output", "text"))
+    make_streams = terminals if terminal else files
+    out, _, err = make_streams(flags.get("output", "text"))
     monkeypatch.setattr(
-        "etcdctl_remote.tasks.runner.open_session.open_session", fake_open_session(fake_session(host), [])
+        "etcdctl_remote.tasks.runner.open_session.open_session",
+        fake_open_session(fake_session(host), journaled=[]),
     )
     monkeypatch.setattr("etcdctl_remote.tasks.status.screen", lambda _: out)
     (tmp_path / "i.yaml").touch()
     TASKS["logs"](Context(), inventory=str(tmp_path / "i.yaml"), **flags)
-    assert host.asked == [journal(lines, since=3600 * ("since" in flags))]
+    since_seconds = 3600 if "since" in flags else 0
+    assert host.asked == [journal(lines, since=since_seconds)]
     assert ("For more" in err.getvalue()) == (lines == 10)

@@ -14,6 +14,7 @@ version: "3.6.18"
 nodes:
   n1: {address: 10.0.0.1, host: 127.0.0.1}
 """
+# Runs the program up to its logins, and prints the loaded modules before and after the work that it does meanwhile.
 UNTIL_THE_LOGINS = """
 import json, os, sys
 from etcdctl_remote.program import main

@@ -24,12 +24,12 @@ from tests.unit.operations.backups.backup_files import put_backup, with_checksum
 from tests.unit.program import run
 
 # Nobody listens on this port. So `127.0.0.1` in an error shows that the task went on to the host.
-HEAD = 'cluster: demo\nversion: "3.6.14"\nnodes: {n1: 127.0.0.1}\nssh: {port: 9, user: nobody}\n'
+INVENTORY = 'cluster: demo\nversion: "3.6.14"\nnodes: {n1: 127.0.0.1}\nssh: {port: 9, user: nobody}\n'
 
 
 @pytest.mark.parametrize(("has_store", "message"), [(True, "127.0.0.1"), (False, "pki.age cannot be read")])
 def test_certificates_are_fetched_where_there_are_none(tmp_path: Path, has_store: bool, message: str) -> None:
-    (tmp_path / "inventory.yaml").write_text(HEAD)
+    (tmp_path / "inventory.yaml").write_text(INVENTORY)
     backup = put_backup(Folder(tmp_path / "backups"), replace(manifest(), pki=pki_of(manifest().name)))
     if has_store:
         cluster = reader.load(tmp_path / "inventory.yaml")
@@ -45,7 +45,7 @@ def create_inventory_and_store(folder: Path) -> tuple[ClusterSpec, Store]:
     identity = pyrage.x25519.Identity.generate()
     (folder / "identity").write_text(str(identity))
     (folder / "inventory.yaml").write_text(
-        f"{HEAD}backup: {{encrypt: [{identity.to_public()}], identity: {folder}/identity}}\n"
+        f"{INVENTORY}backup: {{encrypt: [{identity.to_public()}], identity: {folder}/identity}}\n"
     )
     cluster = reader.load(folder / "inventory.yaml")
     store = Store.beside(cluster)
@@ -53,19 +53,20 @@ def create_inventory_and_store(folder: Path) -> tuple[ClusterSpec, Store]:
     return cluster, store
 
 
-@pytest.mark.parametrize("file", [False, True])
-def test_no_new_ca_where_another_backup_has_the_certificates(tmp_path: Path, file: bool) -> None:
+@pytest.mark.parametrize("is_file", [False, True])
+def test_no_new_ca_where_another_backup_has_the_certificates(tmp_path: Path, is_file: bool) -> None:
     cluster, _ = create_inventory_and_store(tmp_path)
     place = Folder(tmp_path / "backups")
     old = manifest(NOW - timedelta(days=9))
     put_backup(place, replace(old, pki=pki_of(old.name)))
     (place.path / pki_of(old.name)).write_bytes(seal_pki(cluster))
     shutil.rmtree(tmp_path / "certs")
-    backup = put_backup(Folder(tmp_path / "from a node") if file else place, manifest())
-    words = ("restore", "--from", f"from a node/{backup.name}" if file else "latest", "--confirm", "demo")
+    backup = put_backup(Folder(tmp_path / "from a node") if is_file else place, manifest())
+    words = ("restore", "--from", f"from a node/{backup.name}" if is_file else "latest", "--confirm", "demo")
 
     process = run(*words, folder=tmp_path)
-    assert (process.returncode, (tmp_path / "certs").exists()) == (4, False), process.stderr
+    assert process.returncode == exit_codes.REFUSED, process.stderr
+    assert not (tmp_path / "certs").exists()
     command = f"certs.restore --from {place.path}/{pki_of(old.name)}"
     assert f"`{command}`, then run the task again" in process.stderr
     assert run(*command.split(), folder=tmp_path).returncode == 0
@@ -87,14 +88,17 @@ def test_unverified_certificate_backup_needs_the_cluster_name(tmp_path: Path) ->
         "(it is signed, but this computer has no backups.key to check the signature)"
     )
     for words, code, message in (
-        (("-y",), 2, "to confirm, give --confirm demo"),
-        (("-y", "--confirm", "other"), 2, "inventory.yaml, which holds the cluster demo"),
-        (("--dry-run",), 4, "a dry run writes nothing"),
+        (("-y",), exit_codes.USAGE, "to confirm, give --confirm demo"),
+        (("-y", "--confirm", "other"), exit_codes.USAGE, "inventory.yaml, which holds the cluster demo"),
+        (("--dry-run",), exit_codes.REFUSED, "a dry run writes nothing"),
     ):
         process = run("restore", "--from", "latest", *words, folder=tmp_path)
-        assert (process.returncode, message in process.stderr) == (code, True), process.stderr
+        assert process.returncode == code, process.stderr
+        assert message in process.stderr
         assert not (tmp_path / "certs").exists()
         assert (unproven in process.stderr) is (code == exit_codes.USAGE)
+
+    # With the cluster's name, the store is restored.
     process = run("restore", "--from", "latest", "--confirm", "demo", folder=tmp_path)
     assert unproven in process.stderr
     assert "certs/demo restored" in process.stderr
@@ -102,12 +106,13 @@ def test_unverified_certificate_backup_needs_the_cluster_name(tmp_path: Path) ->
     assert Store.beside(cluster).ensure_backup_signer().has_signed(b"x", signer.sign(b"x")), (
         "the key has come back with them"
     )
+
     again = run("restore", "--from", "latest", "--confirm", "demo", folder=tmp_path)
     assert "is not verified" not in again.stderr
 
 
 def test_restore_continues_when_no_backup_has_certificates(tmp_path: Path) -> None:
-    (tmp_path / "inventory.yaml").write_text(HEAD)
+    (tmp_path / "inventory.yaml").write_text(INVENTORY)
     put_backup(Folder(tmp_path / "backups"), manifest())
     (tmp_path / "backups" / pki_of(manifest(cluster="demo-eu").name)).touch()
     assert "127.0.0.1" in run("restore", "--from", "latest", "--confirm", "demo", folder=tmp_path).stderr
@@ -116,7 +121,7 @@ def test_restore_continues_when_no_backup_has_certificates(tmp_path: Path) -> No
 @pytest.mark.parametrize(("settings", "refused"), [("quota-backend-bytes: 1572864", True), ("", False)])
 def test_backup_that_fills_the_quota_is_refused(tmp_path: Path, settings: str, refused: bool) -> None:
     """Every member would refuse writes. The refusal comes before any host is contacted, and gives both sizes."""
-    (tmp_path / "inventory.yaml").write_text(f"{HEAD}settings: {{{settings}}}\n")
+    (tmp_path / "inventory.yaml").write_text(f"{INVENTORY}settings: {{{settings}}}\n")
     backup = put_backup(Folder(tmp_path / "backups"), manifest())
     process = run("restore", "--from", backup.name, "--confirm", "demo", folder=tmp_path)
     assert (process.returncode == exit_codes.REFUSED) == refused, process.stderr
@@ -125,7 +130,7 @@ def test_backup_that_fills_the_quota_is_refused(tmp_path: Path, settings: str, r
 
 
 def test_backup_of_another_cluster_needs_the_foreign_flag(tmp_path: Path) -> None:
-    (tmp_path / "inventory.yaml").write_text(HEAD)
+    (tmp_path / "inventory.yaml").write_text(INVENTORY)
     backup = put_backup(Folder(tmp_path / "there"), manifest(cluster="other"))
     words = ("restore", "--from", f"there/{backup.name}", "--confirm", "demo")
     refused = run(*words, folder=tmp_path)
@@ -159,12 +164,13 @@ def test_invalid_restore_flags_are_refused_before_connecting(
 
 def test_unreachable_host_gets_a_hint_to_replace_the_host(tmp_path: Path) -> None:
     nodes = ", ".join(f"n{at}: {{address: 10.0.0.{at}, host: 127.0.0.{at}}}" for at in (1, 2))
-    (tmp_path / "inventory.yaml").write_text(HEAD.replace("n1: 127.0.0.1", nodes))
+    (tmp_path / "inventory.yaml").write_text(INVENTORY.replace("n1: 127.0.0.1", nodes))
     advice = "if {} is lost for good, put a blank host at its address or remove it from the inventory"
     process = run("recover", "--confirm", "demo", folder=tmp_path)
     assert process.returncode == exit_codes.UNREACHABLE
     assert "n2: cannot connect" in process.stderr
     assert f"→ {advice.format('a host')}" in process.stderr
+
     dry_run = run("recover", "--dry-run", folder=tmp_path)
     assert dry_run.returncode == exit_codes.FAILED
     assert f"n2 is unreachable; {advice.format('it')}" in dry_run.stdout

@@ -26,47 +26,47 @@ from tests.simulation.fake_hosts import fake_session
 Capture = pytest.CaptureFixture[str]
 
 
-class Call:
-    """Records an operation's arguments, and returns a fixed plan."""
+class Recorder:
+    """Stands in for the three operations behind the task. It records their arguments, and returns a fixed plan."""
 
     def __init__(self) -> None:
         self.plan = Plan("rotate the certificates of demo")
         self.due: Due | None = None
-        self.task: CaRequest | None = None
+        self.ca_request: CaRequest | None = None
         self.went_back = False
         self.journaled: object = None
         self.confirm = ""
-        self.opened = 0
+        self.sessions_opened = 0
 
-    def leaves(self, session: object, consent: Consent, due: Due) -> Plan:
+    def rotate(self, session: object, consent: Consent, due: Due) -> Plan:
         self.due = due
         self.confirm = consent.confirm
         return self.plan
 
-    def back(self, session: object, consent: Consent) -> Plan:
+    def roll_back(self, session: object, consent: Consent) -> Plan:
         self.went_back = True
         self.confirm = consent.confirm
         return self.plan
 
-    def cas(self, session: object, consent: object, task: CaRequest) -> Plan:
-        self.task = task
+    def replace_ca(self, session: object, consent: object, task: CaRequest) -> Plan:
+        self.ca_request = task
         return self.plan
 
 
 @pytest.fixture
-def call(monkeypatch: pytest.MonkeyPatch) -> Call:
-    recorder = Call()
+def recorder(monkeypatch: pytest.MonkeyPatch) -> Recorder:
+    recorder = Recorder()
 
     @contextmanager
     def open_session(*_: object, **options: object) -> Iterator[Any]:
-        recorder.opened += 1
+        recorder.sessions_opened += 1
         recorder.journaled = options.get("arguments")
         yield fake_session()
 
     monkeypatch.setattr("etcdctl_remote.tasks.runner.open_session.open_session", open_session)
-    monkeypatch.setattr("etcdctl_remote.operations.certificates.rotate.rotate", recorder.leaves)
-    monkeypatch.setattr("etcdctl_remote.operations.certificates.roll_back.roll_back", recorder.back)
-    monkeypatch.setattr("etcdctl_remote.operations.certificates.replace_ca.replace_ca", recorder.cas)
+    monkeypatch.setattr("etcdctl_remote.operations.certificates.rotate.rotate", recorder.rotate)
+    monkeypatch.setattr("etcdctl_remote.operations.certificates.roll_back.roll_back", recorder.roll_back)
+    monkeypatch.setattr("etcdctl_remote.operations.certificates.replace_ca.replace_ca", recorder.replace_ca)
     return recorder
 
 
@@ -88,47 +88,47 @@ def run_task(tmp_path: Path) -> RunTask:
 @pytest.mark.parametrize(
     ("flags", "due"),
     [
-        ({}, Due(None)),  # None: a leaf is due in the last third of its lifetime
-        ({"within": "30d"}, Due(timedelta(days=30))),
-        ({"within": "2w", "force": True}, Due(timedelta(weeks=2), force=True)),
-        ({"only": "peer"}, Due(None, (Kind.PEER,))),
-        ({"only": "client, server"}, Due(None, (Kind.SERVER, Kind.CLIENT))),
-        ({"node": ["n1", "n2"]}, Due(None, only=["n1", "n2"])),
-        ({"if_needed": True}, Due(None)),
+        ({}, Due(within=None)),  # None: a leaf is due in the last third of its lifetime
+        ({"within": "30d"}, Due(within=timedelta(days=30))),
+        ({"within": "2w", "force": True}, Due(within=timedelta(weeks=2), force=True)),
+        ({"only": "peer"}, Due(within=None, kinds=(Kind.PEER,))),
+        ({"only": "client, server"}, Due(within=None, kinds=(Kind.SERVER, Kind.CLIENT))),
+        ({"node": ["n1", "n2"]}, Due(within=None, only=["n1", "n2"])),
+        ({"if_needed": True}, Due(within=None)),
     ],
 )
 def test_renewal_flags_select_the_due_certificates(
-    call: Call, run_task: RunTask, flags: dict[str, object], due: Due
+    recorder: Recorder, run_task: RunTask, flags: dict[str, object], due: Due
 ) -> None:
     run_task(**flags)
-    assert call.due == due
-    assert call.task is None
+    assert recorder.due == due
+    assert recorder.ca_request is None
 
 
 @pytest.mark.parametrize(
     ("flags", "task"),
     [
-        ({"ca": True}, CaRequest(BOTH, "")),
-        ({"ca_only": "peer"}, CaRequest({"peer"}, "")),
-        ({"ca": True, "ca_only": "client"}, CaRequest({"client"}, "")),
-        ({"ca": True, "pause_before_leaves": True}, CaRequest(BOTH, "before-leaves")),
-        ({"ca": True, "pause_before_drop": True}, CaRequest(BOTH, "before-drop")),
+        ({"ca": True}, CaRequest(BOTH, pause="")),
+        ({"ca_only": "peer"}, CaRequest({"peer"}, pause="")),
+        ({"ca": True, "ca_only": "client"}, CaRequest({"client"}, pause="")),
+        ({"ca": True, "pause_before_leaves": True}, CaRequest(BOTH, pause="before-leaves")),
+        ({"ca": True, "pause_before_drop": True}, CaRequest(BOTH, pause="before-drop")),
     ],
 )
 def test_ca_flags_select_the_ca_replacement(
-    call: Call, run_task: RunTask, flags: dict[str, object], task: CaRequest
+    recorder: Recorder, run_task: RunTask, flags: dict[str, object], task: CaRequest
 ) -> None:
     run_task(**flags)
-    assert call.task == task
-    assert call.due is None
+    assert recorder.ca_request == task
+    assert recorder.due is None
 
 
-def test_back_and_confirm_flags_are_passed_on(call: Call, run_task: RunTask) -> None:
+def test_back_and_confirm_flags_are_passed_on(recorder: Recorder, run_task: RunTask) -> None:
     run_task(back=True, confirm="demo")
-    assert (call.went_back, call.due) == (True, None)
-    assert call.confirm == "demo"
-    assert isinstance(call.journaled, dict)
-    assert call.journaled["back"] is True
+    assert (recorder.went_back, recorder.due) == (True, None)
+    assert recorder.confirm == "demo"
+    assert isinstance(recorder.journaled, dict)
+    assert recorder.journaled["back"] is True
 
 
 @pytest.mark.parametrize(
@@ -164,7 +164,7 @@ def test_back_and_confirm_flags_are_passed_on(call: Call, run_task: RunTask) -> 
     ],
 )
 def test_wrong_flags_are_wrong_usage(
-    call: Call, run_task: RunTask, capsys: Capture, flags: dict[str, object], messages: list[str]
+    recorder: Recorder, run_task: RunTask, capsys: Capture, flags: dict[str, object], messages: list[str]
 ) -> None:
     with pytest.raises(Exit) as caught:
         run_task(**flags)
@@ -172,11 +172,11 @@ def test_wrong_flags_are_wrong_usage(
     stderr = " ".join(capsys.readouterr().err.split())
     for words in messages:
         assert words in stderr
-    assert call.opened == 0
+    assert recorder.sessions_opened == 0
 
 
 def test_conflicting_and_invalid_flags_are_reported_together(
-    call: Call, run_task: RunTask, capsys: Capture
+    recorder: Recorder, run_task: RunTask, capsys: Capture
 ) -> None:
     with pytest.raises(Exit) as caught:
         run_task(within="x", only="leaf", back=True, ca=True, ca_only="server")
@@ -190,18 +190,22 @@ def test_conflicting_and_invalid_flags_are_reported_together(
         "--back cannot be used with --only",
     ):
         assert words in stderr
-    assert call.opened == 0
+    assert recorder.sessions_opened == 0
 
 
-def test_if_needed_prints_nothing_when_nothing_is_due(call: Call, run_task: RunTask, capsys: Capture) -> None:
+def test_if_needed_prints_nothing_when_nothing_is_due(
+    recorder: Recorder, run_task: RunTask, capsys: Capture
+) -> None:
     run_task(if_needed=True)
     assert capsys.readouterr() == ("", "")
     run_task()
     assert "nothing to do" in capsys.readouterr().out
 
 
-def test_if_needed_exits_1_when_a_node_was_left_out(call: Call, run_task: RunTask, capsys: Capture) -> None:
-    call.plan = Plan(
+def test_if_needed_exits_1_when_a_node_was_left_out(
+    recorder: Recorder, run_task: RunTask, capsys: Capture
+) -> None:
+    recorder.plan = Plan(
         "rotate the certificates of demo", notes=("n2 is left out",), left_out=("n2",), incomplete=True
     )
     with pytest.raises(Exit) as caught:
@@ -210,14 +214,14 @@ def test_if_needed_exits_1_when_a_node_was_left_out(call: Call, run_task: RunTas
     assert "n2 is left out" in capsys.readouterr().err
 
 
-def test_if_needed_reports_a_renewal(call: Call, run_task: RunTask, capsys: Capture) -> None:
-    call.plan = Plan("rotate the certificates of demo", (Stage("x", (StartEtcd("n1"),)),))
+def test_if_needed_reports_a_renewal(recorder: Recorder, run_task: RunTask, capsys: Capture) -> None:
+    recorder.plan = Plan("rotate the certificates of demo", (Stage("x", (StartEtcd("n1"),)),))
     run_task(if_needed=True, yes=True)
     assert "rotate the certificates of demo: done" in capsys.readouterr().out
 
 
 def test_if_needed_prints_json_even_when_nothing_is_due(
-    call: Call, run_task: RunTask, capsys: Capture
+    recorder: Recorder, run_task: RunTask, capsys: Capture
 ) -> None:
     run_task(if_needed=True, output="json")
     assert capsys.readouterr().out.startswith("{")
@@ -225,18 +229,20 @@ def test_if_needed_prints_json_even_when_nothing_is_due(
 
 @pytest.mark.parametrize("flags", [{}, {"ca": True}])
 def test_no_inventory_is_wrong_usage(
-    call: Call, tmp_path: Path, flags: dict[str, object], capsys: Capture
+    recorder: Recorder, tmp_path: Path, flags: dict[str, object], capsys: Capture
 ) -> None:
     with pytest.raises(Exit) as caught:
         rotate_certs(Context(), inventory=str(tmp_path / "none.yaml"), **flags)
     assert caught.value.code == exit_codes.USAGE
     assert "no such file" in capsys.readouterr().err
-    assert call.opened == 0
+    assert recorder.sessions_opened == 0
 
 
-def test_fresh_reaches_the_replacement_and_needs_ca(call: Call, run_task: RunTask, capsys: Capture) -> None:
+def test_fresh_reaches_the_replacement_and_needs_ca(
+    recorder: Recorder, run_task: RunTask, capsys: Capture
+) -> None:
     with pytest.raises(Exit):
         run_task(fresh=True)
     assert "--fresh needs --ca" in capsys.readouterr().err
     run_task(ca=True, fresh=True)
-    assert call.task == CaRequest(BOTH, fresh=True)
+    assert recorder.ca_request == CaRequest(BOTH, fresh=True)

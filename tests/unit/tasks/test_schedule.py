@@ -7,9 +7,10 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.tasks import namespace
+from tests import exit_codes
 from tests.unit.program import run
 
-HEAD = 'cluster: demo\nversion: "3.6.14"\nnodes: {n1: 192.0.2.1}\n'
+INVENTORY = 'cluster: demo\nversion: "3.6.14"\nnodes: {n1: 192.0.2.1}\n'
 
 
 @pytest.mark.parametrize(
@@ -28,9 +29,10 @@ HEAD = 'cluster: demo\nversion: "3.6.14"\nnodes: {n1: 192.0.2.1}\n'
 def test_wrong_input_is_exit_2_and_changes_nothing(
     tmp_path: Path, words: tuple[str, ...], message: str
 ) -> None:
-    (tmp_path / "inventory.yaml").write_text(HEAD)
+    (tmp_path / "inventory.yaml").write_text(INVENTORY)
     process = run("backup.schedule", *words, folder=tmp_path)
-    assert (process.returncode, process.stdout) == (2, ""), process.stderr
+    assert process.returncode == exit_codes.USAGE, process.stderr
+    assert process.stdout == ""
     assert message in process.stderr
     assert [path.name for path in tmp_path.iterdir()] == ["inventory.yaml"]
 

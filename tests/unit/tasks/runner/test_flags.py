@@ -1,4 +1,4 @@
-"""What all tasks have in common, in one process."""
+"""What the decorator `command` does for every task: exit codes, error output and common flags."""
 
 from __future__ import annotations
 
@@ -19,6 +19,7 @@ from etcdctl_remote.tasks.runner.flags import (
     command,
     refuse_flags,
 )
+from tests import exit_codes
 
 
 def failing_task(error: BaseException) -> Callable[..., None]:
@@ -30,7 +31,13 @@ def failing_task(error: BaseException) -> Callable[..., None]:
 
 
 @pytest.mark.parametrize(
-    ("error", "code"), [(Failed("x"), 1), (UsageError("x"), 2), (Unreachable("x"), 3), (Refused("x"), 4)]
+    ("error", "code"),
+    [
+        (Failed("x"), exit_codes.FAILED),
+        (UsageError("x"), exit_codes.USAGE),
+        (Unreachable("x"), exit_codes.UNREACHABLE),
+        (Refused("x"), exit_codes.REFUSED),
+    ],
 )
 def test_problems_become_exit_codes(error: Problem, code: int, capsys: pytest.CaptureFixture[str]) -> None:
     error.hint = "mend it"
@@ -64,20 +71,20 @@ def test_interrupt_exits_130_and_changing_tasks_suggest_a_rerun(
 ) -> None:
     with pytest.raises(Exit) as caught:
         failing_task(KeyboardInterrupt())(Context(), **flags)
-    assert caught.value.code == 130
+    assert caught.value.code == exit_codes.INTERRUPTED
     assert ("run the task again" in capsys.readouterr().err) is suggests_rerun
 
 
 def test_exit_code_raised_by_a_task_is_kept() -> None:
     with pytest.raises(Exit) as caught:
-        failing_task(Exit(code=5))(Context())
-    assert caught.value.code == 5
+        failing_task(Exit(code=exit_codes.CHANGES))(Context())
+    assert caught.value.code == exit_codes.CHANGES
 
 
 def test_a_bug_is_not_hidden(capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(Exit) as caught:
         failing_task(ZeroDivisionError("by zero"))(Context(), output="json")
-    assert caught.value.code == 1
+    assert caught.value.code == exit_codes.FAILED
     printed = capsys.readouterr()
     assert "Traceback" in printed.err
     assert "error: this is a bug in etcdctl-remote: ZeroDivisionError: by zero" in printed.err
@@ -88,7 +95,7 @@ def test_a_bug_is_not_hidden(capsys: pytest.CaptureFixture[str]) -> None:
 def test_unknown_output_format_is_a_usage_error(output: str, capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(Exit) as caught:
         failing_task(AssertionError("it ran"))(Context(), output=output)
-    assert caught.value.code == 2
+    assert caught.value.code == exit_codes.USAGE
     assert "text or json" in capsys.readouterr().err
     with pytest.raises(UsageError):
         choose_output(output)
@@ -117,7 +124,7 @@ def test_invoke_dry_flag_is_refused_by_tasks_without_a_dry_run(capsys: pytest.Ca
 
     with pytest.raises(Exit) as caught:
         remove(Context(Config(overrides={"run": {"dry": True}})), output="json")
-    assert caught.value.code == 2
+    assert caught.value.code == exit_codes.USAGE
     assert json.loads(capsys.readouterr().out)["error"] == "--dry: this task has no dry run; nothing was done"
 
 
@@ -150,6 +157,7 @@ def test_inventory_comes_from_flag_then_environment_then_default(
     with pytest.raises(UsageError, match=r"inventory\.yaml: no such file") as caught:
         choose_inventory("")
     assert "init" in caught.value.hint
+
     for name in ("inventory.yaml", "env.yaml", "flag.yaml"):
         (tmp_path / name).touch()
     assert choose_inventory("") == Path("inventory.yaml")

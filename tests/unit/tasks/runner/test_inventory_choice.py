@@ -13,7 +13,7 @@ from etcdctl_remote.tasks.deploy import init
 from etcdctl_remote.tasks.runner.inventory_choice import choose_inventory
 from tests.unit.program import ROOT
 
-OWN = "cluster: demo\nversion: 3.6.14\nnodes: {n1: 10.0.0.11}\n"
+REAL_INVENTORY = "cluster: demo\nversion: 3.6.14\nnodes: {n1: 10.0.0.11}\n"
 
 
 @pytest.fixture(autouse=True)
@@ -41,14 +41,17 @@ def refusal_message(path: str = "") -> str:
     ],
 )
 def test_example_inventory_is_refused(old: str, new: str, here: Path) -> None:
+    """The example stays refused after one edit, which replaces `old` with `new`."""
     text = (ROOT / "inventory.yaml").read_text("utf-8")
     assert old in text
     Path("inventory.yaml").write_text(text.replace(old, new) if old else text, "utf-8")
     message = refusal_message()
     assert "inventory.yaml is an example, not a real inventory: bastion" in message
     assert ".lab" not in message
+
+    # Once there is a lab, the error points to its inventory.
     (here / ".lab/demo").mkdir(parents=True)
-    (here / ".lab/demo/inventory.yaml").write_text(OWN)
+    (here / ".lab/demo/inventory.yaml").write_text(REAL_INVENTORY)
     assert "-i .lab/demo/inventory.yaml" in refusal_message()
     assert choose_inventory(".lab/demo/inventory.yaml").is_file()
 
@@ -56,8 +59,8 @@ def test_example_inventory_is_refused(old: str, new: str, here: Path) -> None:
 @pytest.mark.parametrize(
     "text",
     [
-        OWN,
-        OWN.replace(
+        REAL_INVENTORY,
+        REAL_INVENTORY.replace(
             "10.0.0.11", "{host: db.example-hosting.de, address: 10.0.0.11, names: [etcd.example.org]}"
         ),
         "nodes: 7\nssh: []\n",
@@ -87,9 +90,11 @@ def test_unreadable_inventory_path_is_refused() -> None:
 
 def test_the_older_variable_goes_on_working(monkeypatch: pytest.MonkeyPatch, here: Path) -> None:
     for name in ("old", "new"):
-        (here / name).write_text(OWN)
+        (here / name).write_text(REAL_INVENTORY)
     monkeypatch.setenv("ETCDCTL_REMOTE_INVENTORY", "old")
     assert choose_inventory("") == Path("old")
+
+    # If both variables are set, they must agree, unless -i is given.
     monkeypatch.setenv("ETCDCTLREMOTE_INVENTORY", "new")
     with pytest.raises(UsageError, match="name different inventories: new and old"):
         choose_inventory("")

@@ -24,6 +24,7 @@ from etcdctl_remote.plan.journal_entries import beside
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Command
 from etcdctl_remote.tasks.runner.open_session import open_journal, open_session
+from tests import exit_codes
 from tests.journals import read
 from tests.shells import runs, sh
 from tests.simulation.fake_hosts import CannedHost, cluster_spec, command_result
@@ -60,10 +61,9 @@ def test_unreachable_hosts_are_journaled(inventory: Path, mode: Mode) -> None:
         pytest.fail("no host is there")
     assert set(caught.value.hosts) == {"n1", "n2", "n3"}
     start, end = entries(inventory)
-    assert (start["event"], start["task"], start["cluster"], start["arguments"]) == (
-        "start", "deploy", "demo", {"yes": True},
-    )  # fmt: skip
-    assert (end["event"], end["exit"]) == ("end", 3)
+    assert (start["event"], start["task"], start["cluster"]) == ("start", "deploy", "demo")
+    assert start["arguments"] == {"yes": True}
+    assert (end["event"], end["exit"]) == ("end", exit_codes.UNREACHABLE)
 
 
 def test_reading_leaves_no_trace(inventory: Path) -> None:
@@ -133,24 +133,28 @@ def test_partial_change_leaves_out_hosts_that_cannot_be_locked(
         assert {name: str(why) for name, why in session.unreachable.items()} == {
             "n1": "n1: sudo does not let ops"
         }
-    assert [entry["exit"] for entry in entries(inventory) if entry["event"] == "end"] == [3, 0]
+    assert [entry["exit"] for entry in entries(inventory) if entry["event"] == "end"] == [
+        exit_codes.UNREACHABLE,
+        0,
+    ]
 
 
 def test_inventory_edited_before_the_lock_was_taken_is_refused(
     inventory: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def connect(spec: ClusterSpec, **options: Any) -> Any:
-        inventory.write_text(new)
+        inventory.write_text(edited_text)
         return fleet(*(Lockable(node.name) for node in spec.nodes)), {}
 
     monkeypatch.setattr(Fleet, "connect", connect)
-    new = INVENTORY.replace("  n3: {address: 10.0.0.3, host: 127.0.0.3}\n", "")
+    edited_text = INVENTORY.replace("  n3: {address: 10.0.0.3, host: 127.0.0.3}\n", "")
     with (
         pytest.raises(Refused, match="was edited while"),
         open_session(inventory, TaskPolicy("add-node")),
     ):
         pytest.fail("it would add the node that was just removed")
-    new = f"{new}# mine\n"  # an added comment does not count as an edit
+
+    edited_text = f"{edited_text}# mine\n"  # an added comment does not count as an edit
     with open_session(inventory, TaskPolicy("deploy")):
         pass
 
@@ -166,10 +170,10 @@ def test_a_broken_inventory_is_not_journaled(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("error", "code", "message"),
     [
-        (Unreachable("gone", "", {"n1": "a"}), 3, "gone\n  n1: a"),
-        (KeyboardInterrupt(), 130, "interrupted"),
-        (ZeroDivisionError("x"), 1, "ZeroDivisionError: x"),
-        (SystemExit(4), 1, "SystemExit: 4"),
+        (Unreachable("gone", "", {"n1": "a"}), exit_codes.UNREACHABLE, "gone\n  n1: a"),
+        (KeyboardInterrupt(), exit_codes.INTERRUPTED, "interrupted"),
+        (ZeroDivisionError("x"), exit_codes.FAILED, "ZeroDivisionError: x"),
+        (SystemExit(4), exit_codes.FAILED, "SystemExit: 4"),
     ],
 )
 def test_exception_is_journaled_with_exit_code_and_message(
@@ -185,47 +189,48 @@ def test_success_is_journaled_with_exit_0_and_no_message(inventory: Path) -> Non
     with open_journal(inventory, "task", {}, UserInterface()):
         pass
     _, end = entries(inventory)
-    assert (end["exit"], "message" in end) == (0, False)
+    assert end["exit"] == 0
+    assert "message" not in end
 
 
 def test_exit_code_set_without_an_exception_is_journaled(inventory: Path) -> None:
     with open_journal(inventory, "task", {}, UserInterface()) as (_, journal):
-        journal.exit = 1
-    assert entries(inventory)[-1]["exit"] == 1
+        journal.exit = exit_codes.FAILED
+    assert entries(inventory)[-1]["exit"] == exit_codes.FAILED
 
 
 # -- addresses of interfaces -----------------------------------------------------------------
 
 # A fake `ip` that knows only the interface wg0. The constants below are lines of its output.
-IP = """#!/bin/sh
+FAKE_IP = """#!/bin/sh
 [ "$5" = wg0 ] || { echo "Device does not exist" >&2; exit 1; }
 cat "${0%/*}/addresses"
 """
-LASTS = "\\       valid_lft forever preferred_lft forever"
-FIRST = f"3: wg0    inet 10.8.0.11/24 brd 10.8.0.255 scope global wg0{LASTS}"
-SECOND = f"3: wg0    inet 10.8.0.10/24 scope global secondary wg0{LASTS}"
-OTHER = f"3: wg0    inet 10.9.0.1/24 scope global wg0{LASTS}"
-FLOATING = f"3: wg0    inet 10.8.0.100/32 scope global wg0{LASTS}"
-TUNNEL = f"3: wg0    inet 10.8.0.7 peer 10.8.0.1/32 scope global wg0{LASTS}"
-SIX = f"3: wg0    inet6 fd00::2/64 scope global {LASTS}"
-PRIVATE = f"3: wg0    inet6 fd00::1/64 scope global temporary dynamic {LASTS}"
-OLD = f"3: wg0    inet6 fd00::3/64 scope global deprecated mngtmpaddr {LASTS}"
-SINGLE = f"3: wg0    inet6 fd00::4/128 scope global {LASTS}"
+LIFETIMES = "\\       valid_lft forever preferred_lft forever"
+PRIMARY = f"3: wg0    inet 10.8.0.11/24 brd 10.8.0.255 scope global wg0{LIFETIMES}"
+SECONDARY = f"3: wg0    inet 10.8.0.10/24 scope global secondary wg0{LIFETIMES}"
+OTHER_NETWORK = f"3: wg0    inet 10.9.0.1/24 scope global wg0{LIFETIMES}"
+FLOATING = f"3: wg0    inet 10.8.0.100/32 scope global wg0{LIFETIMES}"
+TUNNEL = f"3: wg0    inet 10.8.0.7 peer 10.8.0.1/32 scope global wg0{LIFETIMES}"
+IPV6 = f"3: wg0    inet6 fd00::2/64 scope global {LIFETIMES}"
+IPV6_TEMPORARY = f"3: wg0    inet6 fd00::1/64 scope global temporary dynamic {LIFETIMES}"
+IPV6_DEPRECATED = f"3: wg0    inet6 fd00::3/64 scope global deprecated mngtmpaddr {LIFETIMES}"
+IPV6_FLOATING = f"3: wg0    inet6 fd00::4/128 scope global {LIFETIMES}"
 
 
 @pytest.mark.parametrize(
     ("lines", "addresses"),
     [
-        ((FIRST,), ["10.8.0.11"]),
-        ((SIX,), ["fd00::2"]),
-        ((SIX, FIRST), ["10.8.0.11"]),
-        ((FIRST, SECOND), ["10.8.0.11"]),
-        ((FLOATING, FIRST), ["10.8.0.11"]),
+        ((PRIMARY,), ["10.8.0.11"]),
+        ((IPV6,), ["fd00::2"]),
+        ((IPV6, PRIMARY), ["10.8.0.11"]),
+        ((PRIMARY, SECONDARY), ["10.8.0.11"]),
+        ((FLOATING, PRIMARY), ["10.8.0.11"]),
         ((FLOATING,), ["10.8.0.100"]),
         ((TUNNEL,), ["10.8.0.7"]),
-        ((PRIVATE, OLD, SINGLE, SIX), ["fd00::2"]),
-        ((FIRST, OTHER), ["10.8.0.11", "10.9.0.1"]),
-        ((OTHER, FIRST), ["10.9.0.1", "10.8.0.11"]),
+        ((IPV6_TEMPORARY, IPV6_DEPRECATED, IPV6_FLOATING, IPV6), ["fd00::2"]),
+        ((PRIMARY, OTHER_NETWORK), ["10.8.0.11", "10.9.0.1"]),
+        ((OTHER_NETWORK, PRIMARY), ["10.9.0.1", "10.8.0.11"]),
         ((), []),
     ],
 )
@@ -240,7 +245,7 @@ def test_interface_address_prefers_stable_ipv4(
 def run_address_script(folder: Path, lines: tuple[str, ...], interface: str) -> str:
     """Run the script with an `ip` that prints these lines."""
     stub = folder / "ip"
-    stub.write_text(IP)
+    stub.write_text(FAKE_IP)
     stub.chmod(0o755)
     (folder / "addresses").write_text("".join(f"{line}\n" for line in lines))
     process = subprocess.run(
@@ -268,24 +273,27 @@ def host_printing(name: str, *lines: str) -> CannedHost:
 
 
 def test_only_nodes_with_an_interface_are_asked() -> None:
-    hosts = host_printing("n1", FIRST), CannedHost("n2")
-    assert interface_addresses.read(cluster_with_interfaces("n1"), fleet(*hosts)) == ({"n1": "10.8.0.11"}, {})
-    assert not hosts[1].asked
-    assert interface_addresses.read(cluster_with_interfaces("n1"), fleet(hosts[1])) == ({}, {})
+    n1 = host_printing("n1", PRIMARY)
+    n2 = CannedHost("n2")
+    assert interface_addresses.read(cluster_with_interfaces("n1"), fleet(n1, n2)) == ({"n1": "10.8.0.11"}, {})
+    assert not n2.asked
+    assert interface_addresses.read(cluster_with_interfaces("n1"), fleet(n2)) == ({}, {})
 
 
 @pytest.mark.parametrize(
     ("lines", "message"),
     [
         ((), "n1: the interface wg0 does not exist or has no permanent global address"),
-        ((FIRST, OTHER), "n1: the interface wg0 has several addresses: 10.8.0.11, 10.9.0.1"),
+        ((PRIMARY, OTHER_NETWORK), "n1: the interface wg0 has several addresses: 10.8.0.11, 10.9.0.1"),
     ],
 )
 def test_interface_without_one_clear_address_is_an_error(lines: tuple[str, ...], message: str) -> None:
     addresses, problems = interface_addresses.read(
         cluster_with_interfaces("n1"), fleet(host_printing("n1", *lines))
     )
-    assert (addresses, type(problems["n1"]), problems["n1"].message) == ({}, UsageError, message)
+    assert addresses == {}
+    assert type(problems["n1"]) is UsageError
+    assert problems["n1"].message == message
 
 
 def test_hint_about_missing_interfaces_appears_once(inventory: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -306,8 +314,8 @@ def test_a_host_cannot_take_the_address_of_another(
     text = INVENTORY.replace("n2: {address: 10.0.0.2,", "n2: {interface: wg0,")
     text = text.replace("n3: {address: 10.0.0.3,", "n3: {interface: wg0,")
     inventory.write_text(text)
-    same = FIRST if theirs == "n3" else FIRST.replace("10.8.0.11", theirs)
-    connected = fleet(CannedHost("n1"), host_printing("n2", same), host_printing("n3", FIRST))
+    same = PRIMARY if theirs == "n3" else PRIMARY.replace("10.8.0.11", theirs)
+    connected = fleet(CannedHost("n1"), host_printing("n2", same), host_printing("n3", PRIMARY))
     monkeypatch.setattr(Fleet, "connect", lambda *args, **options: (connected, {}))
     with open_session(inventory, read_policy("health")) as session:
         assert list(session.fleet.hosts) == (["n1"] if theirs == "n3" else ["n1", "n3"])
@@ -322,7 +330,7 @@ def test_a_host_cannot_take_the_address_of_another(
 def test_a_node_without_its_interface_is_left_out(inventory: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     text = INVENTORY.replace("n2: {address: 10.0.0.2,", "n2: {interface: wg0,")
     inventory.write_text(text.replace("n3: {address: 10.0.0.3,", "n3: {interface: wg0,"))
-    connected = fleet(CannedHost("n1"), host_printing("n2"), host_printing("n3", FIRST))
+    connected = fleet(CannedHost("n1"), host_printing("n2"), host_printing("n3", PRIMARY))
     monkeypatch.setattr(Fleet, "connect", lambda *args, **options: (connected, {}))
     with open_session(inventory, read_policy("health")) as session:
         assert list(session.fleet.hosts) == ["n1", "n3"]

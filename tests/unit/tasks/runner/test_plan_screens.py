@@ -22,13 +22,16 @@ from tests.simulation.rebuilds import new_operator
 from tests.unit.console.streams import Terminal
 from tests.unit.operations.adoption.installations import installation
 
+ONE_SCREEN = 24  # lines
 DANGEROUS = Plan("title").with_dangers([Coded("loses-writes", "writes are lost")]).with_notes(["a remark"])
 
 
 def dry_run(plan, **flags):
     """Return the text that a dry run writes to a pipe."""
     pipe = StringIO()
-    show_dry_run(Output(stdout=pipe), plan, ChangeFlags("", "text", yes=False, dry_run=True, **flags))
+    show_dry_run(
+        Output(stdout=pipe), plan, ChangeFlags(inventory="", output="text", yes=False, dry_run=True, **flags)
+    )
     return pipe.getvalue()
 
 
@@ -37,7 +40,7 @@ def test_the_loss_is_shown_once_and_right_above_the_question():
     consent = consent_on(out, yes=False, dry_run=False)
     consent = replace(consent, cluster="demo", asker=TerminalAsker(out, Terminal("demo\n")))
     with progress(out) as listen:
-        listen(StageStarted(0, 0, "Try the backup", ("laptop",)))
+        listen(StageStarted(number=0, total=0, title="Try the backup", hosts=("laptop",)))
         assert consent.obtain(DANGEROUS)
     text = out.stderr.getvalue()
     assert text.endswith("warning: writes are lost\nType the name of the cluster (demo) to continue: ")
@@ -58,7 +61,7 @@ def test_a_restore_and_its_undo_are_short_and_end_with_the_lost_data(kind, tmp_p
     operator = new_operator(kind, tmp_path, monkeypatch)
     for plan in (operator.restore(), operator.undo()):
         for text in (dry_run(plan), PlanView(plan, diffs=False).text(width=80)):
-            assert len(text.splitlines()) <= 24  # one screen
+            assert len(text.splitlines()) <= ONE_SCREEN
             assert text.splitlines()[-1].startswith("warning: all data written to demo")
             assert text.count("will be lost") == text.count("unavailable") == 1
         everything = dry_run(plan, diff=True)
@@ -80,6 +83,6 @@ def test_an_adoption_shows_its_files_only_with_diff(tmp_path):
     hosts = {name: replace(host, paths={}, old_unit="etcd.service") for name, host in state.hosts.items()}
     members = {name: installation(number) for number, name in enumerate(hosts, 1)}
     plan = take_over.plan(desired, replace(state, hosts=hosts), members)
-    assert len(dry_run(plan).splitlines()) <= 24
+    assert len(dry_run(plan).splitlines()) <= ONE_SCREEN
     assert "--diff shows every step" in dry_run(plan)
     assert "+Type=notify" in dry_run(plan, diff=True)

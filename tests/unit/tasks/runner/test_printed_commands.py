@@ -20,6 +20,7 @@ from etcdctl_remote.operations.backups import fetch
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.tasks import lab, namespace
 from etcdctl_remote.tasks.runner import open_session
+from tests import exit_codes
 from tests.unit import program
 from tests.unit.syntax import find_all, tree_of
 
@@ -79,6 +80,7 @@ def texts(source):
 
 @cache
 def messages():
+    """List the place, as FILE:LINE, and the text of every string in the source."""
     paths = sorted((program.ROOT / "etcdctl_remote").rglob("*.py"))
     return [
         (f"{path.relative_to(program.ROOT)}:{line}", text)
@@ -94,7 +96,9 @@ def printed_commands():
         whole = [text] if re.fullmatch(r"[a-z.-]+ --[^`,:]*", text) else []
         for span in (*re.findall(r"`([^`]+)`", text), *whole):
             task, *rest = span.split() or [""]
-            if task in TASKS and (task != "etcdctl" or "".join(rest).startswith("-")):
+            # Our task `etcdctl` takes only flags, and etcd's program a subcommand.
+            is_etcds_program = task == "etcdctl" and not "".join(rest).startswith("-")
+            if task in TASKS and not is_etcds_program:
                 places.setdefault(span, []).append(place)
     return places
 
@@ -104,7 +108,8 @@ def with_sample_values(command):
     task, *words = shlex.split(command)
     samples = SAMPLES | OWN_SAMPLES.get(task, {})
     for number, word in enumerate(words):
-        if number and (VALUE in word or word.isupper()):
+        is_placeholder = VALUE in word or word.isupper()
+        if number and is_placeholder:
             words[number] = samples.get(words[number - 1], "--node=n1=10.0.0.1")
     return rewrite_words([task, *words]) if command != f"help {VALUE}" else ["help"]
 
@@ -144,9 +149,10 @@ def test_every_printed_command_passes_the_parser_and_its_tasks_checks(capsys):
     for command, places in commands.items():
         try:
             words = with_sample_values(command)
-            if (words[0] == "init" or "--cluster" in words) and "new.yaml" not in words:
+            writes_inventory = words[0] == "init" or "--cluster" in words
+            if writes_inventory and "new.yaml" not in words:
                 words += ["-i", "new.yaml"]
-            complaint = capsys.readouterr().err if exit_code(words) == 2 else ""  # 2 is wrong usage
+            complaint = capsys.readouterr().err if exit_code(words) == exit_codes.USAGE else ""
         except Exception as error:
             complaint = repr(error)
         if complaint:
@@ -158,7 +164,9 @@ def test_every_printed_command_passes_the_parser_and_its_tasks_checks(capsys):
 
 @pytest.mark.usefixtures("offline")
 def test_command_without_its_required_flag_exits_2():
-    assert (exit_code(["compact"]), exit_code(["compact", "--older-than", "24h"])) == (2, 3)
+    assert exit_code(["compact"]) == exit_codes.USAGE
+    # With the flag, its arguments are accepted.
+    assert exit_code(["compact", "--older-than", "24h"]) == exit_codes.UNREACHABLE
 
 
 def test_only_the_question_and_the_flag_help_mention_confirm():

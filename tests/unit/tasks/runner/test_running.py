@@ -17,7 +17,9 @@ NOTE = "n2 is not started: /var/lib/etcd is absent"
 
 def test_a_member_that_was_left_out_is_a_failure(capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(Exit) as caught:
-        finish(Output("text"), Plan("start demo", (), (NOTE,), ("n2",), incomplete=True), "all serve")
+        finish(
+            Output("text"), Plan("start demo", notes=(NOTE,), left_out=("n2",), incomplete=True), "all serve"
+        )
     assert caught.value.code == exit_codes.FAILED
     printed = capsys.readouterr()
     assert printed.out == "start demo: nothing was started; left out: n2\n"
@@ -25,7 +27,7 @@ def test_a_member_that_was_left_out_is_a_failure(capsys: pytest.CaptureFixture[s
 
 
 def test_incomplete_plan_exits_1_even_with_nothing_to_do(capsys: pytest.CaptureFixture[str]) -> None:
-    silent = Plan("deploy demo", (), ("n3 runs and does not serve",), incomplete=True)
+    silent = Plan("deploy demo", notes=("n3 runs and does not serve",), incomplete=True)
     for form, expected in (
         ("text", "nothing to do, but not every member is healthy"),
         ("json", '"incomplete": true'),
@@ -34,12 +36,13 @@ def test_incomplete_plan_exits_1_even_with_nothing_to_do(capsys: pytest.CaptureF
             show_plan(Output(form), silent)  # type: ignore[arg-type]
         assert caught.value.code == exit_codes.FAILED
         assert expected in capsys.readouterr().out
+
     show_plan(Output("text"), Plan("deploy demo", if_empty="every host matches the inventory"))
     assert "every host matches the inventory" in capsys.readouterr().out
 
 
 def test_an_unreachable_host_is_a_warning(capsys: pytest.CaptureFixture[str]) -> None:
-    finish(Output("json"), Plan("start demo", (), (NOTE,), ("n2",)), "all serve")
+    finish(Output("json"), Plan("start demo", notes=(NOTE,), left_out=("n2",)), "all serve")
     printed = capsys.readouterr()
     assert json.loads(printed.out) == {
         "changes": 0,
@@ -60,6 +63,7 @@ def test_informational_note_is_not_shown_as_a_warning(capsys: pytest.CaptureFixt
     printed = capsys.readouterr()
     assert printed.err == f"n4 leads already\nwarning: {NOTE}\n"
     assert printed.out == "move the leader of demo: nothing to do\n"
+
     finish(Output("json"), plan, "it leads")
     assert json.loads(capsys.readouterr().out)["notes"] == ["n4 leads already", NOTE]
 
@@ -71,6 +75,12 @@ def test_empty_plan_prints_nothing_to_do(capsys: pytest.CaptureFixture[str]) -> 
 
 def test_notes_that_the_plan_has_shown_are_not_repeated_after_the_run(capsys) -> None:
     before = "n1 is down: it was killed"
-    finish(Output("json"), Plan("start demo", (), (before, NOTE), ("n2",)), "all serve", shown_notes={before})
+    finish(
+        Output("json"),
+        Plan("start demo", notes=(before, NOTE), left_out=("n2",)),
+        "all serve",
+        shown_notes={before},
+    )
     printed = capsys.readouterr()
-    assert (printed.err, json.loads(printed.out)["notes"]) == (f"warning: {NOTE}\n", [before, NOTE])
+    assert printed.err == f"warning: {NOTE}\n"
+    assert json.loads(printed.out)["notes"] == [before, NOTE]

@@ -28,6 +28,7 @@ from tests import exit_codes
 from tests.cluster.screen import screen
 from tests.unit.program import CHECKOUT, LOADED, run
 
+INVOKE = CHECKOUT[:3]  # `python -m invoke`, which finds the tasks.py of the current folder
 QUESTION = "Run the line as you typed it? [y/N]"
 WARNING = "warning: this line may not do what you meant"
 CONTEXTS = {name: each for each in all_tasks().to_contexts() for name in (each.name, *each.aliases)}
@@ -48,9 +49,9 @@ class Terminal(io.StringIO):
 
 @dataclass
 class Outcome:
-    ran: list[tuple[str, dict]]
+    ran: list[tuple[str, dict]]  # the name and the flags of each task that was called
     code: int
-    text: str
+    stderr: str
 
     @property
     def names(self):
@@ -59,7 +60,7 @@ class Outcome:
     @property
     def meant(self):
         """The line that the program suggests, without the program's name."""
-        return " ".join(re.search(r"You probably meant:\s+`\S+ ([^`]*)`", self.text)[1].split())
+        return " ".join(re.search(r"You probably meant:\s+`\S+ ([^`]*)`", self.stderr)[1].split())
 
 
 @pytest.fixture
@@ -122,12 +123,14 @@ class PlainExecutor(Executor):
     ],
 )
 def test_a_person_gets_the_line_that_was_meant_and_nothing_runs(folder, typed, meant):
-    outcome = run_line(typed, "n")
-    assert (outcome.ran, outcome.code, outcome.meant) == ([], 4, meant)
+    outcome = run_line(typed, answer="n")
+    assert outcome.ran == []
+    assert outcome.code == exit_codes.REFUSED
+    assert outcome.meant == meant
 
 
 def test_the_question_names_the_cluster_of_each_task(folder):
-    text = run_line("restart -y health -i staging.yaml", "").text
+    text = run_line("restart -y health -i staging.yaml", answer="").stderr
     assert "1. `restart -y` acts on the cluster prod (inventory.yaml)" in text
     assert "2. `health -i staging.yaml` only reads the cluster staging (staging.yaml)" in text
 
@@ -145,34 +148,34 @@ def test_the_question_names_the_cluster_of_each_task(folder):
     ],
 )
 def test_a_plain_chain_asks_nothing(folder, line):
-    outcome = run_line(line, "n")
-    assert (len(outcome.ran), outcome.text) == (2, "")
+    outcome = run_line(line, answer="n")
+    assert (len(outcome.ran), outcome.stderr) == (2, "")
 
 
 def test_the_environment_decides_which_inventory_is_the_default(folder, monkeypatch):
     monkeypatch.setenv(ENVIRONMENT, "staging.yaml")
-    assert run_line("restart -y health -i staging.yaml", "n").names == ["restart", "health"]
-    assert "acts on the cluster staging" in run_line("restart -y health -i inventory.yaml", "n").text
+    assert run_line("restart -y health -i staging.yaml", answer="n").names == ["restart", "health"]
+    assert "acts on the cluster staging" in run_line("restart -y health -i inventory.yaml", answer="n").stderr
 
 
 def test_an_inventory_in_a_pipe_is_left_for_its_task(folder):
     os.mkfifo("pipe.yaml")
-    assert "only reads pipe.yaml" in run_line("restart -y health -i pipe.yaml").text
+    assert "only reads pipe.yaml" in run_line("restart -y health -i pipe.yaml").stderr
 
 
 def test_a_repeated_read_runs_again_and_a_repeated_change_is_skipped_with_a_warning(folder):
     outcome = run_line("health deploy -y health deploy -y")
     assert outcome.names == ["health", "deploy", "health"]
-    assert "`deploy` is repeated with the same flags, and runs only once" in outcome.text
+    assert "`deploy` is repeated with the same flags, and runs only once" in outcome.stderr
 
 
 @pytest.mark.slow
 def test_a_repeated_change_runs_again_if_invoke_is_configured_so(folder):
     (folder / "tasks.py").write_text("from etcdctl_remote.tasks import namespace\n")
-    # `CHECKOUT[:3]` is `python -m invoke`, which finds the tasks.py of this folder.
-    twice = run("--no-dedupe", *2 * ["monitoring", "--out", "files"], folder=folder, program=CHECKOUT[:3])
+    twice = run("--no-dedupe", *2 * ["monitoring", "--out", "files"], folder=folder, program=INVOKE)
     once = run("monitoring", "--out", "files", folder=folder)
-    assert (twice.stdout, "repeated" in twice.stderr) == (2 * once.stdout, False)
+    assert twice.stdout == 2 * once.stdout
+    assert "repeated" not in twice.stderr
     assert "files" in once.stdout
 
 
@@ -186,7 +189,7 @@ def test_words_after_two_dashes_exit_2(folder, program):
     process = run(
         "monitoring", "--out", "files", "-o", "json", "--", "--dry-run", folder=folder, program=program
     )
-    assert (process.returncode, json.loads(process.stdout)["error_code"]) == (2, "usage")
+    assert (process.returncode, json.loads(process.stdout)["error_code"]) == (exit_codes.USAGE, "usage")
     assert not (folder / "files").exists()
 
 
@@ -201,10 +204,10 @@ def test_a_tasks_file_of_the_user_is_judged_and_its_own_tasks_run_as_before(fold
         "from etcdctl_remote.tasks import namespace\n"
         "namespace.add_task(task(lambda context: print('hello')), 'greet')\n"
     )
-    own = run("greet", "greet", "--", "word", folder=folder, program=CHECKOUT[:3])
+    own = run("greet", "greet", "--", "word", folder=folder, program=INVOKE)
     assert (own.returncode, own.stdout, own.stderr) == (0, "hello\n", "")
     words = shlex.split("greet monitoring --out files audit -i staging.yaml")
-    assert WARNING in run(*words, folder=folder, program=CHECKOUT[:3]).stderr
+    assert WARNING in run(*words, folder=folder, program=INVOKE).stderr
 
 
 @pytest.mark.slow
@@ -213,7 +216,7 @@ def test_a_real_shell_asks_for_a_typed_line_and_only_warns_in_a_script(folder, p
     if not shutil.which("tmux"):
         pytest.skip("`scripts/setup test` installs tmux")
     line = f"{program} monitoring --out files audit -i staging.yaml"
-    with screen(folder, 200, 50) as terminal:
+    with screen(folder, columns=200, rows=50) as terminal:
         for typed in (line, f"{line} 2>&1 | cat"):
             terminal.type(f"clear; {typed}; echo end''ed", "Enter")
             terminal.wait_for(QUESTION)
@@ -223,7 +226,9 @@ def test_a_real_shell_asks_for_a_typed_line_and_only_warns_in_a_script(folder, p
             assert not (folder / "files").exists()
         (folder / "script").write_text(f"{line}\necho done\n")
         text = terminal.run("sh script")
-    assert (WARNING in text, QUESTION in text, (folder / "files").exists()) == (True, False, True)
+    assert WARNING in text
+    assert QUESTION not in text
+    assert (folder / "files").exists()
 
 
 FLAGS = {
@@ -253,21 +258,17 @@ def is_doubtful(chain):
         return name not in READ_ONLY_TASKS and "dry_run" not in flags
 
     inventories = [flags.get("inventory") for name, flags in chain if "inventory" in CONTEXTS[name].args]
-    return any(changes(*call) for call in chain) and any(
-        [
-            # One task uses the default inventory, and another names a different one.
-            None in inventories and any(inventory and "./" not in inventory for inventory in inventories),
-            # A dry run, or help, was perhaps meant for the whole line.
-            any("dry_run" in flags for _, flags in chain),
-            any(name == "help" for name, _ in chain),
-            *(
-                # Two names were perhaps meant as one task, such as `certs backup` or `may restart`.
-                changes(*second)
-                and (f"{first}.{second[0]}" in CONTEXTS or (first == "may" and second[0] in ACTS))
-                for (first, _), second in pairwise(chain)
-            ),
-        ]
+    names_other_inventory = any(inventory and "./" not in inventory for inventory in inventories)
+    mixes_inventories = None in inventories and names_other_inventory  # None is the default inventory
+    # A dry run, or help, was perhaps meant for the whole line.
+    has_dry_run_or_help = any("dry_run" in flags or name == "help" for name, flags in chain)
+    # Two names were perhaps meant as one task, such as `certs backup` or `may restart`.
+    has_split_name = any(
+        changes(second, flags) and (f"{first}.{second}" in CONTEXTS or (first == "may" and second in ACTS))
+        for (first, _), (second, flags) in pairwise(chain)
     )
+    has_change = any(changes(*call) for call in chain)
+    return has_change and (mixes_inventories or has_dry_run_or_help or has_split_name)
 
 
 def has_no_repeat(chain):
@@ -287,14 +288,24 @@ def test_a_doubtful_line_changes_nothing_before_the_question(folder, chain):
     line = " ".join(word for name, flags in chain for word in (name, *flags.values()))
     released = run_line(line, plain_invoke=True)
     script = run_line(line)
-    declined = run_line(line, "n")
+    declined = run_line(line, answer="n")
     assert len(released.ran) == len(chain)
-    assert (script.ran, WARNING in script.text) == (released.ran, is_doubtful(chain))
+
+    # A script runs all that plain Invoke runs, and at most gets a warning.
+    assert script.ran == released.ran
+    assert (WARNING in script.stderr) == is_doubtful(chain)
     if not is_doubtful(chain):
-        assert (declined.ran, declined.text) == (released.ran, "")
+        assert (declined.ran, declined.stderr) == (released.ran, "")
         return
-    assert (declined.ran, declined.code) == ([], 4)
-    accepted = run_line(line, "y")
-    assert (accepted.ran, accepted.text.count(QUESTION)) == (released.ran, 1)
-    corrected = run_line(declined.meant, "n")
-    assert (corrected.code, QUESTION in corrected.text, "--confirm" in declined.meant) == (0, False, False)
+
+    # A person is asked once.
+    assert (declined.ran, declined.code) == ([], exit_codes.REFUSED)
+    accepted = run_line(line, answer="y")
+    assert accepted.ran == released.ran
+    assert accepted.stderr.count(QUESTION) == 1
+
+    # The suggested line needs no question.
+    corrected = run_line(declined.meant, answer="n")
+    assert corrected.code == 0
+    assert QUESTION not in corrected.stderr
+    assert "--confirm" not in declined.meant
