@@ -44,7 +44,7 @@ def measure(folder: Path) -> tuple[float, float, float]:
     snapshot = snapshot_with(KEYS["1GiB"], programs)
     subprocess.run(["cat", str(snapshot)], stdout=subprocess.DEVNULL, check=True)
     plain = restore_and_start(programs, snapshot, past.data)
-    with past.running(*pasts.LAZY, "--snapshot-count=10000", killed=True):
+    with past.running(*pasts.NO_COMMITS, "--snapshot-count=10000", killed=True):
         for number in range(1000):
             past.ask("kv/put", **past.put(b"/last/%d" % number))
     pasts.overwrite(past.data / pasts.DATABASE, pasts.newest_state(past.data).root * 4096, bytes(4096))

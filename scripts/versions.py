@@ -55,7 +55,7 @@ def appeared() -> dict[str, list[str]]:
     for tag in go("list", "-m", "-versions", "-json", MODULE)["Versions"]:
         version = Version.parse_leading(tag.removeprefix("v"))
         if not versions.is_listed(version):
-            found.setdefault(version.line, []).append(tag.removeprefix("v"))
+            found.setdefault(version.minor_version, []).append(tag.removeprefix("v"))
     return found
 
 

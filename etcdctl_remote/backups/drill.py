@@ -28,7 +28,7 @@ from ..remote import compression
 from ..remote.host import Command, Host
 from ..remote.this_computer import run_guarded
 from ..values import untrusted
-from ..values.untrusted import SIGNED
+from ..values.untrusted import MAX_INT64
 from .manifest import Content
 from .spool import spool
 
@@ -149,7 +149,7 @@ def _parse_output(text: str, where: str, seconds: float) -> DrillResult:
     try:
         revision, hash_answer, count_answer, *other_lines = text.splitlines()
         content = replace(
-            _parse_content(hash_answer, count_answer), revision=untrusted.digits(revision, SIGNED)
+            _parse_content(hash_answer, count_answer), revision=untrusted.digits(revision, MAX_INT64)
         )
     except (ValueError, LookupError, TypeError, AttributeError, RecursionError) as error:
         output = untrusted.line(text, 200) or "no output"
@@ -168,4 +168,4 @@ def _parse_content(hash_answer: str, count_answer: str) -> Content:
     answer = json.loads(count_answer)
     revision = answer["header"]["revision"]
     count = answer.get("count", 0)
-    return Content(untrusted.number(revision, SIGNED), compacted, untrusted.number(count, SIGNED), hash)
+    return Content(untrusted.number(revision, MAX_INT64), compacted, untrusted.number(count, MAX_INT64), hash)

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta
 from itertools import pairwise
 
-from ..desired.host.schedule import LOSS_DAYS, LOSS_FLOOR
+from ..desired.host.schedule import LOSS_DAYS, LOSS_MIN_KEYS
 from ..values.quantities import counted
 from .manifest import Manifest
 
@@ -36,12 +36,12 @@ def is_recent(backup: Manifest, now: datetime) -> bool:
 
 
 def describe_fewer_keys(before: Manifest, after: Manifest) -> str:
-    """Say that a backup has less than half the keys of an earlier one. Empty if not, or below `LOSS_FLOOR` keys."""
+    """Say that a backup has less than half the keys of an earlier one. Empty if not, or below `LOSS_MIN_KEYS` keys."""
     if not (before.key_count and after.key_count):
         return ""
     keys_before = before.key_count.keys
     keys_after = after.key_count.keys
-    if keys_before < LOSS_FLOOR or 2 * keys_after >= keys_before:
+    if keys_before < LOSS_MIN_KEYS or 2 * keys_after >= keys_before:
         return ""
     return (
         f"{after.name} has {counted(keys_after, 'key')}, less than half of the {keys_before} in {before.name}"

@@ -175,7 +175,7 @@ class Manifest:
     def too_new_for(self, version: Version) -> bool:
         """Whether a later minor version of etcd saved the backup, so that `version` may not understand its data."""
         saved_by = Version.parse_leading(self.version)
-        return saved_by.line != version.line and saved_by > version
+        return saved_by.minor_version != version.minor_version and saved_by > version
 
     def ahead(self, now: datetime) -> str:
         """Say that the backup is dated in the future, so that its age is unknown; empty if it is not."""

@@ -40,7 +40,7 @@ def _in_utc(time: datetime) -> datetime:
     return time.astimezone(UTC)
 
 
-Count = Annotated[int, Field(strict=True, ge=0, le=untrusted.SIGNED)]
+Count = Annotated[int, Field(strict=True, ge=0, le=untrusted.MAX_INT64)]
 Seconds = Annotated[float, Field(strict=True, ge=0, le=1e9)]
 Hex = Annotated[int, BeforeValidator(lambda text: int(untrusted.matching(untrusted.HEX, text), 16))]
 Time = Annotated[

@@ -32,9 +32,9 @@ class OnNode:
     node: str
     schedule: Schedule | None = None
     """None if the node has no schedule."""
-    waits: bool = False
+    timer_is_on: bool = False
     """Whether its timer is active, and enabled at boot."""
-    next: datetime | None = None
+    next_run_at: datetime | None = None
     result: str = "success"
     """How the last run ended, in systemd's word."""
     last_line: str = ""  # that the last run has logged
@@ -43,7 +43,7 @@ class OnNode:
     """Oldest first."""
     skipped_manifests: tuple[str, ...] = ()
     """The manifests that cannot be read, or cannot be right, and why."""
-    current: bool = True
+    script_is_current: bool = True
     """Whether this release would install the same script."""
 
     @property
@@ -74,14 +74,14 @@ def parse(cluster: ClusterSpec, node: str, text: str, now: datetime) -> OnNode:
     return OnNode(
         node,
         schedule=installed,
-        waits=answer["timer"] == ["active", "enabled"],
-        next=parse_time(_first(answer["next"])),
+        timer_is_on=answer["timer"] == ["active", "enabled"],
+        next_run_at=parse_time(_first(answer["next"])),
         result=line(_first(answer["result"]), 40),
         last_line=last_line,
         last_line_at=last_line_at,
         backups=manifests,
         skipped_manifests=skipped,
-        current=installed is None or _script_lines(cluster, installed, node) == answer["schedule"],
+        script_is_current=installed is None or _script_lines(cluster, installed, node) == answer["schedule"],
     )
 
 

@@ -99,7 +99,7 @@ class Layout:
         return tuple(filter(None, (self.data, self.wal)))
 
     @property
-    def log(self) -> str:
+    def wal_dir(self) -> str:
         """The directory with the files of the write-ahead log.
 
         Never `wal` itself, which may be a mount point: etcd creates the log as `wal.tmp` beside this directory, removes

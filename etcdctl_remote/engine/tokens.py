@@ -23,7 +23,7 @@ AT_REBUILD = LossNote(
 def uses_simple_tokens(session: Session) -> bool:
     """Whether members issue simple tokens while auth is on, according to the certificate store and the inventory."""
     generation = session.certs.readable()
-    default = "jwt" if generation and Layout.TOKEN_KEY in generation.shared else "simple"
+    default = "jwt" if generation and Layout.TOKEN_KEY in generation.auth_secrets else "simple"
     token_kinds = (node.settings.get("auth-token", default) for node in session.cluster.nodes)
     return any(not kind.startswith("jwt") for kind in token_kinds)
 

@@ -24,7 +24,7 @@ ENTRY = 2
 STATE = 3
 CRC = 4
 SNAPSHOT = 5
-RESTORED = 1
+RESTORED_TERM = 1
 """The term of a log that comes from a snapshot. The first election starts the next term."""
 RECORD_TYPE = 1  # this and the next two are the fields of a record
 RECORD_CHECKSUM = 2
@@ -63,7 +63,7 @@ class Tail:
     """The running checksum, from which the next record continues."""
     member: int
     """The id of the log's member."""
-    entries: bool = True
+    has_entries: bool = True
     """Whether the file has entries. If not, it was just started, and the previous file shows where the log ends."""
     cluster: int = 0
     """The id of the log's cluster. Terms and indexes of different clusters cannot be compared."""
@@ -126,7 +126,9 @@ class Reading:
             if size < 2 or self._is_torn(record):  # the zeros after the last record have size 0
                 self.ended = True
                 break
-            if record[_TYPE_BYTE] == SNAPSHOT and number_at(_data_fields(record), 2) == RESTORED:  # its term
+            if (
+                record[_TYPE_BYTE] == SNAPSHOT and number_at(_data_fields(record), 2) == RESTORED_TERM
+            ):  # its term
                 self._restored = True
             if self._last:
                 self._last_by_type[self._last[_TYPE_BYTE]] = self._last
@@ -166,7 +168,7 @@ class Reading:
             end=end,
             crc=_checksum(last),
             member=number_at(metadata, 1),
-            entries=ENTRY in last_by_type,
+            has_entries=ENTRY in last_by_type,
             cluster=number_at(metadata, 2),
             restored=self._restored,
         )

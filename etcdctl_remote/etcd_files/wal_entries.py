@@ -38,7 +38,7 @@ class LogExtent:
 
     stretches: tuple[range, ...] = ()
     """The indexes of its readable entries."""
-    reached: int = 0
+    highest_index: int = 0
     """The highest index that any record names."""
     ends_cleanly: bool = False
     """Whether nothing can have followed its last readable entry."""
@@ -90,7 +90,7 @@ class MemberLog:
         last_was_open = self._last_file_read == len(self.files) - 1 and has_unused_end(self.files[-1])
         return LogExtent(
             tuple(stretches),
-            reached=max([self.committed, *self._indexes[-1:]]),
+            highest_index=max([self.committed, *self._indexes[-1:]]),
             ends_cleanly=self._committed_before_gap is None and last_was_open,
             began_empty=self.term_at(1) == _FIRST_TERM and self.had_leader and not self._may_be_restored,
         )

@@ -33,7 +33,7 @@ class ExistingFile:
     owner: int
     group: int
     mode: int
-    access: bytes | None  # with an ACL, the group bits of the mode have another meaning
+    acl: bytes | None  # with an ACL, the group bits of the mode have another meaning
 
     @property
     def private(self) -> bool:
@@ -152,8 +152,8 @@ def _write(folder: int, name: str, content: bytes, replaced: ExistingFile | None
 def _copy_permissions(descriptor: int, replaced: ExistingFile) -> None:
     """Give an empty file the permissions of `replaced`, without ever widening them on the way."""
     os.fchown(descriptor, replaced.owner, replaced.group)
-    if replaced.access is not None:
-        os.setxattr(descriptor, _ACL, replaced.access)  # this sets the mode too
+    if replaced.acl is not None:
+        os.setxattr(descriptor, _ACL, replaced.acl)  # this sets the mode too
         return
     if _acl(descriptor) is not None:  # inherited from the folder
         os.removexattr(descriptor, _ACL)

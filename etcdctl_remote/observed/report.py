@@ -97,7 +97,9 @@ def status(
         split=bool(describe_split(state)),
         tolerates=None if _unseen_quorum(cluster, state) else state.tolerates,
         members=members,
-        findings=advise(cluster, state, rows=members, served=served, pending=pending, explained=explained),
+        findings=advise(
+            cluster, state, rows=members, store_record=served, pending=pending, explained=explained
+        ),
         unhealthy=_unhealthy(cluster, state, members),
         not_starting=tuple(row.name for row in members if _does_not_start(state, row)),
         alarms=tuple(sorted({kind for kinds in alarms_by_member(state).values() for kind in kinds})),
@@ -135,7 +137,7 @@ def _is_ejected(state: ClusterState, row: StatusRow) -> bool:
     host = state.hosts.get(row.node)
     marked = host and host.marker and host.marker.name == row.node
     units = (other.installed for other in state.serving.values() if other.installed)
-    entries = (entry for unit in units for entry in unit.listed)
+    entries = (entry for unit in units for entry in unit.initial_cluster)
     return bool(marked) or any(entry.startswith(f"{row.node}=") for entry in entries)  # NAME=URL
 
 

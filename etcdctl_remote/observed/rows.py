@@ -99,7 +99,7 @@ def _row(
         db_in_use=endpoint.db_in_use,
         raft_term=endpoint.raft_term,
         raft_index=endpoint.raft_index,
-        applied_lag=max(0, state.furthest - endpoint.raft_applied),
+        applied_lag=max(0, state.commit_index - endpoint.raft_applied),
         alarms=alarms.get(endpoint.member_id, ()),
         cert_days=cert_days,
         error=_complaint(host),

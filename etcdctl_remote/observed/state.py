@@ -90,7 +90,7 @@ class HostState:
     old_unit: str = ""
     """During an adoption: the unit of the old installation, while it manages the member. `unit` then describes the old
     unit, and `installed` the unit that will replace it."""
-    scheduled: bool = False
+    has_backup_timer: bool = False
     """Whether it has the timer and the script of `backup.schedule`."""
     dropins_hash: str = ""
     """Digest of the operator's drop-ins, empty if there are none."""
@@ -102,7 +102,7 @@ class HostState:
     """Set if the unit or a drop-in points etcd away from its data. `installed` and `data` then describe the real data."""
     former_directories: tuple[str, ...] = ()
     """Directories with an older state of this member, from before it continued in another directory."""
-    emptied: tuple[ClearedKey, ...] = ()
+    cleared_keys: tuple[ClearedKey, ...] = ()
     """The keys cleared by drop-ins, among those that mark a member, guard its data, or configure its first start."""
     data: Data = Data.ABSENT
     wal: Data = Data.ABSENT
@@ -123,10 +123,10 @@ class HostState:
     """Whether `paths.wal` has the files of an adopted log, but not the link through which etcd reads them."""
     unmounted: tuple[Mount, ...] = ()
     """Unmounted file systems that should hold the member's data. Only looked for if the data is missing."""
-    received: int = 0
+    db_file_bytes: int = 0
     """Bytes of its largest snapshot or database during startup. A joining member receives it all before it responds."""
     marker: Marker | None = None
-    written_by: tuple[int, int] | None = None
+    ids_in_log: tuple[int, int] | None = None
     """The ids of cluster and member that its log names; only looked for where no marker has them, or no etcd is ready."""
     log_id: str = ""
     """Tells its log from one that begins anew in the same place; empty without a log, or if unknown."""
@@ -204,7 +204,7 @@ class HostState:
         """The id of the member whose data is on the host; None if there is no data or the id is unknown."""
         if self.data is not Data.MEMBER:
             return None
-        written = self.written_by[1] if self.written_by else None
+        written = self.ids_in_log[1] if self.ids_in_log else None
         marked = self.marker.member_id if self.marker and not self.unit.running else None
         return self.member_id or written or marked
 
@@ -271,7 +271,7 @@ class ClusterState:
         The inventory's count, `nodes`, is the last resort: a node is in the inventory before it joins.
         """
         with_data = [host for host in self.hosts.values() if host.data is Data.MEMBER]
-        sizes = [len(host.installed.listed) for host in with_data if host.installed]
+        sizes = [len(host.installed.initial_cluster) for host in with_data if host.installed]
         # A member that could not be asked may have a newer list than those that were.
         unasked = self.unreachable or any(host.unit.idle for host in with_data)
         voters = sum(not member.learner for member in (self.members if unasked else self.last_members))
@@ -321,7 +321,7 @@ class ClusterState:
         return max((endpoint.db_size for endpoint in self.endpoints.values()), default=0)
 
     @property
-    def furthest(self) -> int:
+    def commit_index(self) -> int:
         """The last committed log entry according to the voters.
 
         A single voter could report a wrong index. A quorum has every committed entry, so if more voters than a quorum
@@ -334,10 +334,10 @@ class ClusterState:
         indexes = sorted(max(endpoint.raft_index, endpoint.raft_applied) for endpoint in of_voters)
         return indexes[-2] if voters and len(indexes) > quorum(len(voters)) else max(indexes, default=0)
 
-    def apart(self, node: str) -> int:
-        """How many entries a node is behind or ahead of `furthest`. An index far ahead is as suspect as one far behind."""
+    def entries_apart(self, node: str) -> int:
+        """How many entries a node is from `commit_index`. An index far ahead is as suspect as one far behind."""
         endpoint = self.hosts[node].endpoint
-        return abs(self.furthest - endpoint.raft_applied) if endpoint else self.furthest
+        return abs(self.commit_index - endpoint.raft_applied) if endpoint else self.commit_index
 
     @property
     def tolerates(self) -> int | None:

@@ -46,7 +46,7 @@ class Credential:
     """The request that was signed. No host gets it. A leaf that was adopted, or issued by an older release, has none."""
 
     @property
-    def carried(self) -> tuple[x509.Certificate, ...]:
+    def intermediates(self) -> tuple[x509.Certificate, ...]:
         return chain.load(self.certificate_pem)[1:]
 
 
@@ -59,7 +59,7 @@ class Authority:
     key: Secret | Sealed | None
     key_file: str = field(default="", compare=False)
     """The path of the key, even if it is missing; for messages."""
-    outside: bool = False
+    is_external: bool = False
     """Whether this is an external CA (`pki.external`): only its roots are known here."""
 
     @classmethod
@@ -126,7 +126,7 @@ class Authority:
         """Refuse to sign while this CA, or one above it, is not valid yet or has expired."""
         for ca in self.chain:
             # An external CA may have several roots, and counts as expired only when the last of them has expired.
-            has_valid_root = self.outside and now < self.not_after
+            has_valid_root = self.is_external and now < self.not_after
             if now >= ca.not_valid_after_utc and not has_valid_root:
                 raise Refused(
                     f"the CA {plain_name(ca.subject)!r} expired on {ca.not_valid_after_utc:%Y-%m-%d %H:%M} UTC",
@@ -154,7 +154,7 @@ class Authority:
         return chain.load(self.certificate)
 
     @cached_property
-    def trust(self) -> bytes:
+    def root_pem(self) -> bytes:
         """PEM for trust bundles: only the root."""
         return chain.pem(chain.roots(self.chain))
 
@@ -178,35 +178,35 @@ class Authority:
     def not_after(self) -> datetime:
         """When this CA, or one above it, expires. Everything that it signed is invalid from then on."""
         ends = [ca.not_valid_after_utc for ca in self.chain]
-        return max(ends) if self.outside else min(ends)
+        return max(ends) if self.is_external else min(ends)
 
     def has_signed(self, leaf: x509.Certificate, carried: Sequence[x509.Certificate] = ()) -> bool:
         """Whether a certificate in this CA's chain signed `leaf`. The signature counts, not the name.
 
         An external CA may sign through its own intermediates, which the leaf includes.
         """
-        if self.outside:
+        if self.is_external:
             return chain.leads_to(leaf, carried, self.chain)
         return any(chain.is_signed_by(leaf, ca) for ca in self.chain)
 
     @property
     def key_lost(self) -> bool:
         """Whether the key should be here but is missing, as after a restore from the hosts."""
-        return self.key is None and not self.outside
+        return self.key is None and not self.is_external
 
     @property
     def signs_after_consent(self) -> bool:
         """Whether signing needs an external CA or an encrypted key. If so, it waits for consent."""
-        return self.outside or isinstance(self.key, Sealed)
+        return self.is_external or isinstance(self.key, Sealed)
 
     @cached_property
-    def opened(self) -> Secret:
+    def decrypted_key(self) -> Secret:
         """The private key (PEM), decrypted if necessary. Refused if the key is not here."""
         if isinstance(self.key, Sealed):
             return self._require_matching(self.key.open())
         if self.key is not None:
             return self.key
-        if self.outside:
+        if self.is_external:
             raise Refused(
                 f"cannot sign: the key of the CA {self.common_name!r} is not on this computer "
                 "(`pki.external`)",
@@ -233,7 +233,7 @@ class Authority:
 
     @cached_property
     def _signer(self) -> PrivateKey:
-        return load_key(self.opened)
+        return load_key(self.decrypted_key)
 
 
 def requested_extensions(profile: Profile, key: PublicKey) -> list[tuple[x509.ExtensionType, Critical]]:

@@ -94,7 +94,7 @@ class Revocations:
             if port in entry.ports and (entry.until is None or now < entry.until)
         }
 
-    def forgotten(self, port: Port, on_node: frozenset[str]) -> frozenset[str]:
+    def would_unrevoke(self, port: Port, on_node: frozenset[str]) -> frozenset[str]:
         """Return the serials that a port refuses now, but would accept again with this store's list.
 
         This compares serials, not CRL numbers. An external CA numbers its lists differently, and a list with a

@@ -40,4 +40,4 @@ def _read_roots(path: Path) -> Authority:
             f"{', '.join(map(repr, unrelated))} is not a root (a self-signed CA); "
             "intermediate CAs belong with the signed certificates"
         )
-    return Authority(chain.pem(roots), key=None, outside=True)
+    return Authority(chain.pem(roots), key=None, is_external=True)

@@ -101,10 +101,10 @@ def _generation(cluster: ClusterSpec, token: str, nodes: Mapping[str, Files]) ->
         peer_ca_bundle=peer_bundle,
         credentials=credentials,
         leaves=leaves,
-        issued=("what the nodes hold",),
+        unsaved_changes=("what the nodes hold",),
         revocations=_revocations(nodes.values()),
         state_when_read=("-",),  # the `change_marker` of an empty store
-        shared=_shared_secrets(nodes),
+        auth_secrets=_shared_secrets(nodes),
     )
 
 
@@ -157,7 +157,7 @@ def _authorities(
 def authority_of(leaves: Iterable[Leaf], bundle: bytes) -> Authority:
     """Build a CA from the signers of these leaves, followed by the other trusted roots."""
     roots = chain.load(bundle)
-    paths = [chain.upwards(leaf.certificate, (*leaf.carried, *roots)) for leaf in leaves]
+    paths = [chain.upwards(leaf.certificate, (*leaf.intermediates, *roots)) for leaf in leaves]
     signers = [ca for path in paths if path[-1] in roots for ca in path[1:]]
     if not signers:
         raise ValueError("they were not signed by a CA that these nodes trust")

@@ -34,7 +34,7 @@ class Authorities:
 
     client: Authority
     own_peer: Authority | None
-    place: str = field(default="", compare=False)
+    directory: str = field(default="", compare=False)
     """The directory under `ca/` that holds them; empty until they are saved."""
 
     @property
@@ -115,7 +115,7 @@ class Generation:
     """PEM of all CAs that peers trust."""
     credentials: Mapping[Slot, Credential]
     leaves: Mapping[Slot, Leaf]
-    issued: tuple[Change, ...] = ()
+    unsaved_changes: tuple[Change, ...] = ()
     """What differs from the generation on disk, with the reasons. If it is empty, `Store.save` writes no generation."""
     new_authorities: bool = False
     """Whether these CAs were made for an empty store: no member trusts them."""
@@ -125,34 +125,38 @@ class Generation:
     revocations: Revocations = field(default_factory=Revocations)
     state_when_read: tuple[str, ...] = ()
     """The store's state when this was read; `save` refuses if it has changed since."""
-    pending: Mapping[Slot, Request] = field(default_factory=dict)
+    pending_requests: Mapping[Slot, Request] = field(default_factory=dict)
     """A request for each slot whose leaf is only a placeholder for the plan. `Store.sign_pending` has them signed."""
-    present: Mapping[Slot, Credential] = field(default_factory=dict)
+    credentials_in_use: Mapping[Slot, Credential] = field(default_factory=dict)
     """For slots with a placeholder: the real certificate and key, if any. Members accept these, but no placeholder."""
-    replaced: tuple[Leaf, ...] = field(default=(), compare=False)
+    replaced_leaves: tuple[Leaf, ...] = field(default=(), compare=False)
     """The leaves that were renewed in memory. Running members still show them."""
     placeholder_trust: bytes = b""
     """PEM of the CAs that signed the placeholders, for the handshakes of a preflight."""
 
-    shared: Mapping[str, Secret] = field(default_factory=dict)
+    auth_secrets: Mapping[str, Secret] = field(default_factory=dict)
     """The secrets that all nodes get, by file name: see `shared_secrets`."""
-    former_shared: tuple[tuple[str, Secret], ...] = ()
+    former_auth_secrets: tuple[tuple[str, Secret], ...] = ()
     """The shared secrets that were replaced. Hosts may still have them."""
 
     @property
     def login(self) -> Login | None:
         """The user and password with which tasks log in to etcd; None if they need no password."""
-        return shared_secrets.login_in(self.shared)
+        return shared_secrets.login_in(self.auth_secrets)
 
-    def with_shared(self, *names: str) -> Generation:
+    def with_auth_secrets(self, *names: str) -> Generation:
         """Create each of the named shared secrets that does not exist yet."""
-        created = {name: shared_secrets.new(name) for name in names if name not in self.shared}
+        created = {name: shared_secrets.new(name) for name in names if name not in self.auth_secrets}
         changes = (f"{shared_secrets.TITLES[name]} (new)" for name in created)
-        return replace(self, shared={**self.shared, **created}, issued=(*self.issued, *changes))
+        return replace(
+            self,
+            auth_secrets={**self.auth_secrets, **created},
+            unsaved_changes=(*self.unsaved_changes, *changes),
+        )
 
     @property
-    def news(self) -> tuple[str, ...]:
-        return tuple(map(str, self.issued))
+    def change_lines(self) -> tuple[str, ...]:
+        return tuple(map(str, self.unsaved_changes))
 
     def credential(self, node: str, kind: Kind) -> Credential:
         """A node's certificate and key; Refused if it was never issued."""
@@ -179,7 +183,7 @@ class Generation:
             "ca.crt": self.ca_bundle,
             "peer-ca.crt": self.peer_ca_bundle,
             **self.revocations.files,
-            **self.shared,
+            **self.auth_secrets,
         }
         for kind in Kind:
             credential = self.credential(node, kind)
@@ -200,9 +204,9 @@ class Generation:
             formed=None,
             credentials={},
             leaves={},
-            shared={},
-            former_shared=(),
-            issued=(*self.issued, "cluster token (new)"),
+            auth_secrets={},
+            former_auth_secrets=(),
+            unsaved_changes=(*self.unsaved_changes, "cluster token (new)"),
         )
 
 
@@ -211,8 +215,8 @@ def from_cas(authorities: Authorities) -> Generation:
     return Generation(
         token=_new_token(),
         authorities=authorities,
-        ca_bundle=authorities.client.trust,
-        peer_ca_bundle=authorities.peer.trust,
+        ca_bundle=authorities.client.root_pem,
+        peer_ca_bundle=authorities.peer.root_pem,
         credentials={},
         leaves={},
     )

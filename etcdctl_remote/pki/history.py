@@ -79,7 +79,7 @@ def parts(root: Path, generation: Generation) -> dict[str, str]:
         AUTHORITIES: digest((generation.token.encode(), *bundles, progress.encode())),
         NODES: digest(sorted(pair.certificate_pem for pair in generation.credentials.values())),
         REVOCATIONS: digest(sorted(generation.revocations.files.values())),
-        SECRETS: digest(sorted(secret.reveal for secret in generation.shared.values())),
+        SECRETS: digest(sorted(secret.reveal for secret in generation.auth_secrets.values())),
         CLIENTS: digest(entry for entry in _contents(entries) if b'"declared": true' in entry),
         PASSWORDS: digest(_contents((root / passwords.FILE, root / passwords.SEALED))),
     }

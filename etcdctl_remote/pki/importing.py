@@ -34,7 +34,7 @@ class Candidate:
     """A CA to import. It has an `authority` only if there are no problems."""
 
     authority: Authority | None = None
-    wrong: list[str] = field(default_factory=list)
+    problems: list[str] = field(default_factory=list)
     warnings: list[str] = field(default_factory=list)
 
 
@@ -71,11 +71,11 @@ def read_candidate(certificate: Path, key_file: Path, use: Use) -> Candidate:
             signer = matching[0]
         else:
             names = ", ".join(repr(plain_name(ca.subject)) for ca in certificates)
-            candidate.wrong.append(f"{key_file} is not the key of {certificate}, which contains {names}")
+            candidate.problems.append(f"{key_file} is not the key of {certificate}, which contains {names}")
     path = chain.upwards(signer, certificates)
-    candidate.wrong += [f"{certificate}: {error}" for error in _chain_errors(path, certificates, use)]
+    candidate.problems += [f"{certificate}: {error}" for error in _chain_errors(path, certificates, use)]
     candidate.warnings += [f"{certificate}: {warning}" for warning in _expiry_warnings(path, use)]
-    if key and not candidate.wrong:
+    if key and not candidate.problems:
         candidate.authority = Authority(chain.pem(path), key_pem(key))
     return candidate
 
@@ -84,7 +84,7 @@ def _certificates(path: Path, candidate: Candidate) -> tuple[x509.Certificate, .
     try:
         return formats.read(path)
     except ValueError as error:
-        candidate.wrong.append(f"{path} {error}")
+        candidate.problems.append(f"{path} {error}")
         return ()
 
 
@@ -93,14 +93,14 @@ def _read_key(path: Path, passphrase: Ask, candidate: Candidate) -> PrivateKey |
         content = Secret(as_ascii(read_bounded(path)))
         key = _load_key(content, path, passphrase)
     except OSError as error:
-        candidate.wrong.append(f"{path} cannot be read: {error.strerror}")
+        candidate.problems.append(f"{path} cannot be read: {error.strerror}")
         return None
     except ValueError as error:
-        candidate.wrong.append(f"{path}: {error}")
+        candidate.problems.append(f"{path}: {error}")
         return None
     if isinstance(key, ec.EllipticCurvePrivateKey | rsa.RSAPrivateKey):
         return key
-    candidate.wrong.append(
+    candidate.problems.append(
         f"{path} is a key of type {type(key).__name__.removesuffix('PrivateKey')}; {ACCEPTED}"
     )
     return None

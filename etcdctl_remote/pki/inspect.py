@@ -38,7 +38,7 @@ class Leaf:
     key_matches: bool | None
     """None when no key was given."""
     certificate: x509.Certificate = field(repr=False, compare=False)
-    carried: tuple[x509.Certificate, ...] = field(default=(), repr=False, compare=False)
+    intermediates: tuple[x509.Certificate, ...] = field(default=(), repr=False, compare=False)
     """The intermediates that are served with it."""
 
     @property
@@ -48,7 +48,7 @@ class Leaf:
 
     def trusted_by(self, bundle: bytes) -> bool:
         """Whether its chain leads to a CA of this bundle (PEM)."""
-        return chain.leads_to(self.certificate, self.carried, chain.load(bundle))
+        return chain.leads_to(self.certificate, self.intermediates, chain.load(bundle))
 
     def days_left(self, now: datetime) -> int:
         """Whole days until it expires; negative once it has."""
@@ -68,7 +68,7 @@ def read_leaf(pem: bytes, key: Secret | None = None) -> Leaf:
 def _read(pem: bytes) -> Leaf:
     certificate, *carried = chain.load(pem)
     leaf = without_extensions(certificate)
-    return replace(leaf, names=_names(certificate), usages=_usages(certificate), carried=tuple(carried))
+    return replace(leaf, names=_names(certificate), usages=_usages(certificate), intermediates=tuple(carried))
 
 
 def without_extensions(certificate: x509.Certificate) -> Leaf:
@@ -90,7 +90,7 @@ def without_extensions(certificate: x509.Certificate) -> Leaf:
 
 def is_adopted_leaf(leaf: Leaf, profile: Profile) -> bool:
     """Whether a member's leaf comes from another installer. Such a leaf needs only the profile's required names."""
-    return profile.needs is not None and leaf.subject != profile.common_name
+    return profile.required_names is not None and leaf.subject != profile.common_name
 
 
 def lacking_names(leaf: Leaf, profile: Profile) -> list[str]:
@@ -99,7 +99,7 @@ def lacking_names(leaf: Leaf, profile: Profile) -> list[str]:
         return sorted(profile.names - leaf.names)
     certified = {name.lower() for name in leaf.names}
     lacking = []
-    for name in profile.needs or ():
+    for name in profile.required_names or ():
         _, _, domain = name.partition(".")
         if name not in certified and f"*.{domain}" not in certified:
             lacking.append(name)

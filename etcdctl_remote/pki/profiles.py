@@ -51,7 +51,7 @@ class Profile:
     days: int
     key: KeyType = "ecdsa-p256"
     uris: tuple[str, ...] = ()
-    needs: frozenset[str] | None = None
+    required_names: frozenset[str] | None = None
     """An adopted leaf is checked only for these names. None: no leaf counts as adopted."""
 
     @property
@@ -73,7 +73,7 @@ def node_profiles(cluster: ClusterSpec, node: NodeSpec) -> dict[Kind, Profile]:
     }
     if cluster.pki.external:
         # An external CA may choose another common name, so such a name does not mean an adopted leaf.
-        return {kind: replace(profile, needs=None) for kind, profile in profiles.items()}
+        return {kind: replace(profile, required_names=None) for kind, profile in profiles.items()}
     return profiles
 
 
@@ -96,7 +96,7 @@ def _peer(cluster: ClusterSpec, node: NodeSpec) -> Profile:
     they help a host with several addresses that the resolver knows.
     """
     names = (*_names_of(node), *cluster.pki.names)
-    return _listener("etcd-peer", cluster, node, names=names, needs=(node.bind, node.advertised))
+    return _listener("etcd-peer", cluster, node, names=names, needs=(node.bind_address, node.advertised))
 
 
 def _listener(
@@ -109,7 +109,9 @@ def _listener(
     needed_dns, needed_addresses = split_names(needs)
     needed = frozenset(map(str, (*needed_dns, *needed_addresses)))
     subject = common_name(prefix, node.name)
-    return Profile(subject, dns, addresses, usages=_BOTH, days=pki.leaf_days, key=pki.key, needs=needed)
+    return Profile(
+        subject, dns, addresses, usages=_BOTH, days=pki.leaf_days, key=pki.key, required_names=needed
+    )
 
 
 def _client(cluster: ClusterSpec, node: NodeSpec) -> Profile:
@@ -128,12 +130,12 @@ def _client(cluster: ClusterSpec, node: NodeSpec) -> Profile:
         days=pki.leaf_days,
         key=pki.key,
         uris=(uri,),
-        needs=frozenset(),
+        required_names=frozenset(),
     )
 
 
 def _names_of(node: NodeSpec) -> tuple[str, ...]:
-    return (node.bind, node.advertised, *node.names)
+    return (node.bind_address, node.advertised, *node.names)
 
 
 def split_names(names: Iterable[str]) -> tuple[tuple[str, ...], tuple[Address, ...]]:

@@ -179,8 +179,8 @@ def _read_generation(root: Path, directory: Path, opener: Opener) -> Generation:
         rotation=Rotation(state, authorities(root / "ca" / other_set, opener)) if state else None,
         formed=_read_formed(formed_at(root, token) / FORMED),
         revocations=crl.read(directory, meta.get("revoked", [])),
-        shared=_read_shared(root, token),
-        former_shared=tuple(_read_former_shared(root, token)),
+        auth_secrets=_read_shared(root, token),
+        former_auth_secrets=tuple(_read_former_shared(root, token)),
     )
 
 
@@ -268,7 +268,7 @@ def read_authority(path: Path, opener: Opener) -> Authority:
     """Read one CA. An unencrypted key is checked against the certificate now, an encrypted one on decryption."""
     key, key_file = _ca_key(path, opener)
     external_marker = path.with_suffix(f".{OUTSIDE}")
-    ca = Authority(read_required(path), key, str(key_file), outside=external_marker.exists())
+    ca = Authority(read_required(path), key, str(key_file), is_external=external_marker.exists())
     try:
         may_sign = is_ca(ca.parsed)
         matches = not isinstance(key, Secret) or key_matches(ca.parsed, key)
@@ -276,7 +276,7 @@ def read_authority(path: Path, opener: Opener) -> Authority:
         raise UsageError(f"{path} or its key cannot be read: {error}", RESTORE) from error
     if not may_sign:
         raise UsageError(f"{path} is not a CA certificate", RESTORE)
-    if not ca.trust:
+    if not ca.root_pem:
         raise UsageError(f"{path} must contain the whole chain, but the root certificate is missing", RESTORE)
     if not matches:
         raise UsageError(f"{key_file} is not the key of {path.name}", RESTORE)

@@ -89,14 +89,14 @@ def why_renew(
     A leaf that expires with its CA is not renewed early: the next one would expire on the same day. A different
     common name or lifetime is no reason, because a new default would then renew every user's certificates.
     """
-    is_adopted = is_adopted_leaf(leaf, profile) and not ca.outside
+    is_adopted = is_adopted_leaf(leaf, profile) and not ca.is_external
     if is_adopted:  # it may keep its extra names, and need not include the intermediates
         desired_names = leaf.names.union(lacking_names(leaf, profile))
         signed = ca.has_signed(leaf.certificate)
     else:
         desired_names = profile.names
         signed = _has_complete_chain(leaf, ca)
-    leaf_names = leaf.names & desired_names if ca.outside else leaf.names  # an external CA may add names
+    leaf_names = leaf.names & desired_names if ca.is_external else leaf.names  # an external CA may add names
     texts = {Trigger.EXPIRED: _describe_expired(leaf, now)}
     if not texts[Trigger.EXPIRED]:
         texts[Trigger.EXPIRING] = _describe_expiring(leaf, ca, now, within)
@@ -114,14 +114,14 @@ def why_renew(
 
 def _has_complete_chain(leaf: Leaf, ca: Authority) -> bool:
     """Whether the CA signed the leaf, and the leaf includes the intermediates up to the root."""
-    has_intermediates = ca.outside or chain.pem(leaf.carried) == ca.intermediates
-    return ca.has_signed(leaf.certificate, leaf.carried) and has_intermediates
+    has_intermediates = ca.is_external or chain.pem(leaf.intermediates) == ca.intermediates
+    return ca.has_signed(leaf.certificate, leaf.intermediates) and has_intermediates
 
 
 def _describe_expired(leaf: Leaf, now: datetime) -> str:
     if leaf.not_after <= now:
         return f"expired on {leaf.not_after:%Y-%m-%d}"
-    for ca in leaf.carried:
+    for ca in leaf.intermediates:
         if ca.not_valid_after_utc <= now:
             return (
                 f"its intermediate CA {plain_name(ca.subject)} expired on {ca.not_valid_after_utc:%Y-%m-%d}"

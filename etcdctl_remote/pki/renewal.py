@@ -27,7 +27,7 @@ def first_generation(cluster: ClusterSpec, now: datetime) -> Generation:
     authorities = new_authorities(cluster, now)
     return replace(
         from_cas(authorities),
-        issued=tuple(_new_ca(ca) for ca in (authorities.client, authorities.own_peer) if ca),
+        unsaved_changes=tuple(_new_ca(ca) for ca in (authorities.client, authorities.own_peer) if ca),
         new_authorities=True,
     )
 
@@ -57,8 +57,8 @@ def renew_leaves(
         refuse_other_nodes(generation, cluster)
     credentials = dict(generation.credentials)
     leaves = dict(generation.leaves)
-    changes = list(generation.issued)
-    pending = dict(generation.pending)
+    changes = list(generation.unsaved_changes)
+    pending = dict(generation.pending_requests)
     placeholders: dict[Authority, Authority] = {}
     for slot, profile in _slots(cluster, due):
         owner, kind = slot
@@ -90,10 +90,10 @@ def renew_leaves(
         generation,
         credentials=credentials,
         leaves=leaves,
-        issued=tuple(changes),
-        replaced=(*generation.replaced, *replaced),
-        pending=pending,
-        present=still_in_use | dict(generation.present),
+        unsaved_changes=tuple(changes),
+        replaced_leaves=(*generation.replaced_leaves, *replaced),
+        pending_requests=pending,
+        credentials_in_use=still_in_use | dict(generation.credentials_in_use),
         placeholder_trust=generation.placeholder_trust + placeholder_cas,
     )
 
@@ -105,8 +105,10 @@ def with_signed_leaves(generation: Generation, signed: Mapping[Slot, Credential]
         generation,
         credentials={**generation.credentials, **signed},
         leaves={**generation.leaves, **leaves},
-        pending={slot: request for slot, request in generation.pending.items() if slot not in signed},
-        present={},
+        pending_requests={
+            slot: request for slot, request in generation.pending_requests.items() if slot not in signed
+        },
+        credentials_in_use={},
         placeholder_trust=b"",
     )
 
@@ -120,7 +122,7 @@ def _slots(cluster: ClusterSpec, due: Due) -> Iterator[tuple[Slot, Profile]]:
 
 def _remark(leaf: Leaf, signer: Authority, profile: Profile, now: datetime) -> str:
     """Say what is unusual about a new leaf: an external CA signs it, or the end of its CA has cut its lifetime short."""
-    if signer.outside:
+    if signer.is_external:
         return "to be signed by the external CA"
     requested_end = now + timedelta(days=profile.days)
     is_cut_short = leaf.not_after >= signer.not_after and requested_end > signer.not_after
@@ -149,7 +151,7 @@ def refuse_other_signer(generation: Generation, cluster: ClusterSpec) -> None:
         ca_sets.append(generation.rotation.other)
     _refuse_other_peer_ca(ca_sets, cluster)
     wants_external = spec is not None
-    if not any(ca_set.client.outside == wants_external for ca_set in ca_sets):
+    if not any(ca_set.client.is_external == wants_external for ca_set in ca_sets):
         asks = "asks" if spec else "does not ask"
         uses = "does not use" if spec else "uses"
         raise Refused(

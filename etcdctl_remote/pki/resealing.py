@@ -97,7 +97,7 @@ def _reseal_key(store: Store, path: Path) -> None:
     plain = path.with_suffix(".key")
     sealed = path.with_suffix(f".{reading.SEALED}")
     key = passwords.content(store) if path.name == passwords.FILE else None
-    key = key or reading.read_authority(path, store.keys.open).opened
+    key = key or reading.read_authority(path, store.keys.open).decrypted_key
     if store.keys.spec.protect == "none":
         disk.put(plain, key.reveal)
         disk.delete_key(sealed)

@@ -68,7 +68,7 @@ def trust_both(
     return replace(
         _with_trust(generation, generation.authorities, successors),
         rotation=Rotation(State.TRUST_BOTH, successors),
-        issued=(*generation.issued, *lines),
+        unsaved_changes=(*generation.unsaved_changes, *lines),
     )
 
 
@@ -77,12 +77,12 @@ def _with_new_secrets(generation: Generation) -> Generation:
 
     This costs no extra restart: every member restarts in the first state anyway.
     """
-    lines = [f"{shared_secrets.TITLES[name]} (replaced)" for name in generation.shared]
+    lines = [f"{shared_secrets.TITLES[name]} (replaced)" for name in generation.auth_secrets]
     return replace(
         generation,
-        shared={name: shared_secrets.new(name, generation.login) for name in generation.shared},
-        former_shared=(*generation.former_shared, *generation.shared.items()),
-        issued=(*generation.issued, *lines),
+        auth_secrets={name: shared_secrets.new(name, generation.login) for name in generation.auth_secrets},
+        former_auth_secrets=(*generation.former_auth_secrets, *generation.auth_secrets.items()),
+        unsaved_changes=(*generation.unsaved_changes, *lines),
     )
 
 
@@ -102,7 +102,7 @@ def next_ca_state(generation: Generation) -> Generation:
     else:
         lines = ["the replacement of the CA is done"]
         later = replace(generation, rotation=None)
-    return replace(later, issued=(*generation.issued, *lines))
+    return replace(later, unsaved_changes=(*generation.unsaved_changes, *lines))
 
 
 def replace_at_once(generation: Generation, cluster: ClusterSpec, now: datetime) -> Generation:
@@ -123,7 +123,7 @@ def replace_at_once(generation: Generation, cluster: ClusterSpec, now: datetime)
         _with_trust(generation, successors),
         authorities=successors,
         rotation=Rotation(State.TRUST_NEW, generation.authorities),
-        issued=(*generation.issued, *lines),
+        unsaved_changes=(*generation.unsaved_changes, *lines),
     )
 
 
@@ -171,8 +171,8 @@ def _added_cas(before: Authorities, after: Authorities) -> tuple[Authority, ...]
 
 
 def _with_trust(generation: Generation, *trusted: Authorities) -> Generation:
-    client = dict.fromkeys(ca_set.client.trust for ca_set in trusted)
-    peer = dict.fromkeys(ca_set.peer.trust for ca_set in trusted)
+    client = dict.fromkeys(ca_set.client.root_pem for ca_set in trusted)
+    peer = dict.fromkeys(ca_set.peer.root_pem for ca_set in trusted)
     return replace(generation, ca_bundle=b"".join(client), peer_ca_bundle=b"".join(peer))
 
 

@@ -85,7 +85,7 @@ class Store:
     ) -> Generation:
         """Work out the next generation in memory: run `prepare_leaves`, and add the secrets that `auth` needs."""
         prepared = self.prepare_leaves(cluster, now, due, replacing=replacing, moving=moving)
-        return prepared.with_shared(*shared_secrets.needed_names(cluster, prepared.leaves))
+        return prepared.with_auth_secrets(*shared_secrets.needed_names(cluster, prepared.leaves))
 
     def prepare_leaves(
         self,
@@ -131,7 +131,7 @@ class Store:
                 "there is nothing to roll back to; `rotate-certs --force` issues new certificates",
             )
         # Keep the revocation lists: a member that was started with a list refuses every connection without it.
-        return replace(former, revocations=current.revocations, issued=(Reversal(name),))
+        return replace(former, revocations=current.revocations, unsaved_changes=(Reversal(name),))
 
     def before_destroy(self, current: Generation, cluster_id: int) -> Generation:
         """Return the last generation of a destroyed cluster, to be saved as the store's next one.
@@ -151,15 +151,17 @@ class Store:
         if former.token == current.token:
             return current
         revocations = current.revocations if former.ca_bundle == current.ca_bundle else former.revocations
-        return replace(former, revocations=revocations, issued=(Reversal(name),))
+        return replace(former, revocations=revocations, unsaved_changes=(Reversal(name),))
 
     def sign_pending(self, generation: Generation, cluster: ClusterSpec, now: datetime) -> Generation:
         """Replace the placeholders with real certificates, signed by a decrypted key or by the external CA.
 
         Returns the same generation if it has no placeholders. Refused while requests wait in a folder.
         """
-        pending = generation.pending
-        for_external_ca = {slot: request for slot, request in pending.items() if request.authority.outside}
+        pending = generation.pending_requests
+        for_external_ca = {
+            slot: request for slot, request in pending.items() if request.authority.is_external
+        }
         credentials = {
             slot: new_credential(request.authority, request.profile, now)
             for slot, request in pending.items()
@@ -198,10 +200,10 @@ class Store:
 
         Refused if the store was changed since `prepare` read it.
         """
-        if generation.pending:
-            raise ValueError(f"never signed: {', '.join(map(str, generation.pending))}")
+        if generation.pending_requests:
+            raise ValueError(f"never signed: {', '.join(map(str, generation.pending_requests))}")
         with self._explain_write_errors():
-            if generation.issued:
+            if generation.unsaved_changes:
                 self._save(generation)
             elif not (self.root / "current").is_symlink():
                 self._restore_link()
@@ -280,7 +282,7 @@ class Store:
     def _save_shared(self, generation: Generation) -> None:
         """Write the secrets for etcd's auth that have changed. A replaced secret is kept under `former/`."""
         place = reading.shared_at(self.root, generation.token)
-        for name, content in generation.shared.items():
+        for name, content in generation.auth_secrets.items():
             stored = reading.read_private_key(place / name, self.root)
             if stored == content:
                 continue
@@ -291,8 +293,8 @@ class Store:
 
     def _save_authorities(self, authorities: Authorities) -> str:
         """Write the CAs unless they are on the disk; return the name of their directory."""
-        if authorities.place:
-            return authorities.place
+        if authorities.directory:
+            return authorities.directory
         files = self._authority_files("ca", authorities.client)
         if authorities.own_peer:
             files |= self._authority_files("peer-ca", authorities.own_peer)
@@ -301,7 +303,7 @@ class Store:
     def _authority_files(self, stem: str, authority: Authority) -> dict[str, bytes]:
         files = {f"{stem}.crt": authority.certificate}
         key = authority.key
-        if authority.outside:
+        if authority.is_external:
             return files | {f"{stem}.{reading.OUTSIDE}": _EXTERNAL_MARKER}
         if key is None:
             return files

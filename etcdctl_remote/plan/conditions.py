@@ -41,7 +41,9 @@ def caught_up(nodes: Collection[str], lag: int = LAG) -> Gate:
             return reason
         endpoints = {node: state.hosts[node].endpoint for node in nodes}
         behind = {
-            node: state.furthest - endpoint.raft_applied for node, endpoint in endpoints.items() if endpoint
+            node: state.commit_index - endpoint.raft_applied
+            for node, endpoint in endpoints.items()
+            if endpoint
         }
         late = [f"{node} is {entries} entries behind" for node, entries in behind.items() if entries > lag]
         return "; ".join(late) or None
@@ -85,8 +87,8 @@ def would_start(node: str, *, gets_data: bool = False) -> Gate:
         host = state.hosts.get(node)
         if host and host.overrides:
             return Coded("needs-repair", f"{node} must not start again: {host.overrides[0]}")
-        if host and gets_data and host.next_start.in_data:
-            host = replace(host, next_start=replace(host.next_start, denied=""))
+        if host and gets_data and host.next_start.denied_in_data:
+            host = replace(host, next_start=replace(host.next_start, denied_path=""))
         obstacles = obstacles_to_stop(host) if host else ()
         return Coded("needs-repair", f"{node} would not start again: {obstacles[0]}") if obstacles else None
 

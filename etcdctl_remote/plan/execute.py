@@ -79,7 +79,7 @@ class Executor:
     tell: Listener
     explain: Callable[[ClusterState, str], Problem] = lambda state, reason: TimedOut(reason)
     """Turns a wait that timed out into an error that says why."""
-    still_ours: Callable[[], None] = lambda: None
+    require_lock: Callable[[], None] = lambda: None
     """Raises if the lock on some host was lost: another run may be working there."""
     disturbs: Callable[[Step], object] = disturbance
     """Whether a step makes earlier observations invalid."""
@@ -105,7 +105,7 @@ class Executor:
         for number, stage in enumerate(plan.stages, 1):
             next_gate = plan.stages[number].gate if number < len(plan.stages) else None  # `number` is 1-based
             permit_follows = isinstance(next_gate, Permit)
-            self.still_ours()
+            self.require_lock()
             self.before_stage(stage)
             self.tell(StageStarted(number, len(plan.stages), stage.title, stage.hosts, stage.kind))
             reusable_state = undisturbed_state if isinstance(stage.gate, Permit) else state_after_stage
@@ -244,7 +244,7 @@ class Executor:
         """Run one step on a fresh observation. Return the step's remark, and the latest observation."""
         attempts = itertools.count(1)
         while True:
-            self.still_ours()
+            self.require_lock()
             if gated and state and self._is_too_old(state):
                 state = self._check(stage, state)
             if state and isinstance(step, MoveLeader) and step.needless(state):
@@ -280,14 +280,14 @@ class Executor:
         initial_crashes: dict[str, int] = {}
         while True:
             last_try = self.clock() > deadline
-            to_probe = AllLinks(self.fleet.hosts, stage.dials) if all_links else stage.dials
+            to_probe = AllLinks(self.fleet.hosts, stage.probed_nodes) if all_links else stage.probed_nodes
             state = self.observe(to_probe)
             if failure := lost_logs(started, state):
                 raise failure
             reason = gate(state)
             if reason is None:
                 return state
-            awaited = {*stage.hosts, *stage.dials}
+            awaited = {*stage.hosts, *stage.probed_nodes}
             unreachable = {node: why for node, why in state.unreachable.items() if node in awaited}
             observed = {node: state.hosts[node] for node in stage.hosts if node in state.hosts}
             down = {node for node, host in observed.items() if _will_not_get_ready(host, state)}

@@ -128,7 +128,7 @@ def _has_peer_link(member: Member, state: ClusterState) -> bool:
 
 
 def _lag(host: HostState, state: ClusterState) -> int:
-    return state.furthest - host.endpoint.raft_applied if host.endpoint else 0
+    return state.commit_index - host.endpoint.raft_applied if host.endpoint else 0
 
 
 def _is_live(member: Member, host: HostState) -> bool:

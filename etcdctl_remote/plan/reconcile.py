@@ -27,7 +27,9 @@ def files(desired: HostSpec, host: HostState, loads: Iterable[str] = ()) -> list
     if changed_units:
         unit = changed_units[0]
         diff = _diffs(host, changed_units)
-        steps.append(InstallUnit(desired.node, unit, diff, lint=not desired.stock, loads=tuple(loads)))
+        steps.append(
+            InstallUnit(desired.node, unit, diff, lint=not desired.has_default_unit, loads=tuple(loads))
+        )
     elif host.unit.needs_reload or host.unit.enabled != "enabled":
         steps.append(LoadUnit(desired.node))
     return steps
@@ -75,7 +77,9 @@ def _dir_differs(desired: DirSpec, present: PathState | None) -> bool:
     if present is None:
         return True
     usable_shared = desired.shared and present.foreign_entries and _can_stay(desired, present)
-    if not present.orphan and (desired.keeps_permissions or usable_shared):  # orphan: owner deleted
+    if not present.has_deleted_owner and (
+        desired.keeps_permissions or usable_shared
+    ):  # orphan: owner deleted
         return False
     expected = ("directory", desired.mode, desired.owner, desired.group)
     return (present.kind, present.mode, present.owner, present.group) != expected

@@ -97,7 +97,7 @@ class Stage:
     """Awaited after the last step: the stage is done once it holds."""
     deadline: float = 120.0
     """Seconds to wait for `until`."""
-    dials: tuple[str, ...] = ()
+    probed_nodes: tuple[str, ...] = ()
     """Nodes whose ports are tested with a new connection, so that `until` can check their certificates and links."""
     kind: StageKind = StageKind.OTHER
     outlined: bool = False

@@ -44,7 +44,9 @@ def unsafe_start(steps: Sequence[Step], state: ClusterState) -> Refused | None:
     reasons = {}
     for name in sorted(hosts_to_start(steps) & state.hosts.keys()):
         overrides = state.hosts[name].overrides
-        remaining = [override for override in overrides if not (override.by_deploy and name in rewritten)]
+        remaining = [
+            override for override in overrides if not (override.fixed_by_deploy and name in rewritten)
+        ]
         if copy_for(state.hosts[name]) and name not in planned_copies(steps):
             remaining.append(
                 Obstacle(f"{ERASES}, and this plan makes no copy of it", "run `start`", Basis.CERTAIN)

@@ -39,7 +39,7 @@ class CheckedHost:
         """Whether the write-ahead log here is this cluster's. It may be the only trace after the host was reinstalled."""
         # The store's record of the cluster; None if it was never seen running.
         formed = self.generation.formed
-        return formed is not None and self.facts.written_by == formed.cluster_id
+        return formed is not None and self.facts.wal_cluster_id == formed.cluster_id
 
     def finding(self, check: str, result: Grade, message: str) -> Finding:
         return Finding(self.node.name, check, result, message)

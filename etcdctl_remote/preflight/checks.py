@@ -81,7 +81,7 @@ def run(
         answering = {name: host for name, host in fleet.hosts.items() if name in facts}
         with scope.part("measure the disks", len(answering)) as sent:
             findings += measure(cluster, replace(fleet, hosts=answering), progress_counter(sent))
-    if scope.cache and cluster.release.distribution:
+    if scope.cache and cluster.release.from_distribution:
         findings += check_offers(cluster, fleet, facts)
     elif scope.cache:
         findings += check_archives(cluster, facts.values(), scope.cache)

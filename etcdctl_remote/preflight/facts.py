@@ -53,7 +53,7 @@ class DataDirOverride:
 
     by: str  # the file that sets it
     path: str
-    holds: bool
+    has_member_data: bool
 
 
 @dataclass(frozen=True)
@@ -82,7 +82,7 @@ class Facts:
     """Unix time on the host."""
     asked_at: float = 0.0
     """The approximate Unix time on this computer when the host read its clock."""
-    slack: float = 0.0
+    clock_uncertainty: float = 0.0
     """Seconds by which `asked_at` may be off."""
     uid: int | None = None  # of our commands on the host; 0 if they run as root
     recorded: Recording | None = None
@@ -97,7 +97,7 @@ class Facts:
     kernel: str = ""
     init: str = ""  # the name of process 1
     systemd: int | None = None
-    missing: tuple[str, ...] = ()
+    missing_commands: tuple[str, ...] = ()
     optional_commands: frozenset[str] = frozenset()
     """The optional commands that are installed."""
     unit: UnitState = field(default_factory=UnitState)
@@ -113,30 +113,30 @@ class Facts:
     """The cluster that the host's marker names; empty if that cannot be read."""
     data: Data = Data.ABSENT
     wal: Data = Data.ABSENT
-    written_by: int | None = None
+    wal_cluster_id: int | None = None
     """Only read if no marker has the cluster id."""
     misowned: tuple[str, ...] = ()
     """Paths in the data directories that belong to another user."""
     listening: tuple[Socket, ...] = ()
     owners: Mapping[int, Process] = field(default_factory=dict)
     """The process of each listening socket, by the socket's inode."""
-    places: Mapping[str, FileSystem] = field(default_factory=dict)
+    file_systems: Mapping[str, FileSystem] = field(default_factory=dict)
     """The file system of each path that a deploy writes to."""
-    links: Mapping[str, str] = field(default_factory=dict)
+    real_paths: Mapping[str, str] = field(default_factory=dict)
     """The real path of each path that etcd uses, with links resolved."""
-    closed: tuple[str, ...] = ()
+    impassable_dirs: tuple[str, ...] = ()
     """Directories at or above our paths that etcd's user cannot pass, links resolved."""
     dropins: tuple[tuple[str, str], ...] = ()
     """The sandbox options in the unit's drop-ins: option and value, in order."""
     memory: Mapping[str, int] = field(default_factory=dict)
     """Bytes: MemTotal, MemAvailable."""
-    files: int | None = None
+    max_open_files: int | None = None
     """systemd's own limit, which no service can exceed; None if there is no limit."""
     addresses: tuple[tuple[str, str], ...] = ()
     """Pairs of an interface (`-` if unknown) and its address, with the prefix length if known."""
     names: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     """What host names of the inventory resolve to here."""
-    hosts: tuple[tuple[int, str], ...] = ()
+    etc_hosts_lines: tuple[tuple[int, str], ...] = ()
     """Lines of /etc/hosts with a host name of the inventory: number and text. Number 0 has cloud-init's template."""
     firewalls: frozenset[str] = frozenset()  # the active firewall services
     rules: Rules = field(default_factory=Rules)
@@ -169,10 +169,10 @@ class Facts:
         return self.runs_our_etcd and any(
             self._owner(socket).pid == self.unit.pid
             and (ip is None or socket.local.address == ip or socket.local.address.is_unspecified)
-            for socket in self.on(port)
+            for socket in self.sockets_on(port)
         )
 
-    def on(self, port: int) -> tuple[Socket, ...]:
+    def sockets_on(self, port: int) -> tuple[Socket, ...]:
         return tuple(socket for socket in self.listening if socket.local.port == port)
 
     def _owner(self, socket: Socket) -> Process:
@@ -186,7 +186,7 @@ class Facts:
         own_pids = {self.unit.pid} if self.runs_our_etcd else set()
         if self.marker and self.unit.active == "activating":
             own_pids |= {0, self.last_pid}  # 0: the socket's process was not found
-        sockets = ((socket, self._owner(socket)) for socket in self.on(port))
+        sockets = ((socket, self._owner(socket)) for socket in self.sockets_on(port))
         return tuple((socket, owner) for socket, owner in sockets if owner.pid not in own_pids)
 
 
@@ -194,7 +194,7 @@ def ask(cluster: ClusterSpec, node: NodeSpec, host: Host) -> Facts:
     began = time.time()
     text = host.run(command(cluster)).text
     took = time.time() - began
-    return replace(read(cluster, node.name, text), asked_at=began + took / 2, slack=took / 2)
+    return replace(read(cluster, node.name, text), asked_at=began + took / 2, clock_uncertainty=took / 2)
 
 
 def read(cluster: ClusterSpec, node: str, output: str) -> Facts:
@@ -233,7 +233,7 @@ def _basic_facts(cluster: ClusterSpec, node: str, raw: Sections) -> Facts:
         marker=marker,
         data=state.data,
         wal=state.wal,
-        written_by=state.written_by[0] if state.written_by else None,
+        wal_cluster_id=state.ids_in_log[0] if state.ids_in_log else None,
     )
 
 
@@ -254,7 +254,7 @@ def _with_system(facts: Facts, by_section: Sections) -> Facts:
         kernel=system[1] if len(system) > 1 else "",
         init=init[0] if init else "",
         systemd=_number(version_words[1]) if len(version_words) > 1 else None,
-        missing=tuple(by_section["missing"]),
+        missing_commands=tuple(by_section["missing"]),
         optional_commands=frozenset(by_section["have"]),
         needrestart=restarts_etcd(by_section["needrestart"]),
         fapolicyd=_first_line(by_section, "fapolicyd") == "active",
@@ -274,8 +274,8 @@ def _with_installation(facts: Facts, cluster: ClusterSpec, by_section: Sections)
         token=_first_line(by_section, "token"),
         data_dir_overrides=_data_dir_overrides(by_section["sent"]),
         misowned=tuple(by_section["owners"]),
-        links={words[0]: words[1] for words in _words(by_section, "links") if len(words) > 1},
-        closed=tuple(sorted(set(by_section["closed"]))),
+        real_paths={words[0]: words[1] for words in _words(by_section, "links") if len(words) > 1},
+        impassable_dirs=tuple(sorted(set(by_section["closed"]))),
         dropins=tuple(_split_once(line, "=") for line in by_section["dropins"]),
     )
 
@@ -286,9 +286,9 @@ def _with_resources(facts: Facts, cluster: ClusterSpec, by_section: Sections) ->
         facts,
         listening=parse(by_section["listen"]),
         owners=_socket_owners(by_section["sockets"]),
-        places=_file_systems(cluster, by_section),
+        file_systems=_file_systems(cluster, by_section),
         memory=_memory(by_section["memory"]),
-        files=_number(_first_line(by_section, "files") or ""),
+        max_open_files=_number(_first_line(by_section, "files") or ""),
     )
 
 
@@ -298,7 +298,7 @@ def _with_network(facts: Facts, by_section: Sections) -> Facts:
         facts,
         addresses=tuple((words[0], words[1]) for words in _words(by_section, "addresses") if len(words) > 1),
         names={words[0]: tuple(dict.fromkeys(words[1:])) for words in _words(by_section, "names")},
-        hosts=tuple(_numbered_line(line) for line in by_section["hosts"]),
+        etc_hosts_lines=tuple(_numbered_line(line) for line in by_section["hosts"]),
         firewalls=frozenset(name for name, activity in firewall_states if activity == "active"),
         proxies=tuple(by_section["proxies"]),
     )
@@ -311,7 +311,7 @@ def _data_dir_overrides(lines: list[str]) -> tuple[DataDirOverride, ...]:
         words = line.split(" ", 2)
         if len(words) == 3:
             file, content, path = words
-            overrides.append(DataDirOverride(by=file, path=path, holds=content == "member"))
+            overrides.append(DataDirOverride(by=file, path=path, has_member_data=content == "member"))
     return tuple(overrides)
 
 

@@ -117,7 +117,7 @@ def init(host: CheckedHost) -> Iterator[Finding]:
 
 
 def commands(host: CheckedHost) -> Iterator[Finding]:
-    if missing := host.facts.missing:
+    if missing := host.facts.missing_commands:
         text = f"missing: {', '.join(missing)}; install the packages that provide them"
         yield host.finding("commands", Grade.FAIL, text)
     else:
@@ -141,7 +141,7 @@ def clock(host: CheckedHost) -> Iterator[Finding]:
             return
     distance = abs(host.offset)
     skew = f"{distance:.1f} s {'ahead of' if host.offset > 0 else 'behind'} the median of the nodes"
-    if distance > SKEW_WARN + host.facts.slack:
+    if distance > SKEW_WARN + host.facts.clock_uncertainty:
         yield host.finding("clock", Grade.FAIL if distance > SKEW_FAIL else Grade.WARN, f"{skew}: {fix}")
     else:
         yield host.finding("clock", Grade.PASS, "in sync with the other nodes" if distance < 0.1 else skew)
@@ -162,7 +162,7 @@ def _laptop_clock_advice(host: CheckedHost) -> str:
 
 
 def address(host: CheckedHost) -> Iterator[Finding]:
-    bind = as_address(host.node.bind)
+    bind = as_address(host.node.bind_address)
     facts = host.facts
     interfaces = [(name, as_address(text.partition("/")[0]), text) for name, text in facts.addresses]
     interface = next((name for name, ip, _ in interfaces if ip == bind), None)
@@ -175,9 +175,10 @@ def address(host: CheckedHost) -> Iterator[Finding]:
     else:
         present = ", ".join(f"{name} {text}" for name, ip, text in interfaces if ip and not ip.is_loopback)
         name = host.node.name
-        text = f"{host.node.bind} is not an address of this host, which has {present or 'none'}: fix nodes.{name}.address"
+        address = host.node.bind_address
+        text = f"{address} is not an address of this host, which has {present or 'none'}: fix nodes.{name}.address"
         if not host.node.advertise:
-            text += f". If {host.node.bind} reaches the host through NAT, put it in nodes.{name}.advertise"
+            text += f". If {host.node.bind_address} reaches the host through NAT, put it in nodes.{name}.advertise"
         yield host.finding("address", Grade.FAIL, text)
 
 
@@ -195,8 +196,8 @@ def listeners(host: CheckedHost) -> Iterator[Finding]:
             text = f"port {port} ({kind}) is in use by {owner.name} (pid {owner.pid}) on {where}: {fix}"
             yield host.finding("ports", Grade.FAIL, text)
     if not taken:
-        in_use = [str(port) for port in ports(host.cluster).values() if facts.on(port)]
-        free = [str(port) for port in ports(host.cluster).values() if not facts.on(port)]
+        in_use = [str(port) for port in ports(host.cluster).values() if facts.sockets_on(port)]
+        free = [str(port) for port in ports(host.cluster).values() if not facts.sockets_on(port)]
         groups = {"in use by this member": in_use, "free": free}
         parts = [f"{', '.join(numbers)} {state}" for state, numbers in groups.items() if numbers]
         yield host.finding("ports", Grade.PASS, "; ".join(parts))
@@ -251,7 +252,7 @@ def packages(host: CheckedHost) -> Iterator[Finding]:
 
 def needrestart(host: CheckedHost) -> Iterator[Finding]:
     """Warn if a library's update would restart etcd. etcd's own releases use no library, but a distribution's build does."""
-    if host.facts.needrestart and (host.cluster.release.distribution or host.facts.uses_libraries):
+    if host.facts.needrestart and (host.cluster.release.from_distribution or host.facts.uses_libraries):
         text = (
             "needrestart restarts this etcd after an update of the C library, without a safety check and perhaps on "
             f"all hosts at once: run {EXEMPT_ETCD}. After such updates, run `restart`"
@@ -302,8 +303,8 @@ def limits(host: CheckedHost) -> Iterator[Finding]:
     last_setting = settings[-1] if settings else ""
     _, _, hard_limit = last_setting.rpartition(":")  # SOFT:HARD, or one value for both
     files = int(hard_limit) if hard_limit.isdigit() else UNLIMITED
-    if host.facts.files is not None:
-        files = min(files, host.facts.files)
+    if host.facts.max_open_files is not None:
+        files = min(files, host.facts.max_open_files)
     if files <= NOFILE_FATAL:
         text = f"the limit is only {files} open files: etcd does not start with {NOFILE_FATAL} or fewer; raise LimitNOFILE"
         yield host.finding("limits", Grade.FAIL, text)

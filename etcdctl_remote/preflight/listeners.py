@@ -54,7 +54,7 @@ def open_listeners(host: Host, cluster: ClusterSpec, facts: Facts, contexts: Con
     `contexts` are the node's TLS contexts. Without them the ports accept TCP, but answer nothing.
     """
     listeners = Listeners(host.name)
-    bind = cluster.node(host.name).bind
+    bind = cluster.node(host.name).bind_address
     ports = {"client": cluster.ports.client, "peer": cluster.ports.peer}
     tls = facts.unit.tls
     for kind, port in ports.items():
@@ -99,7 +99,7 @@ def _sockets(cluster: ClusterSpec, name: str, kind: str, port: int) -> list[str]
     urls = urls_in(*listen_urls(cluster, node))
     on_port = [url for url in urls if url.port == port and url.is_address]
     everywhere = [url.host for url in on_port if url.is_everywhere]
-    addresses = everywhere[:1] or [node.bind, *(url.host for url in on_port if not url.is_local)]
+    addresses = everywhere[:1] or [node.bind_address, *(url.host for url in on_port if not url.is_local)]
     return [
         f"[{address}]:{port}" if ":" in address else f"{address}:{port}"
         for address in dict.fromkeys(addresses)

@@ -47,7 +47,7 @@ def explain_by_address(cluster: ClusterSpec, facts: Mapping[str, Facts], conn: C
     other_addresses = frozenset(address for address in dialled & host_addresses if not address.is_loopback)
     urls = listeners.peer_urls if conn.kind == "peer" else listeners.client_urls
     listening = addresses(urlsplit(url).hostname or "" for url in urls(cluster, node))
-    went_to_etcd = dialled & (listening | addresses([node.bind]))
+    went_to_etcd = dialled & (listening | addresses([node.bind_address]))
     if not other_addresses or went_to_etcd:
         return None
     if any(address.is_unspecified for address in listening):
@@ -58,10 +58,10 @@ def explain_by_address(cluster: ClusterSpec, facts: Mapping[str, Facts], conn: C
         alternative = f"remove {key}.advertise"
     else:
         setting = f"{key}.advertise is {conn.host}, which resolves to {_format(other_addresses)}"
-        alternative = f"make that name resolve to {node.bind} on all hosts"
+        alternative = f"make that name resolve to {node.bind_address} on all hosts"
     text = (
-        f"{setting}, another address of this host. Members and clients connect there, but etcd listens on {node.bind} "
-        f"({key}.address): set {key}.address to {min(map(str, other_addresses))}, or {alternative}"
+        f"{setting}, another address of this host. Members and clients connect there, but etcd listens on "
+        f"{node.bind_address} ({key}.address): set {key}.address to {min(map(str, other_addresses))}, or {alternative}"
     )
     return Finding(node.name, "address", Grade.FAIL, text)
 
@@ -79,12 +79,12 @@ def explain_by_name(cluster: ClusterSpec, facts: Mapping[str, Facts], conn: Conn
         return next(_check_resolution(host_facts.node, by_name), None)
     if loopback := next(_check_loopback(host_facts, node), None):
         return loopback
-    if resolved & addresses([node.bind, *node.names]):
+    if resolved & addresses([node.bind_address, *node.names]):
         return None
     text = (
         f"{conn.host} resolves to {_format(resolved)} on this host{_hosts_file_line(host_facts, conn.host, resolved)}, "
         "where nothing responds, but "
-        f"{node.name} has {node.bind}: fix DNS or /etc/hosts. Behind NAT, open etcd's ports on the way"
+        f"{node.name} has {node.bind_address}: fix DNS or /etc/hosts. Behind NAT, open etcd's ports on the way"
     )
     return Finding(host_facts.node, NAMES, Grade.FAIL, text)
 
@@ -104,12 +104,12 @@ def _check_loopback(host_facts: Facts, node: NodeSpec) -> Iterator[Finding]:
     name = node.advertised
     resolved = addresses(host_facts.names.get(name, ()))
     only_loopback = resolved and all(address.is_loopback for address in resolved)
-    if not only_loopback or resolved & addresses([node.bind]):
+    if not only_loopback or resolved & addresses([node.bind_address]):
         return
     where = (
         f"{name} resolves to {_format(resolved)} on this host{_hosts_file_line(host_facts, name, resolved)}"
     )
-    fix = f"change the address to {node.bind}{_cloud_init_hint(host_facts)}"
+    fix = f"change the address to {node.bind_address}{_cloud_init_hint(host_facts)}"
     if host_facts.node == node.name:
         effect = "where etcd does not listen, so `etcdctl endpoint health --cluster` fails here"
         yield Finding(host_facts.node, NAMES, Grade.WARN, f"{where}, {effect}; {fix}")
@@ -124,7 +124,7 @@ def _format(resolved: AddressSet) -> str:
 
 def _hosts_file_line(host_facts: Facts, name: str, resolved: AddressSet) -> str:
     """Name the line of /etc/hosts with this entry; empty if the answer came from DNS."""
-    for number, text in host_facts.hosts:
+    for number, text in host_facts.etc_hosts_lines:
         address, *line_names = text.partition("#")[0].split() or [""]
         if name.casefold() in map(str.casefold, line_names) and addresses([address]) <= resolved:
             return f" (line {number} of /etc/hosts: `{' '.join([address, *line_names])}`)"
@@ -133,5 +133,7 @@ def _hosts_file_line(host_facts: Facts, name: str, resolved: AddressSet) -> str:
 
 def _cloud_init_hint(host_facts: Facts) -> str:
     """Name cloud-init's template, if /etc/hosts says that cloud-init rewrites it at each boot."""
-    path = next((text for number, text in host_facts.hosts if not number), "")  # number 0: the template
+    path = next(
+        (text for number, text in host_facts.etc_hosts_lines if not number), ""
+    )  # number 0: the template
     return f", also in {path}, from which cloud-init rewrites /etc/hosts at each boot" if path else ""

@@ -10,7 +10,12 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from ..desired.etcd.settings import SKIP_SAN
 from ..desired.inventory.model import ClusterSpec, NodeSpec
 from ..observed.connectivity.connections import Connection, Trial
-from ..observed.connectivity.firewall import SAVE, HostRules, advise_without_rule, opening_commands
+from ..observed.connectivity.firewall import (
+    SAVE_RULES_ADVICE,
+    HostRules,
+    advise_without_rule,
+    opening_commands,
+)
 from ..observed.connectivity.sockets import Source, is_admitted
 from ..observed.host.findings import Finding, Grade
 from ..pki.generation import Generation
@@ -44,8 +49,11 @@ def _awaits_signature(generation: Generation, trial: Trial) -> bool:
     """Whether a member rejected the placeholder that a new node has until its certificate is signed."""
     # A slot names one certificate: its node and its kind.
     slot = trial.conn.source, Kind.PEER if trial.conn.kind == "peer" else Kind.CLIENT
-    # `pending` has the placeholders, and `present` the certificates that running members still have.
-    return slot in generation.pending and slot not in generation.present and trial.reason.endswith(_REJECTED)
+    return (
+        slot in generation.pending_requests
+        and slot not in generation.credentials_in_use
+        and trial.reason.endswith(_REJECTED)
+    )
 
 
 def _has_trials(node: str, probe: Probe) -> bool:
@@ -90,7 +98,7 @@ def blocked_findings(
         groups.setdefault(key, []).append(trial.conn)
     for (target, port, outcome, error), conns in groups.items():
         sources = [cluster.node(conn.source) for conn in conns]
-        who = ", ".join(f"{node.name} ({node.bind})" for node in sources)
+        who = ", ".join(f"{node.name} ({node.bind_address})" for node in sources)
         effect = (
             "drops the packets"
             if outcome == "lost"
@@ -113,10 +121,10 @@ def _opening_hints(
     """Say by host how to open a port, with all of that host's `commands`."""
     if not (nodes := _firewall_commands(cluster, facts, conns)):
         target = conns[0].target
-        sources = [cluster.node(conn.source).bind for conn in conns]
+        sources = [cluster.node(conn.source).bind_address for conn in conns]
         services = _host_rules(cluster, facts, target).rules.services
         return {target: advise_without_rule(target, services, sources, conns[0].port)}
-    return {node: f"On {node}: `{'; '.join(commands[node])}`; {SAVE}" for node in nodes}
+    return {node: f"On {node}: `{'; '.join(commands[node])}`; {SAVE_RULES_ADVICE}" for node in nodes}
 
 
 def _firewall_commands(
@@ -134,7 +142,7 @@ def _firewall_commands(
 
 def _host_rules(cluster: ClusterSpec, facts: Mapping[str, Facts], name: str) -> HostRules:
     host_facts = facts.get(name)
-    address = cluster.node(name).bind
+    address = cluster.node(name).bind_address
     if host_facts is None:
         return HostRules(name, address)
     return HostRules(name, address, host_facts.rules)
@@ -211,7 +219,7 @@ def _untested_findings(cluster: ClusterSpec, facts: Mapping[str, Facts], probe: 
     for (node, kind), why in probe.unprobed.items():
         text = f"port {ports[kind]} cannot be tested: {why}"
         yield Finding(node, CHECK, Grade.WARN, text)
-    for node, why in probe.unread.items():
+    for node, why in probe.table_errors.items():
         text = f"the source addresses of connections from and to this host cannot be checked: {why}"
         yield Finding(node, CHECK, Grade.WARN, text)
     for absent in cluster.nodes:

@@ -49,7 +49,7 @@ class Probe:
     """Why a node's port of this kind could not be tried."""
     resolved: Mapping[str, frozenset[Address]] = field(default_factory=dict)
     """By target node: the addresses to which that node resolves the DNS names in its peers' certificates."""
-    unread: Mapping[str, str] = field(default_factory=dict)
+    table_errors: Mapping[str, str] = field(default_factory=dict)
     """By node: why its table of connections could not be read."""
     trips: Trips = field(default_factory=dict)  # the round-trip times between the nodes
 
@@ -59,7 +59,7 @@ class Probe:
             trials=(*self.trials, *other.trials),
             sources={**self.sources, **other.sources},
             unprobed={**self.unprobed, **other.unprobed},
-            unread={**self.unread, **other.unread},
+            table_errors={**self.table_errors, **other.table_errors},
             trips={**self.trips, **other.trips},
         )
 
@@ -193,7 +193,7 @@ class _Network:
         lines = {name: table for name, table in tables.items() if not isinstance(table, Exception)}
         sources, trips = source_addresses.read(port, opened, lines, self.facts)
         unread = {name: reason(error) for name, error in tables.items() if isinstance(error, Exception)}
-        return Probe(sources=sources, unread=unread, trips=trips)
+        return Probe(sources=sources, table_errors=unread, trips=trips)
 
 
 def reason(error: Exception) -> str:

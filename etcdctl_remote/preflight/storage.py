@@ -33,7 +33,7 @@ def data(host: CheckedHost) -> Iterator[Finding]:
     paths = host.cluster.paths
     has_marker = facts.marker is not None
     for override in facts.data_dir_overrides:
-        if host.deployed and (override.holds or facts.data == "member"):
+        if host.deployed and (override.has_member_data or facts.data == "member"):
             yield _other_data_dir(host, override)
             return
     for path, content in ((paths.data, facts.data), (paths.wal, facts.wal)):
@@ -78,7 +78,7 @@ def _other_data_dir(host: CheckedHost, override: DataDirOverride) -> Finding:
     path = host.cluster.paths.data
     has_data = host.facts.data == "member"
     text = f"{override.by} points etcd to {override.path}, but its data is in {path}"
-    if has_data and override.holds:
+    if has_data and override.has_member_data:
         text = f"{override.by} points etcd to the data in {override.path}, but {path} holds data too"
     if has_data:
         return host.finding("data", Grade.WARN, f"{text}: `deploy` fixes this, or shows what to do")
@@ -112,8 +112,10 @@ def access(host: CheckedHost) -> Iterator[Finding]:
     """etcd's user must be able to enter every directory above its own. We change only the directories that we manage."""
     cluster = host.cluster
     facts = host.facts
-    managed = {facts.links.get(path, path) for path in sandbox_paths(cluster) if path != cluster.paths.bin}
-    closed = [path for path in facts.closed if path not in managed]
+    managed = {
+        facts.real_paths.get(path, path) for path in sandbox_paths(cluster) if path != cluster.paths.bin
+    }
+    closed = [path for path in facts.impassable_dirs if path not in managed]
     if not closed:
         yield host.finding("access", Grade.PASS, f"the user {cluster.user} can reach its directories")
         return
@@ -128,7 +130,7 @@ def access(host: CheckedHost) -> Iterator[Finding]:
 def disk(host: CheckedHost) -> Iterator[Finding]:
     """Check the free space where etcd is installed and where it writes."""
     paths = host.cluster.paths
-    places = host.facts.places
+    places = host.facts.file_systems
     quota = int(host.node.settings.get("quota-backend-bytes", "0") or 0) or QUOTA
     # Each need is a path, the bytes required there, the bytes recommended, and their purpose.
     needs = []
@@ -149,7 +151,7 @@ def disk(host: CheckedHost) -> Iterator[Finding]:
 
 def room_to_join(cluster: ClusterSpec, facts: Facts, database: int) -> Iterator[Finding]:
     """Check that a new member has room for the whole database. Without room, the leader sends it again and again."""
-    place = facts.places.get(cluster.paths.data)
+    place = facts.file_systems.get(cluster.paths.data)
     needed = database + DATA_SPACE
     if place and place.free < needed:
         text = (
@@ -164,7 +166,7 @@ def room_to_join(cluster: ClusterSpec, facts: Facts, database: int) -> Iterator[
 def _check_room(
     host: CheckedHost, path: str, required: int, recommended: int, purpose: str
 ) -> Iterator[Finding]:
-    place = host.facts.places.get(path)
+    place = host.facts.file_systems.get(path)
     holds_member = path != Layout.RELEASES and host.has_member
     if place is None:
         yield host.finding("disk", Grade.WARN, f"the free space at {path} cannot be determined")
@@ -199,7 +201,7 @@ def sandbox_findings(host: CheckedHost) -> Iterator[Finding]:
     }
     restricted = False
     for path in sandbox_paths(host.cluster):
-        real = host.facts.links.get(path, path)
+        real = host.facts.real_paths.get(path, path)
         writes = path in writable_paths(host.cluster)
         restrictions = [sandbox.restriction(place, options, writes=writes) for place in (path, real)]
         if restriction := next(filter(None, restrictions), None):
@@ -223,7 +225,7 @@ def sandbox_findings(host: CheckedHost) -> Iterator[Finding]:
 def mounts(host: CheckedHost) -> Iterator[Finding]:
     """Find file systems whose type or mount options do not suit etcd."""
     paths = host.cluster.paths
-    places = host.facts.places
+    places = host.facts.file_systems
     problems = [finding for place in places.values() for finding in _check_mount(host, place)]
     yield from problems
     if not problems and places:
@@ -233,7 +235,7 @@ def mounts(host: CheckedHost) -> Iterator[Finding]:
 
 def _advise_writable(host: CheckedHost, place: FileSystem) -> str:
     """Some distributions keep /usr read-only on purpose. If /opt is read-only too, the disk is more likely at fault."""
-    releases = host.facts.places.get(Layout.RELEASES)
+    releases = host.facts.file_systems.get(Layout.RELEASES)
     is_opt_writable = releases is not None and "ro" not in releases.options
     if host.deployed:
         return "repair and remount it"

@@ -55,7 +55,7 @@ def lint(
     lintable_hosts = {
         name: fleet.hosts[name]
         for name, host_facts in facts.items()
-        if host_facts.init == "systemd" and "systemd-analyze" not in host_facts.missing
+        if host_facts.init == "systemd" and "systemd-analyze" not in host_facts.missing_commands
     }
     answers = fleet.spread(lintable_hosts, lint_host, HOSTS)
     return [as_finding(name, "unit", answer) for name, answer in answers.items()]

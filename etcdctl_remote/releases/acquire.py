@@ -222,7 +222,7 @@ def _fetch_sum(sums: Download, path: Path) -> str:
         with durable.atomic(path.with_name(names.SUMS)) as file:
             file.write(text.encode())
         return sums_by_file[path.name]
-    if sums_by_file and text.endswith("\n") and sums.measured:  # the list is certainly complete
+    if sums_by_file and text.endswith("\n") and sums.end_is_marked:  # the list is certainly complete
         raise UsageError(
             f"{sums.url}: has no checksum for {path.name}; nothing was changed",
             f"check that this version exists for that architecture, {BY_HAND}",
@@ -244,7 +244,7 @@ def _download(download: Download, path: Path, sha256: str) -> Archive:
         if archive.sha256 != sha256:
             sum_source = "from the inventory or SHA256SUMS"
             hint = WRONG_SUM
-            if not download.measured:
+            if not download.end_is_marked:
                 hint = f"the transfer may have been cut, so run the task again; otherwise {WRONG_SUM}"
             raise Failed(
                 f"{download.url}: wrong checksum\n{_describe_mismatch(sha256, sum_source, archive)}", hint

@@ -69,7 +69,7 @@ class Download:
     retry: bool = True
     visited: list[str] = field(default_factory=list, init=False)
     """Every URL that was requested, redirects included. They may hold tokens: show only their hosts."""
-    measured: bool = field(default=False, init=False)
+    end_is_marked: bool = field(default=False, init=False)
     """Whether the server gave a length, or sent chunks. Without that, a cut looks like the end of the file."""
     _furthest: int = field(default=0, init=False)
     """The most bytes that the file has had in any attempt."""
@@ -112,7 +112,7 @@ class Download:
                 file.truncate()
             total = file.tell() + answer.length if answer.length else answer.length
             reported_at = monotonic()
-            self.measured = total is not None or bool(answer.chunked)
+            self.end_is_marked = total is not None or bool(answer.chunked)
             while file.tell() < max_bytes and (piece := answer.read1(CHUNK)):
                 file.write(piece)
                 self._furthest = max(self._furthest, file.tell())

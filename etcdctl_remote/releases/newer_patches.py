@@ -39,7 +39,7 @@ def ask(release: ReleaseSpec, in_use: Collection[Version], seconds: float = SECO
         return PublishedPatches(
             release.url, error=f"{release.url} is not asked, because the inventory has `release.archive`"
         )
-    newest_known = [_newest_known(line, in_use) for line in versions.SAFE]  # the maintained ones
+    newest_known = [_newest_known(line, in_use) for line in versions.FIRST_SAFE_PATCH]  # the maintained ones
     first_candidates = [replace(newest, patch=newest.patch + 1) for newest in newest_known]
     first_candidates.append(replace(newest_known[-1], minor=newest_known[-1].minor + 1, patch=0))
     deadline = time.monotonic() + seconds
@@ -56,7 +56,7 @@ def ask(release: ReleaseSpec, in_use: Collection[Version], seconds: float = SECO
                     return
                 misses += 1
                 if _exists(release, version, seconds_left + 1):
-                    newest_by_line[version.line] = version
+                    newest_by_line[version.minor_version] = version
                     misses = 0
                 version = replace(version, patch=version.patch + 1)
             errors[first] = ""
@@ -74,7 +74,7 @@ def ask(release: ReleaseSpec, in_use: Collection[Version], seconds: float = SECO
 
 def _newest_known(line: str, in_use: Collection[Version]) -> Version:
     """Return the newest patch of a minor version that is in the table or in use."""
-    return max(version for version in (versions.newest(line), *in_use) if version.line == line)
+    return max(version for version in (versions.newest(line), *in_use) if version.minor_version == line)
 
 
 def _exists(release: ReleaseSpec, version: Version, timeout: float) -> bool:

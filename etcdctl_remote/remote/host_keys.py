@@ -117,7 +117,7 @@ def is_complete_key(kind: str, blob: bytes) -> bool:
 def known_keys(server: Server) -> list[KnownKey]:
     """Return the server's keys from its known_hosts files, in their order, and then those in memory."""
     stored = [key for file in server.known_hosts for key in read(file) if covers(key, server.key_name)]
-    return stored + [key for key in server.remembered or () if key.names == server.key_name]
+    return stored + [key for key in server.keys_in_memory or () if key.names == server.key_name]
 
 
 def known_kinds(server: Server) -> tuple[str, ...]:
@@ -133,7 +133,7 @@ def verify(server: Server, offered: OfferedKey, host: str) -> None:
     if server.revocations:
         raise HostKeyRefused(
             f"{host}: RevokedHostKeys is set for {server}. Only ssh can check that file, and ssh could not log in",
-            f"run `{server.by_hand}` to see why",
+            f"run `{server.ssh_command}` to see why",
         )
     with _appending:
         stored_keys = known_keys(server)
@@ -146,7 +146,7 @@ def verify(server: Server, offered: OfferedKey, host: str) -> None:
             return
         if not server.accept_new:
             raise unknown_key_error(offered, server, host)
-        if server.remembered is None:  # not a read-only run
+        if server.keys_in_memory is None:  # not a read-only run
             append(server, offered, host)
         else:
             new_key = KnownKey(
@@ -157,7 +157,7 @@ def verify(server: Server, offered: OfferedKey, host: str) -> None:
                 file=Path("(seen just now)"),
                 line=0,
             )
-            server.remembered.append(new_key)
+            server.keys_in_memory.append(new_key)
 
 
 def refuse_revoked(stored_keys: Iterable[KnownKey], offered: OfferedKey, server: Server, host: str) -> None:
@@ -226,7 +226,7 @@ def unknown_key_error(offered: OfferedKey, server: Server, host: str) -> HostKey
         f"{host}: the host key of {server} is unknown. The host offers {offered.kind} {offered.fingerprint}, and "
         f"{server.key_name} is not in {files}",
         f"{_how_to_compare(offered)}. If the fingerprint matches, "
-        f"log in once with `{server.by_hand}`{or_scan}. "
+        f"log in once with `{server.ssh_command}`{or_scan}. "
         "To trust new hosts automatically, set `ssh: {host_keys: accept-new}`",
     )
 
@@ -240,7 +240,7 @@ def changed_key_error(
         f"{host}: the host key of {server} has changed: the known key is {old.kind} {fingerprint(old.blob)} "
         f"({old.file}:{old.line}), but the host offers {offered.kind} {offered.fingerprint}",
         f"an attacker may be intercepting the connection. First {_how_to_compare(offered)}. Only if that shows the offered "
-        f"fingerprint, run `ssh-keygen -R '{server.key_name}' -f {old.file}`, log in once with `{server.by_hand}`, "
+        f"fingerprint, run `ssh-keygen -R '{server.key_name}' -f {old.file}`, log in once with `{server.ssh_command}`, "
         "then run the task again",
     )
 

@@ -128,7 +128,7 @@ class SshKeys:
             blob = public_blob(path)
             if blob in agent_keys:
                 yield agent_keys.pop(blob)
-            elif path == server.required:
+            elif path == server.inventory_key:
                 yield attach_certificate(self.load(path), server)
             else:
                 key_files.append(path)
@@ -281,7 +281,7 @@ class KeyLogin:
             f"{self.host}: {self.server} requires {', '.join(methods)} to log in, but etcdctl-remote only uses keys",
             "allow login with a key alone (`PubkeyAuthentication`, `AuthenticationMethods` in its sshd_config). Or share "
             "your own login: put `ControlMaster auto`, `ControlPath ~/.ssh/%C` and `ControlPersist 1h` under `Host *` "
-            f"in ~/.ssh/config, log in once with `{self.server.by_hand}`, then run the task again",
+            f"in ~/.ssh/config, log in once with `{self.server.ssh_command}`, then run the task again",
         )
 
     def refused(self, tried: list[str], unusable: Sequence[LoginFailed] = ()) -> LoginFailed:
@@ -292,14 +292,14 @@ class KeyLogin:
         key_hint = f"{unusable[0].hint}; or " if unusable and unusable[0].hint else ""
         return LoginFailed(
             f"{self.host}: {self.server} {reason} (from {files}){unusable_reasons}",
-            f"{key_hint}try `{self.server.by_hand}`; set the user and key with "
+            f"{key_hint}try `{self.server.ssh_command}`; set the user and key with "
             "`ssh: {user: …, key: …}`, or put the key on the host with ssh-copy-id",
         )
 
 
 def unlock(server: Server, keyring: SshKeys, host: str) -> None:
     """Unlock the key that the inventory names before connecting: sshd hangs up on slow typists."""
-    path = server.required
+    path = server.inventory_key
     if path is None:
         return
     blob = public_blob(path)

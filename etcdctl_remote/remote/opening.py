@@ -82,7 +82,7 @@ def open_link(
     except Unanswered:  # no server responds, so ssh would fail too
         raise
     except (Unreachable, NoCommonAlgorithm) as error:
-        key = server.required
+        key = server.inventory_key
         if key and not may_exist(key) and public_blob(key) is None:
             raise  # the key that the inventory names is missing
         socket_or_error = _fall_back_to_ssh(login, hops, patience, error)
@@ -95,7 +95,7 @@ def open_link(
             raise no_algorithm_error(error, socket_or_error, server, host) from error
         has_locked_key = any(may_exist(path) and has_passphrase(path) for path in server.identities)
         passphrase_may_help = isinstance(error, LoginFailed) and has_locked_key and keyring.asks
-        if server.required or not passphrase_may_help:
+        if server.inventory_key or not passphrase_may_help:
             raise
     return _connect_by_paramiko(replace(login, ask=True), patience, via)
 
@@ -227,12 +227,12 @@ def no_algorithm_error(error: NoCommonAlgorithm, ssh_error: str, server: Server,
     if "Host key verification failed" in ssh_error:
         return HostKeyRefused(
             f"{host}: ssh does not trust the host key of {server}: it is unknown, or has changed",
-            f"run `{server.by_hand}` to see which. If the key has changed and the host was not reinstalled, do not "
+            f"run `{server.ssh_command}` to see which. If the key has changed and the host was not reinstalled, do not "
             "connect. Otherwise check the fingerprint on the host's console before you accept it",
         )
     return Unreachable(
         f"{host}: no common {error.setting} with {server}, which offers {', '.join(error.theirs)}; "
         f"logging in with ssh also failed: {ssh_error}",
-        f"make `{server.by_hand}` log in without a prompt. Or add a supported algorithm to `{error.setting}` in the "
+        f"make `{server.ssh_command}` log in without a prompt. Or add a supported algorithm to `{error.setting}` in the "
         f"host's sshd_config, then run `sshd -t && systemctl reload ssh` there. Supported: {', '.join(error.ours)}",
     )

@@ -67,7 +67,7 @@ def log_in_with_ssh(server: Server, hops: Sequence[Server], patience: Timeouts) 
             *_sharing_options(path, server, patience),
             *host_key_options(server, folder),
             *proxy,
-            *server.by_name,
+            *server.ssh_arguments,
         ]
         try:
             subprocess.run(  # noqa: S603 (arguments are a list, and `--` ends the options)
@@ -93,7 +93,7 @@ def open_shared_connection(server: Server, patience: Timeouts) -> socket.socket 
 
     A path that does not name the host is ignored: it could lead to any host.
     """
-    path = server.shared
+    path = server.control_path
     if path is None:
         return None
     names = (server.host, server.name_for_ssh)
@@ -110,7 +110,7 @@ def proxy_command_through(hops: Sequence[Server], folder: str) -> str:
     """Return the ProxyCommand that goes through all hops, with the inventory's settings for each."""
     *before, last = hops
     proxy = ("-o", f"ProxyCommand={proxy_command_through(before, folder)}") if before else ()
-    argv = ("ssh", *QUIET, *host_key_options(last, folder), *proxy, "-W", "[HOST]:PORT", *last.by_name)
+    argv = ("ssh", *QUIET, *host_key_options(last, folder), *proxy, "-W", "[HOST]:PORT", *last.ssh_arguments)
     # ssh expands % in a ProxyCommand. So escape each one, and only then write the tokens for host and port.
     return shlex.join(argv).replace("%", "%%").replace("[HOST]:PORT", "[%h]:%p")
 
@@ -139,7 +139,7 @@ def host_key_options(server: Server, folder: str) -> tuple[str, ...]:
     if not server.accept_new:
         return ("-o", "StrictHostKeyChecking=yes")
     accept_new = ("-o", "StrictHostKeyChecking=accept-new")
-    if server.remembered is None:  # not a read-only run
+    if server.keys_in_memory is None:  # not a read-only run
         return accept_new
     files = " ".join(literal(file) for file in (Path(folder) / "known_hosts", *server.known_hosts))
     return (*accept_new, "-o", f"UserKnownHostsFile={files}")

@@ -57,33 +57,33 @@ class Server:
     """Private keys in the order to try; those that do not exist are skipped."""
     identities_only: bool = False
     """Offer no other agent key than those of `identities`."""
-    required: Path | None = None
+    inventory_key: Path | None = None
     """The inventory's `ssh.key`: it must exist, and is tried first."""
     agent: str | None = None
     """The agent's socket; None means no agent."""
     certificates: tuple[Path, ...] = ()
     known_hosts: tuple[Path, ...] = DEFAULT_KNOWN_HOSTS
     accept_new: bool = False  # whether an unknown host key is accepted
-    remembered: list[KnownKey] | None = field(default=None, compare=False, repr=False)
+    keys_in_memory: list[KnownKey] | None = field(default=None, compare=False, repr=False)
     """Where a read-only run records new keys, instead of in a file."""
     alias: str | None = None
     """OpenSSH's HostKeyAlias: the name the host key is filed under."""
     proxy_command: str | None = None
-    source: str | None = None
+    bind_address: str | None = None
     """OpenSSH's BindAddress: the local address to connect from."""
     revocations: bool = False
     """Whether RevokedHostKeys names a file: only ssh can read each of its forms."""
-    shared: Path | None = None
+    control_path: Path | None = None
     """OpenSSH's ControlPath: the socket of a connection that the operator may have opened already."""
     options: tuple[str, ...] = field(default=(), compare=False)
     """The inventory's connection settings as ssh options, for the command that we advise."""
-    by_name: tuple[str, ...] = field(default=(), compare=False)
+    ssh_arguments: tuple[str, ...] = field(default=(), compare=False)
     """The arguments with which we run ssh: the inventory's settings, and last the host's name. ssh_config adds the rest."""
 
     @property
     def name_for_ssh(self) -> str:
         """The name that ssh looks up in its configuration, whose `HostName` may turn it into another `host`."""
-        return self.by_name[-1] if self.by_name else self.host
+        return self.ssh_arguments[-1] if self.ssh_arguments else self.host
 
     @property
     def key_name(self) -> str:
@@ -97,7 +97,7 @@ class Server:
         return self.accept_new and self.known_hosts[0] == NOWHERE
 
     @property
-    def by_hand(self) -> str:
+    def ssh_command(self) -> str:
         """The command with which the operator can try the same route."""
         alias = ("-o", f"HostKeyAlias={self.alias}") if self.alias else ()
         words = ("ssh", "-p", str(self.port), *self.options, *alias, f"{self.user}@{self.name_for_ssh}")
@@ -117,8 +117,8 @@ class Route:
 
     def with_keys_in_memory(self, keys: list[KnownKey]) -> Route:
         """The same route, with new host keys recorded in memory only."""
-        hops = tuple(replace(hop, remembered=keys) for hop in self.hops)
-        return Route(replace(self.target, remembered=keys), hops)
+        hops = tuple(replace(hop, keys_in_memory=keys) for hop in self.hops)
+        return Route(replace(self.target, keys_in_memory=keys), hops)
 
 
 def route(spec: SshSpec, host: str) -> Route:
@@ -126,8 +126,10 @@ def route(spec: SshSpec, host: str) -> Route:
     config = ask_openssh(host, spec.user, spec.port)
     target = endpoint(spec, host, config)
     if spec.key is not None:  # the host is offered only this key; a jump host gets the others too
-        arguments = ("-o", "IdentitiesOnly=yes", *target.by_name)
-        target = replace(target, identities_only=True, identities=(spec.key.expanduser(),), by_name=arguments)
+        arguments = ("-o", "IdentitiesOnly=yes", *target.ssh_arguments)
+        target = replace(
+            target, identities_only=True, identities=(spec.key.expanduser(),), ssh_arguments=arguments
+        )
     jump = spec.jump or jump_of(config, host)
     if jump:  # jump hosts replace a ProxyCommand
         target = replace(target, proxy_command=None)
@@ -152,7 +154,7 @@ def resolve_hops(spec: SshSpec, jump: Sequence[str], depth: int = 0) -> tuple[Se
             config = ask_openssh(host, user, port, "-o", "ProxyJump=none")
         hop = endpoint(replace(spec, user=user, port=port), host, config)
         proxy_command = None if servers else hop.proxy_command  # only the first server can have one
-        servers.append(replace(hop, required=None, proxy_command=proxy_command))
+        servers.append(replace(hop, inventory_key=None, proxy_command=proxy_command))
     return tuple(servers)
 
 
@@ -184,18 +186,18 @@ def endpoint(spec: SshSpec, name: str, config: SshConfig) -> Server:
         user=user,
         identities=(*identities, *identities_of(config, token_values)),
         identities_only=first_value(config, "identitiesonly") == "yes",
-        required=inventory_key,
+        inventory_key=inventory_key,
         agent=agent_of(config),
         certificates=paths_of(config, "certificatefile", token_values),
         known_hosts=known_hosts_of(spec, config, token_values),
         accept_new=accepts_new(spec, config),
         alias=alias,
         proxy_command=proxy_command or None,
-        source=first_value(config, "bindaddress"),
+        bind_address=first_value(config, "bindaddress"),
         revocations=first_value(config, "revokedhostkeys") is not None,
-        shared=next(iter(paths_of(config, "controlpath", token_values)), None),
+        control_path=next(iter(paths_of(config, "controlpath", token_values)), None),
         options=tuple(by_hand_options),
-        by_name=(*arguments, "--", name),
+        ssh_arguments=(*arguments, "--", name),
     )
 
 

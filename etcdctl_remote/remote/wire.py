@@ -103,7 +103,7 @@ def dial(server: Server, patience: Timeouts) -> socket.socket:
     """A connected byte stream to the server: direct, or by ProxyCommand."""
     if server.proxy_command:
         return start_proxy_command(server)
-    source = (server.source, 0) if server.source else None
+    source = (server.bind_address, 0) if server.bind_address else None
     connection = socket.create_connection((server.host, server.port), patience.connect, source)
     connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
     return connection
@@ -157,7 +157,7 @@ def connection_error(error: Exception, server: Server, host: str) -> Unreachable
         cause = (
             f"ProxyCommand did not connect ({'it exited before sshd sent its banner' if ended else cause})"
         )
-        hint = f"run `{server.by_hand}` to see why"
+        hint = f"run `{server.ssh_command}` to see why"
     elif "protocol banner" in cause or isinstance(error, (EOFError, ConnectionResetError)):
         cause = "the connection was accepted, then closed before sshd sent its banner"
         hint = (

@@ -40,13 +40,13 @@ class Examination:
 
     @property
     def has_unused_entries(self) -> bool:
-        return self.method().last < self.extent.reached
+        return self.method().last_index < self.extent.highest_index
 
     @property
     def rank(self) -> tuple[int, int]:
         """The term and index of the last entry that can be recovered. raft compares members by these."""
         method = self.method()
-        return self.log.term_at(method.last) or method.base.applied.term, method.last
+        return self.log.term_at(method.last_index) or method.base.applied.term, method.last_index
 
     @property
     def minor(self) -> int:
@@ -68,7 +68,7 @@ class Examination:
     def highest_revision(self) -> int:
         """Return the highest revision that a replay can reach. An entry adds at most one."""
         method = self.method()
-        requests = self.log.requests(after=method.base.applied.index, last=method.last)
+        requests = self.log.requests(after=method.base.applied.index, last=method.last_index)
         return method.base.applied.revision + sum(map(may_raise_revision, requests))
 
     def damaged_parts(self) -> list[str]:
@@ -93,7 +93,7 @@ class Examination:
 
     def later_keys(self) -> list[bytes]:
         """List the keys of the readable entries that cannot be recovered, up to `LISTED_KEYS`."""
-        requests = self.log.requests(after=self.method().last)
+        requests = self.log.requests(after=self.method().last_index)
         if self.cut_off:
             before_cut = self.cut_off.extent.stretches[0]  # the entries up to the first damage
             requests = chain(self.cut_off.requests(after=before_cut[-1]), requests)
@@ -129,7 +129,7 @@ def _doubt_first_start(findings: Examination) -> None:
     database = findings.files.database
     if method.outcome is not Outcome.EVERYTHING or method.base is not EMPTY or database is None:
         return
-    if (revision := highest_revision(database)) > method.last:
+    if (revision := highest_revision(database)) > method.last_index:
         findings.lines.append(
             f"a page of the database has revision {revision}, so this log is not its whole past"
         )
@@ -144,8 +144,8 @@ def add_backup(findings: Examination, backup: Path, sent: Sent) -> None:
 def _extent(files: MemberFiles, log: MemberLog) -> LogExtent:
     """Return how far the log reaches. A `.snap` file with a higher index shows that the log has lost its end."""
     extent = log.extent
-    if files.snapshot_index > extent.reached:
-        return replace(extent, reached=files.snapshot_index, ends_cleanly=False)
+    if files.snapshot_index > extent.highest_index:
+        return replace(extent, highest_index=files.snapshot_index, ends_cleanly=False)
     return extent
 
 
@@ -218,11 +218,11 @@ def _consider_uncut_log(findings: Examination, sent: Sent) -> None:
     original = uncut.extent
     if not original.stretches:
         return
-    present_end = findings.log.extent.reached
+    present_end = findings.log.extent.highest_index
     database_is_ahead = any(base.applied.index > present_end for base in findings.bases)
-    if database_is_ahead and original.reached > present_end:
+    if database_is_ahead and original.highest_index > present_end:
         findings.log = uncut
         findings.extent = _extent(findings.files, uncut)
-    elif original.reached > original.stretches[0][-1]:  # the original has entries after its first gap
+    elif original.highest_index > original.stretches[0][-1]:  # the original has entries after its first gap
         findings.cut_off = uncut
         findings.extent = replace(findings.extent, ends_cleanly=False)

@@ -40,7 +40,7 @@ EMPTY = Base(AppliedPosition(index=0))
 class SalvageMethod:
     outcome: Outcome
     base: Base = EMPTY
-    last: int = 0
+    last_index: int = 0
     """The last entry that the result contains."""
 
 
@@ -56,7 +56,7 @@ def choose_method(bases: Sequence[Base], log: LogExtent, *, partial: bool = Fals
     base = max(candidates, key=lambda candidate: log.end_after(candidate.applied.index))
     last = log.end_after(base.applied.index)
     # A database that is ahead of the log shows that the log has lost its end.
-    complete = log.ends_cleanly and last == log.reached
+    complete = log.ends_cleanly and last == log.highest_index
     if partial and base is EMPTY and not complete:  # the damaged database may hold far more
         return SalvageMethod(Outcome.PARTIAL)
     return SalvageMethod(Outcome.EVERYTHING if complete else Outcome.EARLIER_STATE, base, last)

@@ -131,7 +131,7 @@ def _describe_log(findings: Examination, method: SalvageMethod) -> str:
     if not extent.stretches:
         return "no entry of the log can be read" if findings.log.files else "the log is missing"
     if method.outcome is Outcome.EVERYTHING and not findings.log.first_damaged:
-        sentence = f"the log is sound up to entry {method.last}"
+        sentence = f"the log is sound up to entry {method.last_index}"
     else:
         spans = [f"{stretch[0]} to {stretch[-1]}" for stretch in extent.stretches[:5]]
         more = ", …" if len(extent.stretches) > len(spans) else ""
@@ -140,13 +140,13 @@ def _describe_log(findings: Examination, method: SalvageMethod) -> str:
         sentence += ", but does not reach back to an empty cluster"
     elif method.base is EMPTY:
         sentence += ", and reaches back to the cluster's first start"
-    elif method.outcome is Outcome.EVERYTHING and method.last > method.base.applied.index:
+    elif method.outcome is Outcome.EVERYTHING and method.last_index > method.base.applied.index:
         sentence += ", and covers the gap"
     if findings.log.first_damaged:
         sentence += f". {findings.log.first_damaged.name} is damaged"
     if findings.cut_off:
         sentence += f". etcd has cut off entries that {findings.cut_off.files[-1].name} still has"
-    elif not extent.ends_cleanly or method.last > extent.reached:
+    elif not extent.ends_cleanly or method.last_index > extent.highest_index:
         sentence += ". Its end is incomplete"
     return sentence
 
@@ -177,7 +177,7 @@ def salvage(
         requests = findings.log.requests(after=last_applied)
     else:
         replay.write_base(method.base, folder)
-        requests = findings.log.requests(after=method.base.applied.index, last=method.last)
+        requests = findings.log.requests(after=method.base.applied.index, last=method.last_index)
     with stage("replay the log in a temporary etcd", _NO_SIZE):
         replay.write_log(requests, folder)
         etcd.replay(folder)
@@ -193,7 +193,7 @@ def salvage(
         proof,
         later_keys=tuple(later_keys),
         had_all_writes=findings.is_only_member,
-        is_committed=findings.is_only_member or method.last <= committed,
+        is_committed=findings.is_only_member or method.last_index <= committed,
         lacks_v2_keys=findings.has_v2_keys,
     )
 

@@ -109,7 +109,7 @@ def backup_verify(
             verification = operation(session, stores, folder, name, everything=all_)
             if not verification.ok and session.journal:
                 session.journal.exit = 1
-    for warning in verification.silent:
+    for warning in verification.store_errors:
         out.warn(warning)
     out.result(verified_table(verification), verified_document(verification))
     if not verification.ok:
@@ -148,7 +148,7 @@ def backup_list(
     out.result(BackupsView(report), document(report))
     if metrics_file:
         write_metrics(metrics_file, report)
-    if report.silent or (check and not report.ok):  # `silent`: locations that could not be read
+    if report.store_errors or (check and not report.ok):
         raise Exit(code=1)
 
 
@@ -184,7 +184,7 @@ def backup_prune(
         to_delete = BackupsView(report, only_to_delete=True)
         if dry_run:
             out.show(to_delete)
-            result = PruneResult(deleted=(), problems=tuple(report.silent.values()))
+            result = PruneResult(deleted=(), problems=tuple(report.store_errors.values()))
         else:
             out.inform(to_delete)
             result = prune(

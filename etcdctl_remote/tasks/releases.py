@@ -38,7 +38,7 @@ def versions(context: Context, inventory: str = "", output: str = "text") -> Non
     )
     published = (
         newer_patches.PublishedPatches("")  # the release site does not matter for a distribution's packages
-        if release.distribution
+        if release.from_distribution
         else newer_patches.ask(release, report.unlisted)
     )
     screen(output).result(versions_table(report, published), versions_document(report, published))

@@ -126,7 +126,7 @@ def may(
     refuse_bad_arguments(choose_inventory(inventory), act, node)
     answer = look("may", lambda session: operation(session, act, node), inventory, output)
     screen(output).result(verdict_table(answer), verdict_document(answer))
-    if not answer.free:  # refused, or allowed only at a risk to the quorum
+    if not answer.yes_is_enough:  # refused, or allowed only at a risk to the quorum
         raise Exit(code=4)
 
 
@@ -272,7 +272,7 @@ def audit(context: Context, inventory: str = "", output: str = "text", run: str 
         chosen = history.find_run(lines, run)
         out.result(history.run_table(chosen), history.run_document(chosen))
         return
-    default_limit = None if output == "json" else history.SHOWN
+    default_limit = None if output == "json" else history.DEFAULT_RUN_COUNT
     runs, older = history.newest_runs(lines, last or default_limit, out.warn)
     out.result(history.runs_table(runs, older=older), history.runs_document(runs))
 

@@ -13,9 +13,9 @@ import os
 import re
 import zlib
 
-LARGEST = (1 << 64) - 1
+MAX_UINT64 = (1 << 64) - 1
 """etcd's largest unsigned number: ids, log indexes."""
-SIGNED = (1 << 63) - 1
+MAX_INT64 = (1 << 63) - 1
 """etcd's largest signed number: revisions, key counts, sizes."""
 LINE = 2000
 """The most characters in a line of text that is shown to a person."""
@@ -40,7 +40,7 @@ _INVISIBLE = re.compile("[\x00-\x1f\x7f-\x9f\u200b-\u200f\u2028-\u202e\u2060-\u2
 """Control characters, line separators, invisible characters, and those that change the writing direction."""
 
 
-def number(value: object, most: int = LARGEST) -> int:
+def number(value: object, most: int = MAX_UINT64) -> int:
     """Return a whole number from 0 to `most`; TypeError or ValueError on anything else."""
     if type(value) is not int:
         raise TypeError(f"{line(repr(value), 80)} is not a whole number")
@@ -49,7 +49,7 @@ def number(value: object, most: int = LARGEST) -> int:
     return value
 
 
-def digits(text: str, most: int = LARGEST) -> int:
+def digits(text: str, most: int = MAX_UINT64) -> int:
     """Read a number that is written as plain digits; ValueError on anything else."""
     if not re.fullmatch(r"[0-9]{1,20}", text):
         raise ValueError(f"{line(repr(text), 80)} is not a whole number")

@@ -24,7 +24,7 @@ from . import debian_packages, declared_clients, downloads
 NEWEST_PATRONI = "4.1.5"
 KUBERNETES = "1.34.3"
 PACKAGES = ("patroni", "postgresql", "python3-etcd", "python3-dnspython", "prometheus", "curl")
-PACE = {"ttl": 90, "loop_wait": 2, "retry_timeout": 40}
+PATRONI_TIMEOUTS = {"ttl": 90, "loop_wait": 2, "retry_timeout": 40}
 """A recovery loses the quorum for some seconds. Patroni's timeouts must outlast that, or it rightly demotes the primary."""
 KUBECTL = "curl -sfk -m 20 -H 'Authorization: Bearer lab' https://localhost:6443"
 UNITS = ("sql-writer", "sql", "kube-apiserver", "scraper")
@@ -121,7 +121,7 @@ def _configure_patroni(node, files):
         "scope": "sql",
         "name": "pg1",
         "restapi": {"listen": "127.0.0.1:8008", "connect_address": "127.0.0.1:8008"},
-        "bootstrap": {"dcs": PACE, "initdb": ["no-sync"]},
+        "bootstrap": {"dcs": PATRONI_TIMEOUTS, "initdb": ["no-sync"]},
         "postgresql": {
             **addresses,
             "bin_dir": execute(node, "echo /usr/lib/postgresql/*/bin").strip(),

@@ -37,7 +37,7 @@ def _check_run(command, done, code):
 
 def kill_after(lab, step, command):
     """Kill a task once all hosts have done the step with this title."""
-    done = drive.run(lab, "all", step, "held", *command.split(), program=killing.CUT)
+    done = drive.run(lab, "all", step, "held", *command.split(), program=killing.PROGRAM_KILLED_AT)
     assert done.code == killing.KILLED, done
 
 

@@ -20,7 +20,17 @@ MAIN = drive.PROGRAM[1:]
 """The arguments with which any Python runs the program that it has installed."""
 ETCD = "3.5.16"
 """A version of etcd that all our releases know. Debian has it, so it need not be built."""
-READING = ("plan", "status", "health", "members", "versions", "alarms", "certs", "backup.list", "audit")
+READ_ONLY_TASKS = (
+    "plan",
+    "status",
+    "health",
+    "members",
+    "versions",
+    "alarms",
+    "certs",
+    "backup.list",
+    "audit",
+)
 SLOWER = {"settings": "{heartbeat-interval: 200, election-timeout: 2000}"}
 EXIT_CASES = (
     (exit_codes.CHANGES, SLOWER, ("plan",)),
@@ -101,7 +111,7 @@ def deploy_without_restart(lab: Lab, release: Installed, folder: Path) -> None:
         drive.assert_converged(lab)
 
 
-def documents(lab: Lab, release: Installed, tasks: Sequence[str] = READING) -> dict[str, Any]:
+def documents(lab: Lab, release: Installed, tasks: Sequence[str] = READ_ONLY_TASKS) -> dict[str, Any]:
     """Return the JSON that a released version prints, by task."""
     return {task: drive.must(lab, task, "-o", "json", program=program(release)).json() for task in tasks}
 

@@ -47,7 +47,7 @@ Factory = Callable[..., Lab]
 """The fixture `lab_factory`."""
 LEAVES = ("server", "peer", "etcdctl")
 PKI = "/etc/etcd/pki/current"
-BLANK = """systemctl kill -s KILL etcd; systemctl disable -q --now etcd
+MAKE_BLANK = """systemctl kill -s KILL etcd; systemctl disable -q --now etcd
 rm -rf /etc/etcd /var/lib/etcd /etc/systemd/system/etcd.service /usr/local/bin/etcd*; systemctl daemon-reload"""
 """Makes a node look like a new machine that has the same address and the release."""
 ERROR = {"error", "error_code", "hint", "hosts", "host_codes"}
@@ -282,7 +282,7 @@ def edit_node(lab: Lab, name: str, value: str) -> None:
     lab.inventory.write_text(new, encoding="utf-8")
 
 
-def name_only(lab: Lab, *names: str) -> None:
+def list_only_nodes(lab: Lab, *names: str) -> None:
     """Replace the inventory's nodes with these nodes of the lab."""
     text = lab.inventory.read_text(encoding="utf-8")
     lines = "".join(f"  {name}: {lab.node(name).address}\n" for name in names)

@@ -23,7 +23,7 @@ class Elections:
 
     terms: frozenset[int]
     """The terms in which a leader was elected."""
-    handed: frozenset[int]
+    transferred: frozenset[int]
     """The terms that began with a leadership transfer."""
     followers: tuple[str, ...]
     """A node's name for each time that it stopped as a follower."""
@@ -31,7 +31,7 @@ class Elections:
     @property
     def without_transfer(self) -> frozenset[int]:
         """The terms that began without a transfer, as happens when a busy machine misses heartbeats."""
-        return self.terms - self.handed
+        return self.terms - self.transferred
 
 
 def elections(lab: Lab, since: float) -> Elections:

@@ -88,14 +88,14 @@ class Transcript:
     """The commands that were run, and their output."""
 
     lab: Lab
-    known: dict[str, str]
+    placeholders: dict[str, str]
     commands: list[str] = field(default_factory=list)
-    done: list[str] = field(default_factory=list)
+    succeeded: list[str] = field(default_factory=list)
     """The commands that succeeded. They are skipped when a message names them again."""
-    said: list[str] = field(default_factory=list)
+    outputs: list[str] = field(default_factory=list)
 
     def fail(self, why: str) -> AssertionError:
-        return AssertionError("\n\n".join([why, *self.said]))
+        return AssertionError("\n\n".join([why, *self.outputs]))
 
 
 def follow(lab: Lab, *first: str, limit: int = LIMIT, **placeholder_values: object) -> list[str]:
@@ -103,7 +103,7 @@ def follow(lab: Lab, *first: str, limit: int = LIMIT, **placeholder_values: obje
     transcript = Transcript(lab, {name: str(value) for name, value in placeholder_values.items()})
     message = _run(transcript, Command(shlex.join(first))) if first else _current_advice(transcript)
     while message:
-        command = next_command(message, lab, transcript.done) or _command_to_repeat(transcript, message)
+        command = next_command(message, lab, transcript.succeeded) or _command_to_repeat(transcript, message)
         if command is None:
             raise transcript.fail("the last message names no command that was not run yet")
         if len(transcript.commands) == limit:
@@ -111,9 +111,9 @@ def follow(lab: Lab, *first: str, limit: int = LIMIT, **placeholder_values: obje
         transcript.commands.append(command.text)
         message = _run(transcript, command)
         if not message:
-            transcript.done.append(command.text)
+            transcript.succeeded.append(command.text)
             message = _current_advice(transcript)
-    print(*transcript.said, sep="\n")  # shown if the test then fails
+    print(*transcript.outputs, sep="\n")  # shown if the test then fails
     return transcript.commands
 
 
@@ -143,14 +143,14 @@ def _commands(message: Iterable[str], nodes: list[str]) -> Iterator[Command]:
 def _current_advice(transcript: Transcript) -> list[str]:
     """Return the advice or error of `status`, `health` or `plan`; empty if the cluster is healthy."""
     done = drive.run(transcript.lab, "status", "-o", "json")
-    transcript.said.append(f"$ status\n{done.out[done.out.find('advice') :]}{done.err}")
+    transcript.outputs.append(f"$ status\n{done.out[done.out.find('advice') :]}{done.err}")
     if done.code:
         return error_lines(done)
     if advice := done.json()["advice"]:
         return list(advice)
     for task, next_task in (("health", "status"), ("plan", "deploy")):
         done = drive.run(transcript.lab, task)
-        transcript.said.append(f"$ {task}\n{done.out}{done.err}")
+        transcript.outputs.append(f"$ {task}\n{done.out}{done.err}")
         if done.code:
             return error_lines(done) if "error:" in done.err else [f"`{next_task}`"]
     return []
@@ -159,7 +159,7 @@ def _current_advice(transcript: Transcript) -> list[str]:
 def _run(transcript: Transcript, command: Command) -> list[str]:
     """Run an advised command. Return the lines of its error; empty if it succeeded."""
     text = command.text
-    for name, value in transcript.known.items():
+    for name, value in transcript.placeholders.items():
         text = re.sub(rf"\b{name}\b", lambda _, value=value: shlex.quote(value), text)
     if placeholders := PLACEHOLDER.findall(text):
         raise transcript.fail(f"nobody can type this: {command.text} ({', '.join(placeholders)})")
@@ -169,7 +169,7 @@ def _run(transcript: Transcript, command: Command) -> list[str]:
     if words[0] not in TASKS:
         return _run_on_host(transcript, command.host, text)
     done = run_and_confirm(transcript.lab, *words)
-    transcript.said.append(f"$ {text}\n{done.out}{done.err}")
+    transcript.outputs.append(f"$ {text}\n{done.out}{done.err}")
     return error_lines(done) if done.code else []
 
 
@@ -204,7 +204,7 @@ def _run_on_host(transcript: Transcript, host: str, text: str) -> list[str]:
         out = execute(transcript.lab.node(host), text)
     except Failed as error:
         raise transcript.fail(f"{host}: {text}: {error}") from error
-    transcript.said.append(f"{host}$ {text}\n{out}")
+    transcript.outputs.append(f"{host}$ {text}\n{out}")
     return []
 
 

@@ -18,7 +18,7 @@ from tests.journals import read, runs
 
 from . import drive
 
-CUT = (sys.executable, "-m", "tests.cluster.kill_at_step")
+PROGRAM_KILLED_AT = (sys.executable, "-m", "tests.cluster.kill_at_step")
 """The program, killed at the point that its first three arguments name: see `kill_at_step.py`."""
 KILLED = -9
 """The exit code after SIGKILL."""
@@ -27,7 +27,7 @@ _EARLY: tuple[When, ...] = ("before", "during")
 
 
 @dataclass(frozen=True)
-class Cut:
+class KillPoint:
     """A point in a plan at which a run is killed."""
 
     host: str
@@ -48,7 +48,7 @@ class Cut:
         return f"{self.when} {self.host}: {self.step}"
 
 
-def cuts(entries: tuple[dict[str, Any], ...], when: When) -> Iterator[Cut]:
+def kill_points(entries: tuple[dict[str, Any], ...], when: When) -> Iterator[KillPoint]:
     """Yield a run's kill points of one kind, from its journal entries."""
     number: dict[str, int] = {}
     hosts_not_started: set[str] = set()
@@ -58,7 +58,7 @@ def cuts(entries: tuple[dict[str, Any], ...], when: When) -> Iterator[Cut]:
         elif entry["event"] == "done":
             host = entry["host"]
             if when != "before" or host in hosts_not_started:
-                yield Cut(host, number.get(host, 0), entry["step"], when, entry["seconds"])
+                yield KillPoint(host, number.get(host, 0), entry["step"], when, entry["seconds"])
             hosts_not_started.discard(host)
             number[host] = number.get(host, 0) + 1
 
@@ -83,18 +83,18 @@ def restarts_in(stages: list[dict[str, Any]]) -> list[str]:
     return [step["host"] for steps in rolling for step in steps if step["step"] == "restart etcd"]
 
 
-def points(lab: Lab) -> list[Cut]:
+def points(lab: Lab) -> list[KillPoint]:
     """List the kill points of the newest run, as the module's docstring describes them."""
     entries = last_run(lab)
     hosts = [node.name for node in lab.nodes]
-    early = [cut for when in _EARLY for cut in cuts(entries, when) if cut.host == hosts[0]]
-    late = [cut for cut in cuts(entries, "after") if cut.host == hosts[cut.number % len(hosts)]]
+    early = [cut for when in _EARLY for cut in kill_points(entries, when) if cut.host == hosts[0]]
+    late = [cut for cut in kill_points(entries, "after") if cut.host == hosts[cut.number % len(hosts)]]
     return [*early, *late]
 
 
-def check_each(points: Sequence[Cut], check: Callable[[Cut], None]) -> None:
+def check_each(points: Sequence[KillPoint], check: Callable[[KillPoint], None]) -> None:
     """Check every point, and then fail with all errors together."""
-    errors: dict[Cut, str] = {}
+    errors: dict[KillPoint, str] = {}
     for point in points:
         try:
             check(point)
@@ -103,15 +103,15 @@ def check_each(points: Sequence[Cut], check: Callable[[Cut], None]) -> None:
     assert not errors, "\n\n".join(f"=== {point}\n{message}" for point, message in errors.items())
 
 
-def kill_deploy_at(lab: Lab, cut: Cut) -> None:
+def kill_deploy_at(lab: Lab, cut: KillPoint) -> None:
     """Run `deploy`, and kill it at this point."""
-    done = drive.run(lab, *cut.words, "deploy", "-y", program=CUT)
+    done = drive.run(lab, *cut.words, "deploy", "-y", program=PROGRAM_KILLED_AT)
     assert done.code == KILLED, done
 
 
 def kill_deploy_when_all_did(lab: Lab, step: str) -> None:
     """Run `deploy`, and kill it as soon as every host of a stage has done the step with this title."""
-    done = drive.run(lab, "all", step, "after", "deploy", "-y", program=CUT)
+    done = drive.run(lab, "all", step, "after", "deploy", "-y", program=PROGRAM_KILLED_AT)
     assert done.code == KILLED, done
 
 

@@ -23,7 +23,7 @@ from tests.journals import read
 from tests.lab import faults
 
 from . import clients, drive, short_deadlines
-from .killing import CUT, KILLED, last_run
+from .killing import KILLED, PROGRAM_KILLED_AT, last_run
 from .matrix_tasks import (
     AWAIT_ANSWER,
     TASKS,
@@ -39,7 +39,7 @@ CELL = "cell"
 """The name of the report property that carries a verdict, as JSON: task, fault, text."""
 ELECTION_TIMEOUT = 1.0
 """Seconds: etcd's election timeout in this lab."""
-STOPPED = (exit_codes.FAILED, exit_codes.UNREACHABLE, exit_codes.REFUSED)
+STOPPED_CODES = (exit_codes.FAILED, exit_codes.UNREACHABLE, exit_codes.REFUSED)
 """The exit codes of a run that met a fault: a step failed, a host is unreachable, or the gate refused."""
 LONGEST_RUN = 400
 """Seconds a run may take: it waits five minutes for a member that was restarted."""
@@ -50,11 +50,11 @@ do n=$((n+1)); [ $n -lt {LOCK_RELEASE:.0f} ] || exit 1; sleep 1; done"""
 """Waits until the lock is released, also on a host that has left the inventory. The next task would be refused otherwise."""
 EXITS = """journalctl -u etcd -o short-precise | grep -E 'systemd|panic|fatal|removed|IsLocal' | tail -n 50 | cut -c-300"""
 """Prints the lines of the journal that tell why etcd has exited."""
-PACE = 0.1
+WRITE_PAUSE = 0.1
 """Seconds between a client's writes. Each makes a new connection, and shorter gaps do not matter here."""
 BRIEF_FAULT = 5.0
 """Seconds that a transient fault lasts."""
-SERVES = """n=0; until etcdctl.sh --command-timeout=2s put probe 1 >/dev/null 2>&1
+AWAIT_WRITE = """n=0; until etcdctl.sh --command-timeout=2s put probe 1 >/dev/null 2>&1
 do n=$((n+1)); [ $n -lt 30 ] || exit 1; sleep 0.2; done"""
 
 
@@ -69,15 +69,15 @@ class Fault:
     name: str
     strike: Callable[[Lab, LabNode], None] = do_nothing
     heal: Callable[[Lab, LabNode], None] = do_nothing
-    ready: Callable[[Lab, LabNode], None] = do_nothing
+    prepare: Callable[[Lab, LabNode], None] = do_nothing
     """Prepares the lab for the fault, before the clients start writing."""
-    early: bool = False
+    before_task: bool = False
     """Whether it strikes before the task begins."""
     starts: int | None = 0
     """How many starts of the node's etcd the fault itself causes; None if that is unpredictable."""
-    parts: bool = False
+    partitions: bool = False
     """Whether it partitions the node from the others. A joining etcd then exits, and systemd restarts it."""
-    each: bool = False
+    after_each_step: bool = False
     """Whether the task is run once for each step, with a fault after that step on its host. See `STEP_FAULTS`."""
 
     def __str__(self) -> str:
@@ -91,7 +91,7 @@ class Verdict:
     task: str
     fault: str
     code: int
-    seen: str
+    details: str
     """What the operator saw; empty if the run succeeded."""
     steps: int = 0
     """How many steps the run completed under the fault."""
@@ -99,7 +99,7 @@ class Verdict:
     @property
     def text(self) -> str:
         """`completed` or `stopped`, followed by what the operator saw."""
-        return f"completed{self.seen}" if self.code == 0 else f"stopped{self.seen}"
+        return f"completed{self.details}" if self.code == 0 else f"stopped{self.details}"
 
 
 # -- faults --------------------------------------------------------------------------------
@@ -190,23 +190,28 @@ def _freeze(lab: Lab, node: LabNode) -> None:
 
 NO_FAULT = Fault("no fault")
 """Not a column of its own: `run_with_fault_after_each_step` begins with such a run."""
-PARTITIONED = Fault("2380 partitioned", _partition, _rejoin_peers, parts=True)
+PARTITIONED = Fault("2380 partitioned", _partition, _rejoin_peers, partitions=True)
 REBOOTED = Fault("node rebooted", _reboot, starts=1)
 KILLED_TOOL = Fault("kill -9")
 STEP_FAULTS = (KILLED_TOOL, Fault("cable pulled", _pull_cable, _rejoin), REBOOTED)
 """The faults that strike after a step. They take turns by step, and each task starts with a different one."""
 FAULTS = (
     Fault("SSH cut", _cut_ssh),
-    Fault("one other node down", _power_off, _power_on, early=True, starts=1),
+    Fault("one other node down", _power_off, _power_on, before_task=True, starts=1),
     REBOOTED,
-    Fault("2380 partitioned for 5 s", _partition_briefly, parts=True),
-    Fault("disk full", _fill_disk, _restore_disks, ready=_shrink_disks, starts=None),
+    Fault("2380 partitioned for 5 s", _partition_briefly, partitions=True),
+    Fault("disk full", _fill_disk, _restore_disks, prepare=_shrink_disks, starts=None),
     Fault("etcd stopped for 2 election timeouts", _freeze),
     PARTITIONED,
     Fault(
-        "disk full from the start", _fill_disk, _restore_disks, ready=_shrink_disks, early=True, starts=None
+        "disk full from the start",
+        _fill_disk,
+        _restore_disks,
+        prepare=_shrink_disks,
+        before_task=True,
+        starts=None,
     ),
-    Fault("struck after each step", each=True),
+    Fault("struck after each step", after_each_step=True),
 )
 REAL_DEADLINES = {(task, PARTITIONED.name) for task in ("restart", "rotate-certs", "defrag")}
 """One cell for each deadline that a fault outlasts. Elsewhere, the run under the fault has short deadlines."""
@@ -229,17 +234,19 @@ def clean_up(lab: Lab) -> None:
 def run_cell(lab: Lab, task: Task, fault: Fault, folder: Path, point: int | None = None) -> Verdict:
     """Run a task under a fault, optionally after step number `point`. Repair, run the task again, and check the result."""
     ensure_version(lab, task.version)
-    fault.ready(lab, lab.node(task.other))
+    fault.prepare(lab, lab.node(task.down_node))
     task.prepare(lab)
     clients.equip(lab, folder)
     starts = _clear_and_count_starts(lab)
-    with clients.writing(base(lab), folder, retry=True, pause=PACE) as logs:
+    with clients.writing(base(lab), folder, retry=True, pause=WRITE_PAUSE) as logs:
         if fault is KILLED_TOOL:
-            done = drive.run(lab, "any", str(point), "after", *task.command_line(lab), program=CUT)
+            done = drive.run(
+                lab, "any", str(point), "after", *task.command_line(lab), program=PROGRAM_KILLED_AT
+            )
             struck = ""
         else:
             done, struck = _run_under_fault(lab, task, fault, point)
-        allowed = [0] if fault is NO_FAULT else [0, *STOPPED]
+        allowed = [0] if fault is NO_FAULT else [0, *STOPPED_CODES]
         if fault is KILLED_TOOL:
             allowed.append(KILLED)
         assert done.code in allowed, done
@@ -251,12 +258,12 @@ def run_cell(lab: Lab, task: Task, fault: Fault, folder: Path, point: int | None
             assert losses == ([0] if task.disturbs else [])
 
         # The members that neither the fault nor the task has touched still accept writes, if they have a quorum.
-        if not task.thin or struck in ("", task.subject):
-            assert_serving(lab, but=(struck, task.subject, task.leaves))
+        if not task.has_bare_quorum or struck in ("", task.subject):
+            assert_serving(lab, but=(struck, task.subject, task.removed_node))
 
         # Repair the fault, and finish the task.
-        fault.heal(lab, lab.node(struck or task.other))
-        await_healthy(lab, but=(task.subject, task.leaves))
+        fault.heal(lab, lab.node(struck or task.down_node))
+        await_healthy(lab, but=(task.subject, task.removed_node))
         if done.code != 0:
             if not task.resumes:
                 _assert_no_extra_starts(lab, task, fault, starts, struck)
@@ -268,7 +275,7 @@ def run_cell(lab: Lab, task: Task, fault: Fault, folder: Path, point: int | None
     _assert_no_extra_starts(lab, task, fault, starts, struck)
     assert clients.lost_writes(inventory_lab(lab), logs) == []
     assert_same_hash(inventory_lab(lab))
-    task.settle(lab)
+    task.assert_settled(lab)
     assert drive.leftovers(lab) == []
     each(lab.nodes, lambda node: execute(node, AWAIT_UNLOCKED))
     task.undo(lab)
@@ -304,11 +311,11 @@ def run_with_fault_after_each_step(lab: Lab, task: Task, fault: Fault, folder: P
 def _run_under_fault(lab: Lab, task: Task, fault: Fault, point: int | None) -> tuple[drive.Done, str]:
     """Run a task while a fault strikes. Return the run, and the name of the struck node or an empty string."""
     words = task.command_line(lab)
-    node = lab.node(task.other)
+    node = lab.node(task.down_node)
     if fault is NO_FAULT:
         return drive.finish(drive.start(lab, *words), LONGEST_RUN), ""
     program = drive.PROGRAM if (task.name, fault.name) in REAL_DEADLINES else short_deadlines.PROGRAM
-    if fault.early:
+    if fault.before_task:
         fault.strike(lab, node)
         return drive.finish(drive.start(lab, *words, program=program), LONGEST_RUN), node.name
     journal = beside(lab.inventory)
@@ -356,7 +363,7 @@ def _clear_and_count_starts(lab: Lab) -> dict[str, int]:
 def assert_serving(lab: Lab, but: Collection[str]) -> None:
     """Assert that every node except those in `but` accepts a write."""
     members = [node for node in base(lab).nodes if node.name not in but]
-    each(members, lambda node: execute(node, SERVES))
+    each(members, lambda node: execute(node, AWAIT_WRITE))
 
 
 def assert_same_hash(lab: Lab) -> None:
@@ -379,11 +386,11 @@ def _assert_no_extra_starts(
     """
     for name, count in drive.start_counts(lab).items():
         is_struck_subject = name == struck == task.subject
-        is_exempt = is_struck_subject and (fault.starts or (fault.parts and task.begins))
+        is_exempt = is_struck_subject and (fault.starts or (fault.partitions and task.subject_starts))
         if is_exempt or fault.starts is None:
             continue
         fault_starts = fault.starts if name == struck else 0
-        subject_starts = task.begins if name == task.subject else 0
+        subject_starts = task.subject_starts if name == task.subject else 0
         assert count - before[name] <= task.restarts + fault_starts + subject_starts, (
             f"{name} was started {count - before[name]} times:\n{execute(lab.node(name), EXITS)}"
         )

@@ -11,7 +11,7 @@ from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, each
 
 from . import drive
-from .killing import CUT, KILLED
+from .killing import KILLED, PROGRAM_KILLED_AT
 
 BASE_NODES = ("n1", "n2", "n3")
 VERSION = "3.6.18"
@@ -53,21 +53,21 @@ class Task:
     """The command line of the second run; empty if it is the same."""
     undo: Callable[[Lab], None] = do_nothing
     """Returns the cluster to the converged state that `prepare` started from."""
-    other: str = "n2"
+    down_node: str = "n2"
     """The node that is down at the start of "one other node down"."""
     subject: str = ""
     """The node that the task adds or moves. It need not serve until the task is done."""
-    leaves: str = ""
+    removed_node: str = ""
     """The node that the task removes. It need not serve either."""
-    begins: int = 0
+    subject_starts: int = 0
     """How many more times the task starts `subject`."""
     version: str = VERSION
     """The version of etcd that must run before the task."""
-    thin: bool = False
+    has_bare_quorum: bool = False
     """Whether only a bare quorum serves before the task, so that no further node may be down."""
     disturbs: bool = True
     """Whether applications may notice it, so that it has a canary."""
-    settle: Callable[[Lab], None] = drive.assert_converged
+    assert_settled: Callable[[Lab], None] = drive.assert_converged
     """Asserts that nothing is left to do after it."""
 
     def command_line(self, lab: Lab, *, again: bool = False) -> tuple[str, ...]:
@@ -165,7 +165,7 @@ def _wipe_third(lab: Lab) -> None:
 def leave_learner(lab: Lab, name: str) -> None:
     """Leave a node as a running learner, by killing `add-node` after it has started etcd."""
     add_to_inventory(lab, name)
-    done = drive.run(lab, "all", "start etcd", "after", "add-node", "-y", program=CUT)
+    done = drive.run(lab, "all", "start etcd", "after", "add-node", "-y", program=PROGRAM_KILLED_AT)
     assert done.code == KILLED, done
     await_healthy(lab, but=[name])
 
@@ -259,7 +259,7 @@ TASKS = (
         step="start etcd",
         undo=_remove_fourth,
         subject="n4",
-        begins=1,
+        subject_starts=1,
     ),
     Task(
         "promote",
@@ -275,7 +275,7 @@ TASKS = (
         do_nothing,
         step="from the member list",
         undo=_add_third_again,
-        leaves="n3",
+        removed_node="n3",
     ),
     Task(
         "replace-node",
@@ -283,8 +283,8 @@ TASKS = (
         _wipe_third,
         step="start etcd",
         subject="n3",
-        begins=1,
-        thin=True,
+        subject_starts=1,
+        has_bare_quorum=True,
     ),
     Task(
         "replace-node --with",
@@ -293,8 +293,8 @@ TASKS = (
         step="start etcd",
         undo=_replace_fourth_with_third,
         subject="n4",
-        leaves="n3",
-        begins=1,
+        removed_node="n3",
+        subject_starts=1,
     ),
     Task(
         "readdress",
@@ -304,6 +304,6 @@ TASKS = (
         restarts=1,
         undo=_return_to_first_address,
         subject="n3",
-        settle=_leave_first_address,
+        assert_settled=_leave_first_address,
     ),
 )

@@ -11,7 +11,7 @@ from etcdctl_remote.pki.generation import State
 from etcdctl_remote.pki.store import Store
 
 from . import clients, drive
-from .killing import CUT, KILLED, last_run
+from .killing import KILLED, PROGRAM_KILLED_AT, last_run
 from .rotation_checks import (
     assert_no_request_repeated,
     assert_no_write_lost,
@@ -28,7 +28,7 @@ STEPS = 2 * 3 * 4 + 3
 
 def run_and_kill(lab: Lab, number: int, when: str, *words: str) -> drive.Done:
     """Run a task, and kill it at a step. The steps of all hosts are counted together."""
-    return drive.run(lab, "any", str(number), when, *words, program=CUT)
+    return drive.run(lab, "any", str(number), when, *words, program=PROGRAM_KILLED_AT)
 
 
 def kill_leaf_rotation(lab: Lab, folder: Path, pair: Pair) -> str:

@@ -197,7 +197,7 @@ class Restored:
 
     shop: Shop
     before: dict
-    said: str
+    output: str
     ended: float = field(default_factory=time.monotonic)
 
     def assert_stays(self):
@@ -209,7 +209,7 @@ class Restored:
         after = self.shop.identities()
         assert after.keys() == self.before.keys()
         replaced = {name for name, identity in self.before.items() if after[name] != identity}
-        line = "".join(re.findall("their controllers have replaced these objects: .*", self.said))
+        line = "".join(re.findall("their controllers have replaced these objects: .*", self.output))
         named = re.findall(r"(ReplicaSet|ControllerRevision)/([\w-]+)", line)
         assert replaced == {f"{kind.lower()}s/{name}" for kind, name in named}
 
@@ -221,7 +221,7 @@ class Restored:
         assert len(with_owners - replaced) >= 600
         assert self.shop.get("persistentvolumeclaims", "data-db-0")["status"]["phase"] == "Bound"
 
-        again = "with" if "Write them once more" in self.said else "without"
+        again = "with" if "Write them once more" in self.output else "without"
         return (
             f"{len(after) - len(replaced)} of {len(after)} objects have their UIDs, "
             f"{len(with_owners - replaced)} of them with owners; {again} a second write; "

@@ -27,7 +27,7 @@ from tests.contract.plain_member import running_etcd, wait_for_leader
 KINDS = ("new", "auth", "restored", "purged")
 DATABASE = "member/snap/db"
 # With these flags etcd does not commit its database, so new writes are only in the log.
-LAZY = ("--backend-batch-interval=1h", "--backend-batch-limit=100000")
+NO_COMMITS = ("--backend-batch-interval=1h", "--backend-batch-limit=100000")
 FLAGS = ("--snapshot-count=50", "--bcrypt-cost=4")
 # The numbers of these fields in etcd's protobuf message KeyValue.
 MOD_REVISION = 3
@@ -198,7 +198,7 @@ def record_history(programs, folder, kind):
         past.write(30)
         past.ask("kv/compaction", revision=past.revision - 50, physical=True)
         past.write(60)
-    with past.running(*LAZY, killed=True):
+    with past.running(*NO_COMMITS, killed=True):
         for number in range(8):
             past.ask("kv/put", **past.put(b"/last/%d" % number))
             past.record()

@@ -17,13 +17,13 @@ class Relay:
     """Forwards connections to a port of `host`. It counts the bytes sent there, or on request those received."""
 
     target: int
-    cuts: list[int] = field(default_factory=list)
+    resets_at: list[int] = field(default_factory=list)
     """The byte counts at which all connections are reset."""
-    dies: int | None = None
+    dies_at: int | None = None
     """The byte count at which all connections are reset, and new ones are refused."""
-    spoils: int | None = None
+    corrupts_at: int | None = None
     """The position of the byte that is corrupted."""
-    back: bool = False
+    counts_received: bool = False
     host: str = "127.0.0.1"
     count: int = 0
     _open: list[socket.socket] = field(default_factory=list)
@@ -50,7 +50,10 @@ class Relay:
             far = socket.create_connection((self.host, self.target))
             with self._lock:
                 self._open += [near, far]
-            for source, sink, counted in ((near, far, not self.back), (far, near, self.back)):
+            for source, sink, counted in (
+                (near, far, not self.counts_received),
+                (far, near, self.counts_received),
+            ):
                 threading.Thread(target=self._pump, args=(source, sink, counted), daemon=True).start()
 
     def _pump(self, source: socket.socket, sink: socket.socket, counted: bool) -> None:
@@ -65,15 +68,15 @@ class Relay:
         with self._lock:
             before = self.count
             self.count = self.count + len(data)
-            cut = bool(self.cuts) and self.count >= self.cuts[0]
+            cut = bool(self.resets_at) and self.count >= self.resets_at[0]
             if cut:
-                self.cuts.pop(0)
-        if self.dies is not None and self.count >= self.dies:
+                self.resets_at.pop(0)
+        if self.dies_at is not None and self.count >= self.dies_at:
             self.die()
         elif cut:
             self._reset()
-        if self.spoils is not None and before <= self.spoils < self.count:
-            at = self.spoils - before
+        if self.corrupts_at is not None and before <= self.corrupts_at < self.count:
+            at = self.corrupts_at - before
             return data[:at] + bytes([data[at] ^ 1]) + data[at + 1 :]
         return data
 

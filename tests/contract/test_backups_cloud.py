@@ -177,11 +177,11 @@ def test_upload_works_on_a_bucket_with_object_lock(
 def test_transfers_survive_dropped_connections(
     server: int, bucket: Open, source: Path, tmp_path: Path
 ) -> None:
-    upload = Relay(server, cuts=[PART // 2, 2 * PART, 4 * PART])
+    upload = Relay(server, resets_at=[PART // 2, 2 * PART, 4 * PART])
     bucket(upload.port).put(NAME, source, ignore_progress)
-    download = Relay(server, cuts=[PART // 2, 2 * PART, 4 * PART], back=True)
+    download = Relay(server, resets_at=[PART // 2, 2 * PART, 4 * PART], counts_received=True)
     bucket(download.port).get(NAME, tmp_path / "back", ignore_progress)
-    assert (upload.cuts, download.cuts) == ([], [])  # every cut has happened
+    assert (upload.resets_at, download.resets_at) == ([], [])  # every cut has happened
     assert (tmp_path / "back").read_bytes() == source.read_bytes()
 
 
@@ -190,14 +190,14 @@ def test_transfers_survive_dropped_connections(
 def test_store_outage_leaves_no_partial_file_and_a_retry_succeeds(
     server: int, bucket: Open, source: Path, tmp_path: Path
 ) -> None:
-    upload = Relay(server, dies=2 * PART)
+    upload = Relay(server, dies_at=2 * PART)
     with pytest.raises(Unreachable, match=r"cannot be .*: Connection refused"):
         bucket(upload.port, patience=QUICK).put(NAME, source, ignore_progress)
     store = bucket(server)
     assert store.sizes() == {}
     store.put(NAME, source, ignore_progress)
 
-    download = Relay(server, dies=2 * PART, back=True)
+    download = Relay(server, dies_at=2 * PART, counts_received=True)
     with pytest.raises(Unreachable):
         bucket(download.port, patience=QUICK).get(NAME, tmp_path / "back", ignore_progress)
     assert sorted(path.name for path in tmp_path.glob("*back*")) == []
@@ -207,7 +207,7 @@ def test_upload_corrupted_in_transit_fails_and_leaves_no_object(
     server: int, bucket: Open, source: Path
 ) -> None:
     """This server does not verify the upload's signature, so our own comparison must find the damage."""
-    store = bucket(Relay(server, spoils=3 * PART).port)
+    store = bucket(Relay(server, corrupts_at=3 * PART).port)
     with pytest.raises(Failed, match=f"the stored copy of {NAME} differs from the uploaded file"):
         store.put(NAME, source, ignore_progress)
     assert store.sizes() == {}

@@ -85,7 +85,7 @@ def test_healthy_member_loses_no_writes_and_canary_keys_are_removed(etcd: TlsMem
     assert report.stops == {"n1": 0.0}  # seconds of downtime
     assert report.longest_gap > 0
     assert report.election_timeout == 0.5  # as in `NODES`
-    assert etcd.left() == ["mine"]
+    assert etcd.keys_and_leases() == ["mine"]
 
 
 def test_writes_are_read_back_across_pages(etcd: TlsMember, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -174,13 +174,13 @@ def test_canary_reports_that_auth_denies_it_and_writes_nothing(etcd: TlsMember) 
 @pytest.mark.usefixtures("long_timeouts")
 def test_canary_works_with_auth_on(etcd: TlsMember) -> None:
     events: list[Event] = []
-    before = etcd.left()
+    before = etcd.keys_and_leases()
     with auth_on(etcd, "etcdctl-n1"), with_canary(etcd.session(events), RESTART_PLAN) as canary:
         await_writes(canary, count=20)
 
     report = final_report(events)
     assert (report.lost, report.stale, report.why) == (0, 0, "")
-    assert [key for key in etcd.left() if key not in before] == []
+    assert [key for key in etcd.keys_and_leases() if key not in before] == []
 
 
 @pytest.mark.usefixtures("long_timeouts")
@@ -201,7 +201,7 @@ def test_canary_does_not_delay_the_shutdown_of_a_member(etcd, monkeypatch):
     monkeypatch.setattr(operation, "FINISH_SECONDS", 0.5)  # no member is left to read from
     with with_canary(etcd.session([]), RESTART_PLAN) as canary:
         (member,) = canary._members
-        until(lambda: member.open("read"))
+        until(lambda: member.is_connected("read"))
         assert set(member._open.values()) <= used
         etcd.process.terminate()
         etcd.process.wait(PATIENCE)
@@ -214,7 +214,7 @@ def test_canary_works_without_the_gateway(programs: Release, tmp_path: Path) -> 
         events: list[Event] = []
         with with_canary(member.session(events), RESTART_PLAN) as canary:
             await_writes(canary)
-        assert (final_report(events).lost, final_report(events).why, member.left()) == (0, "", [])
+        assert (final_report(events).lost, final_report(events).why, member.keys_and_leases()) == (0, "", [])
 
 
 def test_canary_reports_a_refused_connection_without_waiting(

@@ -104,7 +104,10 @@ def observe(members):
 def logs(**ids):
     """Return a log for each node, which differs from the others only in its member ID."""
     tails = {name: Tail(term=2, index=9, state=None, end=0, crc=0, member=id) for name, id in ids.items()}
-    return {name: Survivor(name, tail, last="", written=None, size=0) for name, tail in tails.items()}
+    return {
+        name: Survivor(name, tail, last_file_name="", written=None, database_bytes=0)
+        for name, tail in tails.items()
+    }
 
 
 def compare_members(members, meanwhile=lambda: None):

@@ -186,7 +186,9 @@ def test_a_rerun_with_nothing_to_do_ends_the_pause_of_a_killed_task(cluster):
 
 
 def test_the_pause_stays_if_only_the_old_keys_of_the_primary_are_left(cluster, monkeypatch):
-    monkeypatch.setattr(resume, "PROMOTION", -3.0)  # the wait is then 3 s: three cycles of 2 s, less 3
+    monkeypatch.setattr(
+        resume, "PROMOTION_SECONDS", -3.0
+    )  # the wait is then 3 s: three cycles of 2 s, less 3
     del cluster.connected["a"]
     assert cluster.run().incomplete
     assert "no answer from a" in cluster.warnings[0]

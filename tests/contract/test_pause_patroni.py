@@ -64,7 +64,7 @@ def test_the_copy_has_patroni_paused_and_without_a_leader(version, programs, tmp
         host="n1",
         title="edit",
         snapshot=snapshot,
-        into=pause.into,
+        into=pause.edited_snapshot,
         requests=pause.requests,
         data=str(tmp_path / "data"),
         user="root",
@@ -72,7 +72,7 @@ def test_the_copy_has_patroni_paused_and_without_a_leader(version, programs, tmp
     )
     step.run(LocalHost("n1"), ignore_progress)
 
-    new = old_keys.in_file(pause.into)
+    new = old_keys.in_file(pause.edited_snapshot)
     assert next(pause.notes()).startswith("1 key with a lease")
     assert new.leased == {b"/other/leader"}
     config_and_other_keys = {
@@ -97,7 +97,7 @@ def test_a_snapshot_is_walked_once_if_only_kubernetes_has_keys_like_patronis(pro
     monkeypatch.setattr(Revisions, "__iter__", lambda revisions: walks.append(1) or walk(revisions))
     pause = Pause(old_keys.in_file(snapshot), {}, tmp_path)
     assert list(pause.requests(snapshot)) == []
-    assert pause.old.count == 5
+    assert pause.old.key_count == 5
     assert len(pause.old.leased) == 3
     assert len(walks) == 1
 

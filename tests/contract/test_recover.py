@@ -213,7 +213,7 @@ def test_recovery_works_from_a_log_with_a_snapshot_and_no_entries(survivor: Surv
     survivor.cut(log.state(term=1, vote=0, commit=index).text)
 
     tail = survivor.tail
-    assert (tail.index, tail.entries) == (index, False)
+    assert (tail.index, tail.has_entries) == (index, False)
     assert index > 0
     assert survivor.recover(tail) == all_writes
 

@@ -119,12 +119,12 @@ def test_v2_keys_are_removed_only_once_all_are_saved(start_member, tmp_path):
         etcdctl = (str(member.programs / "etcdctl"), f"--endpoints={member.url}")
         AddEntries("n1", count=3, etcdctl=etcdctl).run(local, no_progress)
         paths = Layout(data=str(member.data))
-        return read_files(local, paths.data, paths.log)
+        return read_files(local, paths.data, paths.wal_dir)
 
     def remove(keys):
         RemoveV2Keys("n1", tmp_path / "saved/keys.json", api, keys).run(local, no_progress)
 
-    assert not files().logged
+    assert not files().has_logged_requests
 
     # A removal is refused if a key was written after the keys were read.
     writes = api.writes()
@@ -146,7 +146,7 @@ def test_v2_keys_are_removed_only_once_all_are_saved(start_member, tmp_path):
         "/a b/_hidden": "1",
         "/late": "2",
     }
-    assert (api.listed(), files().logged) == ((), True)
+    assert (api.listed(), files().has_logged_requests) == ((), True)
 
     # The files also show a role of the v2 API.
     assert not files().accounts

@@ -90,7 +90,7 @@ class TlsMember:
         done = subprocess.run(run, env=env, capture_output=True, text=True, timeout=PATIENCE, check=False)
         return done.stdout if done.returncode == 0 else ""
 
-    def left(self) -> list[str]:
+    def keys_and_leases(self) -> list[str]:
         """List all keys and leases."""
         leases = json.loads(self.etcdctl("lease", "list", "-w", "json")).get("leases") or []
         return [*self.etcdctl("get", "", "--prefix", "--keys-only").split(), *map(str, leases)]

@@ -23,7 +23,7 @@ def test_cluster_grows_and_replaces_two_members_without_lost_writes(
 ) -> None:
     lab = lab_factory(nodes=4)
     drive.shorten_connect_timeout(lab)
-    drive.name_only(lab, "n1")  # the inventory lists only n1
+    drive.list_only_nodes(lab, "n1")  # the inventory lists only n1
     drive.deploy(lab)
     clients.equip(lab, tmp_path)
     with clients.writing_patiently(lab, tmp_path, pause=0.06) as logs:
@@ -36,7 +36,7 @@ def test_cluster_grows_and_replaces_two_members_without_lost_writes(
 
 def add_two_nodes(lab: Lab) -> None:
     """Add two nodes. `deploy` adds no member, and names the task that does."""
-    drive.name_only(lab, "n1", "n2", "n3")
+    drive.list_only_nodes(lab, "n1", "n2", "n3")
     drive.assert_line(drive.assert_fails(lab, exit_codes.REFUSED), "n2:", "`add-node --name n2`")
     drive.must(lab, "add-node", "-y")
     assert_members(lab, "n1", "n2", "n3")
@@ -60,7 +60,7 @@ def lose_host_and_replace(lab: Lab) -> None:
     done = drive.run(lab, "restart", "-y", "--node", "n3")
     assert done.code in (exit_codes.UNREACHABLE, exit_codes.REFUSED), done
 
-    drive.name_only(lab, "n1", "n2", "n3", "n4")
+    drive.list_only_nodes(lab, "n1", "n2", "n3", "n4")
     drive.must(lab, "replace-node", "-y", "--name", "n2", "--with", "n4", "--confirm", lab.name)
     assert_members(lab, "n1", "n3", "n4")
 

@@ -33,7 +33,7 @@ def test_recover_keeps_every_write_in_the_survivors_log(lab3: Lab, tmp_path: Pat
     clients.equip(lab3, tmp_path)
     with clients.writing(lab3, tmp_path, pause=0.0) as logs:
         each(others, faults.kill)
-        each(others, lambda node: execute(node, drive.BLANK))
+        each(others, lambda node: execute(node, drive.MAKE_BLANK))
     logged = set(map(int, execute(survivor, LIST_LOGGED_WRITES).split()))
     # The log has acknowledged writes to recover.
     assert {number for number, _ in logs["fresh"].acked} & logged

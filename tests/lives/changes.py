@@ -41,7 +41,8 @@ def _restore_is_noted(life):
     cluster = load(life.here.inventory)
     if life.attached:
         return bool(_texts(life, record.path_of(cluster, "unfinished")))
-    notes = [text.split() for text in _texts(life, cluster.paths.restore_note)]
+    # A note begins with its stamp, or with `ended` and then its stamp.
+    notes = [text.removeprefix("ended ").split() for text in _texts(life, cluster.paths.restore_note)]
     finished = {words[0] for words in notes if "done" in words}
     return bool(notes) and max(words[0] for words in notes) not in finished
 

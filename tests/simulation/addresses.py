@@ -54,7 +54,8 @@ def moved_deployment(folder: Path, monkeypatch: pytest.MonkeyPatch, size: int = 
 def change_addresses(deployment: Deployment) -> None:
     """Restart all hosts with new addresses, and update the inventory."""
     nodes = tuple(
-        replace(node, address=node.bind.replace("10.0.0.", "10.1.0.")) for node in deployment.cluster.nodes
+        replace(node, address=node.bind_address.replace("10.0.0.", "10.1.0."))
+        for node in deployment.cluster.nodes
     )
     deployment.cluster = replace(deployment.cluster, nodes=nodes)
     deployment.world.stop_all()
@@ -72,4 +73,4 @@ def readdress(deployment: Deployment, folder: Path, *, dry_run: bool = False) ->
 
 def proven_session(deployment: Deployment) -> Session:
     """Return a session in which the hosts' files have proved that they belong to this cluster."""
-    return replace(deployment.session(), access=StoreAccess(proven=True))
+    return replace(deployment.session(), access=StoreAccess(proven_by_host=True))

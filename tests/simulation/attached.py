@@ -155,7 +155,7 @@ def attached_session(cluster, world):
     cluster = replace(cluster, managed=False, cluster_id=world.marker("n1", token="").cluster_id)
     fleet = Fleet({name: AttachedHost(name, world) for name in world.machines})
     return AttachedSession(
-        cluster, fleet, journal=None, ui=UserInterface(), access=StoreAccess(ignored=True), world=world
+        cluster, fleet, journal=None, ui=UserInterface(), access=StoreAccess(ignores_store=True), world=world
     )
 
 

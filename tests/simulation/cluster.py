@@ -60,13 +60,13 @@ class ClusterWorld:
     leader: str | None = None
     steps_until_kill: int | None = None
     """How many more steps run before the program is killed; None for no kill."""
-    torn: int = 0
+    paths_removed_at_kill: int = 0
     """How many paths a `Remove` step still deletes if the program is killed during it."""
     done: list[tuple[str, str]] = field(default_factory=list)
     """The host and the title of each step that has run."""
     history: set[str] = field(default_factory=set)
     """The members that have ever had data. None of them may start as a new member again."""
-    lowest_alive: int | None = None
+    fewest_serving: int | None = None
     """The fewest serving members seen since the cluster first had a leader."""
     clock: datetime | None = None
     """The time at which certificates are validated; None if all count as valid."""
@@ -79,8 +79,8 @@ class ClusterWorld:
     """Whether etcd ignores requests to transfer the leadership."""
 
     def reset_run(self, steps_until_kill: int | None = None) -> None:
-        """Reset `lowest_alive`, and set the number of steps after which the program is killed."""
-        self.lowest_alive = None
+        """Reset `fewest_serving`, and set the number of steps after which the program is killed."""
+        self.fewest_serving = None
         self.steps_until_kill = steps_until_kill
 
     def write_files(self, name: str, files: Sequence[FileSpec]) -> None:
@@ -138,8 +138,8 @@ class ClusterWorld:
             self._note_serving(len(serving))
 
     def _note_serving(self, count: int) -> None:
-        if self.lowest_alive is None or count < self.lowest_alive:
-            self.lowest_alive = count
+        if self.fewest_serving is None or count < self.fewest_serving:
+            self.fewest_serving = count
 
     def write(self, key: str) -> None:
         """Write a key as a client, and fail if there is no quorum."""
@@ -197,7 +197,7 @@ class ClusterWorld:
         if self.steps_until_kill is not None:
             if self.steps_until_kill == 0:
                 if isinstance(step, Remove):
-                    removed_before_kill = (step.certificates, *step.paths)[: self.torn]
+                    removed_before_kill = (step.certificates, *step.paths)[: self.paths_removed_at_kill]
                     self._remove(self.machines[step.host], removed_before_kill)
                 raise Crash
             self.steps_until_kill -= 1
@@ -337,7 +337,7 @@ class ClusterWorld:
             unit=machine.unit_state(),
             data=machine.data(),
             marker=machine.marker,
-            written_by=cluster_and_member_id if machine.log is not None else None,
+            ids_in_log=cluster_and_member_id if machine.log is not None else None,
             endpoint=self._endpoint(machine, ids, has_leader) if answers else None,
             members=self._members(ids) if answers and has_leader else None,
             wire=self._wire(machine, ids) if dialled else None,

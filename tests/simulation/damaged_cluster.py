@@ -82,7 +82,7 @@ class WithFiles:
     """Adds damage to a world, and the files and revisions that its members would have."""
 
     lost: dict[str, str] = field(default_factory=dict)  # by node: "database", "log" or "host"
-    unled: set[str] = field(default_factory=set)
+    without_leader_yet: set[str] = field(default_factory=set)
     """The members that have started empty, and have had no leader since."""
     timers: dict[str, list] = field(default_factory=dict)
     """The manifests of the backups on each host."""
@@ -99,7 +99,7 @@ class WithFiles:
         base = self.bases.get(name, Base()) if place == DATA else Base()
         restored = base.keys if base.restored else ()
         log = log[len(restored) :]
-        if name in self.unled:
+        if name in self.without_leader_yet:
             birth = NEVER_HAD_LEADER
         else:
             birth = ORIGINAL_HISTORY if self.is_original_history(log) else BEGAN_AGAIN_EMPTY
@@ -129,7 +129,7 @@ class WithFiles:
         super().settle()
         for machine in self._connected_members(self.leader) if self.leader else ():
             name = machine.name
-            self.unled.discard(name)
+            self.without_leader_yet.discard(name)
             base = self.bases.get(name, Base())
             leaders_log = self.acknowledged[base.skipped :]
             has_diverged = logs[name] != leaders_log[: len(logs[name])]
@@ -159,7 +159,7 @@ class WithFiles:
             for name in [name for name, lost in self.lost.items() if lost == "host"]:
                 del self.machines[name], self.lost[name]
             self.lost.pop(step.host, None)
-            self.unled.discard(step.host)
+            self.without_leader_yet.discard(step.host)
             self.bases.pop(step.host, None)
         super()._do(step)
 
@@ -169,9 +169,9 @@ class WithFiles:
         return replace(
             host,
             data=Data.NO_LOG if lost == "log" else host.data,
-            next_start=NextStart(damaged=lost == "database"),
+            next_start=NextStart(database_damaged=lost == "database"),
             log_id=f"{self.joins[machine.name]}-0" if host.data is Data.MEMBER and lost != "log" else "",
-            scheduled=machine.name in self.timers,
+            has_backup_timer=machine.name in self.timers,
         )
 
     def _endpoint(self, machine, ids, has_leader):

@@ -129,7 +129,7 @@ class Deployment:
         return Store.beside(self.cluster)
 
     @property
-    def held(self) -> Generation:
+    def stored_certificates(self) -> Generation:
         """The certificates that the store holds now."""
         generation = self.store.load()
         assert generation
@@ -189,15 +189,15 @@ class Deployment:
         assert all(machine.log == self.world.acknowledged for machine in self.world.machines.values())
         assert not planner.plan(DesiredState(self.cluster, self.session().certs.prepare(), {}), state)
         for name, machine in self.world.machines.items():
-            for file, content in self.held.node_files(name).items():
+            for file, content in self.stored_certificates.node_files(name).items():
                 if isinstance(content, bytes):
                     assert machine.file(file) == content.decode(), f"{name}: {file}"
 
     def assert_never_disrupted(self) -> None:
         """Assert that no new connection between members would ever have failed, and that the quorum was never lost."""
         assert self.world.failed_reconnections == []
-        assert self.world.lowest_alive is not None
-        assert self.world.lowest_alive >= len(self.world.machines) // 2 + 1
+        assert self.world.fewest_serving is not None
+        assert self.world.fewest_serving >= len(self.world.machines) // 2 + 1
 
 
 def new_deployment(
@@ -256,7 +256,7 @@ def step_hosts(plan: Plan) -> list[str]:
 
 def ca_state(deployment: Deployment) -> State | None:
     """Return the phase of the CA replacement; None if none is under way."""
-    rotation = deployment.held.rotation
+    rotation = deployment.stored_certificates.rotation
     return rotation.state if rotation else None
 
 

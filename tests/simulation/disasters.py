@@ -80,7 +80,7 @@ class DisasterOperator(Operator):
             if fate is Fate.RESTORED_BY_HAND:
                 world.bases[name] = Base(tuple(machine.log), restored=True)
             if fate in (Fate.STARTED_EMPTY, Fate.RESTORED_BY_HAND):
-                world.unled.add(name)
+                world.without_leader_yet.add(name)
             if fate.started_by:
                 world.start(name)
 
@@ -133,7 +133,7 @@ class DisasterOperator(Operator):
         # Skip commands whose last word names a lost host.
         return next((each for each in commands if each.split()[-1] not in self.deployment.lost), "")
 
-    def obey(self, command):
+    def run_advised(self, command):
         """Run a task. If it refuses because of a host that is gone, take that host out of the inventory."""
         try:
             return self._run_command(command)
@@ -186,7 +186,7 @@ def _session_limited_to(hosts, session):
         def observe(self, paths=None, dials=()):
             state = super().observe(paths, dials)
             state = replace(state, hosts={name: host for name, host in state.hosts.items() if name in hosts})
-            self.contact.listening.update(state.hosts)
+            self.contact.last_seen.update(state.hosts)
             return state
 
         @property
@@ -200,7 +200,7 @@ def _session_limited_to(hosts, session):
     return LimitedSession(**{name: getattr(session, name) for name in session.__dataclass_fields__})
 
 
-def new_rescuer(installation, folder, monkeypatch):
+def new_disaster_operator(installation, folder, monkeypatch):
     """Build the cluster and its operator. Only etcd itself and the network requests of `status` are simulated."""
     deployment = new_operator(installation, folder, monkeypatch).deployment
     world = {"ours": OurWorld, "attached": TheirWorld}[installation](**vars(deployment.world))
@@ -225,7 +225,7 @@ def new_rescuer(installation, folder, monkeypatch):
     def read_database(session, node, *places):
         keys = len(world.machines[node].log or ())
         peers = frozenset(machine.peer for machine in world.machines.values())
-        return old_keys.OldKeys(revision=1 + keys, count=keys, cluster=StoredCluster(peer_urls=peers))
+        return old_keys.OldKeys(revision=1 + keys, key_count=keys, cluster=StoredCluster(peer_urls=peers))
 
     etcd = TemporaryEtcd(replay_log, prove)
     monkeypatch.setattr(damaged_members, "choose_temporary_etcd", lambda *_, dry_run: etcd)

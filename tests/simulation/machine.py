@@ -11,7 +11,7 @@ from functools import cache
 from cryptography import x509
 
 from etcdctl_remote.desired.host.identity import Identity
-from etcdctl_remote.desired.host.render import FOUNDING
+from etcdctl_remote.desired.host.render import FOUNDING_ARGUMENTS
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.observed.host.file_state import Marker, PathState
 from etcdctl_remote.observed.host.unit_state import UnitConfig, UnitState
@@ -69,7 +69,7 @@ class Machine:
         """Return a flag's value in the unit; empty if it is not there."""
         match = re.search(rf"--(?<!=--){name}=(\S+?)(?:\s|\\|$)", self.unit)
         # A founder's unit says `new` only until the host has its marker.
-        if match and self.unit.startswith(FOUNDING, match.start()):
+        if match and self.unit.startswith(FOUNDING_ARGUMENTS, match.start()):
             return "existing" if MARKER in self.paths else "new"
         return match[1] if match else ""
 
@@ -125,7 +125,7 @@ class Machine:
             etcdctl="/usr/local/bin/etcdctl",
             endpoint=self.flag("listen-client-urls").partition(",")[0],
             token=self.flag("initial-cluster-token"),
-            listed=tuple(filter(None, self.flag("initial-cluster").split(","))),
+            initial_cluster=tuple(filter(None, self.flag("initial-cluster").split(","))),
         )
 
     # -- certificates --------------------------------------------------------------------------

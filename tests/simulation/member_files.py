@@ -75,7 +75,7 @@ class MemberData:
         for index, (term, kind, data) in enumerate(self.entries, 1):
             records.append((wal.ENTRY, message({1: kind, 2: term, 3: index, 4: data})))
             if self.restored and index == len(self.founders):
-                records.append((wal.SNAPSHOT, message({1: index, 2: wal.RESTORED})))
+                records.append((wal.SNAPSHOT, message({1: index, 2: wal.RESTORED_TERM})))
         # Field 3 is the commit index.
         records.append((wal.STATE, message({1: term, 3: index - self.uncommitted})))
         content = b""

@@ -43,7 +43,7 @@ class MembershipWorld(ClusterWorld):
     roster: dict[int, MemberEntry] = field(default_factory=dict)  # the member list, by ID
     member_id_on: dict[str, int] = field(default_factory=dict)
     """The ID of the member whose data each machine has."""
-    lived: set[int] = field(default_factory=set)
+    ids_that_had_data: set[int] = field(default_factory=set)
     """The IDs of the members that have ever had data. None of them may start empty again."""
     cluster: int = 0  # the cluster's ID
     most_learners: int = 0  # the most learners that the list has had at once
@@ -66,7 +66,7 @@ class MembershipWorld(ClusterWorld):
             id = member_id([machine.peer], machine.flag("initial-cluster-token"))
             self.roster[id] = MemberEntry(id, machine.name, machine.peer)
             self.member_id_on[machine.name] = id
-            self.lived.add(id)
+            self.ids_that_had_data.add(id)
         self.cluster = cluster_id(list(self.roster))
 
     def entry(self, name: str) -> MemberEntry | None:
@@ -167,10 +167,10 @@ class MembershipWorld(ClusterWorld):
         own_entry = next(
             e for e in self.roster.values() if e.peer == machine.flag("initial-advertise-peer-urls")
         )
-        assert own_entry.id not in self.lived, f"{machine.name}: a member begins a second time"
+        assert own_entry.id not in self.ids_that_had_data, f"{machine.name}: a member begins a second time"
         identity = machine.paths["/etc/etcd/identity"].text or ""
         assert Identity.decode(identity.encode()).member_id == f"{own_entry.id:x}"
-        self.lived.add(own_entry.id)
+        self.ids_that_had_data.add(own_entry.id)
         self.member_id_on[machine.name] = own_entry.id
         machine.log = []
 
@@ -247,10 +247,10 @@ class MembershipWorld(ClusterWorld):
         if not self.roster:
             return host
         host = replace(host, halting=machine.halting)
-        if host.written_by:  # a new peer URL changes no ID in a log
-            _, id_from_peer_url = host.written_by
+        if host.ids_in_log:  # a new peer URL changes no ID in a log
+            _, id_from_peer_url = host.ids_in_log
             member = self.member_id_on.get(machine.name, id_from_peer_url)
-            host = replace(host, written_by=(self.cluster, member))
+            host = replace(host, ids_in_log=(self.cluster, member))
         leader = self.entry(self.leader) if self.leader else None
         if host.endpoint and own_entry:
             leader_id = leader.id if leader and host.endpoint.leader else 0

@@ -108,7 +108,10 @@ def first_logs(state):
     # Three entries, one for each founder.
     tail = Tail(term=1, index=3, state=HardState(term=1, commit=3), end=100, crc=0, member=1)
     names = (name for name in state.installed if state.hosts[name].data is Data.MEMBER)
-    return {name: Survivor(name, tail, FIRST_FILE, written=datetime.now(UTC), size=1000) for name in names}
+    return {
+        name: Survivor(name, tail, FIRST_FILE, written=datetime.now(UTC), database_bytes=1000)
+        for name in names
+    }
 
 
 def failed_site(folder, monkeypatch) -> Terminal:

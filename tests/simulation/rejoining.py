@@ -60,7 +60,7 @@ class RejoinWorld(MembershipWorld):
             unit=replace(host.unit, flags=(f"--initial-cluster={name}={machine.peer}",)),
             paths={path: file for path, file in host.paths.items() if path == Layout.PENDING_CHANGE},
             marker=None if machine.log is None else self.marker(name),
-            written_by=None if machine.log is None else (self.cluster, self.member_id_on[name]),
+            ids_in_log=None if machine.log is None else (self.cluster, self.member_id_on[name]),
             own_members=host.members or (),
         )
         if not (name in self.alone and machine.running):
@@ -128,8 +128,8 @@ class RejoinWorld(MembershipWorld):
         assert sorted(urls) == sorted(entry.peer for entry in self.roster.values()), "member count is unequal"
         entry = next(entry for entry in self.roster.values() if entry.peer == machine.peer)
         assert entry.learner
-        assert entry.id not in self.lived, "a member begins a second time"
-        self.lived.add(entry.id)
+        assert entry.id not in self.ids_that_had_data, "a member begins a second time"
+        self.ids_that_had_data.add(entry.id)
         entry.started = True
         entry.name = machine.name
         self.received[machine.name] = entry.id

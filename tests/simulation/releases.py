@@ -55,7 +55,7 @@ class ReleaseWorld(ClusterWorld):
     """The release that each member was last started with."""
     agreed: str = ""
     """The cluster version, such as `3.6`."""
-    looks_to_agree: int = 0
+    observations_until_agreed: int = 0
     """How many observations pass before the cluster version rises. A real etcd needs some seconds."""
     downgrade: str = ""  # the target of an enabled downgrade, such as `3.5`; empty if there is none
     unread: set[str] = field(default_factory=set)
@@ -66,9 +66,9 @@ class ReleaseWorld(ClusterWorld):
     """Members whose databases still list learners that 3.5 has promoted. etcd 3.6 does not start on such a database."""
     broken: set[tuple[str, str]] = field(default_factory=set)
     """Pairs of a node and a release. That release exits at once on that node's data."""
-    poison: str = "--none"
+    fatal_flag: str = "--none"
     """A flag that every release accepts, but that makes etcd exit on real data."""
-    mute: bool = False
+    skips_snapshots: bool = False
     """Whether members fail to write a snapshot when it is due."""
     snapshots: list[str] = field(default_factory=list)
     ends: list[str] = field(default_factory=list)
@@ -85,16 +85,16 @@ class ReleaseWorld(ClusterWorld):
             self.settle()
             return
         old = self.runs.get(name, new)
-        is_early_3_5 = old.line == "3.5" and old < Version(3, 5, 32)
-        assert not (new.line == "3.6" and is_early_3_5), "members get lost"
+        is_early_3_5 = old.minor_version == "3.5" and old < Version(3, 5, 32)
+        assert not (new.minor_version == "3.6" and is_early_3_5), "members get lost"
         assert not (self.downgrade and machine.log in (None, [])), (
             "etcd: incompatible with current running cluster"
         )
         self.runs[name] = new
-        self.agreed = self.agreed or new.line
-        if new.line in ("3.4", "3.5"):
+        self.agreed = self.agreed or new.minor_version
+        if new.minor_version in ("3.4", "3.5"):
             self.unread |= set(self.machines)
-        if new.line == "3.5":
+        if new.minor_version == "3.5":
             self.learners.add(name)
         super().start(name)
 
@@ -103,8 +103,8 @@ class ReleaseWorld(ClusterWorld):
             return "there is no such program"
         if (name, str(new)) in self.broken:
             return "it is broken"
-        if self.poison in machine.unit:
-            return f"{self.poison} is too much for this host"
+        if self.fatal_flag in machine.unit:
+            return f"{self.fatal_flag} is too much for this host"
         unknown = [flag for flag in _flags(machine) if not settings.flags()[flag].known_to(new)]
         if unknown:
             return f"unknown flags {unknown}"
@@ -114,9 +114,9 @@ class ReleaseWorld(ClusterWorld):
             return f"two lines above the cluster version {self.agreed}"
         if new.minor >= 6 and name in self.v2:
             return "v2 data"
-        if new.line == "3.6" and name in self.learners:
+        if new.minor_version == "3.6" and name in self.learners:
             return "too many learner members in cluster"
-        crashes = new.line == "3.7" and new.patch < 4 and name in self.unread
+        crashes = new.minor_version == "3.7" and new.patch < 4 and name in self.unread
         return "unmarshal should never fail" if crashes else ""
 
     @staticmethod
@@ -130,13 +130,13 @@ class ReleaseWorld(ClusterWorld):
         alive = {machine.name for machine in self.members() if machine.ready}
         if alive != self.listed() or not self.agreed:
             return
-        low = min(self.runs[name] for name in alive).line
-        high = max(self.runs[name] for name in alive).line
+        low = min(self.runs[name] for name in alive).minor_version
+        high = max(self.runs[name] for name in alive).minor_version
         if self.downgrade == high:  # every member runs the target, so the downgrade has ended
             self.downgrade = ""
         if not self.downgrade and low > self.agreed:
-            self.looks_to_agree -= 1
-            if self.looks_to_agree < 0:
+            self.observations_until_agreed -= 1
+            if self.observations_until_agreed < 0:
                 self.agreed = low
 
     def _do(self, step: Step) -> None:
@@ -174,7 +174,7 @@ class ReleaseWorld(ClusterWorld):
                 self.learners.clear()
             case AwaitSnapshot():
                 assert step.host not in self.unread, "no snapshot ever came"
-                if self.mute:
+                if self.skips_snapshots:
                     raise CommandFailed(step.host, str(step), 1, "no snapshot within 15 s")
 
     # -- what an observation sees --------------------------------------------------------------

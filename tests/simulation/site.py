@@ -98,7 +98,7 @@ class SiteWorld(ClusterWorld):
                 super()._do(step)
 
     def _host(self, machine, dialled):
-        host = replace(super()._host(machine, dialled), scheduled=has_timer(machine))
+        host = replace(super()._host(machine, dialled), has_backup_timer=has_timer(machine))
         accounts = accounts_in(machine.log)
         # With auth on, a member denies the requests of a host whose certificate is not that of a root user.
         needs_root = host.endpoint and accounts.enabled

@@ -11,7 +11,7 @@ from etcdctl_remote.desired.host.spec import FileSpec
 from etcdctl_remote.etcd_files.wal import HardState, Tail
 from etcdctl_remote.observed.host.file_state import PathState
 from etcdctl_remote.observed.state import ClusterState, Data
-from etcdctl_remote.operations.backups.surviving_logs import FIRST_FILE, RESTORED, Survivor
+from etcdctl_remote.operations.backups.surviving_logs import FIRST_FILE, RESTORED_TERM, Survivor
 from etcdctl_remote.plan.step import Step
 from etcdctl_remote.plan.steps.data import ASIDE
 from etcdctl_remote.plan.steps.edit_snapshot import EditSnapshot
@@ -59,7 +59,7 @@ class SnapshotWorld(ClusterWorld):
             if host.data is Data.MEMBER and host.installed:
                 token, log = self.data_at(name, host.installed.data)
                 # Restored data stays in the term RESTORED until its first election.
-                term = self.terms.get(token, RESTORED) if token else 2
+                term = self.terms.get(token, RESTORED_TERM) if token else 2
                 tail = Tail(
                     term=term,
                     index=8 + len(log or ()),
@@ -70,7 +70,9 @@ class SnapshotWorld(ClusterWorld):
                     cluster=hash(token) & 0xFFFF,
                     restored=bool(token),
                 )
-                survivors[name] = Survivor(name, tail, FIRST_FILE, written=datetime.now(UTC), size=1000)
+                survivors[name] = Survivor(
+                    name, tail, FIRST_FILE, written=datetime.now(UTC), database_bytes=1000
+                )
         return survivors
 
     def holds(self) -> list[list[str] | None]:

@@ -208,7 +208,7 @@ def _connect_hosts(terminal: Terminal, patch) -> None:
     def observe(observer, paths=None, dials=()):
         state = terminal.world.observe(paths or {}, dials)
         hosts = {name: state.hosts[name] for name in observer.fleet.hosts}
-        observer.contact.listening.update(hosts)
+        observer.contact.last_seen.update(hosts)
         return observer._with_markers(observer._cluster_state(hosts, {}, state.taken_at))
 
     def observe_owners(session, timeout):

@@ -115,8 +115,8 @@ class Live:
         if not keep_on_screen:
             self._finish_stage()
         self._screen.transient = not keep_on_screen
-        self._output.above = None
-        self._output.leave = None
+        self._output.print_above = None
+        self._output.release_terminal = None
         self._screen.stop()
         self._while_open.close()
         self._screen = self._new_screen()
@@ -143,8 +143,8 @@ class Live:
         if not self._screen.is_started:
             self._while_open.enter_context(SIGN_OF_LIFE.hidden(self._output.stderr))
         self._screen.start()
-        self._output.above = self._print_above
-        self._output.leave = self.leave
+        self._output.print_above = self._print_above
+        self._output.release_terminal = self.leave
 
     def _record(self, event: Event) -> None:
         now = self._monotonic()

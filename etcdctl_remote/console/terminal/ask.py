@@ -20,7 +20,7 @@ class TerminalAsker:
 
     output: Output
     stdin: TextIO = field(default_factory=lambda: sys.stdin)
-    hidden: Callable[[str], str] = getpass.getpass
+    read_without_echo: Callable[[str], str] = getpass.getpass
 
     @property
     def present(self) -> bool:
@@ -56,7 +56,7 @@ class TerminalAsker:
         self._require_terminal(prompt, hint)
         try:
             with SIGN_OF_LIFE.hidden(self.output.stderr):
-                return Secret(self.hidden(f"{one_line(prompt)}: ").encode())
+                return Secret(self.read_without_echo(f"{one_line(prompt)}: ").encode())
         except EOFError:
             raise UsageError(f"{one_line(prompt)}: nothing was typed", hint) from None
 
@@ -69,8 +69,8 @@ class TerminalAsker:
 
     def _release_terminal(self) -> None:
         """Make a live display release the terminal for a question."""
-        if self.output.leave:
-            self.output.leave()
+        if self.output.release_terminal:
+            self.output.release_terminal()
 
     def _answer(self, prompt: str) -> str:
         """Read a line. The end of input (Ctrl-D) counts as an empty line."""

@@ -29,7 +29,7 @@ class ProblemView:
 def show(output: Output, problem: Problem) -> None:
     """Write the failure to standard error and, with JSON, also as the run's document."""
     output.inform(ProblemView(problem))
-    if output.format == "json" and not output.documented:
+    if output.format == "json" and not output.json_written:
         with suppress(Failed, SystemExit):  # if this write fails, the error was already shown above
             output.result("", document(problem))
 

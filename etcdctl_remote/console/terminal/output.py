@@ -125,11 +125,11 @@ class Output:
     stderr: TextIO = field(default_factory=lambda: sys.stderr)
     environ: Mapping[str, str] = field(default_factory=lambda: os.environ)
     commands: Commands = field(default_factory=Commands)
-    above: Callable[[str], None] | None = None
+    print_above: Callable[[str], None] | None = None
     """Set while a live display owns the terminal: prints a line above it."""
-    leave: Callable[[], None] | None = None
+    release_terminal: Callable[[], None] | None = None
     """Set while a live display owns the terminal: makes it release the terminal for a question."""
-    documented: bool = False
+    json_written: bool = False
     _lock: threading.RLock = field(default_factory=threading.RLock, repr=False)
 
     @property
@@ -176,10 +176,10 @@ class Output:
 
         A run writes only one document. A later result is shown as text on standard error.
         """
-        if self.format == "text" or self.documented:
+        if self.format == "text" or self.json_written:
             self.show(content)
             return
-        self.documented = True
+        self.json_written = True
         document = redact_all(self.commands.all_with_inventory(document))
         self._put(self.stdout, escape_controls(json.dumps(document, indent=2, ensure_ascii=False)))
 
@@ -196,8 +196,8 @@ class Output:
     def _put(self, stream: TextIO, text: str) -> None:
         """Write text whose logins are already redacted."""
         with self._lock, SIGN_OF_LIFE.hidden(stream):
-            if self.above and is_terminal(stream, self.environ):
-                self.above(text)
+            if self.print_above and is_terminal(stream, self.environ):
+                self.print_above(text)
             elif stream is self.stderr:
                 _write_note(stream, text)
             else:

@@ -16,7 +16,7 @@ def alarms_table(alarms: Alarms) -> Table:
             Cell(alarm.kind, "red"),
             Cell(alarm.fix, "yellow"),
         )
-        for alarm in alarms.standing
+        for alarm in alarms.active
     )
     after = () if rows else (Cell("no alarm is active", "green"),)
     unknown = Cell("the alarms are unknown: no member responds; see `status`", "red")
@@ -35,6 +35,6 @@ def alarms_document(alarms: Alarms) -> dict[str, object]:
                 "alarm": alarm.kind,
                 "fix": alarm.fix,
             }
-            for alarm in alarms.standing
+            for alarm in alarms.active
         ],
     }

@@ -20,8 +20,8 @@ _OUTCOMES = {  # by exit code
     5: "changes found",
     130: "interrupted",
 }
-OLDER = "there are older runs: `--last N` lists more of them"
-SHOWN = 20
+OLDER_RUNS_NOTE = "there are older runs: `--last N` lists more of them"
+DEFAULT_RUN_COUNT = 20
 _MODE_FLAGS = "undo", "ca"
 """Flags that turn a task into a different operation."""
 UNFINISHED = "unfinished"
@@ -36,7 +36,7 @@ class Run:
     at: str = ""
     who: str = ""
     task: str = ""
-    asked: str = ""
+    task_with_mode: str = ""
     """The task, with any flag of `_MODE_FLAGS`: `restore --undo`."""
     outcome: str = UNFINISHED
     steps: int = 0  # those that succeeded
@@ -72,7 +72,7 @@ def _run(run_entries: Sequence[Entry]) -> Run:
         at=run_entries[0].get("at") or "",
         who=start.get("who") or "",
         task=start.get("task") or "",
-        asked=_task_with_mode(start),
+        task_with_mode=_task_with_mode(start),
         outcome=_outcome(end),
         steps=sum(entry["event"] == "done" for entry in run_entries),
         message=(end or {}).get("message") or "",
@@ -108,14 +108,14 @@ def find_run(lines: Iterable[str], id: str) -> Run:
 def runs_table(runs: Iterable[Run], *, older: bool = False) -> Table:
     """Show one row for each run, the newest last. With `older`, say that there are older runs."""
     rows = tuple(
-        (run.id, _short_time(run.at), run.who, run.asked, _outcome_cell(run.outcome), str(run.steps))
+        (run.id, _short_time(run.at), run.who, run.task_with_mode, _outcome_cell(run.outcome), str(run.steps))
         for run in runs
     )
     headings = ("RUN", "WHEN", "USER", "TASK", "OUTCOME", ">STEPS")
     after = () if rows else (Cell("no runs yet", "dim"),)
     optional = (">STEPS", "WHEN")  # a run's id begins with its time
     if older:
-        after = (Cell(OLDER, "dim"),)
+        after = (Cell(OLDER_RUNS_NOTE, "dim"),)
     return Table(headings, rows, after=after, optional=optional)
 
 
@@ -140,7 +140,7 @@ def _summary(run: Run) -> dict[str, object]:
         "at": run.at,
         "who": run.who,
         "task": run.task,
-        "asked": run.asked,
+        "asked": run.task_with_mode,
         "outcome": run.outcome,
         "steps": run.steps,
         "message": run.message,
@@ -151,7 +151,7 @@ def _summary(run: Run) -> dict[str, object]:
 def run_table(run: Run) -> Table:
     """Show what one run did, entry by entry."""
     rows = tuple(_row(entry) for entry in run.entries)
-    head = f"{run.asked or 'a task'} by {run.who or 'an unknown user'}, {run.outcome}, {run.steps} steps done"
+    head = f"{run.task_with_mode or 'a task'} by {run.who or 'an unknown user'}, {run.outcome}, {run.steps} steps done"
     return Table(("WHEN", "WHERE", "WHAT"), rows, before=(Cell(f"run {run.id}: {head}", "bold"),))
 
 

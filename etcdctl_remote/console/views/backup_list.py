@@ -35,7 +35,7 @@ class BackupsView:
         return "\n\n".join(self._location_table(place).text(paint, width) for place in places)
 
     def _location_table(self, place: StoreListing) -> Table:
-        listed_at = self.report.taken
+        listed_at = self.report.read_at
         rows: list[tuple[Cell | str, ...]]
         after: tuple[Cell, ...]
         optional: tuple[str, ...] = ()
@@ -96,7 +96,7 @@ def _remarks(report: Listings, place: StoreListing) -> Iterator[Cell]:
     for decision in place.verdicts:
         if why := decision.ahead or decision.manifest.objection:
             yield Cell(f"does not count: {decision.manifest.name}: {why}", "yellow")
-    for warning in place.fewer_keys(report.taken).values():
+    for warning in place.fewer_keys(report.read_at).values():
         yield Cell(warning, "yellow")
     yield Cell(verdict(report, place), "red" if report.late(place) else "green")
 
@@ -121,7 +121,7 @@ def _describe_doubts(place: StoreListing) -> str:
     text = f"cannot verify the origin of {', '.join(names[:MAX_NAMED_UNVERIFIED])}{rest}"
     if not place.unproven:  # there is no key to check signatures with, so these backups still count
         return text
-    doubt_is_newest = place.drilled and max(place.unproven) > place.drilled.name
+    doubt_is_newest = place.newest_drilled and max(place.unproven) > place.newest_drilled.name
     refused = "; `latest` is refused while such a backup is the newest" if doubt_is_newest else ""
     return f"does not count: {text}{refused}"
 
@@ -135,17 +135,17 @@ def verdict(report: Listings, place: StoreListing) -> str:
             f"the newest drilled backup was saved by etcd {place.too_new.version}, and the inventory's older version "
             "cannot restore it: run `backup`"
         )
-    if place.drilled is None:
+    if place.newest_drilled is None:
         signed = " signed with this cluster's key" if place.unproven else ""
         return f"there is no drilled backup{signed} (maximum age: {age(report.max_age)})"
-    backup_age = age(report.taken - place.drilled.taken_at)
+    backup_age = age(report.read_at - place.newest_drilled.taken_at)
     return f"newest drilled backup is {backup_age} old (maximum age: {age(report.max_age)})"
 
 
 def document(report: Listings) -> dict[str, object]:
     return {
         "cluster": report.cluster,
-        "at": report.taken.isoformat(),
+        "at": report.read_at.isoformat(),
         "max_age_seconds": int(report.max_age.total_seconds()),
         "well": report.ok,
         "stores": [_store_document(report, place) for place in report.places],
@@ -160,7 +160,7 @@ def _store_document(report: Listings, place: StoreListing) -> dict[str, object]:
         "late": report.late(place),
         "verdict": verdict(report, place),
         "backups": [_backup_document(decision, place) for decision in place.verdicts],
-        "fewer_keys": place.fewer_keys(report.taken),
+        "fewer_keys": place.fewer_keys(report.read_at),
         "unknown": dict(place.listing.unknown),
         "hidden": [
             {"name": backup.name, "size": backup.size, "undelete": backup.command} for backup in place.hidden

@@ -36,7 +36,7 @@ def saved_text(backup: SavedBackup) -> str:
         lines.append(drill.said)
     if manifest.pki:
         lines.append(f"the certificate store is included, as {manifest.pki}")
-    places = [f"stored in {place}" for place in backup.stored] or ["not stored: there is no new backup"]
+    places = [f"stored in {place}" for place in backup.stored_in] or ["not stored: there is no new backup"]
     new_folders = [
         f"created the folder {place}; if you expected a disk or share there, it is not mounted"
         for place in backup.created_folders
@@ -56,7 +56,7 @@ def saved_document(backup: SavedBackup) -> dict[str, object]:
     """Return the manifest, and where the backup is stored."""
     return {
         **manifest_document(backup.manifest),
-        "stored": list(backup.stored),
+        "stored": list(backup.stored_in),
         "new_folders": list(backup.created_folders),
         "problems": list(backup.problems),
         "problem_codes": [problem.code for problem in backup.problems],
@@ -99,7 +99,7 @@ def verified_document(verification: Verification) -> dict[str, object]:
             }
             for backup in verification.backups
         ],
-        "silent": list(verification.silent),
+        "silent": list(verification.store_errors),
     }
 
 

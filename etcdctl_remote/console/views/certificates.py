@@ -70,7 +70,7 @@ class CertificatesView:
     def _closing_lines(self) -> Iterable[Cell]:
         if self.limit is not None:
             yield from _failure_lines(self.report, self.limit)
-        if first := self.report.first:
+        if first := self.report.first_to_expire:
             yield Cell(_first_to_expire(first), _style(first.verdict))
 
 
@@ -222,7 +222,7 @@ def _first_to_expire(row: Row) -> str:
 
 def document(report: CertReport, limit: timedelta | None = None) -> dict[str, object]:
     """Return the JSON shape of `certs`: every certificate at every place; null means not seen."""
-    first = report.first
+    first = report.first_to_expire
     return {
         "cluster": report.cluster,
         "taken": report.taken.isoformat(timespec="seconds"),

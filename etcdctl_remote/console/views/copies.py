@@ -41,7 +41,7 @@ def _listed_copies(history: CopyHistory) -> Iterator[DataCopy]:
 def _row(ranking: CopyRanking, history: CopyHistory, copy: DataCopy, number: int) -> tuple[Cell | str, ...]:
     letter = ascii_uppercase[number % len(ascii_uppercase)] if len(ranking.histories) > 1 else ""
     mark = ""
-    if copy is history.best and history in ranking.candidates and copy.side != AFTER_LOSS:
+    if copy is history.best and history in ranking.candidates and copy.history_label != AFTER_LOSS:
         mark = "best" if ranking.best else f"best of {letter}"  # without a best copy, the operator chooses
     return (
         copy.name,
@@ -64,7 +64,7 @@ def copies_document(ranking: CopyRanking) -> list[dict[str, object]]:
             "written_at": copy.written.isoformat(timespec="seconds") if copy.written else None,
             "condition": copy.condition,
             "usable": copy.usable,
-            "best": copy is ranking.best and copy.side != AFTER_LOSS,
+            "best": copy is ranking.best and copy.history_label != AFTER_LOSS,
         }
         for number, history in enumerate(ranking.histories, 1)
         for copy in history.copies

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 
-from ...operations.diagnose.diagnose import APART, Findings
+from ...operations.diagnose.diagnose import SAMPLE_SECONDS, Findings
 from ...operations.diagnose.rules import RULES
 from ...values.quantities import age, seconds
 from ..terminal.clean import one_line
@@ -44,13 +44,16 @@ class DiagnosisView:
         evidence = self.findings.evidence
         for cause in self.findings.causes:
             sign = cause.sign  # the measurement that shows the cause; its `at` is None while the cause lasts
-            when = "now" if sign.at is None else f"until {_span(evidence.now - sign.at)} ago"
-            head = paint(f"{cause.node}: {cause.rule.title}, {when}", "red" if sign.at is None else "yellow")
+            when = "now" if sign.ended_at is None else f"until {_span(evidence.now - sign.ended_at)} ago"
+            head = paint(
+                f"{cause.node}: {cause.rule.title}, {when}", "red" if sign.ended_at is None else "yellow"
+            )
             yield f"{head}\n  {one_line(sign.numbers)}\n  → {one_line(sign.help)}"
         if not self.findings.causes:
             nodes = ", ".join(member.node for member in evidence.members)
             yield (
-                f"{paint('no cause found', 'bold')} in the logs of {nodes}, or in {APART} s of their metrics and hosts\n"
+                f"{paint('no cause found', 'bold')} in the logs of {nodes}, or in {SAMPLE_SECONDS} s of their "
+                "metrics and hosts\n"
                 f"  looked for: {'; '.join(rule.title for rule in RULES)}\n"
                 "  → most causes show only while they last: run it again then"
             )
@@ -74,7 +77,7 @@ def document(findings: Findings) -> dict[str, object]:
                 "cause": cause.rule.title,
                 "evidence": cause.sign.numbers,
                 "help": cause.sign.help,
-                "until": cause.sign.at and _time(cause.sign.at).isoformat(timespec="seconds"),
+                "until": cause.sign.ended_at and _time(cause.sign.ended_at).isoformat(timespec="seconds"),
             }
             for cause in findings.causes
         ],

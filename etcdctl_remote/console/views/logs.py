@@ -20,7 +20,7 @@ from ..terminal.style import Paint, node_colours, plain
 
 WINDOW = 0.3
 """Seconds for which followed entries are collected before they are sorted; longer would feel like lag."""
-TICK = 16
+WINDOWS_PER_TICK = 16
 """`--follow` writes its counts of repeated messages after this many periods of `WINDOW`: about five seconds."""
 REPEAT_AFTER_MESSAGES = 100
 REPEAT_AFTER_MINUTES = 10
@@ -79,7 +79,7 @@ def follow(
     """Merge followed journals until all have ended. `warn` is called for each one that fails.
 
     What arrives within one `WINDOW` comes out in time order. The readers are daemon threads: they end with
-    their streams, which their owner closes. `tick` is called every `TICK` windows, also when nothing arrives.
+    their streams, which their owner closes. `tick` is called every `WINDOWS_PER_TICK` windows, also when nothing arrives.
     """
     arrived: queue.Queue[_Item] = queue.Queue()
     for node, stream in streams.items():
@@ -95,7 +95,7 @@ def follow(
         for why in filter(None, ends):
             warn(why)
         windows += 1
-        if windows % TICK == 0:
+        if windows % WINDOWS_PER_TICK == 0:
             tick()
 
 

@@ -59,7 +59,7 @@ def _cells(summary: Summary) -> list[Cell]:
     if backups and backups.age is not None:
         backup = Cell(age(backups.age), "" if backups.ok else "yellow")
     else:
-        backup = Cell("none" if backups and not backups.silent else "?", "yellow")
+        backup = Cell("none" if backups and not backups.store_errors else "?", "yellow")
     return [
         name,
         Cell(status.state, STATE_COLOURS[status.state]),

@@ -36,7 +36,7 @@ def _ignored_manifests(report: ScheduleReport) -> Iterator[Cell]:
 
 
 def _outdated_scripts(report: ScheduleReport) -> Iterator[Cell]:
-    if outdated := [node.node for node in report.reports.values() if not node.current]:
+    if outdated := [node.node for node in report.reports.values() if not node.script_is_current]:
         yield Cell(
             f"{', '.join(outdated)}: the backup script is not from this version of etcdctl-remote, so some backups may be "
             "skipped; run `backup.schedule` to update it",
@@ -54,7 +54,7 @@ def _row(node: OnNode) -> tuple[Cell | str, ...]:
         f"{len(node.backups)}{invalid}",
         size(sum(backup.size for backup in node.backups)),
         _timestamp(node.backups[-1].taken_at) if node.backups else "-",
-        _timestamp(node.next) if node.waits else Cell("its timer is off", "red"),
+        _timestamp(node.next_run_at) if node.timer_is_on else Cell("its timer is off", "red"),
         Cell(f"FAILED ({node.result}): {last_run}", "red") if node.failed else last_run,
     )
 
@@ -101,9 +101,9 @@ def schedule_document(report: ScheduleReport) -> dict[str, object]:
 def _node_document(node: OnNode) -> dict[str, object]:
     return {
         "node": node.node,
-        "scheduled": node.schedule is not None and node.waits,
-        "current": node.current,
-        "next": node.next and node.next.isoformat(),
+        "scheduled": node.schedule is not None and node.timer_is_on,
+        "current": node.script_is_current,
+        "next": node.next_run_at and node.next_run_at.isoformat(),
         "last": {
             "result": node.result,
             "said": node.last_line,

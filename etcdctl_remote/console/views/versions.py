@@ -19,8 +19,7 @@ def versions_table(report: Versions, site: PublishedPatches) -> Table:
         rows.append(
             (
                 node.name,
-                # `odd` is a version that is not X.Y.Z, such as a release candidate.
-                Cell(str(node.runs or node.odd or "-"), "" if runs_wanted else "yellow"),
+                Cell(str(node.runs or node.unreleased or "-"), "" if runs_wanted else "yellow"),
                 str(report.wanted),
                 Cell(node.error, "red"),
             )
@@ -45,7 +44,7 @@ def _advisory_lines(report: Versions) -> list[Cell]:
     lines = [
         Cell(
             f"{hit.advisory.name}: {hit.advisory.what} ({', '.join(hit.nodes)}; "
-            f"{f'fixed in {hit.fixed}' if hit.fixed else 'no fix'}; {hit.advisory.source})",
+            f"{f'fixed in {hit.nearest_fix}' if hit.nearest_fix else 'no fix'}; {hit.advisory.source})",
             "red" if hit.advisory.security else "yellow",
         )
         for hit in report.hits
@@ -54,14 +53,18 @@ def _advisory_lines(report: Versions) -> list[Cell]:
         Cell(f"etcd {version} is newer than the built-in list, so its problems are not known", "yellow")
         for version in report.unlisted
     ]
-    if not lines and not any(node.odd for node in report.nodes):
+    if not lines and not any(node.unreleased for node in report.nodes):
         lines.append(Cell("no advisory in the built-in list affects this cluster", "green"))
     return lines
 
 
 def _newer_patch_lines(site: PublishedPatches) -> Iterator[Cell]:
     for version in site.newer:
-        needs = "" if version.line in versions.minor_versions() else ", and it needs a newer etcdctl-remote"
+        needs = (
+            ""
+            if version.minor_version in versions.minor_versions()
+            else ", and it needs a newer etcdctl-remote"
+        )
         yield Cell(
             f"{site.url} has etcd {version}: it may fix problems that the built-in list lacks{needs}",
             "yellow",
@@ -75,7 +78,7 @@ def _newer_patch_lines(site: PublishedPatches) -> Iterator[Cell]:
 def versions_document(report: Versions, site: PublishedPatches) -> dict[str, object]:
     nodes = []
     for node in report.nodes:
-        fields = {"node": node.name, "runs": str(node.runs or node.odd) or None, "error": node.error}
+        fields = {"node": node.name, "runs": str(node.runs or node.unreleased) or None, "error": node.error}
         if node.offer:
             fields |= {"offered": node.offer.version or None, "package": node.offer.build or None}
         nodes.append(fields)
@@ -83,12 +86,12 @@ def versions_document(report: Versions, site: PublishedPatches) -> dict[str, obj
         "cluster": report.cluster,
         "wanted": str(report.wanted),
         "nodes": nodes,
-        "newest": {version.line: str(version) for version in report.newest},
+        "newest": {version.minor_version: str(version) for version in report.newest},
         "table_date": report.date,
         "newer_than_table": list(map(str, report.unlisted)),
         "published": {
             "url": site.url,
-            "newer": {version.line: str(version) for version in site.newer},
+            "newer": {version.minor_version: str(version) for version in site.newer},
             "error": site.error,
         },
         "advisories": [
@@ -99,7 +102,7 @@ def versions_document(report: Versions, site: PublishedPatches) -> dict[str, obj
                 "nodes": list(hit.nodes),
                 "ranges": [list(pair) for pair in hit.advisory.ranges],
                 "fixed": list(hit.advisory.fixed),
-                "nearest": hit.fixed or None,
+                "nearest": hit.nearest_fix or None,
                 "source": hit.advisory.source,
             }
             for hit in report.hits

@@ -12,7 +12,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from datetime import UTC, datetime
 
-from ...operations.watch.timeline import STEP, STEPS, MemberNow
+from ...operations.watch.timeline import GRAPH_POINTS, SECONDS_PER_POINT, MemberNow
 from ...operations.watch.watch import Watch
 from ...values.quantities import age, size
 from ..terminal.clean import one_line
@@ -67,9 +67,9 @@ def frame(watch: Watch, paint: Paint, width: int) -> list[str]:
     advice = "" if current.state == "healthy" else "; `status` says what helps"
     narrowest_table = _table(current.members, MIN_GRAPH_POINTS).text(plain)
     spare = width - 1 - max(map(len, narrowest_table.splitlines()), default=0)
-    points = min(STEPS, MIN_GRAPH_POINTS + max(0, spare // 2))  # two graphs share the spare width
+    points = min(GRAPH_POINTS, MIN_GRAPH_POINTS + max(0, spare // 2))  # two graphs share the spare width
     table = _table(current.members, points).text(paint, width - 1)
-    legend = f"TREND draws the column to its left over the last {points * STEP} s; a dot is no reading."
+    legend = f"TREND draws the column to its left over the last {points * SECONDS_PER_POINT} s; a dot is no reading."
     failing = [member for member in current.members if member.error]
     events = reversed(watch.timeline.events)
     lines = [
@@ -95,11 +95,13 @@ def _summary_line(watch: Watch, paint: Paint) -> str:
     if days is not None:
         parts.append(paint(f"certificates: {days} days left", "red" if days < 30 else ""))
     if backups and backups.age is not None:
-        backup_age = backups.age + (datetime.now(UTC) - backups.taken)
+        backup_age = backups.age + (datetime.now(UTC) - backups.read_at)
         late = "" if backups.ok else "; see `backup.list`"
         parts.append(paint(f"last backup: {age(backup_age)} ago{late}", "yellow" if late else ""))
     elif backups:
-        parts.append(paint("backups cannot be read" if backups.silent else "no tested backup", "yellow"))
+        parts.append(
+            paint("backups cannot be read" if backups.store_errors else "no tested backup", "yellow")
+        )
     return ", ".join(parts)
 
 

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from ..inventory.model import Version
-from .advisory_table import ADVISORIES, HIDDEN, KILLED, Advisory
+from .advisory_table import ADVISORIES, HIDDEN_STATUS_BUG, KILLED_DEFRAG_BUG, Advisory
 
 
 def why_avoid(version: Version) -> str:
@@ -14,28 +14,28 @@ def why_avoid(version: Version) -> str:
     reasons = [
         f"{advisory.what} ({advisory.name})"
         for advisory in ADVISORIES
-        if advisory.avoid and advisory.hits(version)
+        if advisory.avoid and advisory.affects(version)
     ]
     return f"etcd {version} should be avoided: {'; '.join(reasons)}" if reasons else ""
 
 
 def has_problem(name: str, version: Version) -> bool:
-    return any(advisory.name == name and advisory.hits(version) for advisory in ADVISORIES)
+    return any(advisory.name == name and advisory.affects(version) for advisory in ADVISORIES)
 
 
 def hides_status(version: Version) -> bool:
     """Whether a version denies `endpoint status` to users without the root role when auth is enabled."""
-    return has_problem(HIDDEN, version)
+    return has_problem(HIDDEN_STATUS_BUG, version)
 
 
 def diverges_when_killed(version: Version) -> bool:
     """Whether a member of this version may diverge if it is killed during a defragmentation."""
-    return has_problem(KILLED, version)
+    return has_problem(KILLED_DEFRAG_BUG, version)
 
 
 def known_issues(version: Version) -> tuple[str, ...]:
     """List a version's problems that are no reason to avoid it, each with its fix, security first."""
-    hits = [advisory for advisory in ADVISORIES if advisory.hits(version) and not advisory.avoid]
+    hits = [advisory for advisory in ADVISORIES if advisory.affects(version) and not advisory.avoid]
     return tuple(
         f"known issue in etcd {version}: {advisory.what} ({advisory.name}{_fixed_in(advisory.nearest_fix(version))})"
         for advisory in sorted(hits, key=lambda advisory: not advisory.security)
@@ -52,7 +52,7 @@ class Hit:
 
     advisory: Advisory
     nodes: tuple[str, ...]
-    fixed: str
+    nearest_fix: str
     """The nearest release without the problem; empty if there is none."""
 
 
@@ -60,7 +60,7 @@ def find_hits(running: Mapping[str, Version]) -> tuple[Hit, ...]:
     """List the advisories that affect the running versions, with their nodes, security first."""
     hits = []
     for advisory in sorted(ADVISORIES, key=lambda advisory: not advisory.security):
-        if nodes := tuple(name for name, version in sorted(running.items()) if advisory.hits(version)):
+        if nodes := tuple(name for name, version in sorted(running.items()) if advisory.affects(version)):
             oldest = min(running[name] for name in nodes)
             hits.append(Hit(advisory, nodes, advisory.nearest_fix(oldest)))
     return tuple(hits)

@@ -13,10 +13,10 @@ from ..inventory.model import Version
 
 END_OF_3_4 = "3.4.99"  # ends a range if 3.4 never got the fix
 # The names of the advisories that other code asks about:
-HIDDEN = "#21815"
-KILLED = "#14685"
-UNSYNCED = "defrag rename"
-OLD_LOG = "3.5 log entries"
+HIDDEN_STATUS_BUG = "#21815"
+KILLED_DEFRAG_BUG = "#14685"
+UNSYNCED_DEFRAG_BUG = "defrag rename"
+OLD_LOG_CRASH_BUG = "3.5 log entries"
 
 
 @dataclass(frozen=True)
@@ -35,13 +35,13 @@ class Advisory:
     avoid: bool = False
     """Whether an inventory that asks for an affected version gets a warning that names this problem."""
 
-    def hits(self, version: Version) -> bool:
+    def affects(self, version: Version) -> bool:
         return any(Version.parse(low) <= version <= Version.parse(high) for low, high in self.ranges)
 
     def nearest_fix(self, version: Version) -> str:
         """Name the nearest release without the problem; empty if there is none."""
         later = [Version.parse(text) for text in self.fixed if Version.parse(text) > version]
-        same_minor = [fix for fix in later if fix.line == version.line]
+        same_minor = [fix for fix in later if fix.minor_version == version.minor_version]
         return str(min(same_minor or later)) if later else ""
 
 
@@ -73,7 +73,7 @@ ADVISORIES: tuple[Advisory, ...] = (
         avoid=True,
     ),
     _bug(
-        KILLED,
+        KILLED_DEFRAG_BUG,
         "revisions can diverge if a member is killed during a defragmentation",
         "3.5.0-3.5.5",
         "3.5.6",
@@ -145,7 +145,7 @@ ADVISORIES: tuple[Advisory, ...] = (
         avoid=True,
     ),
     _bug(
-        HIDDEN,
+        HIDDEN_STATUS_BUG,
         "`endpoint status` needs the root role if authentication is enabled",
         f"3.4.42-{END_OF_3_4} 3.5.28-3.5.31 3.6.0-3.6.11",
         "3.5.32 3.6.12",
@@ -177,14 +177,14 @@ ADVISORIES: tuple[Advisory, ...] = (
         "etcd's source, processMessages",
     ),
     _bug(
-        OLD_LOG,
+        OLD_LOG_CRASH_BUG,
         "etcd crashes at start if its log still has entries of 3.5; etcdctl-remote avoids this when it changes the version",
         "3.7.0-3.7.3",
         "3.7.4",
         "etcd's source, legacyv2",
     ),
     _bug(
-        UNSYNCED,
+        UNSYNCED_DEFRAG_BUG,
         "a crash of the host after a defragmentation can bring back the old database; `defrag` syncs the directory, "
         "but etcdctl does not",
         f"3.4.0-{END_OF_3_4} 3.5.0-3.5.36 3.6.0-3.6.17 3.7.0-3.7.4",

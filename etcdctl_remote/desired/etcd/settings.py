@@ -35,13 +35,16 @@ class Flag:
 
     name: str
     kind: str  # the type of its value: a key of `KINDS`, or else such as `text`, `list` or `gates`
-    lines: Mapping[str, int]  # by minor version, the first patch that has the flag: {"3.4": 10}
+    first_patches: Mapping[str, int]  # by minor version, the first patch that has the flag: {"3.4": 10}
     becomes: str | None = None  # the flag that replaces it in later versions
     gate: str | None = None  # the feature gate that replaces it in later versions
     choices: tuple[str, ...] = ()
 
     def known_to(self, version: Version) -> bool:
-        return version.line in self.lines and version.patch >= self.lines[version.line]
+        return (
+            version.minor_version in self.first_patches
+            and version.patch >= self.first_patches[version.minor_version]
+        )
 
 
 @dataclass(frozen=True)
@@ -61,7 +64,7 @@ def flags() -> dict[str, Flag]:
         table[name] = Flag(
             name,
             kind=entry["kind"],
-            lines=entry["lines"],
+            first_patches=entry["lines"],
             becomes=entry.get("becomes"),
             gate=entry.get("gate"),
             choices=tuple(entry.get("choices", ())),
@@ -71,7 +74,7 @@ def flags() -> dict[str, Flag]:
 
 def gates(version: Version) -> tuple[str, ...]:
     """List the feature gates of this release; none before 3.6."""
-    return tuple(versions.table()["gates"].get(version.line, ()))
+    return tuple(versions.table()["gates"].get(version.minor_version, ()))
 
 
 def flag_names(version: Version) -> tuple[str, ...]:
@@ -260,7 +263,7 @@ def _check_value(flag: Flag, value: Value, version: Version) -> Iterator[Complai
     elif flag.name == "auth-token" and not TOKEN.fullmatch(text):
         expected = "simple, or jwt,pub-key=FILE,priv-key=FILE,sign-method=METHOD"
         yield Complaint(flag.name, f"`auth-token` is {text!r}; expected {expected}")
-    elif flag.name == "logger" and text == "capnslog" and version.line != "3.4":
+    elif flag.name == "logger" and text == "capnslog" and version.minor_version != "3.4":
         yield Complaint(flag.name, "capnslog was removed in 3.5; expected zap")
     elif flag.name == "quota-backend-bytes" and re.search("[KMG]B$", as_text(value), re.I):
         warning = f"{value} is {text} bytes; for binary units, as in etcd's manual, write GiB or MiB"
@@ -298,17 +301,17 @@ def _check_gates(value: Value, version: Version) -> Iterator[Complaint]:
     for gate, state in split_gates(value).items():
         if gate not in known_gates:
             hint = did_you_mean(gate, known_gates, f"one of {', '.join(known_gates)}")
-            yield Complaint(GATES, f"etcd {version.line} has no feature gate `{gate}`; {hint}")
+            yield Complaint(GATES, f"etcd {version.minor_version} has no feature gate `{gate}`; {hint}")
         elif state not in ("true", "false"):
             yield Complaint(GATES, f"feature gate `{gate}` is {state!r}; expected true or false")
 
 
 def _why_absent(flag: Flag, version: Version) -> str:
     """Say why this version does not have the flag: it was removed earlier, or added later."""
-    minors = [minor for minor in versions.minor_versions() if minor in flag.lines]
-    if version.line in flag.lines:
-        first_patch = flag.lines[version.line]
-        return f"`{flag.name}` needs etcd {version.line}.{first_patch} or newer, not {version}"
+    minors = [minor for minor in versions.minor_versions() if minor in flag.first_patches]
+    if version.minor_version in flag.first_patches:
+        first_patch = flag.first_patches[version.minor_version]
+        return f"`{flag.name}` needs etcd {version.minor_version}.{first_patch} or newer, not {version}"
     if earlier := [minor for minor in minors if Version.parse(f"{minor}.0") < version]:
         instead = f"use `{flag.becomes}` instead" if flag.becomes else "remove it"
         return f"`{flag.name}` was removed in etcd {versions.next_minor(earlier[-1])}; {instead}"

@@ -56,11 +56,11 @@ def find_upgrade_path(
     lowest = min(running.values())
     highest = max(running.values())
     _refuse_unknown_minors(running)
-    same_minor = target.line == highest.line
+    same_minor = target.minor_version == highest.minor_version
     if target < highest and not (back and same_minor):
         raise Refused(
             f"{_members_on(running, highest)}, and {target} is older; nothing was changed",
-            f"run `downgrade --to {target if same_minor else target.line}`",
+            f"run `downgrade --to {target if same_minor else target.minor_version}`",
         )
     if back and target > highest:
         raise Refused(
@@ -70,24 +70,24 @@ def find_upgrade_path(
     if lowest == highest == target:
         return ()
     minors = versions.minor_versions()
-    between = minors[minors.index(lowest.line) + 1 : minors.index(target.line)]
+    between = minors[minors.index(lowest.minor_version) + 1 : minors.index(target.minor_version)]
     _refuse_too_far_apart(running, lowest, highest)
     stops = [*_required_patch(lowest, highest, target)]
     for minor in between:
         newest_patch = versions.newest(minor)
         # A member may already run a patch that is newer than our table.
-        stops.append(max(newest_patch, highest) if minor == highest.line else newest_patch)
+        stops.append(max(newest_patch, highest) if minor == highest.minor_version else newest_patch)
     return (*stops, target)
 
 
 def intermediates(running: Mapping[str, Version], stops: Sequence[Version]) -> dict[Version, str]:
     """Map each intermediate version to the reason why it is needed."""
-    first_minor = min(running.values()).line
+    first_minor = min(running.values()).minor_version
     return {stop: _why_needed(stop, first_minor) for stop in stops[:-1]}
 
 
 def _why_needed(stop: Version, first_minor: str) -> str:
-    if stop.line != first_minor:
+    if stop.minor_version != first_minor:
         return "etcd upgrades one minor version at a time"
     floor, why = FLOORS[first_minor]
     return f"every member must run {floor} or newer before the next minor version: {why}"
@@ -95,18 +95,18 @@ def _why_needed(stop: Version, first_minor: str) -> str:
 
 def _required_patch(lowest: Version, highest: Version, target: Version) -> tuple[Version, ...]:
     """Return the patch to run first, if a member is too old to go to the next minor version."""
-    if lowest.line == target.line or not _is_below_floor(lowest):
+    if lowest.minor_version == target.minor_version or not _is_below_floor(lowest):
         return ()
-    if highest.line != lowest.line:  # `_refuse_too_far_apart` refuses this mix
+    if highest.minor_version != lowest.minor_version:  # `_refuse_too_far_apart` refuses this mix
         return ()
-    return (max(versions.newest(lowest.line), highest),)
+    return (max(versions.newest(lowest.minor_version), highest),)
 
 
 def _is_below_floor(version: Version) -> bool:
     """Whether a patch is too old to run beside the next minor version."""
-    if version.line not in FLOORS:
+    if version.minor_version not in FLOORS:
         return False
-    floor, _ = FLOORS[version.line]
+    floor, _ = FLOORS[version.minor_version]
     return version < Version.parse(floor)
 
 
@@ -114,7 +114,7 @@ def _refuse_unknown_minors(running: Mapping[str, Version]) -> None:
     unknown = {
         node: f"runs etcd {version}, a minor version that etcdctl-remote does not know"
         for node, version in running.items()
-        if version.line not in versions.minor_versions()
+        if version.minor_version not in versions.minor_versions()
     }
     if unknown:
         hint = f"known minor versions: {', '.join(versions.minor_versions())}"
@@ -124,22 +124,22 @@ def _refuse_unknown_minors(running: Mapping[str, Version]) -> None:
 def _refuse_too_far_apart(running: Mapping[str, Version], lowest: Version, highest: Version) -> None:
     """Refuse a mix of versions from which no upgrade is safe."""
     minors = versions.minor_versions()
-    distance = minors.index(highest.line) - minors.index(lowest.line)
+    distance = minors.index(highest.minor_version) - minors.index(lowest.minor_version)
     by_node = {node: f"runs etcd {version}" for node, version in sorted(running.items())}
     if distance > 1:
-        newest_allowed = minors[minors.index(lowest.line) + 1]
+        newest_allowed = minors[minors.index(lowest.minor_version) + 1]
         raise Refused(
             f"the members are {distance} minor versions apart, but etcd allows only one; nothing was changed",
             f"undo the manual version change by hand, so that no member is newer than {newest_allowed}",
             by_node,
         )
-    floor, why = FLOORS.get(lowest.line, ("0.0.0", ""))
+    floor, why = FLOORS.get(lowest.minor_version, ("0.0.0", ""))
     if distance == 1 and lowest < Version.parse(floor):
         raise Refused(
-            f"an upgrade to {highest.line} was started too early: a member runs {lowest} and must run {floor} first; "
-            "nothing was changed",
-            f"{why}. While the cluster version is still {lowest.line}, roll the members on {highest.line} back to "
-            f"{versions.newest(lowest.line)} by hand, then upgrade again",
+            f"an upgrade to {highest.minor_version} was started too early: a member runs {lowest} and must run {floor} "
+            "first; nothing was changed",
+            f"{why}. While the cluster version is still {lowest.minor_version}, roll the members on "
+            f"{highest.minor_version} back to {versions.newest(lowest.minor_version)} by hand, then upgrade again",
             by_node,
         )
 
@@ -150,35 +150,40 @@ def check_downgrade(running: Mapping[str, Version], target: Version) -> bool:
     minors = versions.minor_versions()
     lowest = min(running.values())
     highest = max(running.values())
-    distance = minors.index(highest.line) - minors.index(target.line)
-    if minors.index(lowest.line) < minors.index(target.line):
+    distance = minors.index(highest.minor_version) - minors.index(target.minor_version)
+    if minors.index(lowest.minor_version) < minors.index(target.minor_version):
         raise Refused(
-            f"{_members_on(running, lowest)}, so going to {target.line} is an upgrade",
+            f"{_members_on(running, lowest)}, so going to {target.minor_version} is an upgrade",
             f"run `upgrade --to {target}`",
         )
     if distance > 1:
         raise Refused(
             f"{_members_on(running, highest)}, and etcd downgrades one minor version at a time; nothing was changed",
-            f"run `downgrade --to {minors[minors.index(highest.line) - 1]}` first",
+            f"run `downgrade --to {minors[minors.index(highest.minor_version) - 1]}` first",
         )
-    if distance == 1 and lowest.line != target.line:  # the downgrade has not begun on any member
+    if (
+        distance == 1 and lowest.minor_version != target.minor_version
+    ):  # the downgrade has not begun on any member
         _refuse_3_4(target)
     # A target below the floor is allowed only if a member already runs it.
     if distance == 1 and _is_below_floor(target) and target not in running.values():
         raise Refused(
             f"{_members_on(running, highest)}, and {target} is too old to run beside it; nothing was changed",
-            f"run `downgrade --to {target.line}`, then `downgrade --to {target}`",
+            f"run `downgrade --to {target.minor_version}`, then `downgrade --to {target}`",
         )
     return distance == 1
 
 
 def downgrade_patch(running: Mapping[str, Version], newest: Version) -> Version:
     """Return the patch to downgrade to: the one that members still run, or else the newest known."""
-    return max((version for version in running.values() if version.line == newest.line), default=newest)
+    return max(
+        (version for version in running.values() if version.minor_version == newest.minor_version),
+        default=newest,
+    )
 
 
 def _refuse_3_4(target: Version) -> None:
-    if target.line == "3.4":
+    if target.minor_version == "3.4":
         raise Refused(
             "a downgrade from 3.5 to 3.4 is not supported, because etcdctl cannot start one; nothing was changed",
             "stay on 3.5, or follow etcd's manual procedure, which needs 3.4.32 or newer with "

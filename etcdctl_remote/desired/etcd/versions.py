@@ -15,7 +15,7 @@ from typing import Any
 from ..inventory.model import Version
 from .advisory_table import ADVISORIES
 
-SAFE: dict[str, str] = {"3.5": "3.5.37", "3.6": "3.6.18", "3.7": "3.7.1"}
+FIRST_SAFE_PATCH: dict[str, str] = {"3.5": "3.5.37", "3.6": "3.6.18", "3.7": "3.7.1"}
 """The first patch of each maintained minor version without a known vulnerability."""
 
 
@@ -45,7 +45,7 @@ def date() -> str:
 
 def is_listed(version: Version) -> bool:
     """Whether the table covers a version. Nothing is known about a newer one."""
-    return version.line in minor_versions() and version <= newest(version.line)
+    return version.minor_version in minor_versions() and version <= newest(version.minor_version)
 
 
 def parse_known(text: str) -> Version:
@@ -60,8 +60,8 @@ def parse_known(text: str) -> Version:
         else:
             message = f"{text!r} is not a version number; expected X.Y.Z, for example {newest_patches}"
         raise ValueError(message) from None
-    if version.line not in minor_versions():
-        raise ValueError(f"etcd {version.line} is not known; expected one of {newest_patches}")
+    if version.minor_version not in minor_versions():
+        raise ValueError(f"etcd {version.minor_version} is not known; expected one of {newest_patches}")
     return version
 
 
@@ -77,11 +77,13 @@ def advice(version: Version) -> tuple[str, ...]:
     reasons = [
         f"etcd {version}: {advisory.what} ({advisory.name})"
         for advisory in ADVISORIES
-        if advisory.avoid and advisory.hits(version)
+        if advisory.avoid and advisory.affects(version)
     ]
-    safe = SAFE.get(version.line)
+    safe = FIRST_SAFE_PATCH.get(version.minor_version)
     if safe is None:
-        reasons.append(f"etcd {version.line} gets no more fixes; {newest(version.line)} was its last version")
+        reasons.append(
+            f"etcd {version.minor_version} gets no more fixes; {newest(version.minor_version)} was its last version"
+        )
     elif version < Version.parse(safe):
         reasons.append(f"etcd {version} has known vulnerabilities; use {safe} or newer")
     return tuple(reasons)

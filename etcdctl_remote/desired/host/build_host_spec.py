@@ -47,7 +47,7 @@ def host_spec(cluster: ClusterSpec, node: NodeSpec, membership: Membership, plat
     """Say what `node` should look like; the same input gives the same bytes."""
     all_flags = flags(cluster, node, membership)
     pki = membership.pki
-    start_digest = digest(cluster, all_flags, pki, platform.dropins, platform.build)
+    start_digest = digest(cluster, all_flags, pki, platform.dropins_hash, platform.build)
     unit = render.unit(cluster, all_flags, start_digest, platform)
     paths = cluster.paths
     group = cluster.user
@@ -77,7 +77,7 @@ def host_spec(cluster: ClusterSpec, node: NodeSpec, membership: Membership, plat
         links=links,
         digest=start_digest,
         flags=lasting_flags,
-        stock=not platform.dropins and not is_customised(cluster, node),
+        has_default_unit=not platform.dropins_hash and not is_customised(cluster, node),
     )
 
 
@@ -110,7 +110,7 @@ def flags(cluster: ClusterSpec, node: NodeSpec, membership: Membership) -> dict[
     if cluster.tls.peers != "off":
         owned |= _tls_flags(node, prefix="peer-", stem=f"{pki}/peer", ca=f"{pki}/peer-ca.crt")
     if cluster.paths.wal:
-        owned["wal-dir"] = cluster.paths.log
+        owned["wal-dir"] = cluster.paths.wal_dir
     if metrics := listeners.metrics_urls(cluster, node):
         owned["listen-metrics-urls"] = ",".join(metrics)
     # etcd refuses all connections while a configured revocation list is missing. Only the flags are in
@@ -165,7 +165,7 @@ def generation(pki: Pki) -> str:
 
 def programs(version: Version) -> tuple[str, ...]:
     """List the binaries of a version; etcdutl was added in 3.5."""
-    return ("etcd", "etcdctl") if version.line == "3.4" else ("etcd", "etcdctl", "etcdutl")
+    return ("etcd", "etcdctl") if version.minor_version == "3.4" else ("etcd", "etcdctl", "etcdutl")
 
 
 def root_key(cluster: ClusterSpec, pki: Pki) -> str:

@@ -15,16 +15,16 @@ from ..inventory.value_checks import OWN_ADDRESS, is_loopback
 
 def loopback(node: NodeSpec) -> str:
     """Return a loopback address of the node's own IP version. The host may lack the other one, and etcd would fail."""
-    if is_loopback(node.bind):
-        return node.bind
-    return "::1" if ":" in node.bind else "127.0.0.1"
+    if is_loopback(node.bind_address):
+        return node.bind_address
+    return "::1" if ":" in node.bind_address else "127.0.0.1"
 
 
 def client_urls(cluster: ClusterSpec, node: NodeSpec) -> tuple[str, ...]:
     """Return the URLs for clients, by default the node's address and the loopback. Our scripts ask the first."""
     entries = cluster.listen.client or (
         OWN_ADDRESS,
-        f"[{loopback(node)}]" if ":" in node.bind else loopback(node),
+        f"[{loopback(node)}]" if ":" in node.bind_address else loopback(node),
     )
     urls: list[str] = []
     if cluster.tls.clients != "off":
@@ -55,6 +55,6 @@ def metrics_urls(cluster: ClusterSpec, node: NodeSpec) -> tuple[str, ...]:
 def _urls(entries: Iterable[str], node: NodeSpec, port: int, *, plain: bool) -> Iterator[str]:
     for entry in entries:
         parts = urlsplit(entry if "://" in entry else f"//{entry}")
-        host = node.bind if parts.hostname == OWN_ADDRESS else parts.hostname or ""
+        host = node.bind_address if parts.hostname == OWN_ADDRESS else parts.hostname or ""
         is_http = parts.scheme == "http" if parts.scheme else plain
         yield url(host, parts.port or port, plain=is_http)

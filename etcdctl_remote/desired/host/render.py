@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
 LAST_SYSTEMD_WITH_ASSERTS = 252
 """The last systemd version seen to check `Assert…` when it restarts a service automatically; 257 does not."""
-FOUNDING = "--initial-cluster-state=existing $ETCDCTL_REMOTE_FIRST_START"
+FOUNDING_ARGUMENTS = "--initial-cluster-state=existing $ETCDCTL_REMOTE_FIRST_START"
 """The arguments of a member that founds the cluster.
 
 Until the host has its marker, the variable repeats the flag with `new`, and etcd takes the last value.
@@ -46,7 +46,7 @@ def unit(cluster: ClusterSpec, flags: Mapping[str, str], digest: str, platform: 
     arguments = {name: escape_argument(f"--{name}={value}") for name, value in sorted(flags.items())}
     founding = flags["initial-cluster-state"] == "new"
     if founding:
-        arguments["initial-cluster-state"] = FOUNDING
+        arguments["initial-cluster-state"] = FOUNDING_ARGUMENTS
     by_command = guards_by_command(platform.systemd, selinux=platform.selinux)
     # The template has lines of its own for these options, which the operator's lines must not clear.
     guards = ("ExecStartPost", "ExecStartPre") if founding or by_command else ("ExecStartPost",)
@@ -61,7 +61,7 @@ def unit(cluster: ClusterSpec, flags: Mapping[str, str], digest: str, platform: 
             paths.data, paths.wal, *logs.directories(flags), *service_options.get("ReadWritePaths", ())
         ),
         marker=paths.marker,
-        log=paths.log,
+        log=paths.wal_dir,
         user=cluster.user,
         digest=digest,
         environment=(*environment(cluster.version, platform.arch), *service_options.get("Environment", ())),
@@ -100,7 +100,7 @@ def environment(version: Version, arch: str) -> tuple[str, ...]:
 
     3.4 refuses arm64 without ETCD_UNSUPPORTED_ARCH; elsewhere it would warn of a variable it does not know.
     """
-    return ("ETCD_UNSUPPORTED_ARCH=arm64",) if (version.line, arch) == ("3.4", "arm64") else ()
+    return ("ETCD_UNSUPPORTED_ARCH=arm64",) if (version.minor_version, arch) == ("3.4", "arm64") else ()
 
 
 def etcdctl_env(cluster: ClusterSpec, node: NodeSpec) -> str:
@@ -110,7 +110,7 @@ def etcdctl_env(cluster: ClusterSpec, node: NodeSpec) -> str:
     with every scale-out; `--cluster` asks all of them.
     """
     paths = cluster.paths
-    endpoint = cluster.endpoint(node.bind)
+    endpoint = cluster.endpoint(node.bind_address)
     return _render("etcdctl.env.j2", bin=paths.bin, pki=paths.certificates, endpoint=endpoint)
 
 

@@ -20,10 +20,10 @@ UNITS = tuple(f"{Layout.UNITS}/{name}" for name in (SERVICE, TIMER))
 
 DAY = timedelta(days=1)
 HOUR = timedelta(hours=1)
-SHORTEST = timedelta(minutes=5)
+MIN_INTERVAL = timedelta(minutes=5)
 LOSS_DAYS = 30
 """For how long the last backup from before a loss of data is kept, on the hosts and in every backup location."""
-LOSS_FLOOR = 20
+LOSS_MIN_KEYS = 20
 """With at least this many keys, losing over half counts as a loss of data. With fewer, leases could explain it."""
 
 _PROCESS_OPTIONS = (
@@ -84,7 +84,7 @@ def files(cluster: ClusterSpec, schedule: Schedule, node: str) -> tuple[FileSpec
         days=schedule.days,
         max_size=schedule.max_size,
         loss_days=LOSS_DAYS,
-        loss_floor=LOSS_FLOOR,
+        loss_floor=LOSS_MIN_KEYS,
     )
     unit = render.backup(
         "service",
@@ -133,9 +133,9 @@ def read(text: str) -> Schedule | None:
 
 def calendar(every: timedelta) -> str:
     """Write an interval as a systemd calendar, so that all nodes fire at the same times, whenever they were installed."""
-    if every >= SHORTEST and not HOUR % every:  # minutes that divide an hour
+    if every >= MIN_INTERVAL and not HOUR % every:  # minutes that divide an hour
         times = "*:00" if every == HOUR else f"*:00/{every // timedelta(minutes=1)}"
-    elif every >= SHORTEST and not every % HOUR and not DAY % every:  # whole hours that divide a day
+    elif every >= MIN_INTERVAL and not every % HOUR and not DAY % every:  # whole hours that divide a day
         times = "00:00" if every == DAY else f"00/{every // HOUR}:00"
     else:
         raise UsageError(

@@ -16,7 +16,7 @@ class Platform:
     arch: str = "amd64"
     systemd: int = 0
     """systemd's version; 0 if unknown."""
-    dropins: str = ""
+    dropins_hash: str = ""
     """A hash over the operator's own drop-ins. If it changes, the member needs a restart."""
     build: str = ""
     """The version of the distribution's package that the programs come from. If it changes, the member needs a restart."""
@@ -81,5 +81,5 @@ class HostSpec:
     """Hex digest of all that etcd reads only at start; the unit's Environment= carries it."""
     flags: frozenset[str] = frozenset()
     """etcd's command line, `--name=value` each, without what only a bootstrap reads."""
-    stock: bool = False
+    has_default_unit: bool = False
     """Whether the unit has only our defaults and no drop-in, which systemd and etcd are known to accept."""

@@ -50,7 +50,7 @@ def cluster_spec(model: schema.Inventory, path: Path, warnings: tuple[str, ...])
             model.release.url,
             str(archive) if archive else None,
             model.release.sha256,
-            distribution=model.release.source == "distribution",
+            from_distribution=model.release.source == "distribution",
             fetched_by_hosts=model.release.fetch == "hosts",
         ),
         service=service.resolve(model.service),

@@ -40,7 +40,7 @@ class Version:
         return cls.parse(text.partition("-")[0].partition("+")[0])
 
     @property
-    def line(self) -> str:
+    def minor_version(self) -> str:
         """`3.6` for 3.6.14."""
         return f"{self.major}.{self.minor}"
 
@@ -85,7 +85,7 @@ class NodeSpec:
     """The name that the inventory gives instead of an address."""
 
     @property
-    def bind(self) -> str:
+    def bind_address(self) -> str:
         """The address etcd binds; ValueError while only the host knows it."""
         if self.address is None:
             raise ValueError(
@@ -96,7 +96,7 @@ class NodeSpec:
     @property
     def advertised(self) -> str:
         """The address or name that other members and clients connect to."""
-        return self.advertise or self.bind
+        return self.advertise or self.bind_address
 
 
 @dataclass(frozen=True)
@@ -109,7 +109,7 @@ class ReleaseSpec:
     """A local path with `{version}` and `{arch}`, or None to download."""
     sha256: Mapping[str, str] = field(default_factory=dict)
     login: Login | None = None
-    distribution: bool = False
+    from_distribution: bool = False
     """Whether each host takes etcd from its own package mirror instead."""
     fetched_by_hosts: bool = False
     """Whether each host downloads the archive from `url` itself."""
@@ -322,7 +322,7 @@ class ClusterSpec:
     """How to reach a host that the inventory does not list."""
 
     @property
-    def releases(self) -> str:
+    def releases_dir(self) -> str:
         """The directory on the hosts where we unpack etcd."""
         return Layout.RELEASES if self.managed else Layout.RESTORE_RELEASES
 

@@ -49,7 +49,7 @@ def _convert_list(tree: Tree, section: Path, items: list[Any]) -> dict[str, Any]
             name = item
             node = None
         elif isinstance(item, dict) and isinstance(item.get("name"), str | int):
-            name = tree.written.get((*path, "name"), str(item.pop("name")))
+            name = tree.spellings.get((*path, "name"), str(item.pop("name")))
             place = tree.at((*path, "name"))
         elif isinstance(item, dict) and len(item) == 1 and _NODE_KEYS.isdisjoint(item):
             ((name, node),) = item.items()  # the form `- n1: …`

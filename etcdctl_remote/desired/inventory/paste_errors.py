@@ -43,7 +43,7 @@ def replace_symptoms(mistakes: Iterable[Mistake], text: str) -> list[Mistake]:
             by_line[number] = paste_error
     reported: list[Mistake] = []
     for mistake in mistakes:
-        if not mistake.unread:  # only its own line can be the cause
+        if not mistake.is_syntax_error:  # only its own line can be the cause
             reported.append(by_line.get(mistake.line, mistake))
         elif {mistake.line, _line_above(lines, mistake.line)} & by_line.keys():
             reported += by_line.values()  # the parser stopped here, so report all paste errors at once

@@ -107,7 +107,7 @@ def parse(text: str, path: Path) -> ClusterSpec:
         if not tree.mistakes:
             tree.mistakes.append(Mistake(1, 1, "not an inventory; expected `cluster`, `version` and `nodes`"))
         raise _bad_inventory(path, paste_errors.replace_symptoms(tree.mistakes, text))
-    if number := tree.written.get(("version",)):  # YAML has not read the version as text
+    if number := tree.spellings.get(("version",)):  # YAML has not read the version as text
         tree.data["version"] = number  # as typed, because advice to put 3.6 in quotes would not help
     model, schema_mistakes = _validate(tree)
     mistakes_across_keys, warnings = checks.mistakes(tree)
@@ -166,7 +166,7 @@ def _mistake(tree: Tree, error: Any, model: type[schema.Inventory]) -> Mistake:
         return tree.mistake(loc, str(error["ctx"]["error"]), key="[key]" in error["loc"])
     while loc and loc not in tree.values:
         loc = loc[:-1]
-    expected = _describe_expected(error, written=tree.written.get(loc, ""))
+    expected = _describe_expected(error, written=tree.spellings.get(loc, ""))
     return tree.mistake(loc, f"{_describe_value(tree, loc)}; expected {expected}")
 
 
@@ -199,7 +199,7 @@ def _describe_value(tree: Tree, path: tuple[str | int, ...]) -> str:
     if path and isinstance(path[-1], int):
         name = f"item {path[-1] + 1} of `{path[-2]}`"
     kinds = {dict: "a map", list: "a list", str: f"the text {value!r}", type(None): "empty"}
-    return f"{name} is {kinds.get(type(value)) or tree.written.get(path, value)}"
+    return f"{name} is {kinds.get(type(value)) or tree.spellings.get(path, value)}"
 
 
 def _describe_expected(error: Any, written: str) -> str:

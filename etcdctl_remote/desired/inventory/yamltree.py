@@ -40,7 +40,7 @@ class Mistake:
     line: int
     column: int
     text: str
-    unread: bool = False  # the rest of the file was then not read
+    is_syntax_error: bool = False  # the rest of the file was then not read
 
 
 @dataclass
@@ -51,7 +51,7 @@ class Tree:
     mistakes: list[Mistake] = field(default_factory=list)
     keys: dict[Path, tuple[int, int]] = field(default_factory=dict)  # line and column
     values: dict[Path, tuple[int, int]] = field(default_factory=dict)  # line and column
-    written: dict[Path, str] = field(default_factory=dict)
+    spellings: dict[Path, str] = field(default_factory=dict)
     """Scalars that are not text, as the file spells them."""
     nodes_read: int = 0
 
@@ -65,7 +65,7 @@ class Tree:
 
     def copy_places(self, old: Path, new: Path) -> None:
         """Copy the lines, columns and spellings of everything below the path `old` to the path `new`."""
-        tables: tuple[dict[Path, Any], ...] = (self.keys, self.values, self.written)
+        tables: tuple[dict[Path, Any], ...] = (self.keys, self.values, self.spellings)
         for table in tables:
             for path, entry in list(table.items()):
                 if path[: len(old)] == old:
@@ -100,7 +100,9 @@ def parse(text: str) -> Tree:
     except yaml.MarkedYAMLError as error:
         tree.mistakes.append(_syntax_mistake(error, text))
     except yaml.YAMLError as error:
-        tree.mistakes.append(Mistake(1, 1, f"invalid YAML: {' '.join(str(error).split())}", unread=True))
+        tree.mistakes.append(
+            Mistake(1, 1, f"invalid YAML: {' '.join(str(error).split())}", is_syntax_error=True)
+        )
     except TooLarge as error:
         tree.mistakes.append(Mistake(line=1, column=1, text=str(error)))
     return tree
@@ -131,7 +133,7 @@ def _syntax_mistake(error: yaml.MarkedYAMLError, text: str) -> Mistake:
     indentation = line_text.removesuffix(line_text.lstrip())
     if "\t" in indentation:
         hint = "; indent with spaces, not tabs"
-    return Mistake(line, column, f"invalid YAML: {problem}{hint}", unread=True)
+    return Mistake(line, column, f"invalid YAML: {problem}{hint}", is_syntax_error=True)
 
 
 _CHECK_INDENTATION = "check the indentation: all keys of a map must start in the same column"
@@ -198,7 +200,7 @@ def _read_scalar(node: Any, path: Path, tree: Tree) -> Any:
     text = node.value
     if kind == "str":
         return text
-    tree.written[path] = text
+    tree.spellings[path] = text
     if kind == "null":
         return None
     if kind == "bool":

@@ -59,7 +59,9 @@ class OurInstallation(Installation):
             data=cluster.paths.data,
             wal=cluster.paths.wal or "",
             config=cluster.paths.config,
-            initial_cluster=host.installed.listed if host.installed and host.data is Data.MEMBER else (),
+            initial_cluster=host.installed.initial_cluster
+            if host.installed and host.data is Data.MEMBER
+            else (),
         )
 
     def with_release(self, state: ClusterState, *, dry_run: bool) -> Self:
@@ -154,7 +156,7 @@ def _certificate_notes(session: Session, desired: DesiredState) -> Iterator[str]
             "confirm: run `certs.restore --from FILE` first"
         )
     try:
-        if stored and not session.access.proven:
+        if stored and not session.access.proven_by_host:
             refuse_other_nodes(stored, desired.cluster)
     except Refused:
         yield LossNote(

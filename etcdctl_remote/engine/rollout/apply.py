@@ -76,9 +76,9 @@ def check(session: Session, desired: DesiredState, state: ClusterState, plan: Pl
 def check_leaves(session: Session, desired: DesiredState, state: ClusterState, plan: Plan) -> None:
     """Refuse leaf certificates that running members would reject.
 
-    Placeholders that still wait for a signature (`pending`) cannot be tested. Call this again after `sign_certificates`.
+    Placeholders that still wait for a signature cannot be tested. Call this again after `sign_certificates`.
     """
-    if not desired.generation.pending:
+    if not desired.generation.pending_requests:
         refuse_rejected_leaves(session, desired, state, switched_members(plan), restarted_members(plan))
 
 
@@ -92,7 +92,7 @@ def save_and_execute(
 ) -> None:
     """Run the plan behind its gates. The certificates are saved first, so no host gets what the store lacks."""
     session.begin()
-    session.certs.remember(desired.generation, state)
+    session.certs.record_formed(desired.generation, state)
     session.certs.save(desired.generation)
     if plan:
         session.execute(plan)
@@ -101,7 +101,7 @@ def save_and_execute(
 def verify(session: Session, desired: DesiredState) -> ClusterState:
     """Observe again. Fail if steps remain or a member is unhealthy."""
     state = verify_converged(desired, session)
-    session.certs.remember(desired.generation, state)
+    session.certs.record_formed(desired.generation, state)
     refuse_stalled(session, state)
     return state
 
@@ -172,7 +172,7 @@ def acquire_archives(
 ) -> Mapping[str, Source]:
     """Get the release archive for the architecture of each host that lacks it, or ask the hosts for their packages."""
     release = session.cluster.release
-    if release.distribution:
+    if release.from_distribution:
         builds = {  # None if the host lacks the version
             name: host.builds.get(str(version), "") if str(version) in host.releases else None
             for name, host in state.hosts.items()

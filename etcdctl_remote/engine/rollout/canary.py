@@ -71,7 +71,7 @@ class MemberClient:
             if role not in self._open:
                 self._open[role] = self._connect()
 
-    def open(self, role: Role) -> bool:
+    def is_connected(self, role: Role) -> bool:
         return role in self._open
 
     def ask(self, role: Role, path: str, body: Mapping[str, object]) -> dict[str, Any]:
@@ -167,7 +167,7 @@ class Canary:
         written = 0
         began = time.monotonic()
         while not self._plan_ended.is_set():
-            if any(member.open("write") for member in self._members):
+            if any(member.is_connected("write") for member in self._members):
                 self._tally.start_clock()
             try:
                 if not self._lease_renewed_at:
@@ -312,7 +312,7 @@ def connect(session: Session, name: str) -> MemberApi:
     by_loopback = not session.cluster.listen.client and (leaf is None or loopback(node) in leaf.names)
     connections = session.contact.connections or MemberConnections(session.observer.tls_context)
     running = session.observer.running(name)
-    address = loopback(node) if by_loopback else running.node(name).bind
+    address = loopback(node) if by_loopback else running.node(name).bind_address
     return connections.connect(session.fleet.hosts[name], address, running.ports.client, may_relay=False)
 
 

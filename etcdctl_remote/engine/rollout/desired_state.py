@@ -8,7 +8,7 @@ from typing import Literal
 
 from ...desired.host.build_host_spec import BOOTSTRAP_ONLY, Membership, host_spec
 from ...desired.host.identity import Identity, cluster_id, member_id
-from ...desired.host.render import FOUNDING
+from ...desired.host.render import FOUNDING_ARGUMENTS
 from ...desired.host.spec import HostSpec, Platform
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...desired.layout import Layout
@@ -63,7 +63,7 @@ class DesiredState:
         unit = host.paths.get(Layout.UNIT)
         marker = host.paths.get(self.cluster.paths.marker)
         marked = marker is not None and marker.target == "identity"
-        return marked and unit is not None and FOUNDING in (unit.text or "")
+        return marked and unit is not None and FOUNDING_ARGUMENTS in (unit.text or "")
 
     def _marker(self, node: NodeSpec, host: HostState) -> bytes:
         """Return the marker with the member's ids: those it reports, or those that bootstrap will give it."""
@@ -90,7 +90,7 @@ class DesiredState:
         return cluster_id(list(members.values())), members[node.name]
 
 
-def stale(spec: HostSpec, unit: UnitState) -> bool:
+def runs_outdated(spec: HostSpec, unit: UnitState) -> bool:
     """Whether the running process was started with something other than the desired state.
 
     This is observed, never remembered: from the digest in its environment, and from its command line. The digest

@@ -69,7 +69,7 @@ def _needs_trial(desired: DesiredState, spec: HostSpec) -> bool:
 
     The defaults are known to work, and a failed first start harms no existing member.
     """
-    return not spec.stock or desired.cluster.pki != PkiSpec()
+    return not spec.has_default_unit or desired.cluster.pki != PkiSpec()
 
 
 def _start_gate(desired: DesiredState, state: ClusterState, start: Iterable[Step]) -> Gate:

@@ -12,7 +12,7 @@ from ...plan.steps.install import InstallRelease, UnpackPackage
 from ...plan.steps.node import CreateUser, RestartEtcd, StartEtcd
 from ...releases.acquire import Archive
 from ...values.quantities import counted
-from .desired_state import DesiredState, stale
+from .desired_state import DesiredState, runs_outdated
 from .switch_certificates import has_other_bundle
 
 
@@ -47,7 +47,7 @@ def start_or_restart(spec: HostSpec, host: HostState) -> list[Step]:
     """Return a start if etcd does not run, a restart if it runs with an outdated configuration, and else nothing."""
     if not host.unit.running:
         return [StartEtcd(spec.node, wait=True)]
-    return [RestartEtcd(spec.node)] if stale(spec, host.unit) else []
+    return [RestartEtcd(spec.node)] if runs_outdated(spec, host.unit) else []
 
 
 def deploy_plan(desired: DesiredState, stages: Iterable[Stage], notes: tuple[str, ...]) -> Plan:

@@ -93,7 +93,7 @@ def why_unconfirmed(
     return None
 
 
-def absent(member: Member, name: str) -> Gate:
+def no_longer_listed(member: Member, name: str) -> Gate:
     """Require that a majority of the voters no longer lists `member`. The answer of its node `name` does not count."""
 
     def check(members: Sequence[Member]) -> str | None:

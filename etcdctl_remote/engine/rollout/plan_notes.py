@@ -20,7 +20,7 @@ from ...plan.step import LossNote, Plan
 from .desired_state import DesiredState
 from .switch_certificates import has_other_bundle
 
-SEALED = "the CA key is encrypted: it will be decrypted for signing when the plan runs"
+ENCRYPTED_KEY_NOTE = "the CA key is encrypted: it will be decrypted for signing when the plan runs"
 
 
 def notes(desired: DesiredState, restart: Sequence[HostSpec], state: ClusterState) -> tuple[str, ...]:
@@ -88,7 +88,7 @@ def with_stalled(desired: DesiredState, plan: Plan, state: ClusterState) -> Plan
         if name in unhealthy:
             continue
         cause = find_cause(desired.cluster, state, name)
-        if cause and not cause.by_deploy:
+        if cause and not cause.fixed_by_deploy:
             blocked.append(f"{name} {describe_cause(desired.cluster, state, name)}")
     all_notes = (*plan.notes, *unhealthy.values(), *blocked)
     return replace(plan, notes=all_notes, incomplete=bool(unhealthy) and not plan)
@@ -103,9 +103,9 @@ def with_unsigned(plan: Plan, desired: DesiredState, *later: Generation) -> Plan
     pending = {
         slot: request
         for generation in (desired.generation, *later)
-        for slot, request in generation.pending.items()
+        for slot, request in generation.pending_requests.items()
     }
-    signed_externally = [str(request.label) for request in pending.values() if request.authority.outside]
+    signed_externally = [str(request.label) for request in pending.values() if request.authority.is_external]
     lines = [*protection_warnings(Store.beside(desired.cluster))]
     if signed_externally and external_ca:
         command = external_ca.command
@@ -114,5 +114,5 @@ def with_unsigned(plan: Plan, desired: DesiredState, *later: Generation) -> Plan
         if external_ca.folder and later:
             lines.append("the task then stops with exit code 4; when they are signed, run the task again")
     if len(signed_externally) < len(pending):
-        lines.append(SEALED)
+        lines.append(ENCRYPTED_KEY_NOTE)
     return plan.with_notes(lines)

@@ -8,7 +8,7 @@ from dataclasses import replace
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused, mark_unchanged
 from ...observed.connectivity import wire
-from ...observed.diagnosis.remedies import by_hand, runner_on
+from ...observed.diagnosis.remedies import is_started_by_hand, runner_on
 from ...observed.diagnosis.start_obstacles import obstacles
 from ...observed.state import ClusterState, HostState
 from ...pki.generation import Generation
@@ -26,7 +26,7 @@ from ...remote.runners import Stoppable, Unit
 from ...values.codes import Coded
 from . import membership
 
-HAND_OVER = 15.0
+HAND_OVER_DEADLINE = 15.0
 """Seconds to wait for a new leader. It normally takes well under one."""
 
 RESTART_DEADLINE = 300.0
@@ -41,7 +41,7 @@ def order(nodes: Iterable[str], state: ClusterState) -> list[str]:
 def require_runner(host: HostState) -> Stoppable:
     """Return what stops and starts a host's member; Refused if only its owner can. A blank host gets our unit."""
     runner = Unit(host.old_unit) if host.old_unit else runner_on(host)
-    if by_hand(host) or not isinstance(runner, Stoppable):
+    if is_started_by_hand(host) or not isinstance(runner, Stoppable):
         message = f"{host.node}: etcd runs in {runner}, which only its owner stops and starts"
         raise mark_unchanged(Refused(message, f"to start it, {runner.advise_start(host.node)}"))
     return runner
@@ -102,7 +102,7 @@ def restart_stages(
             gate=restart_gate,
             until=conditions.all_gates(back, conditions.has_all_links(name)),
             deadline=RESTART_DEADLINE,
-            dials=(name,),
+            probed_nodes=(name,),
         ),
     ]
 
@@ -117,7 +117,7 @@ def refuse_obstacles(
     reasons = {}
     for name in sorted(names):
         present = obstacles(state.hosts[name])
-        remaining = [obstacle for obstacle in present if not (rewritten and obstacle.by_deploy)]
+        remaining = [obstacle for obstacle in present if not (rewritten and obstacle.fixed_by_deploy)]
         if remaining:
             reasons[name] = "; ".join(map(str, remaining))
     if reasons:
@@ -188,7 +188,7 @@ def hand_over_stages(name: str, state: ClusterState, happens: str) -> Iterator[S
             transfer,
             gate=permit(Intent(Act.MOVE_LEADER, name)),
             until=membership.not_leading(name, state.hosts[name].member_id),
-            deadline=HAND_OVER,
+            deadline=HAND_OVER_DEADLINE,
         )
 
 

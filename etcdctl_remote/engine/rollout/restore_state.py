@@ -67,7 +67,7 @@ class RestoreNote:
     """Whether the run has ended with all its parts."""
     task: str = "restore"
     """The task that wrote it, a key of `TASKS`."""
-    undone: int = 0
+    undo_cluster_id: int = 0
     """The id of the cluster that its undo puts in place; 0 if no undo has begun."""
     source: str = ""
     """The start of the backup's checksum, or the node whose data is recovered; empty if unknown."""
@@ -89,11 +89,11 @@ class RestoreNote:
 
     @property
     def is_undo(self) -> bool:
-        return bool(self.undone) or self.renaming_back
+        return bool(self.undo_cluster_id) or self.renaming_back
 
     def without_undo(self) -> RestoreNote:
         """Return the note of the run itself, as if no undo had begun."""
-        return replace(self, undone=0, renaming_back=False)
+        return replace(self, undo_cluster_id=0, renaming_back=False)
 
     def __str__(self) -> str:
         """Name the run by its start time."""
@@ -118,8 +118,8 @@ class RestoreNote:
             words.append(f"backup={quote(untrusted.line(self.backup, most=100))}")
         if self.done:
             words.append("done")
-        if self.undone:
-            words.append(f"undone={self.undone:x}")
+        if self.undo_cluster_id:
+            words.append(f"undone={self.undo_cluster_id:x}")
         if self.renaming_back:
             words.append("renaming-back")
         if self.serving:
@@ -156,7 +156,7 @@ def is_back(note: RestoreNote, state: ClusterState) -> bool:
 def marked_back(note: RestoreNote, state: ClusterState) -> bool:
     """Whether all markers name the cluster that an undo puts in place."""
     marked = {host.marker.cluster_id for host in state.hosts.values() if host.marker}
-    return note.undone != 0 and marked == {note.undone}
+    return note.undo_cluster_id != 0 and marked == {note.undo_cluster_id}
 
 
 def read_note(cluster: ClusterSpec, state: ClusterState) -> RestoreNote | None:
@@ -189,7 +189,7 @@ def _merge_notes(notes: Mapping[str, HostNote]) -> RestoreNote | None:
         done=phase is RunPhase.DONE,
         renaming_back="renaming-back" in words,
         task=next((word for word in words if word in TASKS), "restore"),
-        undone=max(undone_ids, default=0),
+        undo_cluster_id=max(undone_ids, default=0),
         source=origin["source"] if origin else "",
         cluster_id=int(origin["id"], 16) if origin else 0,
         serving=phase is RunPhase.SERVING,
@@ -205,7 +205,7 @@ def _merge_notes(notes: Mapping[str, HostNote]) -> RestoreNote | None:
 class MovedAside:
     """What a restore moved aside on one host."""
 
-    member: bool
+    had_data: bool
     cluster_id: int
     """The cluster id of the member that the host had; 0 if it had none."""
     started_empty: bool = False

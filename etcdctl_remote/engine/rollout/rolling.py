@@ -19,7 +19,7 @@ from . import membership, switch_certificates
 from .checks.data_unchanged import data_unchanged
 from .checks.member_list import moving_voters
 from .checks.quorum_refusals import auth_refusal
-from .desired_state import DesiredState, stale
+from .desired_state import DesiredState, runs_outdated
 from .first_start import awaits_first_start, failing_first_starts, set_aside_stages, still_awaited
 from .install import deploy_plan, install_steps
 from .plan_notes import notes, with_stalled
@@ -40,7 +40,9 @@ def plan_rolling(desired: DesiredState, state: ClusterState) -> Plan:
     }
     stopping = failing_first_starts(state, waiting)
     down = [name for name in hosts if not hosts[name].unit.running]
-    restart = [name for name in hosts if name not in down + waiting and stale(specs[name], hosts[name].unit)]
+    restart = [
+        name for name in hosts if name not in down + waiting and runs_outdated(specs[name], hosts[name].unit)
+    ]
     if restart and state.denied:  # etcd's auth denies our health checks
         raise auth_refusal(desired, state)
     not_restarting = [specs[name] for name in hosts if name not in restart]
@@ -97,7 +99,7 @@ def _rolling_restart_stages(
         spec, as_user = _defer_ownership(desired, specs[name], state.hosts[name])
         writes = install_steps(desired, spec, state.hosts[name])
         stayed = data_unchanged(desired, state, [name])
-        back = conditions.has_restarted(name, partial(stale, spec))
+        back = conditions.has_restarted(name, partial(runs_outdated, spec))
         prepare, restarting = restart_stages(
             name, state, writes, stayed=stayed, back=back, repaired=repaired, step=as_user
         )

@@ -64,12 +64,12 @@ def switch(
         gate=conditions.all_serve(serve),
         until=conditions.all_gates(shows(desired, node.name), conditions.all_serve([node.name])),
         deadline=DEADLINE,
-        dials=(node.name,),
+        probed_nodes=(node.name,),
         kind=StageKind.SWITCH_CERTIFICATES,
     )
 
 
-def titled_for_lists(plan: Plan) -> Plan:
+def with_revocation_titles(plan: Plan) -> Plan:
     """Retitle the stages of a plan that changes only the revocation lists."""
 
     def retitle(stage: Stage) -> Stage:
@@ -89,7 +89,7 @@ def switched_members(plan: Plan) -> tuple[str, ...]:
 def restarted_members(plan: Plan) -> tuple[str, ...]:
     """Name the members that a plan restarts one by one. A new connection verifies their certificates."""
     other_stages = (stage for stage in plan.stages if stage.kind is not StageKind.SWITCH_CERTIFICATES)
-    return tuple(name for stage in other_stages for name in stage.dials)
+    return tuple(name for stage in other_stages for name in stage.probed_nodes)
 
 
 def shows(desired: DesiredState, node: str) -> Gate:
@@ -226,7 +226,7 @@ def refuse_other_secrets(desired: DesiredState, state: ClusterState) -> None:
 
 def other_secrets(cluster: ClusterSpec, generation: Generation, state: ClusterState) -> dict[str, str]:
     """Name the members that have a shared secret which the store lacks. A single damaged copy does not count."""
-    present_and_former = (*generation.shared.items(), *generation.former_shared)
+    present_and_former = (*generation.auth_secrets.items(), *generation.former_auth_secrets)
     sums_in_store = {FileSpec("", content).sha256 for _, content in present_and_former}
     for name, title in shared_secrets.TITLES.items():
         copies = {
@@ -245,7 +245,7 @@ def _refuse_older_lists(desired: DesiredState, state: ClusterState) -> None:
         lines = []
         for port, file in crl.FILES.items():
             revoked = revoked_on_host(desired, host, file)
-            if serials := desired.generation.revocations.forgotten(port, revoked):
+            if serials := desired.generation.revocations.would_unrevoke(port, revoked):
                 lines.append(f"{file} revokes {', '.join(sorted(serials))}")
         if lines:
             reasons[name] = "; ".join(lines)
@@ -264,7 +264,7 @@ def _import_advice(desired: DesiredState, state: ClusterState) -> str:
     lost = [
         serial
         for port, file in crl.FILES.items()
-        for serial in desired.generation.revocations.forgotten(port, revoked[file])
+        for serial in desired.generation.revocations.would_unrevoke(port, revoked[file])
     ]
     if not lost:
         return "create a new list by running `certs.revoke --serial SERIAL` for each serial that was revoked"

@@ -17,7 +17,7 @@ from ...plan.steps.node import ForgetUnit, Remove
 from ...plan.steps.timer import ForgetTimer
 from ..session.ownership import identity_of
 
-OURS = (Data.MEMBER, Data.NO_LOG, Data.EMPTY)
+OUR_DATA = (Data.MEMBER, Data.NO_LOG, Data.EMPTY)
 """What deploy and etcd put into a data directory; anything else stays where it is."""
 
 
@@ -49,9 +49,9 @@ def uninstall_steps(
     """
     steps: list[Step] = [*unschedule_steps(cluster, host)]
     for path, data in data_paths(cluster, host):
-        if data in OURS and delete_data:
+        if data in OUR_DATA and delete_data:
             steps.append(_delete_step(cluster, host, path))
-        elif data in OURS:
+        elif data in OUR_DATA:
             steps.append(move_aside(cluster, host, path, stamp))
     releases = tuple(map(Layout.release, sorted(host.releases)))
     handled_separately = (Layout.UNIT, *schedule.file_paths(cluster), *_directories(cluster))

@@ -64,7 +64,7 @@ def follow_connections(
     for name, observed in sorted(state.hosts.items()):
         if setup := observer.member_setup(name, observed):
             # With a stored certificate and no quorum, `examine` has already asked the member for its member list.
-            was_asked = setup.stored_peer is not None and not state.has_quorum
+            was_asked = setup.peer_credential_in_store is not None and not state.has_quorum
             subjects.append(Subject(session.fleet.hosts[name], setup, observed, was_asked))
         else:
             untested[name] = "no etcd with known settings runs there"

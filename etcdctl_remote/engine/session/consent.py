@@ -46,7 +46,7 @@ class Consent:
     """The file that holds the cluster."""
     confirm: str = ""
     """What was given as --confirm."""
-    unedited: Callable[[], None] = lambda: None
+    refuse_edited_inventory: Callable[[], None] = lambda: None
     clock: Callable[[], float] = clock
     """Also counts the time that the laptop sleeps."""
     extend: Callable[[Plan], Plan] = lambda plan: plan
@@ -105,7 +105,7 @@ class Consent:
         asked_at = self.clock()
         if not answer():
             raise Declined("not confirmed; nothing was changed")
-        self.unedited()
+        self.refuse_edited_inventory()
         if self.clock() - asked_at > STALE:
             raise Refused(
                 f"the plan was not run: it is more than {STALE / 60:g} minutes old, and the hosts may have changed",

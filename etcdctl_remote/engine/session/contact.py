@@ -19,7 +19,7 @@ class Contact:
 
     connections: MemberConnections | None = None
     """Direct connections to the members. Without them, `etcdctl` is run on every host."""
-    listening: dict[str, HostState] = field(default_factory=dict)
+    last_seen: dict[str, HostState] = field(default_factory=dict)
     """Each host as last seen. Its member may listen on another address than the inventory asks for."""
     link_trials: dict[PeerLink, LinkTrial] = field(default_factory=dict)
     """The last result of testing each link between members with a new connection."""

@@ -16,12 +16,12 @@ def trusted_cas(generation: Generation) -> list[Authority]:
     authorities = [*generation.authorities.distinct.values()]
     if generation.rotation:
         authorities += generation.rotation.other.distinct.values()
-    return [ca for ca in authorities if ca.trust in generation.ca_bundle + generation.peer_ca_bundle]
+    return [ca for ca in authorities if ca.root_pem in generation.ca_bundle + generation.peer_ca_bundle]
 
 
 def hashes(authorities: Iterable[Authority]) -> tuple[str, ...]:
     """Return the hashes by which the hosts' record names these CAs."""
-    return tuple(sorted({history.digest([ca.trust]) for ca in authorities}))
+    return tuple(sorted({history.digest([ca.root_pem]) for ca in authorities}))
 
 
 def trusts_exposed_ca(generation: Generation, record: Record) -> bool:

@@ -29,11 +29,11 @@ class StoreAccess:
 
     keys: Keyring | None = None
     """Decrypts the CA keys and remembers what was typed. None: use the inventory's settings."""
-    proven: bool = False
+    proven_by_host: bool = False
     """Whether a host proved that it belongs to the cluster of these certificates. Then no address has to match."""
     outdated_parts: Mapping[str, Author | None] = field(default_factory=dict)
     """The outdated parts of this store, each with the run from another folder that changed it: see `team/store_check.py`."""
-    ignored: bool = False
+    ignores_store: bool = False
     """Whether to act as a computer that has no store, because this one is outdated or the cluster is attached."""
     still_connects: bool = False
     """Whether the members accept the certificates of an ignored store, so that a task may ask them with those."""
@@ -64,12 +64,14 @@ class LocalCertificates:
         `replacing` allows other CAs in the inventory than those in use; `moving` allows other hosts.
         """
         now = datetime.now(UTC)
-        moving = moving or self.access.proven
+        moving = moving or self.access.proven_by_host
         return self.store().prepare(self.cluster, now, due or EXPIRED, replacing=replacing, moving=moving)
 
     def prepare_leaves(self, due: Due = EXPIRED) -> Generation:
         """Like `prepare`, but without new secrets for `auth`. Only a plan that also writes the units can use those."""
-        return self.store().prepare_leaves(self.cluster, datetime.now(UTC), due, moving=self.access.proven)
+        return self.store().prepare_leaves(
+            self.cluster, datetime.now(UTC), due, moving=self.access.proven_by_host
+        )
 
     def sign(self, generation: Generation) -> Generation:
         """Replace placeholders with signed certificates. Raise Refused while requests wait in a folder."""
@@ -78,7 +80,7 @@ class LocalCertificates:
 
     def load(self) -> Generation | None:
         """Read the certificates on this computer, and issue nothing; None if there are none."""
-        if self.access.ignored:
+        if self.access.ignores_store:
             return None
         keys = self.access.keys or Keyring(self.cluster.pki.ca_key)
         return reading.load(reading.root_of(self.cluster), keys.open)
@@ -114,7 +116,7 @@ class LocalCertificates:
     def _refuse_undated(self, generation: Generation) -> None:
         from .laptop_clock import refuse_undated  # noqa: PLC0415 (reading needs no clock)
 
-        if generation.issued:
+        if generation.unsaved_changes:
             refuse_undated(generation, self.hosts)
 
     def issue(self, generation: Generation) -> Generation:
@@ -123,7 +125,7 @@ class LocalCertificates:
         self.save(generation)
         return generation
 
-    def remember(self, generation: Generation, state: ClusterState) -> None:
+    def record_formed(self, generation: Generation, state: ClusterState) -> None:
         """Record on the laptop, once, that this cluster has formed, so it is never mistaken for a new one."""
         if generation.formed is None and state.has_quorum and len(state.cluster_ids) == 1:
             formed = Formed(next(iter(state.cluster_ids)), datetime.now(UTC))

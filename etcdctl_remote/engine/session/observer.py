@@ -92,7 +92,7 @@ class Observer:
         def observe_host(host: Host) -> HostState:
             question = Question(self.cluster.node(host.name), tuple(paths_by_node.get(host.name, ())))
             host_state = self._look(question, host)
-            self.contact.listening[host.name] = host_state
+            self.contact.last_seen[host.name] = host_state
             return host_state
 
         def ask(host: Host) -> HostState:
@@ -126,7 +126,7 @@ class Observer:
     @property
     def last_seen(self) -> ClusterState:
         """Each host as this task last observed it."""
-        return ClusterState(dict(self.contact.listening))
+        return ClusterState(dict(self.contact.last_seen))
 
     def refresh(self, earlier: ClusterState) -> ClusterState | None:
         """Ask the members again through etcd's API, and keep what was seen of their hosts' files and disks.
@@ -198,9 +198,9 @@ class Observer:
             place=lambda flag: f"--{flag} in {OUR_UNIT}",
             addresses=names_in_inventory(spec),
             reader=Reader(start.user.name or self.cluster.user, groups, observed.unit.pid if observed else 0),
-            client=credential_to_present(generation, (node, Kind.CLIENT)),
+            client_credential=credential_to_present(generation, (node, Kind.CLIENT)),
             client_cas=generation.ca_bundle if generation else b"",
-            stored_peer=credential_to_present(generation, (node, Kind.PEER)),
+            peer_credential_in_store=credential_to_present(generation, (node, Kind.PEER)),
             from_inventory=True,
         )
 
@@ -209,7 +209,7 @@ class Observer:
         return []
 
     def placement(self, node: str) -> Placement:
-        return Placement(OUR_UNIT, self.cluster.paths.log)
+        return Placement(OUR_UNIT, self.cluster.paths.wal_dir)
 
     def with_unusable(
         self, state: ClusterState, on_disk: dict[str, NodeCertificates] | None = None
@@ -224,17 +224,17 @@ class Observer:
 
     def running(self, node: str) -> ClusterSpec:
         """Return the cluster with this member at the address it listens on now; only a restart moves it."""
-        host_state = self.contact.listening.get(node)
+        host_state = self.contact.last_seen.get(node)
         return as_running(self.cluster, host_state) if host_state else self.cluster
 
     def asked_url(self, node: str) -> str:
         """Return the URL at which a node's own host asks its member."""
         running = self.running(node)
-        return running.endpoint(running.node(node).bind)
+        return running.endpoint(running.node(node).bind_address)
 
     def metrics_listener(self, node: str) -> MetricsListener:
         running = self.running(node)
-        return MetricsListener(running.node(node).bind, running.ports.client)
+        return MetricsListener(running.node(node).bind_address, running.ports.client)
 
     def tls_context(self, node: str, speaks: str) -> SSLContext | None:
         """Return the TLS context for asking a node's member; None for http. An attached cluster has its own."""
@@ -247,7 +247,7 @@ class Observer:
             state = replace(state, inventory_cluster_id=inventory_cluster_id(state, len(self.cluster.nodes)))
         if several_serve_alone(state):
             return without_answers(state)
-        if not any(host.written_by for host in state.hosts.values()):
+        if not any(host.ids_in_log for host in state.hosts.values()):
             return state
         return with_lost_markers(self.cluster, state, self.certs.load())
 
@@ -265,7 +265,7 @@ class Observer:
             return observe(self.cluster, question, host)
         running = self.running(host.name)
         by_etcdctl = connections.needs_etcdctl(host.name)
-        address = running.node(host.name).bind
+        address = running.node(host.name).bind_address
         answers = start_in_background(connections.ask, host, address, running.ports.client)
         host_state = observe(self.cluster, replace(question, etcdctl=by_etcdctl), host)
         if host_state.unit.active != "active":
@@ -280,7 +280,9 @@ class Observer:
         if by_etcdctl:
             return host_state
         observed = as_running(self.cluster, host_state)
-        asked_right_listener = observed.node(host.name).bind == address and observed.tls == running.tls
+        asked_right_listener = (
+            observed.node(host.name).bind_address == address and observed.tls == running.tls
+        )
         if asked_right_listener:  # otherwise its address or its use of TLS has just changed
             connections.given_up.add(host.name)  # from now on, ask it with etcdctl
         lacks_leader = start_in_background(connections.lacks_leader, host, address, running.ports.client)
@@ -309,7 +311,11 @@ class Observer:
         running = self.running(host_state.node)
         if connections is None:
             return None
-        place = self.fleet.hosts[host_state.node], running.node(host_state.node).bind, running.ports.client
+        place = (
+            self.fleet.hosts[host_state.node],
+            running.node(host_state.node).bind_address,
+            running.ports.client,
+        )
         answers = start_in_background(connections.ask, *place)
         if not host_state.health.ok:
             answer = result_within(SECONDS, answers)

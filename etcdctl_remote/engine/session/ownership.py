@@ -68,8 +68,8 @@ def matches_store(generation: Generation, host: HostState) -> bool:
         return False
     if host.marker:
         return host.marker.cluster_id == generation.formed.cluster_id
-    if host.written_by:  # the cluster ID and member ID in its log
-        cluster_id, _ = host.written_by
+    if host.ids_in_log:  # the cluster ID and member ID in its log
+        cluster_id, _ = host.ids_in_log
         return cluster_id == generation.formed.cluster_id
     return False
 
@@ -212,7 +212,7 @@ def with_lost_markers(
     """
     our_cluster_ids = {host.marker.cluster_id for host in state.hosts.values() if host.marker}
     if generation and generation.formed:
-        logs = [host.written_by for host in state.hosts.values() if host.token == generation.token]
+        logs = [host.ids_in_log for host in state.hosts.values() if host.token == generation.token]
         our_cluster_ids.add(generation.formed.cluster_id)
         our_cluster_ids.update(cluster_id for cluster_id, _ in filter(None, logs))
     peers = {member.id: member.peer_urls for member in state.members}
@@ -220,9 +220,9 @@ def with_lost_markers(
     for name, host in state.hosts.items():
         starting = host.unit.running and host.unit.active != "active" and not host.missing
         marked = host.marker and host.marker.cluster
-        if marked or starting or host.data is not Data.MEMBER or host.written_by is None:
+        if marked or starting or host.data is not Data.MEMBER or host.ids_in_log is None:
             continue
-        log_cluster_id, log_member_id = host.written_by
+        log_cluster_id, log_member_id = host.ids_in_log
         listed = not peers or cluster.peer_url(cluster.node(name)) in peers.get(log_member_id, ())
         ours = log_cluster_id in our_cluster_ids or (log_cluster_id in state.cluster_ids and not host.marker)
         if ours and listed and log_member_id not in _other_member_ids(cluster, state, name, generation):
@@ -236,7 +236,7 @@ def _other_member_ids(
     """Return the other nodes' member ids: as they report them, from their logs, and as first assigned by etcd."""
     others = [host for other, host in state.hosts.items() if other != name]
     reported = {host.member_id for host in others} | {host.marker.member_id for host in others if host.marker}
-    logs = [host.written_by for host in others if host.written_by]
+    logs = [host.ids_in_log for host in others if host.ids_in_log]
     in_logs = {log_member_id for _, log_member_id in logs}
     founding = set()
     if generation:

@@ -15,7 +15,7 @@ class Records:
     """The records of the last change, by host."""
 
     hosts: Mapping[str, HostRecord] = field(default_factory=dict)
-    silent: int = 0
+    unasked_hosts: int = 0
     backup: Mapping[str, HostRecord] = field(default_factory=dict)
     """The record in a backup's manifest, by the backup's name. It gets a vote if most hosts are blank."""
 
@@ -56,4 +56,4 @@ class Records:
 
     def majority(self, count: int) -> bool:
         """Whether `count` votes are a majority, even if all hosts that could not be asked voted against them."""
-        return 2 * count > len(self.voters) + self.silent
+        return 2 * count > len(self.voters) + self.unasked_hosts

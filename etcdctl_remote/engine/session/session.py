@@ -41,13 +41,13 @@ def _no_client_hosts() -> tuple[Fleet, Mapping[str, Problem]]:
 class Guards:
     """What a change must pass before it reaches a host."""
 
-    still_ours: Callable[[], None] = lambda: None
+    require_lock: Callable[[], None] = lambda: None
     """Raises when the lock on some host was lost."""
     lock_again: Callable[[str], None] = lambda name: None
     """Takes the lock on a host that this run has rebooted."""
     before_stage: Callable[[Stage], None] = lambda stage: None
     """Called before each stage and its gate. It may wait, or stop the run."""
-    unedited: Callable[[], None] = lambda: None
+    refuse_edited_inventory: Callable[[], None] = lambda: None
     record_change: Callable[[], None] = lambda: None
     """Leaves the record of this run on the hosts. Raises if they would get a CA whose key is not shared."""
     before_new_ca: Callable[[], None] = lambda: None
@@ -78,7 +78,7 @@ class Session:
     @property
     def certs(self) -> LocalCertificates:
         """The certificates on this computer. Not cached, because tasks copy a session with other nodes or addresses."""
-        return LocalCertificates(self.cluster, self.access, self.contact.listening)
+        return LocalCertificates(self.cluster, self.access, self.contact.last_seen)
 
     @property
     def observer(self) -> Observer:
@@ -119,7 +119,7 @@ class Session:
 
     def with_proven_store(self) -> Self:
         """Return the session after a host has proved that it belongs to the cluster of our certificates."""
-        return replace(self, access=replace(self.access, proven=True))
+        return replace(self, access=replace(self.access, proven_by_host=True))
 
     def among(self, names: Collection[str]) -> Self:
         """Return the session as if the inventory had only these nodes."""
@@ -154,7 +154,7 @@ class ConfirmedSession(Session):
             lambda dials: self.observe(dials=dials),
             self.announce,
             self.observer.explain,
-            self.guards.still_ours,
+            self.guards.require_lock,
             before_stage=self.guards.before_stage,
             refresh=self.observer.refresh,
         )

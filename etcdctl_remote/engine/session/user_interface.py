@@ -30,5 +30,5 @@ class UserInterface:
     """Shows a warning, also where cron has asked for silence."""
     unfinished: Callable[[Sequence[Coded]], None] | None = None
     """Takes the changes that are unfinished when the session ends; None if nobody would see them."""
-    undone: list[Plan] = field(default_factory=list)
+    work_left: list[Plan] = field(default_factory=list)
     """Collects plans whose work the session left undone. The task shows them with its result, and exits with 1."""

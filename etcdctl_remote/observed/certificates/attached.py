@@ -18,7 +18,7 @@ EXPIRY_WINDOW = timedelta(days=30)
 def rows(survey: Survey) -> Iterator[Row]:
     """Yield a row of `certs` for each certificate file and for each unreachable host."""
     for node, on_node in survey.nodes.items():
-        for file in (*on_node.owners, *on_node.other_clients):
+        for file in (*on_node.attached_files, *on_node.other_clients):
             if file.is_unreadable and not file.is_used:
                 continue
             left = file.leaf.not_after - survey.now if file.leaf else None
@@ -26,7 +26,7 @@ def rows(survey: Survey) -> Iterator[Row]:
             if file.is_unknown and not file.leaf:
                 problem = "this program cannot parse it"
                 flaws.append(Flaw(Validity.NOT_SEEN, problem, "see its dates with openssl"))
-            if file.lacks:
+            if file.missing_addresses:
                 flaws.append(wrong_names(node, file))
             yield Row(
                 node, file.role, DISK, file.leaf, left=left, faults=worst_first(flaws), renew_by=file.renew
@@ -38,7 +38,9 @@ def rows(survey: Survey) -> Iterator[Row]:
 def advice(survey: Survey, blamed: Collection[tuple[str, str]] = ()) -> Iterator[Coded]:
     """Yield a line of `status` for each unreadable or expiring file. The `blamed` (node, path) pairs are skipped."""
     for node, on_node in survey.nodes.items():
-        by_path = {file.path: file for file in (*on_node.owners, *on_node.other_clients) if file.is_used}
+        by_path = {
+            file.path: file for file in (*on_node.attached_files, *on_node.other_clients) if file.is_used
+        }
         for file in (file for path, file in by_path.items() if (node, path) not in blamed):
             for flaw in _file_flaws(survey, node, file):
                 problem = f"{node}: {file.path}: {flaw.symptom}"
@@ -52,7 +54,7 @@ def advice(survey: Survey, blamed: Collection[tuple[str, str]] = ()) -> Iterator
 
 def wrong_names(node: str, file: OwnersCertificate) -> Flaw:
     """Describe a certificate that lacks an address which its member advertises."""
-    addresses = ", ".join(file.lacks)
+    addresses = ", ".join(file.missing_addresses)
     problem = f"it lacks {addresses}, so whoever connects to that address rejects it"
     if file.extend:
         return Flaw(Validity.WRONG_NAMES, problem, f"run `{file.extend}` on {node}")
@@ -63,7 +65,7 @@ def _issuer_flaws(survey: Survey, node: str, file: OwnersCertificate) -> Iterato
     """Compare a member's peer certificate, or one of its CA files, with the CAs that most members trust."""
     ca_role = {"peer": PEER_CA, PEER_CA: PEER_CA, CLIENT_CA: CLIENT_CA}.get(file.role)
     is_ca_file = file.role == ca_role
-    all_files = (other for on_node in survey.nodes.values() for other in on_node.owners)
+    all_files = (other for on_node in survey.nodes.values() for other in on_node.attached_files)
     usual = usual_bundle(other.bundle for other in all_files if other.role == ca_role)
     if not (usual and file.bundle):
         return

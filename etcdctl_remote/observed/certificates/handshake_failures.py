@@ -74,7 +74,7 @@ def _ca_expired(survey: Survey, on_node: NodeCertificates) -> bool:
 
     The host decides, because this computer may have an old store or a wrong clock.
     """
-    host_time = survey.now + on_node.ahead if on_node.ahead else survey.now
+    host_time = survey.now + on_node.clock_ahead if on_node.clock_ahead else survey.now
     bundles = filter(None, (parse_bundle(on_node.pem(name)) for name in BUNDLES.values()))
     return any(all(ca.not_after <= host_time for ca in cas) for cas in bundles)
 

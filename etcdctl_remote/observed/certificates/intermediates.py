@@ -41,7 +41,7 @@ def intermediates(survey: Survey) -> Iterator[Row]:
 
 def _row(survey: Survey, node: str, kind: Kind, place: str, leaf: Leaf) -> Row:
     store = survey.generation
-    is_external = store.authorities.signer(kind).outside if store else survey.cluster.pki.external
+    is_external = store.authorities.signer(kind).is_external if store else survey.cluster.pki.external
     role = PEER_INTERMEDIATE if kind is Kind.PEER else CLIENT_INTERMEDIATE
     return Row(node, role, place, leaf, renew_by=_RENEW if is_external else "")
 
@@ -75,9 +75,9 @@ def _chains(survey: Survey, on_node: NodeCertificates) -> Iterator[tuple[Kind, s
         yield kind, DISK, on_node.pem(f"{kind.stem}.crt"), if_missing
     for kind in (Kind.SERVER, Kind.PEER):
         served = on_node.served(kind)
-        if served.certificate and served.carried is not None:
+        if served.certificate and served.sent_chain is not None:
             if_missing = f"etcd does not send this CA on port {port(survey, kind)}, so its certificate cannot be verified"
-            yield kind, f"{WIRE}:{port(survey, kind)}", served.certificate + served.carried, if_missing
+            yield kind, f"{WIRE}:{port(survey, kind)}", served.certificate + served.sent_chain, if_missing
 
 
 def _intermediates_in(pem: bytes | None) -> tuple[Leaf, ...]:

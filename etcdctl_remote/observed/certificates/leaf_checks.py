@@ -49,7 +49,7 @@ def signer_fingerprint(survey: Survey, role: str) -> str:
     authorities = survey.generation.authorities
     signer = authorities.client if role in (CLIENT_CA, CLIENT_INTERMEDIATE) else authorities.peer
     root = signer.chain[-1]
-    certificate = root if signer.outside else signer.parsed
+    certificate = root if signer.is_external else signer.parsed
     return read_leaf(chain.pem([certificate])).fingerprint
 
 
@@ -108,7 +108,7 @@ def _issuer_flaws(survey: Survey, node: str, kind: Kind, leaf: Leaf, fix: str) -
         "the certificate store": stored_cas(survey, role),
         f"{BUNDLES[role]} of {node}": parse_bundle(on_node.pem(BUNDLES[role])) if on_node else (),
     }
-    intermediates = [*leaf.carried, *(ca.certificate for ca in _intermediates(survey, node, kind))]
+    intermediates = [*leaf.intermediates, *(ca.certificate for ca in _intermediates(survey, node, kind))]
     without_issuer = [
         where
         for where, cas in bundles.items()

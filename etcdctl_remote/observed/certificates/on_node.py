@@ -47,7 +47,7 @@ class OwnersCertificate:
     """None if the file is missing or unreadable, or if we cannot even parse its dates."""
     renew: str = ""
     """The command that renews it on its host, if we know one."""
-    lacks: tuple[str, ...] = ()
+    missing_addresses: tuple[str, ...] = ()
     """The addresses that the member advertises, if the certificate was issued for another address."""
     extend: str = ""
     """The command that adds the lacking addresses, if we know one."""
@@ -71,13 +71,13 @@ class NodeCertificates:
     place: str = ""
     """The directory, as the installed unit names it."""
     files: Mapping[str, File] = field(default_factory=dict)
-    ahead: timedelta | None = None
+    clock_ahead: timedelta | None = None
     """How far the node's clock is ahead of this one; None if it was not reported."""
     running: bool = False
     stale: bool = False
     """Whether the running process was started with another configuration than the unit has now."""
     wire: Wire | None = None
-    owners: tuple[OwnersCertificate, ...] = ()
+    attached_files: tuple[OwnersCertificate, ...] = ()
     """The member's certificates, if the cluster is attached. `files` is then empty."""
     other_clients: tuple[OwnersCertificate, ...] = ()
     """Other certificates from the member's CA, stored next to its own. etcd does not use them; an application may."""
@@ -124,7 +124,7 @@ def parse(node: str, output: str, asked_at: float) -> NodeCertificates:
         node=node,
         place=Layout(config=facts.get("config", "")).certificates,
         files=dict(_files(by_section)),
-        ahead=None if clock is None else timedelta(seconds=clock - asked_at),
+        clock_ahead=None if clock is None else timedelta(seconds=clock - asked_at),
         running=facts.get("MainPID", "0") not in ("", "0"),
         stale=bool(started_config and unit_config and started_config != unit_config),
     )

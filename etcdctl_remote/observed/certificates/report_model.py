@@ -101,7 +101,7 @@ class Row:
         return self.faults[0].verdict if self.faults else Validity.OK
 
     @property
-    def gone(self) -> bool:
+    def is_withdrawn(self) -> bool:
         """Whether it is revoked or retired. It is still listed, but its expiry does not matter."""
         return self.verdict in (Validity.REVOKED, Validity.RETIRED)
 
@@ -112,7 +112,7 @@ class Row:
 
     def failing(self, within: timedelta) -> bool:
         """Whether monitoring should alert: a bad verdict, or an expiry within this time."""
-        ends = self.left is not None and self.left <= within and not self.gone
+        ends = self.left is not None and self.left <= within and not self.is_withdrawn
         return self.verdict not in MILD or ends
 
 
@@ -155,13 +155,13 @@ class CertReport:
     @property
     def verdict(self) -> Validity:
         """The gravest verdict of all rows."""
-        verdicts = (row.verdict for row in self.rows if not row.gone)
+        verdicts = (row.verdict for row in self.rows if not row.is_withdrawn)
         return max(verdicts, key=SEVERITY.__getitem__, default=Validity.OK)
 
     @property
-    def first(self) -> Row | None:
+    def first_to_expire(self) -> Row | None:
         """The row that expires first; a CA comes before the leaves that expire with it."""
-        dated = [row for row in self.rows if row.leaf and not row.gone]
+        dated = [row for row in self.rows if row.leaf and not row.is_withdrawn]
         return min(dated, key=lambda row: row.leaf.not_after if row.leaf else self.taken, default=None)
 
     @property

@@ -39,7 +39,9 @@ def judge(survey: Survey) -> tuple[Row, ...]:
     for entry in survey.applications:
         row = _application_row(survey, entry)
         expired = row.left and row.left <= timedelta(0)
-        if not (row.gone and expired):  # a revoked or retired certificate is listed only until it expires
+        if not (
+            row.is_withdrawn and expired
+        ):  # a revoked or retired certificate is listed only until it expires
             rows.append(row)
     return tuple(rows)
 
@@ -109,7 +111,7 @@ def _ca_row(survey: Survey, row: Row, *other_flaws: Flaw) -> Row:
     if row.leaf is None:
         return row
     window = survey.within or min(row.leaf.last_third, timedelta(days=survey.cluster.pki.leaf_days))
-    ahead = survey.nodes[row.node].ahead if row.node in survey.nodes else None
+    ahead = survey.nodes[row.node].clock_ahead if row.node in survey.nodes else None
     # `renew_by` is set only for an external CA's intermediate.
     fix = _ASK_OWNER if row.renew_by else ROTATE_CA
     date_flaws = leaf_checks.date_flaws(survey, row.node, row.leaf, ahead=ahead, window=window, fix=fix)
@@ -189,7 +191,7 @@ def _disk_row(survey: Survey, node: str, kind: Kind) -> Row:
     return _with_flaws(
         survey,
         replace(row, leaf=leaf),
-        leaf_checks.leaf_flaws(survey, node, kind, leaf, fix, ahead=on_node.ahead),
+        leaf_checks.leaf_flaws(survey, node, kind, leaf, fix, ahead=on_node.clock_ahead),
         _key_flaws(survey, node, kind, leaf, key),
         _compare_with_store(survey, node, kind, leaf),
     )
@@ -236,7 +238,7 @@ def _wire_row(survey: Survey, node: str, kind: Kind) -> Row:
     return _with_flaws(
         survey,
         replace(row, leaf=leaf),
-        leaf_checks.leaf_flaws(survey, node, kind, leaf, fix, ahead=on_node.ahead),
+        leaf_checks.leaf_flaws(survey, node, kind, leaf, fix, ahead=on_node.clock_ahead),
         _compare_with_disk(on_node, kind, leaf),
         _compare_with_store(survey, node, kind, leaf),
     )

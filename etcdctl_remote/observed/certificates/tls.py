@@ -76,7 +76,7 @@ def _trust_bundle(generation: Generation, bundle: bytes) -> bytes:
     Many guides for cfssl make such certificates. etcd accepts them, but OpenSSL takes them for self-signed, so it must
     trust each one directly. They come after the CAs, because OpenSSL takes the first match of a subject as the issuer.
     """
-    leaves = dict.fromkeys((*generation.leaves.values(), *generation.replaced))
+    leaves = dict.fromkeys((*generation.leaves.values(), *generation.replaced_leaves))
     return bundle + chain.pem(
         leaf.certificate for leaf in leaves if leaf.subject == leaf.issuer and leaf.trusted_by(bundle)
     )
@@ -95,7 +95,7 @@ def _contexts(generation: Generation, node: str) -> Contexts:
         return _context(ssl.PROTOCOL_TLS_SERVER, bundle, generation.credential(node, kind))
 
     def client_side(bundle: bytes, kind: Kind) -> ssl.SSLContext:
-        own = generation.present.get((node, kind)) or generation.credential(node, kind)
+        own = generation.credentials_in_use.get((node, kind)) or generation.credential(node, kind)
         return _context(ssl.PROTOCOL_TLS_CLIENT, bundle, own)
 
     return Contexts(

@@ -77,7 +77,7 @@ class PatroniScope:
         return [name for name, report in self.members.items() if report.get("role") in roles]
 
     @property
-    def led(self) -> bool:
+    def has_one_leader(self) -> bool:
         """Whether the holder of the leader key, and no other member, has the role of a leader."""
         return self.primaries == [self.value(LEADER)]
 

@@ -26,15 +26,15 @@ class ConnectionCause:
     symptom: Coded
     fix: str
     basis: Basis
-    ours: str = ""
+    fix_if_managed: str = ""
     """It replaces `fix` on a cluster that we manage, unless it is empty."""
-    restart: bool = False
+    needs_restart: bool = False
     """Whether etcd notices the fix only at its next start."""
     side: Port = Port.PEER
     victims: frozenset[str] = frozenset()
     """The nodes that are unhealthy because of it."""
-    shuts_out: bool = False
+    blocks_clients: bool = False
     """Whether no client can connect, although the member listens for clients."""
-    tls: bool = False
+    about_certificates: bool = False
     """Whether other certificates would help."""
-    by_restart: bool = False
+    restart_may_help: bool = False

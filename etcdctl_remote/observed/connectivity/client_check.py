@@ -40,7 +40,7 @@ def _works(host: Host, source: MemberSetup, target: MemberSetup, url: Url) -> bo
     address = address_of(host, target, url)
     if not address:
         return False
-    reply = connect(host, Port.CLIENT, url, address, target.client)
+    reply = connect(host, Port.CLIENT, url, address, target.client_credential)
     if reply.outcome is not Reach.OK:
         return False
     return not url.has_tls or verifies(reply.chain, url, parse_bundle(source.client_cas), datetime.now(UTC))

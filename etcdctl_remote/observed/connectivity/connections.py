@@ -57,7 +57,7 @@ def among(cluster: ClusterSpec, nodes: Collection[str]) -> Iterator[Connection]:
     ports = {"client": cluster.ports.client, "peer": cluster.ports.peer}
     chosen = [node for node in cluster.nodes if node.name in nodes]
     for source in chosen:
-        yield Connection(source.name, source.name, "client", source.bind, ports["client"])
+        yield Connection(source.name, source.name, "client", source.bind_address, ports["client"])
         for target in chosen:
             if target is not source:
                 for kind, port in ports.items():

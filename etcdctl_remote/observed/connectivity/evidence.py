@@ -33,7 +33,7 @@ class MemberFacts:
     """The certificates of each file, by its path. The entry is empty if we cannot parse one of them."""
     key_fits: Mapping[str, bool | None] = field(default_factory=dict)
     """Whether each key that was read matches its certificate, by the key's flag. None if the key is unusable."""
-    stored: tuple[Member, ...] = ()
+    member_list: tuple[Member, ...] = ()
     """The member list in its data; empty if it could not be asked."""
     complaints: tuple[LogComplaint, ...] = ()
     """The recent warnings and errors in its log, the most frequent first."""
@@ -49,25 +49,25 @@ class MemberFacts:
     @property
     def looks_new(self) -> bool:
         """Whether no member of its list has started, and its files show no restore. It may still hold keys."""
-        never_served = bool(self.stored) and not any(entry.started for entry in self.stored)
+        never_served = bool(self.member_list) and not any(entry.started for entry in self.member_list)
         return never_served and not self.may_be_restored
 
     @property
     def may_be_restored(self) -> bool:
-        return self.host.has_snapshot or self.observed.received > EMPTY_DATABASE  # larger than a new one
+        return self.host.has_snapshot or self.observed.db_file_bytes > EMPTY_DATABASE  # larger than a new one
 
     @property
-    def exits(self) -> bool:
+    def fails_to_start(self) -> bool:
         return fails_to_start(self.observed)
 
     @property
     def runs(self) -> bool:
-        return self.observed.unit.running and not (self.exits or self.observed.unit.frozen)
+        return self.observed.unit.running and not (self.fails_to_start or self.observed.unit.frozen)
 
     def has_started_with(self, paths: Iterable[str]) -> bool:
         """Whether its configuration file and these files are unchanged since etcd started."""
         states = (self.host.files.get(path) for path in (self.setup.config_file, *paths))
-        return all(state.as_at_start for state in states if state)
+        return all(state.unchanged_since_start for state in states if state)
 
     @property
     def peer_files(self) -> list[str]:
@@ -184,9 +184,9 @@ class ConnectionEvidence:
         return [other for other in self.members.values() if other.node != member.node]
 
     @property
-    def stored(self) -> tuple[Member, ...]:
+    def usual_member_list(self) -> tuple[Member, ...]:
         """The member list that most members have."""
-        lists = [member.stored for member in self.members.values() if member.stored]
+        lists = [member.member_list for member in self.members.values() if member.member_list]
         return max(lists, key=lists.count, default=())
 
     @property
@@ -203,14 +203,14 @@ class ConnectionEvidence:
     def peer_urls(self, source: MemberFacts, target: MemberFacts) -> tuple[Url, ...]:
         """Return the URLs at which `source` knows `target`. `initial-cluster` counts only while `source` has no data."""
         target_name = target.setup.flags.get("name", "")
-        if not source.has_data and (listed := source.setup.founders.get(target_name)):
+        if not source.has_data and (listed := source.setup.initial_cluster.get(target_name)):
             return tuple(sorted(listed))
-        entry = target.entry_in(source.stored or self.stored)
+        entry = target.entry_in(source.member_list or self.usual_member_list)
         return urls_in(*entry.peer_urls) if entry else target.setup.urls(Port.PEER.advertise)
 
     def client_urls(self, member: MemberFacts) -> tuple[Url, ...]:
         """Return the URLs that a member gives to clients on other hosts."""
-        entry = member.entry_in(member.stored)
+        entry = member.entry_in(member.member_list)
         published = urls_in(*entry.client_urls) if entry and member.observed.health.ok else ()
         return public(published or member.setup.urls(Port.CLIENT.advertise))
 

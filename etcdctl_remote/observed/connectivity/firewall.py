@@ -21,7 +21,7 @@ READ_RULES = Command(
     scripts.load("preflight/firewall"), about="read the firewall rules", writes=False, timeout=10
 )
 
-SAVE = (
+SAVE_RULES_ADVICE = (
     "then save the rules in that host's usual way, or a reboot restores the old ones. "
     "If the port stays closed, open it in the firewall between the hosts"
 )

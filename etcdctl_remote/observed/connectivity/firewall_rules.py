@@ -9,7 +9,7 @@ from ...values.quantities import join_words
 from ..basis import Basis
 from .attempt import Reach
 from .cause import ConnectionCause
-from .firewall import SAVE, HostRules, Rules, advise_without_rule, opening_commands
+from .firewall import SAVE_RULES_ADVICE, HostRules, Rules, advise_without_rule, opening_commands
 from .path_rules import Hop
 from .setup import Port
 
@@ -26,7 +26,7 @@ def firewall_causes(blocked: Sequence[Hop], side: Port) -> Iterator[ConnectionCa
             hops.setdefault(node, []).append(hop)
     for node, node_hops in sorted(hops.items()):
         if node in commands:
-            fix = f"on {node}, run `{'; '.join(commands[node])}`; {SAVE}"
+            fix = f"on {node}, run `{'; '.join(commands[node])}`; {SAVE_RULES_ADVICE}"
         else:
             sources = [_source_end(hop).address for hop in node_hops]
             first = node_hops[0]

@@ -108,7 +108,7 @@ def _read_member(subject: Subject) -> _Reading:
     stored = observed.members or observed.own_members
     if not (stored or subject.was_asked):
         stored = _ask_own_port(host, facts, peer)
-    return _Reading(replace(facts, stored=stored), peer)
+    return _Reading(replace(facts, member_list=stored), peer)
 
 
 def _read_certificates(host: Host, setup: MemberSetup, paths: Collection[str]) -> dict[str, CertificateFile]:
@@ -151,7 +151,7 @@ def _peer_credential(
     member: MemberFacts, pairs: Mapping[str, tuple[CertificateFile, PrivateKeyTypes | None]]
 ) -> Credential | None:
     flag = peer_client_flag(member.setup)
-    if stored := member.setup.stored_peer:  # usable only if the host has this same certificate
+    if stored := member.setup.peer_credential_in_store:  # usable only if the host has this same certificate
         return stored if member.certificates(flag)[:1] == parse_bundle(stored.certificate_pem)[:1] else None
     key_flag = key_flags(member.setup).get(flag, "")
     file, key = pairs.get(key_flag, (CertificateFile(), None))
@@ -213,7 +213,7 @@ def _try_path(
         return Attempt(path, None, Reply(Reach.UNTRIED, "the name does not resolve"), unresolved=True)
     if not _leads_to(evidence, path, route):
         return Attempt(path, route, Reply(Reach.UNTRIED, f"{route.address} is no address of {path.target}"))
-    own = peer if path.side is Port.PEER else target.setup.client
+    own = peer if path.side is Port.PEER else target.setup.client_credential
     reply = connect(host, path.side, path.url, str(route.address), own, limits=_limits_for(target))
     if reply.outcome is Reach.CLOSED and path.side is Port.PEER and source.setup.chooses_source_address:
         reply = Reply(Reach.UNTRIED, "etcd connects from another address than we can")

@@ -44,7 +44,7 @@ class ListeningSocket:
 class FileState:
     access: Literal["readable", "denied", "missing"]
     changed: float = 0.0
-    as_at_start: bool = False
+    unchanged_since_start: bool = False
     """Whether its content, owner and mode are unchanged since the running etcd started."""
 
 
@@ -64,7 +64,7 @@ class HostFacts:
     proxies: Mapping[str, str] = field(default_factory=dict)
     """The variables about proxies in etcd's environment, without users and passwords."""
     proxy_file: str = ""
-    former_log: bool = False
+    former_dir_has_log: bool = False
     """Whether the data directory in the inventory has a log, although the settings name another directory."""
     has_snapshot: bool = False
     """Whether its data has a .snap file, as after a restore or many writes."""
@@ -82,7 +82,7 @@ def ask(host: Host, setup: MemberSetup, paths: Sequence[str]) -> HostFacts:
         *setup.reader.arguments,
         setup.runner.service,
         setup.flags.get("data-dir", ""),
-        setup.former_data,
+        setup.former_data_dir,
         *paths,
     )
     command = Command(
@@ -106,7 +106,7 @@ def parse(output: str, paths: Sequence[str]) -> HostFacts:
         limits=read_next_start(sections.get("limits", ())).limits,
         proxies={name: value for name, value in proxies if value},
         proxy_file=untrusted.line("".join(sections.get("proxy-files", ())[-1:])),
-        former_log=bool(sections.get("former-log")),
+        former_dir_has_log=bool(sections.get("former-log")),
         has_snapshot=bool(sections.get("snapshot")),
         files=dict(_files(paths, sections.get("states", ()))),
     )
@@ -137,7 +137,7 @@ def _files(paths: Sequence[str], lines: Sequence[str]) -> Iterator[tuple[str, Fi
         match line.split():
             case ["readable", changed, *rest]:
                 changed_at = untrusted.seconds(changed) or 0.0
-                yield path, FileState("readable", changed_at, as_at_start=rest == ["unchanged"])
+                yield path, FileState("readable", changed_at, unchanged_since_start=rest == ["unchanged"])
             case ["denied"]:
                 yield path, FileState("denied")
             case ["missing"]:

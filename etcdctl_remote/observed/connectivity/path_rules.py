@@ -78,7 +78,7 @@ class Hop:
         return Basis.SEEN if has_lost_link else Basis.INFERRED
 
     @property
-    def known_at(self) -> str:
+    def url_origin(self) -> str:
         """A sentence that says where the URL comes from."""
         target = self.target
         if self.side is Port.CLIENT:
@@ -115,7 +115,7 @@ def _name_fault(hop: Hop) -> ConnectionCause | None:
     setting = hop.target.setup.place(hop.side.advertise)
     if hop.attempt.unresolved:
         fix = f"correct DNS or /etc/hosts. If the name is wrong, {_advise_url(hop)}"
-        return hop.cause(source, "names", f"{source} cannot resolve {name}: {hop.known_at}", fix)
+        return hop.cause(source, "names", f"{source} cannot resolve {name}: {hop.url_origin}", fix)
     if route is None or hop.url.is_address or hop.url.is_local or route.address in hop.target.host.addresses:
         return None
     line = f" (line {route.hosts_line} of /etc/hosts)" if route.hosts_line else ""
@@ -138,15 +138,15 @@ def _address_fault(hop: Hop) -> ConnectionCause | None:
         return None
     fix = _advise_url(hop)
     if hop.url.is_local:
-        problem = f"{hop.known_at}, which leads every other host to itself"
+        problem = f"{hop.url_origin}, which leads every other host to itself"
     elif owner := hop.evidence.owner_of(route.address):
-        problem = f"{hop.known_at}, which is an address of {owner}"
+        problem = f"{hop.url_origin}, which is an address of {owner}"
     else:
-        problem = f"{hop.known_at}, but its host has {_addresses(target)}{_untried_note(hop)}"
+        problem = f"{hop.url_origin}, but its host has {_addresses(target)}{_untried_note(hop)}"
         fix = f"unless NAT or a load balancer forwards that address, {fix}"
     wrong_at_source = hop.side is Port.PEER and hop.url not in target.setup.urls(hop.side.advertise)
     cause = hop.cause(hop.source.node if wrong_at_source else target.node, hop.side.advertise, problem, fix)
-    return replace(cause, restart=True, ours=DEPLOY) if hop.side is Port.CLIENT else cause
+    return replace(cause, needs_restart=True, fix_if_managed=DEPLOY) if hop.side is Port.CLIENT else cause
 
 
 def _addresses(member: MemberFacts) -> str:
@@ -180,13 +180,15 @@ def _listener_fault(hop: Hop) -> ConnectionCause | None:
         return None
     place = setup.place(hop.side.listen)
     if listen_urls:
-        problem = f"{hop.known_at}, but does not listen there, although {place} says so now"
+        problem = f"{hop.url_origin}, but does not listen there, although {place} says so now"
         fix = "check that setting"
     else:
         actual = join_words(setup.urls(hop.side.listen))
-        problem = f"{hop.known_at}, but listens only on {actual}"
+        problem = f"{hop.url_origin}, but listens only on {actual}"
         fix = f"correct {place}" if hop.side is Port.PEER else f"correct {place}, or the advertised URL"
-    return replace(hop.cause(target.node, hop.side.listen, problem, fix), restart=True, ours=DEPLOY)
+    return replace(
+        hop.cause(target.node, hop.side.listen, problem, fix), needs_restart=True, fix_if_managed=DEPLOY
+    )
 
 
 def _listen_url_fits(listening: Url, hop: Hop) -> bool:
@@ -210,7 +212,7 @@ def _answer_fault(hop: Hop) -> ConnectionCause | None:
     """Explain a connection that reaches etcd, and gets no answer."""
     if hop.attempt.outcome in (Reach.REJECTED, Reach.CLOSED) and hop.url.has_tls:
         return tls_rules.rejection(hop.evidence, hop.attempt)
-    answers_locally = bool(hop.target.stored)  # it has told us its member list
+    answers_locally = bool(hop.target.member_list)  # it has told us its member list
     if hop.attempt.reply.outcome is not Reach.SILENT or not answers_locally:
         return None
     if hop.side is Port.PEER and hop.is_linked:
@@ -226,9 +228,9 @@ def _answer_fault(hop: Hop) -> ConnectionCause | None:
         return hop.cause(target, "mtu", problem, "compare the MTU of the hosts and of the way between them")
     if not hop.target.observed.health.serves_reads:
         return None  # etcd serves no client before it is ready
-    problem = f"{hop.known_at} and listens there, but does not answer, although it serves at another URL"
+    problem = f"{hop.url_origin} and listens there, but does not answer, although it serves at another URL"
     cause = hop.cause(target, "no answer", problem, f"see `logs --node {target}`. If it stays so")
-    return replace(cause, shuts_out=True, restart=True)
+    return replace(cause, blocks_clients=True, needs_restart=True)
 
 
 def is_blocked(hop: Hop) -> bool:
@@ -254,7 +256,7 @@ def proxy_fault(hop: Hop) -> ConnectionCause | None:
     fix = f"remove {variable}, or add the members' addresses to NO_PROXY"
     cause = hop.cause(source.node, variable, problem.replace("`", "'"), fix)
     has_failed = any("proxyconnect" in complaint.text for complaint in source.complaints)
-    return replace(cause, basis=Basis.SEEN if has_failed else Basis.INFERRED, restart=True)
+    return replace(cause, basis=Basis.SEEN if has_failed else Basis.INFERRED, needs_restart=True)
 
 
 def file_limit_fault(member: MemberFacts) -> ConnectionCause | None:
@@ -283,9 +285,9 @@ def file_limit_fault(member: MemberFacts) -> ConnectionCause | None:
         Coded("connection-limit", f"{problem}, and {top_holders}" if top_holders else problem),
         "restart an application that leaks connections. If they are all needed, raise LimitNOFILE",
         Basis.CERTAIN,
-        ours="restart an application that leaks connections, or raise `service.LimitNOFILE` and run `deploy`",
-        restart=True,
+        fix_if_managed="restart an application that leaks connections, or raise `service.LimitNOFILE` and run `deploy`",
+        needs_restart=True,
         side=Port.CLIENT,
         victims=frozenset({member.node}),
-        shuts_out=True,
+        blocks_clients=True,
     )

@@ -132,12 +132,12 @@ class MemberSetup:
     """The file from which `flags` were read. It may have been edited since the member started."""
     own_network: bool = False
     """Whether it runs in a container that has other addresses and names than its host."""
-    former_data: str = ""
+    former_data_dir: str = ""
     """The data directory in the inventory, if its settings name another."""
-    client: Credential | None = None
+    client_credential: Credential | None = None
     """A certificate that its client port should accept."""
     client_cas: bytes = b""
-    stored_peer: Credential | None = None
+    peer_credential_in_store: Credential | None = None
     from_inventory: bool = False
     """Whether its settings and files come from our inventory and store. Its keys then never leave its host."""
 
@@ -160,7 +160,7 @@ class MemberSetup:
         return "setmemberlocaladdr=true" in gates or self.is_on("experimental-set-member-localaddr")
 
     @property
-    def founders(self) -> dict[str, set[Url]]:
+    def initial_cluster(self) -> dict[str, set[Url]]:
         """The peer URLs of each name in `initial-cluster`."""
         return founders_in(self.flags.get("initial-cluster", ""))
 

@@ -44,7 +44,7 @@ def start_cause(evidence: ConnectionEvidence, member: MemberFacts) -> Connection
     """Explain why a member exits, or no longer uses its data."""
     if cause := _moved_data(evidence, member) or _former_founders(evidence, member):
         return cause
-    if not member.exits:
+    if not member.fails_to_start:
         return None
     by_test = _low_limit(member) or _taken_port(member) or _not_among_founders(member)
     return by_test or _unloaded_edit(member) or _rejected_setting(evidence, member)
@@ -54,34 +54,45 @@ def _cause(member: MemberFacts, topic: str, problem: str, fix: str) -> Connectio
     symptom = Coded("unhealthy", f"{member.node} does not start: {problem}")
     victims = frozenset({member.node})
     return ConnectionCause(
-        member.node, topic, symptom, fix, Basis.SEEN, ours=DEPLOY, restart=True, victims=victims
+        member.node,
+        topic,
+        symptom,
+        fix,
+        Basis.SEEN,
+        fix_if_managed=DEPLOY,
+        needs_restart=True,
+        victims=victims,
     )
 
 
 def _moved_data(evidence: ConnectionEvidence, member: MemberFacts) -> ConnectionCause | None:
     setup = member.setup
     # Old data elsewhere is a fault only if the member now has no data, or the cluster's revision has fallen.
-    if not member.host.former_log or (member.has_data and not evidence.revision_fell):
+    if not member.host.former_dir_has_log or (member.has_data and not evidence.revision_fell):
         return None
     place = setup.place("data-dir")
-    problem = (
-        f"{member.node} has its data in {setup.former_data}, but {place} leads to {setup.flags['data-dir']}"
-    )
-    fix = f"delete nothing, and set {place} to {setup.former_data} again"
+    problem = f"{member.node} has its data in {setup.former_data_dir}, but {place} leads to {setup.flags['data-dir']}"
+    fix = f"delete nothing, and set {place} to {setup.former_data_dir} again"
     if member.runs:
         stop = setup.runner.advise_stop(member.node) if isinstance(setup.runner, Stoppable) else "stop etcd"
         fix = f"{stop}, {fix}"
     victims = frozenset({member.node})
     return ConnectionCause(
-        member.node, DATA_DIR, Coded("wrong-data", problem), fix, Basis.CERTAIN, restart=True, victims=victims
+        member.node,
+        DATA_DIR,
+        Coded("wrong-data", problem),
+        fix,
+        Basis.CERTAIN,
+        needs_restart=True,
+        victims=victims,
     )
 
 
 def _former_founders(evidence: ConnectionEvidence, member: MemberFacts) -> ConnectionCause | None:
     """Blame data whose member list differs from `initial-cluster`. Without a first quorum, no member change explains it."""
     setup = member.setup
-    stored = {url for entry in member.stored for url in urls_in(*entry.peer_urls)}
-    configured = {url for urls in setup.founders.values() for url in urls}
+    stored = {url for entry in member.member_list for url in urls_in(*entry.peer_urls)}
+    configured = {url for urls in setup.initial_cluster.values() for url in urls}
     if not (evidence.never_served and stored and configured) or stored == configured or setup.from_inventory:
         return None
     problem = (
@@ -136,7 +147,7 @@ def _taken_port(member: MemberFacts) -> ConnectionCause | None:
 def _not_among_founders(member: MemberFacts) -> ConnectionCause | None:
     """Blame an `initial-cluster` that lacks the member's name with its peer URLs. etcd reads it only without data."""
     setup = member.setup
-    founders = setup.founders
+    founders = setup.initial_cluster
     advertised = set(setup.urls(Port.PEER.advertise))
     listed = founders.get(setup.flags.get("name", "default"), set())
     rejected = re.search("initial.cluster", _last_error(member))
@@ -214,7 +225,7 @@ def stalled_cause(evidence: ConnectionEvidence, member: MemberFacts) -> Connecti
             fix = f"correct {differences.places(member.setup, flags)}"
             victims = frozenset({member.node})
             return ConnectionCause(
-                member.node, flags[0], symptom, fix, Basis.SEEN, restart=True, victims=victims
+                member.node, flags[0], symptom, fix, Basis.SEEN, needs_restart=True, victims=victims
             )
     return None
 
@@ -223,14 +234,14 @@ def other_clusters(evidence: ConnectionEvidence) -> Iterator[ConnectionCause]:
     """Find the members whose first start created another cluster, and that have never started in this one."""
     clusters: dict[int, list[MemberFacts]] = {}
     for member in (*evidence.members.values(), *evidence.outsiders):
-        if member.observed.written_by:
-            cluster_id, _ = member.observed.written_by
+        if member.observed.ids_in_log:
+            cluster_id, _ = member.observed.ids_in_log
             clusters.setdefault(cluster_id, []).append(member)
     # The inventory's cluster is the largest group among the hosts that are not known to be outsiders.
     ours = max(
         clusters.values(), key=lambda group: (group[0].node in evidence.members, len(group)), default=[]
     )
-    listed = next((member.stored for member in ours if member.stored), ())
+    listed = next((member.member_list for member in ours if member.member_list), ())
     for member in (member for group in clusters.values() if group is not ours for member in group):
         entry = member.entry_in(listed)
         if entry and not entry.started and not member.setup.from_inventory:

@@ -83,10 +83,10 @@ def _cause(member: MemberFacts, flag: str, problem: str, fix: str, *, restart: b
         Coded("needs-repair", f"{member.node}: {problem}"),
         fix,
         Basis.CERTAIN,
-        ours=DEPLOY,
-        restart=restart,
+        fix_if_managed=DEPLOY,
+        needs_restart=restart,
         side=side if member.runs else Port.PEER,  # a member that is down fails its peers too
         victims=frozenset({member.node}),
-        shuts_out=side is Port.CLIENT and not flag.endswith("ca-file"),
-        tls=True,
+        blocks_clients=side is Port.CLIENT and not flag.endswith("ca-file"),
+        about_certificates=True,
     )

@@ -62,7 +62,15 @@ class _Check:
         path = self.owner.setup.flags[self.flag]
         victims = frozenset({self.owner.node})
         return ConnectionCause(
-            self.owner.node, path, symptom, fix, basis, ours=ROTATE, side=self.side, victims=victims, tls=True
+            self.owner.node,
+            path,
+            symptom,
+            fix,
+            basis,
+            fix_if_managed=ROTATE,
+            side=self.side,
+            victims=victims,
+            about_certificates=True,
         )
 
 
@@ -159,11 +167,11 @@ def _ca_cause(member: MemberFacts, side: Port, symptom: Coded, fix: str) -> Conn
         symptom,
         fix,
         Basis.CERTAIN,
-        ours=DEPLOY,
-        restart=True,
+        fix_if_managed=DEPLOY,
+        needs_restart=True,
         side=side,
         victims=frozenset({member.node}),
-        tls=True,
+        about_certificates=True,
     )
 
 
@@ -295,7 +303,7 @@ def _explain_rejection(evidence: ConnectionEvidence, attempt: Attempt) -> Connec
     if attempt.outcome is Reach.REJECTED and _changed_since_start(target, ca_flag):
         problem = f"{target.node} has started before {target.setup.file(ca_flag)} changed, and still trusts the old CA"
         cause = _ca_cause(target, path.side, Coded("wrong-certificate", problem), "check that file")
-        return replace(cause, ours="", by_restart=True)
+        return replace(cause, fix_if_managed="", restart_may_help=True)
     suspects = restrictions or [flag for flag in _PROTOCOL if flag in target.setup.flags]
     if not suspects and path.side is Port.CLIENT:
         return None
@@ -312,10 +320,10 @@ def _explain_rejection(evidence: ConnectionEvidence, attempt: Attempt) -> Connec
         Coded("wrong-certificate", problem),
         fix,
         Basis.SEEN,
-        restart=bool(suspects),
+        needs_restart=bool(suspects),
         side=path.side,
         victims=frozenset({source.node, target.node} if path.side is Port.PEER else {target.node}),
-        tls=True,
+        about_certificates=True,
     )
 
 
@@ -342,7 +350,9 @@ def _source_address_fault(
             f"lacks {address}, from which {source.node} connects to its peers, so they close the connection"
         )
         cause = check.cause(Coded("wrong-certificate", problem), "issue it again with that address")
-    return replace(cause, ours="add that address to the node's `names` in the inventory, then run `deploy`")
+    return replace(
+        cause, fix_if_managed="add that address to the node's `names` in the inventory, then run `deploy`"
+    )
 
 
 def _changed_since_start(member: MemberFacts, flag: str) -> bool:

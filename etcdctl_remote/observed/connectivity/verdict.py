@@ -64,7 +64,9 @@ def _port_causes(
     for hop in _hops(evidence, side, settled):
         ends = {hop.source.node, hop.target.node} if side is Port.PEER else {hop.target.node}
         cause = path_rules.proxy_fault(hop) if hop.attempt.works else path_rules.first_fault(hop)
-        is_consequence = cause is not None and cause.tls and bool(ends & with_wrong_certificate)
+        is_consequence = (
+            cause is not None and cause.about_certificates and bool(ends & with_wrong_certificate)
+        )
         if is_consequence:
             confirmed |= ends
         from_own_host = hop.source is hop.target and len(evidence.members) > 1

@@ -47,14 +47,19 @@ def probe_ports(cluster: ClusterSpec, generation: Generation | None, host: Host)
     peer_request = start_in_background(
         request_port,
         host,
-        node.bind,
+        node.bind_address,
         cluster.ports.peer,
         as_peer,
         path="/version",
         plain=cluster.tls.plain_peers,
     )
     client, metrics = request_port(
-        host, node.bind, cluster.ports.client, as_client, path="/metrics", plain=cluster.tls.plain_clients
+        host,
+        node.bind_address,
+        cluster.ports.client,
+        as_client,
+        path="/metrics",
+        plain=cluster.tls.plain_clients,
     )
     peer, version = peer_request.result()
     return Wire(client, peer, active_peers(metrics), parse_cluster_version(version))
@@ -66,7 +71,7 @@ def links(cluster: ClusterSpec, generation: Generation | None, host: Host) -> Wi
     credential = credential_to_present(generation, (node.name, Kind.CLIENT))
     client, metrics = request_port(
         host,
-        node.bind,
+        node.bind_address,
         cluster.ports.client,
         credential,
         path="/metrics",
@@ -113,7 +118,7 @@ def request_port(
         reply.certificate,
         accepted=reply.outcome is Reach.OK,
         error=error,
-        carried=reply.intermediates,
+        sent_chain=reply.intermediates,
         closed=reply.outcome is Reach.CLOSED and sent_nothing,
         plain=plain,
     )

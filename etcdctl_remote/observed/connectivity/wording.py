@@ -59,9 +59,9 @@ def _describe_fix(evidence: ConnectionEvidence, group: Sequence[ConnectionCause]
     first = group[0]
     members = [evidence.members[cause.node] for cause in group if cause.node in evidence.members]
     is_managed = any(member.setup.from_inventory for member in members)
-    if first.ours and is_managed:
-        return first.ours
-    if not first.restart:
+    if first.fix_if_managed and is_managed:
+        return first.fix_if_managed
+    if not first.needs_restart:
         return first.fix
     can_restart = all(member.runs and first.topic != DATA_DIR for member in members)
     if len(group) == 1:

@@ -16,9 +16,9 @@ from enum import StrEnum
 from math import inf
 
 AFTER_LOSS = "anew"
-"""The `side` of members that serve although they have lost the cluster's history, and of backups taken from them."""
+"""The label of members that serve although they have lost the cluster's history, and of backups taken from them."""
 ENDED = "ended"
-"""The `side` of copies from before a fall of the revision that the operator has accepted."""
+"""The label of copies from before a fall of the revision that the operator has accepted."""
 _CLOCK_TOLERANCE = timedelta(minutes=5)
 _NO_LOG = (0, 0)
 
@@ -40,7 +40,7 @@ class DataCopy:
     condition: str
     cluster_id: int = 0
     """0 if unknown."""
-    side: str = ""
+    history_label: str = ""
     """Tells apart histories that have one cluster ID, which etcd keeps through a split and through an empty start.
     Usually empty; otherwise `AFTER_LOSS`, `ENDED`, or the node's name in a split."""
     revision: int | None = None
@@ -120,7 +120,7 @@ def rank(copies: Sequence[DataCopy], last_id: int = 0) -> CopyRanking:
     An earlier history with another ID is no candidate: a restore has ended it on purpose.
     """
     histories = [CopyHistory(_best_first(group)) for group in _group(_with_ended_sides(copies))]
-    usable = [history for history in histories if history.best and history.best.side != ENDED]
+    usable = [history for history in histories if history.best and history.best.history_label != ENDED]
     current_ids = _current_ids(usable, last_id)
     candidates = [history for history in usable if history.cluster_id in current_ids] or usable
     if len({history.cluster_id for history in candidates}) > 1:
@@ -160,14 +160,14 @@ def is_provably_newer(copy: DataCopy, other: DataCopy) -> bool:
 def _with_ended_sides(copies: Sequence[DataCopy]) -> Iterator[DataCopy]:
     """Mark a copy as `ENDED` if a later backup with a quorum has a lower revision: the operator accepted that loss."""
     stored = (copy for copy in copies if copy.kind is CopyKind.BACKUP and copy.usable and copy.revision)
-    with_quorum = [copy for copy in stored if not copy.unconfirmed and copy.side != AFTER_LOSS]
+    with_quorum = [copy for copy in stored if not copy.unconfirmed and copy.history_label != AFTER_LOSS]
     for copy in copies:
         tolerance = 0 if copy.kind is CopyKind.BACKUP else _CLOCK_TOLERANCE.total_seconds()
         later = (backup for backup in with_quorum if written_at(backup) > written_at(copy) + tolerance)
         has_ended = not copy.is_member and any(
             backup.cluster_id == copy.cluster_id and is_provably_newer(copy, backup) for backup in later
         )
-        yield replace(copy, side=ENDED) if has_ended else copy
+        yield replace(copy, history_label=ENDED) if has_ended else copy
 
 
 def _group(copies: Iterable[DataCopy]) -> list[list[DataCopy]]:
@@ -184,7 +184,7 @@ def _group(copies: Iterable[DataCopy]) -> list[list[DataCopy]]:
 
 def _are_apart(one: DataCopy, other: DataCopy) -> bool:
     """Whether two copies cannot share a history. In raft, the log that ends later has every acknowledged write."""
-    if (one.cluster_id, one.side) != (other.cluster_id, other.side):
+    if (one.cluster_id, one.history_label) != (other.cluster_id, other.history_label):
         return True
     earlier, later = sorted((one, other), key=lambda copy: copy.position)
     return _NO_LOG < earlier.position < later.position and is_provably_newer(earlier, later)

@@ -19,7 +19,7 @@ class DatabaseCopies:
 
     free: int
     """The free space available to etcd, which is not root."""
-    left: int = 0
+    leftover_bytes: int = 0
     """The size of leftover copies."""
 
 

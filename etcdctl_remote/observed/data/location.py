@@ -27,7 +27,7 @@ class DataLocation:
     ids: tuple[int, int] | None
     """The cluster id and member id in the log."""
 
-    def member(self, marked: tuple[int, int] | None) -> bool:
+    def holds_member(self, marked: tuple[int, int] | None) -> bool:
         """Whether it holds a member's data and log. If the host's marker has ids (`marked`), the log must have the same."""
         data_holds, wal_holds = self.holds
         whole = data_holds is Data.MEMBER and (not self.wal or wal_holds is Data.MEMBER)
@@ -52,10 +52,10 @@ def find_real_data(
 
     `marked` has the cluster id and member id in the host's marker. `drop_in` is the file that sets the directories, if any.
     """
-    if not locations or locations[0].member(marked):
+    if not locations or locations[0].holds_member(marked):
         return None, None
     in_unit, *others = locations
-    place = next((other for other in others if other.member(marked) and _usable(other)), None)
+    place = next((other for other in others if other.holds_member(marked) and _usable(other)), None)
     if place is None:
         return None, None
     wrong_paths = " and ".join(untrusted.clean(path) for path in (in_unit.data, in_unit.wal) if path)
@@ -64,12 +64,12 @@ def find_real_data(
 
 def former_directories(locations: Sequence[DataLocation], marked: tuple[int, int] | None) -> tuple[str, ...]:
     """Name the directories with an older state of a member that now uses the directory in its unit."""
-    if not locations or not locations[0].member(marked):
+    if not locations or not locations[0].holds_member(marked):
         return ()
     in_unit, *others = locations
     paths: list[str] = []
     for other in others:
-        if other.ids and other.ids == in_unit.ids and other.member(marked) and _usable(other):
+        if other.ids and other.ids == in_unit.ids and other.holds_member(marked) and _usable(other):
             paths += (other.data, other.wal)
     return tuple(path for path in dict.fromkeys(paths) if path not in ("", in_unit.data, in_unit.wal))
 

@@ -41,7 +41,7 @@ class V2Key:
 class V2Files:
     keys: tuple[V2Key, ...]
     """The keys in the newest raft snapshot, including the hidden ones, whose name begins with `_`."""
-    logged: bool
+    has_logged_requests: bool
     """Whether the log has requests of the v2 API, before or after the snapshot."""
     accounts: bool = False
     """Whether the snapshot has users or roles of the v2 API."""
@@ -88,7 +88,7 @@ def read_files(host: Host, data: str, log: str, tries: int = 3) -> V2Files:
             f"if that lasts, the file is damaged: run `replace-node --name {host.name}`. If it is the only member, "
             "run `backup`, then `restore --from latest`",
         ) from None
-    return V2Files(keys, logged="requests" in answer.get("log", []), accounts=accounts)
+    return V2Files(keys, has_logged_requests="requests" in answer.get("log", []), accounts=accounts)
 
 
 def snapshot_has_keys(file: bytes) -> bool | None:

@@ -10,7 +10,7 @@ from ...errors import Failed
 from ...remote.host import Command, Host
 from ..diagnosis.remedies import Remedy, Wording
 
-FILE = 64_000_000
+FILE_BYTES = 64_000_000
 """Bytes after which etcd begins a new file. By default it keeps five, and prepares a sixth."""
 
 
@@ -27,7 +27,7 @@ class WalSize:
 
     def outgrows(self, database: int) -> bool:
         """Whether the log is large, and several times the size of its database."""
-        return self.size >= max(5 * FILE, 4 * database)
+        return self.size >= max(5 * FILE_BYTES, 4 * database)
 
 
 def measure(directory: str, host: Host) -> WalSize:

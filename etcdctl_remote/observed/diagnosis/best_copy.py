@@ -30,7 +30,7 @@ class DataDoubt:
     copies: CopyRanking | None = None
     ahead: Sequence[str] = ()
     """The members with data that the others have lost."""
-    choice: Sequence[Coded] = ()
+    choice_advice: Sequence[Coded] = ()
     """The advice on choosing between their data and that of the others."""
     replacements: Mapping[str, Coded] = field(default_factory=dict)
     """The advice for the members that must be replaced instead of started, by node."""
@@ -79,7 +79,7 @@ def cluster_size(cluster: ClusterSpec, state: ClusterState, ranking: CopyRanking
 def advise_rebuild(ranking: CopyRanking) -> str:
     """Name the task that rebuilds the cluster from its best copy, or the choices; empty if no copy is usable."""
     bests = [history.best for history in ranking.candidates if history.best]
-    lost = [copy for copy in bests if copy.side != AFTER_LOSS]
+    lost = [copy for copy in bests if copy.history_label != AFTER_LOSS]
     if len(lost) > 1:
         choices = ", or ".join(f"{command_for(copy)} for {describe(copy)}" for copy in lost)
         return f"choose among copies of different histories: run {choices}"

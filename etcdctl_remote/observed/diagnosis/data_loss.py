@@ -14,7 +14,7 @@ from ..host.disk import hidden_data
 from ..state import EMPTY_DATABASE, ClusterState, Data, HostState, quorum
 from .log_patterns import Topic
 from .next_start import Obstacle
-from .remedies import RESTORE, RESTORE_BEST, Remedy, by_hand, wording_of
+from .remedies import RESTORE, RESTORE_BEST, Remedy, is_started_by_hand, wording_of
 from .split import describe_split
 from .start_obstacles import current_obstacle, damaged_database, just_failed, obstacles
 
@@ -112,7 +112,7 @@ def describe_loss(cluster: ClusterSpec, state: ClusterState, row: StatusRow) -> 
     listed = any(member.id == row.id and member.started for member in state.members)
     # An attached host keeps no marker when its data is lost. So once that cluster has run, each of its nodes counts as a
     # member. An ID in the inventory shows that it has run, and so does a database that is larger than an empty one.
-    has_run = cluster.cluster_id is not None or state.formed or host.received > EMPTY_DATABASE
+    has_run = cluster.cluster_id is not None or state.formed or host.db_file_bytes > EMPTY_DATABASE
     never_blank = has_run and not allows(cluster, "deploy") and row.role != "unstarted"
     was_member = marked or listed or never_blank
     proven = runs_without_data(cluster, host) if host.unit.running else was_member
@@ -227,10 +227,10 @@ def _able_to_vote(cluster: ClusterSpec, state: ClusterState) -> list[HostState]:
     ]
 
 
-def peer_of(host: HostState) -> str:
+def peer_url_in_unit(host: HostState) -> str:
     """Return the peer URL of a host's member according to its unit; empty if the unit has none."""
     name = host.marker.name if host.marker else host.node
-    listed = dict(pair.split("=", 1) for pair in host.installed.listed) if host.installed else {}
+    listed = dict(pair.split("=", 1) for pair in host.installed.initial_cluster) if host.installed else {}
     return listed.get(name, "")
 
 
@@ -241,7 +241,7 @@ def readdressed_nodes(cluster: ClusterSpec, state: ClusterState) -> tuple[str, .
         host = state.hosts.get(node.name)
         if host is None or host.data is not Data.MEMBER:
             continue
-        in_unit = urlsplit(peer_of(host)).hostname
+        in_unit = urlsplit(peer_url_in_unit(host)).hostname
         has_address = node.address or node.advertise
         if in_unit and has_address and in_unit != urlsplit(cluster.peer_url(node)).hostname:
             names.append(node.name)
@@ -268,7 +268,9 @@ def advise_start(cluster: ClusterSpec, state: ClusterState, node: str = "") -> s
     can_write_files = missing_paths and not state.unreachable
     if can_write_files and (fix := _advise_missing_files(cluster, state, missing_paths)):
         return fix
-    has_unseen_data = any(by_hand(host) and host.data is Data.UNKNOWN for host in state.hosts.values())
+    has_unseen_data = any(
+        is_started_by_hand(host) and host.data is Data.UNKNOWN for host in state.hosts.values()
+    )
     if state.has_quorum or has_unseen_data:
         return say(Remedy.START if state.unreachable or state.denied else Remedy.REPAIR_OR_START, node)
     if majority_readdressed(cluster, state):
@@ -327,7 +329,7 @@ def _may_be_new(cluster: ClusterSpec, state: ClusterState) -> bool:
     """
 
     def has_only_new_database(host: HostState) -> bool:
-        return host.data is Data.NO_LOG and host.received <= EMPTY_DATABASE and not host.marker
+        return host.data is Data.NO_LOG and host.db_file_bytes <= EMPTY_DATABASE and not host.marker
 
     all_blank = all(host.data.blank or has_only_new_database(host) for host in state.hosts.values())
     return all_blank and cluster.cluster_id is None and not state.formed

@@ -20,7 +20,14 @@ from ..member.member_state import Member
 from ..member.own_list import ask_own_list
 from ..state import ClusterState, HostState
 from .log_reader import Failure, find_failure
-from .remedies import Remedy, by_hand, command_for_lost_data, kubelet_retries, runner_on, wording_on
+from .remedies import (
+    Remedy,
+    command_for_lost_data,
+    is_started_by_hand,
+    kubelet_retries,
+    runner_on,
+    wording_on,
+)
 from .split import describe_split
 
 LINES = 400
@@ -62,11 +69,11 @@ def failure_in(observed: HostState, journal: Iterable[str]) -> Failure | None:
     fix = failure.fix and wording_on(observed).say(Remedy.FIX_LOGGED, observed.node, fix=failure.fix)
     # Only systemd logs the exit of a process. For any other runner, a missing process shows that etcd has exited.
     in_container = isinstance(runner_on(observed), Container | ContainerUnit) or kubelet_retries(observed)
-    exited = not unit.running and (in_container or by_hand(observed))
+    exited = not unit.running and (in_container or is_started_by_hand(observed))
     return replace(failure, fix=fix, ended=failure.ended or exited)
 
 
 def _own_members(cluster: ClusterSpec, generation: Generation | None, host: Host) -> tuple[Member, ...]:
-    address = cluster.node(host.name).bind
+    address = cluster.node(host.name).bind_address
     url = Url("http" if cluster.tls.plain_peers else "https", address, cluster.ports.peer)
     return ask_own_list(host, url, address, wire.credential_to_present(generation, (host.name, Kind.PEER)))

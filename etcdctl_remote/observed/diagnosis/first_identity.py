@@ -30,9 +30,9 @@ def started_alone(host: HostState) -> bool:
 
     A cluster that began with one member may have grown since, so one whose own list has more members does not count.
     """
-    if host.written_by is None or len(host.own_members) > 1:
+    if host.ids_in_log is None or len(host.own_members) > 1:
         return False
-    cluster_id, member_id = host.written_by
+    cluster_id, member_id = host.ids_in_log
     flags = dict(untrusted.name_and_value(flag) for flag in host.unit.flags or ())
     names = {entry.partition("=")[0] for entry in flags.get("--initial-cluster", "").split(",") if entry}
     return len(names) > 1 and cluster_id == identity.cluster_id([member_id])

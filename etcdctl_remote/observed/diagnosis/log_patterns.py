@@ -76,7 +76,7 @@ _NOT_DAMAGE = (
 DAMAGED = f"(?:{'|'.join(_DAMAGE.values())})"
 """What etcd logs about data that it cannot read."""
 
-KNOWN: tuple[Cause, ...] = (
+KNOWN_CAUSES: tuple[Cause, ...] = (
     # -- the unit and its surroundings ------------------------------------------------------------
     _cause(
         r"(?:Failed to execute|Failed at step EXEC spawning)(?: command)? ?(?P<path>/\S+?)?:? ?(?P<why>Exec format error)",

@@ -17,7 +17,7 @@ from .journal_lines import (
     quote_log,
     systemd_lines,
 )
-from .log_patterns import KNOWN, Cause, Topic
+from .log_patterns import KNOWN_CAUSES, Cause, Topic
 
 SHOWN = 2
 """Decisive lines shown for each node."""
@@ -146,7 +146,7 @@ def _decisive(lines: Sequence[Line]) -> list[Line]:
 
 def _recognise(lines: Sequence[Line]) -> tuple[Cause, list[Line]] | None:
     """Find the most specific known cause and the distinct lines that show it."""
-    for cause in KNOWN:
+    for cause in KNOWN_CAUSES:
         if hits := _distinct(line for line in lines if cause.pattern.search(line.summary)):
             return cause, hits
     return None

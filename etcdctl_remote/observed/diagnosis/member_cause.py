@@ -46,7 +46,7 @@ def find_cause(cluster: ClusterSpec, state: ClusterState, name: str) -> Obstacle
     outdated = bound_address not in (None, "127.0.0.1", "::1") and allows(cluster, "readdress")
     # Only the bound address is new. A new peer URL gets its own advice.
     if outdated and name not in data_loss.readdressed_nodes(cluster, state):
-        symptom = f"it still binds {bound_address}, not its new address {cluster.node(name).bind}"
+        symptom = f"it still binds {bound_address}, not its new address {cluster.node(name).bind_address}"
         return Obstacle(symptom, "run `readdress`", Basis.CERTAIN)
     if host.failure and host.failure.ended and not host.failure.means:  # an exit of unknown cause
         start = wording_of(cluster, state).say(Remedy.START, name)
@@ -98,8 +98,8 @@ def describe_unhealthy(cluster: ClusterSpec, state: ClusterState, name: str) -> 
         return f"is running but unhealthy: {why}. Its log shows that {logged.means}; {logged.fix}. {restart_advice}"
     if unit.active == "activating":
         loading = (
-            f" etcd may be loading a database of {size(host.received)}."
-            if host.received > LARGE_DATABASE
+            f" etcd may be loading a database of {size(host.db_file_bytes)}."
+            if host.db_file_bytes > LARGE_DATABASE
             else ""
         )
         return f"was started but is not ready: {why}.{loading} Do not restart it. See `logs --node {name}`"

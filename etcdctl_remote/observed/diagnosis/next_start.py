@@ -23,7 +23,7 @@ class Obstacle:
     symptom: str
     fix: str
     basis: Basis
-    by_deploy: bool = False
+    fixed_by_deploy: bool = False
     """Whether `deploy` removes it, by writing the member's files."""
 
     def __str__(self) -> str:
@@ -60,21 +60,21 @@ class NextStart:
     group: SystemAccount = SystemAccount()
     more_groups: tuple[str, ...] = ()
     """The unit's `SupplementaryGroups`."""
-    denied: str = ""
+    denied_path: str = ""
     """The first path that etcd needs and its user may not use."""
-    in_data: bool = False
-    """Whether the `denied` path is etcd's data or log directory, or lies in one."""
-    read_only: str = ""
+    denied_in_data: bool = False
+    """Whether the denied path is etcd's data or log directory, or lies in one."""
+    read_only_mount: str = ""
     """The mount point of its data or log, if that is mounted read-only."""
     limits: Mapping[str, Limit] = field(default_factory=dict)
     """The limits that the unit or a drop-in sets to a number, by systemd's name for them."""
-    needs: tuple[tuple[str, str], ...] = ()
+    missing_requirements: tuple[tuple[str, str], ...] = ()
     """Absent files and programs that the unit requires, each with the drop-in that names it, if one does."""
     flags: tuple[str, ...] = ()
     """The names of the flags in the unit file."""
-    unusable: tuple[str, ...] = ()
+    garbled_files: tuple[str, ...] = ()
     """etcd's certificates and keys that are garbled. Only `certificates/unloadable_files.py` looks for them."""
-    damaged: bool = False
+    database_damaged: bool = False
     """Whether both meta pages of its database are overwritten."""
 
 
@@ -96,13 +96,15 @@ def read_next_start(lines: Sequence[str]) -> NextStart:
         user=account("user"),
         group=account("group"),
         more_groups=tuple(facts.get("more-groups", "").split()),
-        denied=facts.get("denied") or facts.get("denied-data", ""),
-        in_data="denied-data" in facts,
-        read_only=facts.get("read-only", ""),
+        denied_path=facts.get("denied") or facts.get("denied-data", ""),
+        denied_in_data="denied-data" in facts,
+        read_only_mount=facts.get("read-only", ""),
         limits=_limits((value for key, value in pairs if key == "limit"), changed),
-        needs=tuple(untrusted.name_and_value(value, "|") for key, value in pairs if key == "needs"),
+        missing_requirements=tuple(
+            untrusted.name_and_value(value, "|") for key, value in pairs if key == "needs"
+        ),
         flags=tuple(flag.lstrip("-") for flag in facts.get("flags", "").split()),
-        damaged="database" in facts,
+        database_damaged="database" in facts,
     )
 
 

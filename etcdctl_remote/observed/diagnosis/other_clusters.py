@@ -98,9 +98,9 @@ def describe_other_data(state: ClusterState, host: HostState) -> str:
         return describe_copy(state, host)
     serving_ids = {other.cluster_id for other in state.serving.values()}
     # With the data of another cluster, etcd waits for a quorum and does not respond, even if it runs.
-    if host.endpoint or host.installed is None or host.data is not Data.MEMBER or host.written_by is None:
+    if host.endpoint or host.installed is None or host.data is not Data.MEMBER or host.ids_in_log is None:
         return ""
-    cluster_id, member_id = host.written_by
+    cluster_id, member_id = host.ids_in_log
     if not host.unit.running and (owner := _owner(state, host, member_id)):
         return (
             f"has the data of {owner}, so starting it would run that member twice. Put its own data back, or run "

@@ -22,7 +22,7 @@ from ..state import Data, HostState
 from .next_start import Obstacle
 from .start_sources import Launch, SourcedValue, SourceKind, StartSource, in_order, launch, option
 
-NEVER = {
+FORBIDDEN_FLAGS = {
     "force-new-cluster": "would eject all other members, and lose the writes that this one lacks",
     "config-file": "would make etcd ignore all its flags, also its name and its data directory",
     "proxy": "would make etcd a proxy instead of a member",
@@ -101,7 +101,7 @@ def _expected_flags(cluster: ClusterSpec, host: HostState, unit: Sequence[StartS
     if not unit:
         return by_inventory
     in_unit = launch(unit, sources=()).flags
-    expected = {name: flag.value for name, flag in in_unit.items() if name not in NEVER}
+    expected = {name: flag.value for name, flag in in_unit.items() if name not in FORBIDDEN_FLAGS}
     for name, value in _as_written(host, unit).items():
         # A value in the unit that differs from the inventory's may be an edit by hand.
         if expected.get(name) != by_inventory.get(name):
@@ -137,7 +137,7 @@ def _changes(host: HostState, start: Launch, expected: Mapping[str, str]) -> Ite
         description = "starts another program than etcd, so the member's settings cannot be checked"
         yield _Change("ExecStart", SourcedValue("", start.command), description)
     founding = FOUNDING_FLAGS if host.installed and host.data is not Data.MEMBER else {}
-    for name, effect in (NEVER | FIXED_FLAGS | founding).items():
+    for name, effect in (FORBIDDEN_FLAGS | FIXED_FLAGS | founding).items():
         actual = start.flags.get(name) or start.variables.get(name)
         expected_value = expected.get(name, "")
         if name in DIRECTORY_FLAGS and host.wrong_dir:
@@ -205,4 +205,4 @@ def _override(host: HostState, change: _Change, expected: Mapping[str, str]) -> 
         case _:
             fix = f"correct that file, or disable it with `sudo mv {file} {file}.off && {_RELOAD}` on {node}"
     is_our_unit = source.kind in (SourceKind.UNIT, SourceKind.LOADED)
-    return Obstacle(symptom, fix, Basis.CERTAIN, by_deploy=is_our_unit)
+    return Obstacle(symptom, fix, Basis.CERTAIN, fixed_by_deploy=is_our_unit)

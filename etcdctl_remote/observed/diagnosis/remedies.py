@@ -99,12 +99,12 @@ class AttachedWording(Wording):
         down = [host for host in hosts if not host.unit.running and host.data in (Data.MEMBER, Data.UNKNOWN)]
         tasks = {"start": "run `start`", "replace": OURS.say(Remedy.REPLACE, node)}
         tasks["restart"] = f"run `restart --node {node}`" if node else "run `restart`"
-        if any(map(by_hand, self.hosts)):
+        if any(map(is_started_by_hand, self.hosts)):
             tasks["start"] = f"start etcd with {OWNER}"
             tasks["restart"] = f"restart {node or 'the members one at a time'} with {OWNER}"
         if not all(map(can_rejoin, hosts or self.hosts)):
             tasks["replace"] = f"`remove-node --name {node}` once it is stopped, and add it with {OWNER}"
-        if down and all(by_hand(host) or kubelet_retries(host) for host in down):
+        if down and all(is_started_by_hand(host) or kubelet_retries(host) for host in down):
             tasks["start"] = "; ".join(runner_on(host).advise_start(host.node) for host in down)
         if any(host.installed and host.installed.start_erases for host in hosts):
             for task in ("start", "restart"):
@@ -131,7 +131,7 @@ def wording_on(*hosts: HostState) -> Wording:
 def command_for_lost_data(host: HostState) -> str:
     """Name the task that gives a member new data, for code that sees only its host."""
     if host.members is None:  # it gave no member list, so count the members in its unit
-        size = len(host.installed.listed) if host.installed else 0
+        size = len(host.installed.initial_cluster) if host.installed else 0
         return command_for_lost_member(host.node, size, wording_on(host))
     if sum(not member.learner for member in host.members) == 1 and not host.health.learning:
         return RESTORE_BEST
@@ -154,14 +154,14 @@ def runner_on(host: HostState) -> Runner:
     return host.installed.runner if host.installed else OUR_UNIT
 
 
-def by_hand(host: HostState) -> bool:
+def is_started_by_hand(host: HostState) -> bool:
     """Whether no task stops or starts this member."""
     return host.installed is not None and host.installed.by_hand
 
 
 def can_rejoin(host: HostState) -> bool:
     """Whether `replace-node` works for this member. That task's temporary etcd cannot stand in for a container."""
-    return isinstance(runner_on(host), Unit | StaticPod) and not by_hand(host)
+    return isinstance(runner_on(host), Unit | StaticPod) and not is_started_by_hand(host)
 
 
 def kubelet_retries(host: HostState) -> bool:

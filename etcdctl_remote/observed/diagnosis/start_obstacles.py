@@ -43,7 +43,7 @@ NEEDS = {
 }
 """The need for each limit of the unit. An empty etcd takes 30 to 60 MiB, much of it its program, and reserves 150 files."""
 
-RETRY = 5.0
+STARTUP_SECONDS = 5.0
 """Seconds after which a new process has got past the data that its predecessor could not read."""
 
 KUBELET_BACK_OFF = 300.0
@@ -72,7 +72,9 @@ def obstacles_to_stop(host: HostState) -> tuple[Obstacle, ...]:
     """
     health = host.health
     return tuple(
-        obstacle for obstacle in obstacles(host) if health.ok or (health.uncertain and obstacle.by_deploy)
+        obstacle
+        for obstacle in obstacles(host)
+        if health.ok or (health.uncertain and obstacle.fixed_by_deploy)
     )
 
 
@@ -99,7 +101,7 @@ def current_obstacle(host: HostState) -> Obstacle | None:
         return Obstacle(f"at an earlier start, {failure.symptom}", fix, Basis.SEEN)
     if host.unit.needs_reload:
         fix = "its unit or a drop-in has changed since: run `deploy` to load it"
-        return Obstacle(failure.symptom, fix, Basis.SEEN, by_deploy=True)
+        return Obstacle(failure.symptom, fix, Basis.SEEN, fixed_by_deploy=True)
     if failure.kind is Topic.MEMORY and limit:
         symptom = f"{limit.file} sets {limit.setting}, and {failure.symptom}"
         return Obstacle(symptom, _advise_raising_limit(host, limit), Basis.SEEN)
@@ -116,7 +118,7 @@ def just_failed(host: HostState) -> bool:
 
 
 def _has_survived_start(host: HostState) -> bool:
-    return host.unit.running and (host.unit.age or 0) > RETRY
+    return host.unit.running and (host.unit.age or 0) > STARTUP_SECONDS
 
 
 def fails_to_start(host: HostState) -> bool:
@@ -146,17 +148,20 @@ def _unit(host: HostState) -> Iterator[Obstacle]:
             f"{Layout.UNIT} is missing or was replaced",
             "run `deploy` to put it back",
             Basis.CERTAIN,
-            by_deploy=True,
+            fixed_by_deploy=True,
         )
     elif host.installed and not host.installed.connect and host.unit.load in ("bad-setting", "error"):
         fix = f"`systemctl status etcd` on {host.node} names the line. Correct it if it is in a drop-in, and run `deploy`"
-        yield Obstacle("systemd rejects a setting of etcd.service", fix, Basis.CERTAIN, by_deploy=True)
-    for path, drop_in in host.next_start.needs:
+        yield Obstacle("systemd rejects a setting of etcd.service", fix, Basis.CERTAIN, fixed_by_deploy=True)
+    for path, drop_in in host.next_start.missing_requirements:
         by_inventory = "take it out of `service` in the inventory and run `deploy`"
         alternative = _advise_disabling(host, drop_in) if drop_in else by_inventory
         symptom = f"{drop_in or 'its unit'} requires {path}, which does not exist"
         yield Obstacle(
-            symptom, f"put back what it requires, or {alternative}", Basis.CERTAIN, by_deploy=not drop_in
+            symptom,
+            f"put back what it requires, or {alternative}",
+            Basis.CERTAIN,
+            fixed_by_deploy=not drop_in,
         )
 
 
@@ -167,7 +172,7 @@ def _flags(host: HostState) -> Iterator[Obstacle]:
     valid_flags = {flag.partition("=")[0].lstrip("-") for flag in host.unit.flags} | settings.flags().keys()
     if unknown := [f"--{name}" for name in host.next_start.flags if name not in valid_flags]:
         symptom = f"{Layout.UNIT} has {', '.join(unknown)}, which etcd does not know"
-        yield Obstacle(symptom, "run `deploy` to fix the unit", Basis.CERTAIN, by_deploy=True)
+        yield Obstacle(symptom, "run `deploy` to fix the unit", Basis.CERTAIN, fixed_by_deploy=True)
 
 
 def _disk(host: HostState) -> Iterator[Obstacle]:
@@ -178,7 +183,7 @@ def _disk(host: HostState) -> Iterator[Obstacle]:
     reassurance = "its data is not lost: " if host.data is Data.MEMBER and not serves else ""
     then_start = "" if serves else f", then {start}"
     and_start = "" if serves else ", and `start`"
-    if mount := host.next_start.read_only:
+    if mount := host.next_start.read_only_mount:
         yield Obstacle(
             f"the disk {mount} is mounted read-only",
             "the kernel does that after disk errors, so see `dmesg` and repair the file system first. Then run "
@@ -229,19 +234,21 @@ def missing_account(host: HostState) -> Iterator[Obstacle]:
 
 
 def _permissions(host: HostState) -> Iterator[Obstacle]:
-    path = host.next_start.denied
+    path = host.next_start.denied_path
     config = host.installed
     user = host.next_start.user.name
-    if not (path and config) or host.next_start.read_only:
+    if not (path and config) or host.next_start.read_only_mount:
         return
     symptom = f"the user {user} has no access to {path}"
     if _below(path, config.config) or path == Layout.RELEASES:
-        yield Obstacle(symptom, "run `deploy` to correct its owner and mode", Basis.SEEN, by_deploy=True)
+        yield Obstacle(
+            symptom, "run `deploy` to correct its owner and mode", Basis.SEEN, fixed_by_deploy=True
+        )
     elif _below(path, Layout.RELEASES):
         yield Obstacle(symptom, f"run `sudo chmod -R a+rX {Layout.RELEASES}` on {host.node}", Basis.SEEN)
-    elif host.next_start.in_data:
+    elif host.next_start.denied_in_data:
         fix = f"run `{_access_command(user, path, config.paths)}` on {host.node}"
-        yield Obstacle(symptom, fix, Basis.SEEN, by_deploy=path in config.paths.directories)
+        yield Obstacle(symptom, fix, Basis.SEEN, fixed_by_deploy=path in config.paths.directories)
     else:
         yield Obstacle(symptom, f"run `sudo chmod a+x {shlex.quote(path)}` on {host.node}", Basis.SEEN)
 
@@ -261,8 +268,8 @@ def chown_command(user: str, paths: Layout) -> str:
     if paths.wal:
         names = "-name wal -o -name '*.wal' -o -name '[01].tmp'"
         commands += (
-            f"sudo find {paths.log}/ -maxdepth 1 '(' {names} ')' -exec chown -h {user}: '{{}}' +",
-            f"sudo -u {user} sh -c 'chmod u+rwX {paths.log}/ {paths.log}/*.wal'",
+            f"sudo find {paths.wal_dir}/ -maxdepth 1 '(' {names} ')' -exec chown -h {user}: '{{}}' +",
+            f"sudo -u {user} sh -c 'chmod u+rwX {paths.wal_dir}/ {paths.wal_dir}/*.wal'",
         )
     return " && ".join(commands)
 
@@ -278,7 +285,7 @@ def _limits(host: HostState) -> Iterator[Obstacle]:
             symptom = f"{limit.file} sets {limit.setting}, and etcd needs more {need.resource}"
             basis = Basis.CERTAIN if limit.size < need.least else Basis.INFERRED
             yield Obstacle(
-                symptom, _advise_raising_limit(host, limit), basis, by_deploy=limit.file == Layout.UNIT
+                symptom, _advise_raising_limit(host, limit), basis, fixed_by_deploy=limit.file == Layout.UNIT
             )
 
 
@@ -305,12 +312,12 @@ def _files(host: HostState) -> Iterator[Obstacle]:
     """Report missing or unusable files that etcd needs. It needs neither etcdctl nor etcdctl's certificate."""
     if any(not basename(path).startswith("etcdctl") for path in host.missing):
         yield missing_files(host)
-    if files := host.next_start.unusable:
+    if files := host.next_start.garbled_files:
         yield Obstacle(
             f"etcd cannot load {' and '.join(files)}",
             "run `deploy` to write it again",
             Basis.CERTAIN,
-            by_deploy=True,
+            fixed_by_deploy=True,
         )
 
 
@@ -320,22 +327,20 @@ def missing_files(host: HostState) -> Obstacle:
     config = host.installed
     if wrong_dir and config:
         place = " and ".join(config.paths.directories)
-        symptom = (
-            f"{wrong_dir.by or 'etcd.service'} points etcd to {wrong_dir.sent}, but its data is in {place}"
-        )
-        if wrong_dir.by:
-            fix = f"correct the directories in that file, or {_advise_disabling(host, wrong_dir.by)}"
+        symptom = f"{wrong_dir.drop_in or 'etcd.service'} points etcd to {wrong_dir.directories}, but its data is in {place}"
+        if wrong_dir.drop_in:
+            fix = f"correct the directories in that file, or {_advise_disabling(host, wrong_dir.drop_in)}"
             return Obstacle(symptom, fix, Basis.CERTAIN)
-        return Obstacle(symptom, "run `deploy` to fix the unit", Basis.CERTAIN, by_deploy=True)
+        return Obstacle(symptom, "run `deploy` to fix the unit", Basis.CERTAIN, fixed_by_deploy=True)
     more = f" and {len(host.missing) - 2} more" if len(host.missing) > 2 else ""
     verb = "is" if len(host.missing) == 1 else "are"
     symptom = f"{', '.join(host.missing[:2])}{more} {verb} missing"
-    return Obstacle(symptom, "run `deploy` to put back what is missing", Basis.CERTAIN, by_deploy=True)
+    return Obstacle(symptom, "run `deploy` to put back what is missing", Basis.CERTAIN, fixed_by_deploy=True)
 
 
 def damaged_database(host: HostState) -> Obstacle | None:
     """Find an overwritten database. On a host without a marker, etcd may still be creating the file."""
-    if not (host.next_start.damaged and host.installed and host.marker):
+    if not (host.next_start.database_damaged and host.installed and host.marker):
         return None
     symptom = f"its database {host.installed.data}/member/snap/db is damaged: the header is overwritten"
     return Obstacle(symptom, f"give the member new data with {command_for_lost_data(host)}", Basis.CERTAIN)

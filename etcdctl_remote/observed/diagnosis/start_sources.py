@@ -39,7 +39,7 @@ class StartSource:
     kind: SourceKind
     file: str = ""
     text: str = field(default="", repr=False)
-    named: str = ""
+    path_in_unit: str = ""
     """For a file of variables: how `EnvironmentFile=` names it."""
 
     @cached_property
@@ -135,7 +135,9 @@ def _environment(units: Sequence[StartSource], sources: Sequence[StartSource]) -
         # A unit has `[-]PATH`, and `systemctl show` prints `PATH (ignore_errors=…)`.
         named = line.value.removeprefix("-").partition(" (ignore_errors=")[0]
         files = (
-            source for source in sources if source.kind is SourceKind.VARIABLES and source.named == named
+            source
+            for source in sources
+            if source.kind is SourceKind.VARIABLES and source.path_in_unit == named
         )
         for file in files:
             for name, *value in _ASSIGNMENT.findall(file.text.replace("\\\n", "")):

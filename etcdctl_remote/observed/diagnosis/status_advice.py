@@ -35,7 +35,7 @@ def advise(
     cluster: ClusterSpec,
     state: ClusterState,
     rows: Sequence[StatusRow],
-    served: str = "",
+    store_record: str = "",
     pending: Collection[str] = (),
     explained: Collection[str] = (),
 ) -> tuple[StatusFinding, ...]:
@@ -61,7 +61,7 @@ def advise(
     advice += _advice_for(faults, Fault.DATA_GONE)
     advice += coded("several-clusters", _advise_several_clusters(state))
     if not (members_answer or caller_explains_outage or data_loss.quorum_may_be_unasked(cluster, state)):
-        advice += _advise_lost_quorum(cluster, state, served)
+        advice += _advise_lost_quorum(cluster, state, store_record)
     advice += coded("not-in-inventory", _unlisted_voters(state, rows))
     advice += coded("auth-denied", _auth_denials(cluster, state))
     advice += _advise_down_members(state, faults, cut_off)
@@ -139,9 +139,9 @@ def _advise_several_clusters(state: ClusterState) -> Iterator[str]:
         yield from (f"{name} {advice}" for name, advice in advise_other_clusters(state).items())
 
 
-def _advise_lost_quorum(cluster: ClusterSpec, state: ClusterState, served: str) -> Iterator[Coded]:
-    if served:
-        message = f"no host shows that it was ever a member, but certs/{cluster.name} records {served}"
+def _advise_lost_quorum(cluster: ClusterSpec, state: ClusterState, store_record: str) -> Iterator[Coded]:
+    if store_record:
+        message = f"no host shows that it was ever a member, but certs/{cluster.name} records {store_record}"
         yield Coded("hosts-blank", f"{message}. {data_loss.ALL_DATA_LOST}")
     elif unowned := data_loss.unowned_data(state):
         yield Coded(
@@ -211,7 +211,7 @@ def advise_one_version(running: Collection[Version], desired: Version) -> str:
     """Name both commands that bring all members to one version: we cannot see which of them was interrupted."""
     low = min(running)
     high = max(running)
-    downgrade_target = low if low.line == high.line else low.line
+    downgrade_target = low if low.minor_version == high.minor_version else low.minor_version
     return f"`upgrade --to {max(high, desired)}` (or `downgrade --to {downgrade_target}`) brings all members to one version"
 
 

@@ -19,7 +19,7 @@ class Vacancy:
 
     lost: str
     """A node that cannot be reached, or a member that no node of the inventory runs, by its name or its id."""
-    named: bool
+    lost_in_inventory: bool
     new: str
 
     @property
@@ -27,7 +27,7 @@ class Vacancy:
         return f"`replace-node --name {self.lost} --with {self.new}`"
 
     def __str__(self) -> str:
-        if self.named:
+        if self.lost_in_inventory:
             return (
                 f"{self.new} is in the inventory but is not a member, and {self.lost} is unreachable. If {self.lost} is "
                 f"permanently lost, run {self.command}. Otherwise bring it back first"

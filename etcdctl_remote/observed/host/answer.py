@@ -55,7 +55,7 @@ def _with_installation(state: HostState, answer: Mapping[str, list[str]]) -> Hos
     real_location, wrong_dir = find_real_data(locations, marked, drop_in)
     if real_location:
         data, wal = real_location.holds
-        state = replace(state, data=data, wal=wal, written_by=real_location.ids, log_id="")
+        state = replace(state, data=data, wal=wal, ids_in_log=real_location.ids, log_id="")
     dropin_sums = answer.get("dropins", [])  # HASH  PATH
     missing = [untrusted.clean(path) for path in answer.get("missing", [])]
     if wrong_dir:
@@ -66,10 +66,10 @@ def _with_installation(state: HostState, answer: Mapping[str, list[str]]) -> Hos
         old_unit=untrusted.matching(untrusted.SERVICE, "".join(answer.get("old unit", []))),
         dropins_hash=_hash_of(dropin_sums),
         dropins=tuple(sorted({untrusted.clean(line.partition("  ")[2]) for line in dropin_sums})),
-        emptied=tuple(_cleared_key(line) for line in answer.get("emptied", [])),
+        cleared_keys=tuple(_cleared_key(line) for line in answer.get("emptied", [])),
         missing=tuple(missing),
         wrong_dir=wrong_dir,
-        scheduled="scheduled" in answer,
+        has_backup_timer="scheduled" in answer,
         former_directories=former_directories(locations, marked),
     )
 
@@ -84,7 +84,7 @@ def _with_surroundings(state: HostState, answer: Mapping[str, list[str]]) -> Hos
         unlinked_log="unlinked" in answer.get("unmounted", []),
         unmounted=mounts(answer.get("unmounted", [])),
         # `takes` has the sizes of the files that a starting member loads.
-        received=max(map(_size, answer.get("takes", [])), default=0),
+        db_file_bytes=max(map(_size, answer.get("takes", [])), default=0),
         next_start=read_next_start(answer.get("start", [])),
         foreign=foreign(answer.get("foreign", [])),
     )
@@ -109,7 +109,7 @@ def basics(node: str, answer: Mapping[str, list[str]]) -> HostState:
         },
         data=data,
         wal=wal,
-        written_by=log_ids(answer.get("data", [])),
+        ids_in_log=log_ids(answer.get("data", [])),
         log_id=read_log_id(answer.get("data", [])),
         marker=_marker("\n".join(answer.get("marker", []))),
     )
@@ -210,7 +210,7 @@ def _unit_config(lines: list[str], real_location: DataLocation | None) -> UnitCo
         etcdctl=etcdctl,
         endpoint=endpoint,
         token=token,
-        listed=_initial_cluster(fields.get("members", "")),
+        initial_cluster=_initial_cluster(fields.get("members", "")),
     )
 
 

@@ -21,7 +21,7 @@ from ...values import untrusted
 
 Text = Annotated[str, AfterValidator(lambda text: untrusted.clean(text, 20_000).replace("`", "'"))]
 Word = Annotated[str, Field(pattern=r"^[A-Za-z0-9_][A-Za-z0-9._:-]{0,199}$")]
-Number = Annotated[int, Field(ge=0, le=untrusted.SIGNED)]
+Number = Annotated[int, Field(ge=0, le=untrusted.MAX_INT64)]
 
 
 @dataclass(frozen=True)

@@ -53,7 +53,7 @@ def hidden_data(host: HostState) -> str:
     """Give the advice for a member whose disk is not mounted, or whose adopted log has lost its link; otherwise empty."""
     if host.unlinked_log and host.installed:
         return (
-            f"the link to its log in {host.installed.wal} is gone. Run `sudo ln -sT . {host.installed.paths.log}` on "
+            f"the link to its log in {host.installed.wal} is gone. Run `sudo ln -sT . {host.installed.paths.wal_dir}` on "
             f"{host.node}, then `start`"
         )
     if not host.unmounted:

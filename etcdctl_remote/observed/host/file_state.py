@@ -24,7 +24,7 @@ class PathState:
     """For a directory: some of its entries that none of our tasks creates."""
 
     @property
-    def orphan(self) -> bool:
+    def has_deleted_owner(self) -> bool:
         """Whether its owner or group was deleted. A new user or group may then get that id, and so own the path."""
         return "UNKNOWN" in (self.owner, self.group)  # what `stat` prints for an id without a name
 
@@ -36,7 +36,7 @@ class PathState:
             needed = 0o030
         else:
             needed = 0o003
-        may_create = self.orphan or (self.mode & needed) == needed
+        may_create = self.has_deleted_owner or (self.mode & needed) == needed
         return self.kind == "link" or (self.kind == "directory" and may_create)
 
     def holds_files_for(self, user: str) -> bool:

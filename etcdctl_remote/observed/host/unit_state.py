@@ -110,7 +110,7 @@ class UnitConfig:
     endpoint: str
     token: str = ""
     """`--initial-cluster-token`: random, created once for each cluster."""
-    listed: tuple[str, ...] = ()
+    initial_cluster: tuple[str, ...] = ()
     """`--initial-cluster` as `NAME=URL` entries; empty if unknown. Tasks keep it equal to the member list."""
     runner: Runner = OUR_UNIT
     connect: Connect | None = field(default=None, compare=False, repr=False)
@@ -147,14 +147,14 @@ class UnitConfig:
 class WrongDataDir:
     """The directories that etcd would start with, although its member's data is elsewhere."""
 
-    sent: str
+    directories: str
     """The directories that it is given."""
-    by: str = ""
+    drop_in: str = ""
     """The drop-in that gives them; empty where the unit itself was edited."""
 
     def __str__(self) -> str:
         """Word the fault as an entry of `HostState.missing`, which also lists missing binaries and certificates."""
-        return f"the right --data-dir or --wal-dir in {self.by or 'etcd.service'}"
+        return f"the right --data-dir or --wal-dir in {self.drop_in or 'etcd.service'}"
 
 
 @dataclass(frozen=True)

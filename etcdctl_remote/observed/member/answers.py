@@ -147,7 +147,7 @@ class MemberConnections:
         for node in cluster.nodes:
             if node.address and node.name in hosts and not self.auth_seen:
                 self._opening[node.name] = start_in_background(
-                    self._open, hosts[node.name], node.bind, cluster.ports.client
+                    self._open, hosts[node.name], node.bind_address, cluster.ports.client
                 )
 
     def reaches(self, host: Host, address: str, port: int) -> bool:

@@ -17,7 +17,7 @@ from typing import Any
 
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...values import untrusted
-from ...values.untrusted import SIGNED
+from ...values.untrusted import MAX_INT64
 from .member_state import Endpoint, Member
 
 HASH = (1 << 32) - 1
@@ -47,10 +47,10 @@ def status(status: dict[str, Any]) -> Endpoint:
         raft_term=_number(status, "raftTerm", default=0),
         raft_index=_number(status, "raftIndex", default=0),
         raft_applied=_number(status, "raftAppliedIndex", default=0),
-        db_size=_number(status, "dbSize", default=0, most=SIGNED),
-        db_in_use=_number(status, "dbSizeInUse", default=0, most=SIGNED),
+        db_size=_number(status, "dbSize", default=0, most=MAX_INT64),
+        db_in_use=_number(status, "dbSizeInUse", default=0, most=MAX_INT64),
         learner=status.get("isLearner") is True,
-        revision=_number(header, "revision", default=0, most=SIGNED),
+        revision=_number(header, "revision", default=0, most=MAX_INT64),
         errors=tuple(map(untrusted.clean, status.get("errors") or ())),
         storage=untrusted.matching(untrusted.RELEASE, status.get("storageVersion")),
         downgrade=_downgrade(status.get("downgradeInfo") or {}),
@@ -100,7 +100,7 @@ def _member(entry: dict[str, Any]) -> Member:
         peer_urls=peers,
         client_urls=_urls(entry, "clientURLs"),
         learner=entry.get("isLearner") is True,
-        odd=len(peers) < len(entry.get("peerURLs") or ()),
+        has_invalid_peer_url=len(peers) < len(entry.get("peerURLs") or ()),
     )
 
 
@@ -134,7 +134,7 @@ def healthy(text: str) -> bool:
 def revision_of(answer: dict[str, Any]) -> int:
     """Read the revision from the answer to a read. ValueError on anything else."""
     with _strict("get"):
-        return _number(answer["header"], "revision", most=SIGNED)
+        return _number(answer["header"], "revision", most=MAX_INT64)
 
 
 def hashkv(text: str) -> tuple[int, int, int]:
@@ -149,9 +149,9 @@ def hashkv(text: str) -> tuple[int, int, int]:
 
 def hash_of(answer: dict[str, Any]) -> tuple[int, int, int]:
     """Read one member's answer. If it was never compacted, it reports -1 (in gRPC, unsigned), which becomes 0."""
-    never_compacted = answer.get("compact_revision") in (-1, untrusted.LARGEST)
-    compacted = 0 if never_compacted else _number(answer, "compact_revision", default=0, most=SIGNED)
-    revision = _number(answer["header"], "revision", default=0, most=SIGNED)
+    never_compacted = answer.get("compact_revision") in (-1, untrusted.MAX_UINT64)
+    compacted = 0 if never_compacted else _number(answer, "compact_revision", default=0, most=MAX_INT64)
+    revision = _number(answer["header"], "revision", default=0, most=MAX_INT64)
     return revision, compacted, _number(answer, "hash", default=0, most=HASH)
 
 
@@ -166,7 +166,7 @@ def _strict(command: str) -> Iterator[None]:
 
 
 def _number(
-    fields: dict[str, Any], key: str, default: int | None = None, most: int = untrusted.LARGEST
+    fields: dict[str, Any], key: str, default: int | None = None, most: int = untrusted.MAX_UINT64
 ) -> int:
     return untrusted.number(fields[key] if default is None else fields.get(key, default), most)
 
@@ -232,7 +232,7 @@ def _unwrap_cause(cause: str) -> str:
 
 def argv(cluster: ClusterSpec, node: NodeSpec) -> tuple[str, ...]:
     """Return the etcdctl command line for a node, with its own endpoint and certificates but without a sub-command."""
-    return cluster.paths.argv(cluster.endpoint(node.bind))
+    return cluster.paths.argv(cluster.endpoint(node.bind_address))
 
 
 def listed_by_peer_port(text: str) -> tuple[Member, ...]:

@@ -43,9 +43,9 @@ def case_matched(cluster: ClusterSpec, state: ClusterState) -> ClusterState:
         members = host.members and respell_all(host.members)
         host = replace(host, members=members, own_members=respell_all(host.own_members))
         if host.installed:
-            pairs = (pair.partition("=") for pair in host.installed.listed)  # NAME=URL
+            pairs = (pair.partition("=") for pair in host.installed.initial_cluster)  # NAME=URL
             initial = tuple(f"{name}={respell(url)}" for name, _, url in pairs)
-            host = replace(host, installed=replace(host.installed, listed=initial))
+            host = replace(host, installed=replace(host.installed, initial_cluster=initial))
         return host
 
     return replace(state, hosts={name: respell_host(host) for name, host in state.hosts.items()})

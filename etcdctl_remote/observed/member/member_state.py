@@ -19,7 +19,7 @@ class Member:
     peer_urls: tuple[str, ...]
     client_urls: tuple[str, ...]
     learner: bool = False
-    odd: bool = False
+    has_invalid_peer_url: bool = False
     """Whether one of its peer URLs is invalid. That URL is left out of `peer_urls`."""
     listed_as: str = ""
     """The name of another node that has run a copy of this member's data, and so left its name in etcd's list."""
@@ -88,7 +88,7 @@ class Served:
     accepted: bool = False
     """Whether it accepted our certificate and responded."""
     error: str = ""
-    carried: bytes | None = None
+    sent_chain: bytes | None = None
     """PEM of the chain that it sent after the leaf; None if unknown."""
     closed: bool = False
     """Whether it closed the connection without sending anything."""

@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 from datetime import UTC, datetime
 
-from ...engine.installation.discovery.certificate_files import PORTS
+from ...engine.installation.discovery.certificate_files import KIND_OF_PORT
 from ...engine.session.session import Session
 from ...errors import Refused, UsageError
 from ...observed.state import ClusterState
@@ -61,7 +61,9 @@ def build_generation(
     if cas == current.authorities.distinct:
         return current
     return replace(
-        current, authorities=Authorities(cas["client"], cas.get("peer")), issued=("the key of the CA",)
+        current,
+        authorities=Authorities(cas["client"], cas.get("peer")),
+        unsaved_changes=("the key of the CA",),
     )
 
 
@@ -94,7 +96,7 @@ def _build_from_installations(
             for slot, credential in credentials.items()
         }
         cas: dict[Port, Authority] = {}
-        for port, kind in PORTS.items():
+        for port, kind in KIND_OF_PORT.items():
             if port in trusted:
                 signed_leaves = [
                     leaf
@@ -118,7 +120,7 @@ def _build_from_installations(
         peer_ca_bundle=trusted.get("peer", with_cas_only.peer_ca_bundle),
         credentials=credentials,
         leaves=leaves,
-        issued=("the certificates of the adopted members",),
+        unsaved_changes=("the certificates of the adopted members",),
     )
     return renew_leaves(replace(adopted, state_when_read=_EMPTY_STORE_MARKER), cluster, now)
 

@@ -57,7 +57,7 @@ def describe(etcd: RunningEtcd) -> Data:
         "listen": _listen(etcd, address, client, peer),
         "tls": {kind: "off" for kind, url in (("clients", client), ("peers", peer)) if url.scheme == "http"},
         "pki": _pki(etcd),
-        "release": {"from": "distribution"} if etcd.build else {},
+        "release": {"from": "distribution"} if etcd.debian_build else {},
         "service": _service(etcd),
         "settings": _settings(etcd),
     }
@@ -151,8 +151,8 @@ def _service(etcd: RunningEtcd) -> Data:
     options: Data = {}
     if etcd.open_files > int(service.DEFAULTS["LimitNOFILE"][0]):
         options["LimitNOFILE"] = etcd.open_files
-    left_out = ("GOMAXPROCS=",) if etcd.counts_processors else ()
-    if variables := [variable for variable in etcd.runtime if not variable.startswith(left_out)]:
+    left_out = ("GOMAXPROCS=",) if etcd.computes_gomaxprocs else ()
+    if variables := [variable for variable in etcd.go_variables if not variable.startswith(left_out)]:
         options["Environment"] = variables
     if any(path.startswith(("/home/", "/root/")) for path in (etcd.flags["data-dir"], etcd.wal or "")):
         options["ProtectHome"] = False

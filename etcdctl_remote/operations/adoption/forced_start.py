@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from ... import scripts
 from ...desired.layout import Layout
 from ...errors import Refused, mark_unchanged
-from ...observed.diagnosis.overrides import NEVER
+from ...observed.diagnosis.overrides import FORBIDDEN_FLAGS
 from ...observed.state import ClusterState
 from ...remote.fleet import Fleet
 from ...remote.host import Command, Host
@@ -26,7 +26,7 @@ def find_forced_start(host: Host, unit: str, files: Iterable[str]) -> str:
     listed_files = untrusted.line(" and ".join(sorted(matches - ignored_by_systemd)))
     if not listed_files:
         return ""
-    return f"{listed_files} sets force-new-cluster, which {NEVER['force-new-cluster']}"
+    return f"{listed_files} sets force-new-cluster, which {FORBIDDEN_FLAGS['force-new-cluster']}"
 
 
 def refuse_forced_start(fleet: Fleet, state: ClusterState, running: RunningMembers) -> None:

@@ -35,7 +35,7 @@ def observe_adoption(session: Session, desired: DesiredState | None = None) -> C
     """Observe the hosts, `PROGRESS_FILES` and the peer links, once they are stable. `desired` adds our files' paths."""
     desired_paths = verify.paths_to_observe(desired) if desired else {}
     paths = {
-        name: (*PROGRESS_FILES, session.cluster.paths.log, *desired_paths.get(name, ()))
+        name: (*PROGRESS_FILES, session.cluster.paths.wal_dir, *desired_paths.get(name, ()))
         for name in session.fleet.hosts
     }
     return session.observer.examine(observe_stable(session, paths, AllLinks(session.fleet.hosts)))
@@ -72,7 +72,7 @@ def unit_digest(host: HostState, path: str) -> str:
 
 def log_linked(host: HostState, paths: Layout) -> bool:
     """Whether the old `wal-dir` has the link to itself (`.`) through which our unit finds the write-ahead log there."""
-    return paths.log in host.paths and host.paths[paths.log].target == "."
+    return paths.wal_dir in host.paths and host.paths[paths.wal_dir].target == "."
 
 
 def taken_over(host: HostState) -> bool:

@@ -15,7 +15,7 @@ from ...desired.inventory.init import SshFlags
 from ...desired.inventory.model import ClusterSpec
 from ...desired.inventory.other_installation import advise_both_ways
 from ...desired.layout import Layout
-from ...engine.installation.discovery.certificate_files import PORTS
+from ...engine.installation.discovery.certificate_files import KIND_OF_PORT
 from ...engine.rollout.checks import host_setup
 from ...errors import BadInventory, Refused, message_without_host
 from ...observed.observe import Question, observe
@@ -91,7 +91,7 @@ def refuse(
 
 def _is_broken_without_keys(survey: HostSurvey) -> bool:
     """Whether this looks like a first installation that has failed: members are down or apart, and none shows keys."""
-    members = [etcd.member for etcd in survey.running.values() if not etcd.unasked]
+    members = [etcd.member for etcd in survey.running.values() if not etcd.why_unasked]
     all_serve = not survey.unfit and all(member.health.ok for member in members)
     is_one_cluster = len({member.cluster_id for member in members}) <= 1
     return not (all_serve and is_one_cluster) and not any(member.shows_keys for member in members)
@@ -99,7 +99,7 @@ def _is_broken_without_keys(survey: HostSurvey) -> bool:
 
 def _with_member_list(etcd: RunningEtcd, running: RunningMembers) -> RunningEtcd:
     """If a member could not be asked, take its URLs from another member's member list."""
-    if not etcd.unasked:
+    if not etcd.why_unasked:
         return etcd
     for other in running.values():
         for entry in other.member.members or ():
@@ -142,7 +142,7 @@ def obstacles_between_members(running: RunningMembers) -> Iterator[str]:
 
 def member_obstacles(cluster: ClusterSpec, etcd: RunningEtcd) -> Iterator[str]:
     """Find the obstacles in one member: whatever our unit or an inventory could not keep. Pure."""
-    yield from etcd.unasked
+    yield from etcd.why_unasked
     for name, remedy in UNSUPPORTED.items():
         if etcd.flags.get(name, "false") not in ("false", "off"):
             yield f"it runs with `{name}`, which etcdctl-remote cannot keep: {remedy}"
@@ -167,7 +167,7 @@ def _url_obstacles(etcd: RunningEtcd) -> Iterator[str]:
     member = own_entry(etcd)
     peer = urlsplit(member.peer_urls[0])
     client = urlsplit(member.client_urls[0])
-    etcdctl = shlex.join((*etcd.etcdctl, "--user=root") if etcd.auth else etcd.etcdctl)
+    etcdctl = shlex.join((*etcd.etcdctl, "--user=root") if etcd.auth_is_on else etcd.etcdctl)
 
     def update(url: str) -> str:
         return f"run `sudo {etcdctl} member update {member.id:x} --peer-urls={shlex.quote(url)}`"
@@ -185,11 +185,11 @@ def _url_obstacles(etcd: RunningEtcd) -> Iterator[str]:
 
 def _certificate_obstacles(etcd: RunningEtcd) -> Iterator[str]:
     for port, trusted in etcd.certificates.trusted.items():
-        file = etcd.certificates.leaves[PORTS[port]]
+        file = etcd.certificates.leaves[KIND_OF_PORT[port]]
         if not file.leaf.key_type.startswith(("rsa", "ecdsa")):
             yield f"the key of {file.path} is neither RSA nor ECDSA: {REISSUE}"
         try:
-            if not authority_of([file.leaf], trusted).trust:
+            if not authority_of([file.leaf], trusted).root_pem:
                 yield f"{etcd.certificates.ca_paths[port]} has an intermediate CA without its root: append the root"
         except ValueError:
             yield f"{file.path} was not signed by a CA that the member trusts: {REISSUE}"
@@ -216,11 +216,11 @@ def _host_obstacles(cluster: ClusterSpec, host: Host, etcd: RunningEtcd) -> Iter
         *logs.directories(etcd.flags),
         *paths.directories,
         *inside,
-        paths.log,
+        paths.wal_dir,
     )
     host_state = observe(cluster, Question(cluster.node(host.name), observed_paths, etcdctl=False), host)
-    if paths.wal and not log_linked(host_state, paths) and paths.log in host_state.paths:
-        yield f"our tasks need the name {paths.log}: rename what is there"
+    if paths.wal and not log_linked(host_state, paths) and paths.wal_dir in host_state.paths:
+        yield f"our tasks need the name {paths.wal_dir}: rename what is there"
     yield from host_setup.data_directory_faults(cluster, host_state)
     yield from host_setup.log_directory_faults(etcd.user, etcd.flags, host_state)
     yield from _release_obstacles(etcd, host_state)

@@ -74,7 +74,7 @@ def _changes(cluster: ClusterSpec, name: str, etcd: RunningEtcd) -> Iterator[str
     node = cluster.node(name)
     running = parse_described(inventory_text(cluster.name, describe(etcd), SshFlags()), cluster.source)
     running = replace(running, paths=replace(cluster.paths, data=running.paths.data, wal=running.paths.wal))
-    (member,) = running.with_addresses({running.nodes[0].name: node.bind}).nodes
+    (member,) = running.with_addresses({running.nodes[0].name: node.bind_address}).nodes
     present = _settings(running, member)
     planned = _settings(cluster, node)
     yield from lacking_addresses(cluster, name, etcd)

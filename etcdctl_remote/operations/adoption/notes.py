@@ -42,11 +42,11 @@ def dangers(running: RunningMembers) -> tuple[Coded, ...]:
     """Warn of a configuration manager, such as Puppet, that may put the old unit back."""
     lines_by_host = {
         name: [
-            f"a configuration manager may maintain {etcd.unit} ({', '.join(etcd.agents)}). Its next run would put the old "
-            "unit back, and could restart all members at once. First take etcd out of its configuration"
+            f"a configuration manager may maintain {etcd.unit} ({', '.join(etcd.config_managers)}). Its next run would "
+            "put the old unit back, and could restart all members at once. First take etcd out of its configuration"
         ]
         for name, etcd in running.items()
-        if etcd.agents
+        if etcd.config_managers
     }
     return tuple(Coded("other-manager", line) for line in _by_hosts(lines_by_host))
 
@@ -63,7 +63,7 @@ def _by_hosts(lines_by_host: Mapping[str, Iterable[str]]) -> Iterator[str]:
 def _unit_changes(cluster: ClusterSpec, etcd: RunningEtcd) -> Iterator[str]:
     changes = []
     for option, (property_name, default) in OPTIONS.items():
-        old = "".join(etcd.shown(property_name)) or default
+        old = "".join(etcd.unit_property(property_name)) or default
         new = "".join(cluster.service.get(option, ())) or default
         if option == "IOSchedulingClass":
             old = IO_CLASSES.get(old, old)
@@ -76,7 +76,7 @@ def _unit_changes(cluster: ClusterSpec, etcd: RunningEtcd) -> Iterator[str]:
 def _findings(etcd: RunningEtcd) -> Iterator[str]:
     if etcd.ignored:
         yield f"etcd {etcd.version} ignores these settings here, so they are left out: {', '.join(etcd.ignored)}"
-    if etcd.counts_processors:
+    if etcd.computes_gomaxprocs:
         yield "GOMAXPROCS is left out: etcd counts the processors by itself"
     if etcd.lacks_etcdutl:
         yield f"there is no etcdutl, so it comes from the release of etcd {etcd.version}. Without internet, set `release`"
@@ -85,18 +85,21 @@ def _findings(etcd: RunningEtcd) -> Iterator[str]:
             f"{key} is probably the key of the CA. It is not taken: it may sign for Kubernetes or PostgreSQL too. To "
             "use it, copy it and the CA's certificate here, and give `--import CERT,KEY`"
         )
-    if etcd.auth:
+    if etcd.auth_is_on:
         yield f"etcd's auth is on: it stays as it is, but gets the user {USER} with the role root, for our tasks"
     if etcd.timers:
         yield f"scheduled jobs of the old installation stay as they are: {', '.join(etcd.timers)}"
     if etcd.flags.get("enable-v2") == "true":
         yield "`enable-v2` stays on, but backups hold no keys of the v2 API"
-    if etcd.version.line == "3.4":
+    if etcd.version.minor_version == "3.4":
         yield f"if Patroni uses this cluster: {PAUSE_FOR_3_4}"
-    if hooks := [name for name in HOOKS if etcd.shown(name)]:
+    if hooks := [name for name in HOOKS if etcd.unit_property(name)]:
         yield f"{etcd.unit} has {' and '.join(hooks)}, which our unit will not run unless you add that under `service`"
     dropins = [
-        path for value in etcd.shown("DropInPaths") for path in value.split() if "/service.d/" not in path
+        path
+        for value in etcd.unit_property("DropInPaths")
+        for path in value.split()
+        if "/service.d/" not in path
     ]
     if dropins:
         yield f"drop-ins no longer apply, except for the etcd settings in them: {', '.join(dropins)}"
@@ -107,7 +110,7 @@ def _findings(etcd: RunningEtcd) -> Iterator[str]:
 def additions(desired: DesiredState) -> Iterator[str]:
     """Say what an adoption creates on this computer and in etcd, and replaces on the hosts."""
     cluster = desired.cluster
-    if desired.generation.issued:
+    if desired.generation.unsaved_changes:
         new = ", and new CAs for the ports without TLS" if cluster.tls != TlsSpec() else ""
         yield f"certs/{cluster.name} gets the members' certificates{new}; older copies of that folder no longer work"
     if login := desired.generation.login:
@@ -134,9 +137,13 @@ def next_steps(cluster: ClusterSpec, generation: Generation) -> Iterator[str]:
         yield "or keep the present CA, if you have its key: run `adopt --import CERT,KEY`"
     if cluster.user == "root":
         yield "a user of its own instead of root: set `user: etcd`, then run `deploy`"
-    line = cluster.version.line if cluster.version.line in versions.SAFE else min(versions.SAFE)
+    line = (
+        cluster.version.minor_version
+        if cluster.version.minor_version in versions.FIRST_SAFE_PATCH
+        else min(versions.FIRST_SAFE_PATCH)
+    )
     if (newest := versions.newest(line)) > cluster.version:
-        first = "remove `release` from the inventory, then " if cluster.release.distribution else ""
+        first = "remove `release` from the inventory, then " if cluster.release.from_distribution else ""
         yield f"a newer version: {first}run `upgrade --to {newest}`"
     log = ", or a restore or replacement gives a member a new log" if cluster.paths.wal else ""
     yield (

@@ -32,7 +32,7 @@ def survey(
 ) -> HostSurvey:
     """Look at these hosts. If etcd's auth is on, get root's `password`, and look again with it."""
     surveyed = _survey(fleet, names, root=None, tell=tell)
-    if not any(etcd.auth for etcd in surveyed.running.values()):
+    if not any(etcd.auth_is_on for etcd in surveyed.running.values()):
         return surveyed
     surveyed = _survey(fleet, names, root_login(password), tell)
     if any(etcd.member.denied for etcd in surveyed.running.values()):

@@ -7,7 +7,7 @@ from dataclasses import replace
 from functools import partial
 
 from ...desired.host.spec import HostSpec
-from ...engine.rollout.desired_state import stale
+from ...engine.rollout.desired_state import runs_outdated
 from ...engine.rollout.restart_member import RESTART_DEADLINE, move_leader_steps
 from ...observed.state import ClusterState
 from ...plan import conditions
@@ -19,7 +19,7 @@ from ...plan.steps.adoption import GiveBack, TakeOver
 
 def take_over_stage(spec: HostSpec, unit: str, state: ClusterState, repaired: Collection[str] = ()) -> Stage:
     """Restart a member from our unit. It is done once it runs as `spec` says, and has caught up."""
-    restarted = conditions.has_restarted(spec.node, partial(stale, spec))
+    restarted = conditions.has_restarted(spec.node, partial(runs_outdated, spec))
     return _stage(f"Take over {spec.node}", TakeOver(spec.node, unit), restarted, state, repaired)
 
 
@@ -40,5 +40,5 @@ def _stage(title: str, step: Step, restarted: Gate, state: ClusterState, repaire
         gate=replace(gate, intents=(*gate.intents, *move_intents)),
         until=conditions.all_gates(restarted, conditions.has_all_links(name)),
         deadline=RESTART_DEADLINE,
-        dials=(name,),
+        probed_nodes=(name,),
     )

@@ -19,7 +19,7 @@ from ...desired.layout import Layout
 from ...engine.installation.discovery import config
 from ...engine.installation.discovery.candidates import HostScan
 from ...engine.installation.discovery.certificate_files import (
-    IMPORT,
+    IMPORT_ADVICE,
     CertificateFiles,
     key_names,
     read_certificate_files,
@@ -61,16 +61,16 @@ class RunningEtcd:
     """The settings that etcd ignores. They are not among `flags`."""
     config_file: str = ""
     cwd: str = "/"
-    runtime: tuple[str, ...] = ()
+    go_variables: tuple[str, ...] = ()
     """The variables of Go's runtime, `NAME=value` each."""
     open_files: int = 0
     tools: Mapping[str, str] = field(default_factory=dict)
     """The paths of etcdctl and etcdutl."""
-    build: str = ""
+    debian_build: str = ""
     """The version of Debian's package, if the running program comes from that package."""
     timers: tuple[str, ...] = ()
     """Timers and cron files that mention etcd."""
-    agents: tuple[str, ...] = ()
+    config_managers: tuple[str, ...] = ()
     """Signs of Puppet or the like: services, and files that they maintain."""
     releases: tuple[str, ...] = ()
     """The paths in `Layout.RELEASES` that are named like one of our releases."""
@@ -79,14 +79,14 @@ class RunningEtcd:
     """Files beside the CA certificates whose names suggest that they are the CAs' keys. They are never read."""
     member: HostState = field(default_factory=lambda: HostState(""))
     """What the member answered."""
-    unasked: tuple[str, ...] = ()
-    auth: bool = False
+    why_unasked: tuple[str, ...] = ()
+    auth_is_on: bool = False
 
     @property
     def wal(self) -> str | None:
         """Its `wal-dir`, unless that is etcd's default."""
         path = self.flags.get("wal-dir")
-        return None if path == Layout(data=self.flags["data-dir"]).log else path
+        return None if path == Layout(data=self.flags["data-dir"]).wal_dir else path
 
     def setup_as(self, node: NodeSpec) -> MemberSetup:
         """Describe this member for the connection test."""
@@ -116,26 +116,26 @@ class RunningEtcd:
         return "etcdutl" in programs(self.version) and "etcdutl" not in self.tools
 
     @property
-    def counts_processors(self) -> bool:
+    def computes_gomaxprocs(self) -> bool:
         """Whether its unit computes GOMAXPROCS at each start. That is needless, because Go counts the processors itself."""
-        return bool(re.search("GOMAXPROCS=[$`]", "".join(self.shown("ExecStart"))))
+        return bool(re.search("GOMAXPROCS=[$`]", "".join(self.unit_property("ExecStart"))))
 
     @property
     def dependents(self) -> list[str]:
         """The units that systemd stops together with etcd's unit."""
-        return " ".join((*self.shown("RequiredBy"), *self.shown("BoundBy"))).split()
+        return " ".join((*self.unit_property("RequiredBy"), *self.unit_property("BoundBy"))).split()
 
-    def shown(self, name: str) -> list[str]:
+    def unit_property(self, name: str) -> list[str]:
         """Return the values of one of the unit's properties; none if it is empty."""
         return [value for value in self.systemd.get(name, []) if value]
 
     def environment_files(self) -> list[str]:
         # Each value is `PATH (ignore_errors=no)`.
-        return [value.partition(" (")[0] for value in self.shown("EnvironmentFiles")]
+        return [value.partition(" (")[0] for value in self.unit_property("EnvironmentFiles")]
 
     def files(self) -> list[str]:
         """List the files that decide how this etcd starts: its unit, drop-ins, environment files and config file."""
-        units = " ".join((*self.shown("FragmentPath"), *self.shown("DropInPaths"))).split()
+        units = " ".join((*self.unit_property("FragmentPath"), *self.unit_property("DropInPaths"))).split()
         return list(filter(None, (*units, *self.environment_files(), self.config_file)))
 
 
@@ -160,9 +160,9 @@ def read_running_etcd(host: Host, root: Login | None = None) -> RunningEtcd:
         {name: value for name, value in running.flags.items() if name not in ignored}, running.cwd
     )
     running = _with_access(
-        host, replace(running, flags=flags, ignored=ignored, agents=_agents(host, running))
+        host, replace(running, flags=flags, ignored=ignored, config_managers=_agents(host, running))
     )
-    return running if running.unasked else _ask_member(host, running, root)
+    return running if running.why_unasked else _ask_member(host, running, root)
 
 
 def _agents(host: Host, running: RunningEtcd) -> tuple[str, ...]:
@@ -176,13 +176,13 @@ def _with_access(host: Host, running: RunningEtcd) -> RunningEtcd:
     reasons = []
     if "etcdctl" not in running.tools:
         reasons.append(
-            f"there is no etcdctl {running.version.line} beside etcd or in /usr/local/bin: copy one there"
+            f"there is no etcdctl {running.version.minor_version} beside etcd or in /usr/local/bin: copy one there"
         )
     try:
         files = read_certificate_files(running.flags, lambda paths: read_files(host, running.pid, paths))
     except ValueError as error:
-        return replace(running, unasked=(*reasons, str(error)))
-    return replace(running, certificates=files, unasked=tuple(reasons))
+        return replace(running, why_unasked=(*reasons, str(error)))
+    return replace(running, certificates=files, why_unasked=tuple(reasons))
 
 
 def read_files(host: Host, pid: int, paths: Sequence[str]) -> list[bytes]:
@@ -213,10 +213,14 @@ def require_one_running(scan: HostScan) -> FoundEtcd:
         raise ValueError("etcdctl-remote manages this etcd already: use the inventory that you have")
     etcd = next((candidate for candidate in scan.candidates() if candidate.pid == process.pid), None)
     if "contained" in process.facts or (etcd and not isinstance(etcd.runner, Unit)):
-        raise ValueError(f"etcd runs in a container or a static pod, which cannot be adopted: {IMPORT}")
+        raise ValueError(
+            f"etcd runs in a container or a static pod, which cannot be adopted: {IMPORT_ADVICE}"
+        )
     for service in scan.services:
         if service.platform and service.runs(process):
-            raise ValueError(f"etcd is a part of {service.platform.name}, which cannot be adopted: {IMPORT}")
+            raise ValueError(
+                f"etcd is a part of {service.platform.name}, which cannot be adopted: {IMPORT_ADVICE}"
+            )
     if etcd is None:
         raise ValueError(_NO_UNIT)
     return replace(etcd, flags=process.read_flags(strict=True))
@@ -238,10 +242,12 @@ def read_process(etcd: FoundEtcd, output: str) -> RunningEtcd:
         flags=etcd.flags,
         config_file=config_file,
         cwd=etcd.cwd,
-        runtime=tuple(entry for entry in environment if re.fullmatch(r"GO[A-Z]+=[\w.,=-]+", entry, re.ASCII)),
+        go_variables=tuple(
+            entry for entry in environment if re.fullmatch(r"GO[A-Z]+=[\w.,=-]+", entry, re.ASCII)
+        ),
         open_files=int(untrusted.matching(re.compile("[0-9]{1,10}"), facts.get("files", "").strip()) or 0),
         tools=_tools(version, facts.get("tools", "")),
-        build=untrusted.matching(BUILD, facts.get("build")),
+        debian_build=untrusted.matching(BUILD, facts.get("build")),
         timers=tuple(map(untrusted.clean, facts.get("timers", "").split())),
         releases=tuple(map(untrusted.clean, facts.get("releases", "").splitlines())),
     )
@@ -276,10 +282,10 @@ def _tools(version: Version, lines: str) -> dict[str, str]:
     """Choose the first etcdctl and etcdutl of etcd's minor version. In 3.5, etcdctl can stand in for etcdutl."""
     tools: dict[str, str] = {}
     for path, name in re.findall(
-        rf"^(/\S*/(etcd[cu]tl)) \w+ version: {re.escape(version.line)}[.]", lines, re.M
+        rf"^(/\S*/(etcd[cu]tl)) \w+ version: {re.escape(version.minor_version)}[.]", lines, re.M
     ):
         tools.setdefault(name, value_checks.check_remote_path(path))
-    if version.line == "3.5" and "etcdctl" in tools:
+    if version.minor_version == "3.5" and "etcdctl" in tools:
         tools.setdefault("etcdutl", tools["etcdctl"])
     return tools
 
@@ -288,7 +294,7 @@ def _ask_member(host: Host, running: RunningEtcd, root: Login | None) -> Running
     """Ask the member, if it really runs with the data and the log that its settings name."""
     data = running.flags["data-dir"]
     keys = key_names(running.certificates.ca_paths.values())
-    log = running.wal or Layout(data=data).log
+    log = running.wal or Layout(data=data).wal_dir
     values = (str(running.pid), data, log, *keys, "--", *running.etcdctl)
     command = Command(scripts.load("adoption/ask"), values, about="ask the member", writes=False, timeout=90)
     login = b"%s:%s\n" % (root.user.encode(), root.password.reveal) if root else b""
@@ -296,9 +302,9 @@ def _ask_member(host: Host, running: RunningEtcd, root: Login | None) -> Running
     directories = {"database": data, "log": log}
     if unused := [path for kind, path in directories.items() if kind not in answer.get("open", [])]:
         reason = f"its settings name {unused[0]}, but it runs with another directory: undo that edit before it restarts"
-        return replace(running, unasked=(reason,))
+        return replace(running, why_unasked=(reason,))
     unit = UnitState(active="active", sub="running", pid=running.pid)
     member = with_answers(HostState(host.name, unit=unit), answer)
     ca_keys = tuple(key for key in keys if key in answer.get("exist", []))
     was_denied = bool(DENIAL.search(" ".join(answer.get("login", []))))
-    return replace(running, member=member, ca_keys=ca_keys, auth=was_denied)
+    return replace(running, member=member, ca_keys=ca_keys, auth_is_on=was_denied)

@@ -24,7 +24,7 @@ from ...engine.confirmation import confirm_and_execute
 from ...engine.installation.discovery.root_password import root_login
 from ...engine.rollout import apply
 from ...engine.rollout.checks.safety import refuse_unreachable
-from ...engine.rollout.desired_state import DesiredState, stale
+from ...engine.rollout.desired_state import DesiredState, runs_outdated
 from ...engine.rollout.install import release_steps
 from ...engine.rollout.restart_member import order
 from ...engine.rollout.trials.new_settings import refuse_unstartable
@@ -75,10 +75,10 @@ def take_over(
     """Adopt the cluster, or continue where an earlier run stopped; return the plan."""
     cluster = require_addresses(session.cluster)
     first_state, running = _observe_adoptable(session, root_password)
-    auth = any(etcd.auth for etcd in running.values())
+    auth = any(etcd.auth_is_on for etcd in running.values())
     generation = certificates.build_generation(session, first_state, running, imports)
     if auth:
-        generation = generation.with_shared(Layout.LOGIN)
+        generation = generation.with_auth_secrets(Layout.LOGIN)
     desired = DesiredState(cluster, generation)
     state = _with_old_members(session, observe_adoption(session, desired), running)
     inventory_checks.refuse_shared_config(desired, state)
@@ -90,12 +90,12 @@ def take_over(
         desired = replace(desired, archives=archives)
     adoption = plan(desired, state, running)
     if not adoption:
-        return _save_certificates(session, consent, generation) if generation.issued else adoption
+        return _save_certificates(session, consent, generation) if generation.unsaved_changes else adoption
     adoption = with_package_warnings(adoption, cluster, session.fleet)
 
     def adopt_members(session: ConfirmedSession) -> None:
         certificates.save(session, generation)
-        session.certs.remember(generation, state)
+        session.certs.record_formed(generation, state)
         if auth and generation.login:  # before the canary starts, which logs in as that user
             login.create(session.without_canary(), state, generation.login, root_login(root_password))
         session.execute(Plan(adoption.title, tuple(_preparation(desired, state, running))))
@@ -135,7 +135,7 @@ def _save_certificates(session: Session, consent: Consent, generation: Generatio
     if not consent.dry_run:
         certificates.save(session, generation)
     saved = "would be saved" if consent.dry_run else "saved"
-    session.ui.tell(f"{saved} in certs/{session.cluster.name}: {', '.join(generation.news)}")
+    session.ui.tell(f"{saved} in certs/{session.cluster.name}: {', '.join(generation.change_lines)}")
     return Plan(f"adopt {session.cluster.name}, on its hosts")
 
 
@@ -177,7 +177,7 @@ def _pending_nodes(desired: DesiredState, state: ClusterState) -> list[str]:
         if changed_since_takeover:
             return False
         ready = host.health.ok or host.unit.active == "active"
-        return stale(spec, host.unit) or not ready
+        return runs_outdated(spec, host.unit) or not ready
 
     return [name for name, host in state.hosts.items() if is_pending(host)]
 
@@ -192,7 +192,7 @@ def _with_old_members(session: Session, state: ClusterState, running: RunningMem
     hosts = dict(state.hosts)
     for name, etcd in running.items():
         if hosts[name].installed is None:
-            endpoint = session.cluster.endpoint(session.cluster.node(name).bind)
+            endpoint = session.cluster.endpoint(session.cluster.node(name).bind_address)
             member = etcd.member
             version = str(etcd.version)
             hosts[name] = replace(
@@ -201,7 +201,7 @@ def _with_old_members(session: Session, state: ClusterState, running: RunningMem
                 installed=UnitConfig(paths.data, paths.wal or "", paths.config, paths.etcdctl, endpoint),
                 data=Data.MEMBER,  # it runs with its log, which we may see only after `LinkLog`
                 old_unit=etcd.unit,
-                builds={version: etcd.build} if etcd.build else {},
+                builds={version: etcd.debian_build} if etcd.debian_build else {},
             )
     return replace(state, hosts=hosts)
 
@@ -254,7 +254,7 @@ def _release_copy_steps(desired: DesiredState, host: HostState, etcd: RunningEtc
     copy = CopyRelease(
         name,
         version,
-        build=etcd.build,
+        build=etcd.debian_build,
         pid=etcd.pid,
         etcdctl=etcd.tools["etcdctl"],
         etcdutl=etcd.tools.get("etcdutl", ""),
@@ -274,7 +274,7 @@ def _release_copy_steps(desired: DesiredState, host: HostState, etcd: RunningEtc
 
 def _obsolete_files(etcd: RunningEtcd, our_programs: tuple[str, ...]) -> tuple[str, ...]:
     """List the files that only the old unit needs. A path without "etcd", such as /etc/environment, may be shared."""
-    units = [path for path in etcd.shown("FragmentPath") if not path.startswith(f"{Layout.UNITS}/")]
+    units = [path for path in etcd.unit_property("FragmentPath") if not path.startswith(f"{Layout.UNITS}/")]
     files = (etcd.program, etcd.config_file, *etcd.environment_files(), *units)
     return tuple(path for path in files if "etcd" in path and path not in our_programs)
 

@@ -155,7 +155,8 @@ def _describe_change(cluster: ClusterSpec, host: HostState, files: OldFiles) -> 
     if host.unlinked_log:
         return hidden_data(host)
     if host.installed and host.installed.wal and not log_linked(host, host.installed.paths):
-        return f"the old unit would not find the log, which is in {host.installed.paths.log} since a restore or replacement"
+        wal_dir = host.installed.paths.wal_dir
+        return f"the old unit would not find the log, which is in {wal_dir} since a restore or replacement"
     adopted_digest = unit_digest(host, Layout.ADOPTED_UNIT)
     present_digests = (unit_digest(host, Layout.UNIT), host.unit.digest)
     if any(digest and digest != adopted_digest for digest in present_digests):

@@ -112,7 +112,7 @@ def _look_at(named_hosts: ClusterSpec, request: LookRequest, ui: UserInterface) 
     with closing(fleet):
         surveyed = survey(fleet, hosts, request.root_password, ui.tell)
         running = surveyed.running
-        state = ClusterState({host: etcd.member for host, etcd in running.items() if not etcd.unasked})
+        state = ClusterState({host: etcd.member for host, etcd in running.items() if not etcd.why_unasked})
         all_serve = len(state.serving) == len(hosts)
         unnamed = (
             _find_unnamed_members(state, request.name, request.hosts, request.login) if all_serve else ()

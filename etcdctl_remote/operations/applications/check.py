@@ -107,7 +107,9 @@ def _patroni_warnings(
     has_patroni = any(result.name == patroni.NAME and result.usable for result in report.applications)
     has_auth = any(member.needs_login for member in members)
     if has_patroni and has_auth and (version := patroni_versions.read_version(host)):
-        for why in patroni_versions.failures(version, cluster.version, debians=cluster.release.distribution):
+        for why in patroni_versions.failures(
+            version, cluster.version, debians=cluster.release.from_distribution
+        ):
             advice = Coded("locks-out", f"{host.name}: Patroni {version} {why}")
             yield StatusFinding(advice, Layer.WARNING, Basis.INFERRED, (host.name,))
 

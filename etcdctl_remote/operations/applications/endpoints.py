@@ -165,7 +165,7 @@ class _NetworkPath:
         if fault := self._other_port() or self._stopped_fault() or self._other_scheme() or self._no_route():
             return EndpointTrial(self.endpoint, fault=fault)
         address = str(self.route.address)
-        port = PortClient(self.source.host, self.url, address, self.member.setup.client).ask_all()
+        port = PortClient(self.source.host, self.url, address, self.member.setup.client_credential).ask_all()
         greeting = port.greeting
         # Where sshd forbids forwarding, bash relays the connection, and a failed one looks silent or closed.
         is_unclear = greeting.outcome is Reach.UNTRIED or (
@@ -262,7 +262,9 @@ class _NetworkPath:
             for name, command in firewall.opening_commands(near, far, self.url.port)
         ]
         if commands:
-            return ClientFault(problem, ". ".join(commands), basis=Basis.SEEN, afterwards=firewall.SAVE)
+            return ClientFault(
+                problem, ". ".join(commands), basis=Basis.SEEN, afterwards=firewall.SAVE_RULES_ADVICE
+            )
         fix = firewall.advise_without_rule(node, far.rules.services, [address], self.url.port)
         return ClientFault(problem, fix, basis=Basis.SEEN)
 

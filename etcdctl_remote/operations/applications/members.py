@@ -128,7 +128,7 @@ def _ask_at_urls(host: Host, member: MemberDemands, urls: dict[Url, None]) -> It
     """Yield the member with its answers, for each URL that lets us in."""
     for url in urls:
         if address := address_of(host, member.setup, url):
-            client = PortClient(host, url, address, member.setup.client)
+            client = PortClient(host, url, address, member.setup.client_credential)
             if (port := client.ask_all()).apis:
                 yield replace(
                     member,

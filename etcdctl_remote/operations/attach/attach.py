@@ -179,7 +179,7 @@ def _find_first_identities(session: Session, members: Members, state: ClusterSta
 
     These hosts must not count when the cluster's ID is chosen.
     """
-    cluster_ids = {name: host.written_by[0] for name, host in state.hosts.items() if host.written_by}
+    cluster_ids = {name: host.ids_in_log[0] for name, host in state.hosts.items() if host.ids_in_log}
     formed_ids = {id for name, id in cluster_ids.items() if not started_alone(state.hosts[name])}
     if not formed_ids:
         return {}
@@ -216,7 +216,7 @@ def _choose_cluster_id(named: ClusterSpec, members: Members, state: ClusterState
     }
     counts = Counter(filter(None, ids.values()))
     # `remembered` means that only --data-dir says where the data is, so that path may be wrong.
-    if not counts and not any(member.etcd.remembered for member in members.values()):
+    if not counts and not any(member.etcd.data_from_inventory for member in members.values()):
         return None
     if not counts:
         raise Refused(
@@ -239,7 +239,7 @@ def _choose_cluster_id(named: ClusterSpec, members: Members, state: ClusterState
 
 
 def _with_settings(members: Members) -> Members:
-    return {host: member for host, member in members.items() if not member.etcd.unread}
+    return {host: member for host, member in members.items() if not member.etcd.why_settings_unknown}
 
 
 def _settings(members: Members) -> list[Flags]:

@@ -67,11 +67,11 @@ class Admin:
 
 def connect_as_node(session: Session, node: str, limit: int) -> MemberApi:
     """Connect by gRPC as that node's etcdctl would, for answers of up to `limit` bytes."""
-    host = session.contact.listening.get(node)
+    host = session.contact.last_seen.get(node)
     if host and host.installed and host.installed.connect:  # an attached member has its own way
         return host.installed.connect(session.fleet.hosts[node], REQUEST_SECONDS)
     if session.access.still_connects:  # the store is outdated, but the members accept its certificates
-        session = replace(session, access=replace(session.access, ignored=False))
+        session = replace(session, access=replace(session.access, ignores_store=False))
     return connect(session, node, _node_caller(require_certificates(session), node), limit=limit)
 
 
@@ -95,7 +95,7 @@ def connect(
     protocol = tls.HTTP1 if gateway else tls.HTTP2
     uses_tls = not cluster.tls.plain_clients
     context = tls.verifying_context(certificate, generation, protocol) if certificate and uses_tls else None
-    address = cluster.node(node).bind
+    address = cluster.node(node).bind_address
     token = Token(caller.login) if caller.login else None
     with close_on_failure(open_tunnel(session.fleet.hosts[node], address, cluster.ports.client)) as tunnel:
         if gateway:

@@ -107,6 +107,6 @@ def _detect_auth(session: Session) -> bool:
         host = session.fleet.hosts.get(node.name)
         if connections.auth_seen:
             break
-        if host and node.address and connections.reaches(host, node.bind, cluster.ports.client):
+        if host and node.address and connections.reaches(host, node.bind_address, cluster.ports.client):
             break
     return connections.auth_seen

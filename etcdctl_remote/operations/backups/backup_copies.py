@@ -45,7 +45,9 @@ def bridge_gap(session: Session, findings: Examination, backups: Sequence[DataCo
     # An unconfirmed backup may come from a temporary etcd, whose log has other entries.
     confirmed = (copy for copy in backups if copy.usable and not copy.unconfirmed)
     of_this_cluster = (copy for copy in confirmed if copy.cluster_id == findings.log.cluster_id)
-    bases = [copy for copy in of_this_cluster if copy.side != AFTER_LOSS]  # a data loss begins another log
+    bases = [
+        copy for copy in of_this_cluster if copy.history_label != AFTER_LOSS
+    ]  # a data loss begins another log
     for copy in sorted(bases, key=lambda copy: copy.revision or 0, reverse=True)[:MAX_BASES_TRIED]:
         try:
             with single_stage(session, f"fetch and check {copy.name}") as sent:
@@ -110,7 +112,7 @@ def copy_of_backup(manifest: Manifest) -> DataCopy:
         CopyKind.BACKUP,
         condition,
         manifest.cluster_id,
-        side=AFTER_LOSS if manifest.fell_from else "",
+        history_label=AFTER_LOSS if manifest.fell_from else "",
         revision=count.revision if count else None,
         proven_revision=count.revision if count else 0,
         keys=count.keys if count else None,
@@ -129,7 +131,9 @@ def _lacks_only_quorum(manifest: Manifest) -> bool:
 def _timer_copies(session: Session, state: ClusterState, recent: int) -> Iterator[DataCopy]:
     """List the recent backups that the hosts have taken on their own."""
     cluster = session.cluster
-    scheduled = {name: session.fleet.hosts[name] for name, host in state.hosts.items() if host.scheduled}
+    scheduled = {
+        name: session.fleet.hosts[name] for name, host in state.hosts.items() if host.has_backup_timer
+    }
     answers = session.fleet.spread(scheduled, lambda host: read_node_schedule(cluster, host))
     reports, problems = split_answers(answers, "list backups")
     for name, problem in problems.items():

@@ -46,7 +46,7 @@ FOLDER_SECONDS = 10.0
 class Fall:
     """A cluster's revision has fallen. It may have risen again since."""
 
-    reached: int
+    from_revision: int
     present: int
     backup: str
     """The last backup from before the fall; empty if none is known."""
@@ -55,9 +55,9 @@ class Fall:
 
     def advice(self, cluster: str, rebuild: str = "") -> Coded:
         """Describe the fall. `rebuild` is the advice from a ranking of all copies, if one was made."""
-        change = f"has fallen from {self.reached} to {self.present}"
-        if self.present >= self.reached:
-            change = f"has fallen from {self.reached}, and has since risen to {self.present}"
+        change = f"has fallen from {self.from_revision} to {self.present}"
+        if self.present >= self.from_revision:
+            change = f"has fallen from {self.from_revision}, and has since risen to {self.present}"
         repair = "No backup from before is known here, so keep any old data directory"
         if rebuild:
             repair = f"To get the data back, {rebuild}"

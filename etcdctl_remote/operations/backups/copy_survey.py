@@ -63,7 +63,9 @@ class CopySurvey:
             return ranking
         # The logs do not decide, so the records say which members have lost the history.
         behind = self.state.hosts.keys() - self.newer.keys()
-        with_sides = [replace(copy, side=AFTER_LOSS) if copy.name in behind else copy for copy in copies]
+        with_sides = [
+            replace(copy, history_label=AFTER_LOSS) if copy.name in behind else copy for copy in copies
+        ]
         return rank(with_sides, self._last_cluster_id())
 
     @cached_property
@@ -94,11 +96,11 @@ class CopySurvey:
         def is_after_loss(backup: DataCopy) -> bool:
             return written_at(backup) >= seen_at and ahead.isdisjoint(backup.held_by)
 
-        return [replace(copy, side=AFTER_LOSS) if is_after_loss(copy) else copy for copy in backups]
+        return [replace(copy, history_label=AFTER_LOSS) if is_after_loss(copy) else copy for copy in backups]
 
     def _moved_aside(self, others: list[DataCopy]) -> Iterator[DataCopy]:
         """List the moved-aside folders. Examine a host's last one, if it was written after all `others`."""
-        of_old_history = (copy for copy in others if copy.side != AFTER_LOSS)
+        of_old_history = (copy for copy in others if copy.history_label != AFTER_LOSS)
         dates = [copy.written for copy in of_old_history if copy.usable and copy.written]
         for folders in read_moved_folders(self.session, self.state).values():
             for moved in folders:
@@ -125,10 +127,10 @@ class CopySurvey:
             config = self.state.installed[name]
             copy = self._with_files(copy, name, (config.data, config.wal))
         if name in self._members_after_loss:
-            return replace(copy, side=AFTER_LOSS)
+            return replace(copy, history_label=AFTER_LOSS)
         if name in self.newer and self.newer[name].decision is DataDecision.GIVEN_UP:
-            return replace(copy, side=ENDED)
-        return replace(copy, side=name) if describe_split(self.state) else copy
+            return replace(copy, history_label=ENDED)
+        return replace(copy, history_label=name) if describe_split(self.state) else copy
 
     def _by_log(self, name: str) -> DataCopy:
         """Describe a member by the end of its log, and by what its failed starts have shown."""
@@ -150,7 +152,9 @@ class CopySurvey:
         """Read the database of a member that runs but does not answer. Such a member has applied its committed entries."""
         database = old_keys.on_host(self.session, copy.name, self.state.installed[copy.name].data)
         copy = replace(copy, condition="running, without an answer", members=len(database.cluster.peer_urls))
-        return copy if database.revision is None else _at_revision(copy, database.revision, database.count)
+        return (
+            copy if database.revision is None else _at_revision(copy, database.revision, database.key_count)
+        )
 
     def _with_files(self, copy: DataCopy, node: str, places: tuple[str, str]) -> DataCopy:
         folder = self.folder / copy.name

@@ -43,7 +43,7 @@ class OtherCopies:
     """What a survey of all copies has found."""
 
     examined: Mapping[str, Examination]
-    revision: int
+    proven_revision: int
     """The highest revision that any copy of the member's history surely has."""
 
 
@@ -76,7 +76,7 @@ def salvage_member(
         )
     had_all_writes = has_every_write(findings, {**evidence.examined, node: findings})
     salvaged = replace(salvaged, had_all_writes=had_all_writes)
-    if salvaged.outcome is Outcome.EVERYTHING and evidence.revision > salvaged.proof.content.revision:
+    if salvaged.outcome is Outcome.EVERYTHING and evidence.proven_revision > salvaged.proof.content.revision:
         salvaged = replace(salvaged, outcome=Outcome.EARLIER_STATE)  # the files are sound, but old
     if is_v2_on(session.cluster, state.hosts.values()):  # damaged files may no longer show such keys
         salvaged = replace(salvaged, lacks_v2_keys=True)

@@ -40,7 +40,7 @@ class DrillSite:
         return next(iter(self._places), LAPTOP)
 
     @property
-    def possible(self) -> bool:
+    def has_version(self) -> bool:
         """Whether some place has this version."""
         return bool(self._places)
 

@@ -60,7 +60,7 @@ class StoreListing:
         return max(self._dated_and_trusted(), key=_timestamp, default=None)
 
     @property
-    def drilled(self) -> Manifest | None:
+    def newest_drilled(self) -> Manifest | None:
         """The newest backup of known age that passed its drill; None if it cannot be restored."""
         if self.too_new:
             return None
@@ -92,22 +92,22 @@ class Listings:
     """All backup locations of an inventory."""
 
     cluster: str
-    taken: datetime
+    read_at: datetime
     max_age: timedelta
     places: tuple[StoreListing, ...]
 
     def late(self, place: StoreListing) -> bool:
         """Whether a location has no drilled backup that is as recent as the policy requires."""
-        return place.drilled is None or self.taken - place.drilled.taken_at > self.max_age
+        return place.newest_drilled is None or self.read_at - place.newest_drilled.taken_at > self.max_age
 
     @property
     def age(self) -> timedelta | None:
         """How old the newest drilled backup is, in any location; None if none was seen."""
-        ages = (self.taken - place.drilled.taken_at for place in self.places if place.drilled)
+        ages = (self.read_at - place.newest_drilled.taken_at for place in self.places if place.newest_drilled)
         return min(ages, default=None)
 
     @property
-    def silent(self) -> Mapping[str, Problem]:
+    def store_errors(self) -> Mapping[str, Problem]:
         """The places that could not be read, and why."""
         return {place.url: place.problem for place in self.places if place.problem}
 
@@ -144,8 +144,8 @@ def read_listings(
         place = StoreListing(
             store.url, listing, verdicts, unproven=unproven, hidden=hidden_backups(store, cluster.name)
         )
-        if place.drilled and place.drilled.too_new_for(cluster.version):
-            place = replace(place, too_new=place.drilled)
+        if place.newest_drilled and place.newest_drilled.too_new_for(cluster.version):
+            place = replace(place, too_new=place.newest_drilled)
         versioned = bool(place.to_delete) and keeps_deleted(store, place.to_delete[-1].name)
         return replace(place, versioned=versioned)
 
@@ -174,9 +174,9 @@ def _samples(report: Listings) -> Iterator[Sample]:
             yield "backup_count", labels, len(backups)
             yield "backup_bytes", labels, sum(backup.stored_size for backup in backups)
             yield "backup_newest_timestamp_seconds", labels, _timestamp(place.newest)
-            yield "backup_newest_drilled_timestamp_seconds", labels, _timestamp(place.drilled)
+            yield "backup_newest_drilled_timestamp_seconds", labels, _timestamp(place.newest_drilled)
     yield "backup_max_age_seconds", {}, report.max_age.total_seconds()
-    yield "backup_last_look_timestamp_seconds", {}, report.taken.timestamp()
+    yield "backup_last_look_timestamp_seconds", {}, report.read_at.timestamp()
 
 
 def _timestamp(backup: Manifest | None) -> float:

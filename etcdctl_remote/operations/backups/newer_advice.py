@@ -148,7 +148,9 @@ class DataChoice:
 
     def _is_backup_newer(self) -> bool:
         """Whether a backup has more of the lost history than the members that are ahead."""
-        before_loss = [copy for copy in self.ranking.copies if copy.usable and copy.side != AFTER_LOSS]
+        before_loss = [
+            copy for copy in self.ranking.copies if copy.usable and copy.history_label != AFTER_LOSS
+        ]
         of_members = max((copy.revision or 0 for copy in before_loss if copy.name in self.ahead), default=0)
         return any((copy.revision or 0) > of_members for copy in before_loss if not copy.is_member)
 

@@ -133,7 +133,7 @@ def _database_ahead(session: Session, state: ClusterState, host: HostState) -> N
     if not (host.data is Data.NO_LOG and host.installed and member):
         return None
     database = old_keys.on_host(session, host.node, host.installed.data)
-    if not database.count:
+    if not database.key_count:
         return None
     revision = database.revision or 0
     if member.started:
@@ -161,7 +161,7 @@ def _revision_ahead(
     if not (statuses and member and host.installed):
         return None
     cluster_id = statuses[0].cluster_id
-    database_size = log.size if log else statuses[0].db_size
+    database_size = log.database_bytes if log else statuses[0].db_size
     if (log and log.tail.cluster != cluster_id) or database_size > SMALL_DATABASE:
         return None
     revision = 0

@@ -30,7 +30,7 @@ def prune(
         raise Declined("not confirmed; nothing was deleted")
     places = {place.url: place for place in report.places}
     deleted: list[tuple[str, Manifest]] = []
-    problems = list(report.silent.values())
+    problems = list(report.store_errors.values())
     for store in stores:
         try:
             for backup in _delete_expired(store, places[store.url], tell):

@@ -31,7 +31,7 @@ from .signing import sign_and_record
 @dataclass(frozen=True)
 class SavedBackup:
     manifest: Manifest
-    stored: tuple[str, ...]
+    stored_in: tuple[str, ...]
     """The addresses of the stores that took the backup."""
     problems: tuple[Coded, ...] = ()
     """What is wrong with the backup or with a store: it is not tested, or not stored everywhere."""

@@ -107,7 +107,7 @@ def backup(
         manifest = replace(manifest, fell_from=fell_from)
         problems = (*losses, *problems)
     saved = publish(reporter, stores, manifest, snapshot, request.pki)
-    if saved.stored and (baseline := baseline_of(cluster, saved.manifest)):
+    if saved.stored_in and (baseline := baseline_of(cluster, saved.manifest)):
         session.announce(baseline)
         if request.accept:
             accept_serving_data(session, newer, manifest.agreement)
@@ -146,7 +146,7 @@ def _find_loss(
     if fall := observed_fall(baselines, state):
         if fall.sighting:  # the backup may fail, or prove no revision
             session.announce(fall.sighting)
-        fell_from = fall.reached
+        fell_from = fall.from_revision
         problems.append(fall.advice(session.cluster.name, "see `status`" if ahead else ""))
     return fell_from, problems
 
@@ -163,7 +163,7 @@ def back_up_stopped_member(session: Session, state: ClusterState, node: str, tak
         manifest = replace(_manifest(session, downloaded, taken_at), counted=_count_keys(session, path))
         stores = open_backup_stores(cluster, session.ui.password)
         saved = publish(reporter, stores, manifest, SnapshotFile(session, path))
-    if not saved.stored:
+    if not saved.stored_in:
         raise Failed("; ".join(saved.problems))
     for problem in saved.problems:
         session.ui.warn(problem)

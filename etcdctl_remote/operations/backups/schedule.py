@@ -50,7 +50,7 @@ class ScheduleRequest:
     days: int | None = None
     max_size: int | None = None
 
-    def over(self, installed: Schedule) -> Schedule:
+    def applied_to(self, installed: Schedule) -> Schedule:
         """Return the installed schedule with the requested settings changed."""
         settings = {field.name: getattr(self, field.name) for field in fields(self)}
         return replace(installed, **{name: value for name, value in settings.items() if value is not None})
@@ -58,7 +58,7 @@ class ScheduleRequest:
 
 def parse_schedule_flags(every: str, keep: int, days: int, max_size: str) -> ScheduleRequest:
     """Read the flags; UsageError before any host is asked."""
-    span = parse_duration(every, "--every", schedule.SHORTEST) if every else None
+    span = parse_duration(every, "--every", schedule.MIN_INTERVAL) if every else None
     if span is not None:
         schedule.calendar(span)  # refuses an interval that does not divide an hour or a day
     return ScheduleRequest(
@@ -148,7 +148,7 @@ def plan(cluster: ClusterSpec, observed: ScheduleState, request: ScheduleRequest
             f"no reachable node of {cluster.name} has a member; nothing was changed", "run `deploy` first"
         )
     _refuse_undeployed(cluster, member_hosts)
-    desired = request.over(_installed_schedule(observed, member_hosts))
+    desired = request.applied_to(_installed_schedule(observed, member_hosts))
     install_steps = tuple(
         step
         for name, host in member_hosts.items()
@@ -219,7 +219,7 @@ def _install_steps(
     """Yield the steps that update one host. The units go last: they must never name a file that is not there yet."""
     script, *units = schedule.files(cluster, desired, host.node)
     yield from write_steps(host.node, host, [script], [schedule.directory(cluster)])
-    if files_to_write(units, host) or not report.waits:  # `waits`: the timer is running
+    if files_to_write(units, host) or not report.timer_is_on:
         yield timer_step(host.node, tuple(units), host)
 
 

@@ -30,7 +30,7 @@ class SchedulePart(Part):
         self._earlier_reports: Mapping[str, OnNode] = {}
 
     def forecast(self, plan: Plan) -> Plan:
-        if not any(host.scheduled for host in self._session.contact.listening.values()):
+        if not any(host.has_backup_timer for host in self._session.contact.last_seen.values()):
             return Plan("")
         try:
             self._earlier_reports = schedule.read_node_reports(self._session)

@@ -73,7 +73,7 @@ def choose_member(state: ClusterState, node: str = "") -> str:
         if member.voter and member.live and member.lag <= LAG and not member.corrupt
     }
     lag_by_candidate = {
-        name: state.apart(name)
+        name: state.entries_apart(name)
         for name, host in state.serving.items()
         if host.installed and host.endpoint and (name in sound or name == node)
     }

@@ -14,7 +14,7 @@ from ...desired.layout import Layout
 from ...engine.rollout.checks.release import version_of
 from ...engine.session.session import Session
 from ...errors import Failed, Refused, error_text
-from ...etcd_files.wal import FILE_NAME, RESTORED, Reading, Tail
+from ...etcd_files.wal import FILE_NAME, RESTORED_TERM, Reading, Tail
 from ...observed.state import ClusterState, Data, HostState
 from ...plan.steps.recover import SnapshotFromData
 from ...remote.exchange import ErrorTail
@@ -34,10 +34,10 @@ class Survivor:
 
     node: str
     tail: Tail
-    last: str
+    last_file_name: str
     written: datetime
     """When the log's last file was last written to."""
-    size: int
+    database_bytes: int
 
     @property
     def rank(self) -> tuple[int, int]:
@@ -47,12 +47,12 @@ class Survivor:
     @property
     def had_leader(self) -> bool:
         """Whether the log shows an election since its cluster was restored. Only then can the log hold a new write."""
-        return self.tail.term > RESTORED  # a restored log starts in the term `RESTORED`
+        return self.tail.term > RESTORED_TERM  # a restored log starts in the term `RESTORED`
 
     @property
     def may_be_restored(self) -> bool:
         """Whether the log may have begun with a restore. Only its first file can disprove that, and we read only its end."""
-        return self.tail.restored or self.last != FIRST_FILE
+        return self.tail.restored or self.last_file_name != FIRST_FILE
 
     def __str__(self) -> str:
         term, _ = self.rank
@@ -119,13 +119,13 @@ def plan_snapshot(cluster: ClusterSpec, state: ClusterState, best: Survivor, int
     host = state.hosts[best.node]
     if host.installed is None:
         raise Refused(f"the etcd settings of {best.node} are unknown; nothing was changed", "see `status`")
-    programs = Layout.release(version_on(cluster, host), cluster.releases)
+    programs = Layout.release(version_on(cluster, host), cluster.releases_dir)
     return SnapshotFromData(
         best.node,
         data=host.installed.data,
         wal=host.installed.wal,
         programs=programs,
-        last=best.last,
+        last=best.last_file_name,
         tail=best.tail,
         into=into,
     )
@@ -161,7 +161,7 @@ def _read_log(host: Host, state: HostState) -> Survivor:
     last = _read_log_file(host, data_dir, wal_dir, back=0)
     if last is None:
         raise Failed(f"{host.name}: there is no log in {wal_dir or data_dir}", "check that directory")
-    before = None if last.tail.entries else _read_log_file(host, data_dir, wal_dir, back=1)
+    before = None if last.tail.has_entries else _read_log_file(host, data_dir, wal_dir, back=1)
     return replace(last, tail=last.tail.after(before.tail)) if before else last
 
 
@@ -192,7 +192,7 @@ class _LogReceiver:
 
 def _read_log_file(host: Host, data_dir: str, wal_dir: str, back: int) -> Survivor | None:
     """Read the log file that is `back` files before the last; None if there is no such file."""
-    log_dir = Layout(data=data_dir, wal=wal_dir).log
+    log_dir = Layout(data=data_dir, wal=wal_dir).wal_dir
     receiver = _LogReceiver()
     errors = ErrorTail()
     command = Command(
@@ -223,4 +223,4 @@ def _read_log_file(host: Host, data_dir: str, wal_dir: str, back: int) -> Surviv
         raise Failed(
             f"{host.name}: {line(name, 100)} in {log_dir} is not an etcd log file", "check that directory"
         )
-    return Survivor(host.name, receiver.reading.tail, last=name, written=when, size=size)
+    return Survivor(host.name, receiver.reading.tail, last_file_name=name, written=when, database_bytes=size)

@@ -45,12 +45,12 @@ class VerifyResult:
 @dataclass(frozen=True)
 class Verification:
     backups: tuple[VerifyResult, ...]
-    silent: tuple[str, ...] = ()
+    store_errors: tuple[str, ...] = ()
     """Stores that did not respond, and why."""
 
     @property
     def ok(self) -> bool:
-        return not self.silent and not any(backup.problem for backup in self.backups)
+        return not self.store_errors and not any(backup.problem for backup in self.backups)
 
 
 def verify(
@@ -154,7 +154,9 @@ class _Verifier:
         If that version is not available anywhere, the inventory's version is used, provided that it is newer.
         """
         site = DrillSite(self.session, self.state, saved_by)
-        return site if site.possible else replace(site, version=max(saved_by, self.session.cluster.version))
+        return (
+            site if site.has_version else replace(site, version=max(saved_by, self.session.cluster.version))
+        )
 
     def _fetch_and_restore(
         self, site: DrillSite, manifest: Manifest, store: BackupStore, sent: Sent

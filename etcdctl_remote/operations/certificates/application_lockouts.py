@@ -68,7 +68,7 @@ class Transition:
     """The states that one run goes through, and what that means for applications."""
 
     states: tuple[Generation, ...]
-    waits: bool
+    stops_early: bool
     """Whether the run ends earlier than was asked for, because the next state would cut off an application."""
     left_behind: tuple[Coded, ...]
     """A danger for each application that the run cuts off. The operator must confirm with the cluster's name."""
@@ -100,9 +100,9 @@ class Applications:
         states = [requested[0]]
         left_behind: list[Coded] = []
         for current, following in pairwise(requested):
-            if self.obstacle(current):
+            if self.blocking_lockout(current):
                 break
-            if lockout := self.cutoff(current):
+            if lockout := self.next_lockout(current):
                 left_behind += lockout.dangers
             states.append(following)
         stops_early = len(states) < len(requested)
@@ -114,7 +114,7 @@ class Applications:
             )
         return Transition(tuple(states), stops_early, tuple(dict.fromkeys(left_behind)), tuple(notes))
 
-    def cutoff(self, current: Generation) -> Lockout | None:
+    def next_lockout(self, current: Generation) -> Lockout | None:
         """Say which applications the state after `current` would cut off; None if none, as when only the peer CA changes."""
         state = rotation.require_rotation(current).state
         if "client" not in rotation.ports_being_replaced(current) or state is State.TRUST_NEW:
@@ -122,15 +122,19 @@ class Applications:
         old, new = _old_and_new_client_ca(current)
         registered = [entry.leaf for entry in read_register(self.store) if not entry.carried_over]
         # A lost key, and no registered certificate of that CA, show that the store was rebuilt from the hosts.
-        if old.key_lost and not any(old.has_signed(leaf.certificate, leaf.carried) for leaf in registered):
+        if old.key_lost and not any(
+            old.has_signed(leaf.certificate, leaf.intermediates) for leaf in registered
+        ):
             return self._lockout_without_register(current)
         current_holders = holders(self.store, current, self.now)
         if state is State.TRUST_BOTH:
-            affected = [holder for holder in current_holders if not holder.trusts_all(new.trust)]
+            affected = [holder for holder in current_holders if not holder.trusts_all(new.root_pem)]
             why = f"does not trust the CA {new.common_name!r}, which will sign the members' certificates"
             lines = [f"{holder.entry.name} ({why})" for holder in affected]
         else:
-            affected = [holder for holder in current_holders if not holder.entry.leaf.trusted_by(new.trust)]
+            affected = [
+                holder for holder in current_holders if not holder.entry.leaf.trusted_by(new.root_pem)
+            ]
             lines = [
                 f"{holder.entry.name} (has a certificate from {holder.entry.leaf.issuer!r}, "
                 "which will no longer be trusted)"
@@ -145,12 +149,12 @@ class Applications:
 
     def refuse_lockout(self, current: Generation) -> None:
         """Refuse to leave the state `current` while that would cut off an application, unless that is accepted."""
-        if lockout := self.obstacle(current):
+        if lockout := self.blocking_lockout(current):
             raise Refused(lockout.message(current), lockout.hint)
 
-    def obstacle(self, current: Generation) -> Lockout | None:
+    def blocking_lockout(self, current: Generation) -> Lockout | None:
         """Return the lockout that keeps the replacement in the state `current`; None if it may go on."""
-        lockout = None if self.overruled else self.cutoff(current)
+        lockout = None if self.overruled else self.next_lockout(current)
         if lockout is None or set(self.accepted).issuperset(lockout.applications):
             return None
         return lockout
@@ -177,7 +181,7 @@ class Applications:
         concerned = dict.fromkeys(
             f"{entry.name} (serial {entry.leaf.serial}, valid until {entry.leaf.not_after:%Y-%m-%d})"
             for entry in entries
-            if old.has_signed(entry.leaf.certificate, entry.leaf.carried)
+            if old.has_signed(entry.leaf.certificate, entry.leaf.intermediates)
         )
         if concerned:
             renewal = "after state 2 and before the last state, issue new certificates for"

@@ -47,7 +47,7 @@ def _ask_auth_enabled(session: Session) -> bool | None:
     cluster = session.cluster
     for name, host in session.fleet.hosts.items():
         credential = credential_to_present(generation, (name, Kind.CLIENT))
-        address = cluster.node(name).bind
+        address = cluster.node(name).bind_address
         plain = cluster.tls.plain_clients
         served, text = request_port(host, address, cluster.ports.client, credential, STATUS, plain=plain)
         if served.accepted:

@@ -13,7 +13,7 @@ from ...engine.confirmation import confirm_and_execute
 from ...engine.rollout import apply
 from ...engine.rollout.checks.data_unchanged import data_unchanged
 from ...engine.rollout.checks.safety import refuse_non_members
-from ...engine.rollout.desired_state import DesiredState, stale
+from ...engine.rollout.desired_state import DesiredState, runs_outdated
 from ...engine.rollout.plan_notes import with_unsigned
 from ...engine.rollout.restart_member import RESTART_DEADLINE
 from ...engine.rollout.switch_certificates import running_with_other_cas
@@ -52,12 +52,12 @@ def replace_expired_ca(session: Session, consent: Consent, generation: Generatio
     state = apply.observe(session, desired)
     refuse_wrong_clock(state)
     planned = with_unsigned(plan(desired, state), desired)
-    if not (consent.dry_run or generation.pending):
+    if not (consent.dry_run or generation.pending_requests):
         refuse_invalid_leaves(desired, state)
 
     def install_new_ca(session: ConfirmedSession) -> None:
         nonlocal desired, planned
-        if generation.pending:  # placeholders, which are signed only after consent
+        if generation.pending_requests:  # placeholders, which are signed only after consent
             desired = apply.sign_certificates(session, desired)
             planned = plan(desired, state)
             refuse_invalid_leaves(desired, state)
@@ -101,7 +101,7 @@ def plan(desired: DesiredState, state: ClusterState) -> Plan:
         host = state.hosts[name]
         if not host.unit.running:
             starts.append(StartEtcd(name))
-        elif stale(spec, host.unit):
+        elif runs_outdated(spec, host.unit):
             starts.append(RestartEtcd(name))
     stages = (
         Stage("Write files", tuple(writes)),
@@ -117,12 +117,12 @@ def plan(desired: DesiredState, state: ClusterState) -> Plan:
             deadline=RESTART_DEADLINE,
         ),
     )
-    secrets_note = [SECRETS_STAY] if desired.generation.shared else []
+    secrets_note = [SECRETS_STAY] if desired.generation.auth_secrets else []
     left_out_notes = [_left_out_note(name, why) for name, why in state.unreachable.items()]
     return Plan(
         f"replace the expired CA of {desired.cluster.name}",
         tuple(stage for stage in stages if stage.steps),
-        (*desired.generation.news, COST, *secrets_note, *left_out_notes),
+        (*desired.generation.change_lines, COST, *secrets_note, *left_out_notes),
         left_out=tuple(state.unreachable),
         incomplete=bool(state.unreachable),
     )

@@ -33,7 +33,9 @@ def export(
     for_clients = [entry for entry in issued.with_name(register, name) if "client" in entry.leaf.usages]
     entry = next((entry for entry in reversed(for_clients) if entry.accepted(generation, now)), None)
     signer = generation.authorities.client
-    from_old_ca = entry is not None and not signer.has_signed(entry.leaf.certificate, entry.leaf.carried)
+    from_old_ca = entry is not None and not signer.has_signed(
+        entry.leaf.certificate, entry.leaf.intermediates
+    )
     if name == OPERATOR and (entry is None or from_old_ca):
         return issue(cluster, IssueOptions(OPERATOR, out=out), now, keys)
     if entry is None:
@@ -65,7 +67,7 @@ def _certificate_notes(entry: Issued, folder: Path, *, from_old_ca: bool) -> Ite
         yield "no key was written: only the certificate's owner has it"
     if from_old_ca:
         yield f"the CA {entry.leaf.issuer!r} is being replaced: `{reissue}` issues a certificate from the new CA"
-    if KINDS[entry.kind].nameless and entry.leaf.subject:
+    if KINDS[entry.kind].omits_common_name and entry.leaf.subject:
         yield (
             f"this certificate has the common name {entry.leaf.subject!r}, "
             "so etcd's JSON gateway refuses it after `auth enable`; "

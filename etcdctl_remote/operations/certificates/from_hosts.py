@@ -81,7 +81,7 @@ def restore_from_hosts(session: Session, now: datetime) -> RecoveredStore:
             shared_copies = [record.shared.name] if record.shared else []
             history.extend(restored.root, [record.store.stamp], shared_copies)
         summary = swap_in(store, restored.root, now)
-    session.certs.remember(generation, state)
+    session.certs.record_formed(generation, state)
     notes = _notes(cluster, generation, files, {**state.unreachable, **unread})
     if stored:
         notes.append(UNKNOWN_CERTIFICATES)
@@ -115,8 +115,10 @@ def _restore_shared_secrets(session: Session, state: ClusterState) -> RecoveredS
     generation = lost_certificates.require_certificates(session)
     if not other_secrets(session.cluster, generation, state):
         return RecoveredStore()
-    shared = {**generation.shared, **read_generation(session, state.hosts).shared}
-    session.certs.save(replace(generation, shared=shared, issued=("the nodes' secrets for etcd's auth",)))
+    shared = {**generation.auth_secrets, **read_generation(session, state.hosts).auth_secrets}
+    session.certs.save(
+        replace(generation, auth_secrets=shared, unsaved_changes=("the nodes' secrets for etcd's auth",))
+    )
     return RecoveredStore(f"{session.certs.store().root} now has the nodes' secrets for etcd's auth")
 
 

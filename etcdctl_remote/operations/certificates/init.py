@@ -91,7 +91,7 @@ def certs_init(cluster: ClusterSpec, store: Store, imports: Imports, *, dry_run:
     if not dry_run:
         first = replace(
             from_cas(authorities),
-            issued=descriptions,
+            unsaved_changes=descriptions,
             new_authorities=True,
             state_when_read=change_marker(store.root),
         )
@@ -127,7 +127,7 @@ def read_imports(
         )
         for port, paths in files.items()
     }
-    problems = [line for candidate in candidates.values() for line in candidate.wrong]
+    problems = [line for candidate in candidates.values() for line in candidate.problems]
     imported = {port: candidate.authority for port, candidate in candidates.items() if candidate.authority}
     keys = [ca.parsed.public_key() for ca in imported.values()]
     if len(keys) == 2 and keys[0] == keys[1]:
@@ -184,12 +184,12 @@ def _reseal_keys(cluster: ClusterSpec, store: Store, *, dry_run: bool) -> list[s
 def _describe_ca(cluster: ClusterSpec, port: str, ca: Authority, *, is_imported: bool) -> str:
     if is_imported:
         origin = "imported"
-    elif ca.outside:
+    elif ca.is_external:
         origin = "external"
     else:
         origin = "created"
     whose = "clients and servers" if port == "client" else "peers"
     if cluster.pki.peer_ca == "same":
         whose = "clients, servers and peers"
-    protection = "" if ca.outside else f"; its key is {PROTECTION[cluster.pki.ca_key.protect]}"
+    protection = "" if ca.is_external else f"; its key is {PROTECTION[cluster.pki.ca_key.protect]}"
     return f"CA {ca.common_name!r} for {whose} ({origin}, valid until {ca.not_after:%Y-%m-%d}{protection})"

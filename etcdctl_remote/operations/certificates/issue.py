@@ -61,7 +61,7 @@ def issue(
     store = Store.beside(cluster, keys)
     refuse_other_signer(generation, cluster)
     signer = generation.authorities.client
-    if csr_key and signer.outside:
+    if csr_key and signer.is_external:
         _refuse_csr_for_external_ca(app, signer, csr)
     destination = prepare_bundle(out, store.root, app, with_key=csr_key is None) if out else None
     signed = signer.certify(app.profile, csr_key, now) if csr_key else _sign(store, cluster, app, signer, now)
@@ -79,7 +79,7 @@ def _sign(
     store: Store, cluster: ClusterSpec, app: Application, signer: Authority, now: datetime
 ) -> Credential:
     """Sign with the CA's key, decrypted if necessary, or have the external CA sign."""
-    if not signer.outside:
+    if not signer.is_external:
         return new_credential(signer, app.profile, now)
     request = Request(app.name, "application", app.profile, signer)
     store.tidy(cluster, [entry.credential for entry in issued.read_register(store.root) if entry.credential])
@@ -114,7 +114,7 @@ def _entry(app: Application, generation: Generation, signed: Credential | bytes)
         number="",
         name=app.name,
         kind=app.kind,
-        authority=generation.authorities.place,
+        authority=generation.authorities.directory,
         certificate_pem=pem,
         key_pem=key,
         leaf=read_leaf(pem, key),
@@ -140,7 +140,7 @@ def _notes(app: Application, entry: Issued, generation: Generation, now: datetim
     requested_end = now + timedelta(days=app.profile.days)
     if entry.leaf.not_after >= signer.not_after and requested_end > signer.not_after:
         notes.append(f"valid only until {entry.leaf.not_after:%Y-%m-%d}, when its CA expires")
-    elif signer.outside and entry.leaf.not_after < requested_end - timedelta(days=1):
+    elif signer.is_external and entry.leaf.not_after < requested_end - timedelta(days=1):
         notes.append(f"{entry.leaf.issuer!r} made it valid only until {entry.leaf.not_after:%Y-%m-%d}")
     return tuple(notes)
 

@@ -82,8 +82,7 @@ def _report_attached(session: Session, within: timedelta | None) -> CertReport:
 
 def _former_addresses(session: Session, nodes: Mapping[str, NodeCertificates]) -> tuple[str, ...]:
     """If a certificate is for a former address of its node, say what else must be changed to the new address."""
-    # `lacks` has the advertised addresses that are missing from a certificate.
-    if not any(file.lacks for on_node in nodes.values() for file in on_node.owners):
+    if not any(file.missing_addresses for on_node in nodes.values() for file in on_node.attached_files):
         return ()
     faults = session.observer.address_faults(session.observe(), certificates={})
     return tuple(f"to fix after the certificates below: {fault.advice}" for fault in faults)

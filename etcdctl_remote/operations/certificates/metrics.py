@@ -30,7 +30,7 @@ def exposition(report: CertReport) -> str:
 
 def _samples(report: CertReport) -> Iterator[Sample]:
     for row in report.rows:
-        if row.gone:  # revoked or retired
+        if row.is_withdrawn:  # revoked or retired
             continue
         kind = "ca" if row.authority else "certificate"
         if row.leaf:

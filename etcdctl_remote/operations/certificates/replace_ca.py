@@ -94,7 +94,7 @@ def replace_ca(session: Session, consent: Consent, task: CaRequest) -> Plan:
     new_login = first.login != stored.login
     user_plan = node_users.plan_missing(session, state, first, nodes=()) if new_login else Plan("")
     applications, route, plan = _plan_route(cluster, state, applications, requested, user_plan)
-    if first.shared != stored.shared:
+    if first.auth_secrets != stored.auth_secrets:
         plan = plan.with_notes(
             [LossNote("the members' secrets for etcd's auth are replaced too, and `--back` cannot undo that")]
         )
@@ -115,7 +115,7 @@ def replace_ca(session: Session, consent: Consent, task: CaRequest) -> Plan:
             reached = _enter_state(session, renew_leaves(rotation.next_ca_state(reached), cluster, now))
 
     confirm_and_execute(session, consent, plan, state, enter_states)
-    if route.waits:
+    if route.stops_early:
         applications.refuse_lockout(reached)
     _conclude(session, applications, reached)
     if stored.rotation and rotation.require_rotation(reached).state is State.TRUST_NEW:
@@ -136,8 +136,8 @@ def _plan_route(
     """
     route = applications.route(requested)
     plan = _plan_all_states(cluster, route, state)
-    only_lockout_left = route.waits and not (plan or user_plan)
-    if only_lockout_left and (lockout := applications.obstacle(route.states[-1])):
+    only_lockout_left = route.stops_early and not (plan or user_plan)
+    if only_lockout_left and (lockout := applications.blocking_lockout(route.states[-1])):
         hint = f"{lockout.advice}. Then continue with `rotate-certs --ca`"
         objection = Refused(lockout.message(route.states[-1]), hint)
         applications = applications.accepting(lockout)
@@ -211,7 +211,9 @@ def _remaining_states(
     generation = present.generation
     states = [generation if generation.rotation else rotation.trust_both(generation, cluster, now, which)]
     while rotation.require_rotation(states[-1]).state is not State.TRUST_NEW:
-        states.append(renew_leaves(rotation.next_ca_state(replace(states[-1], issued=())), cluster, now))
+        states.append(
+            renew_leaves(rotation.next_ca_state(replace(states[-1], unsaved_changes=())), cluster, now)
+        )
     return tuple(states)
 
 
@@ -243,7 +245,7 @@ def _plan_all_states(cluster: ClusterSpec, route: Transition, state: ClusterStat
     for generation in route.states:
         desired = DesiredState(cluster, generation)
         stages += _plan_state(desired, state).stages
-        notes += map(Detail, generation.news)
+        notes += map(Detail, generation.change_lines)
         state = as_deployed(desired, state)
     notes.append("the order of the members may change, because the leader restarts last in each state")
     last = route.states[-1]
@@ -252,7 +254,7 @@ def _plan_all_states(cluster: ClusterSpec, route: Transition, state: ClusterStat
         title += f", up to {rotation.ca_state_title(last)}"
     plan = Plan(title, tuple(stages), tuple(notes))
     plan = with_unsigned(plan, DesiredState(cluster, route.states[0]), *route.states[1:])
-    pause = (f"--pause-{PAUSES[rotation.require_rotation(last).state]}",) if route.waits else ()
+    pause = (f"--pause-{PAUSES[rotation.require_rotation(last).state]}",) if route.stops_early else ()
     for_applications = Plan("", notes=route.notes, limiting_flags=pause).with_dangers(route.left_behind)
     if not plan:
         return plan
@@ -284,7 +286,7 @@ def _conclude(session: Session, applications: Applications, reached: Generation)
     if rotation.require_rotation(reached).state is State.TRUST_NEW:
         session.certs.save(rotation.next_ca_state(reached))
         session.ui.tell("run `certs.backup` now: older copies of the certificate store lack the new CA")
-    elif lockout := applications.cutoff(reached):
+    elif lockout := applications.next_lockout(reached):
         session.ui.tell(f"{lockout.message(reached)}. {lockout.hint}")
     else:
         session.ui.tell(

@@ -65,7 +65,7 @@ def _test_port(
     failures = []
     for protocol in PROTOCOLS[port]:
         where = f"port {port_number} ({_PROTOCOL_NAMES[protocol]})"
-        connect = partial(probe, host, node.bind, port_number)
+        connect = partial(probe, host, node.bind_address, port_number)
         with_revoked = _probe_until_sure(session, host, partial(connect, revoked, protocol))
         with_valid = _probe_until_sure(session, host, partial(connect, valid, protocol))
         if with_revoked.accepted is not False:

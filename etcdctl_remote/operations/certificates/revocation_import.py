@@ -28,9 +28,9 @@ def import_lists(
 
     The lists decide on which port a certificate is refused: each CA has its own list.
     """
-    carried = {ca for leaf in generation.leaves.values() for ca in leaf.carried}  # intermediate CAs
+    carried = {ca for leaf in generation.leaves.values() for ca in leaf.intermediates}  # intermediate CAs
     for target in targets:
-        carried |= set(target.credential.carried if target.credential else ())
+        carried |= set(target.credential.intermediates if target.credential else ())
     lists = _read_lists(paths, signers, tuple(carried))
     serials_by_port = {port: crl.parse_serials(der) for port, der in lists.items()}
     if omissions := list(_omissions(generation, targets, serials_by_port, now)):

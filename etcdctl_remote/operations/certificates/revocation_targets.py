@@ -125,7 +125,7 @@ def _require_signing_keys(generation: Generation, new: Sequence[Revoked]) -> Non
     if not without_key:
         return
     names = ", ".join(sorted({repr(signer.common_name) for signer in without_key.values()}))
-    elsewhere = " (`pki.external`)" if any(signer.outside for signer in without_key.values()) else ""
+    elsewhere = " (`pki.external`)" if any(signer.is_external for signer in without_key.values()) else ""
     raise Refused(
         f"the key of {names} is not on this computer{elsewhere}, so no revocation list can be signed; "
         "nothing was changed",

@@ -20,7 +20,7 @@ from ...engine.confirmation import confirm_and_execute
 from ...engine.rollout import apply, planner, switch_certificates
 from ...engine.rollout.checks.quorum_refusals import lost_quorum
 from ...engine.rollout.desired_state import DesiredState
-from ...engine.rollout.plan_notes import SEALED, with_unsigned
+from ...engine.rollout.plan_notes import ENCRYPTED_KEY_NOTE, with_unsigned
 from ...engine.session.consent import Consent
 from ...engine.session.session import ConfirmedSession, Session, require_addresses
 from ...errors import Refused
@@ -63,7 +63,7 @@ def revoke(session: Session, consent: Consent, options: RevokeOptions) -> Plan:
     revocations = build_revocations(before, targets, options, now, planned=True)
     targets = with_listed_ports(before, targets, revocations, options)
     changes = _describe_revocations(before, revocations)
-    after = replace(before, revocations=revocations, issued=(*before.issued, *changes))
+    after = replace(before, revocations=revocations, unsaved_changes=(*before.unsaved_changes, *changes))
     desired = DesiredState(cluster, after)
     state = apply.observe(session, desired, DesiredState(cluster, before))
     apply.refuse(desired, state)
@@ -74,7 +74,7 @@ def revoke(session: Session, consent: Consent, options: RevokeOptions) -> Plan:
     signers = before.authorities.by_port.values()
     needs_sealed_key = not options.crl and any(isinstance(ca.key, Sealed) for ca in signers)
     if planned and needs_sealed_key:
-        planned = replace(planned, notes=tuple(dict.fromkeys((*planned.notes, SEALED))))
+        planned = replace(planned, notes=tuple(dict.fromkeys((*planned.notes, ENCRYPTED_KEY_NOTE))))
     coverage = [_coverage(session, options.name, targets)] if options.name else []
     if consent.dry_run:
         return planned.with_notes(coverage)
@@ -84,7 +84,7 @@ def revoke(session: Session, consent: Consent, options: RevokeOptions) -> Plan:
         if needs_sealed_key:  # a placeholder CA has signed the planned list
             signed = build_revocations(before, targets, options, now)
             desired = replace(desired, generation=replace(after, revocations=signed))
-        if needs_sealed_key or after.pending:
+        if needs_sealed_key or after.pending_requests:
             desired = apply.sign_certificates(session, desired)
             planned = plan(desired, state, before, targets)
             apply.check_leaves(session, desired, state, planned)
@@ -135,7 +135,7 @@ def plan(desired: DesiredState, state: ClusterState, before: Generation, targets
     notes = (*planned.dangers, *planned.notes, RESTARTS, OPEN, *_client_warnings(desired, targets))
     if drift:
         return replace(planned, notes=(*notes, DRIFT))
-    return replace(switch_certificates.titled_for_lists(planned), notes=notes)
+    return replace(switch_certificates.with_revocation_titles(planned), notes=notes)
 
 
 def _client_warnings(desired: DesiredState, targets: Sequence[ToRevoke]) -> Iterator[str]:

@@ -63,14 +63,14 @@ def rotate(session: Session, consent: Consent, due: Due) -> Plan:
         return expired_ca.replace_expired_ca(session, consent, stored)
 
     planned = with_unsigned(plan(desired, state, now), desired)
-    if not (consent.dry_run or desired.generation.pending):
+    if not (consent.dry_run or desired.generation.pending_requests):
         sudo_log_check = start_in_background(refuse_recorded, session.fleet, planned)
         refuse_rejected_leaves(session, desired, state, tuple(planned.hosts))
         sudo_log_check.result()
 
     def install_leaves(session: ConfirmedSession) -> None:
         nonlocal desired, planned
-        if desired.generation.pending:  # the real leaves exist only after consent, so test them now
+        if desired.generation.pending_requests:  # the real leaves exist only after consent, so test them now
             desired = apply.sign_certificates(session, desired)
             planned = replace(planned, stages=plan(desired, state, now).stages)
             refuse_rejected_leaves(session, desired, state, tuple(planned.hosts))
@@ -158,7 +158,7 @@ def _refuse_unrelated_failure(
 
     Expired certificates anywhere may be the reason, even for a member whose own certificates are new.
     """
-    expired = any(renewal.expired for renewal in renewals(desired.generation.issued))
+    expired = any(renewal.expired for renewal in renewals(desired.generation.unsaved_changes))
     unhealthy = {
         name: conditions.why_unhealthy(state, name) for name in not_awaited if state.hosts[name].unit.running
     }
@@ -190,11 +190,11 @@ def _repair_stages(
         gate=data_unchanged(desired, state, down),
         until=ready,
         deadline=RESTART_DEADLINE,
-        dials=tuple(awaited),
+        probed_nodes=tuple(awaited),
     )
     if down:
         return write, start
-    return (replace(write, until=ready, deadline=RESTART_DEADLINE, dials=tuple(awaited)),)
+    return (replace(write, until=ready, deadline=RESTART_DEADLINE, probed_nodes=tuple(awaited)),)
 
 
 def _needs_start(host: HostState) -> bool:
@@ -221,9 +221,9 @@ def _stays_stopped(host: HostState) -> bool:
 
 def _notes(desired: DesiredState, state: ClusterState, unhealthy: list[str], now: datetime) -> Iterator[str]:
     """Say why each certificate is renewed or repaired, and what differs from a normal run."""
-    yield from map(Fact, desired.generation.news)
-    rolls_back = any(isinstance(change, Reversal) for change in desired.generation.issued)
-    renewed_nodes = {renewal.node for renewal in renewals(desired.generation.issued)}
+    yield from map(Fact, desired.generation.change_lines)
+    rolls_back = any(isinstance(change, Reversal) for change in desired.generation.unsaved_changes)
+    renewed_nodes = {renewal.node for renewal in renewals(desired.generation.unsaved_changes)}
     for name, host in state.hosts.items():
         spec = desired.spec(desired.cluster.node(name), host, formed=True)
         gets_new_leaves = rolls_back or name in renewed_nodes

@@ -27,7 +27,7 @@ def rows(session: Session, survey: Survey) -> Iterator[Row]:
     stored = {
         entry.name: entry
         for entry in survey.applications
-        if entry.declared and not entry.carried_over and entry.leaf.serial not in revoked
+        if entry.from_inventory and not entry.carried_over and entry.leaf.serial not in revoked
     }
     for client in survey.cluster.clients:
         for place in places_of(client):

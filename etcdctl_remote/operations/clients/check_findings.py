@@ -45,5 +45,5 @@ def _old_patroni(session: Session) -> Iterator[Finding]:
         return
     for name, version in patroni.read_versions(session).items():
         if version:
-            for why in patroni.failures(version, cluster.version, debians=cluster.release.distribution):
+            for why in patroni.failures(version, cluster.version, debians=cluster.release.from_distribution):
                 yield Finding(name, "client", Grade.WARN, f"Patroni {version} {why}")

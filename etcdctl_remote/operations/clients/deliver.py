@@ -52,7 +52,7 @@ def survey(
     """
     cluster = session.cluster
     desired = read_desired_clients(session, update)
-    logins = [*desired.logins.values(), *desired.retired.values()]
+    logins = [*desired.logins.values(), *desired.retired_logins.values()]
     if own_login := session.certs.login():
         logins.append(own_login)
     observed = state.observe(session, logins)
@@ -179,7 +179,7 @@ def _deliver_files(
             try:
                 client_session.execute(Plan(stage.title, (stage,)))
             except Problem as problem:
-                session.guards.still_ours()
+                session.guards.require_lock()
                 failed[place] = state.describe_problem(place, problem)
                 break
     return failed

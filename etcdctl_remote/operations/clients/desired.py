@@ -38,7 +38,7 @@ class DesiredClients:
     """Whether this task turns etcd's auth on or off; None if it stays as it is."""
     logins: Mapping[str, Login]
     certificates: Mapping[str, Issued] = field(default_factory=dict)
-    due: Mapping[str, str] = field(default_factory=dict)
+    due_certificates: Mapping[str, str] = field(default_factory=dict)
     """The clients whose certificate has yet to be issued, each with the reason."""
     nodes: tuple[str, ...] = ()
     """The nodes that keep their users."""
@@ -46,14 +46,14 @@ class DesiredClients:
     """The client URL of each member."""
     data_replaced: bool = False
     """Whether this task replaces etcd's data. The clients then have their passwords already, so auth is enabled at once."""
-    retired: Mapping[str, Login] = field(default_factory=dict)
+    retired_logins: Mapping[str, Login] = field(default_factory=dict)
     """The last login of each client that now logs in by certificate. A restore may make that login valid again."""
     new_ca: bool = False
     """Whether a new CA will sign by the time that the clients get their files."""
 
     def files(self, client: ClientSpec) -> ClientFiles:
         """Return a client's files. A certificate that is still due is empty: such a plan is only shown."""
-        entry = None if client.name in self.due else self.certificates[client.name]
+        entry = None if client.name in self.due_certificates else self.certificates[client.name]
         certificate = entry.certificate_pem if entry else b""
         key = entry.key_pem if entry else None
         bundle = self.generation.ca_bundle if self.generation else b""
@@ -115,9 +115,9 @@ def read_desired_clients(session: Session, update: ClientUpdate) -> DesiredClien
         auth=auth,
         logins=logins,
         certificates=newest,
-        due=due,
+        due_certificates=due,
         data_replaced=update.rebuilds,
-        retired=retired,
+        retired_logins=retired,
     )
 
 
@@ -145,10 +145,10 @@ def with_logins(desired: DesiredClients, accounts: Accounts, *, renew: bool) -> 
     without_password = {client.name for client in clients} - {*with_password}
     retired = {
         name: previous
-        for name, previous in {**desired.retired, **desired.logins}.items()
+        for name, previous in {**desired.retired_logins, **desired.logins}.items()
         if name in without_password
     }
-    return replace(desired, logins={name: login(name) for name in with_password}, retired=retired)
+    return replace(desired, logins={name: login(name) for name in with_password}, retired_logins=retired)
 
 
 def is_superseded(desired: DesiredClients, accounts: Accounts, user: str) -> bool:
@@ -167,11 +167,18 @@ def issue_and_save(session: Session, desired: DesiredClients) -> DesiredClients:
     """Issue the certificates that are due, and save them and the passwords: no host gets what the store lacks."""
     store = session.certs.store()
     generation = desired.generation
-    all_logins = {**desired.logins, **{name + RETIRED: login for name, login in desired.retired.items()}}
+    all_logins = {
+        **desired.logins,
+        **{name + RETIRED: login for name, login in desired.retired_logins.items()},
+    }
     if desired.auth is not None and all_logins != passwords.read(store):
         passwords.write(store, all_logins)
-    if generation is None or client_certificates.signers(generation).client.key_lost or not desired.due:
+    if (
+        generation is None
+        or client_certificates.signers(generation).client.key_lost
+        or not desired.due_certificates
+    ):
         return desired
-    due = [client for client in desired.cluster.clients if client.name in desired.due]
+    due = [client for client in desired.cluster.clients if client.name in desired.due_certificates]
     client_certificates.issue(store, desired.cluster, generation, due, datetime.now(UTC))
-    return replace(desired, certificates=client_certificates.newest(store), due={})
+    return replace(desired, certificates=client_certificates.newest(store), due_certificates={})

@@ -59,7 +59,7 @@ class EndpointChange(Part):
     """The endpoints that one task takes away."""
 
     session: Session
-    going: set[str] = field(default_factory=set)
+    losing_endpoint: set[str] = field(default_factory=set)
     """The members whose endpoint will go away, and whose clients have not been prepared for that yet."""
 
     def forecast(self, plan: Plan) -> Plan:
@@ -73,11 +73,11 @@ class EndpointChange(Part):
         if not changed:
             return Plan("")
         if len(patroni.serving_members(session)) > 1:
-            self.going = {
+            self.losing_endpoint = {
                 name for name in changed if _host_ports([before[name]]) != _host_ports([after[name]])
             }
         for_clients = Plan("").with_dangers(_reload_dangers(session, {**before, **after}.values()))
-        if self.going and session.cluster.clients:
+        if self.losing_endpoint and session.cluster.clients:
             note = Fact("a client is also updated and reloaded before its last endpoint goes")
             for_clients = for_clients.with_notes([note])
         return for_clients.then(self._for_patroni(before, {name: after[name] for name in changed}))
@@ -91,7 +91,7 @@ class EndpointChange(Part):
         if scheme_changes:
             scheme = urlsplit(max(changed.values())).scheme  # `max` skips the empty URL of a removed member
             why = f"Patroni loses etcd and demotes its primary, unless it was started with its settings for {scheme}"
-        elif self.going or before.keys() - changed.keys():  # they go one at a time, or some stay
+        elif self.losing_endpoint or before.keys() - changed.keys():  # they go one at a time, or some stay
             wait = (
                 f"before an endpoint goes, the task waits up to {seconds} s, until Patroni knows another one"
             )
@@ -109,8 +109,8 @@ class EndpointChange(Part):
         """Prepare the clients for the loss of a member's endpoint, if this stage is the first that touches the member."""
         touched = {step.host for step in stage.steps if isinstance(step, InstallUnit)}
         touched |= {intent.target for intent in map(disturbance, stage.steps) if intent}
-        for name in sorted(self.going & touched):
-            self.going.remove(name)
+        for name in sorted(self.losing_endpoint & touched):
+            self.losing_endpoint.remove(name)
             state = observe_stable(self.session)
             if name in state.serving and len(state.serving) > 1:
                 _deliver_first(session, state, name)
@@ -129,7 +129,7 @@ def refuse_pending(session: Session) -> None:
 def _endpoints(session: Session) -> dict[str, str]:
     """Return the client URL of each member as last seen; for one that is down, by its unit."""
     urls = {}
-    for name, host in session.contact.listening.items():
+    for name, host in session.contact.last_seen.items():
         if host.installed and host.data is Data.MEMBER:
             cluster = session.observer.running(name)
             bound = urlsplit(host.installed.endpoint).hostname

@@ -26,7 +26,7 @@ from .state import ClientState, Place, places_of
 
 def notes(desired: DesiredClients, observed: ClientState, deliveries: Deliveries) -> Iterator[str]:
     """Say which clients are affected and why, what they must do themselves, and which users others have created."""
-    for name, reason in desired.due.items():
+    for name, reason in desired.due_certificates.items():
         yield Fact(f"certificate for the client {name} ({reason})")
     for client in desired.cluster.clients:
         changed = [observed.places[place] for place in places_of(client) if place in deliveries.stages]
@@ -56,7 +56,7 @@ def _new_files_notes(
         )
     if any(delivered.current and not delivered.has(endpoints) for delivered in changed):
         yield Fact(f"{client.name} gets the new endpoints {','.join(desired.endpoints.values())}")
-    if client.name in desired.retired and any(PASSWORD in delivered.files for delivered in changed):
+    if client.name in desired.retired_logins and any(PASSWORD in delivered.files for delivered in changed):
         yield (
             f"{client.name} is known by its certificate from now on: its files `username` and `password` are "
             "removed, and its password ends once all its hosts are reloaded"
@@ -97,7 +97,7 @@ def dangers(desired: DesiredClients, observed: ClientState) -> Iterator[Coded]:
             continue
         login_ends = any(client_of(user) == client.name and user != account.user for user in accounts.ours)
         # A client that now logs in by certificate loses its password too, unless a restore has only brought that back.
-        login_ends |= desired.retired.get(client.name) in accounts.logins and not desired.data_replaced
+        login_ends |= desired.retired_logins.get(client.name) in accounts.logins and not desired.data_replaced
         if login_ends and accounts.enabled and not client.reload:
             yield Coded(
                 "locks-out", f"{client.name} has no `reload`: it is locked out until it reads its new login"
@@ -178,7 +178,7 @@ def _list_connected(session: Session, observed: ClientState) -> list[str]:
         member = members[host.name]
         port = ports_of(member, session.cluster.ports).client
         addresses = read_client_addresses(host, port, member.unit.pid)
-        node_address = session.observer.running(host.name).node(host.name).bind
+        node_address = session.observer.running(host.name).node(host.name).bind_address
         return {
             node_address if ipaddress.ip_address(address).is_loopback else address for address in addresses
         }

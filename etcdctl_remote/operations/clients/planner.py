@@ -70,7 +70,7 @@ def restrictions(desired: DesiredClients, observed: ClientState, behind: Collect
     waiting = {place.client for place in behind}
     password_ends = [
         plan_password_end(login)
-        for name, login in desired.retired.items()
+        for name, login in desired.retired_logins.items()
         if login in accounts.logins and name not in waiting
     ]
     if desired.auth is None:
@@ -122,7 +122,7 @@ def _would_lock_out(
 ) -> str:
     """Say why the files from this certificate store would not work; empty if they will."""
     key_lost = desired.generation and signers(desired.generation).client.key_lost and not desired.new_ca
-    if client.name in desired.due and key_lost:
+    if client.name in desired.due_certificates and key_lost:
         return "it needs a certificate, but the CA's key is not on this computer; run `rotate-certs --ca` to get a new CA"
     if desired.auth is not None or not needs_password(desired.cluster, client):
         return ""

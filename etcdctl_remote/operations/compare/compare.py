@@ -43,10 +43,10 @@ def compare_serving(session: Session, state: ClusterState) -> Comparison:
 def compare_for_backup(session: Session, state: ClusterState, node: str, snapshot: Path) -> Comparison:
     """Compare the members that serve, given the `snapshot` of `node`.
 
-    Some members are `spared` a hash, which would delay their writes. Their databases are read only until a majority agrees.
+    Some members are spared a hash, which would delay their writes. Their databases are read only until a majority agrees.
     """
     comparison = compare_hashes(session, state)
-    optional = comparison.spared - {node}
+    optional = comparison.spared_from_hash - {node}
     unknown = comparison.serving.difference(comparison.compared)
     if unknown and not (comparison.majority and unknown <= optional):
         with work_folder() as folder:

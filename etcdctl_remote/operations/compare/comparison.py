@@ -22,7 +22,7 @@ class Comparison:
     """Which members hold the same keys, values and history."""
 
     cluster: str
-    voters: int
+    voter_count: int
     leader: str | None = None
     groups: tuple[Group, ...] = ()
     """The groups of members that agree, the largest first."""
@@ -36,7 +36,7 @@ class Comparison:
     keys: Mapping[str, tuple[Difference, ...]] = field(default_factory=dict)
     """How each other group differs from the largest, by its first node. Empty unless databases were read."""
     wording: Wording = OURS
-    spared: frozenset[str] = frozenset()
+    spared_from_hash: frozenset[str] = frozenset()
     """The serving members that were not asked for a hash, so that their writes do not wait."""
     ahead: Group = ()
     """The differing members whose revision is above the majority's. Only `compare` looks for them."""
@@ -57,7 +57,9 @@ class Comparison:
     @property
     def majority(self) -> Group:
         """The members that agree, if they are a majority of all voters, including those that were not compared."""
-        return next((tuple(sorted(group)) for group in self.groups if len(group) >= quorum(self.voters)), ())
+        return next(
+            (tuple(sorted(group)) for group in self.groups if len(group) >= quorum(self.voter_count)), ()
+        )
 
     @property
     def differing(self) -> Group:
@@ -89,7 +91,7 @@ def advise(comparison: Comparison) -> str:
     if not comparison.majority:
         return _advise_decision(comparison)
     serving_majority = [name for name in comparison.majority if name in comparison.serving]
-    if len(serving_majority) < quorum(comparison.voters):
+    if len(serving_majority) < quorum(comparison.voter_count):
         source = serving_majority[0] if serving_majority else comparison.majority[0]
         is_tie = len(serving_majority) == 1 and len(comparison.serving) == 2
         tie = "the running members are one against one. " if is_tie else ""

@@ -65,10 +65,10 @@ class Databases:
     def _still_needed(self, hashed: Comparison) -> Iterator[str]:
         """Yield the serving members without a hash. Each is chosen after the one before has been added."""
         for name in self._in_order(hashed.serving.difference(hashed.compared)):
-            has_majority = any(len(group) >= quorum(hashed.voters) for group in self._groups.values())
+            has_majority = any(len(group) >= quorum(hashed.voter_count) for group in self._groups.values())
             if has_majority and name in self.optional:
                 continue
-            if name in hashed.spared:
+            if name in hashed.spared_from_hash:
                 self.session.ui.tell(f"{name} is compared by a snapshot: {hashed.skipped[name]}")
             yield name
 

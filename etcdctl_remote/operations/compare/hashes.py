@@ -20,7 +20,7 @@ from ...remote.host import Host
 from .comparison import Comparison
 from .stall import prepare_hash
 
-NEWEST = 0
+CURRENT_REVISION = 0
 """The revision number that asks a member for the hash at its current revision."""
 ROUNDS = 3
 """How often the members are asked. A compaction between two answers spoils a round."""
@@ -63,7 +63,7 @@ def group_by_hashes(session: Session, state: ClusterState, comparison: Compariso
             for name, answer in sorted(hashes.items())
         },
         skipped={**comparison.skipped, **obstacles, **failed},
-        spared=frozenset(obstacles),
+        spared_from_hash=frozenset(obstacles),
     )
 
 
@@ -81,7 +81,7 @@ def _ask_each(
         began = clock()
         first = next(iter(hashes.values()), None)
         # For the revision of a compaction, etcd repeats the hash that it saved then, and would hide later damage.
-        revision = first.revision if first and first.revision > first.compacted else NEWEST
+        revision = first.revision if first and first.revision > first.compacted else CURRENT_REVISION
         try:
             answer = ask_for_hash(session.fleet.hosts[name], state.installed[name], revision)
         except (Failed, Unreachable) as problem:

@@ -10,7 +10,7 @@ from ...desired.inventory.other_installation import adopt_command, advise_attach
 from ...desired.layout import Layout
 from ...engine.rollout import lost_certificates
 from ...engine.rollout.checks.identity import (
-    CONTINUE,
+    ADOPTION_ADVICE,
     advise_attached_repair,
     describe_adoption,
     refuse_adoption,
@@ -73,7 +73,7 @@ def keep_own_hosts(session: Session, policy: TaskPolicy, token: str | None, *, t
         )
     is_half_adopted = describe_adoption(hosts) and foreign.keys() == other_installations.keys()
     may_replace = policy.task == "deploy" and not any(host.marker for host in hosts.values())
-    hint = CONTINUE
+    hint = ADOPTION_ADVICE
     if not is_half_adopted:
         hint = _advise(cluster, foreign, other_installations, may_replace=may_replace)
     some_are_ours = foreign.keys() != hosts.keys()

@@ -74,7 +74,7 @@ def _member_findings(cluster: ClusterSpec, state: ClusterState) -> Iterator[Find
             yield Finding(name, "member", Grade.FAIL, f"this host {wrong_data}")
         elif cause := find_cause(cluster, state, name):
             # `overrides` are settings with which the next start would change the member's identity, membership or data.
-            grade = Grade.WARN if cause.by_deploy and not state.hosts[name].overrides else Grade.FAIL
+            grade = Grade.WARN if cause.fixed_by_deploy and not state.hosts[name].overrides else Grade.FAIL
             yield Finding(name, "member", grade, f"{name} {describe_cause(cluster, state, name)}")
 
 

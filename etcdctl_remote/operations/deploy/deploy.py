@@ -54,7 +54,7 @@ def ship_start_and_check_health(
 ) -> None:
     """Run the confirmed plan. An encrypted or external CA signs only now, after the operator's yes."""
     signed = apply.sign_certificates(session, desired)
-    if desired.generation.pending:  # the plan that was shown had placeholders for certificates
+    if desired.generation.pending_requests:  # the plan that was shown had placeholders for certificates
         plan = planner.plan(signed, state)
         apply.check_leaves(session, signed, state, plan)
     apply.save_and_execute(session, signed, state, plan)  # for a new cluster, see `first_start.bootstrap`
@@ -90,7 +90,7 @@ def _check_and_confirm(
         return plan
     if not plan:
         # The run that started the cluster may have been killed before it recorded the cluster's ID.
-        session.certs.remember(desired.generation, state)
+        session.certs.record_formed(desired.generation, state)
         return plan
     with naming_other_units(session, state):
         apply.check(session, desired, state, plan)

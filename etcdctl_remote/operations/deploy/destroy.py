@@ -17,7 +17,7 @@ from ...engine.rollout.checks.misplaced_data import describe_changed_paths
 from ...engine.rollout.checks.safety import refuse_unreachable
 from ...engine.rollout.lost_certificates import require_certificates
 from ...engine.rollout.restart_member import stop_all_stages
-from ...engine.rollout.uninstall import OURS, installed_paths, kept_log_files, uninstall_steps
+from ...engine.rollout.uninstall import OUR_DATA, installed_paths, kept_log_files, uninstall_steps
 from ...engine.session.consent import Consent
 from ...engine.session.ownership import may_change, refuse_foreign, refuse_other_store
 from ...engine.session.session import Session
@@ -154,7 +154,7 @@ def _data_notes(cluster: ClusterSpec, host: HostState) -> list[str]:
     notes = [
         f"{host.node}: {path} is kept: it holds {NOT_ETCD.get(data, data)}"
         for path, data in data_paths(cluster, host)
-        if data not in (Data.ABSENT, *OURS)
+        if data not in (Data.ABSENT, *OUR_DATA)
     ]
     if runs_without_data(cluster, host):
         notes.append(

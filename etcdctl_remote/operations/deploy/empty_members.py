@@ -18,7 +18,7 @@ from ...values.codes import Coded
 from ..backups.surviving_logs import Survivor, read_logs
 
 
-def empty_beside_restored(session: Session, state: ClusterState, nodes: Collection[str]) -> list[str]:
+def find_empty_beside_restored(session: Session, state: ClusterState, nodes: Collection[str]) -> list[str]:
     hosts = (host for name, host in sorted(state.hosts.items()) if name in nodes)
     suspects = [host for host in hosts if _may_be_unstarted_founder(session.cluster, state, host)]
     if not suspects:
@@ -53,7 +53,7 @@ def _may_be_unstarted_founder(cluster: ClusterSpec, state: ClusterState, host: H
         member = member_of(cluster, state, cluster.node(host.node))
         return bool(member and member.name and not member.started)
     # Our own unit leaves a marker at the first start. An attached member is judged by the bytes of its database.
-    return host.marker is None if has_start_guard(cluster) else host.received <= EMPTY_DATABASE
+    return host.marker is None if has_start_guard(cluster) else host.db_file_bytes <= EMPTY_DATABASE
 
 
 def _is_empty(host: HostState, log: Survivor | None) -> bool:

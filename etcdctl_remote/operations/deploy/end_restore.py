@@ -54,7 +54,7 @@ def with_restore_ended(installation: Installation, state: ClusterState, start: P
     swapped = installation.moved_aside(note, state)
     ids_in_use = {host.marker.cluster_id for host in (state.serving or state.hosts).values() if host.marker}
     # `note.undone` is the ID of the cluster that an undo puts in place.
-    ids_of_old_data = {note.undone, *(old.cluster_id for old in swapped.values())}
+    ids_of_old_data = {note.undo_cluster_id, *(old.cluster_id for old in swapped.values())}
     if swapped and ids_in_use.isdisjoint(ids_of_old_data):
         end = installation.mark_serving(original_run)
         origin = f"the data on {', '.join(swapped)} is from {original_run}"

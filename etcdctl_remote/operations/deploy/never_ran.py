@@ -34,6 +34,5 @@ def _has_no_log(cluster: ClusterSpec, host: HostState) -> bool:
     """Whether a member has no log, and its settings still name the directory that it was attached with."""
     attached_with = cluster.attach.members.get(host.node, MemberPlace()).data_dir
     is_same_directory = host.installed is not None and attached_with in (None, host.installed.data)
-    # `received` is the size of its database or largest snapshot, in bytes.
-    looks_new = host.data.blank or (host.data is Data.NO_LOG and host.received <= EMPTY_DATABASE)
+    looks_new = host.data.blank or (host.data is Data.NO_LOG and host.db_file_bytes <= EMPTY_DATABASE)
     return is_same_directory and host.endpoint is None and looks_new

@@ -55,7 +55,7 @@ def read_others(host: Host) -> list[OtherEtcd]:
     return [
         OtherEtcd(host.name, read_settings(host, etcd), etcd.runner.service not in idle, addresses)
         for etcd in scan.candidates()
-        if not etcd.ours
+        if not etcd.managed_by_us
     ]
 
 

@@ -15,13 +15,13 @@ from ...plan.unsafe_starts import hosts_to_start
 from ...values.codes import Coded
 from ..backups.newer_data import outvoted_members
 from ..backups.surviving_logs import read_logs
-from .empty_members import advise_empty, describe_empty, empty_beside_restored
+from .empty_members import advise_empty, describe_empty, find_empty_beside_restored
 
 
 def refuse_diverging_start(session: Session, state: ClusterState, plan: Plan) -> None:
     if started := hosts_to_start(plan.steps):
         refuse_outvoting(session, state)
-        refuse_empty(session, state, empty_beside_restored(session, state, started))
+        refuse_empty(session, state, find_empty_beside_restored(session, state, started))
 
 
 def refuse_empty(session: Session, state: ClusterState, empty: list[str]) -> None:

@@ -38,7 +38,7 @@ from ...plan.unsafe_starts import hosts_to_start
 from ...values.codes import Coded, code_of
 from ..backups.copy_survey import rank_if_in_doubt
 from ..backups.newer_records import newer_records
-from .empty_members import advise_empty, describe_empty, empty_beside_restored
+from .empty_members import advise_empty, describe_empty, find_empty_beside_restored
 from .end_restore import refuse_half_swapped, with_restore_ended
 from .never_ran import never_ran
 from .start_refusals import refuse_empty, refuse_outvoting
@@ -80,7 +80,7 @@ def _hold_back(session: Session, state: ClusterState, to_start: set[str]) -> dic
     If no other member is left, the task is refused: here for an empty member, and by `NewerDataPart` for newer data.
     """
     newer = to_start & newer_records(session.cluster, state).keys()
-    empty = empty_beside_restored(session, state, to_start - newer)
+    empty = find_empty_beside_restored(session, state, to_start - newer)
     if to_start == {*newer, *empty}:
         refuse_empty(session, state, empty)
         return {}
@@ -224,7 +224,10 @@ def _refuse_old_addresses(cluster: ClusterSpec, state: ClusterState) -> None:
         raise Refused(
             f"the members of {cluster.name} still use their old addresses and have no quorum; nothing was changed",
             data_loss.advise_start(cluster, state),
-            {name: f"its unit has the peer URL {data_loss.peer_of(host)}" for name, host in moved.items()},
+            {
+                name: f"its unit has the peer URL {data_loss.peer_url_in_unit(host)}"
+                for name, host in moved.items()
+            },
         )
 
 

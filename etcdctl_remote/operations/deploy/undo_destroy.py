@@ -171,7 +171,7 @@ def _with_lost(cluster: ClusterSpec, destroyed: PastDestroy, plan: Plan) -> Plan
 
 
 def _store_notes(generation: Generation, former: Generation) -> Iterator[str]:
-    yield from (Fact(f"the certificate store changes: {change}") for change in former.news)
+    yield from (Fact(f"the certificate store changes: {change}") for change in former.change_lines)
     if former.ca_bundle != generation.ca_bundle:
         yield "that brings back the CA of that time: clients need their certificates from then"
 

@@ -35,7 +35,9 @@ def _in_member_list(state: ClusterState) -> dict[str, str]:
 
 def _in_units(state: ClusterState) -> dict[str, str]:
     """List the members that a unit names, except those whose own unit was seen."""
-    entries = (entry.partition("=") for unit in state.installed.values() for entry in unit.listed)  # NAME=URL
+    entries = (
+        entry.partition("=") for unit in state.installed.values() for entry in unit.initial_cluster
+    )  # NAME=URL
     return {name: url for name, _, url in entries if name not in state.installed}
 
 

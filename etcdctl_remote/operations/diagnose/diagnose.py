@@ -34,7 +34,7 @@ from .timeline import Moment, timeline
 
 T = TypeVar("T")
 
-APART = 4
+SAMPLE_SECONDS = 4
 """Seconds between the two samples."""
 DEADLINE = 10.0
 """Seconds for all answers. What comes later is reported as not seen."""
@@ -86,7 +86,7 @@ def diagnose(session: Session, since: int) -> Findings:
     observing: Future[ClusterState | None] = start_in_background(
         lambda: session.observer.examine(observe_stable(session, within=SHORT_SETTLE))
     )
-    session.ui.tell(f"measuring for {APART} s")
+    session.ui.tell(f"measuring for {SAMPLE_SECONDS} s")
     placement = session.observer.placement
     counters = start("the host's counters", lambda host: _sample_hosts(session, host))
     metric_samples = start("etcd's metrics", lambda host: _sample_metrics(session, host))
@@ -124,7 +124,9 @@ def _failed_writes(session: Session, state: ClusterState) -> Iterator[FoundCause
 
 def _sample_hosts(session: Session, host: Host) -> Samples:
     ports = session.cluster.ports
-    words = tuple(map(str, (APART, ports.peer, ports.client, session.observer.placement(host.name).pid)))
+    words = tuple(
+        map(str, (SAMPLE_SECONDS, ports.peer, ports.client, session.observer.placement(host.name).pid))
+    )
     command = Command(scripts.load("diagnose/sample"), words, "read counters", writes=False, timeout=DEADLINE)
     return Samples.parse(untrusted.unpack_text(host.run(command).stdout))
 
@@ -133,9 +135,9 @@ def _sample_metrics(session: Session, host: Host) -> Samples:
     listener = session.observer.metrics_listener(host.name)
     context = None if listener.plain else session.observer.tls_context(host.name, HTTP1)
     with closing(open_tunnel(host, listener.address, listener.port)) as tunnel:
-        member = Gateway(tunnel, context, listener.address, APART)
+        member = Gateway(tunnel, context, listener.address, SAMPLE_SECONDS)
         first = _metrics(member.get("/metrics"))
-        time.sleep(APART)
+        time.sleep(SAMPLE_SECONDS)
         return Samples(first, _metrics(member.get("/metrics")))
 
 
@@ -148,7 +150,7 @@ def _metrics(page: str) -> dict[str, float]:
 
 def _last_seen(session: Session) -> ClusterState:
     """Return the answers that have arrived so far, for when a slow host holds up the observation."""
-    hosts = dict(session.contact.listening)
+    hosts = dict(session.contact.last_seen)
     late = {name: "no answer in time" for name in session.fleet.hosts if name not in hosts}
     return ClusterState(
         hosts, late | {name: message_without_host(name, why) for name, why in session.unreachable.items()}

@@ -19,7 +19,7 @@ class MeasuredLink:
     other: str
     round_trip: float
     """The present round trip on the busiest connection. The average of an idle connection is out of date."""
-    least: float
+    min_rtt: float
     """The fastest round trip of the last minutes."""
     sent: float
     resent: float
@@ -53,7 +53,7 @@ def links(member: MemberEvidence, evidence: Evidence) -> Iterator[MeasuredLink]:
             yield MeasuredLink(
                 other.node,
                 round_trip=round_trip,
-                least=min(host[f"peer.minrtt:{ends}"] for host, ends in used),
+                min_rtt=min(host[f"peer.minrtt:{ends}"] for host, ends in used),
                 sent=sum(host.rise(f"peer.data_segs_out:{ends}") for host, ends in used),
                 resent=sum(host.rise(f"peer.retrans:{ends}") for host, ends in used),
             )

@@ -39,9 +39,9 @@ def with_outages(cluster: ClusterSpec, state: ClusterState, slow: Sequence[Found
     outages = list(_outages(cluster, state))
     return [
         *(cause for cause in outages if cause.rule not in SYMPTOMS),
-        *(cause for cause in slow if cause.sign.at is None),
+        *(cause for cause in slow if cause.sign.ended_at is None),
         *(cause for cause in outages if cause.rule in SYMPTOMS),
-        *(cause for cause in slow if cause.sign.at is not None),
+        *(cause for cause in slow if cause.sign.ended_at is not None),
     ]
 
 

@@ -35,7 +35,7 @@ class Sign:
 
     numbers: str
     help: str
-    at: float | None = None  # when the cause was last seen; None if it still lasts
+    ended_at: float | None = None  # when the cause was last seen; None if it still lasts
 
 
 def cpu_limit(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
@@ -204,7 +204,7 @@ def large_log(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
     """
     wal = member.wal
     database = int(member.metrics["database"])
-    unusual = wal.size >= 7 * wal_size.FILE or wal.age < evidence.now - evidence.since
+    unusual = wal.size >= 7 * wal_size.FILE_BYTES or wal.age < evidence.now - evidence.since
     if database and unusual and wal.outgrows(database):
         yield Sign(
             f"its log takes {size(wal.size)}, beside a database of {size(database)}",
@@ -213,14 +213,16 @@ def large_log(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
 
 
 def short_timeouts(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
-    far_links = blamed_links(member, evidence, lambda link: latency.is_too_far(evidence.cluster, link.least))
+    far_links = blamed_links(
+        member, evidence, lambda link: latency.is_too_far(evidence.cluster, link.min_rtt)
+    )
     if far_links:
-        link = max(far_links, key=lambda link: link.least)
+        link = max(far_links, key=lambda link: link.min_rtt)
         heartbeat, election = latency.timeouts(evidence.cluster)
-        better_heartbeat = latency.heartbeat_for(link.least)
+        better_heartbeat = latency.heartbeat_for(link.min_rtt)
         settings = f"heartbeat-interval: {better_heartbeat}, election-timeout: {10 * better_heartbeat}"
         yield Sign(
-            f"no round trip to {link.other} took less than {link.least:.0f} ms, with heartbeat-interval {heartbeat} and "
+            f"no round trip to {link.other} took less than {link.min_rtt:.0f} ms, with heartbeat-interval {heartbeat} and "
             f"election-timeout {election}",
             f"if that distance is normal, {wording_of(evidence.cluster).say(Remedy.SET, settings=settings)}",
         )
@@ -248,9 +250,9 @@ _LINK_FAULTS: tuple[tuple[Callable[[MeasuredLink], bool], Callable[[MeasuredLink
         lambda link: f"{link.resent:.0f} of {link.sent:.0f} packets to and from {link.other} were sent again",
     ),
     (
-        lambda link: link.round_trip >= max(80, 2 * link.least),
+        lambda link: link.round_trip >= max(80, 2 * link.min_rtt),
         lambda link: (
-            f"a round trip to {link.other} takes {link.round_trip:.0f} ms, and took {link.least:.1f} before"
+            f"a round trip to {link.other} takes {link.round_trip:.0f} ms, and took {link.min_rtt:.1f} before"
         ),
     ),
 )
@@ -272,7 +274,7 @@ class Rule(CauseKind):
     """A cause of slowness, and the function that finds its signs."""
 
     signs: Callable[[MemberEvidence, Evidence], Iterator[Sign]]
-    unless: tuple[str, ...] = ()
+    explained_by: tuple[str, ...] = ()
     """The earlier rules whose cause, on the same host and at the same time, would give the same signs."""
 
 
@@ -280,13 +282,13 @@ _STARVED = ("cpu-limit", "memory-limit", "busy-neighbour")
 RULES = (
     Rule("cpu-limit", "a CPU limit", cpu_limit),
     Rule("memory-limit", "too little memory", memory_limit),
-    Rule("busy-neighbour", "a busy neighbour", busy_neighbour, unless=("cpu-limit",)),
-    Rule("paused", "a paused process", paused_process, unless=_STARVED),
+    Rule("busy-neighbour", "a busy neighbour", busy_neighbour, explained_by=("cpu-limit",)),
+    Rule("paused", "a paused process", paused_process, explained_by=_STARVED),
     Rule("large-lists", "a client that lists a large prefix", large_lists),
     Rule("many-logins", "clients that log in again and again", many_logins),
-    Rule("slow-disk", "a slow disk", slow_disk, unless=(*_STARVED, "paused")),
+    Rule("slow-disk", "a slow disk", slow_disk, explained_by=(*_STARVED, "paused")),
     Rule("short-timeouts", "timeouts too short for the distance", short_timeouts),
-    Rule("bad-link", "a slow or lossy link", bad_link, unless=(*_STARVED, "paused")),
+    Rule("bad-link", "a slow or lossy link", bad_link, explained_by=(*_STARVED, "paused")),
     Rule("many-watches", "very many watches", many_watches),
     Rule("large-log", "a large write-ahead log", large_log),
     Rule("client-rejected", "a client that etcd turns away", client_rejected),
@@ -306,7 +308,7 @@ def causes(evidence: Evidence) -> list[FoundCause]:
     """Apply every rule to every member. Causes that last come first, then the most recent."""
 
     def when(sign: Sign) -> float:
-        return evidence.now if sign.at is None else sign.at
+        return evidence.now if sign.ended_at is None else sign.ended_at
 
     findings: list[FoundCause] = []
     for rule in RULES:
@@ -314,7 +316,7 @@ def causes(evidence: Evidence) -> list[FoundCause]:
             explained_at = [
                 when(cause.sign)
                 for cause in findings
-                if cause.node == member.node and cause.rule.code in rule.unless
+                if cause.node == member.node and cause.rule.code in rule.explained_by
             ]
             signs = rule.signs(member, evidence)
             if unexplained := [

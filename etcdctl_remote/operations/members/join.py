@@ -110,9 +110,9 @@ def _record_ids(joiner: Joiner) -> Iterator[Stage]:
     cluster = joiner.desired.cluster
     name = joiner.node.name
     path = cluster.paths.identity
-    if path in joiner.host.paths or not joiner.host.written_by:
+    if path in joiner.host.paths or not joiner.host.ids_in_log:
         return
-    cluster_id, member_id = joiner.host.written_by  # from the write-ahead log
+    cluster_id, member_id = joiner.host.ids_in_log  # from the write-ahead log
     if joiner.member and joiner.member.id == member_id:
         file = FileSpec(path, Identity(cluster.name, f"{cluster_id:x}", f"{member_id:x}", name).encode())
         yield Stage(f"Record the ids of {name}", (WriteFiles(name, f"write {path}", (file,)),))
@@ -204,8 +204,9 @@ def why_not_addable(
         return f"{len(state.cluster_ids)} different clusters respond"
     peer = own_peer_url(cluster, state, node)
     other_members = (member for member in state.members if peer not in member.peer_urls)
-    # `odd` means that a peer URL of the member is invalid.
-    if blocker := next((member for member in other_members if member.learner or member.odd), None):
+    if blocker := next(
+        (member for member in other_members if member.learner or member.has_invalid_peer_url), None
+    ):
         blocker_name = blocker.name or f"{blocker.id:x}"
         if blocker.learner:
             return (
@@ -252,8 +253,8 @@ def _needs_all_voters(version: str) -> bool:
         running = Version.parse_leading(version)
     except ValueError:
         return True
-    fixed_in = {"3.5": Version(3, 5, 30), "3.6": Version(3, 6, 11)}.get(running.line)
-    return running < fixed_in if fixed_in else running.line == "3.4"
+    fixed_in = {"3.5": Version(3, 5, 30), "3.6": Version(3, 6, 11)}.get(running.minor_version)
+    return running < fixed_in if fixed_in else running.minor_version == "3.4"
 
 
 def _listed_gate(joiner: Joiner) -> Gate:
@@ -284,9 +285,9 @@ class CatchUp:
         if host is None or not host.unit.running:
             return conditions.name_unhealthy(state, self.node)
         if host.endpoint is None:
-            download = self._describe_download(state, host.received)
+            download = self._describe_download(state, host.db_file_bytes)
             return download or conditions.name_unhealthy(state, self.node)
-        furthest = state.furthest
+        furthest = state.commit_index
         applied = host.endpoint.raft_applied
         is_close = furthest - applied <= LAG and applied >= LEARNER_READY_SHARE * furthest
         if host.health.serves_reads or is_close:

@@ -78,7 +78,7 @@ def removal_stages(leaver: Leaver, state: ClusterState, gate: Permit) -> Iterato
         f"Remove {target.name} from the member list",
         (RemoveMember(voter, target.name, member.id, state.installed[voter].client),),
         gate=replace(gate, also=conditions.all_gates(*extra_gates)),
-        until=membership.absent(member, node),
+        until=membership.no_longer_listed(member, node),
         deadline=membership.CONFIRM_SECONDS,
     )
 
@@ -116,7 +116,7 @@ def _unlisted_gate(member: Member | None, node: str) -> Gate:
     """Require that neither this member, nor any id that the node's host claims, is in the member list."""
 
     def gate(state: ClusterState) -> str | None:
-        if member and (reason := membership.absent(member, node)(state)):
+        if member and (reason := membership.no_longer_listed(member, node)(state)):
             return reason
         if not state.members:
             return "no member reports the member list"
@@ -146,7 +146,9 @@ def remove_from_inventory(session: Session, state: ClusterState, node: NodeSpec)
         }
         leaves = {(owner, kind): leaf for (owner, kind), leaf in generation.leaves.items() if owner != name}
         reason = f"{name} is no longer a node"
-        session.certs.save(replace(generation, credentials=credentials, leaves=leaves, issued=(reason,)))
+        session.certs.save(
+            replace(generation, credentials=credentials, leaves=leaves, unsaved_changes=(reason,))
+        )
     editing.drop_node(source, name)
     session.ui.tell(f"{name} was removed from {source.name}")
 

@@ -6,7 +6,7 @@ from ...desired.inventory.model import ClusterSpec
 from ...engine.confirmation import confirm_and_execute
 from ...engine.rollout import membership
 from ...engine.rollout.observe_members import observe_members
-from ...engine.rollout.restart_member import HAND_OVER
+from ...engine.rollout.restart_member import HAND_OVER_DEADLINE
 from ...engine.session.consent import Consent
 from ...engine.session.session import Session
 from ...errors import Refused, UsageError
@@ -55,7 +55,7 @@ def plan(cluster: ClusterSpec, state: ClusterState, to: str) -> Plan:
         (MoveLeader(leader, name, successor.id, config.client, stops=False),),
         gate=planned_permit(Intent(Act.MOVE_LEADER, leader), state=state, also=_fit_to_lead(successor)),
         until=_leads(name),
-        deadline=HAND_OVER,
+        deadline=HAND_OVER_DEADLINE,
     )
     return Plan(title, (stage,))
 
@@ -85,7 +85,9 @@ def _choose_successor(state: ClusterState, leader: str) -> Member:
     """Choose the follower with the least lag that counts for the quorum, or will once the gate has waited."""
     after_wait = without_recent_boots(state)
     lags = {
-        name: state.apart(name) for name, host in state.serving.items() if host.endpoint and name != leader
+        name: state.entries_apart(name)
+        for name, host in state.serving.items()
+        if host.endpoint and name != leader
     }
     followers = [voter for voter in state.voters if state.node_of(voter) != leader]
     candidates = [

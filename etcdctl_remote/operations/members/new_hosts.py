@@ -157,6 +157,6 @@ def run_preflight(
 def issue_certificates(session: Session, desired: DesiredState) -> DesiredState:
     """Have the prepared certificates signed, and save them. Call this only after the operator has agreed to the plan."""
     generation = session.certs.sign(desired.generation)
-    if generation.issued:
+    if generation.unsaved_changes:
         session.certs.save(generation)
     return replace(desired, generation=session.certs.prepare(Due(timedelta(0))))

@@ -101,5 +101,5 @@ def promote_stages(state: ClusterState, name: str, url: str) -> Iterator[Stage]:
             conditions.has_all_links(name),
         ),
         deadline=DEADLINE,
-        dials=(name,),
+        probed_nodes=(name,),
     )

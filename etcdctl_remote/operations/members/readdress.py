@@ -79,7 +79,11 @@ def _refuse_outdated(session: Session, state: ClusterState, name: str) -> None:
         if name in ("", node.name)
         if lost_address(state.hosts[node.name]) or not state.hosts[node.name].health.ok
     ]
-    lost = {node.name: node.bind for node in unhealthy if lacks_address(session, node.name, node.bind)}
+    lost = {
+        node.name: node.bind_address
+        for node in unhealthy
+        if lacks_address(session, node.name, node.bind_address)
+    }
     if lost:
         raise Refused(
             f"{session.cluster.source.name} has an old address for {', '.join(lost)}; nothing was changed",
@@ -92,6 +96,6 @@ def _members(cluster: ClusterSpec, state: ClusterState) -> set[str]:
     """Name the nodes that are members. Other nodes can join afterwards."""
     if state.has_quorum:
         return {node.name for node in cluster.nodes if member_of(cluster, state, node)}
-    initial_cluster = (entry for config in state.installed.values() for entry in config.listed)
+    initial_cluster = (entry for config in state.installed.values() for entry in config.initial_cluster)
     listed_names = {entry.partition("=")[0] for entry in initial_cluster}
     return listed_names | {name for name, host in state.hosts.items() if host.data is Data.MEMBER}

@@ -56,7 +56,7 @@ def readdress_rebuild(session: Session, consent: Consent, folder: Path) -> Plan:
     installation.refuse_unrestorable(in_place)
     other_members.refuse_running(installation, state)
     choice = _choose_survivor(CopySurvey(session, state, read_logs(session, state), folder))
-    refuse_beyond_quota(cluster, choice.best.node, choice.best.size)
+    refuse_beyond_quota(cluster, choice.best.node, choice.best.database_bytes)
     refuse_newer_data(cluster, state, choice.best.node, stored_minor=0)  # 0 means unknown
 
     installation = installation.with_release(state, dry_run=consent.dry_run)
@@ -68,7 +68,7 @@ def readdress_rebuild(session: Session, consent: Consent, folder: Path) -> Plan:
         snapshot=folder / SNAPSHOT,
         command=command,
         at=datetime.now(UTC),
-        earlier=earlier,
+        interrupted_run=earlier,
     )
     task_plan = plan(job, choice, NOTHING_LOST)
     recreated = Coded("rebuilds", "the members are recreated at their new addresses")
@@ -118,7 +118,9 @@ def _refuse_minority(survey: CopySurvey, best: DataCopy) -> None:
     """
     cluster = survey.session.cluster
     with_data = [host for host in survey.state.hosts.values() if host.data is Data.MEMBER]
-    longest_list = max((len(host.installed.listed) for host in with_data if host.installed), default=0)
+    longest_list = max(
+        (len(host.installed.initial_cluster) for host in with_data if host.installed), default=0
+    )
     size = longest_list or len(cluster.nodes)
     whole = sum(copy.is_member and copy.usable and copy.complete for copy in survey.ranking.history_of(best))
     if whole < quorum(size):

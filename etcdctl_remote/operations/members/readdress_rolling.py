@@ -75,7 +75,7 @@ def prepare_move(session: Session, state: ClusterState, moving: frozenset[str]) 
 def move_one_by_one(session: Session, consent: Consent, move: Move) -> Plan:
     """Update each member's peer URL and restart it there; the cluster keeps its quorum all the time."""
     nodes = [move.after.node(name) for name in sorted(move.edited)]
-    edits = [(move.after.source, node.name, node.bind, node.names) for node in nodes]
+    edits = [(move.after.source, node.name, node.bind_address, node.names) for node in nodes]
     for edit in edits:
         editing.refuse_uneditable(editing.set_address, *edit)
     moving_session = replace(session, cluster=move.during)
@@ -117,7 +117,7 @@ def _sign_and_plan(
     """Have the certificates signed and tested, and plan with them. The plan accepts only the `agreed` risks."""
     signed = apply.sign_certificates(session, desired)
     plan = limit_risks(planner.plan(signed, state), agreed)
-    if desired.generation.pending:
+    if desired.generation.pending_requests:
         apply.check_leaves(session, signed, state, plan)
     return signed, plan
 
@@ -168,7 +168,7 @@ def read_source_addresses(session: Session, cluster: ClusterSpec) -> Mapping[str
     generation = session.certs.load()
 
     def ask(host: Host) -> tuple[str, ...]:
-        peer_addresses = tuple(node.bind for node in cluster.nodes if node.name != host.name)
+        peer_addresses = tuple(node.bind_address for node in cluster.nodes if node.name != host.name)
         about = "find the source address of connections to peers"
         command = Command(
             scripts.load("observe/source_addresses"), peer_addresses, about=about, writes=False, root=False
@@ -195,8 +195,8 @@ def _former_addresses(
     """Return the addresses at which peers reach a member until it restarts, and that its new certificates would lack."""
     running = as_running(cluster, state.hosts[name]).node(name)
     node = cluster.node(name)
-    certified = {running.bind, running.advertised.lower()} & _certified_names(generation, name)
-    new_names = {address.lower() for address in (node.bind, node.advertised, *node.names)}
+    certified = {running.bind_address, running.advertised.lower()} & _certified_names(generation, name)
+    new_names = {address.lower() for address in (node.bind_address, node.advertised, *node.names)}
     return tuple(sorted(certified - new_names))
 
 
@@ -206,7 +206,7 @@ def keep_running_address(
     """Return the cluster with a member at its running address; Refused if its certificate does not name that."""
     running = as_running(cluster, state.hosts[name])
     node = running.node(name)
-    if unnamed := {node.bind, node.advertised.lower()} - _certified_names(generation, name):
+    if unnamed := {node.bind_address, node.advertised.lower()} - _certified_names(generation, name):
         addresses = untrusted.line(", ".join(sorted(unnamed)), 200)
         raise Refused(
             f"{name} reports the address {addresses}, which its certificate does not name; nothing was changed",

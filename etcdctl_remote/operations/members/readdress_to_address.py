@@ -36,14 +36,14 @@ def readdress_to_address(session: Session, consent: Consent, name: str, address:
     membership.refuse_no_quorum(cluster, state)
     refuse_unreachable(state)
     refuse_non_voter(after_move, state, name)
-    _refuse_absent(session, name, address, node.bind)
-    ssh_address.refuse_out_of_reach(session, node, node.bind, address)
+    _refuse_absent(session, name, address, node.bind_address)
+    ssh_address.refuse_out_of_reach(session, node, node.bind_address, address)
 
     move = readdress_rolling.prepare_move(replace(session, cluster=after_move), state, frozenset({name}))
     notes = (
         f"the new address is written to {cluster.source.name} first; the host needs both addresses until the move is done",
         *move.notes,
-        *ssh_address.notes(cluster, node, node.bind, address),
+        *ssh_address.notes(cluster, node, node.bind_address, address),
     )
     return readdress_rolling.move_one_by_one(
         session, consent, replace(move, edited=move.edited | {name}, notes=notes)

@@ -59,7 +59,7 @@ def replace_node(session: Session, consent: Consent, old: str, new: str) -> Plan
     comparison = refuse_different(session, state, leaving, dry_run=consent.dry_run)
     # The old member serves, but its data could not be compared. A dry run compares too little to tell.
     unreadable = leaving in comparison.serving and leaving in comparison.skipped and not consent.dry_run
-    change = replace(change, odd=unreadable or leaving in comparison.differing)
+    change = replace(change, data_unconfirmed=unreadable or leaving in comparison.differing)
     refuse(hosts, state, change)
 
     hosts = hosts.with_release(session, new_hosts.with_only_hosts(state, [new]), dry_run=consent.dry_run)
@@ -93,7 +93,7 @@ def _joins_first(change: Replacement, state: ClusterState) -> bool:
     the promotion, because etcd allows only one learner at a time.
     """
     old = change.member_to_remove
-    if old is None or change.same_host or change.odd:
+    if old is None or change.same_host or change.data_unconfirmed:
         return False
     silent = membership.silent_voters(state)
     is_added = member_of(change.old.cluster, state, change.new) is not None
@@ -219,7 +219,7 @@ def _dangers(change: Replacement, state: ClusterState) -> Iterator[str]:
     """Warn about giving up data that differs from the majority's, or replacing a healthy voter that has its data."""
     host = state.hosts[change.new.name]
     serves_its_data = host.health.serves_reads and host.data is Data.MEMBER
-    if change.odd:
+    if change.data_unconfirmed:
         yield f"the majority does not confirm the data of {change.name}, so that data is lost to the cluster"
     elif change.same_host and change.member_to_remove and serves_its_data and not other_data_dir(host):
         yield (

@@ -28,7 +28,7 @@ class Replacement:
     new: NodeSpec
     resumed: bool
     """Whether an interrupted run began this replacement. If the new node has a member by now, that run has added it."""
-    odd: bool = False
+    data_unconfirmed: bool = False
     """Whether the old member serves data that the majority does not confirm."""
 
     @property

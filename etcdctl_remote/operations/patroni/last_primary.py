@@ -93,7 +93,7 @@ def _may_have_led(scope: PatroniScope, name: bytes) -> bool:
 
 def describe(scope: PatroniScope, record: PauseRecord) -> str:
     """Name the last primary, say what keeps it from leading, and give the commands that end the pause."""
-    if scope.led:
+    if scope.has_one_leader:
         return (
             f"{untrusted.key(scope.value(LEADER))} is the primary. Run `start`, which ends the pause as soon as that "
             "server's Patroni reaches etcd"
@@ -120,7 +120,7 @@ def describe(scope: PatroniScope, record: PauseRecord) -> str:
 
 def describe_wait(scope: PatroniScope, record: PauseRecord) -> str:
     """Say what the end of the pause waits for, and what the operator can do meanwhile."""
-    if scope.led:
+    if scope.has_one_leader:
         leader = untrusted.key(scope.value(LEADER))
         return f"{leader} has not renewed its lease yet. If Patroni is stopped there, start it"
     choice = candidate(scope, record)

@@ -29,7 +29,7 @@ class OldKeys:
 
     revision: int | None = None
     """The revision of the last write."""
-    count: int = 0  # of all keys
+    key_count: int = 0  # of all keys
     leased: frozenset[bytes] = frozenset()
     scopes: Scopes = field(default_factory=dict)
     cluster: StoredCluster = field(default_factory=StoredCluster)

@@ -148,7 +148,7 @@ class PlannedOutage:
 
 
 def _needs_pause(scope: PatroniScope) -> bool:
-    return scope.configured and scope.led and not scope.paused
+    return scope.configured and scope.has_one_leader and not scope.paused
 
 
 def _unconfirmed_members(scope: PatroniScope) -> list[bytes]:

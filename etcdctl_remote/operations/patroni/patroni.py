@@ -87,13 +87,13 @@ def read_scopes(session: Session) -> scopes.Scopes:
 
 def serving_members(session: Session) -> list[str]:
     """Name the members that served when they were last seen."""
-    return list(ClusterState(dict(session.contact.listening)).serving)
+    return list(ClusterState(dict(session.contact.last_seen)).serving)
 
 
 def warnings(session: Session, etcd: Version, *, auth: bool) -> Plan:
     """Compare each host's Patroni with an etcd version. A pair that cannot work is a danger, which must be confirmed."""
     plan = Plan("")
-    uses_distribution_package = session.cluster.release.distribution
+    uses_distribution_package = session.cluster.release.from_distribution
     for name, patroni in read_versions(session).items():
         if patroni is None:
             note = f"{name}: Patroni's version could not be read, so it was not compared with etcd's"
@@ -119,7 +119,7 @@ def restart_notes(session: Session, plan: Plan) -> Iterator[str]:
     """Warn before etcd 3.4 restarts: while it stops, it answers with an error that Patroni does not retry."""
     declared = any(client.kind == "patroni" for client in session.cluster.clients)
     restarts = any(intent and intent.act is Act.RESTART for intent in map(disturbance, plan.steps))
-    running = [host.endpoint.version for host in session.contact.listening.values() if host.endpoint]
+    running = [host.endpoint.version for host in session.contact.last_seen.values() if host.endpoint]
     if declared and restarts and any(version.startswith("3.4.") for version in running):
         yield PAUSE_FOR_3_4
 
@@ -170,5 +170,5 @@ def weaknesses(patroni: Version, *, auth: bool) -> Iterator[str]:
 
 def _includes_change(version: Version, first_patches: Sequence[Version]) -> bool:
     """Whether a version has a change, given the first patch with it in each minor version."""
-    same_minor = (patch for patch in first_patches if patch.line == version.line)
+    same_minor = (patch for patch in first_patches if patch.minor_version == version.minor_version)
     return version >= next(same_minor, first_patches[-1])

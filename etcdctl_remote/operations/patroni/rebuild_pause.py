@@ -32,7 +32,7 @@ class Pause:
     """Patroni's keys in the data that comes back, and in the running cluster."""
 
     old: OldKeys
-    today: Scopes
+    present_scopes: Scopes
     folder: Path
     read_again: Callable[[], Scopes] = dict
     """Reads the running cluster: the operator may have paused Patroni while the plan waited for an answer."""
@@ -44,18 +44,20 @@ class Pause:
         return cls(old, read(), folder, read)
 
     @property
-    def into(self) -> Path:
+    def edited_snapshot(self) -> Path:
         return self.folder / "edited.snapshot"
 
     @property
     def needed(self) -> bool:
-        return bool(self.old.scopes or self.today) or self.old.revision is None  # None: unreadable data
+        return (
+            bool(self.old.scopes or self.present_scopes) or self.old.revision is None
+        )  # None: unreadable data
 
     def requests(self, snapshot: Path) -> Iterator[str]:
         """List the changes to the snapshot. It is read here if the plan has seen only a host's database file."""
         old = self.old if self.old.path == snapshot else old_keys.in_file(snapshot)
         readable = self.old if old.revision is None else old
-        current = replace(self, old=readable, today=self.read_again() or self.today)
+        current = replace(self, old=readable, present_scopes=self.read_again() or self.present_scopes)
         for scope, record in current._new_scopes():
             refuse_full(self.folder, 2 * snapshot.stat().st_size)
             # `LASTING` are the keys that have no lease, and do not ask Patroni to act.
@@ -73,7 +75,7 @@ class Pause:
         """Say which keys with a lease come back, and what becomes of each scope."""
         yield from self.old.notes(with_patroni=False)
         for scope, record in self._new_scopes():
-            keeps_present = scope is self.today.get(scope.prefix)
+            keeps_present = scope is self.present_scopes.get(scope.prefix)
             outcome = "keeps its present" if keeps_present else "gets the restored"
             note = f"{scope} {outcome} configuration, and no old leader key"
             if record:
@@ -89,9 +91,9 @@ class Pause:
 
     def _new_scopes(self) -> Iterator[tuple[PatroniScope, PauseRecord | None]]:
         """Yield the keys of each scope in the new data, and the record of its pause; None if it is not to be paused."""
-        for prefix in sorted({*self.old.scopes, *self.today}):
+        for prefix in sorted({*self.old.scopes, *self.present_scopes}):
             old = self.old.scopes.get(prefix, PatroniScope(prefix, {}))
-            today = self.today.get(prefix, PatroniScope(prefix, {}))
+            today = self.present_scopes.get(prefix, PatroniScope(prefix, {}))
             # The old `sync` key is dropped: the replica that it names as synchronous may lag by now.
             restored = PatroniScope(prefix, {name: key for name, key in old.keys.items() if name != SYNC})
             scope = today if today.configured else restored

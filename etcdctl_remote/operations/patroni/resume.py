@@ -38,7 +38,7 @@ from .leader_lease import LeaderLeases
 from .patroni import ask
 from .record import PauseRecord, config_key, delete_record, paused_by_us, read_records
 
-PROMOTION = 30.0
+PROMOTION_SECONDS = 30.0
 """Seconds that a promotion may take, beyond three of Patroni's cycles."""
 INTERVAL = 0.5
 MAY_BE_PAUSED = Coded(
@@ -79,7 +79,7 @@ def with_resume_notes(session: Session, plan: Plan) -> Plan:
 
 
 def _forecast(scope: PatroniScope, record: PauseRecord) -> str:
-    if scope.led:
+    if scope.has_one_leader:
         return f"this task ends the pause of {scope}, whose primary is {untrusted.key(scope.value(LEADER))}"
     choice = candidate(scope, record)
     if choice.name:
@@ -91,7 +91,7 @@ def resume_led(session: Session) -> None:
     """End the pauses that an earlier run has left, where the primary leads. Never fails."""
     with suppress(Failed):
         records, paused = ask(session, _read_pauses, again=False)
-        led = {prefix: scope for prefix, scope in paused.items() if scope.led}
+        led = {prefix: scope for prefix, scope in paused.items() if scope.has_one_leader}
         remaining = _end_pauses(session, records, led)
         _delete_records(session, led.keys() - remaining.keys())
 
@@ -126,7 +126,7 @@ def _end_pauses(session: Session, records: Records, paused: Scopes) -> Scopes:
     """Resume each scope once its primary leads. Return the scopes that are still paused at the deadline."""
     if not paused:
         return {}
-    seconds = PROMOTION + 3 * max(scope.cycle for scope in paused.values())
+    seconds = PROMOTION_SECONDS + 3 * max(scope.cycle for scope in paused.values())
     title = f"wait up to {seconds:.0f} s for Patroni's primary, then end the pause"
     try:
         with single_stage(session, title):
@@ -143,7 +143,7 @@ def _wait(session: Session, records: Records, paused: Scopes, seconds: float) ->
     def advance(etcd: MemberApi) -> Scopes:
         remaining = {}
         for prefix, scope in _paused_scopes(etcd, paused).items():
-            primary_leads = scope.led and leases.renewed(etcd, scope)
+            primary_leads = scope.has_one_leader and leases.renewed(etcd, scope)
             if primary_leads and write_unchanged(etcd, [config_key(scope, paused=False)]):
                 primary = untrusted.key(scope.value(LEADER))
                 session.ui.tell(f"{scope} is resumed, and {primary} is the primary")

@@ -40,7 +40,7 @@ def compare_with(chosen: DataCopy, ranking: CopyRanking) -> Iterator[LossNote]:
     """Name the best newer copy of the same history, one with over twice the keys, and the last one of a later history."""
     usable = [copy for copy in ranking.copies if copy.usable]
     of_same_cluster = [copy for copy in usable if copy.cluster_id == chosen.cluster_id]
-    of_same_history = (copy for copy in of_same_cluster if copy.side == chosen.side)
+    of_same_history = (copy for copy in of_same_cluster if copy.history_label == chosen.history_label)
     if newer := next((copy for copy in of_same_history if is_provably_newer(copy, chosen)), None):
         yield LossNote(
             f"{describe(newer)} is newer than {describe(chosen)}: to use it, run {command_for(newer)}"
@@ -51,7 +51,7 @@ def compare_with(chosen: DataCopy, ranking: CopyRanking) -> Iterator[LossNote]:
             f"{describe(largest)} has {counted(largest.keys, 'key')}, and this backup only {chosen.keys}: to use that "
             f"copy, run {command_for(largest)}"
         )
-    not_after_data_loss = (copy for copy in usable if copy.side != AFTER_LOSS)
+    not_after_data_loss = (copy for copy in usable if copy.history_label != AFTER_LOSS)
     last = max((chosen, *not_after_data_loss), key=written_at)
     if last.cluster_id != chosen.cluster_id:
         yield LossNote(

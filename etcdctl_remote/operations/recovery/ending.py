@@ -76,7 +76,7 @@ class ClosingPart(Part):
     session: Session
     unfinished: RestoreNote | None
     """The run that was unfinished when this task began."""
-    catching_up: str
+    catch_up_advice: str
     """How to update the operator's outdated folder; empty unless the clients' part was left out for that reason."""
 
     forecasts_again = True
@@ -85,8 +85,9 @@ class ClosingPart(Part):
         note = _rebuild_to_end(plan, self.unfinished)
         if note is None:
             return Plan("")
-        if self.catching_up:
-            why = f"auth and the clients' files may not fit the data, and {self.catching_up}. Only after that, run `start`"
+        if self.catch_up_advice:
+            advice = self.catch_up_advice
+            why = f"auth and the clients' files may not fit the data, and {advice}. Only after that, run `start`"
             return Plan("", notes=(why,), left_out=("the clients",), incomplete=True)
         return Plan("", (installation_of(self.session).close(note),)).as_outline()
 

@@ -56,7 +56,7 @@ def salvage_for_rebuild(
         command=revisions.restore_command_with_bump(cluster, state, member.result.proof.content.revision, at),
         at=at,
         origin=SALVAGED,
-        pause=Pause(old_keys.in_file(snapshot), today={}, folder=folder),
+        pause=Pause(old_keys.in_file(snapshot), present_scopes={}, folder=folder),
     )
     return job, member
 
@@ -94,7 +94,7 @@ def recover_salvaged(
         signed_job = job.with_certificates()
         with rebuild.cleanup_on_failure(ready, signed_job):
             ready.execute(replace(plan, stages=_before_stop(signed_job)))
-        expected = edited_content(salvaged.proof.content, job.snapshot, job.source)
+        expected = edited_content(salvaged.proof.content, job.snapshot, job.final_snapshot)
         with hint_on_failure():
             rebuild.switch_and_verify(
                 ready, signed_job, replace(plan, stages=rebuild.switch(signed_job)), expected

@@ -35,13 +35,13 @@ class Choice:
     named: bool = False
     """Whether the operator has chosen `best` with `--node`."""
     sides: Sequence[Side] = ()
-    apart: Sequence[str] = ()
+    of_other_histories: Sequence[str] = ()
     """The members that the ranking has put into other histories."""
 
     @property
     def given_up(self) -> list[str]:
         """The members of other histories. Their logs cannot be compared with the chosen one."""
-        return list(dict.fromkeys((*(side.node for side in self.sides), *self.apart)))
+        return list(dict.fromkeys((*(side.node for side in self.sides), *self.of_other_histories)))
 
 
 def plan(job: Rebuild, choice: Choice, cost: str) -> Plan:
@@ -49,7 +49,7 @@ def plan(job: Rebuild, choice: Choice, cost: str) -> Plan:
     chosen = choice.best.node
     notes = [*log_notes(job.state, choice.logs, chosen)]
     if job.pause and job.pause.old.revision is not None:
-        notes.append(f"the database file of {chosen} has {counted(job.pause.old.count, 'key')}")
+        notes.append(f"the database file of {chosen} has {counted(job.pause.old.key_count, 'key')}")
     notes += [side.describe(job.cluster, chosen) for side in choice.sides]
     recovery = Plan(
         f"{job.task} {job.cluster.name} from {chosen}",
@@ -93,7 +93,7 @@ def _after_stop(job: Rebuild, best: Survivor) -> tuple[Stage, ...]:
 
 def copy_and_switch(session: ConfirmedSession, recovery: Plan, job: Rebuild, choice: Choice) -> None:
     """Record the run on the hosts, rebuild the cluster from the chosen data, and check that every member has it."""
-    refuse_full(job.snapshot.parent, choice.best.size)
+    refuse_full(job.snapshot.parent, choice.best.database_bytes)
     job = job.with_certificates()
     sound = set(data_loss.with_data(job.state)) - set(choice.given_up)
     sound_logs = {name: log for name, log in choice.logs.items() if name in sound}

@@ -35,7 +35,7 @@ class Side:
     """A host whose history is not that of the chosen member."""
 
     node: str
-    keys: OtherKeys | None
+    own_keys: OtherKeys | None
     """None if the two databases could not be compared."""
     saved_at: datetime
     """The date of its backup. It is fixed beforehand, so that the plan can name the backup."""
@@ -43,19 +43,19 @@ class Side:
     def describe(self, cluster: ClusterSpec, chosen: str) -> str:
         """Count the keys that only this side has, and say how they come back."""
         saved = f"This run saves its data as {self._backup(cluster)}"
-        if self.keys is None:
+        if self.own_keys is None:
             return f"{self.node} may have keys that {chosen} lacks. {saved}"
-        if not self.keys:
+        if not self.own_keys:
             return f"{self.node} had no v3 key that {chosen} lacks, except with a lease. {saved}"
-        own_keys = f"{self.node} has {_count_keys(self.keys, chosen)}"
+        own_keys = f"{self.node} has {_count_keys(self.own_keys, chosen)}"
         return f"{own_keys}. This run saves its data as a backup. {self.advice(cluster)}"
 
     def advice(self, cluster: ClusterSpec) -> str:
         """Say how the keys of this side come back."""
-        prefixes = self.keys.prefixes if self.keys else [b"/"]
+        prefixes = self.own_keys.prefixes if self.own_keys else [b"/"]
         listed = " --prefix ".join(shlex.quote(untrusted.key(prefix[:LONGEST_PREFIX])) for prefix in prefixes)
         fetch = f"To fetch the missing keys, run `restore --from {self._backup(cluster)} --prefix {listed}`"
-        if self.keys and self.keys.different:
+        if self.own_keys and self.own_keys.different:
             return f"{fetch}. That also names the keys with another value: take each with `--key` and `--overwrite`"
         return fetch
 

@@ -57,7 +57,7 @@ class Rebuild:
     command: tuple[str, ...]
     """etcd's tool and the flags that are the same on every host."""
     at: datetime
-    earlier: RestoreNote | None = None
+    interrupted_run: RestoreNote | None = None
     """The interrupted run that this one continues. The old data stays in the directory that it was first moved to."""
     origin: str = ""
     """Where the snapshot comes from, as `RestoreNote.source` says it."""
@@ -68,10 +68,10 @@ class Rebuild:
     token: str = field(default_factory=lambda: secrets.token_hex(16))
 
     @property
-    def source(self) -> Path:
+    def final_snapshot(self) -> Path:
         """The file that the members are built from: the snapshot, or its edited copy."""
         if self.pause and (self.pause.needed or self.login):
-            return self.pause.into
+            return self.pause.edited_snapshot
         return self.snapshot
 
     @property
@@ -97,7 +97,7 @@ class Rebuild:
     def note(self) -> RestoreNote:
         """The note that every host records before its member stops."""
         return RestoreNote(
-            self.earlier.stamp if self.earlier else stamp_of(self.at),
+            self.interrupted_run.stamp if self.interrupted_run else stamp_of(self.at),
             tuple(self.members),
             done=False,
             task=self.task,
@@ -137,7 +137,7 @@ def begin(job: Rebuild) -> Iterator[Stage]:
 
 def _former_run(job: Rebuild) -> RestoreNote | None:
     """Return the note that this run replaces, if an undo can still reach its old data."""
-    former = None if job.earlier else job.installation.read_note(job.state)
+    former = None if job.interrupted_run else job.installation.read_note(job.state)
     is_undone = former and former.is_undo and former.serving
     return None if is_undone else former
 
@@ -162,7 +162,7 @@ def copy_data_step(job: Rebuild, state: ClusterState, log: Survivor) -> Step:
     version = min(version_on(job.cluster, state.hosts[log.node]), job.cluster.version)
     if job.pause and job.pause.old.cluster.minor > version.minor:  # the host was downgraded since
         version = job.cluster.version
-    programs = Layout.release(version, job.cluster.releases)
+    programs = Layout.release(version, job.cluster.releases_dir)
     return replace(plan_snapshot(job.cluster, state, log, job.snapshot), programs=programs)
 
 
@@ -177,14 +177,16 @@ def prepare(job: Rebuild) -> Iterator[Stage]:
         flags = revisions.member_flags(member.name, ",".join(member.peer_urls), initial_cluster, job.token)
         command = (*job.command, *flags)
         steps.append(
-            PrepareData(node, job.source, user=member.user, data=member.data, wal=member.wal, words=command)
+            PrepareData(
+                node, job.final_snapshot, user=member.user, data=member.data, wal=member.wal, words=command
+            )
         )
     yield Stage("Prepare the new data on all hosts, next to the current data", tuple(steps))
 
 
 def _edit_stages(job: Rebuild) -> Iterator[Stage]:
     """Plan to edit a copy of the snapshot, if Patroni must be paused or our login must be written into the data."""
-    if not job.pause or job.source == job.snapshot:
+    if not job.pause or job.final_snapshot == job.snapshot:
         return
     changes_by_purpose = {}
     if job.pause.needed:
@@ -199,7 +201,7 @@ def _edit_stages(job: Rebuild) -> Iterator[Stage]:
         node,
         title,
         snapshot=job.snapshot,
-        into=job.source,
+        into=job.final_snapshot,
         requests=job.pause.requests,
         data=member.data,
         user=member.user,
@@ -293,10 +295,11 @@ def with_warnings(job: Rebuild, plan: Plan) -> Plan:
 
 def undo_note(job: Rebuild) -> str:
     """Say what becomes of the present data, and how to get it back."""
-    if job.earlier:
+    if job.interrupted_run:
         return (
-            f"{job.earlier} was interrupted: `restore --undo` brings back the data from before that run. Any writes to "
-            f"the data that it put in place are only kept in {ASIDE}.{stamp_of(job.at)}-unused, in the data directory"
+            f"{job.interrupted_run} was interrupted: `restore --undo` brings back the data from before that run. "
+            f"Any writes to the data that it put in place are only kept in {ASIDE}.{stamp_of(job.at)}-unused, in the "
+            "data directory"
         )
     with_data = [name for name, host in job.state.hosts.items() if host.data is Data.MEMBER]
     note = "the current data is moved aside"

@@ -69,7 +69,7 @@ def recover(
     note = installation.unfinished(in_place)
     if note and in_place.has_quorum and _agrees_with_source(node, note):  # the new cluster serves already
         return resume.finish(session, consent, note)
-    # After an interrupted run, `state` shows the data that this `earlier` run has moved aside.
+    # After an interrupted run, `state` shows the data that that run has moved aside.
     earlier, state = resume.find_data_to_recover(installation, in_place)
 
     survey = _survey_copies(session, state, folder, node)
@@ -87,11 +87,11 @@ def recover(
         job, member = salvage_for_rebuild(installation, survey, best, request)
         revision = member.result.proof.content.revision  # exact only now, so compare again
         copies = _compare_with_backups(survey.ranking, best, revision, named=bool(node or partial))
-        return recover_salvaged(session, consent, replace(job, earlier=earlier), member, copies)
+        return recover_salvaged(session, consent, replace(job, interrupted_run=earlier), member, copies)
 
     choice = _choose_survivor(survey, best, named=bool(node))
     job = _build_job(installation.with_release(state, dry_run=consent.dry_run), state, choice.best, folder)
-    job = replace(job, earlier=earlier)
+    job = replace(job, interrupted_run=earlier)
     size = cluster_size(cluster, state, survey.ranking)
     recovery = plan(job, choice, loss_note(state, size, choice)).then(copies)
 
@@ -137,10 +137,10 @@ def _choose_survivor(survey: CopySurvey, best: DataCopy, *, named: bool) -> Choi
     state = survey.state
     logs = survey.logs
     log = require_log(logs, best.name) if named else agreeing_log(survey, best)
-    refuse_beyond_quota(session.cluster, log.node, log.size)
+    refuse_beyond_quota(session.cluster, log.node, log.database_bytes)
     related = {copy.name for copy in survey.ranking.history_of(best)}
     sides = find_sides(session, state, logs, log.node)
-    return Choice(logs, log, named=named, sides=sides, apart=sorted(logs.keys() - related))
+    return Choice(logs, log, named=named, sides=sides, of_other_histories=sorted(logs.keys() - related))
 
 
 def _build_job(installation: Installation, state: ClusterState, best: Survivor, folder: Path) -> Rebuild:
@@ -156,7 +156,7 @@ def _build_job(installation: Installation, state: ClusterState, best: Survivor, 
         command=revisions.restore_command_with_bump(installation.cluster, state, revision=None, at=at),
         at=at,
         origin=best.node,
-        pause=Pause(keys, today={}, folder=folder),
+        pause=Pause(keys, present_scopes={}, folder=folder),
     )
 
 

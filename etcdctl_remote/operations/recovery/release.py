@@ -30,7 +30,9 @@ def refuse_newer_data(cluster: ClusterSpec, state: ClusterState, node: str, stor
     """Refuse a member's data that the inventory's version cannot read. `stored_minor` is 0 if it is unknown."""
     version = _other_versions(cluster, state).get(node)
     if version and (stored_minor or version.minor) > cluster.version.minor:
-        message = f"{node} has data of etcd {version.line}, but the inventory asks for {cluster.version}"
+        message = (
+            f"{node} has data of etcd {version.minor_version}, but the inventory asks for {cluster.version}"
+        )
         fix = f'set `version: "{version}"` in the inventory, then run the task again'
         raise mark_unchanged(Refused(Coded("other-version", message), fix, rerun=True))
 

@@ -93,7 +93,7 @@ def restore(session: Session, consent: Consent, backup: FetchedBackup, folder: P
         backup.path,
         command=revisions.restore_command_with_bump(cluster, state, revision, at),
         at=at,
-        earlier=resume.interrupted_run(installation, state),
+        interrupted_run=resume.interrupted_run(installation, state),
         origin=backup.checksum,
         backup=backup.name,
         pause=Pause.of(session, keys_in_backup.result(), folder),
@@ -154,6 +154,6 @@ def _prepare_and_switch(
     job = job.with_certificates()
     with rebuild.cleanup_on_failure(session, job):
         session.execute(replace(restore_plan, stages=_before_stop(job)))
-    expected = edited_content(content, job.snapshot, job.source)
+    expected = edited_content(content, job.snapshot, job.final_snapshot)
     with hint_on_failure(UNDO_HINT):
         rebuild.switch_and_verify(session, job, replace(restore_plan, stages=rebuild.switch(job)), expected)

@@ -104,7 +104,7 @@ def with_old_data(
     hosts = dict(state.hosts)
     for name, old in moved_aside.items():
         host = hosts[name]
-        if old.member and host.installed:
+        if old.had_data and host.installed:
             wal = host.installed.wal and f"{host.installed.wal}/{note.aside}"
             config = replace(host.installed, data=f"{host.installed.data}/{note.aside}", wal=wal)
             hosts[name] = replace(host, data=Data.MEMBER, installed=config)

@@ -12,9 +12,9 @@ from ...observed.state import ClusterState
 from ...plan.step import LossNote
 from ...plan.steps.restore import RAISE
 
-JUMP = 10_000_000
+MIN_REVISION_GAP = 10_000_000
 """The minimum gap above the old revisions. It covers writes during the confirmation, and after it."""
-PACE = 1_000_000
+REVISIONS_PER_SECOND = 1_000_000
 """More revisions a second than any cluster writes. The first revision is at least this times the Unix time.
 
 So it is above the revisions of the last restore, even if that was undone or no member is left to ask. It stays below
@@ -27,7 +27,7 @@ RESTART = "restart every client that watches keys (kube-apiservers, controllers)
 
 def restore_command(version: Version, releases: str = Layout.RELEASES) -> tuple[str, ...]:
     """Return the restore command that keeps the revisions."""
-    tool = f"{Layout.release(version, releases)}/{'etcdctl' if version.line == '3.4' else 'etcdutl'}"
+    tool = f"{Layout.release(version, releases)}/{'etcdctl' if version.minor_version == '3.4' else 'etcdutl'}"
     return tool, "snapshot", "restore"
 
 
@@ -38,15 +38,15 @@ def restore_command_with_bump(
 
     `revision` is the snapshot's last revision. If it is None, each host reads it from the snapshot before it restores.
     """
-    words = restore_command(cluster.version, cluster.releases)
+    words = restore_command(cluster.version, cluster.releases_dir)
     if not can_raise(cluster.version):
         return words
     plausible = [reported for reported in _revisions(state).values() if reported <= _highest_plausible(at)]
     highest = max(plausible, default=0)
-    lowest_new = max(highest + JUMP, int(at.timestamp()) * PACE)
+    lowest_new = max(highest + MIN_REVISION_GAP, int(at.timestamp()) * REVISIONS_PER_SECOND)
     if revision is None:  # with `RAISE`, each host works out the bump itself
-        return (*words, f"{RAISE}{JUMP}:{lowest_new}", "--mark-compacted")
-    return (*words, f"{_BUMP}{max(JUMP, lowest_new - revision)}", "--mark-compacted")
+        return (*words, f"{RAISE}{MIN_REVISION_GAP}:{lowest_new}", "--mark-compacted")
+    return (*words, f"{_BUMP}{max(MIN_REVISION_GAP, lowest_new - revision)}", "--mark-compacted")
 
 
 def member_flags(name: str, peer_urls: str, initial_cluster: str, token: str) -> tuple[str, ...]:
@@ -89,7 +89,7 @@ def _revisions(state: ClusterState) -> dict[str, int]:
 
 
 def _highest_plausible(at: datetime) -> int:
-    return 2 * int(at.timestamp()) * PACE
+    return 2 * int(at.timestamp()) * REVISIONS_PER_SECOND
 
 
 def first_revision(revision: int, command: tuple[str, ...]) -> int:
@@ -102,5 +102,5 @@ def first_revision(revision: int, command: tuple[str, ...]) -> int:
 
 def can_raise(version: Version) -> bool:
     """Whether a release can raise revisions: 3.4.27, 3.5.10, and all of 3.6 and later."""
-    first_patch = {"3.4": 27, "3.5": 10}.get(version.line, 0)
+    first_patch = {"3.4": 27, "3.5": 10}.get(version.minor_version, 0)
     return version.patch >= first_patch

@@ -23,7 +23,7 @@ def trial_restore(site: DrillSite, source: FetchedBackup, *, dry_run: bool) -> D
     """
     if earlier := _earlier_drill(source, site.version):
         return earlier
-    if not site.possible:
+    if not site.has_version:
         return None
     session = site.session
     version = site.version

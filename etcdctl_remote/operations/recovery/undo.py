@@ -82,7 +82,7 @@ def undo(session: Session, consent: Consent, folder: Path) -> Plan:
         snapshot=folder / "undone.db",
         command=command,
         at=at,
-        earlier=note,
+        interrupted_run=note,
         backup=note.backup,
         pause=pause,
     )
@@ -150,7 +150,7 @@ def _prepare(
 
     After such a failure the caller falls back to renames. Unreadable data is raised instead: renames would not help.
     """
-    refuse_full(job.snapshot.parent, max(log.size for log in logs.values()))
+    refuse_full(job.snapshot.parent, max(log.database_bytes for log in logs.values()))
     session.execute(Plan(_title(job), tuple(rebuild.trials(job.installation, job.state))))
     try:
         with rebuild.cleanup_on_failure(session, job):
@@ -178,11 +178,13 @@ def old_members(
     state: ClusterState, note: RestoreNote, moved_aside: Mapping[str, MovedAside]
 ) -> ClusterState | None:
     """Return the old cluster's members with their old data; None if they are no majority, so renames are needed."""
-    id_counts = Counter(old.cluster_id for old in moved_aside.values() if old.member)
+    id_counts = Counter(old.cluster_id for old in moved_aside.values() if old.had_data)
     cluster_id = max(id_counts, key=lambda candidate: id_counts[candidate], default=0)
     if id_counts[cluster_id] < quorum(len(state.hosts)):
         return None
-    members = {name: old for name, old in moved_aside.items() if old.member and old.cluster_id == cluster_id}
+    members = {
+        name: old for name, old in moved_aside.items() if old.had_data and old.cluster_id == cluster_id
+    }
     hosts = resume.with_old_data(state, note, members).hosts
     return replace(state, hosts={name: hosts[name] for name in members})
 
@@ -201,7 +203,7 @@ def plan(job: Rebuild, old_state: ClusterState, best: Survivor) -> Plan:
         "revisions continue above all earlier ones, so clients that watch keys will reload them"
     )
     notes = (
-        f"this undoes {describe_run(job.earlier or job.note, job.at)}",
+        f"this undoes {describe_run(job.interrupted_run or job.note, job.at)}",
         LossNote(
             f"{cluster.name} is unavailable to all clients for some seconds, while it switches to the prepared data",
             restates=Risk.OUTAGE.value,
@@ -218,7 +220,7 @@ def plan(job: Rebuild, old_state: ClusterState, best: Survivor) -> Plan:
 
 
 def _switch(job: Rebuild) -> tuple[Stage, ...]:
-    note = replace(job.note, undone=job.cluster_id)
+    note = replace(job.note, undo_cluster_id=job.cluster_id)
     return (
         job.installation.write_note(note, "Record that the undo has started"),
         *rebuild.stop(job.installation, job.state),
@@ -240,7 +242,7 @@ def _fall_back_to_renames(consent: Consent, job: Rebuild, pause: Pause, why: str
             f"{outdated}; nothing was changed",
             f"fix that, then run the task again. Or {_FROM_BACKUP}",
         )
-    present_scopes = pause.read_again() or pause.today
+    present_scopes = pause.read_again() or pause.present_scopes
     harm = [f"{scope} may promote a replica" for scope in present_scopes.values() if scope.members]
     if pause.old.scopes and not present_scopes:
         restored = old_keys.newest(session, {node: (member.data,) for node, member in job.members.items()})
@@ -271,7 +273,9 @@ def _needs_change(job: Rebuild, pause: Pause) -> bool:
     """Whether the old data has Patroni's keys, other members than the inventory, or a password that may be outdated."""
     old = pause.old
     has_other_members = old.cluster.peer_urls and old.cluster.peer_urls != _peer_urls(job)
-    return bool(old.scopes or pause.today or has_other_members or rebuild.needs_login(job.cluster, old))
+    return bool(
+        old.scopes or pause.present_scopes or has_other_members or rebuild.needs_login(job.cluster, old)
+    )
 
 
 def _peer_urls(job: Rebuild) -> set[str]:

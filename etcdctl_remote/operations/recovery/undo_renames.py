@@ -183,7 +183,7 @@ def _refuse_losing_quorum(
     had_data = [
         name
         for name, host in state.hosts.items()
-        if (moved_aside[name].member if name in moved_aside else host.data is Data.MEMBER)
+        if (moved_aside[name].had_data if name in moved_aside else host.data is Data.MEMBER)
     ]
     if len(had_data) >= quorum(len(state.hosts)):
         return

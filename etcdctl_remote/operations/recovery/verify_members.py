@@ -24,7 +24,7 @@ def edited_content(content: Content | None, snapshot: Path, edited: Path) -> Con
     edited_keys = old_keys.in_file(edited)
     if not edited_keys.revision:
         return None
-    return replace(content, revision=edited_keys.revision, keys=edited_keys.count)
+    return replace(content, revision=edited_keys.revision, keys=edited_keys.key_count)
 
 
 def verify_members(

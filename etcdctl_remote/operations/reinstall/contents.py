@@ -39,7 +39,7 @@ class ListedMember:
 
 @dataclass(frozen=True)
 class MemberContents:
-    use: str = ""
+    sign_of_use: str = ""
     """Why it may have been used; empty if it never was."""
     member_id: int = 0
     members: tuple[ListedMember, ...] = ()
@@ -97,9 +97,9 @@ def _gaps(files: MemberFiles, log: MemberLog) -> Iterator[str]:
     if log.first_damaged or files.uncut_log or (files.log and not log.member_id):
         yield "its log is damaged"
     # A snapshot from a peer, or a gap after entry 0, hides entries.
-    if files.received_databases or extent.end_after(0) < max(extent.reached, files.snapshot_index):
+    if files.received_databases or extent.end_after(0) < max(extent.highest_index, files.snapshot_index):
         yield "its log does not reach back to its first entry"
-    if extent.reached and not (files.database and files.database.stat().st_size):
+    if extent.highest_index and not (files.database and files.database.stat().st_size):
         yield "it has a log, but no database"
 
 

@@ -65,8 +65,8 @@ def in_data(cluster: ClusterSpec, examined: Sequence[ExaminedEtcd]) -> Obstacles
         etcd = entry.other.etcd
         node = entry.other.node
         hosts = _hosts_of_members(cluster, entry.members, examined)
-        if entry.contents.use:
-            yield node, f"{etcd.runner} with {etcd.data}: {entry.contents.use}"
+        if entry.contents.sign_of_use:
+            yield node, f"{etcd.runner} with {etcd.data}: {entry.contents.sign_of_use}"
         elif elsewhere := [member for member, host in hosts if not host]:
             yield node, f"{etcd.runner} has members on other hosts: {join_words(elsewhere)}"
         elif entry.contents.had_leader and (unseen := _unseen_majority(hosts, examined)):

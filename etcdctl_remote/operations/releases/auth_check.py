@@ -39,13 +39,14 @@ def refuse_status_denied(session: Session, state: ClusterState, stops: Collectio
         doing="checking permissions in etcd",
     )
     if denied := {name: why for name, why in sorted(errors.items()) if why}:
-        newest_patch = versions.newest(hiding[0].line)
+        newest_patch = versions.newest(hiding[0].minor_version)
         alternative = ""
         if not advisories.hides_status(newest_patch):
             alternative = f"; or choose etcd {newest_patch}, which does not have this problem"
         raise Refused(
             f"etcd's authentication is enabled, and etcd {hiding[0]} denies `endpoint status` to users without the root "
-            f"role ({advisory_table.HIDDEN}), so the health of its members could not be checked; nothing was changed",
+            f"role ({advisory_table.HIDDEN_STATUS_BUG}), so the health of its members could not be checked; "
+            "nothing was changed",
             f"{auth.advise_users(denied, session.cluster.paths.etcdctl)}{alternative}",
             {name: f"{auth.user(name)} does not have the root role ({why})" for name, why in denied.items()},
         )

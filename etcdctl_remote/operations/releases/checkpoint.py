@@ -24,11 +24,11 @@ from .release_change import RERUN, ReleaseChange, require_newest_etcdctl
 
 def check_if_needed(release: Version, running: Collection[Version]) -> bool:
     """Whether `release` needs a checkpoint first. Raises Refused if it does while the members run two minor versions."""
-    if not advisories.has_problem(advisory_table.OLD_LOG, release):
+    if not advisories.has_problem(advisory_table.OLD_LOG_CRASH_BUG, release):
         return False
-    if any(advisories.has_problem(advisory_table.OLD_LOG, version) for version in running):
+    if any(advisories.has_problem(advisory_table.OLD_LOG_CRASH_BUG, version) for version in running):
         return False  # the checkpoint was made before that member started
-    if min(running).line != max(running).line:
+    if min(running).minor_version != max(running).minor_version:
         raise mark_unchanged(
             Refused(
                 f"etcd {release} may not be able to read the members' logs, which cannot be prepared during an upgrade",
@@ -46,14 +46,16 @@ def plan(change: ReleaseChange, state: ClusterState, running: Version) -> Plan:
     node, etcdctl = require_newest_etcdctl(cluster, state)
     title = f"start a downgrade to {previous_line}, only to make every member write a snapshot"
     begin = EnableDowngrade(node, previous_line, etcdctl, title)
-    wait = tuple(AwaitSnapshot(name, cluster.paths.data, state.furthest) for name in nodes)
+    wait = tuple(AwaitSnapshot(name, cluster.paths.data, state.commit_index) for name in nodes)
     end = CancelDowngrade(node, etcdctl, "cancel the downgrade: no member is downgraded")
     stages = (
-        Stage("Start a checkpoint", (begin,), until=agreed_on(previous_line, nodes), dials=nodes),
+        Stage("Start a checkpoint", (begin,), until=agreed_on(previous_line, nodes), probed_nodes=nodes),
         Stage("Wait for the snapshots", wait),
-        Stage("Finish the checkpoint", (end,), until=agreed_on(running.line, nodes), dials=nodes),
+        Stage(
+            "Finish the checkpoint", (end,), until=agreed_on(running.minor_version, nodes), probed_nodes=nodes
+        ),
     )
-    return Plan(f"checkpoint {cluster.name} on {running.line}", stages)
+    return Plan(f"checkpoint {cluster.name} on {running.minor_version}", stages)
 
 
 def write_snapshots(session: ConfirmedSession, checkpoint: Plan) -> None:

@@ -56,13 +56,13 @@ def downgrade(session: Session, consent: Consent, newest: Version, *, exact: boo
         resume = partial(downgrade, session, consent, newest, exact=exact)
         return put_back_stranded(session, consent, change, fallback, resume)
     running = release_change.require_running_releases(cluster, state)
-    if exact and max(running.values()).line == newest.line:  # only the patch changes
+    if exact and max(running.values()).minor_version == newest.minor_version:  # only the patch changes
         return upgrade(session, consent, UpgradeRequest(newest, older_patch=True))
     former = {"inventory": cluster.version} if is_installed(cluster.version, state) else {}
     target = newest if exact else upgrade_path.downgrade_patch(former | running, newest)
     if not upgrade_path.check_downgrade(running, newest):
         # A run may have been killed after the last restart, before it wrote the inventory.
-        if cluster.version.line != target.line and not consent.dry_run:
+        if cluster.version.minor_version != target.minor_version and not consent.dry_run:
             record_version(session, target)
         return Plan(f"downgrade {cluster.name}")
     refuse_unfit_inventory(cluster.source, (target,))
@@ -74,7 +74,7 @@ def downgrade(session: Session, consent: Consent, newest: Version, *, exact: boo
     )
     preparation = _preparation(change, target, state)
     whole_plan = plan(change, preparation, state)
-    change = replace(change, agreed=risks(whole_plan))
+    change = replace(change, accepted_risks=risks(whole_plan))
 
     def downgrade_members(session: ConfirmedSession) -> None:
         with add_versions_to_errors(session, cluster, state):
@@ -102,7 +102,9 @@ def plan(change: ReleaseChange, preparation: Plan, state: ClusterState) -> Plan:
         (*preparation.stages, *restarts.stages),
         (
             undo_note,
-            LossNote(f"etcd {target.line} cannot restore backups of {highest.line}: run `backup` afterwards"),
+            LossNote(
+                f"etcd {target.minor_version} cannot restore backups of {highest.minor_version}: run `backup` afterwards"
+            ),
             *advisories.known_issues(target),
             *preparation.notes,
         ),
@@ -118,17 +120,20 @@ def _preparation(change: ReleaseChange, target: Version, state: ClusterState) ->
     preparation = release_change.plan_preparation(change, state, datetime.now(UTC))
     running = release_change.require_running_releases(change.cluster, state)
     # `no_downgrade` is a gate: it returns None if no downgrade is in progress.
-    if min(running.values()).line == target.line and version_conditions.no_downgrade(state) is None:
+    if (
+        min(running.values()).minor_version == target.minor_version
+        and version_conditions.no_downgrade(state) is None
+    ):
         return preparation
-    newer = [name for name, version in running.items() if version.line != target.line]
+    newer = [name for name, version in running.items() if version.minor_version != target.minor_version]
     node, etcdctl = release_change.require_newest_etcdctl(change.cluster, state)
     convert = Stage(
-        f"Convert the data to the format of {target.line}",
-        (EnableDowngrade(node, target.line, etcdctl),),
+        f"Convert the data to the format of {target.minor_version}",
+        (EnableDowngrade(node, target.minor_version, etcdctl),),
         until=conditions.all_gates(
-            version_conditions.agreed_on(target.line, change.nodes),
-            version_conditions.stored_as(target.line, newer),
+            version_conditions.agreed_on(target.minor_version, change.nodes),
+            version_conditions.stored_as(target.minor_version, newer),
         ),
-        dials=change.nodes,
+        probed_nodes=change.nodes,
     )
     return replace(preparation, stages=(*preparation.stages, convert))

@@ -42,7 +42,7 @@ def plan(change: ReleaseChange, usage: V2Usage, state: ClusterState, running: Ve
     stages = [*restarts(enabled=usage.enabled), *_snapshot_stages(change, state)]
     stages += (*restarts(enabled=True), _removal_stage(usage, keys=()))
     stages += (*restarts(enabled=False), *_snapshot_stages(change, state), _check_stage(change, running))
-    danger = Coded("v2-keys", f"all keys of the v2 API are removed; only {usage.into} will have them")
+    danger = Coded("v2-keys", f"all keys of the v2 API are removed; only {usage.keys_file} will have them")
     notes = [
         *usage.notes,
         f"members run with `snapshot-count: {SNAPSHOT_COUNT}` until they have 3.6, and the inventory loses `enable-v2`",
@@ -87,7 +87,7 @@ def _remove_keys_and_turn_off(
         if usage.enabled:
             refuse_written(usage.keys, usage.api.listed())
         session.execute(Plan("remove the v2 keys", (_removal_stage(usage, keys),)))
-        session.ui.tell(f"{usage.into} has the removed keys: {format_keys(keys)}")
+        session.ui.tell(f"{usage.keys_file} has the removed keys: {format_keys(keys)}")
     record_v2_off(session)
     if remaining_keys := restart_and_read_keys(change.nodes, enabled=False):
         raise Refused(
@@ -100,12 +100,12 @@ def _remove_keys_and_turn_off(
 def _with_v2(change: ReleaseChange, *, enabled: bool) -> ReleaseChange:
     """Return the change with the temporary settings. It never pauses, so that the low `snapshot-count` does not stay."""
     temporary = {"enable-v2": "true" if enabled else "false", "snapshot-count": str(SNAPSHOT_COUNT)}
-    return replace(change, temporary=temporary, pause=False)
+    return replace(change, temporary_settings=temporary, pause=False)
 
 
 def _snapshot_stages(change: ReleaseChange, state: ClusterState) -> tuple[Stage, ...]:
     node, etcdctl = membership.choose_voter(state)
-    wait = tuple(AwaitSnapshot(name, change.cluster.paths.data, state.furthest) for name in change.nodes)
+    wait = tuple(AwaitSnapshot(name, change.cluster.paths.data, state.commit_index) for name in change.nodes)
     return (
         Stage("Make the members write a snapshot", (AddEntries(node, SNAPSHOT_COUNT + 1, etcdctl),)),
         Stage("Wait for the snapshots", wait),
@@ -113,7 +113,7 @@ def _snapshot_stages(change: ReleaseChange, state: ClusterState) -> tuple[Stage,
 
 
 def _removal_stage(usage: V2Usage, keys: tuple[V2Key, ...]) -> Stage:
-    return Stage("Remove the v2 keys", (RemoveV2Keys(usage.api.node, usage.into, usage.api, keys),))
+    return Stage("Remove the v2 keys", (RemoveV2Keys(usage.api.node, usage.keys_file, usage.api, keys),))
 
 
 def _check_stage(change: ReleaseChange, running: Version) -> Stage:

@@ -21,7 +21,7 @@ from ...desired.layout import Layout
 from ...engine.confirmation import confirm_and_execute
 from ...engine.rollout.checks.data_unchanged import data_unchanged
 from ...engine.rollout.checks.safety import refuse_unreachable
-from ...engine.rollout.desired_state import stale, without_bootstrap_flags
+from ...engine.rollout.desired_state import runs_outdated, without_bootstrap_flags
 from ...engine.rollout.restart_member import restart_stages
 from ...engine.rollout.stability import observe_stable
 from ...engine.rollout.trials.peer_links import refuse_partitioned
@@ -91,8 +91,8 @@ def find_stranded(
     way_back = _find_failing_member(change, state, target)
     if way_back is None or not replaceable(change.cluster, state):
         return way_back
-    minor_versions = {version.line for version in installed_versions(change.cluster, state).values()}
-    was_last_on_old = way_back.old.line not in minor_versions
+    minor_versions = {version.minor_version for version in installed_versions(change.cluster, state).values()}
+    was_last_on_old = way_back.old.minor_version not in minor_versions
     if not (was_last_on_old or _is_half_written(state, way_back)):
         return None
     return None if _why_too_late(_observe(session, change, way_back), way_back) else way_back
@@ -138,7 +138,7 @@ def put_back_stranded(
     note = f"{node} does not start with etcd {way_back.new} and will be rolled back"
     rollback = plan(change, way_back, state)
     rollback = replace(rollback, notes=(note if is_half_written else f"{note}. Afterwards, {RERUN}",))
-    change = replace(change, agreed=risks(rollback))
+    change = replace(change, accepted_risks=risks(rollback))
     problem = Failed(f"`logs --node {node}` shows why")
 
     def roll_back(confirmed: ConfirmedSession) -> None:
@@ -173,7 +173,7 @@ def _start_old(
     old = way_back.old
     session.ui.tell(f"{node} did not come back with etcd {new}; rolling it back to {old}")
     try:
-        session.take_back(limit_risks(plan(change, way_back, state), change.agreed))
+        session.take_back(limit_risks(plan(change, way_back, state), change.accepted_risks))
     except Interrupted:
         raise
     except Problem as rollback_problem:
@@ -235,7 +235,7 @@ def _advice(change: ReleaseChange, state: ClusterState, node: str) -> str:
 def _was_started(host: HostState, new: Version, spec: HostSpec) -> bool:
     """Whether a start with the new version was tried on this host: that version runs, or no process is left."""
     ended = host.unit.program is None or host.unit.digest is None
-    return ended or f"/v{new}/" in (host.unit.program or "") or not stale(spec, host.unit)
+    return ended or f"/v{new}/" in (host.unit.program or "") or not runs_outdated(spec, host.unit)
 
 
 def _why_too_late(state: ClusterState, way_back: Fallback) -> str:
@@ -245,12 +245,12 @@ def _why_too_late(state: ClusterState, way_back: Fallback) -> str:
         for name in state.hosts
         if name != way_back.node
     ]
-    if way_back.old.line == way_back.new.line or not cluster_versions:
+    if way_back.old.minor_version == way_back.new.minor_version or not cluster_versions:
         return ""
     if not any(cluster_versions):
         return "the other members do not report the cluster version"
     highest = max(Version.parse(version) for version in cluster_versions if version)
-    raised = highest.line != way_back.old.line and highest > way_back.old
+    raised = highest.minor_version != way_back.old.minor_version and highest > way_back.old
     return f"the cluster version is already {highest}" if raised else ""
 
 

@@ -48,11 +48,11 @@ class ReleaseChange:
     """The releases that all members run one after the other, the target last."""
     archives: Mapping[tuple[str, Version], Source] = field(default_factory=dict)
     """The archives that some host lacks, by architecture and release."""
-    agreed: tuple[Risk, ...] = ()
+    accepted_risks: tuple[Risk, ...] = ()
     """The risks that the operator saw in the plan and accepted."""
     pause: bool = False
     """Whether the run ends after one restart."""
-    temporary: Mapping[str, str] = field(default_factory=dict)
+    temporary_settings: Mapping[str, str] = field(default_factory=dict)
     """Settings that take the place of the inventory's."""
 
     @property
@@ -62,7 +62,9 @@ class ReleaseChange:
     def desired(self, version: Version) -> DesiredState:
         archives = {arch: archive for (arch, release), archive in self.archives.items() if release == version}
         cluster = settings.at_release(self.cluster, version)
-        nodes = tuple(replace(node, settings={**node.settings, **self.temporary}) for node in cluster.nodes)
+        nodes = tuple(
+            replace(node, settings={**node.settings, **self.temporary_settings}) for node in cluster.nodes
+        )
         return DesiredState(replace(cluster, nodes=nodes), self.generation, archives)
 
     def spec(self, version: Version, state: ClusterState, node: str) -> HostSpec:
@@ -77,11 +79,11 @@ def require_current_certificates(session: Session) -> Generation:
     The advice is `rotate-certs`, because `deploy` refuses while the members' versions differ.
     """
     generation = session.certs.prepare()
-    if generation.issued or generation.pending:
+    if generation.unsaved_changes or generation.pending_requests:
         raise Refused(
             f"{session.cluster.name} needs new certificates first; nothing was changed",
             "run `rotate-certs`, then run the task again",
-            dict.fromkeys(generation.news, "needs new certificates"),
+            dict.fromkeys(generation.change_lines, "needs new certificates"),
         )
     return generation
 
@@ -205,20 +207,20 @@ def _installs(change: ReleaseChange, state: ClusterState) -> Iterator[Step]:
 
 def v2_checks(change: ReleaseChange, running: Mapping[str, Version]) -> Iterator[Step]:
     """Look for v2 data in members that are upgraded to 3.6."""
-    if not any(release.line == "3.6" for release in change.releases):
+    if not any(release.minor_version == "3.6" for release in change.releases):
         return
     cluster = change.cluster
-    release_3_5 = next((release for release in change.releases if release.line == "3.5"), None)
+    release_3_5 = next((release for release in change.releases if release.minor_version == "3.5"), None)
     for name, version in running.items():
-        if version.line in ("3.4", "3.5"):
+        if version.minor_version in ("3.4", "3.5"):
             etcdutl = f"{Layout.release(release_3_5 or version)}/etcdutl"
-            wal = cluster.paths.log if cluster.paths.wal else ""
+            wal = cluster.paths.wal_dir if cluster.paths.wal else ""
             yield CheckV2Store(name, cluster.user, etcdutl, cluster.paths.data, wal)
 
 
 def plan_snapshot(cluster: ClusterSpec, state: ClusterState, now: datetime) -> SaveSnapshot:
     """Save a snapshot through the leader, or else the member that has applied most; Refused if none can."""
-    for node in sorted(state.hosts, key=lambda name: (name != state.leader, state.apart(name))):
+    for node in sorted(state.hosts, key=lambda name: (name != state.leader, state.entries_apart(name))):
         host = state.hosts[node]
         if host.installed and host.endpoint and host.health.serves_reads:
             version = installed_versions(cluster, state)[node]

@@ -73,7 +73,7 @@ def observe_serving(session: Session, change: ReleaseChange, version: Version) -
 def await_cluster_version(session: Session, change: ReleaseChange, version: Version) -> None:
     """Wait until the cluster version matches this version, and no downgrade is in progress."""
     gate = conditions.all_gates(
-        version_conditions.agreed_on(version.line, change.nodes), version_conditions.no_downgrade
+        version_conditions.agreed_on(version.minor_version, change.nodes), version_conditions.no_downgrade
     )
     state = look_again(lambda: session.observe(dials=change.nodes), gate, session.ui.tell, AGREEMENT)
     if reason := gate(state):
@@ -92,7 +92,7 @@ def verify(session: Session, change: ReleaseChange, version: Version) -> None:
 
 def _next_restart(change: ReleaseChange, version: Version, state: ClusterState) -> Plan:
     """Plan up to the end of the next restart, with no risks but those that were agreed to."""
-    plan = limit_risks(plan_rolling(change.desired(version), state), change.agreed)
+    plan = limit_risks(plan_rolling(change.desired(version), state), change.accepted_risks)
     stages: list[Stage] = []
     for stage in plan.stages:
         stages.append(stage)

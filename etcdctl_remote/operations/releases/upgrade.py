@@ -26,7 +26,7 @@ from ...desired.inventory.model import Version
 from ...engine.confirmation import confirm_and_execute
 from ...engine.rollout import apply, membership
 from ...engine.rollout.apply import acquire_all_archives
-from ...engine.rollout.desired_state import as_deployed, stale
+from ...engine.rollout.desired_state import as_deployed, runs_outdated
 from ...engine.rollout.rolling import plan_rolling
 from ...engine.rollout.switch_certificates import refuse_lost_revocations
 from ...engine.session.consent import Consent
@@ -90,7 +90,7 @@ def upgrade(session: Session, consent: Consent, request: UpgradeRequest) -> Plan
     whole_plan = plan(change, preparation, state, usage)
     if whole_plan:
         whole_plan = whole_plan.then(check_clients(session, target))
-    change = replace(change, agreed=risks(whole_plan))
+    change = replace(change, accepted_risks=risks(whole_plan))
     finished = True
 
     def upgrade_members(session: ConfirmedSession) -> None:
@@ -120,12 +120,12 @@ def _has_former_unit(change: ReleaseChange, state: ClusterState, target: Version
 def _find_v2_usage(session: Session, change: ReleaseChange, state: ClusterState) -> V2Usage | None:
     """Look for the v2 API, if this upgrade starts the first member with 3.6."""
     running = set(release_change.require_running_releases(change.cluster, state).values())
-    if max(running).minor >= 6 or not any(release.line == "3.6" for release in change.releases):
+    if max(running).minor >= 6 or not any(release.minor_version == "3.6" for release in change.releases):
         return None
     file_name = f"{datetime.now(UTC):{release_change.STAMP}}{v2_usage.SUFFIX}"
     into = release_change.snapshot_folder(change.cluster) / file_name
     usage = v2_usage.find_usage(session, state, into)
-    if usage and len(running) > 1 and change.releases[0].line == "3.6":
+    if usage and len(running) > 1 and change.releases[0].minor_version == "3.6":
         raise Refused(
             "to leave the v2 API, all members must run the same version; nothing was changed",
             f"run `upgrade --to {max(running)}` first",
@@ -194,8 +194,8 @@ def _preparation(change: ReleaseChange, state: ClusterState, usage: V2Usage | No
     cancel = Stage(
         "Cancel the downgrade in progress",
         (CancelDowngrade(*release_change.require_newest_etcdctl(change.cluster, state)),),
-        until=version_conditions.agreed_on(lowest.line, change.nodes),
-        dials=change.nodes,
+        until=version_conditions.agreed_on(lowest.minor_version, change.nodes),
+        probed_nodes=change.nodes,
     )
     return replace(preparation, stages=(*preparation.stages, cancel))
 
@@ -207,14 +207,14 @@ def _notes(change: ReleaseChange, state: ClusterState) -> Iterator[str]:
     for release, why in upgrade_path.intermediates(running, change.releases).items():
         yield f"intermediate version {release}, because {why}"
     if not versions.is_listed(target):
-        newest_known = versions.newest(target.line)
+        newest_known = versions.newest(target.minor_version)
         yield f"etcd {target} is newer than etcdctl-remote knows ({newest_known}), so its known issues cannot be listed"
     yield from filter(None, (advisories.why_avoid(target), *advisories.known_issues(target)))
     yield "the leader restarts last; the order changes if another member becomes the leader"
     edited = [
         name
         for name, version in running.items()
-        if stale(change.spec(version, state, name), state.hosts[name].unit)
+        if runs_outdated(change.spec(version, state, name), state.hosts[name].unit)
     ]
     if edited and not leaving_v2(change.cluster, state):
         yield f"these restarts also apply the inventory changes made since the last `deploy` ({', '.join(edited)})"
@@ -226,7 +226,7 @@ def _prepare_minor_version(
     """Do what the minor version of `release` needs before a member starts with it."""
     state = observe_serving(session, change, release)
     running = release_change.require_running_releases(change.cluster, state).values()
-    if len({version.line for version in running}) == 1:
+    if len({version.minor_version for version in running}) == 1:
         # A killed run may not have waited for the cluster version to rise. Until it has risen, etcd refuses the next minor
         # version and any downgrade.
         await_cluster_version(session, change, max(running))
@@ -240,7 +240,7 @@ def _prepare_minor_version(
 
 
 def _enters_3_6(release: Version, running: Collection[Version]) -> bool:
-    return release.line == "3.6" and any(version.line == "3.5" for version in running)
+    return release.minor_version == "3.6" and any(version.minor_version == "3.5" for version in running)
 
 
 def _rewrite_members(state: ClusterState) -> Plan:

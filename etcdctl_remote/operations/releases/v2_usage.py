@@ -38,7 +38,7 @@ class V2Usage:
     """The cluster's use of the v2 API, as it was seen before the upgrade was planned."""
 
     api: V2Api
-    into: Path
+    keys_file: Path
     """The file in which the removed keys are saved."""
     enabled: bool
     keys: tuple[V2Key, ...]
@@ -57,7 +57,7 @@ class V2Usage:
             yield "the v2 API is off, so no client writes through it, but the members' files still have its data"
         if self.keys:
             yield f"keys of the v2 API{'' if self.enabled else ', as of the last raft snapshot'}: {format_keys(self.keys)}"
-        if earlier := sorted(path.name for path in self.into.parent.glob(f"*{SUFFIX}")):
+        if earlier := sorted(path.name for path in self.keys_file.parent.glob(f"*{SUFFIX}")):
             yield f"keys that an earlier run removed are only in {', '.join(earlier)}: keep that too"
         if expiring := [key for key in self.keys if key.expires and self.enabled]:
             yield f"these keys have a time to live, so a client may still renew them: {format_keys(expiring)}"
@@ -74,14 +74,14 @@ def find_usage(session: Session, state: ClusterState, into: Path) -> V2Usage | N
     files = read_v2_files(session, state.hosts)
     keys = {key.key: key for member in files for key in member.keys}
     on_in_inventory = any(node.settings.get("enable-v2") == "true" for node in session.cluster.nodes)
-    if keys or on_in_inventory or any(member.logged or member.accounts for member in files):
+    if keys or on_in_inventory or any(member.has_logged_requests or member.accounts for member in files):
         return V2Usage(api, into, enabled=False, keys=tuple(keys.values()))
     return None
 
 
 def read_v2_files(session: Session, nodes: Iterable[str]) -> list[V2Files]:
     paths = session.cluster.paths
-    read = partial(read_files, data=paths.data, log=paths.log)
+    read = partial(read_files, data=paths.data, log=paths.wal_dir)
     return list(session.fleet.each(read, tuple(nodes), doing="look for v2 data").values())
 
 

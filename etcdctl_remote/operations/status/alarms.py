@@ -13,7 +13,7 @@ from ...observed.rows import rows
 @dataclass(frozen=True)
 class Alarms:
     cluster: str
-    standing: tuple[Alarm, ...]
+    active: tuple[Alarm, ...]
     known: bool
     """Whether any member answers: without one nothing is known."""
 

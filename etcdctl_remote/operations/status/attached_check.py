@@ -29,7 +29,7 @@ def check_attached(session: Session) -> tuple[Finding, ...]:
 
 def _finding(test: Connectivity, cause: ConnectionCause) -> Finding:
     """Grade a cause. A fault of the client port may be intended, so it only warns, unless the member lets no client in."""
-    is_fatal = cause.basis.is_decisive and (cause.side is Port.PEER or cause.shuts_out)
+    is_fatal = cause.basis.is_decisive and (cause.side is Port.PEER or cause.blocks_clients)
     grade = Grade.FAIL if is_fatal else Grade.WARN
     return _port_finding(cause.node, cause.side, grade, test.by_node([cause])[cause.node])
 

@@ -18,7 +18,7 @@ from .during_restore import AUTH_OFF
 @dataclass(frozen=True)
 class AuthFindings:
     faults: Sequence[Coded] = ()
-    unasked: bool = False
+    lacks_certificates: bool = False
     """Whether no member could be asked, because this folder lacks the current certificates."""
 
 
@@ -28,7 +28,7 @@ def ask_about_auth(session: Session) -> AuthFindings:
     lacks_store = has_store(cluster) and session.certs.readable() is None
     is_on = ask_first_member(session, auth_is_on) if cluster.auth or lacks_store else None
     if is_on is None:
-        return AuthFindings(unasked=lacks_store)
+        return AuthFindings(lacks_certificates=lacks_store)
     if cluster.auth and not is_on:
         return AuthFindings([Coded("auth-off", f"{AUTH_OFF}: run `deploy`")])
     return AuthFindings(password_changes(session))

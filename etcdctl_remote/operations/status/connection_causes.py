@@ -24,7 +24,7 @@ from .connection_report import ConnectionFaults, PriorFindings
 
 
 def find_connection_causes(session: Session, state: ClusterState, prior: PriorFindings) -> ConnectionFaults:
-    advised_elsewhere = {*prior.nodes, *nodes_with_own_cause(session.cluster, state)}
+    advised_elsewhere = {*prior.explained_nodes, *nodes_with_own_cause(session.cluster, state)}
     test = follow_connections(session, state, advised_elsewhere, revision_fell=prior.revision_fell)
     lost_data = {
         node for node in state.hosts if _may_have_lost_data(session.cluster, test.evidence, test.causes, node)
@@ -47,8 +47,8 @@ def find_connection_causes(session: Session, state: ClusterState, prior: PriorFi
             *test.findings(warnings, Layer.WARNING),
         ),
         explained=frozenset(explained_victims - advised_elsewhere - lost_data),
-        unusable=tuple(cause.node for cause in causes if cause.shuts_out),
-        files=frozenset((cause.node, cause.topic) for cause in unreported),
+        unusable=tuple(cause.node for cause in causes if cause.blocks_clients),
+        blamed_topics=frozenset((cause.node, cause.topic) for cause in unreported),
         links=_links(test),
     )
 
@@ -67,7 +67,7 @@ def _is_reported(cause: ConnectionCause, prior: PriorFindings) -> bool:
 
 
 def _is_urgent(cause: ConnectionCause, state: ClusterState, victims: set[str]) -> bool:
-    does_harm = cause.side is Port.PEER or cause.shuts_out or cause.victims & victims
+    does_harm = cause.side is Port.PEER or cause.blocks_clients or cause.victims & victims
     if not does_harm:
         return False
     host = state.hosts.get(cause.node)
@@ -86,7 +86,7 @@ def _may_have_lost_data(
     has_data_dir_cause = any((cause.node, cause.topic) == (node, DATA_DIR) for cause in causes)
     if member is None or member.has_data or has_data_dir_cause:
         return False
-    entry = member.entry_in(evidence.stored)
+    entry = member.entry_in(evidence.usual_member_list)
     return entry.started if entry else cluster.cluster_id is not None
 
 
@@ -126,7 +126,9 @@ def _outcome_for_etcd(test: Connectivity, attempt: Attempt) -> Reach:
     """
     path = attempt.path
     ends = (path.source, path.target)
-    if not any(cause.tls and cause.side is Port.PEER and cause.node in ends for cause in test.causes):
+    if not any(
+        cause.about_certificates and cause.side is Port.PEER and cause.node in ends for cause in test.causes
+    ):
         return attempt.outcome
     source = test.evidence.members[path.source]
     now = datetime.fromtimestamp(source.observed.clock, UTC)

@@ -34,7 +34,9 @@ def connection_faults(
     if has_store(session.cluster):  # a managed cluster; the rest is for attached ones
         wrong = dict(uncertified_addresses(session.cluster, state, on_disk)) if survey.generation else {}
         wrong |= certificate_causes(survey)
-        tested = _test_if_in_doubt(session, state, replace(prior, nodes={*prior.nodes, *wrong}))
+        tested = _test_if_in_doubt(
+            session, state, replace(prior, explained_nodes={*prior.explained_nodes, *wrong})
+        )
         findings = (
             StatusFinding(
                 line, Layer.CONNECTION, Basis.CERTAIN, tuple(name for name in wrong if wrong[name] == line)
@@ -44,14 +46,14 @@ def connection_faults(
         return replace(tested, findings=(*findings, *tested.findings), wrong_certificates=tuple(wrong))
     former = address_faults(session, state, on_disk)
     tested = _test_if_in_doubt(session, state, replace(prior, readdressed={fault.node for fault in former}))
-    blamed = {node for node, _ in tested.files}
+    blamed = {node for node, _ in tested.blamed_topics}
     former = [
         fault for fault in former if not (fault.node in blamed and fault.advice.code == "wrong-certificate")
     ]
     of_addresses = [
         StatusFinding(fault.advice, Layer.CONNECTION, Basis.CERTAIN, (fault.node,)) for fault in former
     ]
-    of_certificates = seen_findings(Layer.CONNECTION, attached.advice(survey, tested.files))
+    of_certificates = seen_findings(Layer.CONNECTION, attached.advice(survey, tested.blamed_topics))
     return replace(
         tested,
         findings=(*of_addresses, *of_certificates, *tested.findings),

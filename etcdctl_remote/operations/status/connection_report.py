@@ -21,7 +21,7 @@ class ConnectionFaults:
     """The nodes whose certificates are not those of our store."""
     unusable: tuple[str, ...] = ()
     """The nodes that clients cannot use, even if their members answer our own requests."""
-    files: frozenset[tuple[str, str]] = frozenset()
+    blamed_topics: frozenset[tuple[str, str]] = frozenset()
     """The nodes and topics, such as the path of a file, that the test has blamed."""
     links: Mapping[tuple[str, str], str] = field(default_factory=dict)
     """The outcome of a connection between peers, by source and target node; empty if all get through."""
@@ -32,7 +32,7 @@ class PriorFindings:
     """What `status` has found before the connection test."""
 
     working_urls: WorkingUrls
-    nodes: Collection[str] = ()
+    explained_nodes: Collection[str] = ()
     """The nodes with a known cause, or in the middle of a change."""
     expired: Collection[str] = ()
     """The nodes for which `status` already advises renewing a certificate."""

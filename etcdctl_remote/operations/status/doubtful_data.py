@@ -16,7 +16,7 @@ from ..backups.copy_survey import rank_if_in_doubt
 from ..backups.newer_advice import DataChoice, describe_given_up, describe_newer
 from ..backups.newer_data import newer_members
 from ..backups.newer_records import NewerMembers, undecided_nodes
-from ..deploy.empty_members import advise_empty, describe_empty, empty_beside_restored
+from ..deploy.empty_members import advise_empty, describe_empty, find_empty_beside_restored
 
 
 def judge_data(session: Session, state: ClusterState, *, revision_fell: bool) -> DataDoubt:
@@ -37,7 +37,7 @@ def _replacements(
         if name in state.hosts and record.decision is DataDecision.GIVEN_UP:
             yield name, _with_fix(describe_given_up(name), advise_replacement(cluster, state, name))
     others = [name for name, host in state.hosts.items() if name not in records and not _has_lost_data(host)]
-    for name in empty_beside_restored(session, state, others):
+    for name in find_empty_beside_restored(session, state, others):
         yield name, _with_fix(describe_empty(name), advise_empty(cluster, state, name))
 
 

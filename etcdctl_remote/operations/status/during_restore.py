@@ -53,4 +53,4 @@ def _host_faults(cluster: ClusterSpec, state: ClusterState) -> Iterator[Coded]:
             yield Coded("disk-unmounted", f"{name}: {fix}")
         elif in_the_way := obstacles(host):
             advice = Coded("needs-repair", f"{name} would not start: {in_the_way[0]}")
-            yield _postpone(advice) if in_the_way[0].by_deploy else advice
+            yield _postpone(advice) if in_the_way[0].fixed_by_deploy else advice

@@ -148,7 +148,7 @@ def _ask(session: Session, host: Host) -> HealthAnswer:
 def _ask_directly(session: Session, host: Host) -> HealthAnswer:
     """Run a read and get the member's status through etcd's API, on a host without our etcdctl."""
     running = session.observer.running(host.name)
-    address = running.node(host.name).bind
+    address = running.node(host.name).bind_address
     port = running.ports.client
     connections = session.contact.connections or answers.MemberConnections(session.observer.tls_context)
     endpoint = session.cluster.client_url(session.cluster.node(host.name))
@@ -184,7 +184,7 @@ def _parse_health(session: Session, node: NodeSpec, answer: str, stderr: str) ->
         return EndpointHealth(node.name, endpoint, healthy=False, error=why)
     if not healthy and error in etcdctl.VAGUE:
         error = etcdctl.error_line(f"{stderr}\n{error}")
-    if asked_url not in ("", session.cluster.endpoint(node.bind)):
+    if asked_url not in ("", session.cluster.endpoint(node.bind_address)):
         endpoint = asked_url
     return EndpointHealth(
         node.name, endpoint, healthy, took, error and Coded("unhealthy", error), asked_at=asked_url

@@ -89,9 +89,9 @@ def _with_client_faults(
 
     test = follow_connections(session, state, explained, [Port.CLIENT])
     corrected = dict(answers)
-    for cause in (cause for cause in test.causes if cause.shuts_out and cause.node in answers):
+    for cause in (cause for cause in test.causes if cause.blocks_clients and cause.node in answers):
         read, status = corrected[cause.node]
         corrected[cause.node] = replace(read, healthy=False, error=test.advice([cause])[0]), status
-    for warning in test.advice([cause for cause in test.causes if not cause.shuts_out]):
+    for warning in test.advice([cause for cause in test.causes if not cause.blocks_clients]):
         session.ui.warn(warning)
     return corrected

@@ -28,7 +28,7 @@ class GateAnswer:
     verdict: Verdict
 
     @property
-    def free(self) -> bool:
+    def yes_is_enough(self) -> bool:
         """Whether a plain yes is enough: no refusal, and no risk that requires the cluster's name."""
         return not self.verdict.refusals and not self.verdict.severe
 

@@ -25,7 +25,9 @@ def write(cluster: ClusterSpec, folder: Path) -> MonitoringFiles:
     """Write the monitoring files. Only files that were written for this cluster before are replaced."""
     plain = cluster.tls.plain_clients
     endpoints = {
-        node.name: url(node.advertise or node.dns_name or node.bind, cluster.ports.client, plain=plain)
+        node.name: url(
+            node.advertise or node.dns_name or node.bind_address, cluster.ports.client, plain=plain
+        )
         for node in cluster.nodes
     }
     texts = files(cluster, endpoints, CERTIFICATE)

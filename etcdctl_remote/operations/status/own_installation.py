@@ -60,7 +60,7 @@ def _folder_advice(session: Session) -> Iterator[Coded]:
 
 
 def _schedule_advice(session: Session, state: ClusterState) -> Iterator[Coded]:
-    if any(host.scheduled for host in state.hosts.values()):
+    if any(host.has_backup_timer for host in state.hosts.values()):
         from .schedule import schedule_faults  # noqa: PLC0415 (slow to load)
 
         yield from schedule_faults(session, state)

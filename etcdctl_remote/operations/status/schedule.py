@@ -21,7 +21,7 @@ def schedule_faults(session: Session, state: ClusterState) -> Iterator[Coded]:
     serving = [
         on_nodes[name] for name, host in state.hosts.items() if name in on_nodes and host.health.serves_reads
     ]
-    if idle := [node.node for node in serving if not (node.schedule and node.waits)]:
+    if idle := [node.node for node in serving if not (node.schedule and node.timer_is_on)]:
         message = f"the backup schedule does not run on {', '.join(idle)}"
         yield Coded("schedule-incomplete", f"{message}: run `backup.schedule`")
     failed = [node for node in serving if node.failed]

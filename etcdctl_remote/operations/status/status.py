@@ -122,7 +122,7 @@ def _gather_facts(session: Session) -> _StatusFacts:
     paths = dict.fromkeys(session.fleet.hosts, trace_paths(cluster))
     generation = session.certs.readable()
     # `access.ignored` means that the store is outdated, or that the cluster is attached.
-    dials = tuple(session.fleet.hosts) if generation or session.access.ignored else ()
+    dials = tuple(session.fleet.hosts) if generation or session.access.ignores_store else ()
     reading_certificates = start_in_background(session.observer.certificates)
     reading_pause = start_in_background(has_our_pause, session)
     asking_auth = start_in_background(ask_about_auth, session)
@@ -145,7 +145,7 @@ def _gather_facts(session: Session) -> _StatusFacts:
     unfinished = _list_unfinished(session, state, paused=state.has_quorum and reading_pause.result())
     prior = PriorFindings(
         trying_urls.result(),
-        nodes=pending_change.advice(cluster, state),
+        explained_nodes=pending_change.advice(cluster, state),
         expired=[name for name, days in cert_days.items() if (days or 0) < 0],
         revision_fell=bool(fall),
         restoring=_is_restoring(unfinished),
@@ -204,9 +204,11 @@ def _about_members(
         findings = with_own_advice(session, facts.generation, state, findings)
     if member_changes:
         findings = [finding for finding in findings if finding.advice.code not in MENDED_BY_MEMBER_CHANGE]
-    if facts.auth.unasked:
+    if facts.auth.lacks_certificates:
         findings += seen_findings(Layer.WARNING, not_checked(cluster, restoring=restoring))
-    if facts.network.files or any(finding.layer is Layer.CONNECTION for finding in facts.network.findings):
+    if facts.network.blamed_topics or any(
+        finding.layer is Layer.CONNECTION for finding in facts.network.findings
+    ):
         return findings  # a member's own certificate may be the rejected one
     return [*findings, *seen_findings(Layer.WARNING, rejected_clients(session, state, facts.logs))]
 
@@ -248,7 +250,7 @@ def _with_open_changes(
 
 def _about_data(cluster: ClusterSpec, facts: _StatusFacts) -> Iterator[StatusFinding]:
     doubt = facts.doubt
-    yield from seen_findings(Layer.DATA, doubt.choice, *doubt.ahead)
+    yield from seen_findings(Layer.DATA, doubt.choice_advice, *doubt.ahead)
     if facts.fall:
         rebuild = advise_rebuild(doubt.copies or CopyRanking())
         yield from seen_findings(Layer.DATA, [facts.fall.advice(cluster.name, rebuild)])
@@ -333,5 +335,5 @@ def days_left(on_node: NodeCertificates, tls: TlsSpec) -> int | None:
     }
     pems = [file.pem for name, file in on_node.files.items() if name in used_files]
     expiries = [leaf.not_after for pem in pems for leaf in parse_bundle(pem)[:1]]
-    expiries += [file.leaf.not_after for file in on_node.owners if file.leaf and file.is_used]
+    expiries += [file.leaf.not_after for file in on_node.attached_files if file.leaf and file.is_used]
     return (min(expiries) - datetime.now(UTC)).days if expiries else None

@@ -26,7 +26,7 @@ class NodeVersion:
     runs: Version | None
     """None: nothing runs or is installed, or the host is unreachable."""
     error: str = ""
-    odd: str = ""
+    unreleased: str = ""
     """The running version if it is not of the form X.Y.Z, such as a release candidate."""
     offer: Offer | None = None
     """What its package mirror has, if etcd comes from the distribution."""
@@ -61,10 +61,10 @@ def look_up_versions(session: Session) -> Versions:
     state = observe_stable(session, {node.name: (link,) for node in cluster.nodes}, within=SHORT_SETTLE)
     if not state.hosts:
         refuse_unreachable(state)
-    offers = _offers(session, state) if cluster.release.distribution else {}
+    offers = _offers(session, state) if cluster.release.from_distribution else {}
     nodes = _node_versions(cluster, state, offers)
     running = {node.name: node.runs for node in nodes if node.runs}
-    unreleased = {node.name: node.odd for node in nodes if node.odd}
+    unreleased = {node.name: node.unreleased for node in nodes if node.unreleased}
     concerned = running or dict.fromkeys(state.hosts.keys() - unreleased.keys(), cluster.version)
     newest = tuple(versions.newest(line) for line in versions.minor_versions())
     hits = advisories.find_hits(concerned)
@@ -102,7 +102,7 @@ def _node_versions(cluster: ClusterSpec, state: ClusterState, offers: dict[str, 
             continue
         runs = version_of(link, host)
         odd_release = "" if runs else (release_of(link, host) or "")
-        nodes.append(NodeVersion(node.name, runs, odd=odd_release, offer=offers.get(node.name)))
+        nodes.append(NodeVersion(node.name, runs, unreleased=odd_release, offer=offers.get(node.name)))
     return nodes
 
 
@@ -164,16 +164,16 @@ def _upgrade_advice(running: dict[str, Version], desired: Version) -> Iterator[C
         fix = advise_one_version(in_use, desired) if len(in_use) > 1 else _command_for(running, desired)
         yield Coded("other-version", f"the inventory asks for {desired}, but members run {listing}: {fix}")
     highest = max(in_use)
-    if highest.line not in versions.minor_versions():
+    if highest.minor_version not in versions.minor_versions():
         message = f"etcdctl-remote does not know the minor version of etcd {highest}"
         yield Coded("unknown-version", f"{message}; a newer etcdctl-remote may")
         return
-    oldest_patch = min(version for version in in_use if version.line == highest.line)
-    newest_patch = versions.newest(highest.line)
-    maintained = highest.line in versions.SAFE
+    oldest_patch = min(version for version in in_use if version.minor_version == highest.minor_version)
+    newest_patch = versions.newest(highest.minor_version)
+    maintained = highest.minor_version in versions.FIRST_SAFE_PATCH
     if maintained and oldest_patch < newest_patch:
         yield Coded("newer-patch", f"to get the newest patch: {_command_for(running, newest_patch)}")
-    if not maintained or oldest_patch < Version.parse(versions.SAFE[highest.line]):
+    if not maintained or oldest_patch < Version.parse(versions.FIRST_SAFE_PATCH[highest.minor_version]):
         fix = _command_for(running, newest_patch if maintained else versions.newest("3.5"))
         yield Coded("security-holes", f"to fix known security holes: {fix}")
     if clean := _next_clean(min(in_use), highest):
@@ -199,8 +199,8 @@ def _command_for(running: dict[str, Version], target: Version) -> str:
     if not running:
         return f"set `version` to {target} in the inventory (no member runs)"
     if target < max(running.values()):
-        same_minor = target.line == max(running.values()).line
-        return f"`downgrade --to {target if same_minor else target.line}`"
+        same_minor = target.minor_version == max(running.values()).minor_version
+        return f"`downgrade --to {target if same_minor else target.minor_version}`"
     try:
         stops = upgrade_path.find_upgrade_path(running, target)
     except Refused as refusal:

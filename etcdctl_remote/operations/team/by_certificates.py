@@ -41,11 +41,11 @@ def own_directories(store: Store, stored: Generation, node: str) -> Iterator[str
     yield directory(stored, node)
     with suppress(UsageError):
         for _, earlier in reading.generations_with_leaves(store.root, store.keys.open):
-            secrets = (*earlier.shared.items(), *earlier.former_shared)
+            secrets = (*earlier.auth_secrets.items(), *earlier.former_auth_secrets)
             # A generation does not record which secrets it was installed with, so each combination is tried.
-            for count in range(len(earlier.shared) + 1):
+            for count in range(len(earlier.auth_secrets) + 1):
                 for subset in combinations(secrets, count):
-                    yield directory(replace(earlier, shared=dict(subset)), node)
+                    yield directory(replace(earlier, auth_secrets=dict(subset)), node)
 
 
 def read_public_files(cluster: ClusterSpec, host: Host) -> Files:
@@ -92,7 +92,7 @@ def lost_revocations(stored: Generation, files: Files) -> set[str]:
     lost: set[str] = set()
     for port, name in crl.FILES.items():
         with suppress(KeyError, ValueError):
-            lost |= stored.revocations.forgotten(port, crl.parse_serials(files[name]))
+            lost |= stored.revocations.would_unrevoke(port, crl.parse_serials(files[name]))
     return lost
 
 

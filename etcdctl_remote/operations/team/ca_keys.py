@@ -29,7 +29,7 @@ def has_new_key(session: Session, policy: TaskPolicy, generation: Generation, re
     used_before = record.shared or (generation.formed and not policy.adopts)
     if used_before and not bundles:
         return False
-    return any(ca.key is not None and ca.trust not in bundles for ca in trusted_cas(generation))
+    return any(ca.key is not None and ca.root_pem not in bundles for ca in trusted_cas(generation))
 
 
 def unshared_refusal(policy: TaskPolicy, reason: str) -> Refused:

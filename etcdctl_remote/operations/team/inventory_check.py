@@ -30,7 +30,7 @@ class Revert:
     """A key whose applied value this folder never had."""
 
     key: str
-    ours: str
+    our_value: str
     applied: str
     by: Author
 
@@ -41,17 +41,17 @@ class Revert:
         elif not self.applied:
             change = "removed"
             here = "still has it"
-        elif HASHED in self.applied + self.ours or self.applied == "listed":  # no value worth showing
+        elif HASHED in self.applied + self.our_value or self.applied == "listed":  # no value worth showing
             change = "set"
-            here = "has another value" if self.ours else "lacks it"
+            here = "has another value" if self.our_value else "lacks it"
         else:
             change = f"set to {self.applied}"
-            here = f"has {self.ours}" if self.ours else "lacks it"
+            here = f"has {self.our_value}" if self.our_value else "lacks it"
         return f"`{self.key}` was {change} by {self.by}, but this inventory {here}"
 
     @property
     def readmits_recipient(self) -> bool:
-        return self.key.startswith(RECIPIENT) and bool(self.ours)
+        return self.key.startswith(RECIPIENT) and bool(self.our_value)
 
     @property
     def changes_access(self) -> bool:
@@ -59,10 +59,10 @@ class Revert:
         section = self.key.partition(".")[0]
         order = get_args(ClientTls)  # off, both, preferred, on
         if section == "tls":
-            stricter = order[order.index(self.ours) + 1 :]
+            stricter = order[order.index(self.our_value) + 1 :]
             return self.applied in stricter
         if section == "clients":  # the value has a hash for each right of the client, separated by spaces
-            lost_rights = set(self.applied.split()) - set(self.ours.split())
+            lost_rights = set(self.applied.split()) - set(self.our_value.split())
             return not self.applied or bool(lost_rights)  # no applied value: the client was removed
         return (self.key, self.applied) == ("auth", "true") or self.key.startswith(RECIPIENT)
 
@@ -126,7 +126,7 @@ def reverted_by_task(policy: TaskPolicy, reverts: Sequence[Revert]) -> list[Reve
     def misses_client(revert: Revert) -> bool:
         delivers = policy.clients is not None and revert.key.startswith("clients.")
         removed_elsewhere = not revert.applied
-        missing_here = not revert.ours
+        missing_here = not revert.our_value
         return delivers and (removed_elsewhere or (missing_here and policy.writes_units))
 
     return [revert for revert in reverts if applies(policy, revert.key) or misses_client(revert)]
@@ -166,7 +166,7 @@ def correct_advice(session: Session, reverts: Sequence[Revert]) -> Iterator[None
 
 def _is_upgrade(revert: Revert) -> bool:
     with suppress(ValueError):
-        return revert.key == "version" and Version.parse(revert.applied) > Version.parse(revert.ours)
+        return revert.key == "version" and Version.parse(revert.applied) > Version.parse(revert.our_value)
     return False
 
 

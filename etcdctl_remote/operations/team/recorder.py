@@ -110,7 +110,7 @@ class Recorder:
             ca_keys.exposed_by_replacement(self._generation_at_start, generation, self._record),
         ):
             if part.incomplete:
-                self._session.ui.undone.append(part)
+                self._session.ui.work_left.append(part)
 
     def _refuse_unshared_ca(self) -> None:
         """Refuse to install a new CA whose key is not shared. The hosts are asked once for each set of CAs."""

@@ -42,7 +42,7 @@ def read_records(session: Session, policy: TaskPolicy) -> Records:
     hosts, failed = split_answers(answers, "read the record of the last change")
     if policy.installs and failed and len(failed) >= len(hosts):
         raise gather(failed, "read the record of the last change")
-    records = Records(hosts, silent=len(cluster.nodes) - len(hosts))
+    records = Records(hosts, unasked_hosts=len(cluster.nodes) - len(hosts))
     most_are_blank = len(records.voters) < quorum(len(cluster.nodes))
     backup = policy.backup if most_are_blank else None
     if backup and (record := change_record.decode(backup.text, cluster.name)):
@@ -57,8 +57,8 @@ def check_store(session: Session, policy: TaskPolicy, records: Records) -> Sessi
     """Return the session with the hosts' records and the verdict. Refused if the task must not use this store."""
     generation = session.certs.readable()
     session = replace(session, records=records)
-    # A store that is about to be replaced may be another cluster's, unless a host has `proven` that it is this one's.
-    if generation is None or (policy.store is StoreUse.REPLACES and not session.access.proven):
+    # A store that is about to be replaced may be another cluster's, unless a host has proven that it is this one's.
+    if generation is None or (policy.store is StoreUse.REPLACES and not session.access.proven_by_host):
         return session
     try:
         session = replace(session, records=_records_of_cluster(session, policy, generation))
@@ -73,7 +73,7 @@ def check_store(session: Session, policy: TaskPolicy, records: Records) -> Sessi
         raise mark_unchanged(Refused(describe(session), advise(session, policy)))
     if session.access.outdated_parts and policy.store is StoreUse.OPTIONAL:
         still_connects = _can_connect(session.access.outdated_parts)
-        access = replace(session.access, ignored=True, still_connects=still_connects)
+        access = replace(session.access, ignores_store=True, still_connects=still_connects)
         contact = session.contact if still_connects else replace(session.contact, connections=None)
         return replace(session, access=access, contact=contact)
     return replace(session, found_unfinished=session.found_unfinished or _awaits_lockout(session))
@@ -145,7 +145,7 @@ def _find_outdated_parts(session: Session, generation: Generation, records: Reco
     with_unknown_files = {
         name: host
         for name, host in session.fleet.hosts.items()
-        if session.access.proven
+        if session.access.proven_by_host
         and name in without_state
         and voters[name].directory not in by_certificates.own_directories(store, generation, name)
     }

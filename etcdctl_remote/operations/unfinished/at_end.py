@@ -44,7 +44,7 @@ def _saw_traces(session: Session) -> bool:
     generation = session.certs.readable()
     if session.found_unfinished or (generation and generation.rotation):
         return True
-    if not session.contact.listening:
+    if not session.contact.last_seen:
         return False
     from .traces import has_traces  # noqa: PLC0415 (only for a task that has observed the hosts)
 

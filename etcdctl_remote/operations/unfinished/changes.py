@@ -12,7 +12,7 @@ from ...desired.inventory import reader
 from ...desired.inventory.abilities import allows, has_store
 from ...engine.installation.attached.record import read_restores
 from ...engine.rollout import pending_change, restore_state
-from ...engine.rollout.checks.identity import CONTINUE, describe_adoption
+from ...engine.rollout.checks.identity import ADOPTION_ADVICE, describe_adoption
 from ...engine.rollout.restore_state import RestoreNote
 from ...engine.session.session import Session
 from ...observed.diagnosis.other_clusters import describe_other_data
@@ -87,7 +87,7 @@ def _adoption(state: ClusterState) -> Iterator[Coded]:
             name: why for name, why in state.unreachable.items() if name not in state.foreign_hosts
         }
         precondition = _precondition(replace(state, unreachable=unreachable))
-        yield Coded("adoption-unfinished", f"{adoption}: {precondition}{CONTINUE}")
+        yield Coded("adoption-unfinished", f"{adoption}: {precondition}{ADOPTION_ADVICE}")
 
 
 def _member_changes(session: Session, state: ClusterState) -> Iterator[Coded]:

@@ -55,11 +55,11 @@ def ask_first_member(session: Session, question: Callable[[MemberApi], Answer]) 
     connections = session.contact.connections
     if connections is None:
         return None
-    serving = [name for name, host in dict(session.contact.listening).items() if host.health.serves_reads]
+    serving = [name for name, host in dict(session.contact.last_seen).items() if host.health.serves_reads]
     for name in sorted(session.fleet.hosts, key=lambda name: name not in serving):  # serving ones first
         host = session.fleet.hosts[name]
         with suppress(*ERRORS):
-            address = session.cluster.node(name).bind
+            address = session.cluster.node(name).bind_address
             with closing(connections.connect(host, address, session.cluster.ports.client, TIMEOUT)) as etcd:
                 return question(etcd)
     return None

@@ -70,7 +70,11 @@ def _choose_revision(session: Session, state: ClusterState, request: CompactRequ
     if request.older_than is not None:
         marks = revision_times.read_marks(session.cluster, cluster_id, session.past_entries(), current)
         mark = revision_times.choose_mark(marks, request.older_than, datetime.now(UTC))
-        return current, mark.revision, f", reached by {mark.at:%Y-%m-%d %H:%M} UTC according to {mark.by}"
+        return (
+            current,
+            mark.revision,
+            f", reached by {mark.at:%Y-%m-%d %H:%M} UTC according to {mark.recorded_by}",
+        )
     if request.revision > current:
         raise UsageError(
             f"--revision {request.revision}: the cluster is only at revision {current}; nothing was discarded",

@@ -87,7 +87,7 @@ def plan(
     estimates = (
         defrag_time.estimate(name, used=0, measurements=databases.limits.measurements) for name in due
     )
-    bases = dict.fromkeys(estimate.by for estimate in estimates)  # they do not depend on the size
+    bases = dict.fromkeys(estimate.basis for estimate in estimates)  # they do not depend on the size
     unavailable = {name: why for name in selected if (why := _why_unavailable(databases.state, name))}
     not_worth = [name for name in selected if name not in (*due, *unavailable)]
     return Plan(

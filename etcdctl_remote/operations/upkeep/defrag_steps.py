@@ -83,16 +83,16 @@ def observe_databases(
     )
     if not allows(cluster, "deploy"):
         # The owner of an attached cluster may be defragmenting with such a copy.
-        copies = {name: replace(on_host, left=0) for name, on_host in copies.items()}
+        copies = {name: replace(on_host, leftover_bytes=0) for name, on_host in copies.items()}
     return DefragState(state, copies, limits)
 
 
 def remove_leftover_copies(databases: DefragState) -> Iterator[Stage]:
     """Plan to remove the copies of the database that interrupted runs have left. etcd 3.7 never removes them itself."""
     steps = tuple(
-        RemoveCopies(name, config.data, copies.left)
+        RemoveCopies(name, config.data, copies.leftover_bytes)
         for name, copies in sorted(databases.copies.items())
-        if copies.left and (config := databases.state.hosts[name].installed)
+        if copies.leftover_bytes and (config := databases.state.hosts[name].installed)
     )
     if steps:
         yield Stage("Remove leftover copies of the database", steps)
@@ -118,7 +118,7 @@ def turn(name: str, state: ClusterState, limits: DefragLimits) -> Iterator[Stage
         ),
         until=conditions.all_gates(caught_up, conditions.has_all_links(name)),
         deadline=CATCH_UP_SECONDS,
-        dials=(name,),
+        probed_nodes=(name,),
     )
 
 
@@ -131,7 +131,9 @@ def plan_step(host: HostState, limits: DefragLimits) -> Defragment:
     stall = defrag_time.estimate(host.node, used, limits.measurements).seconds
     version = host.endpoint.version
     # A crash can undo the rename of the new file in these versions, so the directory is synced.
-    sync = not version or advisories.has_problem(advisory_table.UNSYNCED, Version.parse_leading(version))
+    sync = not version or advisories.has_problem(
+        advisory_table.UNSYNCED_DEFRAG_BUG, Version.parse_leading(version)
+    )
     return Defragment(
         host=host.node,
         client=host.installed.client,
@@ -166,7 +168,7 @@ def refuse_risky_release(state: ClusterState) -> None:
     if affected := [name for name, version in running.items() if advisories.diverges_when_killed(version)]:
         raise Refused(
             "in this etcd version, a member that is killed during a defragmentation may end up with wrong data "
-            f"({advisory_table.KILLED}); nothing was changed",
+            f"({advisory_table.KILLED_DEFRAG_BUG}); nothing was changed",
             wording_on(*state.hosts.values()).say(Remedy.UPGRADE_TO_DEFRAG),
             {name: f"etcd {versions[name]}" for name in affected},
         )
@@ -178,7 +180,7 @@ def refuse_long(steps: Sequence[Defragment], limits: DefragLimits) -> None:
     if too_long := [step for step in steps if budget is not None and step.stall > budget]:
         longest = math.ceil(max(step.stall for step in too_long))
         bases = dict.fromkeys(
-            defrag_time.estimate(step.host, step.used, limits.measurements).by for step in too_long
+            defrag_time.estimate(step.host, step.used, limits.measurements).basis for step in too_long
         )
         raise Refused(
             f"a member would be unavailable for longer than the allowed {budget:g} s, so it was not defragmented",

@@ -22,7 +22,7 @@ with values of 200 bytes. Others saw 17 to 21 s for 2.1 GB (gardener/etcd-backup
 """
 MARGIN = 1.5
 """The factor on the last measurement, because the load may differ now."""
-START = 1.0
+FIXED_SECONDS = 1.0
 """Seconds that do not depend on the size: seen up to 0.8 on two busy cores."""
 MIN_SAMPLE_BYTES = 32 << 20
 """The smallest copy, in bytes, whose time is a useful measure of speed."""
@@ -47,7 +47,7 @@ class Estimate:
     """How long one member may be unavailable, and what that is based on."""
 
     seconds: float
-    by: str
+    basis: str
 
 
 def estimate(node: str, used: int, measurements: Sequence[Measurement]) -> Estimate:
@@ -55,11 +55,11 @@ def estimate(node: str, used: int, measurements: Sequence[Measurement]) -> Estim
     last = {sample.node: sample for sample in measurements if sample.copied >= MIN_SAMPLE_BYTES}
     if not last:
         basis = f"{MIN_BYTES_PER_SECOND / 1e6:.0f} MB a second, a little below the slowest speed seen"
-        return Estimate(START + used / MIN_BYTES_PER_SECOND, basis)
+        return Estimate(FIXED_SECONDS + used / MIN_BYTES_PER_SECOND, basis)
     measurement = last.get(node) or min(last.values(), key=lambda other: other.speed)
     took = f"{seconds(measurement.seconds)} for {size(measurement.copied)}"
     basis = f"the last run on {measurement.node} ({took}), times {MARGIN:g}"
-    return Estimate(START + MARGIN * used / measurement.speed, basis)
+    return Estimate(FIXED_SECONDS + MARGIN * used / measurement.speed, basis)
 
 
 def read_measurements(past: Iterable[Entry]) -> tuple[Measurement, ...]:

@@ -52,7 +52,7 @@ class AlarmCase:
     """The active alarms, and the members that must shrink."""
 
     kinds: frozenset[str]
-    full: tuple[str, ...]
+    full_nodes: tuple[str, ...]
     """Nodes whose databases are at their quota, or nearly."""
 
 
@@ -68,21 +68,21 @@ def resolve(session: Session, consent: Consent) -> Plan:
         )
     not_compared = refuse_different(session, consent, state) if CORRUPT in case.kinds else ""
     databases = defrag_steps.observe_databases(
-        session, _without_alarms(state), case.full, DefragLimits.of(session)
+        session, _without_alarms(state), case.full_nodes, DefragLimits.of(session)
     )
-    apiserver_dangers = compact.find_apiserver(session, state) if case.full else ()
+    apiserver_dangers = compact.find_apiserver(session, state) if case.full_nodes else ()
     comparison_dangers = coded("not-compared", filter(None, [not_compared]))
     resolve_plan = plan(session.cluster, databases, case, *comparison_dangers, *apiserver_dangers)
     refuse_missing_voters(session.cluster, state, resolve_plan)
     resolve_plan = membership.with_risks(resolve_plan)
-    if case.full:
+    if case.full_nodes:
         defrag_steps.refuse_risky_release(state)
 
     def shrink_and_disarm(session: ConfirmedSession) -> None:
         if preparation := Plan(resolve_plan.title, tuple(_preparing_stages(databases, case))):
             session.execute(preparation)
         # The first member shows whether shrinking is enough. If not, the others are spared the downtime.
-        nodes = order(case.full, state)
+        nodes = order(case.full_nodes, state)
         for group in filter(None, (nodes[:1], nodes[1:])):
             defrag_steps.run_turns(session, observe, group, databases.limits, risks(resolve_plan))
             refuse_full(session.cluster, observe(), group)
@@ -118,12 +118,12 @@ def plan(cluster: ClusterSpec, databases: DefragState, case: AlarmCase, *dangers
     """Plan all steps, assuming that the compaction does not make the databases smaller."""
     current, _ = compact.require_revision(databases.state)
     notes: list[str] = list(dangers)
-    if case.full:
+    if case.full_nodes:
         notes.append(compact.describe_discarded(current, current))
-    notes += defrag_steps.api_server_notes(databases.state, case.full)
+    notes += defrag_steps.api_server_notes(databases.state, case.full_nodes)
     stages = (
         *_preparing_stages(databases, case),
-        *defrag_steps.turns(databases.state, case.full, databases.limits),
+        *defrag_steps.turns(databases.state, case.full_nodes, databases.limits),
         *disarm_stage(databases.state, case),
     )
     return Plan(_title(cluster, case), stages, tuple(notes), dangers=dangers)
@@ -135,17 +135,17 @@ def _title(cluster: ClusterSpec, case: AlarmCase) -> str:
 
 def _preparing_stages(databases: DefragState, case: AlarmCase) -> Iterator[Stage]:
     """Plan the steps before the defragmentation. etcd does not compact under a CORRUPT alarm."""
-    if case.full and CORRUPT in case.kinds:
+    if case.full_nodes and CORRUPT in case.kinds:
         yield _disarm_only_stage(databases.state, agreed=True)
     yield from defrag_steps.remove_leftover_copies(databases)
-    if case.full:
+    if case.full_nodes:
         current, _ = compact.require_revision(databases.state)
         yield compact.stage(databases.state, current)
 
 
 def disarm_stage(state: ClusterState, case: AlarmCase) -> Iterator[Stage]:
     """Disarm, and check that every voter accepts writes. One that is still too big would raise the alarm again."""
-    yield _disarm_only_stage(state, agreed=CORRUPT in case.kinds and not case.full)
+    yield _disarm_only_stage(state, agreed=CORRUPT in case.kinds and not case.full_nodes)
     steps = tuple(
         ProveWrites(name, host.installed.client)
         for name, host in sorted(state.serving.items())

@@ -21,7 +21,7 @@ from ...desired.inventory.durations import duration
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Problem, Refused
 from ...plan.journal_entries import Entry
-from ...values.untrusted import SIGNED
+from ...values.untrusted import MAX_INT64
 
 
 @dataclass(frozen=True)
@@ -30,12 +30,12 @@ class Mark:
 
     at: datetime
     revision: int
-    by: str
+    recorded_by: str
     """The backup or run that recorded it."""
 
 
 def read_marks(
-    cluster: ClusterSpec, cluster_id: int, past: Iterable[Entry] = (), current: int = SIGNED
+    cluster: ClusterSpec, cluster_id: int, past: Iterable[Entry] = (), current: int = MAX_INT64
 ) -> tuple[Mark, ...]:
     """List the marks of a cluster id, oldest first. Marks of another id are ignored, even with this cluster's name.
 

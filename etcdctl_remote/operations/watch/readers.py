@@ -106,7 +106,7 @@ class NodeReader:
         counters = None
         connections = self._session.contact.connections or answers.MemberConnections(observer.tls_context)
         running = observer.running(self._name)
-        address = running.node(self._name).bind
+        address = running.node(self._name).bind_address
         with closing(connections.connect(host, address, running.ports.client, ANSWER_SECONDS)) as member:
             while not self._stop.is_set():
                 if counters is None or time.monotonic() - counters.at >= METRICS_PERIOD - PERIOD / 2:

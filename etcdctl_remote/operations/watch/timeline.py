@@ -16,11 +16,11 @@ from ...observed.state import quorum
 
 STALE = 2.0
 """Seconds without a reading after which a member is shown as not answering."""
-STEP = 10
+SECONDS_PER_POINT = 10
 """Seconds between two points of a graph."""
-STEPS = 30
+GRAPH_POINTS = 30
 """The number of points in a graph."""
-EVENTS = 50  # how many of the last changes are kept
+KEPT_EVENTS = 50  # how many of the last changes are kept
 
 
 @dataclass(frozen=True)
@@ -104,7 +104,7 @@ class Timeline:
     """Turns the latest readings into a view, each second. Its size is bounded."""
 
     view: ClusterNow = field(default_factory=ClusterNow)
-    events: deque[tuple[datetime, str]] = field(default_factory=lambda: deque(maxlen=EVENTS))
+    events: deque[tuple[datetime, str]] = field(default_factory=lambda: deque(maxlen=KEPT_EVENTS))
     _listed: tuple[Member, ...] = ()
     _past: dict[str, deque[Counters]] = field(default_factory=dict)
 
@@ -157,14 +157,18 @@ class Timeline:
 
     def _member(self, name: str, reading: MemberReading, furthest: int) -> MemberNow:
         last = reading.counters
-        past = self._past.setdefault(name, deque(maxlen=STEPS))
+        past = self._past.setdefault(name, deque(maxlen=GRAPH_POINTS))
         if reading.status is None or last is None:
             return MemberNow(name, reading.status, reading.error, reading.down)
-        if not past or last.at - past[-1].at >= STEP or last.started != past[-1].started:
+        if not past or last.at - past[-1].at >= SECONDS_PER_POINT or last.started != past[-1].started:
             past.append(last)
         since_start = [counters for counters in past if counters.started == last.started]
         recent = next(
-            (counters for counters in reversed(since_start) if last.at - counters.at >= STEP / 2),
+            (
+                counters
+                for counters in reversed(since_start)
+                if last.at - counters.at >= SECONDS_PER_POINT / 2
+            ),
             since_start[0],
         )
         spans = [*pairwise(past), (recent, last)]
@@ -176,7 +180,7 @@ class Timeline:
             ]
 
         # etcd measures the round trip only twice a minute. So in the view's first minute, all measurements count.
-        is_first_minute = len(since_start) <= 60 // STEP
+        is_first_minute = len(since_start) <= 60 // SECONDS_PER_POINT
         earlier_trips = {} if is_first_minute else since_start[0].round_trip
         return MemberNow(
             name,

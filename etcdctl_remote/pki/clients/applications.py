@@ -31,8 +31,8 @@ class AppKind:
     """The common name of its certificate; empty: the value of `--name`."""
     stem: str = ""
     """The file name without its suffix; empty: the value of `--name`."""
-    named: bool = True
-    nameless: bool = False
+    allows_host_names: bool = True
+    omits_common_name: bool = False
     """After `auth enable`, etcd's JSON gateway refuses certificates with a common name."""
     user: str = ""
     """The Unix user that the application usually runs as; empty if unknown."""
@@ -43,10 +43,10 @@ KINDS: dict[str, AppKind] = {
     "apiserver": AppKind(common_name="kube-apiserver-etcd-client", stem="apiserver-etcd-client", user="root"),
     # On an https metrics port etcd checks the client's address against the addresses in its certificate
     # (`checkCertSAN` in client/pkg/transport), so a scraper's certificate has none.
-    "prometheus": AppKind(named=False, user="prometheus"),
-    "patroni": AppKind(nameless=True, user="postgres"),
+    "prometheus": AppKind(allows_host_names=False, user="prometheus"),
+    "patroni": AppKind(omits_common_name=True, user="postgres"),
     # For other clients of the JSON gateway, and for etcd's `grpc-proxy`, which refuses a common name too.
-    "gateway": AppKind(nameless=True),
+    "gateway": AppKind(omits_common_name=True),
 }
 
 
@@ -103,7 +103,7 @@ def parse_application(cluster: ClusterSpec, options: IssueOptions) -> Applicatio
         mistakes.append(f"--name {name}: this name is used by the node {owner} or its certificates")
     usages = _parse_usages(options.usage, mistakes)
     names = _parse_names(options.names, mistakes)
-    if names and not KINDS[kind].named:
+    if names and not KINDS[kind].allows_host_names:
         mistakes.append(
             f"--names: not allowed with --kind {kind}, "
             "because etcd's https metrics port would refuse the certificate"
@@ -118,7 +118,7 @@ def parse_application(cluster: ClusterSpec, options: IssueOptions) -> Applicatio
     dns, addresses = split_names(names)
     # Strict verifiers require an alternative name, so a certificate without host names gets a URI.
     uris = () if names else (f"urn:etcdctl-remote:{quote(cluster.name, safe='')}:application:{quote(name)}",)
-    common_name = "" if KINDS[kind].nameless else KINDS[kind].common_name or name
+    common_name = "" if KINDS[kind].omits_common_name else KINDS[kind].common_name or name
     days = min(options.days or cluster.pki.leaf_days, MAX_DAYS)
     profile = Profile(common_name, dns, addresses, usages, days=days, key=cluster.pki.key, uris=uris)
     return Application(name, kind, profile, days=min(options.days, MAX_DAYS))

@@ -30,14 +30,14 @@ class Bundle:
     """An application's files in one folder, and what may be overwritten there."""
 
     folder: Path
-    former: Mapping[str, frozenset[bytes]] = field(repr=False)
+    earlier_contents: Mapping[str, frozenset[bytes]] = field(repr=False)
     """By file name: every content that was ever issued under the application's name."""
     authorities: frozenset[x509.Certificate]
     """All CAs that this cluster ever had."""
 
     @property
     def paths(self) -> tuple[Path, ...]:
-        return tuple(self.folder / name for name in self.former)
+        return tuple(self.folder / name for name in self.earlier_contents)
 
     def refuse_others(self) -> None:
         """Refuse to overwrite anything but earlier versions of these files, or to change a file's owner."""
@@ -75,7 +75,7 @@ class Bundle:
         unrelated = []
         of_other_users = []
         files = {}
-        for name in self.former:
+        for name in self.earlier_contents:
             try:
                 file = shared_files.read_existing(folder, name)
             except PermissionError:
@@ -112,7 +112,7 @@ class Bundle:
     def _is_earlier_version(self, name: str, content: bytes) -> bool:
         """Whether a file was issued here under this name; for the CA file, whether it holds only this cluster's CAs."""
         if name != CA:
-            return content in self.former[name]
+            return content in self.earlier_contents[name]
         try:
             return set(chain.load(content)) <= self.authorities
         except ValueError:

@@ -23,7 +23,7 @@ def newest(store: Store) -> dict[str, Issued]:
     return {
         entry.name: entry
         for entry in issued.read_register(store.root)
-        if entry.declared and not entry.carried_over
+        if entry.from_inventory and not entry.carried_over
     }
 
 
@@ -66,7 +66,7 @@ def issue(
     signer = signers(generation).client
     applications = [_application(cluster, client) for client in clients]
     requests = [Request(app.name, "application", app.profile, signer) for app in applications]
-    answers = store.request_signatures(cluster, requests, now) if signer.outside and requests else {}
+    answers = store.request_signatures(cluster, requests, now) if signer.is_external and requests else {}
     for app, request in zip(applications, requests, strict=True):
         credential = answers.get(request.label) or new_credential(signer, app.profile, now)
         pem = credential.certificate_pem
@@ -75,11 +75,11 @@ def issue(
             number="",
             name=app.name,
             kind=app.kind,
-            authority=signers(generation).place,
+            authority=signers(generation).directory,
             certificate_pem=pem,
             key_pem=key,
             leaf=read_leaf(pem, key),
-            declared=True,
+            from_inventory=True,
         )
         store.append(issued.entry_files(entry))
         store.tidy(cluster, [credential])
@@ -93,7 +93,7 @@ def departure_notes(
     former_clients = {
         entry.name: entry
         for entry in register
-        if entry.declared and entry.name not in names and entry.accepted(generation, now)
+        if entry.from_inventory and entry.name not in names and entry.accepted(generation, now)
     }
     for name, entry in former_clients.items():
         yield (

@@ -99,7 +99,7 @@ def holders(root: Path, generation: Generation, now: datetime) -> tuple[Holder, 
     newest = {holder.entry.name: holder for holder in oldest_first}
     current = []
     for number, holder in enumerate(candidates, 1):
-        if holder.entry.declared:
+        if holder.entry.from_inventory:
             continue
         is_newest = newest[holder.entry.name] is holder
         if is_newest or (holder.folder_exists and not _is_superseded(holder, later=candidates[number:])):

@@ -43,7 +43,7 @@ class Issued:
     leaf: Leaf
     days: int = 0
     """The lifetime that was requested; 0: the inventory's default, or unknown."""
-    declared: bool = False
+    from_inventory: bool = False
     """Whether it belongs to a client of the inventory. Tasks deliver and renew such a certificate."""
     carried_over: bool = False
     """Whether it comes from a store that this one has replaced. No client of the inventory gets such a certificate."""
@@ -63,7 +63,7 @@ class Issued:
 
     def reissue_command(self, folder: str = "") -> str:
         """The command that issues a certificate like this one, into `folder` if one is given."""
-        if self.declared:
+        if self.from_inventory:
             return "rotate-certs"
         words = ["certs.issue", "--name", self.name]
         if self.kind:
@@ -104,7 +104,7 @@ def read_entries_except(root: Path, serials: Collection[str]) -> Iterator[Issued
 def entry_files(entry: Issued) -> Mapping[str, bytes]:
     leaf = entry.leaf
     marks = {}
-    if entry.declared:
+    if entry.from_inventory:
         # `history` hashes the entries that have `declared`. A carried-over entry must not change that hash.
         marks["was_declared" if entry.carried_over else "declared"] = True
     if entry.carried_over:
@@ -131,7 +131,7 @@ def for_listing(root: Path, revoked: Collection[str], now: datetime) -> tuple[Is
     """Return each application's newest unrevoked certificate, and revoked ones until they expire; by name."""
     register = read_register(root)
     # The inventory's clients never get a certificate that was carried over.
-    in_use = [entry for entry in register if not (entry.declared and entry.carried_over)]
+    in_use = [entry for entry in register if not (entry.from_inventory and entry.carried_over)]
     newest = {entry.name: entry for entry in in_use if entry.leaf.serial not in revoked}
     revoked_entries = [entry for entry in register if entry.leaf.serial in revoked and entry.valid(now)]
     return tuple(sorted([*newest.values(), *revoked_entries], key=lambda entry: entry.name))
@@ -176,6 +176,6 @@ def _read_entry(folder: Path) -> Issued:
         key_pem=key,
         leaf=leaf,
         days=days,
-        declared=declared,
+        from_inventory=declared,
         carried_over=carried_over,
     )

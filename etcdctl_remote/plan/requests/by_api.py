@@ -63,7 +63,7 @@ class ByApi:
             after_prefix = key[:-1] + chr(ord(key[-1]) + 1) if key else "\0"  # "\0" to "\0" is all keys
             request["range_end"] = to_base64(after_prefix)
         with self._connect_to_read(wait) as etcd:
-            return untrusted.number(etcd.ask(READ, request).get("count", 0), untrusted.SIGNED)
+            return untrusted.number(etcd.ask(READ, request).get("count", 0), untrusted.MAX_INT64)
 
     def revision(self) -> int:
         with self._connect_to_read(READ_WAIT) as etcd:

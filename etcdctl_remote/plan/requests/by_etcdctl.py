@@ -46,7 +46,7 @@ class ByEtcdctl:
         with self._explain_errors():
             text = self._read(*words, "-w", "json", f"--command-timeout={wait}s", timeout=wait + 30)
         with self._explain_bad_output("get", text):
-            return untrusted.number(json.loads(text[text.index("{") :]).get("count", 0), untrusted.SIGNED)
+            return untrusted.number(json.loads(text[text.index("{") :]).get("count", 0), untrusted.MAX_INT64)
 
     def revision(self) -> int:
         text = self._read("get", "health", "--keys-only", "-w", "json", timeout=READ_WAIT + 10)

@@ -157,7 +157,7 @@ class RewriteMembers:
 
     def run(self, host: Host, progress: Progress) -> None:
         for member in read_member_list(host, self.etcdctl):
-            if member.learner or member.odd or not member.peer_urls:  # `odd`: it has an invalid peer URL
+            if member.learner or member.has_invalid_peer_url or not member.peer_urls:
                 continue
             urls = f"--peer-urls={','.join(member.peer_urls)}"
             words = (*self.etcdctl, "member", "update", f"{member.id:x}", urls)

@@ -89,7 +89,7 @@ class TrialStart:
     """The host's address, in the form used in a URL."""
     words: tuple[str, ...]
     """The flags that are not about addresses or members."""
-    alone: tuple[str, ...] = ()
+    trial_only_flags: tuple[str, ...] = ()
     """Flags for the temporary member only."""
     pki: str = PKI
     """The directory of its certificates."""
@@ -99,7 +99,7 @@ class TrialStart:
     """Files that etcd must be able to write or create. A directory ends in `/.`, and need not exist yet."""
     peers: tuple[str, ...] = ()
     """Peer URLs of healthy members."""
-    first: bool = False
+    is_first_start: bool = False
     """Whether no etcd runs on the host."""
     adopting: bool = False
     """Whether etcd.service and its drop-ins are still another installation's."""
@@ -122,14 +122,14 @@ class TrialStart:
     @property
     def arguments(self) -> tuple[str, ...]:
         """What `scripts/install/trial_etcd.sh` is given."""
-        lists = (*self.writes, "--", *self.peers, "--", *self.alone, "--", *self.words)
+        lists = (*self.writes, "--", *self.peers, "--", *self.trial_only_flags, "--", *self.words)
         return (self.release, self.address, self.name, self.pki, *lists)
 
     def _files(self) -> tuple[FileSpec, ...]:
         texts = {
             "play": scripts.load("install/trial_etcd"),
             "unit": self.unit,
-            "last": f"{TRIAL_SERVICE}{'' if self.first else NO_OTHER_COMMANDS}"
+            "last": f"{TRIAL_SERVICE}{'' if self.is_first_start else NO_OTHER_COMMANDS}"
             f"UnsetEnvironment={' '.join(self._variables_to_unset())}\n"
             f"WorkingDirectory={Layout.TRIAL}/work\n"
             f"ExecStart=/bin/sh {Layout.TRIAL}/play {' '.join(map(escape_argument, self.arguments))}\n",
@@ -141,7 +141,7 @@ class TrialStart:
 
     def _variables_to_unset(self) -> list[str]:
         """Name the variables that etcd would refuse beside flags that only the trial has."""
-        only_in_trial = (_flag_names(self.alone) | _MEMBER_ONLY_FLAGS) - _flag_names(self.words)
+        only_in_trial = (_flag_names(self.trial_only_flags) | _MEMBER_ONLY_FLAGS) - _flag_names(self.words)
         return sorted(f"ETCD_{name.upper().replace('-', '_')}" for name in only_in_trial)
 
     def _dirs(self) -> tuple[DirSpec, ...]:
@@ -150,7 +150,7 @@ class TrialStart:
 
     def _refusal(self, error: CommandFailed) -> Refused:
         why = REASONS.get(error.exit_status, "would not start")
-        outcome = "nothing was started" if self.first else "nothing was stopped"
+        outcome = "nothing was started" if self.is_first_start else "nothing was stopped"
         hint = "" if error.exit_status in REASONS else _fix(self.host, error.stderr.splitlines())
         if error.exit_status == OTHERS:
             hint = (

@@ -71,7 +71,7 @@ class Defragment:
     def refuse_full(self, copies: database_copies.DatabaseCopies) -> None:
         """Refuse if the copy would not fit. etcd 3.4 would exit, and all versions leave half a copy on the full disk."""
         # `left` is the size of the leftover copies of earlier attempts.
-        if copies.free + copies.left < self.used + LOG:
+        if copies.free + copies.leftover_bytes < self.used + LOG:
             raise Refused(
                 f"{self.host}: {self.data} has {size(copies.free)} free, but the database copy and the log need up to "
                 f"{size(self.used + LOG)}; the member was not defragmented",

@@ -30,7 +30,9 @@ from ...remote.fleet import Fleet
 def prepare_session(session: Session, path: Path, policy: TaskPolicy) -> Iterator[Session]:
     """Make a connected session ready for its task."""
     cluster = session.cluster
-    session = replace(session, guards=replace(session.guards, unedited=lambda: _refuse_edited(path, cluster)))
+    session = replace(
+        session, guards=replace(session.guards, refuse_edited_inventory=lambda: _refuse_edited(path, cluster))
+    )
     prepare = _prepare_managed if cluster.managed else _prepare_attached
     with ExitStack() as stack:
         try:
@@ -79,7 +81,7 @@ def _prepare_managed(session: Session, policy: TaskPolicy) -> Iterator[Session]:
         if is_change:
             connections.open_ahead(cluster, session.fleet.hosts)
             session = stack.enter_context(_hold_lock(session, policy))
-            session.guards.unedited()  # refuses if the inventory was edited while we waited for the lock
+            session.guards.refuse_edited_inventory()  # refuses if the inventory was edited while we waited for the lock
         if any(node.interface or node.dns_name for node in cluster.nodes):
             from ...operations.connect.addresses import with_addresses
 
@@ -178,7 +180,7 @@ def _hold_lock(session: Session, policy: TaskPolicy) -> Iterator[Session]:
         unreachable = {**session.unreachable, **lock.left_out}
         guards = replace(
             session.guards,
-            still_ours=lock.require,
+            require_lock=lock.require,
             lock_again=lambda name: lock.take_again(fleet.hosts[name]),
         )
         yield replace(session, fleet=lock.guard_fleet(fleet), unreachable=unreachable, guards=guards)

@@ -98,7 +98,7 @@ def _record_run(
         else:
             journal.end(1, f"{type(error).__name__}: {error}", "bug")
         raise
-    journal.end(1 if ui.undone else journal.exit)  # `undone`: work that the session had to leave out
+    journal.end(1 if ui.work_left else journal.exit)
 
 
 @contextmanager
@@ -134,7 +134,7 @@ def changing_store(
             except Unreachable as problem:
                 from ...operations.team.shared_store import not_shared
 
-                ui.undone.append(not_shared(problem.what))
+                ui.work_left.append(not_shared(problem.what))
         if session:
             yield session.cluster, session.certs.store().keys
         else:

@@ -171,12 +171,12 @@ def run_and_report(
                 cluster=session.cluster.name,
                 inventory=session.cluster.source,
                 confirm=flags.confirm,
-                unedited=session.guards.unedited,
+                refuse_edited_inventory=session.guards.refuse_edited_inventory,
             )
             plan = _run_with_parts(session, consent, policy, operation)
             if _has_failed(plan, canary.report) and session.journal:
                 session.journal.exit = 1
-    for part in ui.undone:  # work that the session had to leave out, such as updating the shared store
+    for part in ui.work_left:  # work that the session had to leave out, such as updating the shared store
         plan = plan.then(part)
     nothing_to_do = not plan and not plan.incomplete
     if quiet and nothing_to_do and flags.output != "json":
@@ -257,10 +257,10 @@ def _has_failed(plan: Plan, report: CanaryReport | None) -> bool:
 
 def exit_if_undone(ui: UserInterface) -> None:
     """For a task without a plan: if its session had to leave work out, warn of it and exit with 1."""
-    for part in ui.undone:
+    for part in ui.work_left:
         for note in part.notes:
             ui.warn(note)
-    if ui.undone:
+    if ui.work_left:
         raise Exit(code=1)
 
 
@@ -304,8 +304,10 @@ def consent_on(
     from ...engine.session.consent import Consent
 
     def show(plan: Plan) -> None:
-        if out.leave:  # otherwise the last line of a live display would come between plan and question
-            out.leave()
+        if (
+            out.release_terminal
+        ):  # otherwise the last line of a live display would come between plan and question
+            out.release_terminal()
         out.inform(PlanView(plan, diffs))
         for follow in followers:
             follow(plan)

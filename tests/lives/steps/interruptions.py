@@ -16,7 +16,7 @@ from .tasks import add_spare, replace_ca
 
 def _kill(life, number, line):
     """Kill a task after so many steps, if it has that many. Return whether it was killed."""
-    done = life.attempt(line, (*killing.CUT, "any", str(number), "after"))
+    done = life.attempt(line, (*killing.PROGRAM_KILLED_AT, "any", str(number), "after"))
     assert done.code in (0, killing.KILLED), done
     return done.code != 0
 
@@ -60,7 +60,7 @@ def _open_upgrade(version, life, number):
     if number < 5:
         life.run(f"{line} --pause")
     else:
-        done = life.attempt(line, (*killing.CUT, "all", "restart etcd*", "after"))
+        done = life.attempt(line, (*killing.PROGRAM_KILLED_AT, "all", "restart etcd*", "after"))
         assert done.code == killing.KILLED, done
 
 

@@ -19,7 +19,7 @@ from .tasks import PUT_LARGE, replace_ca
 
 _WIPE = "systemctl kill -s KILL etcd; systemctl stop etcd; rm -rf /var/lib/etcd/*"
 _REINSTALL = f"""systemctl disable -q --now etcd-backup.timer
-rm -rf /etc/etcdctl-remote /var/lib/etcdctl-remote /etc/systemd/system/etcd* /var/backups/etcd-*; {drive.BLANK}"""
+rm -rf /etc/etcdctl-remote /var/lib/etcdctl-remote /etc/systemd/system/etcd* /var/backups/etcd-*; {drive.MAKE_BLANK}"""
 _FILL = f'for _ in $(seq 60); do said=$({PUT_LARGE}) || break; done; echo "$said"'
 
 MISHAPS = (

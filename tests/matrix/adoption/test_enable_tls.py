@@ -12,7 +12,7 @@ import yaml
 from tests import exit_codes
 from tests.cluster import adopting, clients, drive, invariants, postgres, terminal
 from tests.cluster.installers import INSTALLERS, installed
-from tests.cluster.killing import CUT, KILLED
+from tests.cluster.killing import KILLED, PROGRAM_KILLED_AT
 from tests.reporting import SUMMARY_LINE
 
 pytestmark = pytest.mark.cluster
@@ -125,9 +125,9 @@ def test_a_deploy_killed_between_member_update_and_restart_is_finished(lab3, tmp
         # Find the step by its number, because after an election another member moves first.
         member_update = next(str(number) for number, step in enumerate(titles) if "https://" in step)
         with adopting.traffic(lab3, INSTALLER, tmp_path, wait=1.0):
-            # CUT kills the run right after the step with that number.
+            # Kill the run right after the step with that number.
             kill_point = ("any", member_update, "after")
-            assert drive.run(lab3, *kill_point, "deploy", "-y", program=CUT).code == KILLED
+            assert drive.run(lab3, *kill_point, "deploy", "-y", program=PROGRAM_KILLED_AT).code == KILLED
             assert schemes(lab3, "peerURLs") == {"http", "https"}
             drive.deploy(lab3)
         assert schemes(lab3, "peerURLs") == {"https"}

@@ -11,7 +11,7 @@ from etcdctl_remote.lab.hosts import execute
 from tests import exit_codes
 from tests.cluster import adopting, drive
 from tests.cluster.installers import INSTALLERS, installed
-from tests.cluster.killing import CUT, KILLED
+from tests.cluster.killing import KILLED, PROGRAM_KILLED_AT
 
 pytestmark = pytest.mark.cluster
 
@@ -31,9 +31,9 @@ def test_an_adoption_is_undone_half_way_and_at_the_end(lab_factory, tmp_path, na
         adopting.write_inventory(lab)
         before = adopting.files(lab)
         with adopting.traffic(lab, installer, tmp_path, wait=1.0):
-            # CUT kills the run after this step, when the first member has been taken over.
+            # Kill the run after this step, when the first member has been taken over.
             kill_point = ("all", TAKE_OVER.format(installer.unit), "after")
-            killed = drive.run(lab, *kill_point, "adopt", "-y", program=CUT)
+            killed = drive.run(lab, *kill_point, "adopt", "-y", program=PROGRAM_KILLED_AT)
             assert killed.code == KILLED, killed
 
             # Other tasks report the unfinished adoption.
@@ -70,10 +70,10 @@ def test_a_run_killed_after_any_step_is_finished_from_another_computer(lab3, tmp
         before = adopting.files(lab3)
         for step in itertools.count():
             with adopting.traffic(lab3, installer, tmp_path, wait=1.0):
-                # CUT kills the run after n2's step with this number. Once the number is past n2's last step, the run
+                # Kill the run after n2's step with this number. Once the number is past n2's last step, the run
                 # succeeds.
                 kill_point = ("n2", str(step), "after")
-                killed = drive.run(lab3, *kill_point, "adopt", "-y", program=CUT)
+                killed = drive.run(lab3, *kill_point, "adopt", "-y", program=PROGRAM_KILLED_AT)
                 assert killed.code in (KILLED, 0), killed
                 delete_store(lab3)
                 drive.must(lab3, "adopt", "-y")
@@ -82,7 +82,7 @@ def test_a_run_killed_after_any_step_is_finished_from_another_computer(lab3, tmp
 
                 # The undo is killed too, after n2's first, second or third step in turn.
                 kill_point = ("n2", str(step % 3), "after")
-                killed_undo = drive.run(lab3, *kill_point, "adopt", "--undo", "-y", program=CUT)
+                killed_undo = drive.run(lab3, *kill_point, "adopt", "--undo", "-y", program=PROGRAM_KILLED_AT)
                 assert killed_undo.code == KILLED
                 drive.must(lab3, "adopt", "--undo", "-y")
             assert adopting.managers(lab3, installer) == ["theirs"] * 3

@@ -214,7 +214,7 @@ def test_an_unknown_cause_is_called_unknown_and_its_line_is_quoted(lab):
 
 def test_a_cloned_host_is_called_a_copy_and_joins_once_blanked(lab_factory):
     lab = lab_factory(nodes=4)
-    drive.name_only(lab, "n1", "n2", "n3")
+    drive.list_only_nodes(lab, "n1", "n2", "n3")
     drive.deploy(lab)
     drive.put(lab.node("n1"), "precious", "kept")
 
@@ -228,7 +228,7 @@ def test_a_cloned_host_is_called_a_copy_and_joins_once_blanked(lab_factory):
         'echo "$1" | base64 -d | tar -C / -xzp && systemctl enable --now --no-block etcd',
         copied,
     )
-    drive.name_only(lab, "n1", "n2", "n3", "n4")
+    drive.list_only_nodes(lab, "n1", "n2", "n3", "n4")
 
     for task in ("status", "check", "plan", "start", "add-node"):
         output = assert_reports(lab, "n4", "is a copy of n1", state="healthy", task=task)

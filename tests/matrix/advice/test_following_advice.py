@@ -35,13 +35,13 @@ def delete_data_while_running(lab: Lab) -> None:
 
 def reinstall_host(lab: Lab) -> None:
     """A host was reinstalled, and has lost everything."""
-    execute(lab.node("n3"), drive.BLANK)
+    execute(lab.node("n3"), drive.MAKE_BLANK)
 
 
 def reinstall_hosts_keeping_data(lab: Lab) -> None:
     """Two hosts were reinstalled, and kept their data disks."""
     for node in lab.nodes[1:]:
-        execute(node, drive.BLANK.replace(" /var/lib/etcd", "", 1))
+        execute(node, drive.MAKE_BLANK.replace(" /var/lib/etcd", "", 1))
 
 
 def delete_certificates(lab: Lab) -> None:

@@ -49,10 +49,10 @@ def test_closed_parent_of_any_path_is_reported_before_the_first_deploy(lab3: Lab
 def test_a_new_node_is_refused_until_its_directory_is_open(lab3: Lab) -> None:
     n1, _, n3 = lab3.nodes
     drive.edit(lab3, paths="{data: /srv/data/etcd}")
-    drive.name_only(lab3, "n1", "n2")
+    drive.list_only_nodes(lab3, "n1", "n2")
     # n1's directory is closed to others but open to etcd's group, which is enough.
     execute(n1, "useradd -rU etcd; install -d -m 710 -g etcd /srv/data")
     drive.deploy(lab3)
     execute(n3, MAKE_CLOSED_DIRECTORY, "/srv/data")
-    drive.name_only(lab3, "n1", "n2", "n3")
+    drive.list_only_nodes(lab3, "n1", "n2", "n3")
     assert follow_advice.follow(lab3, "add-node")[0] == "sudo chmod a+x /srv/data"

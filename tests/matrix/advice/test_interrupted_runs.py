@@ -11,7 +11,7 @@ from etcdctl_remote.lab.model import Lab
 from etcdctl_remote.plan.journal_entries import beside
 from tests import exit_codes
 from tests.cluster import drive, follow_advice, saved_cluster
-from tests.cluster.killing import CUT, KILLED
+from tests.cluster.killing import KILLED, PROGRAM_KILLED_AT
 from tests.cluster.rotation_killed import run_and_kill
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
@@ -42,7 +42,7 @@ def test_advice_finishes_a_killed_removal(lab3: Lab) -> None:
     assert command is not None
     assert command.text == "remove-node --name n3"
     drive.must(lab3, *removal)
-    drive.name_only(lab3, "n1", "n2", "n3")
+    drive.list_only_nodes(lab3, "n1", "n2", "n3")
     assert follow_advice.follow(lab3) == ["add-node --name n3"]
 
     assert run_and_kill(lab3, MOVED_ASIDE, "after", *removal).code == KILLED
@@ -60,16 +60,16 @@ def test_killed_replacement_is_finished_without_the_journal(lab3: Lab) -> None:
     drive.put(lab3.nodes[0], "precious", "kept")
     replacement = ("replace-node", "--name", "n3", "-y", "--confirm", lab3.name)
     old_id = member_id(lab3, "n3")
-    # CUT kills the run once this step is done.
+    # Kill the run once this step is done.
     kill_point = ("all", "start etcd", "after")
-    assert drive.run(lab3, *kill_point, *replacement, program=CUT).code == KILLED
+    assert drive.run(lab3, *kill_point, *replacement, program=PROGRAM_KILLED_AT).code == KILLED
     beside(lab3.inventory).unlink()
     assert drive.document(lab3, "status")["advice"][0].startswith("`replace-node --name n3` has not finished")
     new_id = member_id(lab3, "n3")
     assert new_id != old_id
 
     kill_point = ("all", "promote n3 to a voter", "after")
-    assert drive.run(lab3, *kill_point, *replacement, program=CUT).code == KILLED
+    assert drive.run(lab3, *kill_point, *replacement, program=PROGRAM_KILLED_AT).code == KILLED
     beside(lab3.inventory).unlink()
     assert nodes_with_note(lab3) == ["n3"]
     assert "nothing to do" in drive.must(lab3, *replacement).out

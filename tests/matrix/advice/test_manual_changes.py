@@ -82,7 +82,7 @@ def copy_data(lab: Lab) -> None:
 def reinstall_host(lab: Lab) -> None:
     """A host was reinstalled, and has new SSH host keys."""
     keys = "rm /etc/ssh/ssh_host_*; ssh-keygen -A >/dev/null; systemctl restart ssh"
-    execute(lab.node("n3"), f"{drive.BLANK}\n{keys}")
+    execute(lab.node("n3"), f"{drive.MAKE_BLANK}\n{keys}")
 
 
 def change_port(lab: Lab) -> None:

@@ -22,7 +22,7 @@ from etcdctl_remote.lab.model import Lab, LabNode, each
 from etcdctl_remote.operations.backups.fetch import Fetcher
 from tests import exit_codes
 from tests.cluster import clients, drive, invariants, saved_cluster
-from tests.cluster.matrix import PACE
+from tests.cluster.matrix import WRITE_PAUSE
 from tests.lab import faults
 from tests.matrix.backups.backup_folder import backup_files
 from tests.reporting import SUMMARY_LINE
@@ -50,7 +50,7 @@ def test_backup_under_load_is_restored_and_the_restore_undone(lab3: Lab, tmp_pat
     clients.equip(lab3, tmp_path)
 
     # Back up under load.
-    with clients.writing(lab3, tmp_path, retry=True, pause=PACE) as writes:
+    with clients.writing(lab3, tmp_path, retry=True, pause=WRITE_PAUSE) as writes:
         backup = drive.document(lab3, "backup")
     assert backup["drilled"]
     assert backup["problems"] == []
@@ -194,7 +194,7 @@ def test_recover_survives_losing_two_hosts_and_restore_losing_all(
     clients.equip(lab3, tmp_path)
     with clients.writing(lab3, tmp_path, pause=0.0) as writes:
         each(others, lambda node: faults.kill(node))
-        each(others, lambda node: execute(node, drive.BLANK))
+        each(others, lambda node: execute(node, drive.MAKE_BLANK))
     # `recover` must keep every write in the survivor's log.
     in_log = set(map(int, execute(survivor, WRITES_IN_LOG).split()))
     acknowledged = {number for number, _ in writes["fresh"].acked}
@@ -217,7 +217,7 @@ def test_recover_survives_losing_two_hosts_and_restore_losing_all(
 
     # Lose all hosts.
     with clients.writing(lab3, tmp_path, pause=0.0):
-        each(lab3.nodes, lambda node: execute(node, drive.BLANK))
+        each(lab3.nodes, lambda node: execute(node, drive.MAKE_BLANK))
     drive.assert_fails(
         lab3, exit_codes.REFUSED, "no host has any usable data", "restore --from latest", task="recover"
     )
@@ -283,7 +283,7 @@ def test_restore_works_with_other_releases_and_cluster_sizes(
     last = lab.nodes[-1]
     drive.deploy(lab)
     clients.equip(lab, tmp_path)
-    with clients.writing(lab, tmp_path, retry=True, pause=PACE) as writes:
+    with clients.writing(lab, tmp_path, retry=True, pause=WRITE_PAUSE) as writes:
         time.sleep(0.5)
         began = time.time()
         backup = drive.document(lab, "backup")
@@ -292,7 +292,7 @@ def test_restore_works_with_other_releases_and_cluster_sizes(
     old_revision = highest_revision(lab)
 
     # Restore onto blank hosts.
-    each(lab.nodes, lambda node: execute(node, drive.BLANK))
+    each(lab.nodes, lambda node: execute(node, drive.MAKE_BLANK))
     done = drive.must(lab, "restore", "--from", "latest", "--confirm", lab.name)
     assert ("cannot raise revisions" in done.err) == (version == "3.4.23")
     assert (highest_revision(lab) > old_revision) == (version != "3.4.23")
@@ -310,7 +310,7 @@ def test_restore_works_with_other_releases_and_cluster_sizes(
     # Recover from a minority.
     if members > 1:
         survivors = 2 * members // 5 or 1  # two of five or one of three: fewer than a quorum
-        each(lab.nodes[survivors:], lambda node: execute(node, drive.BLANK))
+        each(lab.nodes[survivors:], lambda node: execute(node, drive.MAKE_BLANK))
         drive.must(lab, "recover", "--confirm", lab.name)
         assert not clients.lost_writes(lab, early_writes)
         invariants.assert_consistent(lab.nodes)

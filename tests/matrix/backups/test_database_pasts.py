@@ -116,7 +116,7 @@ def assert_readers_agree(path, answer):
     assert {entry.key: (entry.value, entry.leased) for entry in keys} == expected
     key_usage = usage(path)
     patroni_view = old_keys.in_file(path)
-    assert (key_usage.tree.keys, patroni_view.count) == (len(expected), len(expected))
+    assert (key_usage.tree.keys, patroni_view.key_count) == (len(expected), len(expected))
     assert patroni_view.leased == {key for key, (_, leased) in expected.items() if leased}
     assert (key_usage.revision, History.read("n1", path).last) == (revision, revision)
 

@@ -9,7 +9,7 @@ import pytest
 from etcdctl_remote.lab.hosts import execute
 from tests.cluster import clocks, drive, saved_cluster
 from tests.cluster import declared_clients as clients
-from tests.cluster.killing import CUT, KILLED
+from tests.cluster.killing import KILLED, PROGRAM_KILLED_AT
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
@@ -29,9 +29,9 @@ def restore_command(lab, backup):
 
 
 def kill_after(lab, step, *words):
-    # CUT kills the run once all hosts have done the step.
+    # Kill the run once all hosts have done the step.
     kill_point = ("all", step, "after")
-    done = drive.run(lab, *kill_point, *words, program=CUT)
+    done = drive.run(lab, *kill_point, *words, program=PROGRAM_KILLED_AT)
     assert done.code == KILLED, done
 
 

@@ -13,7 +13,7 @@ from etcdctl_remote.lab import releases
 from etcdctl_remote.lab.hosts import execute
 from tests.cluster import adopting, drive, installers, invariants
 from tests.cluster.installers import INSTALLERS, installed
-from tests.cluster.killing import CUT, KILLED
+from tests.cluster.killing import KILLED, PROGRAM_KILLED_AT
 
 pytestmark = pytest.mark.cluster
 
@@ -72,9 +72,9 @@ def test_a_killed_adoption_blocks_neither_start_nor_replace_node_nor_recover(lab
     with installed(lab3, installer, tmp_path):
         adopting.write_inventory(lab3)
         take_over = f"move the old {installer.unit} aside, and restart etcd from our unit"
-        # CUT kills the run after this step, when the first member has been taken over.
+        # Kill the run after this step, when the first member has been taken over.
         kill_point = ("all", take_over, "after")
-        assert drive.run(lab3, *kill_point, "adopt", "-y", program=CUT).code == KILLED
+        assert drive.run(lab3, *kill_point, "adopt", "-y", program=PROGRAM_KILLED_AT).code == KILLED
         drive.must(lab3, "etcdctl", "-c", "put during adoption")
         managers = adopting.managers(lab3, installer)
         replaced, survivor = (
@@ -109,9 +109,9 @@ def test_an_adoption_killed_before_all_hosts_have_our_files_leads_to_a_repair(la
         adopting.write_inventory(lab3)
         steps = drive.must(lab3, "adopt", "-n", "-o", "json").json()["stages"][0]["steps"]
         titles = [step["step"] for step in steps if step["host"] == "n1"]
-        # CUT kills the run after n1's last step of the first stage.
+        # Kill the run after n1's last step of the first stage.
         kill_point = ("n1", str(len(titles) - 1), "after")
-        assert drive.run(lab3, *kill_point, "adopt", "-y", program=CUT).code == KILLED
+        assert drive.run(lab3, *kill_point, "adopt", "-y", program=PROGRAM_KILLED_AT).code == KILLED
         # The hosts are prepared at the same time, so after the kill each may have our files. Remove those of n3.
         paths = load(lab3.inventory).paths
         execute(lab3.node("n3"), 'sleep 1; rm -f "$@"', Layout.STAGED_UNIT, paths.identity, paths.marker)

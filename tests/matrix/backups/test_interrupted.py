@@ -15,8 +15,8 @@ from etcdctl_remote.lab.model import Lab, LabNode, each
 from etcdctl_remote.plan.journal_entries import beside
 from tests import exit_codes
 from tests.cluster import drive, invariants, saved_cluster
-from tests.cluster.killing import CUT, KILLED, Cut, check_each, cuts, last_run
-from tests.cluster.matrix import STOPPED
+from tests.cluster.killing import KILLED, PROGRAM_KILLED_AT, KillPoint, check_each, kill_points, last_run
+from tests.cluster.matrix import STOPPED_CODES
 from tests.journals import read, runs
 from tests.lab import faults
 from tests.matrix.backups.backup_folder import backup_files
@@ -26,21 +26,26 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 DATABASE = "/var/lib/etcd/member/snap/db"
 
 
-def kill_at(lab: Lab, cut: Cut, *words: str) -> None:
+def kill_at(lab: Lab, cut: KillPoint, *words: str) -> None:
     """Run a task, and kill it at the point that `cut` names."""
-    done = drive.run(lab, *cut.words, *words, program=CUT)
+    done = drive.run(lab, *cut.words, *words, program=PROGRAM_KILLED_AT)
     assert done.code == KILLED, done
 
 
-@pytest.mark.timeout(900)
-def test_killed_backup_and_restore_are_finished_by_a_rerun(lab3: Lab) -> None:
-    saved_cluster.restore(lab3)
-    first, second, third = lab3.nodes
-    drive.put(first, "before", "kept")
-    backup_name = drive.document(lab3, "backup")["name"]
+def back_up_between_two_writes(lab: Lab) -> tuple[str, ...]:
+    """Write the key `before`, save a backup, and write `after`. Return the command that restores this backup."""
+    saved_cluster.restore(lab)
+    drive.put(lab.nodes[0], "before", "kept")
+    backup_name = drive.document(lab, "backup")["name"]
+    drive.put(lab.nodes[0], "after", "the backup")
+    return ("restore", "--from", backup_name, "--confirm", lab.name)
 
-    # Kill a backup after each step.
-    for cut in cuts(last_run(lab3), "after"):
+
+@pytest.mark.timeout(900)
+def test_killed_backup_leaves_only_complete_backups(lab3: Lab) -> None:
+    saved_cluster.restore(lab3)
+    drive.document(lab3, "backup")
+    for cut in kill_points(last_run(lab3), "after"):
         names = backup_files(lab3)
         kill_at(lab3, cut, "backup")
         # Every file that the killed run has left belongs to a backup with a complete manifest.
@@ -49,21 +54,25 @@ def test_killed_backup_and_restore_are_finished_by_a_rerun(lab3: Lab) -> None:
             assert json.loads(manifest.read_text())
     drive.document(lab3, "backup")
 
+
+@pytest.mark.timeout(900)
+def test_killed_restore_is_finished_by_a_rerun(lab3: Lab) -> None:
+    restore = back_up_between_two_writes(lab3)
+    _, second, third = lab3.nodes
+
     # Learn the steps of a restore, and then kill it after each.
-    drive.put(first, "after", "the backup")
-    restore = ("restore", "--from", backup_name, "--confirm", lab3.name)
     for _ in range(2):  # the first restore after a deploy also rewrites the unit, so it has more steps
         drive.must(lab3, *restore)
         host_cuts = [
             cut
-            for cut in cuts(last_run(lab3), "after")
+            for cut in kill_points(last_run(lab3), "after")
             if cut.host != "laptop" and "test restore" not in cut.step
         ]
         drive.must(lab3, "restore", "--undo", "--confirm", lab3.name)
     # Keep one kill point for each step. The three hosts take turns.
     cut_by_step = {cut.step: cut for cut in host_cuts if cut.host == lab3.nodes[cut.number % 3].name}
 
-    def check(cut: Cut) -> None:
+    def check(cut: KillPoint) -> None:
         kill_at(lab3, cut, *restore)
         # If the restore had finished before the kill, a rerun would be a second restore, and the undo would end only that.
         if "that the task has finished" not in cut.step:
@@ -75,6 +84,11 @@ def test_killed_backup_and_restore_are_finished_by_a_rerun(lab3: Lab) -> None:
         drive.assert_converged(lab3)
 
     check_each(list(cut_by_step.values()), check)
+
+
+@pytest.mark.timeout(900)
+def test_killed_undo_is_finished_and_killed_restore_is_ended_by_start(lab3: Lab) -> None:
+    restore = back_up_between_two_writes(lab3)
     _kill_and_rerun_undo(lab3, restore)
     _end_a_killed_restore_with_start(lab3, restore)
 
@@ -88,15 +102,17 @@ def _kill_and_rerun_undo(lab: Lab, restore: tuple[str, ...]) -> None:
     drive.must(lab, *restore)
     drive.must(lab, *undo)
     undo_cuts = [
-        cut for cut in cuts(last_run(lab), "after") if re.match("move|start|record.*has ended", cut.step)
+        cut
+        for cut in kill_points(last_run(lab), "after")
+        if re.match("move|start|record.*has ended", cut.step)
     ]
     cut_by_step = {cut.step: cut for cut in undo_cuts}
     assert len(cut_by_step) == 3  # the move, the start and the record
 
-    def check(cut: Cut) -> None:
+    def check(cut: KillPoint) -> None:
         drive.must(lab, *restore)
         kill_point = ("all", cut.step, "after")
-        done = drive.run(lab, *kill_point, *undo, program=CUT)
+        done = drive.run(lab, *kill_point, *undo, program=PROGRAM_KILLED_AT)
         assert done.code == KILLED, done
         rerun = drive.run(lab, *undo)
         # If the kill came after the undo had ended, the rerun rightly finds nothing to undo.
@@ -114,7 +130,7 @@ def _end_a_killed_restore_with_start(lab: Lab, restore: tuple[str, ...]) -> None
     `status` must name both ways to finish, and must not advise deleting the old data.
     """
     kill_point = ("all", "write /etc/etcd/identity", "after")
-    done = drive.run(lab, *kill_point, *restore, program=CUT)
+    done = drive.run(lab, *kill_point, *restore, program=PROGRAM_KILLED_AT)
     assert done.code == KILLED, done
     advice = drive.document(lab, "status")["advice"]
     assert "has not finished: run `start` to end it and keep the current data" in advice[0]
@@ -138,14 +154,16 @@ def _kill_and_rerun_recover(lab: Lab) -> None:
     others = lab.nodes[1:]
     recover = ("recover", "--confirm", lab.name)
     for _ in range(2):  # a recovery has one more step if it finds the record of an earlier one
-        each(others, lambda node: execute(node, drive.BLANK))
+        each(others, lambda node: execute(node, drive.MAKE_BLANK))
         drive.must(lab, *recover)
     # Keep one kill point for each step. The three hosts take turns.
     cut_by_step = {
-        cut.step: cut for cut in cuts(last_run(lab), "after") if cut.host == lab.nodes[cut.number % 3].name
+        cut.step: cut
+        for cut in kill_points(last_run(lab), "after")
+        if cut.host == lab.nodes[cut.number % 3].name
     }
     for step, cut in cut_by_step.items():
-        each(others, lambda node: execute(node, drive.BLANK))
+        each(others, lambda node: execute(node, drive.MAKE_BLANK))
         kill_at(lab, cut, *recover)
         rerun = drive.run(lab, *recover)
         # If the kill came after the recovery had finished, the rerun rightly refuses.
@@ -206,7 +224,7 @@ def test_restore_is_finished_by_a_rerun_after_a_node_lost_power(lab3: Lab) -> No
     drive.await_event(lab3, process, "stage", "Switch to the new data", runs=earlier_runs)
     faults.power_off(third)
     done = drive.finish(process)
-    assert done.code in STOPPED, done  # failed, unreachable or refused
+    assert done.code in STOPPED_CODES, done  # failed, unreachable or refused
     drive.assert_line(done, "it continues from here", "`restore --undo`")
 
     third.handle().start()

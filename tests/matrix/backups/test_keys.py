@@ -11,7 +11,7 @@ import pytest
 from etcdctl_remote.lab.hosts import execute
 from tests import exit_codes
 from tests.cluster import database_load, drive, full_database
-from tests.cluster.killing import CUT, KILLED
+from tests.cluster.killing import KILLED, PROGRAM_KILLED_AT
 from tests.cluster.slow_line import slow_line
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
@@ -49,9 +49,9 @@ def test_deleted_keys_come_back_and_newer_writes_stay(lab3, auth):
     assert drive.run(lab3, *words, "--overwrite", "-y").code == exit_codes.USAGE  # not confirmed
 
     forced = (*words, "--overwrite", "--confirm", lab3.name)
-    # CUT kills the run after its first step: the missing keys are back, and none is overwritten yet.
+    # Kill the run after its first step: the missing keys are back, and none is overwritten yet.
     kill_point = ("any", "0", "after")
-    assert drive.run(lab3, *kill_point, *forced, program=CUT).code == KILLED
+    assert drive.run(lab3, *kill_point, *forced, program=PROGRAM_KILLED_AT).code == KILLED
     assert all_keys(lab3) == {"/app/a": "old", "/app/b": "old", "/app/c": "old", **newer}
     assert "nothing to do" in drive.must(lab3, *words).out
     drive.must(lab3, *forced)

@@ -74,7 +74,7 @@ def test_cluster_is_rebuilt_from_the_store_after_losing_laptop_and_hosts(lab3: L
     assert all(path.read_bytes().startswith(b"age-encryption.org/v1") for path in elsewhere.glob("*.age"))
 
     # Lose the hosts and the certificates.
-    each(lab3.nodes, lambda node: execute(node, drive.BLANK))
+    each(lab3.nodes, lambda node: execute(node, drive.MAKE_BLANK))
     shutil.rmtree(lab3.inventory.parent / "certs")
 
     drive.assert_line(drive.run(lab3, "restore", "--from", "latest", "-n"), "a dry run writes nothing")
@@ -136,7 +136,7 @@ def test_backup_is_restored_onto_other_hosts(lab_factory: drive.Factory) -> None
     drive.deploy(old)
     drive.put(old.nodes[0], "before", "kept")
     drive.document(old, "backup")
-    execute(old.nodes[0], drive.BLANK)
+    execute(old.nodes[0], drive.MAKE_BLANK)
     list_only(new)
     done = drive.must(new, "restore", "--from", "latest", "--confirm", lab.name)
     drive.assert_line(done, "none of these hosts", "two live clusters")

@@ -12,7 +12,7 @@ from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, each
 from tests import exit_codes
 from tests.cluster import clients, drive, invariants, saved_cluster
-from tests.cluster.matrix import PACE
+from tests.cluster.matrix import WRITE_PAUSE
 from tests.reporting import SUMMARY_LINE
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
@@ -50,7 +50,7 @@ def test_watchers_see_only_rising_revisions_across_restore_and_undo(
     clients.equip(lab3, tmp_path)
     drive.document(lab3, "backup")
     drive.put(first, "after", "the backup")
-    with clients.writing(lab3, tmp_path, retry=True, pause=PACE, wait=1.0) as writes:
+    with clients.writing(lab3, tmp_path, retry=True, pause=WRITE_PAUSE, wait=1.0) as writes:
         run_under_watchers(lab3, "restore", "--from", "latest", "--confirm", lab3.name)
     record_property(SUMMARY_LINE, f"restore under watchers: {clients.summary(writes)}")
     assert drive.get(third, "after") == ""

@@ -32,7 +32,7 @@ def test_backup_is_restored_undone_and_restored_onto_blank_hosts(lab3: Lab, tmp_
     assert_values(lab3, before="kept", after="the backup")
     assert not clients.lost_writes(lab3, writes)
 
-    each(lab3.nodes, lambda node: execute(node, drive.BLANK))
+    each(lab3.nodes, lambda node: execute(node, drive.MAKE_BLANK))
     drive.assert_fails(lab3, exit_codes.REFUSED, "restore --from latest", task="recover")
     restore_latest(lab3)
 

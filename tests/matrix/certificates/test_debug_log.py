@@ -44,7 +44,7 @@ def test_debug_log_from_deploy_to_destroy_has_no_secret(lab_factory, tmp_path, r
     n1 = lab.node("n1")
     consent = ("--confirm", lab.name)
     recorder = DebugRecorder(lab)
-    drive.name_only(lab, "n1")
+    drive.list_only_nodes(lab, "n1")
     drive.edit(lab, settings="{client-cert-auth: false}")  # so that our own tasks use a password too
     web = {"kind": "gateway", "hosts": ["n1"], "prefix": "/app/", "reload": f"true {RELOAD_PASSWORD}"}
     clients.declare(lab, auth=True, web=web)
@@ -62,7 +62,7 @@ def test_debug_log_from_deploy_to_destroy_has_no_secret(lab_factory, tmp_path, r
     recorder.run("rotate-certs", "--passwords", *consent)
     passwords.append(clients.read(lab, n1, "web", "password"))
     recorder.run("rotate-certs", "--ca", *consent)
-    drive.name_only(lab, "n1", "n2")
+    drive.list_only_nodes(lab, "n1", "n2")
     recorder.run("add-node", *consent)
     recorder.run("restore", "--from", "latest", *consent)
     recorder.run("status")

@@ -13,7 +13,7 @@ from tests.cluster import declared_clients as clients
 from tests.cluster.compatibility import STOPPED, SWITCHED, advice_codes
 from tests.cluster.folders import run_with_confirm
 from tests.cluster.follow_advice import follow
-from tests.cluster.killing import CUT, KILLED
+from tests.cluster.killing import KILLED, PROGRAM_KILLED_AT
 from tests.lab import faults
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled, pytest.mark.timeout(900)]
@@ -25,9 +25,9 @@ STATUS_SECONDS = 15
 
 
 def kill_after(lab, hosts, step, *words):
-    # CUT kills the run once `hosts` have done the step. With "all-but-n1", n1 never begins the step's stage.
+    # Kill the run once `hosts` have done the step. With "all-but-n1", n1 never begins the step's stage.
     kill_point = (hosts, step, "after")
-    done = drive.run(lab, *kill_point, *words, "--confirm", lab.name, program=CUT)
+    done = drive.run(lab, *kill_point, *words, "--confirm", lab.name, program=PROGRAM_KILLED_AT)
     assert done.code == KILLED, done
 
 
@@ -121,7 +121,7 @@ def test_a_restore_that_a_release_gave_up_does_not_return_with_a_host(lab3, form
 def declare_client_on_its_own_host(lab):
     """Deploy one member on n1 and a client on n2."""
     host = lab.node("n2")
-    drive.name_only(lab, "n1")
+    drive.list_only_nodes(lab, "n1")
     drive.shorten_connect_timeout(lab)
     clients.declare(
         lab, auth=True, web={"kind": "gateway", "hosts": {"web1": host.address}, "prefix": "/app/"}

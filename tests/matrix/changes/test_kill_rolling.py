@@ -10,7 +10,14 @@ import pytest
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab
 from tests.cluster import drive
-from tests.cluster.killing import Cut, assert_converges, check_each, cuts, kill_deploy_at, last_run
+from tests.cluster.killing import (
+    KillPoint,
+    assert_converges,
+    check_each,
+    kill_deploy_at,
+    kill_points,
+    last_run,
+)
 from tests.cluster.traffic import traffic
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
@@ -28,10 +35,10 @@ def test_rolling_change_killed_in_any_step_is_finished_by_a_rerun(lab3: Lab) -> 
     drive.deploy(lab3)
     drive.edit(lab3, settings="{heartbeat-interval: 101}")
     drive.deploy(lab3)
-    first_host_cuts = [cut for cut in cuts(last_run(lab3), "during") if cut.host == lab3.nodes[0].name]
+    first_host_cuts = [cut for cut in kill_points(last_run(lab3), "during") if cut.host == lab3.nodes[0].name]
     assert len(first_host_cuts) == 3  # the first host has three steps
 
-    def check(cut: Cut) -> None:
+    def check(cut: KillPoint) -> None:
         interval = 102 + first_host_cuts.index(cut)  # a new value for each kill point
         drive.edit(lab3, settings=f"{{heartbeat-interval: {interval}}}")
         before = drive.start_counts(lab3)

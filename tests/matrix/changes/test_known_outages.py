@@ -32,7 +32,7 @@ from etcdctl_remote.plan.journal_entries import beside
 from tests import exit_codes
 from tests.cluster import clients, drive, invariants
 from tests.cluster.killing import KILLED
-from tests.cluster.matrix import SERVES
+from tests.cluster.matrix import AWAIT_WRITE
 from tests.cluster.matrix_tasks import await_healthy, leave_learner
 from tests.journals import read, runs
 from tests.lab import faults
@@ -167,7 +167,7 @@ def test_gate_refuses_a_restart_that_would_stop_writes(
 
         with clients.writing(lab, tmp_path, retry=True) as ungated:
             ungated_run = restart_ungated(lab, incident)
-            execute(lab.node("n2"), SERVES)
+            execute(lab.node("n2"), AWAIT_WRITE)
         assert min(client.longest_gap for client in ungated.values()) > OUTAGE_SECONDS, (
             f"{clients.summary(ungated)}\n{ungated_run}"
         )

@@ -8,7 +8,7 @@ from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, LabNode
 from tests import exit_codes
 from tests.cluster import drive, saved_cluster
-from tests.cluster.killing import CUT, KILLED, last_run
+from tests.cluster.killing import KILLED, PROGRAM_KILLED_AT, last_run
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
@@ -32,9 +32,9 @@ def test_rolling_restart_loses_no_write_and_can_be_rerun_after_a_kill(lab3: Lab)
 
     before = drive.pids(lab3)
     first_restart = str(steps.index("restart etcd"))
-    # CUT kills the run right after the first restart.
+    # Kill the run right after the first restart.
     kill_point = ("any", first_restart, "after")
-    assert drive.run(lab3, *kill_point, "restart", "-y", program=CUT).code == KILLED
+    assert drive.run(lab3, *kill_point, "restart", "-y", program=PROGRAM_KILLED_AT).code == KILLED
     after_kill = drive.pids(lab3)
     assert len(restarted_nodes(before, after_kill)) == 1
     drive.must(lab3, "restart", "-y", "--again")

@@ -233,7 +233,7 @@ def test_canary_reports_a_lossless_restart_and_detects_a_fault(lab3: Lab) -> Non
     assert history.followers == ("n1", "n2", "n3"), "nobody restarts while it leads"
     assert report["leader_changes"] == len(history.terms), history
     # There was exactly one leadership transfer, unless a busy machine has caused an election.
-    assert len(history.handed) == 1 or history.without_transfer, history
+    assert len(history.transferred) == 1 or history.without_transfer, history
     for name, seconds in downtimes.items():
         assert seconds - canaries.DETECTION_DELAY < report["stops"][name] < seconds + 2, (report, downtimes)
     assert done.json()["canary"]["longest_gap"] == report["longest_gap"]

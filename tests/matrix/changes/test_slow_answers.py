@@ -12,7 +12,7 @@ from etcdctl_remote.plan.journal_entries import beside
 from tests import exit_codes, journals
 from tests.cluster import adopting, drive, saved_cluster
 from tests.cluster.installers import INSTALLERS, installed
-from tests.cluster.killing import CUT, KILLED
+from tests.cluster.killing import KILLED, PROGRAM_KILLED_AT
 from tests.lab import faults
 from tests.waiting import until
 
@@ -68,9 +68,9 @@ def test_adopt_waits_for_an_adopted_member_that_falls_silent_during_the_run(lab3
     with installed(lab3, installer, tmp_path):
         adopting.write_inventory(lab3)
         step = f"move the old {installer.unit} aside, and restart etcd from our unit"
-        # CUT kills the run after this step, when the first member has been taken over.
+        # Kill the run after this step, when the first member has been taken over.
         kill_point = ("all", step, "after")
-        assert drive.run(lab3, *kill_point, "adopt", "-y", program=CUT).code == KILLED
+        assert drive.run(lab3, *kill_point, "adopt", "-y", program=PROGRAM_KILLED_AT).code == KILLED
         until(lambda: "ours" in adopting.managers(lab3, installer))
         adopted = lab3.nodes[adopting.managers(lab3, installer).index("ours")]
         execute(adopted, "systemctl start etcd")  # returns once it is ready

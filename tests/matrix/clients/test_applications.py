@@ -39,7 +39,7 @@ def test_applications_last_through_every_task(lab_factory, release, record_prope
     lab = lab_factory(nodes=6, version=old_version, os=os)
     host = lab.node("n6")
     confirm = ("--confirm", lab.name)
-    drive.name_only(lab, "n1", "n2", "n3")
+    drive.list_only_nodes(lab, "n1", "n2", "n3")
     with applications.installed(lab, host, newest=newest) as patroni:
         clients.declare(lab, **applications.inventory_clients(host))
         drive.deploy(lab)
@@ -78,16 +78,16 @@ def test_applications_last_through_every_task(lab_factory, release, record_prope
         drive.must(lab, "backup")
 
         # Change the members.
-        drive.name_only(lab, "n1", "n2", "n3", "n4")
+        drive.list_only_nodes(lab, "n1", "n2", "n3", "n4")
         if patroni == "patroni 3.0.2":  # it keeps a token that a new user has made stale
             refused = drive.run(lab, "add-node", "-y")
             assert refused.code == exit_codes.USAGE, refused
             assert "demotes its primary" in refused.err, refused
-            drive.name_only(lab, "n1", "n2", "n3")
+            drive.list_only_nodes(lab, "n1", "n2", "n3")
             members = lab.nodes[:3]
         else:
             task("add-node", "-y")
-            drive.name_only(lab, "n1", "n2", "n3", "n4", "n5")
+            drive.list_only_nodes(lab, "n1", "n2", "n3", "n4", "n5")
             task("replace-node", "--name", "n3", "--with", "n5", "-y")
             members = [lab.node(name) for name in ("n1", "n2", "n4", "n5")]
 

@@ -117,7 +117,7 @@ def test_tasks_create_the_users_that_auth_by_hand_lacks(lab_factory, version):
     lab = lab_factory(nodes=4, version=version)
     n1 = lab.node("n1")
     confirm = ("--confirm", lab.name)
-    drive.name_only(lab, "n1", "n2", "n3")
+    drive.list_only_nodes(lab, "n1", "n2", "n3")
     drive.deploy(lab)
     drive.must(lab, "backup")
     clients.enable_by_hand(lab)
@@ -128,7 +128,7 @@ def test_tasks_create_the_users_that_auth_by_hand_lacks(lab_factory, version):
     drive.must(lab, "backup")
 
     # A new member gets its user, also in data from before it joined.
-    drive.name_only(lab, "n1", "n2", "n3", "n4")
+    drive.list_only_nodes(lab, "n1", "n2", "n3", "n4")
     drive.must(lab, "replace-node", "--name", "n3", "--with", "n4", "-y")
     assert clients.users(n1) == ["etcdctl-n1", "etcdctl-n2", "etcdctl-n4", "root"]
     drive.assert_line(drive.must(lab, "restore", "--from", "latest", *confirm), "simple tokens", "read-only")

@@ -8,7 +8,7 @@ from etcdctl_remote.lab.hosts import execute
 from tests import exit_codes
 from tests.cluster import declared_clients as clients
 from tests.cluster import drive
-from tests.cluster.killing import CUT, KILLED
+from tests.cluster.killing import KILLED, PROGRAM_KILLED_AT
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
@@ -27,7 +27,7 @@ def verdicts_on_disk(lab):
 
 def test_a_failed_reload_stops_only_that_client_and_is_repeated_by_the_next_run(lab3):
     n1, n2, n3 = lab3.nodes
-    drive.name_only(lab3, "n1")
+    drive.list_only_nodes(lab3, "n1")
     hosts = {"a": n2.address, "b": n3.address}
     clients.declare(
         lab3,
@@ -73,7 +73,7 @@ def test_a_new_ca_waits_for_a_host_that_is_away(lab_factory):
     n1 = lab.node("n1")
     away = lab.node("n4")
     drive.shorten_connect_timeout(lab)
-    drive.name_only(lab, "n1", "n2", "n3")
+    drive.list_only_nodes(lab, "n1", "n2", "n3")
     clients.declare(lab, app={"hosts": [{"name": "db", "ip": away.address}, "n1"], "reload": RECORD_RELOAD})
     drive.deploy(lab)
     old_issuer = drive.served_certificate(n1, port=2379).issuer
@@ -99,7 +99,7 @@ def kill_until_done(lab, *words):
     """Kill each run after its first step, until one has nothing left to do. Return how many were killed."""
     for killed in range(20):
         kill_point = ("any", "0", "after")
-        if (done := drive.run(lab, *kill_point, *words, program=CUT)).code != KILLED:
+        if (done := drive.run(lab, *kill_point, *words, program=PROGRAM_KILLED_AT)).code != KILLED:
             assert done.code == 0, done
             return killed
     raise AssertionError("the runs make no progress")
@@ -107,16 +107,19 @@ def kill_until_done(lab, *words):
 
 def test_a_run_killed_after_any_step_of_the_clients_is_finished_by_the_next(lab3):
     n1, n2, _ = lab3.nodes
-    drive.name_only(lab3, "n1")
+    drive.list_only_nodes(lab3, "n1")
     words = ("deploy", "--confirm", lab3.name)
     clients.declare(lab3, auth=True)
     drive.must(lab3, *words)
     app = {"hosts": {"a": n2.address, "b": n1.address}, "prefix": "/app/", "reload": RECORD_RELOAD}
     clients.declare(lab3, auth=True, app=app)
     assert kill_until_done(lab3, *words) >= 4  # at least one kill for each step
-    # CUT kills the run after the first step on the client's host a.
+    # Kill the run after the first step on the client's host a.
     kill_point = ("a", "0", "after")
-    assert drive.run(lab3, *kill_point, "rotate-certs", "--force", "-y", program=CUT).code == KILLED
+    assert (
+        drive.run(lab3, *kill_point, "rotate-certs", "--force", "-y", program=PROGRAM_KILLED_AT).code
+        == KILLED
+    )
     assert kill_until_done(lab3, "rotate-certs", "-y") >= 2
     assert reload_counts(n1, n2) == [1, 1]
     assert set(verdicts_on_disk(lab3).values()) == {"ok"}

@@ -39,7 +39,7 @@ def test_the_last_old_endpoint_stays_until_the_client_is_reloaded(lab3):
 
 
 def test_a_restore_warns_only_if_no_endpoint_stays(lab3):
-    drive.name_only(lab3, "n1")
+    drive.list_only_nodes(lab3, "n1")
     drive.deploy(lab3)
     drive.must(lab3, "backup")
 
@@ -57,5 +57,5 @@ def test_a_restore_warns_only_if_no_endpoint_stays(lab3):
 
     # The host changes.
     drive.edit(lab3, ports="{}")
-    drive.name_only(lab3, "n2")
+    drive.list_only_nodes(lab3, "n2")
     assert warns()

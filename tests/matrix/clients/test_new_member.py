@@ -14,7 +14,7 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 def test_clients_get_their_files_and_keep_their_access(lab_factory):
     lab = lab_factory(nodes=2)
     n1, n2 = lab.nodes
-    drive.name_only(lab, "n1")
+    drive.list_only_nodes(lab, "n1")
     declared = {
         "app": {
             "hosts": ["n1"],
@@ -43,7 +43,7 @@ def test_clients_get_their_files_and_keep_their_access(lab_factory):
     )
     drive.must(lab, "backup")
 
-    drive.name_only(lab, "n1", "n2")
+    drive.list_only_nodes(lab, "n1", "n2")
     assert "app gets the new endpoints" in drive.must(lab, "add-node", "-y").err
     assert clients.read(lab, n2, "pg", "endpoints") == f"https://{n1.address}:2379,https://{n2.address}:2379"
     assert execute(n1, "cat /run/reloads") == "x\n"  # `app` was reloaded exactly once

@@ -10,7 +10,7 @@ from tests import exit_codes
 from tests.cluster import declared_clients, drive, folders, patroni_pair
 from tests.cluster.compatibility import advice_codes
 from tests.cluster.follow_advice import follow
-from tests.cluster.killing import CUT, KILLED
+from tests.cluster.killing import KILLED, PROGRAM_KILLED_AT
 from tests.lab import faults
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled, pytest.mark.alone, pytest.mark.timeout(900)]
@@ -27,7 +27,7 @@ def recorded_pauses(lab):
 def test_patroni_is_resumed_although_the_host_of_another_client_is_down(lab_factory, programs):
     lab = lab_factory(nodes=2)
     host = lab.node("n2")
-    drive.name_only(lab, "n1")
+    drive.list_only_nodes(lab, "n1")
     drive.shorten_connect_timeout(lab)
     with patroni_pair.deployed(lab, programs, declared=True, auth=True, pace=LONG_TIMEOUTS) as pair:
         declared = yaml.safe_load(lab.inventory.read_text())["clients"]
@@ -58,9 +58,9 @@ def test_an_outdated_folder_shows_the_pause_of_a_killed_restore(lab_factory, pro
         drive.must(lab, "rotate-certs", "--passwords", "-y")
         with pair.keeping("pg1", running=False):
             words = (*RESTORE, "--confirm", lab.name)
-            # CUT kills the run once all hosts have done this step.
+            # Kill the run once all hosts have done this step.
             kill_point = ("all", "record * that the data is in place", "after")
-            killed = drive.run(lab, *kill_point, *words, program=CUT)
+            killed = drive.run(lab, *kill_point, *words, program=PROGRAM_KILLED_AT)
             assert killed.code == KILLED, killed
             assert {"restore-unfinished", "patroni-paused", "store-outdated"} <= set(advice_codes(outdated))
             drive.must(outdated, "certs.restore", "--from-hosts")

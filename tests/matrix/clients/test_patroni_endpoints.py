@@ -54,15 +54,15 @@ def test_new_addresses_for_all_members(lab3, programs, second_addresses):
 
 
 def test_the_only_member_that_patroni_knows_is_replaced(lab3, programs):
-    drive.name_only(lab3, "n1")
+    drive.list_only_nodes(lab3, "n1")
     with patroni_pair.deployed(lab3, programs, declared=True) as pair, pair.keeping("pg1"):
-        drive.name_only(lab3, "n1", "n2")
+        drive.list_only_nodes(lab3, "n1", "n2")
         drive.must(lab3, "add-node", "--confirm", lab3.name)
         drive.must(lab3, "remove-node", "--name", "n1", "--confirm", lab3.name)
 
 
 def test_a_single_member_gets_a_new_port_with_the_printed_commands(lab3, programs):
-    drive.name_only(lab3, "n1")
+    drive.list_only_nodes(lab3, "n1")
     with patroni_pair.deployed(lab3, programs, declared=True) as pair, pair.keeping("pg1"):
         drive.edit(lab3, ports="{client: 2479}")
         refused = drive.run(lab3, "deploy", "-y")

@@ -7,7 +7,7 @@ import pytest
 from etcdctl_remote.lab.hosts import execute
 from tests import exit_codes
 from tests.cluster import drive, patroni_pair
-from tests.cluster.killing import CUT, KILLED
+from tests.cluster.killing import KILLED, PROGRAM_KILLED_AT
 from tests.lab import faults
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled, pytest.mark.alone, pytest.mark.timeout(900)]
@@ -54,9 +54,9 @@ def test_start_lets_patroni_in_after_a_killed_restore_of_older_passwords(lab3, p
         drive.must(lab3, "rotate-certs", "--passwords", "-y")
         with pair.keeping("pg1", running=False):  # PostgreSQL may stop meanwhile
             words = (*RESTORE, "--confirm", lab3.name)
-            # CUT kills the run after this step, when the new data is in place and no member runs.
+            # Kill the run after this step, when the new data is in place and no member runs.
             kill_point = ("all", "write /etc/etcd/identity", "after")
-            killed = drive.run(lab3, *kill_point, *words, program=CUT)
+            killed = drive.run(lab3, *kill_point, *words, program=PROGRAM_KILLED_AT)
             assert killed.code == KILLED, killed
             drive.must(lab3, "start", "-y")
         assert drive.document(lab3, "status")["advice_codes"] == []

@@ -17,7 +17,7 @@ from tests.cluster import adopting, drive
 from tests.cluster import declared_clients as clients
 from tests.cluster.folders import run_with_confirm
 from tests.cluster.installers import INSTALLERS, installed
-from tests.cluster.killing import CUT, KILLED
+from tests.cluster.killing import KILLED, PROGRAM_KILLED_AT
 
 pytestmark = pytest.mark.cluster
 
@@ -68,7 +68,7 @@ def forged_token_gives_root(lab, key):
 @pytest.mark.timeout(900)
 def test_the_secrets_of_a_compromised_host_fail_after_the_manuals_steps(lab_factory):
     lab = lab_factory(nodes=4)
-    drive.name_only(lab, "n1", "n2", "n3")
+    drive.list_only_nodes(lab, "n1", "n2", "n3")
     drive.edit(lab, settings="{client-cert-auth: false, auth-token-ttl: 7200}")
     clients.declare(lab, auth=True, web={"kind": "gateway", "prefix": "/app/", "reload": "true"})
     drive.deploy(lab)
@@ -82,11 +82,11 @@ def test_the_secrets_of_a_compromised_host_fail_after_the_manuals_steps(lab_fact
     assert forged_token_gives_root(lab, key)
 
     # The manual's steps: replace the host, and then the CA.
-    drive.name_only(lab, "n1", "n2", "n3", "n4")
+    drive.list_only_nodes(lab, "n1", "n2", "n3", "n4")
     drive.must(lab, "replace-node", "--name", "n3", "--with", "n4", "-y")
-    # CUT kills the run after its fifth step.
+    # Kill the run after its fifth step.
     kill_point = ("any", "4", "after")
-    killed = drive.run(lab, *kill_point, "rotate-certs", "--ca", "-y", program=CUT)
+    killed = drive.run(lab, *kill_point, "rotate-certs", "--ca", "-y", program=PROGRAM_KILLED_AT)
     assert killed.code == KILLED, killed
     clients.assert_canary_ran(drive.must(lab, "rotate-certs", "--ca", "-y"))
     assert not forged_token_gives_root(lab, key)

@@ -10,7 +10,7 @@ from tests.cluster import declared_clients as clients
 from tests.cluster import drive, folders
 from tests.cluster.compatibility import advice_codes
 from tests.cluster.follow_advice import follow
-from tests.cluster.killing import CUT, KILLED
+from tests.cluster.killing import KILLED, PROGRAM_KILLED_AT
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled, pytest.mark.timeout(900)]
 
@@ -19,10 +19,10 @@ WEB = {"kind": "gateway", "hosts": ["n1"], "prefix": "/app/", "reload": "true"}
 
 def test_a_client_keeps_the_hosts_of_a_replaced_and_of_a_removed_node(lab_factory):
     lab = lab_factory(nodes=4)
-    drive.name_only(lab, "n1", "n2", "n3")
+    drive.list_only_nodes(lab, "n1", "n2", "n3")
     clients.declare(lab, app={"hosts": ["n1", "n2", "n3"]})
     drive.deploy(lab)
-    drive.name_only(lab, "n1", "n2", "n3", "n4")
+    drive.list_only_nodes(lab, "n1", "n2", "n3", "n4")
     replaced = drive.must(lab, "replace-node", "--name", "n3", "--with", "n4", "-y")
     assert "n3 stays a host of app" in replaced.out + replaced.err
     folders.run_with_confirm(lab, "remove-node", "--name", "n2")
@@ -42,9 +42,9 @@ def test_status_says_that_an_old_password_still_works(lab_factory):
     def put_with_old_password():
         return execute(node, 'etcdctl.sh --user "$1" put /app/a 1 2>&1 | tail -n 1', old_login).strip()
 
-    # CUT kills the run once the client has its new password, and before the old user is removed.
+    # Kill the run once the client has its new password, and before the old user is removed.
     kill_point = ("all", "write /etc/etcd-clients/*", "after")
-    killed = drive.run(lab, *kill_point, "rotate-certs", "--passwords", "-y", program=CUT)
+    killed = drive.run(lab, *kill_point, "rotate-certs", "--passwords", "-y", program=PROGRAM_KILLED_AT)
     assert killed.code == KILLED, killed
     assert put_with_old_password() == "OK"
     assert advice_codes(lab) == ["password-change-unfinished"]
@@ -65,7 +65,7 @@ def test_the_advice_in_an_outdated_folder_ends_a_killed_restore(lab_factory, tmp
     drive.must(lab, "rotate-certs", "--passwords", "-y")
     words = ("restore", "--from", "latest", "--confirm", lab.name)
     kill_point = ("all", "record * that the data is in place", "after")
-    killed = drive.run(lab, *kill_point, *words, program=CUT)
+    killed = drive.run(lab, *kill_point, *words, program=PROGRAM_KILLED_AT)
     assert killed.code == KILLED, killed
 
     assert {"restore-unfinished", "auth-off", "store-outdated"} <= set(advice_codes(outdated))

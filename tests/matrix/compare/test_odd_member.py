@@ -164,12 +164,12 @@ def test_recover_does_not_choose_between_survivors_that_differ(lab_factory):
 
 def test_new_host_gets_no_data_from_the_odd_leader(lab_factory):
     lab = lab_factory(nodes=4)
-    drive.name_only(lab, "n1", "n2", "n3")
+    drive.list_only_nodes(lab, "n1", "n2", "n3")
     drive.deploy(lab)
     damaged_value.put(lab)
     drive.must(lab, "move-leader", "--to", "n1", "-y")
     damage(lab.node("n1"))
-    drive.name_only(lab, "n1", "n2", "n3", "n4")
+    drive.list_only_nodes(lab, "n1", "n2", "n3", "n4")
     for words in (
         "add-node -n",
         "add-node -y",

@@ -10,7 +10,7 @@ from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, each
 from etcdctl_remote.plan.journal_entries import beside
 from tests.cluster import drive
-from tests.cluster.killing import Cut, assert_converges, check_each, kill_deploy_at, points
+from tests.cluster.killing import KillPoint, assert_converges, check_each, kill_deploy_at, points
 from tests.lab import faults
 
 pytestmark = pytest.mark.cluster
@@ -36,7 +36,7 @@ def write_if_serving(lab: Lab) -> bool:
     return True
 
 
-def kill_and_finish_deploy(lab: Lab, cut: Cut, *, installed: bool) -> None:
+def kill_and_finish_deploy(lab: Lab, cut: KillPoint, *, installed: bool) -> None:
     """Kill a first deploy at this point. The next run must do the rest, and restart no member that serves."""
     reset_lab(lab, installed=installed)
     kill_deploy_at(lab, cut)

@@ -10,8 +10,8 @@ from etcdctl_remote.lab.model import Lab
 from tests import exit_codes
 from tests.cluster import drive
 from tests.cluster.killing import (
-    CUT,
     KILLED,
+    PROGRAM_KILLED_AT,
     assert_converges,
     kill_deploy_when_all_did,
     last_plan,
@@ -40,7 +40,7 @@ def kill_rolling_change(lab: Lab) -> None:
     before = drive.start_counts(lab)
     first = restarts_in(drive.run(lab, "plan", "-o", "json").json()["stages"])[0]
     kill_point = (first, "2", "after")  # after this host's third step, which is its restart
-    done = drive.run(lab, *kill_point, "deploy", "-y", program=CUT)
+    done = drive.run(lab, *kill_point, "deploy", "-y", program=PROGRAM_KILLED_AT)
     assert done.code == KILLED, done
     assert drive.start_counts(lab)[first] == before[first] + 1
     assert_converges(lab)

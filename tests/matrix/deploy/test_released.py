@@ -116,7 +116,7 @@ def test_attached_cluster_restored_by_a_released_version_is_recognised_and_can_g
         installers.etcdctl(lab3.nodes[0], installer, "put", "precious", "later")
         folders.run_with_confirm(lab3, "restore", "--from", "latest", program=program)
         assert values() == {"kept"}
-        tasks = [task for task in compatibility.READING if task != "plan"]
+        tasks = [task for task in compatibility.READ_ONLY_TASKS if task != "plan"]
         compatibility.assert_fields_remain(lab3, compatibility.documents(lab3, former, tasks))
 
         # Only the hosts' record of the restore leads from the colleague's cluster ID to the new one.

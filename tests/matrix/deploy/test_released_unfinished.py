@@ -140,7 +140,7 @@ def test_killed_removal_and_killed_addition_are_finished(deployed, former):
     assert set(invariants.member_list(deployed.nodes[0])) == {"n1", "n2"}
     assert drive.pids(deployed)["n3"] == 0  # its etcd is stopped
 
-    drive.name_only(deployed, "n1", "n2", "n3")
+    drive.list_only_nodes(deployed, "n1", "n2", "n3")
     assert "member-change-unfinished" not in advice_codes(deployed)
     compatibility.kill_after(deployed, former, STARTED, "add-node", "-y")
     compatibility.await_learner(deployed, "n3")

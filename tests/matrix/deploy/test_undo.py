@@ -10,7 +10,7 @@ from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.lab.hosts import execute
 from tests import exit_codes, released
 from tests.cluster import compatibility, drive, invariants, saved_cluster
-from tests.cluster.killing import CUT, KILLED
+from tests.cluster.killing import KILLED, PROGRAM_KILLED_AT
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
@@ -42,9 +42,9 @@ def test_status_names_the_undo_and_a_killed_undo_is_finished(lab3):
 
     with drive.untouched(lab3):
         drive.must(lab3, "destroy", "--undo", "-n")
-    # CUT kills the run after the host's step with this index. With "any", the steps of all hosts are counted together.
+    # Kill the run after the host's step with this index. With "any", the steps of all hosts are counted together.
     for host, step in (("n1", "0"), ("n2", "1"), ("any", "0")):
-        assert drive.run(lab3, host, step, "after", *UNDO, program=CUT).code == KILLED
+        assert drive.run(lab3, host, step, "after", *UNDO, program=PROGRAM_KILLED_AT).code == KILLED
     done = drive.must(lab3, *UNDO)
     assert "the hosts changed" not in done.err, str(done)
     assert_cluster_is_back(lab3, cluster_id)
@@ -58,7 +58,7 @@ def test_an_undo_killed_just_before_the_start_is_finished_by_start(lab3):
     saved_cluster.restore(lab3)
     cluster_id = destroy_cluster(lab3)
     kill_point = ("all", f"write {Layout.UNIT}", "after")
-    assert drive.run(lab3, *kill_point, *UNDO, program=CUT).code == KILLED
+    assert drive.run(lab3, *kill_point, *UNDO, program=PROGRAM_KILLED_AT).code == KILLED
     refused = drive.run(lab3, *UNDO)
     assert refused.code == exit_codes.REFUSED, refused
     drive.assert_line(refused, "run `start`")
@@ -72,7 +72,7 @@ def test_a_member_without_data_is_left_out_and_replaced(lab3):
     # With another date, n3's data no longer belongs to this destroy.
     execute(lab3.node("n3"), "mv /var/lib/etcd.2* /var/lib/etcd.20200101T000000")
     kill_point = ("any", "3", "after")  # after the fourth step of all hosts together
-    assert drive.run(lab3, *kill_point, *UNDO, program=CUT).code == KILLED
+    assert drive.run(lab3, *kill_point, *UNDO, program=PROGRAM_KILLED_AT).code == KILLED
     done = drive.run(lab3, *UNDO)
     assert done.code == exit_codes.FAILED, done
     drive.assert_line(done, "`replace-node --name n3`")
@@ -126,8 +126,11 @@ def test_a_destroy_that_was_killed_between_data_and_log_is_undone(lab3):
     drive.put(lab3.nodes[0], "kept", "yes")
     cluster_id = drive.document(lab3, "status")["cluster_id"]
     words = ("destroy", "--confirm", lab3.name)
-    # CUT kills the run once all hosts have moved the data. With "held", none goes on to move the log.
-    assert drive.run(lab3, "all", "move /var/lib/etcd aside *", "held", *words, program=CUT).code == KILLED
+    # Kill the run once all hosts have moved the data. With "held", none goes on to move the log.
+    assert (
+        drive.run(lab3, "all", "move /var/lib/etcd aside *", "held", *words, program=PROGRAM_KILLED_AT).code
+        == KILLED
+    )
     for node in lab3.nodes:
         execute(node, "test -d /var/lib/etcd-wal/wal && test ! -e /var/lib/etcd")
     drive.must(lab3, *words)

@@ -65,7 +65,7 @@ def test_task_under_a_fault_completes_or_stops_safely(
     outcome = FAILED
     lab = shared_cluster.ready()
     try:
-        if fault.each:
+        if fault.after_each_step:
             outcome = matrix.run_with_fault_after_each_step(lab, task, fault, tmp_path).text
         else:
             outcome = matrix.run_cell(lab, task, fault, tmp_path).text

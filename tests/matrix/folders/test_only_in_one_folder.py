@@ -151,7 +151,7 @@ def test_catching_up_without_a_shared_store(lab, tmp_path, can_write):
 def test_stop_and_destroy_name_a_member_that_the_inventory_lacks(lab3, tmp_path):
     saved_cluster.restore(lab3)
     old = folders.copy(lab3, tmp_path / "old")
-    drive.name_only(old, "n1", "n2")
+    drive.list_only_nodes(old, "n1", "n2")
     runs = [run_confirmed(old, "destroy --dry-run"), run_confirmed(old, "stop")]
     run_with_confirm(lab3, "stop")
     runs += [

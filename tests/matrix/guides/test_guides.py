@@ -139,7 +139,7 @@ def install_patroni(name, node, packages):
         "scope": "shop",
         "name": name,
         "restapi": dict.fromkeys(("listen", "connect_address"), f"{node.address}:8008"),
-        "bootstrap": {"dcs": applications.PACE, "initdb": ["no-sync"]},
+        "bootstrap": {"dcs": applications.PATRONI_TIMEOUTS, "initdb": ["no-sync"]},
         "postgresql": {
             **dict.fromkeys(("listen", "connect_address"), f"{node.address}:5432"),
             "data_dir": "/var/lib/postgresql/data",

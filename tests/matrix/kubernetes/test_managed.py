@@ -12,7 +12,7 @@ from etcdctl_remote.lab import nodes as labs
 from tests import exit_codes
 from tests.cluster import drive
 from tests.cluster.control_plane import ControlPlane
-from tests.cluster.killing import CUT, KILLED
+from tests.cluster.killing import KILLED, PROGRAM_KILLED_AT
 from tests.cluster.shop import DEFINITIONS, VOLUMES, Restored, Shop, await_collector, define, until
 from tests.lab.fixture_types import NEWEST
 from tests.reporting import SUMMARY_LINE
@@ -154,8 +154,11 @@ def test_600_objects_with_owners_survive_five_restores_and_a_killed_one(lab, pla
         command = f"restore --from latest --namespace {shop.name} -y"
         shop.delete()
         if number == 6:
-            # CUT kills the run when half of its first step's bytes are sent.
-            assert drive.run(lab, "any", "0", "halfway", *command.split(), program=CUT).code == KILLED
+            # Kill the run when half of its first step's bytes are sent.
+            assert (
+                drive.run(lab, "any", "0", "halfway", *command.split(), program=PROGRAM_KILLED_AT).code
+                == KILLED
+            )
             assert 100 < len(shop.identities()) < len(original[shop.name]) - 100  # only a part is back
         output = run(lab, command)
         assert "warning: the Job migrate was unfinished" in output

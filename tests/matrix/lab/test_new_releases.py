@@ -47,7 +47,7 @@ def test_new_releases_are_listed_with_the_flags_that_changed(tmp_path: Path) -> 
     except Failed as error:
         pytest.skip(error.message)
     newest = versions.newest()
-    patch = f"{newest.line}.{newest.patch + 1}"
+    patch = f"{newest.minor_version}.{newest.patch + 1}"
     minor = f"3.{newest.minor + 1}.0-rc.0"
 
     assert "no release has appeared" in run_versions_script(tmp_path / "quiet", {str(newest): NAME_FLAG})

@@ -27,7 +27,7 @@ BLOCK_PEER = 'iptables -w -I INPUT -s "$1" -p tcp --dport 2380 -j DROP'
 def lab(lab_for_module: Callable[[Shape, str], Lab]) -> Lab:
     """Return a cluster of three members, and a spare host."""
     lab = lab_for_module(Shape(nodes=4), NEWEST)
-    drive.name_only(lab, "n1", "n2", "n3")
+    drive.list_only_nodes(lab, "n1", "n2", "n3")
     # QUOTA is in megabytes.
     drive.edit(lab, settings=f'{{quota-backend-bytes: "{full_database.QUOTA}000000"}}')
     drive.shorten_connect_timeout(lab)
@@ -83,13 +83,13 @@ def test_advice_replaces_a_lost_host_with_the_new_node(lab: Lab, release: Releas
     advice = "`replace-node --name n3 --with n4`"
 
     # The inventory has both the lost node and the new one.
-    drive.name_only(lab, "n1", "n2", "n3", "n4")
+    drive.list_only_nodes(lab, "n1", "n2", "n3", "n4")
     for task in ("plan", "deploy", "add-node"):
         done = drive.run(lab, task, *(() if task == "plan" else ("-y",)))
         drive.assert_line(done, "→ ", advice)
 
     # It has only the new one.
-    drive.name_only(lab, "n1", "n2", "n4")
+    drive.list_only_nodes(lab, "n1", "n2", "n4")
     assert advice in drive.document(lab, "status")["advice"][0]
     assert follow_advice.follow(lab) == [advice.strip("`")]
     assert_data_kept(lab.node("n1"), lab.node("n2"), lab.node("n4"))

@@ -9,7 +9,7 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from tests.cluster import drive
-from tests.cluster.killing import CUT, KILLED
+from tests.cluster.killing import KILLED, PROGRAM_KILLED_AT
 from tests.cluster.matrix_tasks import add_to_inventory, list_only_base
 from tests.cluster.slow_learner import LOG_MADE, deploy_with_short_log, without_snapshot
 from tests.waiting import until
@@ -25,8 +25,8 @@ def _add_without_identity(lab, *words) -> str:
     fourth = lab.node("n4")
     add_to_inventory(lab, "n4")
     step = f"add n4 (https://{fourth.address}:2380) to the member list as a learner"
-    # CUT kills the run after this step.
-    assert drive.run(lab, "all", step, "after", *words, program=CUT).code == KILLED
+    # Kill the run after this step.
+    assert drive.run(lab, "all", step, "after", *words, program=PROGRAM_KILLED_AT).code == KILLED
     return execute(fourth, f"cat {IDENTITY}; rm {IDENTITY}")
 
 

@@ -23,8 +23,8 @@ from etcdctl_remote.lab.model import Lab, LabNode
 from tests import exit_codes
 from tests.cluster import clients, drive, invariants
 from tests.cluster.client_access import members_accept
-from tests.cluster.killing import CUT, KILLED
-from tests.cluster.matrix import PACE
+from tests.cluster.killing import KILLED, PROGRAM_KILLED_AT
+from tests.cluster.matrix import WRITE_PAUSE
 from tests.lab import faults
 from tests.lab.fixture_types import NEWEST, Release
 from tests.reporting import SUMMARY_LINE
@@ -116,7 +116,7 @@ def test_cluster_grows_to_five_and_shrinks_to_three_without_lost_writes(
 
     clients.equip(lab, tmp_path)
     first = drive.pids(lab)["n1"]
-    with clients.writing(lab, tmp_path, retry=True, pause=PACE) as writes:
+    with clients.writing(lab, tmp_path, retry=True, pause=WRITE_PAUSE) as writes:
         # From one member to three, and then to five.
         write_inventory(lab, "n1", "n2", "n3")
         drive.assert_line(drive.assert_fails(lab, exit_codes.REFUSED), "n2:", "`add-node --name n2`")
@@ -215,8 +215,8 @@ def test_a_run_that_was_killed_leaves_nothing_half_added(lab: Lab) -> None:
     write_inventory(lab, "n2", "n3", "n4", "n5")
     url = f"https://{lab.node('n4').address}:2380"
     step = f"add n4 ({url}) to the member list as a learner"
-    # CUT kills the run after this step.
-    done = drive.run(lab, "all", step, "after", "add-node", "-y", program=CUT)
+    # Kill the run after this step.
+    done = drive.run(lab, "all", step, "after", "add-node", "-y", program=PROGRAM_KILLED_AT)
     assert done.code == KILLED, done
 
     row = next(row for row in drive.document(lab, "members")["members"] if row["node"] == "n4")
@@ -228,7 +228,7 @@ def test_a_run_that_was_killed_leaves_nothing_half_added(lab: Lab) -> None:
     drive.assert_line(drive.assert_fails(lab, exit_codes.REFUSED), "n4:", "`add-node --name n4`")
 
     # Kill the next run once the learner is started. The third one finishes.
-    done = drive.run(lab, "all", "start etcd", "after", "add-node", "-y", program=CUT)
+    done = drive.run(lab, "all", "start etcd", "after", "add-node", "-y", program=PROGRAM_KILLED_AT)
     assert done.code == KILLED, done
     drive.must(lab, "add-node", "-y")
     assert_members(lab, "n2", "n3", "n4", "n5")
@@ -320,7 +320,7 @@ def test_dead_member_of_three_is_replaced_without_lost_writes(lab: Lab, tmp_path
     ensure_members(lab, "n2", "n3", "n5")
     replace_node = ("replace-node", "-y", "--confirm", lab.name, "--name")
     clients.equip(lab, tmp_path, "n5")
-    with clients.writing(lab, tmp_path, retry=True, pause=PACE) as writes:
+    with clients.writing(lab, tmp_path, retry=True, pause=WRITE_PAUSE) as writes:
         # A wiped member is replaced on its own host.
         execute(lab.node("n3"), WIPE)
         drive.assert_line(drive.assert_fails(lab, exit_codes.REFUSED), "n3:", "`replace-node --name n3`")
@@ -354,7 +354,7 @@ def test_a_member_moves_to_another_address(lab: Lab, tmp_path: Path) -> None:
     execute(node, ADD_ADDRESS, new)
     before = lab.inventory.read_text("utf-8")
     clients.equip(lab, tmp_path, "n5")
-    with clients.writing(lab, tmp_path, retry=True, pause=PACE) as writes:
+    with clients.writing(lab, tmp_path, retry=True, pause=WRITE_PAUSE) as writes:
         drive.must(lab, "readdress", "-y", "--name", "n3", "--address", new)
     assert lab.inventory.read_text("utf-8") == before.replace(f"address: {node.address},", f"address: {new},")
     drive.assert_converged(lab)

@@ -7,7 +7,7 @@ import pytest
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Shape
 from tests.cluster import drive, follow_advice, invariants
-from tests.cluster.killing import CUT, KILLED
+from tests.cluster.killing import KILLED, PROGRAM_KILLED_AT
 from tests.lab.fixture_types import NEWEST
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
@@ -19,7 +19,7 @@ WIPE = "systemctl stop etcd; rm -rf /var/lib/etcd"
 def lab(lab_for_module):
     """Return a cluster of three members, and a spare host."""
     lab = lab_for_module(Shape(nodes=4), NEWEST)
-    drive.name_only(lab, "n1", "n2", "n3")
+    drive.list_only_nodes(lab, "n1", "n2", "n3")
     drive.deploy(lab)
     drive.put(lab.node("n1"), "precious", "kept")
     return lab
@@ -28,9 +28,9 @@ def lab(lab_for_module):
 def interrupt_replacement(lab, old, new):
     """Kill the replacement once its learner runs; then n1 loses its data. Return the replacement's command."""
     command = f"replace-node --name {old} --with {new}"
-    drive.name_only(lab, "n1", "n2", "n3", "n4")
-    # CUT kills the run right after this step.
-    killed = drive.run(lab, "all", "start etcd*", "held", *command.split(), "-y", program=CUT)
+    drive.list_only_nodes(lab, "n1", "n2", "n3", "n4")
+    # Kill the run right after this step.
+    killed = drive.run(lab, "all", "start etcd*", "held", *command.split(), "-y", program=PROGRAM_KILLED_AT)
     assert killed.code == KILLED, killed
     execute(lab.node("n1"), WIPE)
     return command

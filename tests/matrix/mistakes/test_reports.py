@@ -181,7 +181,7 @@ def test_deploy_refuses_to_advertise_an_address_on_which_etcd_would_not_listen(l
     lab = lab_factory(nodes=4)
     node = lab.node("n3")
     second = host_of(node).second
-    drive.name_only(lab, "n1", "n2", "n3")
+    drive.list_only_nodes(lab, "n1", "n2", "n3")
     drive.edit_node(lab, "n3", f"{{host: {node.address}, address: {node.address}, advertise: {second}}}")
     execute(node, 'ip address add "$1/24" dev eth0', second)
     try:

@@ -6,7 +6,7 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from tests.cluster import drive, follow_advice, invariants
-from tests.cluster.killing import CUT, KILLED
+from tests.cluster.killing import KILLED, PROGRAM_KILLED_AT
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
@@ -29,15 +29,15 @@ def test_advice_brings_a_lost_member_back_during_an_upgrade_and_a_downgrade(lab_
 
     # n2 loses its disk during a downgrade, and can return only after that.
     down = ("downgrade", "--to", "3.5", "-y")
-    # CUT kills the run after this step.
-    killed = drive.run(lab, "all", "enable the downgrade to 3.5", "after", *down, program=CUT)
+    # Kill the run after this step.
+    killed = drive.run(lab, "all", "enable the downgrade to 3.5", "after", *down, program=PROGRAM_KILLED_AT)
     assert killed.code == KILLED, killed
     execute(lab.node("n2"), WIPE)
     refused = drive.run(lab, "replace-node", "--name", "n2", "-y")
     drive.assert_line(refused, "cannot join while a downgrade", "Run `remove-node --name n2`")
     drive.must(lab, "remove-node", "--name", "n2", "--confirm", lab.name)
     drive.must(lab, *down, "--confirm", lab.name)
-    drive.name_only(lab, "n1", "n2", "n3")
+    drive.list_only_nodes(lab, "n1", "n2", "n3")
     drive.must(lab, "add-node", "--name", "n2", "-y")
     assert {drive.get(node, "precious") for node in lab.nodes} == {"kept"}
     drive.assert_converged(lab)

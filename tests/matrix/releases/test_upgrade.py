@@ -11,9 +11,9 @@ from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, LabNode
 from tests import exit_codes
 from tests.cluster import clients, drive, invariants
-from tests.cluster.killing import CUT, KILLED
+from tests.cluster.killing import KILLED, PROGRAM_KILLED_AT
 from tests.cluster.load_settings import CPU_SHARE, DATA_IN_MEMORY
-from tests.cluster.matrix import PACE
+from tests.cluster.matrix import WRITE_PAUSE
 from tests.lab.fixture_types import Release
 from tests.reporting import SUMMARY_LINE, RecordProperty
 
@@ -46,7 +46,7 @@ def test_upgrade_from_3_4_to_3_7_and_downgrade_to_3_5_lose_no_write(
     folder = tmp_path / "clients"
     clients.equip(lab, folder)
     since = time.time()
-    with clients.writing(lab, folder, retry=True, pause=PACE) as writes:
+    with clients.writing(lab, folder, retry=True, pause=WRITE_PAUSE) as writes:
         drive.must(lab, "upgrade", "--to", "3.7.5", "-y", program=drive.HIGH_PRIORITY)
     invariants.assert_nothing_lost(lab, writes)
     invariants.assert_same_everywhere(lab)
@@ -69,7 +69,7 @@ def test_upgrade_from_3_4_to_3_7_and_downgrade_to_3_5_lose_no_write(
 def downgrade_to_3_5(lab: Lab, folder: Path, record_property: RecordProperty) -> None:
     """Downgrade one minor version at a time, and never to 3.4. After a kill, the same command continues."""
     assert_refused(lab, exit_codes.REFUSED, "one minor version at a time", "downgrade", "--to", "3.5")
-    with clients.writing(lab, folder, retry=True, pause=PACE) as writes:
+    with clients.writing(lab, folder, retry=True, pause=WRITE_PAUSE) as writes:
         kill_after_step(lab, "restart etcd", "downgrade", "--to", "3.6")
         assert sorted(invariants.running_releases(lab).values()) == ["3.6.18", "3.7.5", "3.7.5"]
         drive.must(lab, "downgrade", "--to", "3.6.18", "-y")
@@ -126,7 +126,7 @@ def test_failed_upgrade_is_rolled_back_and_can_be_finished(
     folder = tmp_path / "clients"
     clients.equip(lab, folder)
     words = ("upgrade", "--to", "3.6.18")
-    with clients.writing(lab, folder, retry=True, pause=PACE) as writes:
+    with clients.writing(lab, folder, retry=True, pause=WRITE_PAUSE) as writes:
         paused = drive.must(lab, *words, "--pause", "-y")
         assert "(paused: run the same command to continue)" in paused.out, paused
         assert sorted(invariants.running_releases(lab).values()) == ["3.5.16", "3.5.16", "3.5.37"]
@@ -169,7 +169,7 @@ def test_failed_member_is_replaced_in_upgrade_rolled_back_in_downgrade(
     clients.equip(lab, tmp_path)
     up = ("upgrade", "--to", "3.6.18")
     down = ("downgrade", "--to", "3.5")
-    with clients.writing(lab, tmp_path, retry=True, pause=PACE) as writes:
+    with clients.writing(lab, tmp_path, retry=True, pause=WRITE_PAUSE) as writes:
         drive.must(lab, *up, "--pause", "-y")
         node = break_next_restart(lab, "3.6.18", *up)
         done = drive.run(lab, *up, "-y")
@@ -213,8 +213,8 @@ def kill_after_step(lab: Lab, step: str, *words: str) -> None:
     """Run a task, and kill it as soon as the first step with this title is done."""
     plan = drive.document(lab, *words, "--dry-run")
     titles = [planned["step"] for stage in plan["stages"] for planned in stage["steps"]]
-    # CUT kills the run after the step with this index.
-    done = drive.run(lab, "any", str(titles.index(step)), "after", *words, "-y", program=CUT)
+    # Kill the run after the step with this index.
+    done = drive.run(lab, "any", str(titles.index(step)), "after", *words, "-y", program=PROGRAM_KILLED_AT)
     assert done.code == KILLED, done
 
 

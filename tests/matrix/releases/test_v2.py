@@ -8,7 +8,7 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from tests.cluster import drive, invariants
-from tests.cluster.killing import CUT, KILLED
+from tests.cluster.killing import KILLED, PROGRAM_KILLED_AT
 
 pytestmark = pytest.mark.cluster
 
@@ -33,7 +33,10 @@ def test_upgrade_to_3_6_clears_the_v2_data(lab_factory, deleted):
 
     if not deleted:
         kill_point = ("all", "save the keys of the v2 API*", "after")
-        assert drive.run(lab, *kill_point, *UPGRADE, "--confirm", lab.name, program=CUT).code == KILLED
+        assert (
+            drive.run(lab, *kill_point, *UPGRADE, "--confirm", lab.name, program=PROGRAM_KILLED_AT).code
+            == KILLED
+        )
         assert "run `upgrade --to 3.6.18" in drive.run(lab, "status").out
 
     done = drive.must(lab, *UPGRADE, "--confirm", lab.name)

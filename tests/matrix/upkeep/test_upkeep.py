@@ -23,7 +23,7 @@ from etcdctl_remote.lab.releases import BUILT_WITH_GO, FOR_TESTS
 from tests import exit_codes
 from tests.cluster import database_load, drive, full_database, invariants
 from tests.cluster.database_load import GatewayClient
-from tests.cluster.killing import CUT, KILLED, last_run
+from tests.cluster.killing import KILLED, PROGRAM_KILLED_AT, last_run
 from tests.lab.fixture_types import LabFactory, Release
 from tests.reporting import SUMMARY_LINE
 
@@ -99,8 +99,8 @@ def test_defrag_shrinks_files_within_the_estimated_downtime(
     lab = upkeep.lab
     fragment_databases(lab, upkeep.client(), megabytes=30, keep=10)
     limits = ("--size", "20", "--free", "30")
-    # CUT kills the run 0.05 s after its first step began.
-    done = drive.run(lab, "any", "0", "0.05", "defrag", "-y", *limits, program=CUT)
+    # Kill the run 0.05 s after its first step began.
+    done = drive.run(lab, "any", "0", "0.05", "defrag", "-y", *limits, program=PROGRAM_KILLED_AT)
     assert done.code == KILLED, done
 
     with database_load.measuring_waits(lab, upkeep.context) as silences:

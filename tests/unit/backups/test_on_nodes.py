@@ -69,12 +69,11 @@ def parse_answer(text: str) -> OnNode:
 def test_node_response_gives_schedule_timer_state_and_sorted_backups() -> None:
     on_node = parse_answer(answer(manifest(), manifest(NOW - timedelta(hours=6))))
     assert on_node.schedule == SCHEDULE
-    # `waits`: the timer is active and enabled. `current`: the script is the one that this release installs.
-    assert on_node.waits is True
-    assert on_node.current is True
+    assert on_node.timer_is_on is True
+    assert on_node.script_is_current is True
     assert on_node.failed is False
     assert on_node.invalid == 0
-    assert on_node.next == on_node.last_line_at == datetime(2026, 11, 21, 0, 0, tzinfo=UTC)
+    assert on_node.next_run_at == on_node.last_line_at == datetime(2026, 11, 21, 0, 0, tzinfo=UTC)
     assert [backup.taken_at for backup in on_node.backups] == [NOW - timedelta(hours=6), NOW]
 
 
@@ -119,7 +118,7 @@ def test_script_of_another_release_is_read_but_marked_outdated() -> None:
     script = schedule.files(cluster_spec(), SCHEDULE, "n1")[0].data.decode()
     on_node = parse_answer(answer(script=script.replace("set -eu", "set -u")))
     assert on_node.schedule == SCHEDULE
-    assert on_node.current is False
+    assert on_node.script_is_current is False
 
 
 def test_failing_node_does_not_hide_the_other_nodes() -> None:

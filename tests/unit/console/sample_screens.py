@@ -284,8 +284,8 @@ def _backups(sample):
         node: OnNode(
             node,
             schedule=timer,
-            waits=True,
-            next=NOW,
+            timer_is_on=True,
+            next_run_at=NOW,
             result="success",
             last_line=f"saved {backup.name}",
             last_line_at=NOW,
@@ -303,7 +303,9 @@ def _backups(sample):
 def _journal(sample):
     at = NOW.isoformat()
     entry = {"event": "failed", "at": at, "host": sample.bad, "step": "restart etcd", "error": sample.error}
-    run = audit.Run("20261220T101500-1f2e3d", at, sample.user, asked="rotate-certs --ca", entries=(entry,))
+    run = audit.Run(
+        "20261220T101500-1f2e3d", at, sample.user, task_with_mode="rotate-certs --ca", entries=(entry,)
+    )
     yield "audit", audit.runs_table([run]), [run.id, sample.user]
     yield "audit --run", audit.run_table(run), [sample.bad]
 
@@ -326,7 +328,7 @@ def _data(sample):
     hashes = dict.fromkeys(sample.good, f"hash abcdef01 at revision {REVISION}")
     compared = Comparison(
         sample.cluster,
-        voters=3,
+        voter_count=3,
         leader=None,
         groups=(tuple(sample.good),),
         revision=REVISION,

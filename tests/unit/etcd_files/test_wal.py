@@ -94,7 +94,7 @@ def test_empty_new_segment_takes_the_last_index_from_the_previous_one() -> None:
     before = log_with_entries()
     last = Log(before.crc).state(term=2, vote=7, commit=4)
     log_tail = tail(last.file)
-    assert (log_tail.index, log_tail.entries) == (0, False)
+    assert (log_tail.index, log_tail.has_entries) == (0, False)
 
     joined = log_tail.after(tail(before.file))
     assert (joined.term, joined.index) == (2, 5)
@@ -154,7 +154,7 @@ def test_empty_or_preallocated_file_has_no_entries() -> None:
     assert (
         tail(b"")
         == tail(bytes(64))
-        == Tail(term=0, index=0, state=HardState(), end=0, crc=0, member=0, entries=False)
+        == Tail(term=0, index=0, state=HardState(), end=0, crc=0, member=0, has_entries=False)
     )
 
 

@@ -106,7 +106,7 @@ def test_process_flags_are_parsed_unless_a_drop_in_sets_the_command() -> None:
 def test_drop_ins_keep_their_names() -> None:
     path = "/etc/systemd/system/etcd.service.d/my own.conf"
     host = parse("n1", f"\n@@dropins\nabc  {path}\n@@emptied\n{path}:  ExecStartPost =\n@@missing\n/b/etcd\n")
-    assert (host.dropins, host.emptied, host.missing) == (
+    assert (host.dropins, host.cleared_keys, host.missing) == (
         (path,),
         (ClearedKey(path, "ExecStartPost"),),
         ("/b/etcd",),
@@ -150,7 +150,7 @@ def test_installed_units_configuration_is_parsed() -> None:
         etcdctl="/b/etcdctl",
         endpoint="https://[::1]:1",
         token="ab",
-        listed=("n1=https://[::1]:2380", "n2=https://10.0.0.2:2380"),
+        initial_cluster=("n1=https://[::1]:2380", "n2=https://10.0.0.2:2380"),
     )
     assert parse("n1", "\n@@unit\n").installed is None
 

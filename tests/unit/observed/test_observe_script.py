@@ -99,22 +99,22 @@ def test_files_in_another_users_directory_are_read_as_that_user(tmp_path: Path) 
 
 def test_the_script_finds_guards_that_a_drop_in_clears(tmp_path: Path) -> None:
     """systemd empties a list at a key without a value; lines that are added take nothing away."""
-    assert (run_script(tmp_path).dropins_hash, run_script(tmp_path).emptied) == ("", ())
+    assert (run_script(tmp_path).dropins_hash, run_script(tmp_path).cleared_keys) == ("", ())
     mine = tmp_path / "10-mine.conf"
     other = tmp_path / "20-other.conf"
     mine.write_text("[Service]\nExecStartPost=/bin/true\n#ExecStartPost=\nEnvironment=\nLimitCORE=\n")
     host = run_script(tmp_path)
-    assert (len(host.dropins_hash), host.emptied) == (64, ())
+    assert (len(host.dropins_hash), host.cleared_keys) == (64, ())
 
     other.write_text("[Unit]\nAssertPathExistsGlob =\n[Service]\n ExecStartPost= \nExecStartPost=/bin/true\n")
-    assert [*map(str, run_script(tmp_path).emptied)] == [
+    assert [*map(str, run_script(tmp_path).cleared_keys)] == [
         f"{other}:AssertPathExistsGlob=",
         f"{other}:ExecStartPost=",
     ]
     assert run_script(tmp_path).dropins_hash != host.dropins_hash
 
     other.write_text("[Service]\nExecStartPre=\nEnvironmentFile=\n")
-    assert [line.key for line in run_script(tmp_path).emptied] == ["ExecStartPre", "EnvironmentFile"]
+    assert [line.key for line in run_script(tmp_path).cleared_keys] == ["ExecStartPre", "EnvironmentFile"]
 
 
 def test_the_script_sends_only_the_revocation_lists_in_use(tmp_path: Path) -> None:

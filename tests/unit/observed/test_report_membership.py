@@ -123,6 +123,8 @@ def test_a_cluster_that_has_lost_a_member_of_its_inventory_is_degraded(known_by)
     if known_by == "its marker":
         report = status_of(hosts | {"n3": stopped_host("n3")})
     else:
-        hosts["n1"] = replace(hosts["n1"], installed=replace(UNIT_CONFIG, listed=("n1=", "n2=", "n3=")))
+        hosts["n1"] = replace(
+            hosts["n1"], installed=replace(UNIT_CONFIG, initial_cluster=("n1=", "n2=", "n3="))
+        )
         report = status_of(hosts, n3="no route")
     assert (report.state, report.unhealthy) == ("degraded", ("n3",))

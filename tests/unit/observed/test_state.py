@@ -108,32 +108,34 @@ def test_committed_index_is_found_despite_silent_or_lying_members(size: int) -> 
         missing = size - quorum(size) - indexes.count(LAGGING_INDEX)  # how many more members could lag
         if missing < 0 or COMMITTED not in indexes:
             continue  # fewer than a quorum can know the index, or no member reports it
-        assert with_indexes(*indexes).furthest == COMMITTED, indexes
+        assert with_indexes(*indexes).commit_index == COMMITTED, indexes
         if size - indexes.count(None) > quorum(size):  # only then is a liar outvoted
             for liar in (number for number, index in enumerate(indexes) if index is not None):
                 lying = (FALSE_INDEX if number == liar else index for number, index in enumerate(indexes))
-                assert with_indexes(*lying).furthest == COMMITTED, (indexes, liar)
+                assert with_indexes(*lying).commit_index == COMMITTED, (indexes, liar)
 
 
 def test_single_highest_index_counts_only_if_no_second_must_confirm_it() -> None:
     for indexes in ((9000,), (9000, 100), (9000, 100, None), (100, None, 9000, None, 100)):
-        assert with_indexes(*indexes).furthest == 9000
-    assert with_indexes(9000, 100, 100).furthest == 100  # if 9000 were committed, two of three would have it
+        assert with_indexes(*indexes).commit_index == 9000
+    assert (
+        with_indexes(9000, 100, 100).commit_index == 100
+    )  # if 9000 were committed, two of three would have it
 
     for index in (100, FALSE_INDEX):
         state = with_indexes(9000, index)
         listed = state.members[0], replace(state.members[1], learner=True)
         hosts = {name: replace(host, members=listed) for name, host in state.hosts.items()}
-        assert replace(state, hosts=hosts).furthest == 9000, "a learner has no say"
+        assert replace(state, hosts=hosts).commit_index == 9000, "a learner has no say"
 
     # Without a member list, the highest index counts.
     state = with_indexes(9000, 100, 100)
     lost = replace(state, hosts={name: replace(host, members=None) for name, host in state.hosts.items()})
-    assert (lost.members, lost.furthest) == ((), 9000)
-    assert ClusterState({}).furthest == 0
+    assert (lost.members, lost.commit_index) == ((), 9000)
+    assert ClusterState({}).commit_index == 0
 
 
 def test_apart_is_the_absolute_distance_from_the_committed_index() -> None:
     state = with_indexes(9000, 9000, 8990, 9020, None)
     # The silent member counts as being at index 0.
-    assert [state.apart(name) for name in state.hosts] == [0, 0, 10, 20, 9000]
+    assert [state.entries_apart(name) for name in state.hosts] == [0, 0, 10, 20, 9000]

@@ -119,7 +119,7 @@ def test_invalid_member_name_is_replaced_by_the_id() -> None:
     members = [{"ID": id, "name": name, "peerURLs": urls} for id, name, urls in output]
     parsed = etcdctl.members(json.dumps({"members": members}))
     # The last value says that a peer URL was invalid. "ab" is 171 in hex.
-    assert [(each.name, each.peer_urls, each.odd) for each in parsed] == [
+    assert [(each.name, each.peer_urls, each.has_invalid_peer_url) for each in parsed] == [
         ("1", ("https://10.0.0.1:2380",), True),
         ("2", ("https://10.0.0.2:2380",), False),
         ("etcd-0.etcd", ("https://etcd-0.etcd:2380",), False),
@@ -212,7 +212,7 @@ def test_garbled_host_activity_gives_only_one_line_values(lines: list[str]) -> N
 )
 def test_garbled_certificate_output_gives_no_absurd_clock_skew(text: str) -> None:
     certificates = on_node.parse("n1", text, asked_at=1795242735.0)
-    assert certificates.ahead is None or abs(certificates.ahead.days) < 200_000
+    assert certificates.clock_ahead is None or abs(certificates.clock_ahead.days) < 200_000
 
 
 @untrusted_input.few_examples
@@ -236,7 +236,7 @@ def test_corrupt_certificate_does_not_affect_other_nodes_rows(changes: Mapping[i
     der = bytes(changes.get(at, byte) for at, byte in enumerate(ISSUED))
     pem = ssl.DER_cert_to_PEM_cert(der).encode()
     odd = with_files(healthy_certificates(), "n1", {"peer.crt": File(0o644, "root", "root", pem)})
-    odd = with_node(odd, "n1", wire=Wire(Served(pem), Served(pem, carried=pem)))
+    odd = with_node(odd, "n1", wire=Wire(Served(pem), Served(pem, sent_chain=pem)))
     assert [row for row in judge(odd) if row.node == "n2"] == [
         row for row in judge(healthy_certificates()) if row.node == "n2"
     ]

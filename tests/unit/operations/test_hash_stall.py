@@ -37,5 +37,5 @@ def test_after_a_hash_that_took_too_long_no_other_member_is_asked(make_deploymen
     deployment = make_deployment()
     monkeypatch.setattr(hashes, "clock", count(step=6).__next__)  # each hash takes 6 s
     comparison = compare_hashes(deployment.session(), deployment.world.observe())
-    assert comparison.spared == {"n2", "n3"}  # not asked for a hash
+    assert comparison.spared_from_hash == {"n2", "n3"}  # not asked for a hash
     assert "the hash of n1 took 6 s" in comparison.skipped["n2"]

@@ -81,7 +81,7 @@ def assert_mutual_trust(generation: Generation, cluster: ClusterSpec, tmp_path: 
     assert names == ("etcd-peer-n1", "etcd-peer-n2")
 
     assert generation.ca_bundle.count(b"BEGIN CERT") == generation.peer_ca_bundle.count(b"BEGIN CERT") == 1
-    assert planned_generation(cluster).issued == ()
+    assert planned_generation(cluster).unsaved_changes == ()
     assert not list(Store.beside(cluster).root.glob("ca/*/*.key*"))  # the store has no key of a CA
 
 

@@ -30,7 +30,7 @@ def test_signing_key_is_created_with_mode_600_on_first_use(cluster: ClusterSpec,
         assert Store.beside(cluster).ensure_backup_signer().has_signed(TEXT, signature)
     assert not store.ensure_backup_signer().has_signed(TEXT + b"!", signature)
     assert store.load() == before
-    assert store.prepare(cluster, NOW).issued == ()
+    assert store.prepare(cluster, NOW).unsaved_changes == ()
     assert backup_key.FILE in tree(store.root), "it goes into a copy of the store"
 
 

@@ -92,7 +92,7 @@ def test_advertised_addresses_are_compared_not_bind_addresses(store: Store, clus
 def test_nodes_advertised_by_name_match_the_store(store: Store, cluster: ClusterSpec) -> None:
     named = replace(cluster, nodes=tuple(replace(node, advertise=node.name) for node in cluster.nodes))
     store.save(store.prepare(named, NOW, replacing=True))
-    assert store.prepare(named, NOW).issued == ()
+    assert store.prepare(named, NOW).unsaved_changes == ()
 
 
 def test_unresolved_interface_address_is_not_a_mismatch(store: Store, cluster: ClusterSpec) -> None:
@@ -107,7 +107,7 @@ def test_store_accepts_other_hosts_after_destroy(store: Store, cluster: ClusterS
     store.save(load_generation(store).with_new_token())  # as `destroy` does
     other = replace(cluster, nodes=nodes({"n1": "10.1.0.1"}))
     store.save(store.prepare(other, NOW))
-    assert store.prepare(other, NOW).issued == ()
+    assert store.prepare(other, NOW).unsaved_changes == ()
     with pytest.raises(Refused):
         store.prepare(cluster, NOW)
 

@@ -51,7 +51,7 @@ def revoke_and_save(store: Store, *entries: Revoked, now: datetime = NOW) -> Gen
     """Return the generation as it is loaded after the revocation."""
     before = load_generation(store)
     revocations = crl.revoke(before.revocations, entries, signers(before), now)
-    store.save(replace(before, revocations=revocations, issued=("revoked",)))
+    store.save(replace(before, revocations=revocations, unsaved_changes=("revoked",)))
     return load_generation(store)
 
 

@@ -87,7 +87,7 @@ def test_unreadable_request_does_not_block_the_store(store, cluster):
     path = store.root / "current/n1/peer.csr"
     path.unlink()
     path.mkdir()
-    assert not store.prepare(cluster, NOW).issued
+    assert not store.prepare(cluster, NOW).unsaved_changes
 
 
 def test_store_without_requests_gets_them_only_with_new_certificates(store, cluster):
@@ -111,4 +111,4 @@ def test_0_6_renews_a_certificate_in_a_store_with_requests(former, store, cluste
     after = store.load()
     assert after.node_files("n1") != before.node_files("n1")
     assert after.node_files("n2") == before.node_files("n2")
-    assert not store.prepare(cluster, NOW).issued
+    assert not store.prepare(cluster, NOW).unsaved_changes

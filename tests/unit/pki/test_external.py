@@ -32,7 +32,7 @@ def test_external_command_signs_leaves_and_is_not_run_by_the_plan(
     command_cluster: ClusterSpec, tmp_path: Path
 ) -> None:
     plan = planned_generation(command_cluster)
-    assert plan.news[2].startswith("server certificate for n1 (new; to be signed by the external CA)")
+    assert plan.change_lines[2].startswith("server certificate for n1 (new; to be signed by the external CA)")
     assert not (tmp_path / "log").exists()
     assert not Store.beside(command_cluster).root.exists()
 
@@ -62,12 +62,12 @@ def test_leaves_are_renewed_once_their_intermediate_has_expired(
     deploy(spec)
 
     # On day 1, the intermediate is valid. The leaves' own dates are far away.
-    assert store.prepare(spec, now + timedelta(days=1)).issued == ()
+    assert store.prepare(spec, now + timedelta(days=1)).unsaved_changes == ()
     (expiry,) = {leaf.not_after.date() for leaf in planned_generation(spec).leaves.values()}
     assert expiry > (now + timedelta(days=300)).date()
 
     # On day 3, it has expired. The peers have another CA.
-    lines = store.prepare(spec, now + timedelta(days=3)).news
+    lines = store.prepare(spec, now + timedelta(days=3)).change_lines
     assert [line.partition(" (")[0] for line in lines] == [
         f"{kind} certificate for {node}" for node in ("n1", "n2", "n3") for kind in ("server", "client")
     ]
@@ -96,7 +96,7 @@ def test_wrapper_around_openssl_ca_signs_all_leaves(cluster: ClusterSpec, tmp_pa
     generation = deploy(desired)
     assert len((tmp_path / "index.txt").read_text().splitlines()) == 9
     assert {leaf.issuer for leaf in generation.leaves.values()} == {"root"}
-    assert planned_generation(desired).issued == ()
+    assert planned_generation(desired).unsaved_changes == ()
 
 
 def test_failed_signing_command_is_reported_and_nothing_is_saved(
@@ -253,8 +253,8 @@ def test_local_ca_is_replaced_by_an_external_ca(
         )
         generation = deploy(command_cluster)
     assert generation.leaf("n1", Kind.SERVER).issuer == "signer"
-    assert planned_generation(command_cluster).issued == ()
-    assert generation.authorities.client.outside
+    assert planned_generation(command_cluster).unsaved_changes == ()
+    assert generation.authorities.client.is_external
 
 
 def test_placeholder_certificates_complete_a_tls_handshake(command_cluster: ClusterSpec) -> None:

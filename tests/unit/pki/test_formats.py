@@ -61,7 +61,7 @@ def keyed_csr() -> KeyedCsr:
 
 def request_trusting(*roots: openssl.CaFiles) -> Request:
     """A request of a cluster that trusts these roots."""
-    trusted = Authority(b"".join(root.certificate.read_bytes() for root in roots), key=None, outside=True)
+    trusted = Authority(b"".join(root.certificate.read_bytes() for root in roots), key=None, is_external=True)
     return Request("app", "application", PROFILE, trusted)
 
 
@@ -99,7 +99,7 @@ def test_a_missing_intermediate_is_named(keyed_csr: KeyedCsr, tmp_path: Path) ->
     credential = accept_answer(
         keyed_csr, request, leaf + certificate_of[middle] + certificate_of[signer], now
     )
-    assert credential.carried == certificate_of[signer] + certificate_of[middle]
+    assert credential.intermediates == certificate_of[signer] + certificate_of[middle]
 
 
 def test_chain_follows_the_first_of_two_cross_signed_intermediates(
@@ -116,7 +116,7 @@ def test_chain_follows_the_first_of_two_cross_signed_intermediates(
     with pytest.raises(ValueError, match="does not chain to 'new': it was signed by 'old'"):
         accept_answer(keyed_csr, request_trusting(new), (*leaf, *by_old, *by_new), datetime.now(UTC))
     credential = accept_answer(keyed_csr, request_trusting(new), (*leaf, *by_new, *by_old), datetime.now(UTC))
-    assert credential.carried == by_new
+    assert credential.intermediates == by_new
 
 
 def test_pkcs12_file_is_refused_with_a_working_conversion_command(tmp_path: Path) -> None:

@@ -132,7 +132,7 @@ def test_an_intermediate_signs_and_the_root_is_trusted(cluster: ClusterSpec, tmp
     assert generation.credential("n1", Kind.PEER).certificate_pem.count(b"BEGIN CERTIFICATE") == 1
     assert generation.authorities.client.not_after < root_expiry(generation)
     assert client_handshake(generation, tmp_path) == ("etcd-server-n1", "etcdctl-n2")
-    assert Store.beside(cluster).prepare(cluster, datetime.now(UTC)).issued == ()
+    assert Store.beside(cluster).prepare(cluster, datetime.now(UTC)).unsaved_changes == ()
 
     check = openssl.openssl(
         "verify",
@@ -299,7 +299,7 @@ def test_an_expired_and_a_future_ca_are_refused(shared: ClusterSpec, tmp_path: P
     early = Use(profiles=(), now=datetime.now(UTC) - timedelta(days=400), passphrase=Passphrase().get)
     candidate = read_candidate(signer.chain, signer.key, early)
     # Each line is compared without the file before it and the time after it.
-    assert [line.rpartition(": ")[2].rsplit(" ", 3)[0] for line in candidate.wrong] == [
+    assert [line.rpartition(": ")[2].rsplit(" ", 3)[0] for line in candidate.problems] == [
         "'signer' is not valid before",
         "'root' is not valid before",
     ]

@@ -122,17 +122,21 @@ def test_rotating_one_ca_leaves_the_other_ca_unchanged(
 def test_each_rotation_state_lists_its_changes(cluster: ClusterSpec, store: Store) -> None:
     both = rotation.trust_both(load_generation(store), cluster, NOW)
     assert (
-        sum("(new, trusted in addition to the old one)" in line for line in both.news) == len(both.news) == 2
+        sum("(new, trusted in addition to the old one)" in line for line in both.change_lines)
+        == len(both.change_lines)
+        == 2
     )
 
-    new = renew_leaves(rotation.next_ca_state(replace(both, issued=())), cluster, NOW)
-    assert sum("(signs from now on)" in line for line in new.news) == 2
-    assert sum("issuer changed: " in line for line in new.news) == 9
+    new = renew_leaves(rotation.next_ca_state(replace(both, unsaved_changes=())), cluster, NOW)
+    assert sum("(signs from now on)" in line for line in new.change_lines) == 2
+    assert sum("issuer changed: " in line for line in new.change_lines) == 9
 
-    after = renew_leaves(rotation.next_ca_state(replace(new, issued=())), cluster, NOW)
-    assert all("(no longer trusted)" in line for line in after.news)
-    assert len(after.news) == 2
-    assert rotation.next_ca_state(replace(after, issued=())).news == ("the replacement of the CA is done",)
+    after = renew_leaves(rotation.next_ca_state(replace(new, unsaved_changes=())), cluster, NOW)
+    assert all("(no longer trusted)" in line for line in after.change_lines)
+    assert len(after.change_lines) == 2
+    assert rotation.next_ca_state(replace(after, unsaved_changes=())).change_lines == (
+        "the replacement of the CA is done",
+    )
 
 
 def test_advancing_without_a_rotation_is_an_error(store: Store) -> None:
@@ -209,7 +213,7 @@ def test_valid_ca_is_kept_when_the_other_ca_has_expired(
     after = rotation.replace_at_once(before, cluster, late)
     assert (after.authorities.client == before.authorities.client) is (which == "client")
     assert (after.authorities.peer == before.authorities.peer) is (which == "peer")
-    assert sum("(new, used immediately" in line for line in after.news) == 1
+    assert sum("(new, used immediately" in line for line in after.change_lines) == 1
 
 
 def test_rotation_state_round_trips_through_the_store(cluster: ClusterSpec, store: Store) -> None:
@@ -218,7 +222,7 @@ def test_rotation_state_round_trips_through_the_store(cluster: ClusterSpec, stor
     again = load_generation(store)
     assert again.rotation == both.rotation
     assert again.rotation is not None
-    assert again.rotation.other.place == "0002"
+    assert again.rotation.other.directory == "0002"
     assert (again.ca_bundle, again.peer_ca_bundle) == (both.ca_bundle, both.peer_ca_bundle)
     meta = json.loads((store.root / "current" / "generation.json").read_text())
     assert (meta["signs"], meta["rotation"]) == ("0001", {"state": "trust-both", "other": "0002"})
@@ -227,7 +231,7 @@ def test_rotation_state_round_trips_through_the_store(cluster: ClusterSpec, stor
     store.save(renew_leaves(rotation.next_ca_state(again), cluster, NOW))
     meta = json.loads((store.root / "current" / "generation.json").read_text())
     assert (meta["signs"], meta["rotation"]) == ("0002", {"state": "new-leaves", "other": "0001"})
-    assert not store.prepare(cluster, NOW).news
+    assert not store.prepare(cluster, NOW).change_lines
 
 
 def edit_rotation_record(store: Store, change: Callable[[dict[str, object]], None]) -> None:
@@ -268,7 +272,7 @@ def test_former_returns_the_previous_state_which_can_be_saved(cluster: ClusterSp
     first, both, new, *_ = run_rotation(store, cluster)
     back = store.require_former()
     # Generation 0004 is skipped: it has the same certificates as the current one, 0005.
-    assert back.news == ("all certificates (back to generation 0003)",)
+    assert back.change_lines == ("all certificates (back to generation 0003)",)
     assert (back.rotation, dict(back.leaves)) == (new.rotation, dict(new.leaves))
 
     store.save(back)
@@ -319,7 +323,7 @@ def test_killed_save_leaves_the_old_or_the_new_rotation_state(
 
         loaded = load_generation(store)
         assert trusts(loaded, loaded)
-        assert not store.prepare(cluster, NOW).news
+        assert not store.prepare(cluster, NOW).change_lines
         outcomes.add(loaded.rotation.state if loaded.rotation else None)
 
         # The replacement can be finished.

@@ -78,9 +78,9 @@ def test_a_passphrase_is_asked_once_and_only_to_sign(cluster: ClusterSpec) -> No
 
     # Without a terminal, leaves can be planned, but not signed.
     unattended = open_store(sealed)
-    assert unattended.prepare(sealed, NOW).issued == ()
+    assert unattended.prepare(sealed, NOW).unsaved_changes == ()
     planned = unattended.prepare(sealed, NOW, RENEW_ALL)
-    assert len(planned.issued) == 9
+    assert len(planned.unsaved_changes) == 9
     with pytest.raises(UsageError, match="there is no terminal to ask for it"):
         unattended.sign_pending(planned, sealed, NOW)
 
@@ -116,7 +116,7 @@ def test_placeholder_certificates_cannot_be_saved(cluster: ClusterSpec, age: CaK
     store = open_store(sealed)
     before = contents(store.root)
     planned = store.prepare(sealed, NOW, RENEW_ALL)
-    assert planned.pending
+    assert planned.pending_requests
     with pytest.raises(ValueError, match="never signed"):
         store.save(planned)
     assert contents(store.root) == before

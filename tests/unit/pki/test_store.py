@@ -27,14 +27,18 @@ from .stores import NODES, NOW, before_each_change, contents
 
 def test_first_prepare_issues_and_lists_all_certificates(cluster: ClusterSpec) -> None:
     generation = Store.beside(cluster).prepare(cluster, NOW)
-    assert re.fullmatch(r"CA 'demo etcd CA \w{8}' \(new, valid until 2040-05-14\)", generation.news[0])
-    assert re.fullmatch(r"CA 'demo etcd peer CA \w{8}' \(new, valid until 2040-05-14\)", generation.news[1])
-    assert generation.news[2:5] == (
+    assert re.fullmatch(
+        r"CA 'demo etcd CA \w{8}' \(new, valid until 2040-05-14\)", generation.change_lines[0]
+    )
+    assert re.fullmatch(
+        r"CA 'demo etcd peer CA \w{8}' \(new, valid until 2040-05-14\)", generation.change_lines[1]
+    )
+    assert generation.change_lines[2:5] == (
         "server certificate for n1 (new)",
         "peer certificate for n1 (new)",
         "client certificate for n1 (new)",
     )
-    assert len(generation.news) == 11  # two CAs, and three leaves for each of three nodes
+    assert len(generation.change_lines) == 11  # two CAs, and three leaves for each of three nodes
     assert list(cluster.source.parent.iterdir()) == []
 
 
@@ -56,7 +60,7 @@ def test_saved_generation_loads_unchanged(cluster: ClusterSpec) -> None:
 def test_second_prepare_issues_and_writes_nothing(store: Store, cluster: ClusterSpec) -> None:
     before = contents(store.root)
     again = store.prepare(cluster, NOW + timedelta(days=200))
-    assert again.issued == ()
+    assert again.unsaved_changes == ()
     store.save(again)
     assert contents(store.root) == before
 
@@ -66,7 +70,7 @@ def test_preparing_touches_nothing(store: Store, cluster: ClusterSpec) -> None:
         return {path: path.lstat().st_mtime_ns for path in (store.root, *store.root.rglob("*"))}
 
     before = stamps()
-    assert store.prepare(replace(cluster, pki=PkiSpec(key="ecdsa-p384")), NOW).news
+    assert store.prepare(replace(cluster, pki=PkiSpec(key="ecdsa-p384")), NOW).change_lines
     assert stamps() == before
 
 
@@ -107,14 +111,14 @@ def test_changed_names_renew_exactly_the_leaves_concerned(store: Store, cluster:
     later = replace(cluster, nodes=(NODES[0], changed, NODES[2]))
     before = store.prepare(cluster, NOW)
     after = store.prepare(later, NOW)
-    assert after.news == (
+    assert after.change_lines == (
         "server certificate for n2 (names changed: +n2.example)",
         "peer certificate for n2 (names changed: +n2.example)",
     )
     renewed = {slot for slot in before.leaves if before.leaves[slot].serial != after.leaves[slot].serial}
     assert renewed == {("n2", Kind.SERVER), ("n2", Kind.PEER)}
     store.save(after)
-    assert store.prepare(later, NOW).issued == ()
+    assert store.prepare(later, NOW).unsaved_changes == ()
 
 
 def test_a_new_node_is_signed_by_the_existing_ca(store: Store, cluster: ClusterSpec) -> None:
@@ -122,7 +126,7 @@ def test_a_new_node_is_signed_by_the_existing_ca(store: Store, cluster: ClusterS
     bigger = replace(cluster, nodes=(*NODES, NodeSpec("n4", "n4", address="10.0.0.4")))
     after = store.prepare(bigger, NOW)
     assert before is not None
-    assert [line.split(" (")[0] for line in after.news] == [
+    assert [line.split(" (")[0] for line in after.change_lines] == [
         f"{kind.value} certificate for n4" for kind in Kind
     ]
     assert (after.token, after.ca_bundle) == (before.token, before.ca_bundle)
@@ -131,7 +135,7 @@ def test_a_new_node_is_signed_by_the_existing_ca(store: Store, cluster: ClusterS
 
 def test_removing_a_node_issues_no_certificates(store: Store, cluster: ClusterSpec) -> None:
     smaller = replace(cluster, nodes=NODES[:2])
-    assert store.prepare(smaller, NOW).issued == ()
+    assert store.prepare(smaller, NOW).unsaved_changes == ()
     store.save(store.prepare(replace(smaller, pki=PkiSpec(names=("x.example",))), NOW))
     assert sorted(path.name for path in (store.root / "current").iterdir() if path.is_dir()) == ["n1", "n2"]
 
@@ -139,7 +143,7 @@ def test_removing_a_node_issues_no_certificates(store: Store, cluster: ClusterSp
 def test_only_the_selected_kinds_and_nodes_are_renewed(store: Store, cluster: ClusterSpec) -> None:
     later = replace(cluster, pki=PkiSpec(names=("x.example",)))
     after = store.prepare(later, NOW, Due(kinds=(Kind.PEER,), only=["n3"]))
-    assert after.news == ("peer certificate for n3 (names changed: +x.example)",)
+    assert after.change_lines == ("peer certificate for n3 (names changed: +x.example)",)
     assert set(after.credentials) == {(node.name, kind) for node in NODES for kind in Kind}
 
 
@@ -151,14 +155,14 @@ def test_a_leaf_never_issued_is_refused_by_name(cluster: ClusterSpec) -> None:
 
 def test_expired_leaves_are_replaced_and_expiring_ones_on_demand(store: Store, cluster: ClusterSpec) -> None:
     late = NOW + timedelta(days=360)
-    assert store.prepare(cluster, late).issued == ()
-    assert len(store.prepare(cluster, late, Due(within=timedelta(days=30))).news) == 9
-    expired = store.prepare(cluster, NOW + timedelta(days=366)).news
+    assert store.prepare(cluster, late).unsaved_changes == ()
+    assert len(store.prepare(cluster, late, Due(within=timedelta(days=30))).change_lines) == 9
+    expired = store.prepare(cluster, NOW + timedelta(days=366)).change_lines
     assert expired[0] == "server certificate for n1 (expired on 2031-05-17)"
 
 
 def test_leaf_shortened_to_the_ca_expiry_is_reported(store: Store, cluster: ClusterSpec) -> None:
-    line = store.prepare(cluster, NOW + timedelta(days=3500)).news[0]
+    line = store.prepare(cluster, NOW + timedelta(days=3500)).change_lines[0]
     assert line.endswith("(expired on 2031-05-17; valid only until 2040-05-14, when its CA expires)")
 
 
@@ -187,7 +191,7 @@ def test_a_new_token_is_a_change_and_keeps_the_cas(store: Store, cluster: Cluste
     assert (loaded.credentials, loaded.leaves) == ({}, {})
     assert loaded.token == after.token != before.token
     assert after.node_files("n1")["peer-ca.crt"] == before.node_files("n1")["peer-ca.crt"]
-    assert len(after.news) == 9
+    assert len(after.change_lines) == 9
 
 
 def test_only_the_last_four_generations_are_kept(store: Store, cluster: ClusterSpec) -> None:

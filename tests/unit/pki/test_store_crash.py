@@ -49,7 +49,7 @@ def test_a_first_save_killed_anywhere_is_finished_by_the_next_run(cluster: Clust
         store.save(again)
         assert [path.name for path in (store.root / "ca").iterdir()] == ["0001"], change
         assert not list(store.root.rglob(".partial-*")), change
-        assert store.prepare(cluster, NOW).issued == (), change
+        assert store.prepare(cluster, NOW).unsaved_changes == (), change
         if not os.WIFSIGNALED(status):
             break
     assert os.waitstatus_to_exitcode(status) == 0
@@ -72,10 +72,12 @@ def test_a_later_save_killed_anywhere_leaves_the_old_state_or_the_new(cluster: C
         assert (after.token, after.ca_bundle) == (before.token, before.ca_bundle)
         has_old_files = [after.node_files(node.name) == before.node_files(node.name) for node in NODES]
         assert len(set(has_old_files)) == 1, change  # all nodes have their old files, or none has
-        assert bool(again.issued) is has_old_files[0], change  # work is left exactly if the old state stayed
+        assert bool(again.unsaved_changes) is has_old_files[0], (
+            change
+        )  # work is left exactly if the old state stayed
         outcomes.add(has_old_files[0])
         store.save(again)
-        assert store.prepare(desired, NOW).issued == ()
+        assert store.prepare(desired, NOW).unsaved_changes == ()
         if not os.WIFSIGNALED(status):
             break
     assert os.waitstatus_to_exitcode(status) == 0

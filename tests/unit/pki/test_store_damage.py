@@ -110,7 +110,7 @@ def test_a_key_open_to_others_is_refused(store: Store, cluster: ClusterSpec, fil
 
 def test_missing_ca_key_is_an_error_only_when_signing(store: Store, cluster: ClusterSpec) -> None:
     (store.root / "ca/0001/ca.key").unlink()
-    assert store.prepare(cluster, NOW).issued == ()
+    assert store.prepare(cluster, NOW).unsaved_changes == ()
     with pytest.raises(Refused, match=r"ca/0001/ca\.key is missing") as caught:
         store.prepare(replace(cluster, pki=PkiSpec(names=("x.example",))), NOW)
     assert "backup" in caught.value.hint
@@ -123,7 +123,7 @@ def test_a_lost_generation_is_issued_by_the_old_ca(store: Store, cluster: Cluste
     after = store.prepare(cluster, NOW)
     assert before is not None
     assert after.ca_bundle == before.ca_bundle
-    assert len(after.news) == 9
+    assert len(after.change_lines) == 9
 
 
 def test_a_store_copied_without_its_link_is_read(store: Store, cluster: ClusterSpec) -> None:
@@ -131,7 +131,7 @@ def test_a_store_copied_without_its_link_is_read(store: Store, cluster: ClusterS
     before = store.prepare(cluster, NOW)
     (store.root / "current").unlink()
     after = store.prepare(cluster, NOW)
-    assert after.issued == ()
+    assert after.unsaved_changes == ()
     assert after.token == before.token
     store.save(after)
     assert (store.root / "current").readlink() == Path("generations/0001")
@@ -141,7 +141,7 @@ def test_deleted_leaf_certificate_and_key_are_reissued(store: Store, cluster: Cl
     """The hint for a broken certificate or key tells the operator to delete both."""
     for path in store.root.glob("generations/0001/n1/peer.*"):
         path.unlink()
-    assert store.prepare(cluster, NOW).news == ("peer certificate for n1 (new)",)
+    assert store.prepare(cluster, NOW).change_lines == ("peer certificate for n1 (new)",)
 
 
 def test_file_in_place_of_the_certs_folder_is_reported(cluster: ClusterSpec) -> None:
@@ -180,6 +180,6 @@ def test_a_full_disk_leaves_the_old_state(store: Store, cluster: ClusterSpec) ->
     desired = replace(cluster, pki=PkiSpec(names=("x.example",)))
     with pytest.raises(Failed, match="No space left on device"), before_each_change(fill_disk):
         store.save(store.prepare(desired, NOW))
-    assert store.prepare(cluster, NOW).issued == ()
+    assert store.prepare(cluster, NOW).unsaved_changes == ()
     store.save(store.prepare(desired, NOW))
     assert not list(store.root.rglob(".partial-*"))

@@ -125,7 +125,7 @@ def test_fresh_observation_from_the_previous_stage_is_reused_by_the_gate(
 
 def test_links_of_all_members_are_probed_before_a_safety_check() -> None:
     harness = ExecutorHarness()
-    ends = Stage("first", (FunctionStep("n1", "a"),), until=OPEN, dials=("n1",))
+    ends = Stage("first", (FunctionStep("n1", "a"),), until=OPEN, probed_nodes=("n1",))
     harness.run(ends, Stage("second", (FunctionStep("n2", "b"),), gate=RecordingPermit(())))
     assert harness.dialled == [("n1", "n2", "n3")]
     harness.dialled.clear()
@@ -441,7 +441,9 @@ def test_a_lost_host_is_not_waited_for(host: str, dials: tuple[str, ...]) -> Non
     # n1 is lost once in observation 5, which ends nothing, and for good after 2 to 3 s.
     harness = ExecutorHarness(state=lambda number: lost if number > 20 or number == 5 else state_with_down())
     with pytest.raises(Unreachable) as caught:
-        harness.run(Stage("start", (FunctionStep(host, "s"),), until=CLOSED, deadline=300, dials=dials))
+        harness.run(
+            Stage("start", (FunctionStep(host, "s"),), until=CLOSED, deadline=300, probed_nodes=dials)
+        )
     assert caught.value.hosts == {"n1": "the link broke"}
     assert 2 + PATIENCE <= harness.time.now - START < 3 + PATIENCE
 

@@ -56,7 +56,7 @@ def test_valid_entries_are_read_unchanged() -> None:
 def test_journal_readers_survive_any_damaged_entry() -> None:
     """`defrag`, `compact` and backups rely on the journal. Each reads the sound entries before and after the damage."""
     measurement = defrag_time.Measurement("n1", copied=4, seconds=1.0)
-    mark = revision_times.Mark(datetime(2026, 12, 20, 10, tzinfo=UTC), revision=5, by="the run a")
+    mark = revision_times.Mark(datetime(2026, 12, 20, 10, tzinfo=UTC), revision=5, recorded_by="the run a")
     sound = [json.dumps(entry) for entry in VALID_ENTRIES]
     for line in damaged_lines():
         lines = [*sound, line, *sound]

@@ -32,18 +32,21 @@ def test_facts_of_a_running_member_are_parsed() -> None:
     assert host_facts.init == "systemd"
     assert host_facts.systemd == 252
     assert host_facts.os == "Debian GNU/Linux 12 (bookworm)"
-    assert host_facts.missing == ()
+    assert host_facts.missing_commands == ()
     assert {"bash", "ip", "systemd-socket-activate", "systemd-socket-proxyd"} == host_facts.optional_commands
     assert (host_facts.data, host_facts.marker, host_facts.token) == ("member", "pre", "0123456789abcdef" * 2)
     assert ("eth0", "10.226.82.11/24") in host_facts.addresses
     assert host_facts.names["localhost"] == ("::1", "127.0.0.1")
     assert host_facts.memory["MemTotal"] > host_facts.memory["MemAvailable"] > 1 << 30
-    assert host_facts.files == 20000  # systemd's limit of open files
+    assert host_facts.max_open_files == 20000  # systemd's limit of open files
 
 
 def test_ports_of_the_managed_etcd_are_not_foreign() -> None:
     host_facts = deployed_facts()
-    assert {str(socket.local.address) for socket in host_facts.on(2379)} == {"127.0.0.1", "10.226.82.11"}
+    assert {str(socket.local.address) for socket in host_facts.sockets_on(2379)} == {
+        "127.0.0.1",
+        "10.226.82.11",
+    }
     assert host_facts.serves(2379)
     assert host_facts.serves(2380)
     assert host_facts.serves(2380, "10.226.82.11")
@@ -59,7 +62,7 @@ def test_etcd_listener_without_the_unit_digest_is_foreign() -> None:
 
 
 def test_places_name_the_file_system_under_each_path() -> None:
-    place = deployed_facts().places["/var/lib/etcd"]
+    place = deployed_facts().file_systems["/var/lib/etcd"]
     assert (place.mount, place.type) == ("/", "overlay")
     assert "rw" in place.options
     assert place.free > 1 << 30
@@ -79,8 +82,8 @@ def test_the_script_runs_in_a_plain_shell_and_reads_only() -> None:
     assert host_facts.marker is None
     assert host_facts.clock > 0
     (limit,) = re.findall(r"Max open files +\S+ +(\S+)", Path("/proc/1/limits").read_text())
-    assert str(host_facts.files or "unlimited") == limit
-    assert {"/nowhere/a/b", "/opt/etcd"} <= set(host_facts.places)
+    assert str(host_facts.max_open_files or "unlimited") == limit
+    assert {"/nowhere/a/b", "/opt/etcd"} <= set(host_facts.file_systems)
     assert any(ip_address(text.partition("/")[0]).is_loopback for _, text in host_facts.addresses)
 
 
@@ -98,7 +101,7 @@ def test_truncated_output_gives_unknown_facts() -> None:
     assert host_facts.clock == 1.5
     assert host_facts.uid is None
     assert host_facts.systemd is None
-    assert host_facts.places == {}
+    assert host_facts.file_systems == {}
     assert host_facts.enforcing is None
 
 
@@ -139,8 +142,8 @@ def test_data_dir_override_in_a_unit_or_drop_in_is_detected(tmp_path: Path) -> N
     unit.write_text(f"ExecStart=/usr/local/bin/etcd \\\n  --data-dir={tmp_path}/there \\\n  --name=n1\n")
     dropin.write_text('ExecStart=/usr/local/bin/etcd "--data-dir=/srv/etcd/" --name=n1\n')
     assert read_facts(tmp_path).data_dir_overrides == (
-        facts.DataDirOverride(by=str(unit), path=f"{tmp_path}/there", holds=True),
-        facts.DataDirOverride(by=str(dropin), path="/srv/etcd", holds=False),
+        facts.DataDirOverride(by=str(unit), path=f"{tmp_path}/there", has_member_data=True),
+        facts.DataDirOverride(by=str(dropin), path="/srv/etcd", has_member_data=False),
     )
 
 

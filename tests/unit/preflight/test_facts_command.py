@@ -52,7 +52,7 @@ def test_every_closed_directory_above_the_data_is_found(tmp_path: Path, user: st
     host: Any = LocalHost("n1")
 
     # `closed` are the directories that etcd's user cannot enter. Those above `tmp_path` are left out.
-    all_closed = ask(spec, spec.nodes[0], host).closed
+    all_closed = ask(spec, spec.nodes[0], host).impassable_dirs
     closed = {path.partition(f"{tmp_path}/")[2] for path in all_closed} - {""}
     # The user `not-yet` does not exist, so it is in no group.
     assert closed == ({"disk", "disk/a"} if user == "daemon" else {"disk", "disk/a", "disk/a/grouped"})

@@ -44,15 +44,17 @@ def only_finding(facts: Facts, check: str, spec: ClusterSpec | None = None) -> F
 
 def test_needrestart_matters_only_for_a_distributions_build():
     facts = replace(fresh_facts(), needrestart=True)
-    spec = replace(cluster(), release=replace(cluster().release, distribution=True))
+    spec = replace(cluster(), release=replace(cluster().release, from_distribution=True))
     assert "needrestart" not in findings_by_check(facts)
     assert "needrestart" not in findings_by_check(fresh_facts(), spec)
     assert only_finding(facts, "needrestart", spec).result is Grade.WARN
 
 
 def test_another_bin_is_not_advised_if_the_whole_disk_is_read_only():
-    places = {path: replace(each, options=frozenset({"ro"})) for path, each in fresh_facts().places.items()}
-    findings = findings_by_check(replace(fresh_facts(), places=places))["mounts"]
+    places = {
+        path: replace(each, options=frozenset({"ro"})) for path, each in fresh_facts().file_systems.items()
+    }
+    findings = findings_by_check(replace(fresh_facts(), file_systems=places))["mounts"]
     assert {"repair and remount it" in finding.message for finding in findings} == {True}
 
 
@@ -106,7 +108,7 @@ def test_member_without_local_certificates_fails_the_check() -> None:
 
 def places_with(path: str, **changes: object) -> Mapping[str, FileSystem]:
     """Return a host's file systems, with one of them changed."""
-    places = fresh_facts().places
+    places = fresh_facts().file_systems
     return {**places, path: replace(places[path], **changes)}  # type: ignore[arg-type]
 
 
@@ -125,7 +127,7 @@ CASES: list[tuple[str, Change, Grade, str]] = [
     ("systemd", lambda f: replace(f, systemd=239), Grade.PASS, "systemd 239"),
     (
         "sandbox",
-        lambda f: replace(f, links={DATA: "/home/kv"}),
+        lambda f: replace(f, real_paths={DATA: "/home/kv"}),
         Grade.FAIL,
         f"{DATA} resolves to /home/kv, and the systemd unit",
     ),
@@ -137,16 +139,16 @@ CASES: list[tuple[str, Change, Grade, str]] = [
     ),
     (
         "sandbox",
-        lambda f: replace(f, links={DATA: "/home/kv"}, dropins=(("ProtectHome", "no"),)),
+        lambda f: replace(f, real_paths={DATA: "/home/kv"}, dropins=(("ProtectHome", "no"),)),
         Grade.PASS,
         "lets etcd use",
     ),
-    ("commands", lambda f: replace(f, missing=("gzip",)), Grade.FAIL, "gzip"),
+    ("commands", lambda f: replace(f, missing_commands=("gzip",)), Grade.FAIL, "gzip"),
     ("clock", lambda f: replace(f, clock=f.clock + 3), Grade.WARN, "3.0 s ahead"),
     ("clock", lambda f: replace(f, clock=f.clock - 61), Grade.FAIL, "61.0 s behind"),
     ("clock", lambda f: replace(f, clock=f.clock - 3600), Grade.FAIL, "valid from"),
     ("clock", lambda f: replace(f, clock=f.clock + 4e7), Grade.FAIL, "valid from"),
-    ("clock", lambda f: replace(f, clock=f.clock + 0.6, slack=0.2), Grade.PASS, "0.6 s ahead"),
+    ("clock", lambda f: replace(f, clock=f.clock + 0.6, clock_uncertainty=0.2), Grade.PASS, "0.6 s ahead"),
     ("address", lambda f: replace(f, addresses=(("eth0", "10.9.9.9/24"),)), Grade.FAIL, "eth0 10.9.9.9/24"),
     (
         "ports",
@@ -247,34 +249,49 @@ CASES: list[tuple[str, Change, Grade, str]] = [
     ),
     (
         "disk",
-        lambda f: replace(f, places=places_with("/opt/etcd", free=100 * MIB)),
+        lambda f: replace(f, file_systems=places_with("/opt/etcd", free=100 * MIB)),
         Grade.FAIL,
         "100 MiB free",
     ),
     (
         "disk",
-        lambda f: replace(f, places=places_with("/var/lib/etcd", free=64 * MIB)),
+        lambda f: replace(f, file_systems=places_with("/var/lib/etcd", free=64 * MIB)),
         Grade.FAIL,
         "64 MiB free",
     ),
-    ("disk", lambda f: replace(f, places=places_with("/var/lib/etcd", inodes=3)), Grade.FAIL, "3 inodes"),
+    (
+        "disk",
+        lambda f: replace(f, file_systems=places_with("/var/lib/etcd", inodes=3)),
+        Grade.FAIL,
+        "3 inodes",
+    ),
     (
         "mounts",
-        lambda f: replace(f, places=places_with("/opt/etcd", options=frozenset({"noexec"}))),
+        lambda f: replace(f, file_systems=places_with("/opt/etcd", options=frozenset({"noexec"}))),
         Grade.FAIL,
         "noexec",
     ),
     (
         "mounts",
-        lambda f: replace(f, places=places_with("/usr/local/bin", options=frozenset({"noexec"}))),
+        lambda f: replace(f, file_systems=places_with("/usr/local/bin", options=frozenset({"noexec"}))),
         Grade.WARN,
         "bin",
     ),
-    ("mounts", lambda f: replace(f, places=places_with("/var/lib/etcd", type="tmpfs")), Grade.WARN, "reboot"),
-    ("mounts", lambda f: replace(f, places=places_with("/var/lib/etcd", type="nfs4")), Grade.WARN, "nfs4"),
     (
         "mounts",
-        lambda f: replace(f, places=places_with("/etc/etcd", options=frozenset({"ro"}))),
+        lambda f: replace(f, file_systems=places_with("/var/lib/etcd", type="tmpfs")),
+        Grade.WARN,
+        "reboot",
+    ),
+    (
+        "mounts",
+        lambda f: replace(f, file_systems=places_with("/var/lib/etcd", type="nfs4")),
+        Grade.WARN,
+        "nfs4",
+    ),
+    (
+        "mounts",
+        lambda f: replace(f, file_systems=places_with("/etc/etcd", options=frozenset({"ro"}))),
         Grade.FAIL,
         "read-only",
     ),
@@ -291,9 +308,9 @@ CASES: list[tuple[str, Change, Grade, str]] = [
         "64 MiB",
     ),
     ("memory", lambda f: replace(f, memory={}), Grade.WARN, "cannot be determined"),
-    ("limits", lambda f: replace(f, files=1024), Grade.WARN, "1024"),
-    ("limits", lambda f: replace(f, files=128), Grade.FAIL, "128"),
-    ("limits", lambda f: replace(f, files=1 << 20), Grade.PASS, "65536"),
+    ("limits", lambda f: replace(f, max_open_files=1024), Grade.WARN, "1024"),
+    ("limits", lambda f: replace(f, max_open_files=128), Grade.FAIL, "128"),
+    ("limits", lambda f: replace(f, max_open_files=1 << 20), Grade.PASS, "65536"),
     ("proxy", lambda f: replace(f, proxies=("HTTPS_PROXY",)), Grade.PASS, "HTTPS_PROXY"),
     (
         "fapolicyd",
@@ -304,7 +321,7 @@ CASES: list[tuple[str, Change, Grade, str]] = [
     ("needrestart", lambda f: replace(f, needrestart=True, uses_libraries=True), Grade.WARN, "override_rc"),
     (
         "mounts",
-        lambda f: replace(f, places=places_with("/usr/local/bin", options=frozenset({"ro"}))),
+        lambda f: replace(f, file_systems=places_with("/usr/local/bin", options=frozenset({"ro"}))),
         Grade.FAIL,
         "`paths: {bin: /opt/bin}`",
     ),
@@ -315,8 +332,8 @@ CASES: list[tuple[str, Change, Grade, str]] = [
 
 # The check, and a problem on the host of a running member.
 RUNNING_MEMBER_PROBLEMS: list[tuple[str, Change]] = [
-    ("disk", lambda f: replace(f, places=places_with("/var/lib/etcd", free=64 * MIB))),
-    ("disk", lambda f: replace(f, installed=True, places=places_with("/opt/etcd", free=MIB))),
+    ("disk", lambda f: replace(f, file_systems=places_with("/var/lib/etcd", free=64 * MIB))),
+    ("disk", lambda f: replace(f, installed=True, file_systems=places_with("/opt/etcd", free=MIB))),
     ("data", lambda f: replace(f, misowned=("/var/lib/etcd/member/x",))),
     ("memory", lambda f: replace(f, memory={"MemTotal": 1 << 30, "MemAvailable": 1 << 26})),
     ("ports", lambda f: replace(f, unit=replace(f.unit, digest=None))),
@@ -374,7 +391,7 @@ def test_unit_with_another_data_directory_is_reported(
 
 def test_a_full_disk_forbids_the_next_release_on_a_running_member() -> None:
     """Otherwise the rolling change would fail halfway."""
-    facts = replace(deployed_facts(), places=places_with("/opt/etcd", free=MIB))
+    facts = replace(deployed_facts(), file_systems=places_with("/opt/etcd", free=MIB))
     assert only_finding(facts, "disk").result is Grade.FAIL
 
 
@@ -388,7 +405,7 @@ def test_each_finding_names_the_bad_value_or_the_fix(
 
 
 def test_free_space_below_the_quota_is_a_warning() -> None:
-    facts = replace(fresh_facts(), places=places_with("/var/lib/etcd", free=1 << 30))
+    facts = replace(fresh_facts(), file_systems=places_with("/var/lib/etcd", free=1 << 30))
     finding = findings_by_check(facts)["disk"][0]
     assert finding.result is Grade.WARN
     assert "2 GiB" in finding.message
@@ -397,7 +414,7 @@ def test_free_space_below_the_quota_is_a_warning() -> None:
 # In MiB: 1024 for the database, and 256 for the log.
 @pytest.mark.parametrize(("free", "fails"), [(1279, True), (1280, False)])
 def test_a_new_member_needs_room_for_the_database_and_its_log(free: int, fails: bool) -> None:
-    facts = replace(fresh_facts(), places=places_with("/var/lib/etcd", free=free * MIB))
+    facts = replace(fresh_facts(), file_systems=places_with("/var/lib/etcd", free=free * MIB))
     assert [each.result for each in room_to_join(cluster(), facts, database=1 << 30)] == (
         [Grade.FAIL] if fails else []
     )

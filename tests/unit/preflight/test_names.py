@@ -23,7 +23,9 @@ def check_names(
 ) -> list[Finding]:
     """Check three hosts that resolve all names. `hosts` has the names that a host resolves differently."""
     facts = {
-        name: replace(fresh_facts(name), names={**RIGHT_ADDRESSES, **hosts.get(name, {})}, hosts=lines)
+        name: replace(
+            fresh_facts(name), names={**RIGHT_ADDRESSES, **hosts.get(name, {})}, etc_hosts_lines=lines
+        )
         for name in ("n1", "n2", "n3")
     }
     return list(names(SPEC, facts))

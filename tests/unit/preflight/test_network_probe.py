@@ -212,7 +212,7 @@ def test_tls_failure_names_source_target_and_address() -> None:
 
 def test_members_may_reject_only_the_placeholder_of_a_new_node():
     # n1's peer certificate is a placeholder, so n2 may reject it. n1 → n3 fails because n1 rejects n3's certificate.
-    planned = replace(certificates(), pending={("n1", Kind.PEER): None})
+    planned = replace(certificates(), pending_requests={("n1", Kind.PEER): None})
     trials = (
         Trial(connection("n1", "n2", "peer"), "certificate", "TLSV1_ALERT_UNKNOWN_CA"),
         Trial(connection("n1", "n3", "peer"), "certificate", "unable to get local issuer certificate"),
@@ -269,7 +269,7 @@ def test_a_host_that_fails_to_listen_has_a_finding() -> None:
 
 
 def test_unreadable_socket_table_gives_a_warning() -> None:
-    unread = [f for f in judge_probe([], unread={"n2": "the table is gone"}) if f.result is Grade.WARN]
+    unread = [f for f in judge_probe([], table_errors={"n2": "the table is gone"}) if f.result is Grade.WARN]
     assert [f.node for f in unread] == ["n2"]
     assert "cannot be checked: the table is gone" in unread[0].message
 

@@ -113,7 +113,7 @@ def test_systemd_complaint_fails_with_a_hint() -> None:
 
 def test_lint_is_skipped_without_systemd() -> None:
     assert lint_findings(LintingHost(), replace(fresh_facts(), init="init")) == []
-    assert lint_findings(LintingHost(), replace(fresh_facts(), missing=("systemd-analyze",))) == []
+    assert lint_findings(LintingHost(), replace(fresh_facts(), missing_commands=("systemd-analyze",))) == []
 
 
 @pytest.mark.parametrize(

@@ -60,7 +60,7 @@ def test_ssh_config_supplies_values_missing_from_the_inventory() -> None:
     assert server.known_hosts[1:] == (Path("/tmp/second"), Path("/etc/ssh/ssh_known_hosts"))
     assert server.key_name == "[10.0.0.1]:2222"
     assert not server.accept_new
-    assert server.by_hand == "ssh -p 2222 ann@bastion"
+    assert server.ssh_command == "ssh -p 2222 ann@bastion"
 
 
 def test_proxy_tokens_are_expanded_and_quotes_are_kept() -> None:
@@ -89,7 +89,7 @@ def test_jump_hosts_keep_their_own_user_and_also_try_our_key(monkeypatch: pytest
     ssh_route = route(SshSpec(user="ops", key=Path("/k"), jump=("gate", "ann@inner:7")), "n1")
     assert [str(hop) for hop in ssh_route.hops] == ["me@gate:22", "ann@inner:7"]
     assert ssh_route.hops[0].identities == (Path("/k"), Path("/own"))
-    assert ssh_route.hops[0].required is None
+    assert ssh_route.hops[0].inventory_key is None
 
 
 def test_loop_of_jump_hosts_is_a_usage_error(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -113,8 +113,8 @@ def test_the_room_that_etcd_adds_to_an_empty_database_does_not_count(tmp_path, l
     state = parse(
         "n1", script_output("attach/host", "", tmp_path, tmp_path / "log", NO_PROCESS, programs=tmp_path)
     )
-    # `received` is the size that the host reports for the database. EMPTY_DATABASE is the most for one without keys.
-    assert (0 < state.received <= EMPTY_DATABASE) == is_empty
+    # EMPTY_DATABASE is the greatest size of a database without keys.
+    assert (0 < state.db_file_bytes <= EMPTY_DATABASE) == is_empty
 
 
 @runs("attach/find")

@@ -87,10 +87,10 @@ def test_log_is_measured_with_its_prepared_file_and_a_missing_one_is_not_empty(h
     paths = Layout(wal=str(host.folder))
     local = LocalHost("n1", host.path)
     with pytest.raises(Failed, match="no log was found"):
-        wal_size.measure(paths.log, local)
+        wal_size.measure(paths.wal_dir, local)
     (log := host.folder / "wal").mkdir()
     for name in ("0-0.wal", "1-9.wal", "0.tmp"):
         (log / name).write_bytes(bytes(100))
     os.utime(log / "0-0.wal", (0, time.time() - 5000))
-    measured = wal_size.measure(paths.log, local)
+    measured = wal_size.measure(paths.wal_dir, local)
     assert (measured.size, measured.age // 1000) == (300, 5)  # the oldest file is about 5000 s old

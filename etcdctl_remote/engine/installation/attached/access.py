@@ -45,18 +45,18 @@ class BorrowedFiles:
 class Access:
     """What a TLS connection to one member needs."""
 
-    server: bytes = b""
+    server_pem: bytes = b""
     """The certificates by which the member is recognised."""
     client: Credential | None = None
-    lacking: str = ""
+    why_cannot_connect: str = ""
     client_files: BorrowedFiles | None = None
-    trusted: bytes = b""
+    client_cas: bytes = b""
     """The CAs whose clients the member accepts."""
 
     def context(self, speaks: str) -> SSLContext:
-        if self.lacking:
-            raise Failed(self.lacking)
-        return tls.pinned_context(self.server, self.client, speaks)
+        if self.why_cannot_connect:
+            raise Failed(self.why_cannot_connect)
+        return tls.pinned_context(self.server_pem, self.client, speaks)
 
 
 def borrow(host: Host, member: Located, attach: AttachSpec) -> Access:
@@ -74,7 +74,7 @@ def borrow(host: Host, member: Located, attach: AttachSpec) -> Access:
     ca = files[ca_path]
     server = files[server_path].pem + ca.pem
     if not server or (ca_path and not ca.pem):
-        return Access(lacking=f"{ca_path or server_path} cannot be read, or has no certificate")
+        return Access(why_cannot_connect=f"{ca_path or server_path} cannot be read, or has no certificate")
     needs_client_certificate = ca_path or flags.get("client-cert-auth") == "true"
     if not needs_client_certificate:
         return Access(server)
@@ -83,14 +83,14 @@ def borrow(host: Host, member: Located, attach: AttachSpec) -> Access:
         for path, key in pairs.items()
         if _may_be_accepted(files[path], ca)
     }
-    accesses = _with_keys(host, reader, Access(server, trusted=ca.pem), candidates)
+    accesses = _with_keys(host, reader, Access(server, client_cas=ca.pem), candidates)
     # `leaves` is empty if we cannot parse a file. Then, or with restrictions, only a connection shows what is accepted.
     is_understood = all(file.leaves for file in (ca, *candidates.values()))
     if is_understood and flags.keys().isdisjoint(_RESTRICTIONS):
         chosen = next(accesses, None)
     else:
         chosen = _first_accepted(host, member, accesses)
-    return chosen or Access(lacking=_describe_lack(member, attach))
+    return chosen or Access(why_cannot_connect=_describe_lack(member, attach))
 
 
 def _read_certificates(host: Host, reader: Reader, paths: Sequence[str]) -> dict[str, CertificateFile]:

@@ -85,7 +85,7 @@ def read_certificates(host: Host, etcd: FoundEtcd) -> tuple[OwnersCertificate, .
             renew = f"sudo kubeadm certs renew {_KUBEADM_NAMES[file.role]}"
         else:
             renew = signing.renew_command()
-        return replace(file, renew=renew, lacks=lacks, extend=extend)
+        return replace(file, renew=renew, missing_addresses=lacks, extend=extend)
 
     return tuple(describe(role, path) for role, path in paths.items())
 

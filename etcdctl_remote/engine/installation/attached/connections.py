@@ -34,7 +34,7 @@ class AttachedMember(Located):
     access: Access
 
     @property
-    def place(self) -> tuple[str, int]:
+    def address_and_port(self) -> tuple[str, int]:
         return self.endpoint.hostname or "", self.endpoint.port or 0
 
     @property
@@ -79,7 +79,7 @@ class AttachedConnections(MemberConnections):
 
     def open(self, host: Host, wait: float) -> Grpc:
         """Connect to a host's member. Raises `gateway.ERRORS`."""
-        address, port = self.members[host.name].place
+        address, port = self.members[host.name].address_and_port
         context = self.context(host.name, HTTP2)
         with close_on_failure(open_tunnel(host, address, port)) as tunnel:
             return Grpc(tunnel, context, address, wait, token=self._token, limit=keys.LARGEST_ANSWER)

@@ -43,4 +43,4 @@ def first_identity(host: Host, member: AttachedMember, v3_keys: int | None) -> F
         v2 = v2_store.read_files(host, member.data, wal or f"{member.data}/member/wal")
     except Problem:
         return unexamined
-    return replace(unexamined, v3_keys=v3_keys, shows_v2_use=bool(v2.keys) or v2.logged)
+    return replace(unexamined, v3_keys=v3_keys, shows_v2_use=bool(v2.keys) or v2.has_logged_requests)

@@ -84,7 +84,7 @@ class AttachedInstallation(Installation):
         )
 
     def with_release(self, state: ClusterState, *, dry_run: bool) -> Self:
-        official = replace(self.cluster, release=replace(self.cluster.release, distribution=False))
+        official = replace(self.cluster, release=replace(self.cluster.release, from_distribution=False))
         archives = apply.acquire_archives(
             replace(self.session, cluster=official), official.version, state, dry_run
         )
@@ -94,7 +94,7 @@ class AttachedInstallation(Installation):
         archive = self.archives[state.hosts[node].arch]
         version = str(self.cluster.version)
         yield InstallRelease(
-            node, version, archive.path, archive.sha256, archive.origin, releases=self.cluster.releases
+            node, version, archive.path, archive.sha256, archive.origin, releases=self.cluster.releases_dir
         )
 
     def etcdctl_command(self, node: str, *words: str) -> str:
@@ -102,7 +102,7 @@ class AttachedInstallation(Installation):
 
     @property
     def temporary_tools(self) -> tuple[str, ...]:
-        return (self.cluster.releases,)
+        return (self.cluster.releases_dir,)
 
     def before_outage(self) -> Iterator[Stage]:
         if self._api_servers:
@@ -168,7 +168,7 @@ class AttachedInstallation(Installation):
         for name, facts in self._surroundings.items():
             yield from stop_checks.bound_units(name, facts)
             etcd = self.members[name].etcd
-            if etcd.stops_others:
+            if etcd.runs_compose_project:
                 yield f"{name}: {etcd.runner.service} runs a Compose project, whose other services stop and start with etcd"
 
     def read_note(self, state: ClusterState) -> RestoreNote | None:
@@ -190,7 +190,7 @@ class AttachedInstallation(Installation):
         """Close an unfinished run. If that run changed no data, the previous restore can still be undone."""
         last = self._restores.last
         run = replace(self._restores.followed_by(self.cluster, note), undoes=note.stamp)
-        if last and last.stamp != note.stamp and not note.undone:
+        if last and last.stamp != note.stamp and not note.undo_cluster_id:
             run = replace(last, ids=run.ids, next_run_began=False)
         return Stage(title, tuple(self._closing_steps(note.hosts, run)))
 

@@ -65,7 +65,7 @@ def _has_gateway(member: AttachedMember) -> bool:
 def _endpoint(member: AttachedMember) -> str:
     """Choose a URL that the member's certificate is valid for, because etcdctl and curl check its names."""
     located_url = member.endpoint.geturl()
-    served = parse_bundle(member.access.server)
+    served = parse_bundle(member.access.server_pem)
     if not served or member.endpoint.hostname in served[0].names:
         return located_url
     return next(iter(member.etcd.addresses.urls(CLIENT_URLS)), located_url)

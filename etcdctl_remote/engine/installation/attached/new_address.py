@@ -67,13 +67,17 @@ class AddressCheck:
         return {address for address in doubtful if _is_silent(source, address, self.cluster.ports.peer)}
 
     def _in_certificates(self, name: str, etcd: FoundEtcd) -> Iterator[AddressFault]:
-        files = self.certificates[name].owners if name in self.certificates else ()
-        lacking_addresses = {file.path: file for file in files if file.lacks}  # two roles may share a file
+        files = self.certificates[name].attached_files if name in self.certificates else ()
+        lacking_addresses = {
+            file.path: file for file in files if file.missing_addresses
+        }  # two roles may share a file
         for file in lacking_addresses.values():
             flaw = wrong_names(name, file)
             advice = Coded("wrong-certificate", f"{name}: {file.path}: {flaw.symptom}").with_fix(flaw.fix)
             for_clients = file.path == etcd.flags.get("cert-file")
-            yield AddressFault(name, advice, failing_url=_client_url(etcd, file.lacks) if for_clients else "")
+            yield AddressFault(
+                name, advice, failing_url=_client_url(etcd, file.missing_addresses) if for_clients else ""
+            )
 
     def _in_member_list(self, name: str, etcd: FoundEtcd, former: set[str]) -> Iterator[AddressFault]:
         member = self._listed_member(name)

@@ -12,7 +12,7 @@ import yaml
 from ....observed.basis import Basis
 from ....observed.certificates.on_node import OwnersCertificate
 from ....observed.diagnosis.next_start import Obstacle
-from ....observed.diagnosis.overrides import NEVER
+from ....observed.diagnosis.overrides import FORBIDDEN_FLAGS
 from ....observed.host.owners_files import read_files
 from ....plan.steps.next_start import TryNextStart
 from ....remote.host import Host
@@ -24,9 +24,9 @@ _FORCE = "force-new-cluster"
 
 def overrides(etcd: FoundEtcd) -> Iterator[Obstacle]:
     """Find what forbids the next start. Nothing is known of a unit that starts etcd through a script."""
-    if etcd.unread:
+    if etcd.why_settings_unknown:
         yield Obstacle(
-            f"its settings are unknown, because {etcd.unread}",
+            f"its settings are unknown, because {etcd.why_settings_unknown}",
             "correct that, then run `start`",
             Basis.CERTAIN,
         )
@@ -36,7 +36,9 @@ def overrides(etcd: FoundEtcd) -> Iterator[Obstacle]:
         forced = not forced  # the next start gets the opposite of what the running process has
     if forced:
         yield Obstacle(
-            f"{etcd.source_of(_FORCE)} sets {_FORCE}, which {NEVER[_FORCE]}", "remove it there", Basis.CERTAIN
+            f"{etcd.source_of(_FORCE)} sets {_FORCE}, which {FORBIDDEN_FLAGS[_FORCE]}",
+            "remove it there",
+            Basis.CERTAIN,
         )
     fix = "put the old value back there"
     if etcd.missing_files:

@@ -25,7 +25,7 @@ from ....observed.data import quota
 from ....observed.diagnosis.examine import LINES, failure_in
 from ....observed.diagnosis.first_identity import started_alone
 from ....observed.diagnosis.split import without_split
-from ....observed.diagnosis.start_obstacles import RETRY
+from ....observed.diagnosis.start_obstacles import STARTUP_SECONDS
 from ....observed.host.addresses import AddressFault
 from ....observed.host.answer import parse
 from ....observed.host.file_state import Marker
@@ -84,7 +84,7 @@ class AttachedObserver(Observer):
             opened, failed = split_answers(attempts, "observe")
             began = clock()
             hosts, _ = split_answers(self.fleet.spread(opened, partial(self._ask, dials)), "observe")
-        self.contact.listening.update(hosts)
+        self.contact.last_seen.update(hosts)
         problems = {**self.unreachable, **failed, **self._alone_without_v3_keys(hosts)}
         hosts = {name: host for name, host in hosts.items() if name not in problems}
         unreachable = {name: message_without_host(name, problem) for name, problem in problems.items()}
@@ -135,7 +135,9 @@ class AttachedObserver(Observer):
         etcd = self.connections.members[host.name].etcd
         member_files = read_certificates(host, etcd)
         return NodeCertificates(
-            host.name, owners=member_files, other_clients=read_other_clients(host, etcd.reader, member_files)
+            host.name,
+            attached_files=member_files,
+            other_clients=read_other_clients(host, etcd.reader, member_files),
         )
 
     def address_faults(
@@ -152,16 +154,16 @@ class AttachedObserver(Observer):
         hosts = dict(state.hosts)
         for name, files in (self.certificates() if on_disk is None else on_disk).items():
             if host := hosts.get(name):
-                member_files = (file for file in files.owners if file.role in MEMBER_FILES)
+                member_files = (file for file in files.attached_files if file.role in MEMBER_FILES)
                 hosts[name] = replace(host, overrides=(*host.overrides, *bad_certificates(member_files)))
         return replace(state, hosts=hosts)
 
     def member_setup(self, node: str, observed: HostState | None = None) -> MemberSetup | None:
         member = self.connections.members[node]
-        if member.etcd.remembered or member.etcd.unread:
+        if member.etcd.data_from_inventory or member.etcd.why_settings_unknown:
             return None
         setup = _setup(self.cluster, node, member.etcd)
-        return replace(setup, client=member.access.client, client_cas=member.access.trusted)
+        return replace(setup, client_credential=member.access.client, client_cas=member.access.client_cas)
 
     def outsiders(self) -> list[Subject]:
         subjects = []
@@ -176,7 +178,7 @@ class AttachedObserver(Observer):
         return Placement(member.etcd.runner, member.wal, str(member.etcd.pid))
 
     def running(self, node: str) -> ClusterSpec:
-        address, port = self.connections.members[node].place
+        address, port = self.connections.members[node].address_and_port
         nodes = tuple(
             replace(spec, address=address) if spec.name == node else spec for spec in self.cluster.nodes
         )
@@ -236,9 +238,9 @@ class AttachedObserver(Observer):
             answer = answers.ask_status_and_members(etcd, quorum=False)
         except ConnectionRefusedError:
             # `unasked` means that the member may serve, although we could not ask it. A new process may just not listen yet.
-            return replace(silence, unasked=(observed.unit.age or 0) > RETRY), None
+            return replace(silence, unasked=(observed.unit.age or 0) > STARTUP_SECONDS), None
         except TimeoutError:
-            if self.connections.lacks_leader(host, *member.place):
+            if self.connections.lacks_leader(host, *member.address_and_port):
                 return replace(observed, endpoint_error=NO_LEADER), None
             return replace(silence, unasked=observed.health.uncertain and _is_blocked(host, member)), None
         except ERRORS as error:
@@ -247,7 +249,7 @@ class AttachedObserver(Observer):
         _refuse_other_cluster(self.cluster, host, answer.endpoint.cluster_id)
         if member.etcd.config_file:
             # The file may have been edited since the start, so etcd is asked for its quota.
-            metrics = self.connections.metrics(host, *member.place) or ""
+            metrics = self.connections.metrics(host, *member.address_and_port) or ""
             observed = quota.with_reported_quota(observed, metrics)
         return replace(observed, endpoint=answer.endpoint, own_members=answer.members or ()), etcd
 
@@ -259,14 +261,14 @@ class AttachedObserver(Observer):
         if member.etcd.is_wrapped:
             return False
         request = PortRequest(self.connections.context(host.name, HTTP2), path=None, seconds=LINK_SECONDS)
-        return try_port(host, Destination(*member.place), request).outcome is Reach.SILENT
+        return try_port(host, Destination(*member.address_and_port), request).outcome is Reach.SILENT
 
     def _follow_restart(self, host: Host, pid: int) -> AttachedMember:
         """Find a member again after a start, if that may have changed its address or revealed its settings."""
         members = self.connections.members
         former = members[host.name].etcd
         has_new_process = pid not in (0, former.pid)
-        if has_new_process and (former.own_network or former.remembered):
+        if has_new_process and (former.own_network or former.data_from_inventory):
             place = MemberPlace(former.runner.key, former.data)
             pinned = replace(self.cluster, attach=replace(self.cluster.attach, members={host.name: place}))
             present = locate(pinned, host)
@@ -299,7 +301,7 @@ class AttachedObserver(Observer):
             return observed
         asking = start_in_background(answers.ask_status_and_members, etcd)
         if observed.node in dials:
-            place = self.fleet.hosts[observed.node], *self.connections.members[observed.node].place
+            place = self.fleet.hosts[observed.node], *self.connections.members[observed.node].address_and_port
             metrics = result_within(LINK_SECONDS, start_in_background(self.connections.metrics, *place))
             links = active_peers(metrics or "")
             observed = replace(observed, wire=Wire(client=Served(), peer=Served(), links=links))
@@ -310,7 +312,7 @@ class AttachedObserver(Observer):
 
 
 def _is_blocked(host: Host, member: AttachedMember) -> bool:
-    return not try_port(host, Destination(*member.place, LINK_SECONDS)).connected
+    return not try_port(host, Destination(*member.address_and_port, LINK_SECONDS)).connected
 
 
 def _setup(cluster: ClusterSpec, node: str, etcd: FoundEtcd) -> MemberSetup:
@@ -325,7 +327,7 @@ def _setup(cluster: ClusterSpec, node: str, etcd: FoundEtcd) -> MemberSetup:
         reader=etcd.reader,
         config_file=etcd.config_file,
         own_network=etcd.own_network,
-        former_data=remembered if remembered and remembered != etcd.data else "",
+        former_data_dir=remembered if remembered and remembered != etcd.data else "",
     )
 
 
@@ -353,9 +355,9 @@ def read_host(cluster: ClusterSpec, member: Located, host: Host) -> HostState:
         observed = replace(observed, data=Data.UNKNOWN)
     if etcd.flags.get("wal-dir"):
         observed = replace(observed, wal=observed.data)  # the script judges both directories together
-    if observed.written_by is None:
+    if observed.ids_in_log is None:
         return observed
-    cluster_id, member_id = observed.written_by
+    cluster_id, member_id = observed.ids_in_log
     _refuse_other_cluster(cluster, host, cluster_id)
     return replace(observed, marker=Marker(cluster.name, cluster_id, member_id, host.name))
 

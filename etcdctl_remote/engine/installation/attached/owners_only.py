@@ -31,10 +31,12 @@ def owners_only(node: str, etcd: FoundEtcd) -> OwnersOnly | None:
         return OwnersOnly(f"etcd is a part of {platform.name}", platform.fill_in(platform.restore, etcd.data))
     if not isinstance(etcd.runner, Stoppable):
         return OwnersOnly("nothing on the host would start etcd", f"first {etcd.runner.advise_start(node)}")
-    if not (etcd.has_volume or etcd.unread):  # without its settings, its volumes are unknown too
+    if not (
+        etcd.has_volume or etcd.why_settings_unknown
+    ):  # without its settings, its volumes are unknown too
         return OwnersOnly(_NO_VOLUME, _GIVE_VOLUME)
-    if etcd.unsafe_stop:
-        return OwnersOnly(etcd.unsafe_stop, "run `backup`, change that, and run the task again")
+    if etcd.why_stop_unsafe:
+        return OwnersOnly(etcd.why_stop_unsafe, "run `backup`, change that, and run the task again")
     if etcd.fellow_members:
         restore = WITH_ETCDUTL.format(stop="stop all members", data=etcd.data)
         return OwnersOnly(_describe_shared_host(etcd), restore)
@@ -61,7 +63,11 @@ def refuse_shared_hosts(members: Mapping[str, Located]) -> None:
 
 
 def volume_warning(node: str, etcd: FoundEtcd) -> str:
-    return "" if etcd.has_volume or etcd.unread else f"{node}: {_NO_VOLUME}. To be safe, {_GIVE_VOLUME}"
+    return (
+        ""
+        if etcd.has_volume or etcd.why_settings_unknown
+        else f"{node}: {_NO_VOLUME}. To be safe, {_GIVE_VOLUME}"
+    )
 
 
 def _describe_shared_host(etcd: FoundEtcd) -> str:

@@ -93,7 +93,7 @@ class Restores:
             next_run_began=run.next_run_began,
         )
         if run.undoes:
-            return replace(note, undone=run.ids[-1])
+            return replace(note, undo_cluster_id=run.ids[-1])
         return replace(
             note,
             task=run.task,
@@ -105,7 +105,7 @@ class Restores:
     def followed_by(self, cluster: ClusterSpec, note: RestoreNote) -> RestoreRun:
         """Return the next record to write, which holds this note."""
         ids = self.ids or (cluster.cluster_id or 0,)
-        new_id = note.undone or note.cluster_id
+        new_id = note.undo_cluster_id or note.cluster_id
         if new_id and new_id not in ids:
             ids = (*ids, new_id)
         run = RestoreRun(
@@ -119,7 +119,7 @@ class Restores:
             backup=note.backup,
             next_run_began=note.next_run_began,
         )
-        if note.undone:
+        if note.undo_cluster_id:
             return replace(run, task="restore --undo", source=note.aside, undoes=note.stamp)
         return run
 

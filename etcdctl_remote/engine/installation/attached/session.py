@@ -69,7 +69,7 @@ def _ids_of_empty_members(session: Session, unfinished: RestoreRun | None) -> se
 
 def follow_cluster_id(session: Session) -> None:
     """After a rebuild, write the ID that the members now serve under into the inventory."""
-    ids = ClusterState(session.contact.listening).cluster_ids
+    ids = ClusterState(session.contact.last_seen).cluster_ids
     if len(ids) == 1 and session.cluster.cluster_id not in ids:
         try:
             editing.set_cluster_id(session.cluster.source, min(ids))
@@ -125,7 +125,7 @@ def connect_members(session: Session, members: Mapping[str, AttachedMember]) -> 
     return replace(
         session,
         cluster=_with_owners_settings(session.cluster, members),
-        access=replace(session.access, ignored=True),  # an attached cluster uses no certificate store
+        access=replace(session.access, ignores_store=True),  # an attached cluster uses no certificate store
         contact=replace(session.contact, connections=connections),
         make_observer=partial(AttachedObserver, connections=connections),
     )

@@ -41,12 +41,12 @@ def refuse_left_out(problems: Mapping[str, Problem]) -> None:
 def refuse_bad_certificates(observer: AttachedObserver) -> None:
     """Refuse if the members work only over their open connections, and would not connect again after a stop."""
     reasons = {
-        name: member.access.lacking
+        name: member.access.why_cannot_connect
         for name, member in observer.connections.members.items()
-        if member.access.lacking
+        if member.access.why_cannot_connect
     }
     for name, files in observer.certificates().items():
-        for obstacle in bad_certificates(files.owners):
+        for obstacle in bad_certificates(files.attached_files):
             reasons[name] = obstacle.symptom
     if reasons:
         message = "the members would not connect again after a stop"
@@ -94,14 +94,14 @@ def _unproven_data(member: Located, host: HostState, facts: Mapping[str, str]) -
     if database := untrusted.line(facts.get("other_database", "")):
         source = member.etcd.source_of("data-dir")
         yield f"the running etcd uses {database}, and not the data in {member.data}: correct data-dir in {source}"
-    if host.written_by or facts.get("prepared"):  # the run that prepared data there has checked this already
+    if host.ids_in_log or facts.get("prepared"):  # the run that prepared data there has checked this already
         return
     if member.etcd.former_data:
         yield (
             f"its settings lead to {member.data}, which has no log, but it was attached with {member.etcd.former_data}. "
             "Correct its settings, or `attach.members` in the inventory"
         )
-    if member.etcd.remembered:
+    if member.etcd.data_from_inventory:
         yield (
             f"only the inventory names {member.data}, and no log there proves that it is this member's. Correct "
             f"`attach.members`, or {member.etcd.runner.advise_start(host.node)} so that its directory can be seen"

@@ -87,7 +87,7 @@ class HostScan:
             of_unit = unit.own_containers(containers)
             for container in of_unit:
                 containers.remove(container)
-                yield unit.around(container)
+                yield unit.etcd_in(container)
             if not of_unit and (etcd := unit.next_start()):
                 yield etcd
         elif not service.platform and (etcd := read_service(service, self.processes)):
@@ -97,7 +97,7 @@ class HostScan:
         for unit in self._container_services():
             if unit.may_start(container):
                 doubt = f"{unit.service.name} may start it again, but names neither its container nor its Compose file"
-                return replace(container.etcd, unsafe_stop=doubt)
+                return replace(container.etcd, why_stop_unsafe=doubt)
         return container.etcd
 
     def _container_services(self) -> Iterator[ContainerService]:

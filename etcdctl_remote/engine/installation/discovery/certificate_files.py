@@ -17,10 +17,10 @@ from ....pki.inspect import Leaf, is_ca
 from ....pki.profiles import Kind
 from .config import Flags
 
-IMPORT = "save a snapshot with its own etcdctl, and run `restore --from FILE --foreign` on other hosts"
+IMPORT_ADVICE = "save a snapshot with its own etcdctl, and run `restore --from FILE --foreign` on other hosts"
 """The way out for a cluster that cannot be adopted."""
 FLAG_PREFIXES: Mapping[Port, str] = {"client": "", "peer": "peer-"}
-PORTS: Mapping[Port, Kind] = {"client": Kind.SERVER, "peer": Kind.PEER}
+KIND_OF_PORT: Mapping[Port, Kind] = {"client": Kind.SERVER, "peer": Kind.PEER}
 
 
 @dataclass(frozen=True)
@@ -69,13 +69,13 @@ def read_certificate_files(flags: Flags, read: Callable[[Sequence[str]], list[by
         key_path = flags.get(f"{prefix}key-file", "")
         if not (cert_path and ca_path and key_path):
             raise ValueError(
-                f"its {port} port has TLS without a certificate file or without a trusted CA: {IMPORT}"
+                f"its {port} port has TLS without a certificate file or without a trusted CA: {IMPORT_ADVICE}"
             )
         presented, cas = map(parse_bundle, read([cert_path, ca_path]))
         if not (presented and cas and all(is_ca(ca.certificate) for ca in cas)):
             raise ValueError(f"{cert_path} is not a certificate, or {ca_path} has more than CAs")
         pem = chain.pem(leaf.certificate for leaf in presented)
-        leaves[PORTS[port]] = LeafFile(presented[0], pem, cert_path, key_path)
+        leaves[KIND_OF_PORT[port]] = LeafFile(presented[0], pem, cert_path, key_path)
         trusted[port] = chain.pem(ca.certificate for ca in cas)
         ca_paths[port] = ca_path
     if "client" in trusted:

@@ -73,7 +73,7 @@ def _refuse_namesake(node: str, place: MemberPlace, candidates: Sequence[FoundEt
 def _has_endpoint(cluster: ClusterSpec, etcd: FoundEtcd) -> bool:
     configured = urlsplit(cluster.attach.endpoint or "")
     if configured.port and etcd.own_network:
-        return configured.port in etcd.published_ports or configured.hostname == etcd.address
+        return configured.port in etcd.published_ports or configured.hostname == etcd.container_address
     endpoint = endpoint_of(etcd)
     return endpoint is not None and endpoint.port == (configured.port or cluster.ports.client)
 

@@ -60,14 +60,14 @@ class ContainerService:
     def is_rootless(self) -> bool:
         return self.command.engine == "podman" and self.service.shown("User") not in ("", "0", "root")
 
-    def around(self, container: FoundContainer) -> FoundEtcd:
+    def etcd_in(self, container: FoundContainer) -> FoundEtcd:
         """Describe the etcd in a container that this unit starts, with the unit as its runner.
 
         If the container is stopped and the unit would create one with other data, describe that next container instead.
         """
         name = container.runner.name
         runner = replace(self._runner, container=name, engine_has_log=container.engine_has_log)
-        etcd = replace(container.etcd, runner=runner, unsafe_stop=self._unsafe_stop)
+        etcd = replace(container.etcd, runner=runner, why_stop_unsafe=self._unsafe_stop)
         if self.command.verb == "start":  # the unit reuses this container, with all its volumes
             return etcd
         mounts = {
@@ -75,7 +75,7 @@ class ContainerService:
             for path, source in (etcd.mounts or {}).items()
             if path not in container.anonymous_volumes
         }
-        etcd = replace(etcd, mounts=mounts, stops_others=self.command.verb == "up")
+        etcd = replace(etcd, mounts=mounts, runs_compose_project=self.command.verb == "up")
         next_start = self.next_start()
         if next_start is None or (self._has_variables and not _has_known_data_dir(next_start)):
             return etcd
@@ -101,7 +101,7 @@ class ContainerService:
             own_network=command.value("--net", "--network") != "host",
             container_user=user_id(command.value("-u", "--user")),
             platform=platform_of_container(command.image),
-            unsafe_stop=self._unsafe_stop,
+            why_stop_unsafe=self._unsafe_stop,
             mounts_unknown=self._has_variables or (has_named_volume and not self.volumes),
         )
 
@@ -112,8 +112,8 @@ class ContainerService:
             flags={},
             mounts={},
             platform=platform_of_container(self.command.image),
-            unsafe_stop=self._unsafe_stop,
-            stops_others=self.command.verb == "up",
+            why_stop_unsafe=self._unsafe_stop,
+            runs_compose_project=self.command.verb == "up",
         )
 
     @property

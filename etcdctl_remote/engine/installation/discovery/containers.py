@@ -59,7 +59,9 @@ def read_container(
     etcd = declared
     for process in processes:
         if process.pid == details["State"]["Pid"] or details["Id"] in process.facts["cgroup"]:
-            etcd = replace(process.running(declared), user="0", container_user=process.status("Uid"))
+            etcd = replace(
+                process.with_its_settings(declared), user="0", container_user=process.status("Uid")
+            )
     command = [details["Path"], *details["Args"]]
     may_hold_data = etcd.mounts and not any(map(_TOOL.fullmatch, command))
     if not (etcd.pid or etcd.flags or may_hold_data):
@@ -104,13 +106,13 @@ def _declared_etcd(runner: Container, details: Mapping[str, Any], volumes: Volum
         container_flags(image, [details["Path"], *details["Args"]], settings["Env"] or ()),
         cwd=untrusted.clean(settings.get("WorkingDir") or "/"),
         mounts=dict(_mounts(details["Mounts"], volumes)),
-        address=untrusted.clean(addresses[0]) if addresses else "",
+        container_address=untrusted.clean(addresses[0]) if addresses else "",
         program=image,
         own_network=host_settings.get("NetworkMode") != "host",
         container_user=user_id(settings.get("User") or "0"),
         published_ports=tuple(_published_ports(host_settings.get("PortBindings") or {})),
         platform=platform_of_container(image, details["Path"], settings.get("Labels") or ()),
-        unsafe_stop="a stop would delete its container (--rm)" if host_settings.get("AutoRemove") else "",
+        why_stop_unsafe="a stop would delete its container (--rm)" if host_settings.get("AutoRemove") else "",
     )
 
 

@@ -15,7 +15,7 @@ from .found import FoundEtcd
 
 def read_settings(host: Host, etcd: FoundEtcd) -> FoundEtcd:
     """Read the config file if there is one, and turn all paths into the host's."""
-    if etcd.unread:
+    if etcd.why_settings_unknown:
         return etcd
     flags = etcd.flags
     path = etcd.on_host(posixpath.join(etcd.cwd, flags["config-file"])) if "config-file" in flags else ""

@@ -27,11 +27,11 @@ class FoundEtcd:
     pid: int = 0
     mounts: Mapping[str, str] | None = None
     """The host's directory for each one in its container; None without a container."""
-    address: str = ""
+    container_address: str = ""
     """The address of its container, if that has a network of its own."""
     program: str = ""
     """The path in its unit, or the name of its image."""
-    ours: bool = False
+    managed_by_us: bool = False
     differs_from_unit: tuple[str, ...] = ()
     """The flags that decide which data it uses, if its unit sets them to other values or hides them in a script."""
     config_file: str = ""
@@ -55,14 +55,14 @@ class FoundEtcd:
     """The ID of the user in its container, if known."""
     published_ports: tuple[int, ...] = ()
     platform: KnownPlatform | None = None
-    unsafe_stop: str = ""
-    stops_others: bool = False
+    why_stop_unsafe: str = ""
+    runs_compose_project: bool = False
     fellow_members: tuple[str, ...] = ()
     """The names of the other members of its cluster on the same host."""
     former_data: str = ""
     """The inventory's data directory, if this etcd is stopped and its settings name another directory."""
-    remembered: bool = False
-    unread: str = ""  # only set for a stopped etcd
+    data_from_inventory: bool = False
+    why_settings_unknown: str = ""  # only set for a stopped etcd
 
     @property
     def data(self) -> str:
@@ -90,7 +90,7 @@ class FoundEtcd:
     @property
     def start_erases(self) -> bool:
         """Whether its next start may delete its data directory. Settings that we cannot see may name other members."""
-        hides_settings = self.mounts_unknown or self.remembered or bool(self.config_file)
+        hides_settings = self.mounts_unknown or self.data_from_inventory or bool(self.config_file)
         has_peers = hides_settings or "," in self.flags.get("initial-cluster", "")
         return self.platform is not None and self.platform.start_erases and has_peers
 
@@ -100,7 +100,9 @@ class FoundEtcd:
 
     def without_settings(self, why: str) -> FoundEtcd:
         """Return a member that cannot start. Its data counts as unreachable, like that of a stopped container."""
-        return replace(self, flags={"name": "default", "data-dir": f"{UNREACHABLE}data"}, unread=why)
+        return replace(
+            self, flags={"name": "default", "data-dir": f"{UNREACHABLE}data"}, why_settings_unknown=why
+        )
 
     def is_run_by(self, key: str | None) -> bool:
         """Whether the key names its runner, or the container inside its unit."""

@@ -32,5 +32,5 @@ def _listeners(etcd: FoundEtcd, urls: str) -> Iterator[SplitResult]:
     for text in urls.split(","):
         parts = urlsplit(untrusted.url(text.strip().rstrip("/")))
         if parts.scheme in ("http", "https") and parts.hostname and parts.port:
-            address = etcd.address or _LOOPBACK.get(parts.hostname, parts.hostname)
+            address = etcd.container_address or _LOOPBACK.get(parts.hostname, parts.hostname)
             yield urlsplit(url(address, parts.port, plain=parts.scheme == "http"))

@@ -57,7 +57,7 @@ def search(host: Host, unit: str = "") -> HostScan:
 def locate(cluster: ClusterSpec, host: Host) -> Located:
     """Find the member. Raises a `Problem` if the host has none, or several that fit."""
     etcd = _find(cluster, host)
-    if etcd.ours:
+    if etcd.managed_by_us:
         hint = "use the inventory that deployed or adopted it"
         raise NotOurs(f"{host.name}: etcdctl-remote manages this etcd", hint)
     endpoint = urlsplit(cluster.attach.endpoint) if cluster.attach.endpoint else endpoint_of(etcd)
@@ -77,7 +77,7 @@ def _find(cluster: ClusterSpec, host: Host) -> FoundEtcd:
     if etcd is None and not scan.unsupported():
         last_resorts = [read_settings(host, unit) for unit in scan.last_resorts(place.run_by or "")]
         etcd = choose(cluster, host.name, last_resorts)
-        if etcd and not etcd.unread and place.data_dir not in (None, etcd.data):
+        if etcd and not etcd.why_settings_unknown and place.data_dir not in (None, etcd.data):
             etcd = etcd.without_settings(f"{etcd.runner} gives etcd none: it would not use {place.data_dir}")
     if etcd is None:
         if not place.data_dir:
@@ -115,7 +115,7 @@ def _may_hide_data_in(etcd: FoundEtcd, data: str) -> bool:
     sources = (etcd.mounts or {}).values()
     is_default = etcd.data.endswith(f"/{etcd.flags['name']}.etcd")  # etcd's default is NAME.etcd
     is_in_volume = any(map(PurePosixPath(data).is_relative_to, sources))
-    return etcd.mounts_unknown or bool(etcd.unread) or (is_default and is_in_volume)
+    return etcd.mounts_unknown or bool(etcd.why_settings_unknown) or (is_default and is_in_volume)
 
 
 def _fill_from_inventory(cluster: ClusterSpec, node: str, etcd: FoundEtcd, data: str) -> FoundEtcd:
@@ -123,7 +123,7 @@ def _fill_from_inventory(cluster: ClusterSpec, node: str, etcd: FoundEtcd, data:
     spec = cluster.node(node)
     peer_url = cluster.peer_url(replace(spec, address=spec.address or spec.dns_name or spec.host))
     flags = {"initial-advertise-peer-urls": peer_url, **etcd.flags, "name": node, "data-dir": data}
-    return replace(etcd, flags=flags, remembered=True)
+    return replace(etcd, flags=flags, data_from_inventory=True)
 
 
 def _not_found(node: str, scan: HostScan, place: MemberPlace, candidates: list[FoundEtcd]) -> Problem:

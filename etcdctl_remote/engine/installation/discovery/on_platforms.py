@@ -33,7 +33,7 @@ def _find(
     host: Host, service: FoundService, platform: KnownPlatform, processes: Sequence[EtcdProcess]
 ) -> FoundEtcd | None:
     if process := next(filter(service.runs, processes), None):
-        return process.running(FoundEtcd(Unit(service.name), flags={}))
+        return process.with_its_settings(FoundEtcd(Unit(service.name), flags={}))
     root = _root(service, platform)
     runner: Runner = Unit(service.name)
     if platform.manifest:

@@ -54,7 +54,7 @@ class EtcdProcess:
             words = [f"--config-file={self.data}/config"]
         return config.from_process(words, self.facts["environment"].split("\0"), strict=strict)
 
-    def running(self, declared: FoundEtcd) -> FoundEtcd:
+    def with_its_settings(self, declared: FoundEtcd) -> FoundEtcd:
         """Return `declared` with the settings that this process was started with, whatever its files say now."""
         cwd = untrusted.clean(self.facts["cwd"])
         return replace(declared, flags=self.flags, user=self.status("Uid"), cwd=cwd, pid=self.pid)

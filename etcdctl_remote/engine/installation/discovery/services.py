@@ -78,7 +78,7 @@ class FoundService:
     @cached_property
     def start(self) -> Launch:
         files = [
-            StartSource(SourceKind.VARIABLES, text=text, named=key.removeprefix("file "))
+            StartSource(SourceKind.VARIABLES, text=text, path_in_unit=key.removeprefix("file "))
             for key, text in self.facts.items()
         ]
         from_systemd = StartSource(SourceKind.MANAGER, text=self._directory_variables)
@@ -112,7 +112,7 @@ def read_service(service: FoundService, processes: Sequence[EtcdProcess]) -> Fou
     if process is None:
         return declared if next_flags else None
     return replace(
-        process.running(declared),
+        process.with_its_settings(declared),
         differs_from_unit=config.deciding_differences(process.flags, next_flags),
         mounts={} if "own_mounts" in process.facts else None,
     )
@@ -148,7 +148,7 @@ def _declared_etcd(service: FoundService) -> FoundEtcd:
         cwd=service.cwd,
         mounts={} if has_unknown_engine else None,
         program=program[0] if program else "",
-        ours=OUR_VARIABLE in service.facts["show"],
+        managed_by_us=OUR_VARIABLE in service.facts["show"],
         missing_files=tuple(
             untrusted.line(path) for path in variable_files if f"file {path}" not in service.facts
         ),
@@ -157,13 +157,13 @@ def _declared_etcd(service: FoundService) -> FoundEtcd:
             flag: untrusted.line(setting.variable) for flag, setting in settings.items() if setting.variable
         },
         shadowed={
-            flag: untrusted.line(variable.source.named)
+            flag: untrusted.line(variable.source.path_in_unit)
             for flag, variable in service.start.variables.items()
             if flag in service.start.flags
         },
         environment_files={
-            flag: untrusted.line(setting.source.named)
+            flag: untrusted.line(setting.source.path_in_unit)
             for flag, setting in settings.items()
-            if setting.source.named
+            if setting.source.path_in_unit
         },
     )

@@ -43,8 +43,10 @@ def data_directory_faults(cluster: ClusterSpec, host: HostState) -> Iterator[str
     for path in cluster.paths.directories:
         folder = host.paths.get(f"{path}/.")  # the directory itself, even if `path` is a link to it
         if not is_link(host, path):
-            # `foreign_entries` are files that no task creates. An `orphan` has lost its owner or group.
-            shared = folder and folder.foreign_entries and folder.owner != user and not folder.orphan
+            # `foreign_entries` are files that no task creates.
+            shared = (
+                folder and folder.foreign_entries and folder.owner != user and not folder.has_deleted_owner
+            )
             if folder and shared and ("etcd" not in path or "root" not in (folder.owner, user)):
                 yield (
                     f"{path} belongs to {folder.owner} and also holds {folder.foreign_entries[0]}, so it is not "
@@ -62,7 +64,7 @@ def data_directory_faults(cluster: ClusterSpec, host: HostState) -> Iterator[str
                 f"{link}, which is not only etcd's, and etcd needs it to itself (owner {user}, mode 0700): put the "
                 "data into a directory of its own there, and link to that"
             )
-        elif folder.owner not in (user, "root") and not folder.orphan:
+        elif folder.owner not in (user, "root") and not folder.has_deleted_owner:
             yield (
                 f"{link}, which belongs to {folder.owner}: if that directory is only for etcd, run "
                 f"`sudo chown -R {user}: {path}/`, then run the task again"
@@ -95,7 +97,7 @@ def unguarded_starts(state: ClusterState) -> dict[str, str]:
     """Find the drop-ins that would let a member start without its data."""
     reasons = {}
     for name, host in state.hosts.items():
-        if cleared := [line for line in host.emptied if _checks_marker(line.key, host)]:
+        if cleared := [line for line in host.cleared_keys if _checks_marker(line.key, host)]:
             reasons[name] = (
                 "a drop-in disables the check that keeps a member from starting without its data: "
                 f"{_advise_removal(cleared)}"
@@ -109,7 +111,7 @@ def first_start_cleared(desired: DesiredState, state: ClusterState) -> dict[str,
     for name, host in state.hosts.items():
         if host.data is Data.MEMBER or host.marker:
             continue
-        if cleared := [line for line in host.emptied if line.key in FIRST_START_KEYS]:
+        if cleared := [line for line in host.cleared_keys if line.key in FIRST_START_KEYS]:
             reasons[name] = (
                 f"a drop-in clears the setting that etcd needs for its first start: {_advise_removal(cleared)}"
             )
@@ -131,7 +133,7 @@ def overridden(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     """Find settings outside our unit. They outlast a deploy, and would change the member at its next start."""
     reasons = {}
     for name, host in state.hosts.items():
-        lasting = [str(override) for override in host.overrides if not override.by_deploy]
+        lasting = [str(override) for override in host.overrides if not override.fixed_by_deploy]
         if lasting:
             reasons[name] = "; ".join(lasting)
     return reasons
@@ -184,7 +186,12 @@ def shared_directory_unfit(desired: DesiredState, state: ClusterState) -> dict[s
             continue
         for path in (Layout.RELEASES, config, desired.cluster.paths.pki):
             folder = host.paths.get(path)
-            if folder is None or not folder.foreign_entries or folder.orphan or folder.holds_files_for(user):
+            if (
+                folder is None
+                or not folder.foreign_entries
+                or folder.has_deleted_owner
+                or folder.holds_files_for(user)
+            ):
                 continue
             fix = "choose another `paths.config`"
             if path == Layout.RELEASES:

@@ -22,7 +22,7 @@ from ..desired_state import DesiredState
 from ..membership import lost_data
 from ..restore_state import read_note
 
-CONTINUE = "run `adopt` to finish it, or `adopt --undo` to give the members back"
+ADOPTION_ADVICE = "run `adopt` to finish it, or `adopt --undo` to give the members back"
 
 
 def advise_attached_repair(cluster: ClusterSpec) -> str:
@@ -49,7 +49,7 @@ def describe_adoption(hosts: Mapping[str, HostState]) -> Coded | None:
 def refuse_adoption(hosts: Mapping[str, HostState]) -> None:
     """Refuse any other change while an adoption is unfinished: it would act on the wrong unit."""
     if message := describe_adoption(hosts):
-        raise mark_unchanged(Refused(message, CONTINUE))
+        raise mark_unchanged(Refused(message, ADOPTION_ADVICE))
 
 
 def refuse_early_repair(cluster: ClusterSpec, hosts: Mapping[str, HostState]) -> None:

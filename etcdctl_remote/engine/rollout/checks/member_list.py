@@ -132,8 +132,8 @@ def _why_undeployable(desired: DesiredState, state: ClusterState, node: NodeSpec
 
 def _removed_member_id(state: ClusterState, host: HostState) -> int | None:
     """Return the id of the removed member whose data the host has; another cluster's data is not judged here."""
-    if host.written_by:  # the cluster ID and member ID in its log
-        log_cluster_id, _ = host.written_by
+    if host.ids_in_log:  # the cluster ID and member ID in its log
+        log_cluster_id, _ = host.ids_in_log
         if log_cluster_id not in state.cluster_ids:
             return None
     is_listed = any(member.id == host.data_member_id for member in state.members)

@@ -72,14 +72,14 @@ def _why_misplaced(cluster: ClusterSpec, state: ClusterState, name: str) -> str 
     host = state.hosts[name]
     if Data.MEMBER not in (host.data, host.wal):
         return None
-    if host.wrong_dir and host.wrong_dir.by:  # a drop-in points etcd away from its data
+    if host.wrong_dir and host.wrong_dir.drop_in:  # a drop-in points etcd away from its data
         return str(missing_files(host))
     return _advise_replacement(cluster, state, host) or describe_changed_paths(cluster, host)
 
 
 def _advise_replacement(cluster: ClusterSpec, state: ClusterState, host: HostState) -> str:
     """Advise replacing a member that has run with its data in another directory; empty for any other member."""
-    misled_by_dropin = host.wrong_dir and host.wrong_dir.by
+    misled_by_dropin = host.wrong_dir and host.wrong_dir.drop_in
     if Data.MEMBER not in (host.data, host.wal) or misled_by_dropin:
         return ""
     if host.health.serves_reads and (place := other_data_dir(host)):

@@ -86,7 +86,9 @@ def _accepted_versions(cluster: ClusterSpec, state: ClusterState, names: Collect
     if version_conditions.downgrade_target(state):
         return []
     in_use = _versions_of_others(cluster, state, names)
-    return [version for version in in_use if version.line == in_use[0].line]  # sorted, the oldest first
+    return [
+        version for version in in_use if version.minor_version == in_use[0].minor_version
+    ]  # sorted, the oldest first
 
 
 def _versions_of_others(cluster: ClusterSpec, state: ClusterState, names: Collection[str]) -> list[Version]:
@@ -147,7 +149,7 @@ def unreleased_advice(link: str, release: str) -> str:
 def _command_to_change(running: Version, target: Version) -> str:
     """Return the command that leads from one release to another."""
     if target < running:
-        return f"`downgrade --to {target if target.line == running.line else target.line}`"
+        return f"`downgrade --to {target if target.minor_version == running.minor_version else target.minor_version}`"
     return f"`upgrade --to {target}`"
 
 

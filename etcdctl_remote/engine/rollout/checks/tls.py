@@ -34,7 +34,7 @@ def tls_differs_everywhere(desired: DesiredState, state: ClusterState) -> dict[s
 def _difference(desired: DesiredState, state: ClusterState, host: HostState) -> str:
     desired_tls = desired.cluster.tls
     running = host.unit.tls
-    listed = host.installed.listed if host.installed else ()
+    listed = host.installed.initial_cluster if host.installed else ()
     if not state.has_quorum and desired_tls.peers == "on" and any("=http://" in entry for entry in listed):
         return "its peers do not use TLS, and turning it on needs a quorum: set `tls.peers: off`, then run `start`"
     if running is None:
@@ -66,7 +66,7 @@ def loses_tls(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     for name, config in state.installed.items():
         present = state.hosts[name].unit.tls or TlsSpec(
             clients="both" if config.endpoint.startswith("https:") else "off",
-            peers="on" if any("=https:" in entry for entry in config.listed) else "off",
+            peers="on" if any("=https:" in entry for entry in config.initial_cluster) else "off",
         )
         clients_lose = order.index(present.clients) > order.index(desired_tls.clients)
         peers_lose = desired_tls.plain_peers and not present.plain_peers
@@ -83,9 +83,11 @@ def loses_tls(desired: DesiredState, state: ClusterState) -> dict[str, str]:
 def two_schemes(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     version = desired.cluster.version
     clients = desired.cluster.tls.clients
-    broken = clients in ("both", "preferred") and version < FIRST_WITH_TWO_SCHEMES.get(version.line, version)
+    broken = clients in ("both", "preferred") and version < FIRST_WITH_TWO_SCHEMES.get(
+        version.minor_version, version
+    )
     reason = (
         f"etcd {version} can fail to start with http and https on one port: set `tls.clients: off` again, run "
-        f"`upgrade --to {versions.newest(version.line)}`, then set `tls.clients: {clients}`"
+        f"`upgrade --to {versions.newest(version.minor_version)}`, then set `tls.clients: {clients}`"
     )
     return dict.fromkeys(state.hosts if broken else (), reason)

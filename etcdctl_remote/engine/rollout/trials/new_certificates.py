@@ -83,7 +83,7 @@ def _node_faults(desired: DesiredState, name: str, host: HostState) -> Iterator[
         if lacking := lacking_names(leaf, profiles[kind]):
             yield f"{kind.value}: the certificate is not valid for {', '.join(lacking)}"
         bundle = desired.generation.peer_ca_bundle if kind is Kind.PEER else desired.generation.ca_bundle
-        if not chain.leads_to(leaf.certificate, credential.carried, chain.load(bundle)):
+        if not chain.leads_to(leaf.certificate, credential.intermediates, chain.load(bundle)):
             yield f"{kind.value}: the certificate is not signed by a CA in the bundle"
 
 
@@ -147,7 +147,7 @@ def _serves_desired(desired: DesiredState, state: ClusterState, host: Host) -> b
     running = as_running(desired.cluster, state.hosts[host.name])
     ports = {Kind.SERVER: running.ports.client, Kind.PEER: running.ports.peer}
     plain = {Kind.SERVER: running.tls.plain_clients, Kind.PEER: running.tls.plain_peers}
-    bind = running.node(host.name).bind
+    bind = running.node(host.name).bind_address
     return all(
         _connect(host, bind, port, desired.generation.credential(host.name, kind)).fingerprint
         == desired.generation.leaf(host.name, kind).fingerprint
@@ -170,7 +170,7 @@ def _connections(
         node = running.node(other)
         ports = running.ports
         if other == name and not running.tls.plain_clients:
-            address = node.bind
+            address = node.bind_address
             if lost_address(host):  # it still listens on the loopback
                 address = urlsplit(state.installed[name].endpoint).hostname or address
             yield address, ports.client, Kind.SERVER, "its own gateway"

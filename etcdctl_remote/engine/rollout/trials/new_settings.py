@@ -103,7 +103,11 @@ def _trial_step(desired: DesiredState, state: ClusterState, spec: HostSpec, plac
         missing_dirs = (cluster.paths.config, *dirs, *logs.directories(flags))
     writable_dirs = [f"{path}/." for path in dirs if path not in given_to_user]
     # Members would reject unsigned placeholder certificates.
-    peers = () if desired.generation.pending else tuple(_healthy_peer_urls(desired, state, trial_node.name))
+    peers = (
+        ()
+        if desired.generation.pending_requests
+        else tuple(_healthy_peer_urls(desired, state, trial_node.name))
+    )
     return TrialStart(
         trial_node.name,
         str(cluster.version),
@@ -111,16 +115,16 @@ def _trial_step(desired: DesiredState, state: ClusterState, spec: HostSpec, plac
         unit=_unit_with_optional(spec, missing_dirs),
         release=Layout.release(cluster.version),
         name=spec.node,
-        address=f"[{trial_node.bind}]" if ":" in trial_node.bind else trial_node.bind,
+        address=f"[{trial_node.bind_address}]" if ":" in trial_node.bind_address else trial_node.bind_address,
         words=tuple(
             word.replace(f"={installed_pki}/", f"={pki}/") for word in _trial_flags(flags, trial_node)
         ),
-        alone=_single_member_flags(cluster.version, flags),
+        trial_only_flags=_single_member_flags(cluster.version, flags),
         pki=pki,
         certificates=place.certificates,
         writes=(*writable_dirs, *logs.files(flags)) if on_own_host else (),
         peers=peers,
-        first=place.first,
+        is_first_start=place.first,
         adopting=bool(state.hosts[trial_node.name].old_unit),
     )
 
@@ -155,7 +159,7 @@ def _trial_flags(flags: Mapping[str, str], place: NodeSpec) -> Iterator[str]:
     overrides = {
         "data-dir": "data",
         "wal-dir": "wal",
-        "listen-metrics-urls": url(place.bind, port=0),
+        "listen-metrics-urls": url(place.bind_address, port=0),
         "log-output": "stderr",
         "log-outputs": "stderr",
         "initial-cluster-token": "rehearsal",

@@ -81,12 +81,16 @@ def broken_connections(
     from ...session.connectivity import follow_connections  # noqa: PLC0415 (most changes restart no member)
 
     test = follow_connections(session, state, sides=[Port.PEER])
-    # `restart` and `by_restart` mark causes that a restart may end; `victims` are the nodes that a cause makes unhealthy.
+    # `victims` are the nodes that a cause makes unhealthy.
     in_network = [
-        cause for cause in test.causes if not (cause.tls or cause.restart) and cause.victims & set(nodes)
+        cause
+        for cause in test.causes
+        if not (cause.about_certificates or cause.needs_restart) and cause.victims & set(nodes)
     ]
     in_files = [
-        cause for cause in test.causes if tls and cause.tls and not (cause.by_restart and cause.node in nodes)
+        cause
+        for cause in test.causes
+        if tls and cause.about_certificates and not (cause.restart_may_help and cause.node in nodes)
     ]
     causes = [*in_network, *in_files]
     for warning in test.advice([cause for cause in causes if not cause.basis.is_decisive]):

@@ -338,6 +338,6 @@ class AttachedHost(MemberHosts):
             "initial-cluster": ",".join(other_entries + own_entries),
         }
         return (
-            f"{Layout.release(version, self.cluster.releases)}/etcd",
+            f"{Layout.release(version, self.cluster.releases_dir)}/etcd",
             *(f"--{name}={value}" for name, value in flags.items()),
         )

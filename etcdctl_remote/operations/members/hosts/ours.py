@@ -13,7 +13,7 @@ from ....engine.rollout import apply, membership
 from ....engine.rollout.desired_state import DesiredState
 from ....engine.rollout.lost_certificates import require_certificates
 from ....engine.rollout.plan_notes import with_unsigned
-from ....engine.rollout.uninstall import OURS, move_aside
+from ....engine.rollout.uninstall import OUR_DATA, move_aside
 from ....engine.session.session import ConfirmedSession, Session
 from ....errors import Refused
 from ....observed.data.location import has_other_files
@@ -147,7 +147,7 @@ def _clear_host(change: Replacement, state: ClusterState) -> Iterator[Stage]:
 
 def _data_to_move(cluster: ClusterSpec, host: HostState) -> tuple[str, ...]:
     """Name the directories on a host that hold data of its member."""
-    return (*(path for path, data in data_paths(cluster, host) if data in OURS), *host.former_directories)
+    return (*(path for path, data in data_paths(cluster, host) if data in OUR_DATA), *host.former_directories)
 
 
 def _has_remains(change: Replacement, state: ClusterState) -> bool:
@@ -179,8 +179,8 @@ def _once_cleared(change: Replacement, state: ClusterState) -> ClusterState:
         installed=None,
         old_unit="",
         paths={path: path_state for path, path_state in host.paths.items() if path not in removed_paths},
-        data=Data.ABSENT if host.data in OURS else host.data,
-        wal=Data.ABSENT if host.wal in OURS else host.wal,
+        data=Data.ABSENT if host.data in OUR_DATA else host.data,
+        wal=Data.ABSENT if host.wal in OUR_DATA else host.wal,
         marker=None,
         endpoint=None,
         members=None,

@@ -196,7 +196,7 @@ def test_closing_twice_is_harmless() -> None:
         live(StageStarted(1, 1, "Install", ("n1",)))
         live.close()
         live.close()
-        assert output.above is None  # lines are no longer printed through the display
+        assert output.print_above is None  # lines are no longer printed through the display
         before = err.getvalue()
     assert err.getvalue() == before
 

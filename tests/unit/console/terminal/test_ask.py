@@ -17,7 +17,7 @@ from tests.unit.console.streams import Terminal, files, terminals
 def asker_with(answer: str) -> tuple[TerminalAsker, Terminal]:
     """Return an asker on a terminal that gets this answer, and the terminal's output."""
     output, _, err = terminals(environ={"NO_COLOR": "1"})
-    return TerminalAsker(output, Terminal(answer), hidden=lambda prompt: answer.strip()), err
+    return TerminalAsker(output, Terminal(answer), read_without_echo=lambda prompt: answer.strip()), err
 
 
 @pytest.mark.parametrize(
@@ -70,7 +70,7 @@ def test_password_is_returned_as_a_secret_and_not_echoed() -> None:
 def test_without_a_terminal_the_flag_is_named(redirected: str) -> None:
     output, _, _ = files() if redirected == "stderr" else terminals()
     stdin = io.StringIO("y\n") if redirected == "stdin" else Terminal("y\n")
-    asker = TerminalAsker(output, stdin, hidden=lambda prompt: pytest.fail("asked for a password"))
+    asker = TerminalAsker(output, stdin, read_without_echo=lambda prompt: pytest.fail("asked for a password"))
 
     with pytest.raises(UsageError) as yes:
         asker.confirm("Run this plan?")

@@ -92,7 +92,7 @@ def test_mode_flag_such_as_undo_is_shown_with_the_task_name(tmp_path: Path) -> N
     ):
         Journal(path, lambda: WHEN).start(task, "demo", {"yes": True, **flags})
     past_runs = read_runs(path)
-    assert [run.asked for run in past_runs] == ["restore", "restore --undo", "rotate-certs --ca"]
+    assert [run.task_with_mode for run in past_runs] == ["restore", "restore --undo", "rotate-certs --ca"]
     assert [run.task for run in past_runs] == ["restore", "restore", "rotate-certs"]
     assert "  restore --undo     " in audit.runs_table(past_runs).text(plain)
 
@@ -181,7 +181,7 @@ def test_newest_runs_are_listed_without_reading_the_whole_journal(tmp_path: Path
     assert {(run.outcome, run.steps, run.task) for run in past_runs} == {("done", 1, "x")}
     assert has_older
     assert len(lines_read) < 70  # 20 runs of 3 lines, and a few more
-    assert audit.OLDER in audit.runs_table(past_runs, older=has_older).text(plain)
+    assert audit.OLDER_RUNS_NOTE in audit.runs_table(past_runs, older=has_older).text(plain)
 
 
 def test_damaged_line_among_the_newest_runs_is_reported(journal: Path) -> None:

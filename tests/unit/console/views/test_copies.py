@@ -27,7 +27,9 @@ def test_a_stale_member_is_shown_although_older_backups_are_not():
 
 def test_no_copy_is_the_best_of_two_histories():
     # The members are on different sides of a split, so each has its own history.
-    ranking = rank([member("n1", revision=50, side="n1"), member("n2", revision=40, side="n2")])
+    ranking = rank(
+        [member("n1", revision=50, history_label="n1"), member("n2", revision=40, history_label="n2")]
+    )
     assert rows(copies_table(ranking)) == [("n1", "A", "50", "best of A"), ("n2", "B", "40", "best of B")]
     assert [(copy["history"], copy["best"]) for copy in copies_document(ranking)] == [(1, False), (2, False)]
 

@@ -12,7 +12,15 @@ from itertools import count
 
 import pytest
 
-from etcdctl_remote.console.views.logs import TICK, WINDOW, LogLine, ReadableLog, follow, merge, show
+from etcdctl_remote.console.views.logs import (
+    WINDOW,
+    WINDOWS_PER_TICK,
+    LogLine,
+    ReadableLog,
+    follow,
+    merge,
+    show,
+)
 from tests.unit.console.streams import files, terminals
 from tests.waiting import PATIENCE
 
@@ -185,14 +193,14 @@ def test_following_reports_a_repeat_although_no_line_comes_after_it():
     journal = JournalStream()
     screens = []
 
-    # `follow` calls this instead of sleeping for one window. It writes the counts after `TICK` windows.
+    # `follow` calls this instead of sleeping for one window. It writes the counts after `WINDOWS_PER_TICK` windows.
     def during_window(seconds):
         screens.append(out.getvalue())
         if len(screens) <= 2:
             journal.send(warning(0, f"n{len(screens)}", "disk full"))
-        if len(screens) == TICK + 1:
+        if len(screens) == WINDOWS_PER_TICK + 1:
             journal.close()
 
     log.show(follow({"all": journal}, fail_on_loss, during_window, log.write_counts))
     assert "n1 warn  disk full" in screens[1]
-    assert "n2 1 more time: disk full" in screens[TICK]
+    assert "n2 1 more time: disk full" in screens[WINDOWS_PER_TICK]

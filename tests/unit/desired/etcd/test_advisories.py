@@ -12,17 +12,17 @@ from etcdctl_remote.desired.inventory.model import Version
 @pytest.mark.parametrize("advisory", ADVISORIES, ids=lambda each: each.name)
 def test_advisory_ranges_and_fixed_versions_are_consistent(advisory: Advisory) -> None:
     for low, high in advisory.ranges:
-        assert Version.parse(low).line == Version.parse(high).line
+        assert Version.parse(low).minor_version == Version.parse(high).minor_version
         assert Version.parse(low) <= Version.parse(high)
     for fixed in map(Version.parse, advisory.fixed):
-        assert not advisory.hits(fixed)
-        assert fixed <= versions.newest(fixed.line)
+        assert not advisory.affects(fixed)
+        assert fixed <= versions.newest(fixed.minor_version)
     assert advisory.source
-    assert len({Version.parse(low).line for low, _ in advisory.ranges}) == len(advisory.ranges)
+    assert len({Version.parse(low).minor_version for low, _ in advisory.ranges}) == len(advisory.ranges)
 
 
 def test_newest_supported_releases_have_no_security_advisory() -> None:
-    for line in versions.SAFE:
+    for line in versions.FIRST_SAFE_PATCH:
         hits = advisories.find_hits({"n1": versions.newest(line)})
         assert not [hit for hit in hits if hit.advisory.security], line
 
@@ -38,7 +38,7 @@ def test_no_advisory_of_flags_that_are_never_set(release: str) -> None:
 @pytest.mark.parametrize(
     ("name", "affected", "unaffected"),
     [
-        (advisory_table.UNSYNCED, "3.4.45 3.5.36 3.6.17 3.7.4", "3.5.37 3.6.18 3.7.5"),
+        (advisory_table.UNSYNCED_DEFRAG_BUG, "3.4.45 3.5.36 3.6.17 3.7.4", "3.5.37 3.6.18 3.7.5"),
         ("empty range_end", "3.4.45 3.5.36 3.6.17", "3.5.37 3.6.18 3.7.0"),
         ("auth under NOSPACE", "3.4.45 3.5.35", "3.5.36 3.6.0"),
         ("snapshot rename", "3.4.45 3.5.34 3.6.14 3.7.1", "3.5.35 3.6.15 3.7.2"),
@@ -50,7 +50,7 @@ def test_no_advisory_of_flags_that_are_never_set(release: str) -> None:
         ("#18842", "3.4.34 3.5.16", "3.4.35 3.5.17 3.6.0"),
         ("#21736", "3.4.45 3.5.30 3.6.11", "3.5.31 3.6.12 3.7.0"),
         ("message order", "3.7.0 3.7.2", "3.6.18 3.7.3"),
-        (advisory_table.OLD_LOG, "3.7.0 3.7.3", "3.6.18 3.7.4"),
+        (advisory_table.OLD_LOG_CRASH_BUG, "3.7.0 3.7.3", "3.6.18 3.7.4"),
     ],
 )
 def test_advisory_matches_exactly_the_affected_releases(name: str, affected: str, unaffected: str) -> None:
@@ -66,11 +66,11 @@ def test_advisory_names_affected_nodes_and_the_nearest_fix() -> None:
     hits = advisories.find_hits({"n1": Version(3, 5, 16), "n2": Version(3, 5, 37)})
     by_name = {hit.advisory.name: hit for hit in hits}
     assert by_name["#20650"].nodes == ("n1",)
-    assert by_name["#20650"].fixed == "3.5.23"
+    assert by_name["#20650"].nearest_fix == "3.5.23"
     assert by_name["#18667"].nodes == ("n1", "n2")
-    assert by_name["#18667"].fixed == "3.7.0"
+    assert by_name["#18667"].nearest_fix == "3.7.0"
     assert hits[0].advisory.security, "security advisories come first"
 
     hits_of_3_4 = advisories.find_hits({"n": Version(3, 4, 45)})
     (end_of_life,) = [hit for hit in hits_of_3_4 if hit.advisory.name == "end of life"]
-    assert end_of_life.fixed == "3.5.37"
+    assert end_of_life.nearest_fix == "3.5.37"

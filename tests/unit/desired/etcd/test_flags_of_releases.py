@@ -79,8 +79,8 @@ def sample_value(name: str) -> str:
 def test_etcd_help_lists_the_same_flags_as_the_table(version: str, etcd: Etcd) -> None:
     release = versions.parse_known(version)
     listed = set(re.findall(r"(?m)^\s+--([a-z0-9.-]+)", etcd("--help")))
-    listed -= STALE_IN_HELP.get(release.line, set())
-    unlisted = UNDOCUMENTED | MISSING_FROM_HELP.get(release.line, set())
+    listed -= STALE_IN_HELP.get(release.minor_version, set())
+    unlisted = UNDOCUMENTED | MISSING_FROM_HELP.get(release.minor_version, set())
     assert listed == set(settings.flag_names(release)) - unlisted
 
 

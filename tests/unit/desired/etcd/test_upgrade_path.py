@@ -24,7 +24,7 @@ SAMPLE = [Version(3, int(line[2:]), patch) for line, patches in PATCHES.items() 
 
 
 def minor_index(version: Version) -> int:
-    return versions.minor_versions().index(version.line)
+    return versions.minor_versions().index(version.minor_version)
 
 
 def hops(start: Version, stops: tuple[Version, ...]) -> list[tuple[Version, Version]]:
@@ -37,7 +37,7 @@ def is_allowed_hop(old: Version, new: Version) -> bool:
         return False
     # The oldest release from which each line may be entered.
     floors = {"3.6": Version(3, 5, 32), "3.7": Version(3, 6, 11)}
-    return old.line == new.line or old >= floors.get(new.line, old)
+    return old.minor_version == new.minor_version or old >= floors.get(new.minor_version, old)
 
 
 @pytest.mark.parametrize("target", RELEASES, ids=str)
@@ -51,12 +51,12 @@ def test_every_version_pair_gets_a_valid_minimal_upgrade_path(target: Version) -
         assert (stops == ()) is (start == target)
         assert not stops or stops[-1] == target
         assert all(is_allowed_hop(*hop) for hop in hops(start, stops))
-        assert all(stop == versions.newest(stop.line) for stop in stops[:-1])
+        assert all(stop == versions.newest(stop.minor_version) for stop in stops[:-1])
 
         # The path has one stop for each line, and one more if the start is too old a patch to leave its line.
         lines_ahead = minor_index(target) - minor_index(start)
         if lines_ahead:
-            floor = upgrade_path.FLOORS.get(start.line)
+            floor = upgrade_path.FLOORS.get(start.minor_version)
             is_too_old = bool(floor and start < Version.parse(floor[0]))
             assert len(stops) == lines_ahead + int(is_too_old)
         else:
@@ -69,7 +69,7 @@ def test_half_done_upgrade_is_continued_or_refused_with_a_reason() -> None:
             continue
         running = {"n1": low, "n2": high, "n3": high}
         too_far_apart = minor_index(high) - minor_index(low) > 1
-        began_forbidden_hop = low.line != high.line and not is_allowed_hop(low, high)
+        began_forbidden_hop = low.minor_version != high.minor_version and not is_allowed_hop(low, high)
         if target < high or too_far_apart or began_forbidden_hop:
             with pytest.raises(Refused):
                 upgrade_path.find_upgrade_path(running, target)

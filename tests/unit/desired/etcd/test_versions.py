@@ -17,7 +17,7 @@ def test_lines_are_ordered_as_numbers() -> None:
 @pytest.mark.parametrize("text", ["3.6.18", "v3.6.18", "3.6.99"])
 def test_known_lines_are_accepted_newer_patches_too(text: str) -> None:
     """An unknown patch release does not add or remove flags."""
-    assert versions.parse_known(text).line == "3.6"
+    assert versions.parse_known(text).minor_version == "3.6"
 
 
 @pytest.mark.parametrize(

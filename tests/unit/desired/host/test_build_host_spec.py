@@ -27,7 +27,7 @@ def spec(
     """Return the desired state of the first node's host. `identity` is that file's content, and `dropins` a hash."""
     cluster = cluster or parse_inventory()
     membership = Membership(token, state, files or fake_pki(), identity)
-    return host_spec(cluster, cluster.nodes[0], membership, Platform(dropins=dropins))
+    return host_spec(cluster, cluster.nodes[0], membership, Platform(dropins_hash=dropins))
 
 
 def file(desired: HostSpec, path: str) -> FileSpec:

@@ -44,7 +44,7 @@ def test_huge_input_file_is_refused_with_its_size(backup: Path, reader: str) -> 
 def test_huge_ca_file_is_reported_as_too_large(backup: Path) -> None:
     candidate = importing.Candidate()
     importing._certificates(backup, candidate)
-    assert "too large (1 GiB" in candidate.wrong[0]
+    assert "too large (1 GiB" in candidate.problems[0]
 
 
 def test_endless_device_is_refused_at_the_size_limit(tmp_path: Path) -> None:

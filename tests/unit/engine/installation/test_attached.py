@@ -54,7 +54,7 @@ def member(runner=UNIT, flags=None, **options):
         (member(), {"other_database": "/e/member/snap/db"}, "and not the data in /d"),
         (member(former_data="/e"), {}, "was attached with /e"),
         (member(Container("docker", "store")), {}, "only the image knows"),
-        (member(remembered=True), {}, "no log there proves"),
+        (member(data_from_inventory=True), {}, "no log there proves"),
         (member(), {"api_server": "1", "kubelet": "1", "strays": "/m/a b"}, "`sudo mv -b '/m/a b' /root/`"),
     ],
 )
@@ -131,7 +131,10 @@ def test_the_inventory_gets_an_id_that_looks_like_a_number(tmp_path, id):
 
 
 def test_data_that_an_interrupted_run_has_prepared_proves_the_directory():
-    assert list(obstacles_to_new_data(member(remembered=True), HostState("n1"), {"prepared": "yes"})) == []
+    assert (
+        list(obstacles_to_new_data(member(data_from_inventory=True), HostState("n1"), {"prepared": "yes"}))
+        == []
+    )
 
 
 @pytest.mark.parametrize(("flags", "is_on"), [({"enable-v2": "true"}, True), ({"enable-v2": "false"}, False)])

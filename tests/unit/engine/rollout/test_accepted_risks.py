@@ -44,7 +44,9 @@ def test_rollback_takes_only_the_confirmed_risks(
     monkeypatch.setattr(put_back, "plan", lambda *args: Plan("put n1 back", (RISKY_RESTART,)))
     monkeypatch.setattr(put_back, "_was_started", lambda *args: True)
     monkeypatch.setattr(SimulatedSession, "execute", lambda self, plan: executed.append(plan))
-    release_change = ReleaseChange(two_members.cluster, two_members.held, agreed=(Risk.SPARE,))
+    release_change = ReleaseChange(
+        two_members.cluster, two_members.stored_certificates, accepted_risks=(Risk.SPARE,)
+    )
     version = Version(3, 6, 14)
     change = put_back.Fallback(
         version, version, release_change.spec(version, two_members.world.observe(), "n1")

@@ -57,7 +57,7 @@ def voters_without_data(world: MembershipWorld) -> Sequence[str]:
     return [
         name
         for name, machine in world.machines.items()
-        if world.votes(name) and world.member_id_on[name] in world.lived and machine.log is None
+        if world.votes(name) and world.member_id_on[name] in world.ids_that_had_data and machine.log is None
     ]
 
 

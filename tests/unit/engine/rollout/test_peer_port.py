@@ -22,7 +22,7 @@ def cluster_with_new_ports(tmp_path: Path, size: int, **ports: int) -> tuple[Des
     """Return the desired state with other ports, and a cluster that serves on the old ones."""
     desired = desired_cluster(tmp_path, size)
     world = membership_world(desired)
-    world.lowest_alive = None
+    world.fewest_serving = None
     cluster = replace(desired.cluster, ports=replace(desired.cluster.ports, **ports))
     return replace(desired, cluster=cluster), world
 
@@ -41,7 +41,7 @@ def test_each_member_gets_its_new_peer_url_and_then_restarts(tmp_path: Path, siz
     assert not plan(desired, world.observe())
     assert {entry.peer.rpartition(":")[2] for entry in world.roster.values()} == {"12380"}
     assert all(machine.starts == 2 for machine in world.machines.values())  # the first start and one restart
-    assert size == 1 or (world.lowest_alive or 0) >= size - 1
+    assert size == 1 or (world.fewest_serving or 0) >= size - 1
 
 
 @pytest.mark.slow

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.desired.host.render import FOUNDING
+from etcdctl_remote.desired.host.render import FOUNDING_ARGUMENTS
 from etcdctl_remote.desired.host.spec import FileSpec
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.engine.rollout.planner import plan
@@ -105,7 +105,7 @@ def test_unit_with_a_literal_cluster_state_new_is_rewritten(tmp_path: Path) -> N
     """A released version leaves such a unit if it is killed right after the first start."""
     desired = desired_cluster(tmp_path)
     world = deployed_world(desired)
-    text = world.machines["n2"].unit.replace(FOUNDING, "--initial-cluster-state=new")
+    text = world.machines["n2"].unit.replace(FOUNDING_ARGUMENTS, "--initial-cluster-state=new")
     world.write_files("n2", [FileSpec(Layout.UNIT, text.encode())])
     run(plan(desired, world.observe()), world)
     assert "--initial-cluster-state=existing \\\n" in world.machines["n2"].unit

@@ -41,7 +41,7 @@ def test_a_changed_setting_restarts_one_at_a_time_leader_last(tmp_path: Path) ->
     deploy_plan = plan(desired, world.observe())
     assert restart_order(deploy_plan) == ["n1", "n3", "n2"]
     run(deploy_plan, world)
-    assert world.lowest_alive == 2  # only one member was down at a time
+    assert world.fewest_serving == 2  # only one member was down at a time
     assert not plan(desired, world.observe())
 
 
@@ -51,7 +51,7 @@ def test_log_directory_is_created_before_any_restart(tmp_path: Path) -> None:
     shared = PathState("directory", 0o2750, "etcd", "adm")
     world.machines["n2"].paths["/var/log/etcd"] = shared
     run(plan(desired, world.observe()), world)
-    assert world.lowest_alive == 2
+    assert world.fewest_serving == 2
     own = PathState("directory", 0o750, "etcd", "etcd")
     assert [machine.paths["/var/log/etcd"] for machine in world.machines.values()] == [own, shared, own]
     assert not plan(desired, world.observe())
@@ -137,7 +137,7 @@ def test_interrupted_rolling_restart_restarts_each_member_only_once(tmp_path: Pa
     desired = desired_cluster(tmp_path, settings=NEW_SETTINGS)
     for world in killed_runs(first, lambda world: plan(desired, world.observe())):
         run(plan(desired, world.observe()), world)
-        assert world.lowest_alive == 2
+        assert world.fewest_serving == 2
         assert {machine.starts for machine in world.machines.values()} == {2}, "each restarted exactly once"
         assert not plan(desired, world.observe())
 
@@ -177,7 +177,7 @@ def test_a_new_leaf_needs_no_restart(tmp_path: Path) -> None:
     world = deployed_world(desired_cluster(tmp_path))
     desired = desired_cluster(tmp_path)
     renewed = Store(tmp_path / "certs").prepare(desired.cluster, datetime(2028, 1, 1, tzinfo=UTC))
-    assert renewed.issued
+    assert renewed.unsaved_changes
     deploy_plan = plan(replace(desired, generation=renewed), world.observe())
     assert deploy_plan
     assert not restart_order(deploy_plan)

@@ -83,7 +83,7 @@ def test_a_stopped_restore_is_continued_only_if_its_data_never_had_a_leader(depl
     mark_swapped(deployment, "n1", "n2", "n3")
     deployment.world.stop_all()
     tail = Tail(term=term, index=9, state=HardState(term=term, commit=1), end=100, crc=0, member=7)
-    log = Survivor("n1", tail, "0.wal", written=UNFINISHED.began, size=1)
+    log = Survivor("n1", tail, "0.wal", written=UNFINISHED.began, database_bytes=1)
     note = note_to_continue(OurInstallation(deployment.session()), observe_notes(deployment), {"n1": log})
     assert (note == UNFINISHED) is continued
 
@@ -142,7 +142,7 @@ def test_other_tasks_are_refused_during_an_unfinished_restore(task: str) -> None
 def test_start_applies_no_auth_from_an_old_inventory(deployment, monkeypatch):
     revert = inventory_check.Revert(
         "auth",
-        ours="false",
+        our_value="false",
         applied="true",
         by=Author(run="run", who="ann", task="deploy", at="2026-11-21T05:00:00Z"),
     )

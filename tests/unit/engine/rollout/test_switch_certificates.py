@@ -27,7 +27,7 @@ def desired_and_observed(
 ) -> tuple[DesiredState, HostSpec, HostState]:
     """Return the desired state, a node's host spec, and its observed state."""
     host = deployment.world.observe().hosts[node]
-    desired = DesiredState(deployment.cluster, generation or deployment.held, {})
+    desired = DesiredState(deployment.cluster, generation or deployment.stored_certificates, {})
     return desired, desired.spec(desired.cluster.node(node), host, formed=True), host
 
 

@@ -182,7 +182,7 @@ def test_hash_of_a_never_compacted_member_is_parsed(before: str) -> None:
     assert hashes.ask_for_hash(host, UNIT_CONFIG, revision=2) == hashes.Hash(
         revision=2, compacted=0, value=3628877040
     )
-    assert hashes.ask_for_hash(host, UNIT_CONFIG, hashes.NEWEST) == hashes.Hash(
+    assert hashes.ask_for_hash(host, UNIT_CONFIG, hashes.CURRENT_REVISION) == hashes.Hash(
         revision=3, compacted=0, value=3628877040
     )
 

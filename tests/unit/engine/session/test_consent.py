@@ -183,6 +183,8 @@ def test_inventory_edited_during_the_question_is_refused() -> None:
         raise Refused("edited", "")
 
     with pytest.raises(Refused, match="edited"):
-        replace(consent(RecordingAsker(), shown=[]), unedited=refuse_edit).obtain(PLAN)
+        replace(consent(RecordingAsker(), shown=[]), refuse_edited_inventory=refuse_edit).obtain(PLAN)
     # With --yes there is no question, so no time for an edit.
-    assert replace(consent(RecordingAsker(), shown=[], yes=True), unedited=refuse_edit).obtain(PLAN)
+    assert replace(consent(RecordingAsker(), shown=[], yes=True), refuse_edited_inventory=refuse_edit).obtain(
+        PLAN
+    )

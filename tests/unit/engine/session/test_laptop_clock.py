@@ -27,7 +27,7 @@ def test_local_clock_that_disagrees_with_most_nodes_is_refused(
 ) -> None:
     deployment = make_deployment()
     set_node_clocks(deployment, monkeypatch, *ahead)
-    before = deployment.held
+    before = deployment.stored_certificates
     disagreeing = [f"n{number}" for number, seconds in enumerate(ahead, 1) if abs(seconds) > TOLERATED]
 
     for run in (
@@ -41,7 +41,7 @@ def test_local_clock_that_disagrees_with_most_nodes_is_refused(
         assert sorted(caught.value.hosts) == disagreeing
         assert "timedatectl" in caught.value.hint
 
-    assert deployment.held == before
+    assert deployment.stored_certificates == before
     assert deployment.shown == []
 
 
@@ -76,7 +76,7 @@ def test_certificates_issued_under_a_wrong_clock_are_not_saved(
         name: HostState(name, clock=1e9 + seconds, asked_at=1e9)
         for name, seconds in zip(names, ahead, strict=True)
     }
-    session.contact.listening.update(hosts)
+    session.contact.last_seen.update(hosts)
     generation = session.certs.prepare()
 
     if not refused:
@@ -94,7 +94,7 @@ def test_other_nodes_expired_certificates_do_not_block_a_renewal(tmp_path: Path)
     store = session.certs.store()
     names = [node.name for node in session.cluster.nodes]
     store.save(store.prepare(session.cluster, days_ago(2000)))
-    session.contact.listening.update({name: HostState(name, clock=1e9, asked_at=1e9) for name in names})
+    session.contact.last_seen.update({name: HostState(name, clock=1e9, asked_at=1e9) for name in names})
 
     session.certs.issue(session.certs.prepare(Due(only=names[:1])))
 

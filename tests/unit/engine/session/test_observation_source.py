@@ -48,10 +48,10 @@ class OneHost:
     def __init__(self, folder: Path, patch: pytest.MonkeyPatch, *, answers_directly: bool = True) -> None:
         desired = desired_cluster(folder)
         self.with_answers = replace(deployed_world(desired).observe().hosts["n1"], listed_by=(1, 2))
-        endpoint = url(desired.cluster.node("n1").bind, desired.cluster.ports.client)
+        endpoint = url(desired.cluster.node("n1").bind_address, desired.cluster.ports.client)
         # Only the endpoint and the number of listed members matter.
         self.installed = UnitConfig(
-            data="", wal="", config="", etcdctl="", endpoint=endpoint, listed=("n1=",) * 3
+            data="", wal="", config="", etcdctl="", endpoint=endpoint, initial_cluster=("n1=",) * 3
         )
         self.without_answers = replace(
             self.with_answers, installed=self.installed, endpoint=None, members=None, listed_by=None

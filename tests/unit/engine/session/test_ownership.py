@@ -28,7 +28,7 @@ def reinstalled_host(host: HostState, written_by: tuple[int, int]) -> HostState:
         endpoint=None,
         members=None,
         listed_by=None,
-        written_by=written_by,
+        ids_in_log=written_by,
     )
 
 
@@ -82,7 +82,7 @@ def test_a_marker_without_its_identity_file_is_completed_only_by_the_own_log(
     }.get(whose)
     hosts = {
         **state.hosts,
-        "n3": replace(state.hosts["n3"], marker=MARKER_WITHOUT_IDENTITY, written_by=ids_in_log),
+        "n3": replace(state.hosts["n3"], marker=MARKER_WITHOUT_IDENTITY, ids_in_log=ids_in_log),
     }
     with_markers = with_lost_markers(desired.cluster, replace(state, hosts=hosts), desired.generation)
     assert with_markers.hosts["n3"].marker == (own if whose == "its own" else MARKER_WITHOUT_IDENTITY)
@@ -92,7 +92,7 @@ def test_a_host_without_its_identity_file_does_not_vouch_for_itself(tmp_path: Pa
     """The host may belong to another cluster, and be the only host that responds."""
     desired = desired_cluster(tmp_path)
     host = deployed_world(desired).observe().hosts["n3"]
-    host = replace(host, marker=MARKER_WITHOUT_IDENTITY, written_by=(host.cluster_id, host.member_id))
+    host = replace(host, marker=MARKER_WITHOUT_IDENTITY, ids_in_log=(host.cluster_id, host.member_id))
     assert with_lost_markers(desired.cluster, ClusterState({"n3": host}), None).hosts["n3"] == host
 
 
@@ -109,7 +109,7 @@ def test_replaced_member_without_a_marker_is_recognised_by_its_wal(tmp_path: Pat
         endpoint=None,
         members=None,
         listed_by=None,
-        written_by=ids,
+        ids_in_log=ids,
         missing=("/etc/etcd/pki",),
     )
     listed = {
@@ -127,7 +127,7 @@ def test_replaced_member_without_a_marker_is_recognised_by_its_wal(tmp_path: Pat
 
     # If no host has a marker or answers, the logs count only once the store records that the cluster has run.
     only_logs = {
-        name: replace(lost, node=name, written_by=(0xC5, 0xD0 + at)) for at, name in enumerate(state.hosts)
+        name: replace(lost, node=name, ids_in_log=(0xC5, 0xD0 + at)) for at, name in enumerate(state.hosts)
     }
     with_markers = with_lost_markers(desired.cluster, replace(state, hosts=only_logs), desired.generation)
     assert not any(host.marker for host in with_markers.hosts.values())

@@ -56,7 +56,7 @@ def node_certificates(stored: Generation, node: str) -> NodeCertificates:
     )
     # Its clock is right, and its etcd runs with the present configuration.
     return NodeCertificates(
-        node, "/etc/etcd/pki/current", files, ahead=timedelta(), running=True, stale=False, wire=wire
+        node, "/etc/etcd/pki/current", files, clock_ahead=timedelta(), running=True, stale=False, wire=wire
     )
 
 
@@ -129,7 +129,7 @@ def intermediate(root: Authority, days: int = 1000) -> tuple[Authority, bytes]:
         own.parsed.not_valid_before_utc,
         own.parsed.not_valid_after_utc,
     ).add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
-    pem = built.sign(load_key(root.opened), hashes.SHA256()).public_bytes(serialization.Encoding.PEM)
+    pem = built.sign(load_key(root.decrypted_key), hashes.SHA256()).public_bytes(serialization.Encoding.PEM)
     return Authority(pem + root.certificate, own.key), pem
 
 

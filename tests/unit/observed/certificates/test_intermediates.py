@@ -46,7 +46,7 @@ def with_intermediate(days: int = 1000, *, outside: bool = False) -> Generation:
     signed = replace(generation(), authorities=replace(generation().authorities, client=inner))
     renewed = renew_leaves(replace(signed, credentials={}, leaves={}), CLUSTER, BORN)
     if outside:
-        trusted = Authority(root.certificate, None, outside=True)
+        trusted = Authority(root.certificate, None, is_external=True)
         renewed = replace(renewed, authorities=replace(renewed.authorities, client=trusted))
     return renewed
 
@@ -65,7 +65,7 @@ def survey_of(stored: Generation, age: timedelta = timedelta()) -> Survey:
 def split_chain(served: Served) -> Served:
     """Separate the leaf from the certificates that follow it, as a real handshake does."""
     first, *rest = chain.load(served.certificate)
-    return replace(served, certificate=chain.pem([first]), carried=chain.pem(rest))
+    return replace(served, certificate=chain.pem([first]), sent_chain=chain.pem(rest))
 
 
 def intermediate_rows(survey: Survey) -> list[Row]:
@@ -119,8 +119,8 @@ def test_expiring_or_expired_intermediate_is_reported(outside: bool, fix: str) -
 
 def test_intermediate_is_named_as_the_first_to_expire() -> None:
     cert_report = report(survey_of(with_intermediate(days=200)))
-    assert cert_report.first
-    assert cert_report.first.role == CLIENT_INTERMEDIATE
+    assert cert_report.first_to_expire
+    assert cert_report.first_to_expire.role == CLIENT_INTERMEDIATE
     text = CertificatesView(cert_report).text(plain)
     assert "first to expire: the client intermediate CA inner" in text
     assert "client intermediate  laptop, all nodes" in text
@@ -149,7 +149,7 @@ def test_certificate_file_without_the_intermediate_is_reported() -> None:
     wire = survey.nodes["n2"].wire
     assert wire
     survey = with_files(survey, "n2", {"server.crt": pki_file(bare)})
-    survey = with_node(survey, "n2", wire=replace(wire, client=Served(bare, accepted=True, carried=b"")))
+    survey = with_node(survey, "n2", wire=replace(wire, client=Served(bare, accepted=True, sent_chain=b"")))
 
     rows = {(row.node, row.place, row.verdict): row for row in intermediate_rows(survey) if row.faults}
     assert set(rows) == {("n2", "disk", Validity.MISSING), ("n2", "wire:2379", Validity.MISSING)}

@@ -48,8 +48,8 @@ def test_certificates_are_read_in_full_and_keys_as_digests(tmp_path: Path) -> No
     assert (key.mode, key.pem, key.sha256) == (0o600, None, hashlib.sha256(b"a secret").hexdigest())
     assert certificates.files["big.crt"].pem is None  # too large to be sent
     assert certificates.place == f"{tmp_path}/pki/current"
-    assert certificates.ahead is not None
-    assert abs(certificates.ahead) < timedelta(seconds=30)
+    assert certificates.clock_ahead is not None
+    assert abs(certificates.clock_ahead) < timedelta(seconds=30)
 
     (command,) = host.asked
     assert not command.writes
@@ -107,4 +107,4 @@ def test_process_is_stale_only_if_its_digest_differs_from_the_unit(
 def test_garbage_answer_gives_no_certificates_and_no_crash(output: str) -> None:
     certificates = parse("n1", output, asked_at=0.0)
     assert all(file.pem is None for file in certificates.files.values())
-    assert certificates.ahead is None
+    assert certificates.clock_ahead is None

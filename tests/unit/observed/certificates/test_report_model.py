@@ -89,7 +89,7 @@ def test_a_ca_is_due_when_its_leaves_would_be_cut_short() -> None:
 
 
 def test_lagging_node_clock_makes_certificates_not_yet_valid_there() -> None:
-    rows = judged_rows(with_node(healthy_certificates(), "n2", ahead=-DAY))
+    rows = judged_rows(with_node(healthy_certificates(), "n2", clock_ahead=-DAY))
     for role, place in (("server", "disk"), ("peer", "wire:2380"), ("client CA", "disk")):
         assert str(rows["n2", role, place].verdict) == "not yet valid"
         assert "by the clock of n2, which shows 2030-05-16 12:00 UTC → correct the clock of n2" in fault_text(
@@ -100,15 +100,15 @@ def test_lagging_node_clock_makes_certificates_not_yet_valid_there() -> None:
 
 
 def test_node_clock_far_ahead_makes_certificates_expired_there() -> None:
-    rows = judged_rows(with_node(healthy_certificates(), "n2", ahead=366 * DAY))
+    rows = judged_rows(with_node(healthy_certificates(), "n2", clock_ahead=366 * DAY))
     assert "expired by the clock of n2" in fault_text(rows["n2", "server", "wire:2379"])
     assert rows["n2", "server", "wire:2379"].faults[0].fix == "correct the clock of n2"
     assert not rows["n2", "server", "laptop"].faults
 
 
 def test_small_or_unknown_clock_skew_is_ignored() -> None:
-    assert bad_verdicts(with_node(healthy_certificates(), "n1", ahead=timedelta(seconds=-200))) == {}
-    assert bad_verdicts(with_node(healthy_certificates(), "n1", ahead=None)) == {}
+    assert bad_verdicts(with_node(healthy_certificates(), "n1", clock_ahead=timedelta(seconds=-200))) == {}
+    assert bad_verdicts(with_node(healthy_certificates(), "n1", clock_ahead=None)) == {}
 
 
 def test_certificate_dated_in_the_future_is_not_yet_valid() -> None:
@@ -294,7 +294,7 @@ def test_application_certificates_are_judged_by_dates_and_current_ca() -> None:
     assert fault_text(rows["billing", "application", "laptop"]).endswith("→ `certs.issue --name billing`")
     old = rows["old", "application", "laptop"]
     # A certificate of a former CA is still listed, but its expiry does not matter.
-    assert (old.verdict, old.gone, old.failing(4000 * DAY)) == (Validity.RETIRED, True, False)
+    assert (old.verdict, old.is_withdrawn, old.failing(4000 * DAY)) == (Validity.RETIRED, True, False)
 
     ended = judged_rows(replace(survey, now=BORN + 4000 * DAY))
     assert ("billing", "application", "laptop") in ended
@@ -309,8 +309,8 @@ def test_advice_repeats_the_requested_expiry_window() -> None:
 def test_report_gives_the_first_expiry_and_the_failing_rows() -> None:
     survey = healthy_certificates(now=BORN + 300 * DAY)
     report = CertReport("demo", survey.now, judge(survey))
-    assert report.first
-    assert (report.first.role, report.first.days) == ("server", 365 - 300)
+    assert report.first_to_expire
+    assert (report.first_to_expire.role, report.first_to_expire.days) == ("server", 365 - 300)
     assert report.failing(64 * DAY) == ()
     assert len(report.failing(65 * DAY)) == 24  # all leaves in all places
     assert report.verdict is Validity.EXPIRING

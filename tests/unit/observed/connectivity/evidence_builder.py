@@ -75,11 +75,11 @@ def _member(node):
         files={path: FileState("readable") for flag, path in flags.items() if flag.endswith("-file")},
     )
     # Its log names the cluster 0xC1 and the member 1.
-    observed = replace(serving_host(node), clock=NOW.timestamp(), written_by=(0xC1, 1))
+    observed = replace(serving_host(node), clock=NOW.timestamp(), ids_in_log=(0xC1, 1))
     setup = MemberSetup(node, flags, lambda flag: f"--{flag} in the unit", frozenset({address}))
     ca_leaf, _ = CA
     bundles = {"/ca.pem": (ca_leaf,), "/peer.pem": (leaf,), "/server.pem": (leaf,)}
-    return MemberFacts(setup, observed, host, bundles, stored=LIST)
+    return MemberFacts(setup, observed, host, bundles, member_list=LIST)
 
 
 class Cluster:

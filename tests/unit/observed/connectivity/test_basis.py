@@ -28,7 +28,7 @@ def cluster():
     cluster = Cluster()
     for node, member in cluster.members.items():
         cluster.change_host_facts(
-            node, files=dict.fromkeys(member.host.files, FileState("readable", as_at_start=True))
+            node, files=dict.fromkeys(member.host.files, FileState("readable", unchanged_since_start=True))
         )
     return cluster
 
@@ -53,7 +53,7 @@ def lose_links(cluster, node):
 
 def list_n2_at(cluster, *urls):
     for node in NAMES:
-        cluster.change(node, stored=(LIST[0], replace(LIST[1], peer_urls=urls), LIST[2]))
+        cluster.change(node, member_list=(LIST[0], replace(LIST[1], peer_urls=urls), LIST[2]))
 
 
 # Faults that we find in n2's files.

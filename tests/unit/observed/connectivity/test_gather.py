@@ -110,13 +110,13 @@ def test_host_script_tells_whether_a_file_is_unchanged_since_etcd_started(host, 
     with process_between_pauses() as process:
         change(file)
         output = run_host_script(host, file, pid=process.pid, data_dir=tmp_path)
-    assert host_facts.parse(output, [str(file)]).files[str(file)].as_at_start == is_same
+    assert host_facts.parse(output, [str(file)]).files[str(file)].unchanged_since_start == is_same
 
 
 @runs("connectivity/host")
 def test_no_file_of_a_stopped_member_counts_as_unchanged_since_its_start(host, tmp_path):
     output = run_host_script(host, "/etc/passwd", pid=0, data_dir=tmp_path)
-    assert not host_facts.parse(output, ["/etc/passwd"]).files["/etc/passwd"].as_at_start
+    assert not host_facts.parse(output, ["/etc/passwd"]).files["/etc/passwd"].unchanged_since_start
 
 
 @runs("connectivity/dial_as_etcd")

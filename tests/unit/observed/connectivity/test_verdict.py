@@ -92,7 +92,7 @@ def test_a_stopped_member_is_no_cause_of_the_connections_to_it(cluster):
 )
 def test_a_wrong_client_url_is_blamed_and_not_the_certificate(cluster, url, words):
     cluster.set_flag("n2", "advertise-client-urls", url)
-    cluster.change("n2", stored=())
+    cluster.change("n2", member_list=())
     assert_one_advice(cluster, "n2 advertises", "--advertise-client-urls", words)
 
 
@@ -110,7 +110,7 @@ def test_a_name_is_blamed_on_the_host_where_it_resolves_wrongly(cluster, route, 
     named = tuple(
         replace(each, peer_urls=("http://two.test:2380",)) if each.name == "n2" else each for each in LIST
     )
-    cluster.change("n1", stored=named)
+    cluster.change("n1", member_list=named)
     cluster.routes["n1", "two.test"] = route
     assert_one_advice(cluster, words)
 
@@ -241,7 +241,7 @@ def test_a_taken_port_names_the_process(cluster):
 def test_another_members_name_at_the_first_start_blames_the_name(cluster):
     cluster.set_flag("n2", "name", "n1")
     cluster.crash("n2", "--initial-cluster has n1=https://10.0.0.11:2380 but missing from", Topic.SETUP)
-    cluster.change_observed("n2", data=Data.EMPTY, written_by=None)
+    cluster.change_observed("n2", data=Data.EMPTY, ids_in_log=None)
     assert_one_advice(cluster, "Correct --name in the unit, then")
 
 
@@ -250,17 +250,17 @@ def test_data_of_another_cluster_is_moved_aside_by_a_command_only_if_it_never_se
     cluster, own_list, has_command
 ):
     for node in ("n1", "n2"):
-        cluster.change(node, stored=(*LIST[:2], UNSTARTED[2]))
+        cluster.change(node, member_list=(*LIST[:2], UNSTARTED[2]))
     cluster.set_flag("n3", "initial-cluster-token", "other")
     # n3's log names another cluster than the others' 0xC1.
-    cluster.change_observed("n3", written_by=(0xC2, 1))
-    cluster.change("n3", stored=own_list)
+    cluster.change_observed("n3", ids_in_log=(0xC2, 1))
+    cluster.change("n3", member_list=own_list)
     line = assert_one_advice(cluster, "n3 has begun another cluster", "--initial-cluster-token", "not enough")
     assert ("`sudo sh -c" in line) == has_command
 
 
 def test_a_former_member_is_never_advised_to_start_without_its_data(cluster):
-    cluster.change_observed("n3", written_by=(0xC2, 1))
+    cluster.change_observed("n3", ids_in_log=(0xC2, 1))
     assert cluster.advice() == []
 
 
@@ -283,7 +283,7 @@ def test_a_wrong_peer_url_moves_data_aside_only_if_no_member_can_have_keys(clust
         for each in stored
     )
     for node in NAMES:
-        cluster.change(node, stored=listed)
+        cluster.change(node, member_list=listed)
         cluster.change_host_facts(node, has_snapshot=restored)
         founders = cluster.members[node].setup.flags["initial-cluster"]
         cluster.set_flag(node, "initial-cluster", founders.replace("10.0.0.12", "10.0.0.99"))
@@ -299,9 +299,9 @@ def test_a_wrong_peer_url_moves_data_aside_only_if_no_member_can_have_keys(clust
 
 def test_tokens_that_hold_each_members_name_differ(cluster):
     for node in NAMES:
-        cluster.change(node, stored=UNSTARTED)
+        cluster.change(node, member_list=UNSTARTED)
         cluster.set_flag(node, "initial-cluster-token", "token-n3" if node == "n3" else "token-n1")
-    cluster.change_observed("n3", written_by=(0xC2, 1))
+    cluster.change_observed("n3", ids_in_log=(0xC2, 1))
     assert_one_advice(cluster, "is token-n3 on n3, but token-n1 on n1", "not enough")
 
 
@@ -314,15 +314,15 @@ def test_an_exit_is_not_blamed_on_settings_that_were_edited_after_it(cluster):
 
 def test_a_member_does_not_start_empty_beside_restored_ones(cluster):
     for node in NAMES:
-        cluster.change(node, stored=UNSTARTED)
+        cluster.change(node, member_list=UNSTARTED)
     cluster.change_host_facts("n1", has_snapshot=True)
-    cluster.change_observed("n3", written_by=(0xC2, 1))
+    cluster.change_observed("n3", ids_in_log=(0xC2, 1))
     assert "`sudo" not in assert_one_advice(cluster, "`replace-node --name n3`")
 
 
 def test_a_dead_peer_url_beside_one_that_works_is_no_fault(cluster):
     urls = ("https://10.0.0.12:2399", "https://10.0.0.12:2380")
-    cluster.change("n1", stored=(LIST[0], replace(LIST[1], peer_urls=urls), LIST[2]))
+    cluster.change("n1", member_list=(LIST[0], replace(LIST[1], peer_urls=urls), LIST[2]))
     assert cluster.advice() == []
 
 

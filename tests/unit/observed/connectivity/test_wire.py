@@ -102,7 +102,7 @@ def test_served_chain_after_the_leaf_is_returned(version: ssl.TLSVersion) -> Non
     longer = Credential(own.certificate_pem + behind, own.key_pem)
     serves = replace(OURS, credentials={**OURS.credentials, slot: longer})
     served, _ = request_version(server_context(serves, version=version), http_response("hello"))
-    assert (served.carried, served.accepted) == (behind, True)
+    assert (served.sent_chain, served.accepted) == (behind, True)
 
 
 @VERSIONS

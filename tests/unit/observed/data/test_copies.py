@@ -35,7 +35,9 @@ def test_a_later_term_that_lacks_committed_entries_is_another_history():
 
 
 def test_the_sides_of_a_split_are_not_ranked_against_each_other():
-    ranking = rank([member("n1", revision=50, side="n1"), member("n2", revision=40, side="n2")])
+    ranking = rank(
+        [member("n1", revision=50, history_label="n1"), member("n2", revision=40, history_label="n2")]
+    )
     assert (names(ranking), ranking.best) == ([["n1"], ["n2"]], None)
 
 
@@ -74,7 +76,7 @@ def test_an_accepted_drop_of_the_revision_begins_a_new_history():
 
 def test_an_unaccepted_drop_of_the_revision_leaves_the_older_backup_best():
     # This backup was taken from members that had lost the cluster's history.
-    fallen = backup("fallen", revision=9, hour=3, side=AFTER_LOSS, usable=False)
+    fallen = backup("fallen", revision=9, hour=3, history_label=AFTER_LOSS, usable=False)
     assert rank([backup("before", revision=900, hour=1), fallen]).best.name == "before"
 
 

@@ -50,7 +50,7 @@ def test_member_that_is_still_starting_must_not_be_restarted() -> None:
     assert "database" not in message
 
     # The size of its database is named if it is known.
-    large = ClusterState({**healthy_hosts(), "n3": replace(loading, received=2 << 30)})
+    large = ClusterState({**healthy_hosts(), "n3": replace(loading, db_file_bytes=2 << 30)})
     assert "loading a database of 2 GiB" in describe_unhealthy(cluster_spec(), large, "n3")
 
 

@@ -15,7 +15,7 @@ IDENTITY = FirstIdentity(node="n3", member="n3", runner=OUR_UNIT, data="/data", 
 
 
 def host(listed, ids=DEFAULT_IDS):
-    return HostState("n3", unit=UnitState(flags=(f"--initial-cluster={listed}",)), written_by=ids)
+    return HostState("n3", unit=UnitState(flags=(f"--initial-cluster={listed}",)), ids_in_log=ids)
 
 
 def test_started_alone_means_the_ids_of_a_cluster_of_one_and_settings_for_several():

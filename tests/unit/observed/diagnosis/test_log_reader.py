@@ -10,7 +10,7 @@ import pytest
 from etcdctl_remote.errors import Failed, TimedOut
 from etcdctl_remote.observed.diagnosis.examine import read_failure
 from etcdctl_remote.observed.diagnosis.journal_lines import parse
-from etcdctl_remote.observed.diagnosis.log_patterns import KNOWN
+from etcdctl_remote.observed.diagnosis.log_patterns import KNOWN_CAUSES
 from etcdctl_remote.observed.diagnosis.log_reader import complaints, find_failure
 from etcdctl_remote.observed.host.unit_state import UnitState
 from etcdctl_remote.observed.member.member_state import Endpoint
@@ -86,7 +86,7 @@ def test_every_cause_has_a_case() -> None:
     lines = [line for text in entries if (line := parse(text))]
     unused = [
         cause.pattern.pattern
-        for cause in KNOWN
+        for cause in KNOWN_CAUSES
         if not any(cause.pattern.search(line.summary) for line in lines)
     ]
     # Seen in etcd's and systemd's sources, but not made to happen here.

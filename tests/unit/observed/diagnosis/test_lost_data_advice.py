@@ -18,7 +18,7 @@ def test_the_task_for_a_broken_disk_depends_on_the_number_of_members(logged, siz
     host = HostState(
         "n1",
         installed=UnitConfig(
-            data="/var/lib/etcd", wal=None, config="", etcdctl="", endpoint="", listed=listed
+            data="/var/lib/etcd", wal=None, config="", etcdctl="", endpoint="", initial_cluster=listed
         ),
     )
     fix = failure_in(host, [json.dumps({"MESSAGE": logged})]).fix

@@ -80,7 +80,7 @@ def test_status_advises_replacing_the_member_of_the_other_cluster() -> None:
 
 def test_stopped_member_of_another_cluster_is_recognised_by_its_wal() -> None:
     state = with_other_cluster()
-    host = stopped_host("n3", written_by=(OTHER, 3))  # the IDs of cluster and member in its log
+    host = stopped_host("n3", ids_in_log=(OTHER, 3))  # the IDs of cluster and member in its log
     state = ClusterState({**state.hosts, "n3": host})
     assert "`replace-node --name n3`" in describe_other_data(state, host)
 
@@ -89,11 +89,11 @@ def test_stopped_member_of_another_cluster_is_recognised_by_its_wal() -> None:
     assert describe_other_data(state, waiting) == describe_other_data(state, host)
 
     # Data of the running cluster is no finding.
-    assert not describe_other_data(state, replace(host, written_by=(OWN or 0, 3)))
+    assert not describe_other_data(state, replace(host, ids_in_log=(OWN or 0, 3)))
 
     # If most members have the other data, the running cluster may be the wrong one.
     alone = ClusterState(
-        {"n1": state.hosts["n1"], "n2": stopped_host("n2", written_by=(OTHER, 2)), "n3": host}
+        {"n1": state.hosts["n1"], "n2": stopped_host("n2", ids_in_log=(OTHER, 2)), "n3": host}
     )
     assert (
         "on n1 only. Check whether the running cluster has your keys: `etcdctl --node n1"

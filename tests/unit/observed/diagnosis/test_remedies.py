@@ -57,8 +57,8 @@ FAULTS = {
     "masked": lambda host: as_stopped(host, enabled="masked"),
     "disabled": lambda host: replace(host, unit=replace(host.unit, enabled="disabled")),
     "full": lambda host: replace(as_stopped(host), disk=Disk("/", size=1 << 30, free=0)),
-    "emptied": lambda host: replace(as_stopped(host), data=Data.EMPTY, marker=None, written_by=None),
-    "runs emptied": lambda host: replace(host, data=Data.EMPTY, marker=None, written_by=None),
+    "emptied": lambda host: replace(as_stopped(host), data=Data.EMPTY, marker=None, ids_in_log=None),
+    "runs emptied": lambda host: replace(host, data=Data.EMPTY, marker=None, ids_in_log=None),
     "damaged": lambda host: as_crashed(host, "panic: walpb: crc mismatch"),
     "wrong flag": lambda host: as_crashed(host, "flag provided but not defined: -nope"),
     "older": lambda host: replace(host, endpoint=replace(host.endpoint, version="3.5.1")),
@@ -177,7 +177,7 @@ def test_members_with_different_data(healthy, kind):
     wording = wording_of(cluster, with_faults(state, kind, "none", "none", "none"))
     for first, serving in product((("n1",), ("n1", "n2")), ({"n1", "n3"}, {"n1", "n2", "n3"})):
         compared = comparison.Comparison(
-            "demo", voters=3, groups=(first, ("n3",)), serving=serving, wording=wording
+            "demo", voter_count=3, groups=(first, ("n3",)), serving=serving, wording=wording
         )
         assert_allowed(kind, [comparison.advise(compared)])
 
@@ -226,7 +226,7 @@ def test_the_data_of_a_removed_member_does_not_count_towards_a_quorum(healthy):
 def test_a_cluster_that_may_be_new_is_told_what_keeps_it_from_starting(healthy, kind, fault):
     cluster, before = healthy
     state = with_faults(before, kind, fault, fault, fault)
-    blank = {"data": Data.ABSENT, "marker": None, "written_by": None}
+    blank = {"data": Data.ABSENT, "marker": None, "ids_in_log": None}
     state = replace(state, hosts={name: replace(host, **blank) for name, host in state.hosts.items()})
 
     never_ran = status(replace(cluster, cluster_id=None), state, cert_days={}).advice

@@ -253,7 +253,13 @@ def test_etcd_starts_without_etcdctl():
 def survivor(number, index, cluster_id=CLUSTER_ID):
     """Return a member whose log ends at this index."""
     tail = Tail(term=2, index=index, state=HardState(term=2), end=0, crc=0, member=number, cluster=cluster_id)
-    return Survivor(f"n{number}", tail, last="0.wal", written=datetime(2030, 1, 1, tzinfo=UTC), size=100)
+    return Survivor(
+        f"n{number}",
+        tail,
+        last_file_name="0.wal",
+        written=datetime(2030, 1, 1, tzinfo=UTC),
+        database_bytes=100,
+    )
 
 
 def test_a_recovery_from_a_named_member_reports_the_entries_of_a_damaged_one():

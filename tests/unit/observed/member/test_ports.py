@@ -31,5 +31,5 @@ def test_addresses_come_from_the_running_process_or_the_inventory(bound: str, di
     )
     running = as_running(CLUSTER, HostState("n1", unit=UnitState(pid=7, flags=flags)))
     node = running.node("n1")
-    assert (running.peer_url(node), node.bind) == (url, bound.strip("[]"))
+    assert (running.peer_url(node), node.bind_address) == (url, bound.strip("[]"))
     assert as_running(CLUSTER, HostState("n1")) == CLUSTER

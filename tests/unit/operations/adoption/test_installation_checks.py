@@ -38,7 +38,7 @@ def test_a_stored_peer_url_of_localhost_is_reported_with_the_command_to_fix_it()
 
 
 def test_each_difference_between_hosts_is_a_sentence():
-    members = {"a": installation(1), "b": replace(installation(2), user="root", runtime=("GOGC=50",))}
+    members = {"a": installation(1), "b": replace(installation(2), user="root", go_variables=("GOGC=50",))}
     assert list(obstacles_between_members(members)) == [
         "the hosts differ in `service.Environment`: a has the default, b has GOGC=50",
         "the hosts differ in `user`: a has etcd, b has root",
@@ -48,7 +48,9 @@ def test_each_difference_between_hosts_is_a_sentence():
 @pytest.mark.parametrize(("gomaxprocs", "differences"), [("$(nproc)", 0), ("4", 1)])
 def test_a_gomaxprocs_computed_by_nproc_is_no_difference(gomaxprocs, differences):
     unit = {"ExecStart": [f"/bin/bash -c GOMAXPROCS={gomaxprocs} etcd"]}
-    members = {f"n{n}": replace(installation(n), systemd=unit, runtime=(f"GOMAXPROCS={n}",)) for n in (1, 2)}
+    members = {
+        f"n{n}": replace(installation(n), systemd=unit, go_variables=(f"GOMAXPROCS={n}",)) for n in (1, 2)
+    }
     assert len(list(obstacles_between_members(members))) == differences
 
 

@@ -26,7 +26,7 @@ def test_etcd_behind_a_shell_with_a_replaced_program_is_found():
     )
     assert etcd.program == "/usr/bin/etcd"
     assert etcd.config_file == "/srv/etcd.yaml"
-    assert etcd.runtime == ("GOMAXPROCS=2",)
+    assert etcd.go_variables == ("GOMAXPROCS=2",)
     assert etcd.environment_files() == ["/etc/etcd.env"]
 
 
@@ -85,7 +85,7 @@ def test_any_answer_gives_printable_facts_or_a_refusal(changed):
             etcd.unit,
             etcd.user,
             etcd.cwd,
-            etcd.build,
+            etcd.debian_build,
             *etcd.tools.values(),
             *etcd.flags.values(),
         ]

@@ -85,5 +85,5 @@ def test_the_key_of_a_member_whose_certificate_is_a_ca_is_not_read():
 
     flags = {"data-dir": "/d", "cert-file": "/ca.crt", "key-file": "/ca.key", "trusted-ca-file": "/ca.crt"}
     member = Located(FoundEtcd(Unit("etcd.service"), flags), urlsplit("https://127.0.0.1:2379"))
-    assert "no valid client certificate" in borrow(Host(), member, AttachSpec()).lacking
+    assert "no valid client certificate" in borrow(Host(), member, AttachSpec()).why_cannot_connect
     assert parts == ["certificates"]

@@ -127,7 +127,7 @@ def test_hosts_of_different_clusters_are_still_refused(attach_members):
 
 def test_an_empty_directory_that_no_etcd_uses_is_still_refused(attach_members):
     with pytest.raises(Refused, match="hold no member"):
-        attach_members(settings(), remembered=True)  # only an inventory says where the data is
+        attach_members(settings(), data_from_inventory=True)  # only an inventory says where the data is
 
 
 class RememberingSession(AttachedSession):
@@ -135,7 +135,7 @@ class RememberingSession(AttachedSession):
 
     def observe(self, *arguments):
         state = super().observe(*arguments)
-        self.contact.listening.update(state.hosts)
+        self.contact.last_seen.update(state.hosts)
         return state
 
 

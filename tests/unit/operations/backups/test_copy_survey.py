@@ -17,7 +17,7 @@ from etcdctl_remote.errors import Refused
 from etcdctl_remote.operations.backups import without_quorum
 from etcdctl_remote.operations.backups.damaged_members import SalvageRequest
 from tests.simulation.damaged_cluster import WRITES, Fate
-from tests.simulation.disasters import WITHOUT_QUORUM, new_rescuer
+from tests.simulation.disasters import WITHOUT_QUORUM, new_disaster_operator
 
 CURRENT = Fate.CURRENT
 STALE = Fate.STALE
@@ -29,7 +29,7 @@ EMPTIED = Fate.EMPTIED
 @pytest.fixture
 def operator(tmp_path, monkeypatch):
     """Return an operator who runs tasks on a simulated cluster that we manage."""
-    return new_rescuer("ours", tmp_path, monkeypatch)
+    return new_disaster_operator("ours", tmp_path, monkeypatch)
 
 
 def test_status_reads_nothing_of_a_healthy_cluster_and_only_the_logs_of_a_stopped_one(operator):

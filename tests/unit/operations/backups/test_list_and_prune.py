@@ -69,7 +69,7 @@ def test_failing_store_is_reported_and_other_stores_are_still_listed(
         (broken.url, 0),
         (five_backups.url, 5),
     ]
-    assert set(report.silent) == {broken.url}
+    assert set(report.store_errors) == {broken.url}
     assert (report.late(report.places[1]), report.ok) == (False, False)
 
 
@@ -110,7 +110,7 @@ def test_prune_keeps_the_newest_by_date_and_the_newest_by_revision(tmp_path: Pat
     store(folder, dated)
     store(folder, replace(higher, content=replace(higher.content, revision=5000)))
     report = list_backups(folder)
-    assert report.places[0].drilled == dated
+    assert report.places[0].newest_drilled == dated
     assert run_prune(folder).deleted == ()
 
 

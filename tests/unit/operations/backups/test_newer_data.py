@@ -19,7 +19,7 @@ from etcdctl_remote.operations.patroni import old_keys
 from etcdctl_remote.plan.journal_entries import Baseline, NewerMember, beside
 from etcdctl_remote.values.codes import code_of
 from tests.simulation.damaged_cluster import STALE_WRITES, WRITES, Fate, WithFiles
-from tests.simulation.disasters import WITHOUT_QUORUM, new_rescuer
+from tests.simulation.disasters import WITHOUT_QUORUM, new_disaster_operator
 
 LATER = [f"later{number}" for number in range(6)]
 SERVING = [*WRITES[:STALE_WRITES], *LATER]  # the keys of n1 and n2 after the later writes
@@ -29,7 +29,7 @@ both_installations = pytest.mark.parametrize("operator", ["ours", "attached"], i
 @pytest.fixture
 def operator(request, tmp_path, monkeypatch):
     """Return an operator who runs tasks on such a cluster, which is simulated."""
-    operator = new_rescuer(getattr(request, "param", "ours"), tmp_path, monkeypatch)
+    operator = new_disaster_operator(getattr(request, "param", "ours"), tmp_path, monkeypatch)
     operator.apply_fates(Fate.ROLLED_BACK, Fate.ROLLED_BACK, Fate.CURRENT)
     return operator
 
@@ -41,7 +41,7 @@ def write_keys(operator, keys=LATER):
 
 def expect_refusal(operator, command):
     with pytest.raises(Refused) as caught:
-        operator.obey(command)
+        operator.run_advised(command)
     assert caught.value.code == "newer-data"
     return caught.value
 
@@ -172,7 +172,7 @@ def test_after_an_accepted_backup_the_member_is_replaced_with_a_danger_and_never
     assert commands_in(expect_refusal(operator, "start").hint) == ["replace-node --name n3"]
     assert operator.advised_command() == "replace-node --name n3"
 
-    (danger,) = operator.obey("replace-node --name n3").dangers
+    (danger,) = operator.run_advised("replace-node --name n3").dangers
     assert "only n3 has: its database has 3 keys that n1 lacks" in danger
     assert (operator.world.holds(), operator.advised_command()) == ([SERVING] * 3, "")
 
@@ -258,7 +258,7 @@ def test_a_folder_that_knows_only_of_the_fall_asks_before_it_gives_up_the_member
     operator.save_backup()
     write_keys(operator)
     with in_another_folder(operator):
-        assert "lost writes that n3 still has" in operator.obey("replace-node --name n3").dangers[0]
+        assert "lost writes that n3 still has" in operator.run_advised("replace-node --name n3").dangers[0]
 
 
 def test_a_backup_is_stored_although_the_newer_member_cannot_be_read(operator, monkeypatch):
@@ -266,7 +266,7 @@ def test_a_backup_is_stored_although_the_newer_member_cannot_be_read(operator, m
         raise ConnectionLost("n3: the link broke")
 
     monkeypatch.setattr(old_keys, "on_host", lose_connection)
-    assert operator.save_backup().stored
+    assert operator.save_backup().stored_in
 
 
 def test_members_that_were_all_rolled_back_do_not_outrank_the_backup_by_new_writes(operator):

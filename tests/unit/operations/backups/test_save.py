@@ -233,7 +233,7 @@ def test_failing_store_does_not_prevent_saving_to_other_stores(save: SaveBackup,
     broken = BrokenStore(tmp_path / "broken")
     folder = Folder(tmp_path / "folder")
     saved = save(broken, folder)
-    assert saved.stored == (folder.url,)
+    assert saved.stored_in == (folder.url,)
     assert saved.problems == (
         f"the backup could not be stored in {broken.url}: {broken.url}: connection reset\n  → look there",
     )

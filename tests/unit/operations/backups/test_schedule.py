@@ -220,7 +220,7 @@ def test_a_node_without_a_member_is_left_out(tmp_path: Path) -> None:
 def test_a_timer_that_was_switched_off_is_started(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path)
     observed = observe_schedule(desired, scheduled_world(desired))
-    reports = {**observed.reports, "n2": replace(observed.reports["n2"], waits=False)}
+    reports = {**observed.reports, "n2": replace(observed.reports["n2"], timer_is_on=False)}
     changes = plan(desired.cluster, replace(observed, reports=reports), ScheduleRequest())
     assert [(step.host, step.diff) for stage in changes.stages for step in stage.steps] == [("n2", "")]
 

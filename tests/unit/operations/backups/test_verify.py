@@ -117,7 +117,7 @@ def test_failing_store_is_reported_and_other_stores_are_still_verified(
     unmounted = Folder(tmp_path / "not mounted" / "backups")
     report = verify(fake_session(), [unmounted, folder], tmp_path)
     assert [each.problem for each in report.backups] == [""]
-    assert "not mounted does not exist" in report.silent[0]
+    assert "not mounted does not exist" in report.store_errors[0]
     assert not report.ok
     with pytest.raises(Failed, match="not mounted does not exist"):
         verify(fake_session(), [unmounted], tmp_path)

@@ -74,7 +74,7 @@ def skip_host_checks(monkeypatch: pytest.MonkeyPatch) -> None:
 
 def refuse_clients(monkeypatch: pytest.MonkeyPatch, deployment: Deployment) -> set[int]:
     """Have every port refuse all but the nodes' own certificates. The returned set collects the ports that refused one."""
-    good = [credential.certificate_pem for credential in deployment.held.credentials.values()]
+    good = [credential.certificate_pem for credential in deployment.stored_certificates.credentials.values()]
     refusing_ports: set[int] = set()
 
     def probe(host: Any, address: str, port: int, credential: Credential, protocol: str) -> Acceptance:

@@ -61,7 +61,7 @@ def test_ca_replacement_waits_twice_for_applications_to_be_updated(
     deployment = make_deployment()
     out = tmp_path / "sql"
     issue_certificate(deployment, out, kind="patroni", days=30)
-    before = deployment.held.credentials
+    before = deployment.stored_certificates.credentials
 
     for reached, command in (
         (State.TRUST_BOTH, f"certs.export --name patroni --out {out}"),
@@ -74,7 +74,7 @@ def test_ca_replacement_waits_twice_for_applications_to_be_updated(
         run_commands(deployment, command)
         assert mutual_trust(deployment, out, "patroni") == BOTH_WAYS
 
-    assert deployment.held.credentials != before
+    assert deployment.stored_certificates.credentials != before
     deployment.replace_ca()
     assert ca_state(deployment) is None
     assert mutual_trust(deployment, out, "patroni") == BOTH_WAYS
@@ -199,11 +199,18 @@ def test_no_wait_for_a_peer_ca_or_expired_or_revoked_certificates(
     assert ca_state(deployment) is None
 
     # An application counts only until its certificate expires, or is revoked.
-    (holder,) = holders(deployment.store.root, deployment.held, now)
-    assert holders(deployment.store.root, deployment.held, now + timedelta(days=2)) == ()
+    (holder,) = holders(deployment.store.root, deployment.stored_certificates, now)
+    assert holders(deployment.store.root, deployment.stored_certificates, now + timedelta(days=2)) == ()
     entry = Revoked(holder.entry.leaf.serial, name="patroni", when=now, until=None, ports=("client",))
-    lists = revoke(deployment.held.revocations, [entry], {"client": deployment.held.authorities.client}, now)
-    assert holders(deployment.store.root, replace(deployment.held, revocations=lists), now) == ()
+    lists = revoke(
+        deployment.stored_certificates.revocations,
+        [entry],
+        {"client": deployment.stored_certificates.authorities.client},
+        now,
+    )
+    assert (
+        holders(deployment.store.root, replace(deployment.stored_certificates, revocations=lists), now) == ()
+    )
 
 
 def test_each_output_folder_counts_as_a_separate_application(

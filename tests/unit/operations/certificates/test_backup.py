@@ -101,7 +101,7 @@ def test_backup_and_restore_reproduce_the_store_byte_for_byte(
     assert tree(store.root) == before
     modes = {path.stat().st_mode & 0o777 for path in store.root.rglob("*") if not path.is_symlink()}
     assert modes == {0o600, 0o700}
-    assert store.prepare(cluster, NOW).issued == ()
+    assert store.prepare(cluster, NOW).unsaved_changes == ()
 
     # A backup is never overwritten.
     with pytest.raises(UsageError, match="already exists"):

@@ -31,7 +31,7 @@ def test_expired_ca_is_replaced_and_all_members_restart_together(
 ) -> None:
     deployment = expired_deployment(make_deployment, pki)
     starts_before = deployment.starts()
-    old = deployment.held
+    old = deployment.stored_certificates
 
     plan = getattr(deployment, task)(confirm="demo")
 
@@ -43,27 +43,27 @@ def test_expired_ca_is_replaced_and_all_members_restart_together(
         in plan.notes
     )
     assert deployment.starts() == {name: count + 1 for name, count in starts_before.items()}
-    assert deployment.held.authorities != old.authorities
-    assert deployment.held.rotation is None
+    assert deployment.stored_certificates.authorities != old.authorities
+    assert deployment.stored_certificates.rotation is None
     assert not deployment.rotate()
     deployment.assert_converged()
 
 
 def test_replacing_an_expired_ca_requires_the_cluster_name(make_deployment: DeploymentFactory) -> None:
     deployment = expired_deployment(make_deployment)
-    store_before = deployment.held.state_when_read  # changes whenever the store is written
+    store_before = deployment.stored_certificates.state_when_read  # changes whenever the store is written
     for confirm in ("", "prod"):
         with pytest.raises(UsageError):
             deployment.rotate(confirm=confirm)
-    assert (deployment.held.state_when_read, deployment.world.done) == (store_before, [])
+    assert (deployment.stored_certificates.state_when_read, deployment.world.done) == (store_before, [])
 
 
 def test_dry_run_shows_a_plan_and_changes_nothing(make_deployment: DeploymentFactory) -> None:
     deployment = expired_deployment(make_deployment)
-    store_before = deployment.held.state_when_read
+    store_before = deployment.stored_certificates.state_when_read
     assert deployment.rotate(dry_run=True)
     assert deployment.replace_ca(dry_run=True)
-    assert (deployment.held.state_when_read, deployment.world.done) == (store_before, [])
+    assert (deployment.stored_certificates.state_when_read, deployment.world.done) == (store_before, [])
 
 
 def test_members_that_are_down_are_started(make_deployment: DeploymentFactory) -> None:
@@ -82,7 +82,7 @@ def test_replacement_killed_at_any_step_can_be_finished(make_deployment: Deploym
         deployment.world.steps_until_kill = steps_done
         with pytest.raises(Crash):
             deployment.rotate(confirm="demo")
-        new_cas = deployment.held.authorities
+        new_cas = deployment.stored_certificates.authorities
         deployment.world.steps_until_kill = None
         if steps_done < total - 1:
             assert deployment.rotate(confirm="demo")
@@ -91,7 +91,7 @@ def test_replacement_killed_at_any_step_can_be_finished(make_deployment: Deploym
                 deployment.rotate(confirm="demo")
             assert caught.value.hint.startswith("run `rotate-certs --ca` to finish")
             assert deployment.replace_ca()
-        assert deployment.held.authorities == new_cas, steps_done
+        assert deployment.stored_certificates.authorities == new_cas, steps_done
         deployment.assert_converged()
 
 

@@ -33,7 +33,7 @@ from tests.unit.operations.certificates.application_trust import BOTH_WAYS, mutu
 
 def lose_and_rebuild_store(deployment: Deployment, *nodes: str) -> None:
     """Delete the store, and rebuild it from the files of these nodes."""
-    generation = deployment.held
+    generation = deployment.stored_certificates
     all_files = files_on_nodes(deployment)
     files = {node: all_files[node] for node in nodes or all_files}
     shutil.rmtree(deployment.store.root)
@@ -45,9 +45,12 @@ def test_store_is_rebuilt_from_hosts_without_the_ca_keys(
     make_deployment: DeploymentFactory, pki: str
 ) -> None:
     deployment = make_deployment(pki=pki)
-    before = deployment.held
+    before = deployment.stored_certificates
     lose_and_rebuild_store(deployment)
-    assert (deployment.held.token, deployment.held.credentials) == (before.token, before.credentials)
+    assert (deployment.stored_certificates.token, deployment.stored_certificates.credentials) == (
+        before.token,
+        before.credentials,
+    )
     assert not deployment.deploy()
     with pytest.raises(Refused, match=r"ca.key is missing") as caught:
         deployment.rotate(FORCED)
@@ -73,8 +76,8 @@ def test_one_ca_is_replaced_while_the_key_of_the_other_is_lost(make_deployment: 
     lose_and_rebuild_store(deployment)
     deployment.replace_ca(which=frozenset(("peer",)))
     assert ca_state(deployment) is None
-    assert deployment.held.authorities.client.key_lost is True
-    assert deployment.held.authorities.peer.key_lost is False
+    assert deployment.stored_certificates.authorities.client.key_lost is True
+    assert deployment.stored_certificates.authorities.peer.key_lost is False
     deployment.assert_converged()
     deployment.assert_never_disrupted()
 
@@ -86,7 +89,7 @@ def test_store_lost_during_a_ca_replacement_is_rebuilt_and_replaceable(
     deployment = make_deployment()
     deployment.replace_ca(pause="before-drop")
     lose_and_rebuild_store(deployment)
-    assert rotation.ports_being_replaced(deployment.held) == frozenset()
+    assert rotation.ports_being_replaced(deployment.stored_certificates) == frozenset()
     assert not deployment.deploy()
     deployment.replace_ca(confirm="demo")
     deployment.assert_converged()
@@ -139,7 +142,7 @@ def test_ca_replacement_refuses_to_lock_out_unknown_applications(
 
 def files_on_nodes(deployment: Deployment) -> dict[str, dict[str, bytes]]:
     """Return the files in each node's `pki/current`."""
-    generation = deployment.held
+    generation = deployment.stored_certificates
     return {
         node: {
             name: content.reveal if isinstance(content, Secret) else content
@@ -153,7 +156,7 @@ def files_on_nodes(deployment: Deployment) -> dict[str, dict[str, bytes]]:
 def test_ca_trusted_by_only_one_host_is_reported_and_not_imported(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
     files = files_on_nodes(deployment)
-    generation = deployment.held
+    generation = deployment.stored_certificates
 
     # n1 also trusts a foreign CA, which has signed its server certificate.
     foreign_ca = Authority.create("strange", "ecdsa-p256", days=30, now=datetime.now(UTC))
@@ -168,8 +171,11 @@ def test_ca_trusted_by_only_one_host_is_reported_and_not_imported(make_deploymen
     shutil.rmtree(deployment.store.root)
     deployment.store.save(from_nodes.rebuild_generation(deployment.cluster, generation.token, files))
 
-    assert deployment.held.ca_bundle == generation.ca_bundle
-    assert deployment.held.authorities.client.certificate == generation.authorities.client.certificate
+    assert deployment.stored_certificates.ca_bundle == generation.ca_bundle
+    assert (
+        deployment.stored_certificates.authorities.client.certificate
+        == generation.authorities.client.certificate
+    )
     assert from_nodes.minority_cas(files) == {foreign_ca.common_name: ("n1",)}
 
 
@@ -211,7 +217,9 @@ def test_host_without_certificates_is_skipped_and_reported(
     lose_and_rebuild_store(deployment, *read_files)
     (note,) = [
         each
-        for each in from_hosts._notes(deployment.cluster, deployment.held, read_files, left_out)
+        for each in from_hosts._notes(
+            deployment.cluster, deployment.stored_certificates, read_files, left_out
+        )
         if "n2" in each
     ]
     assert note.startswith("n2 was left out: ")
@@ -246,24 +254,26 @@ def test_added_names_must_wait_until_the_lost_ca_is_replaced(make_deployment: De
 
 def test_revocation_lists_are_recovered_from_hosts(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
-    leaf = deployment.held.leaves[next(iter(deployment.held.leaves))]
+    leaf = deployment.stored_certificates.leaves[next(iter(deployment.stored_certificates.leaves))]
     store = Store.beside(deployment.cluster)
     now = datetime.now(UTC)
-    generation = deployment.held
+    generation = deployment.stored_certificates
     signers = {"client": generation.authorities.client, "peer": generation.authorities.peer}
     entry = Revoked(leaf.serial, name="n1", when=now, until=now + timedelta(days=1), ports=("client", "peer"))
     store.save(
         replace(
-            generation, revocations=revoke(generation.revocations, [entry], signers, now), issued=("revoked",)
+            generation,
+            revocations=revoke(generation.revocations, [entry], signers, now),
+            unsaved_changes=("revoked",),
         )
     )
-    files = deployment.held.revocations.files
+    files = deployment.stored_certificates.revocations.files
 
     lose_and_rebuild_store(deployment)
 
-    assert deployment.held.revocations.files == files
-    assert deployment.held.revocations.serials == {leaf.serial}
-    assert deployment.held.revocations.entries[0].ports == ("client", "peer")
+    assert deployment.stored_certificates.revocations.files == files
+    assert deployment.stored_certificates.revocations.serials == {leaf.serial}
+    assert deployment.stored_certificates.revocations.entries[0].ports == ("client", "peer")
 
 
 def test_journal_shows_a_cluster_as_deployed_until_destroy_succeeds(

@@ -403,7 +403,7 @@ def test_export_never_writes_a_revoked_or_expired_certificate(spec: ClusterSpec,
         assert generation is not None
         entry = Revoked(issued.leaf.serial, name=name, when=NOW, until=None, ports=("client",))
         lists = crl.revoke(generation.revocations, (entry,), {"client": generation.authorities.client}, NOW)
-        store.save(replace(generation, revocations=lists, issued=("revoked",)))
+        store.save(replace(generation, revocations=lists, unsaved_changes=("revoked",)))
 
     with pytest.raises(Refused, match="expired, revoked"):
         export(spec, IssueOptions(out=str(tmp_path / "out"), name="app"), NOW)

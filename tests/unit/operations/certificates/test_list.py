@@ -159,7 +159,7 @@ def test_application_certificates_are_listed(folder: Path) -> None:
         {"client": generation.authorities.client, "peer": generation.authorities.peer},
         datetime.now(UTC),
     )
-    store.save(replace(generation, revocations=lists, issued=("revoked",)))
+    store.save(replace(generation, revocations=lists, unsaved_changes=("revoked",)))
 
     # The report has the newest certificate of `app`, and both revoked ones.
     report = certs(session)

@@ -41,7 +41,7 @@ def test_replacement_takes_two_rolling_restarts_and_none_for_leaves(
 ) -> None:
     deployment = make_deployment(size, pki=pki)
     starts_before = deployment.starts()
-    old = deployment.held
+    old = deployment.stored_certificates
     if size == 1:
         with pytest.raises(UsageError, match="nobody to ask"):
             deployment.replace_ca()
@@ -54,7 +54,7 @@ def test_replacement_takes_two_rolling_restarts_and_none_for_leaves(
         assert step_types_in_state(number, plan).count("RestartEtcd") == restarted
     assert restarts_since(deployment, starts_before) == dict.fromkeys(starts_before, 2)
 
-    new = deployment.held
+    new = deployment.stored_certificates
     assert new.rotation is None
     assert new.ca_bundle == new.authorities.client.certificate != old.ca_bundle
     assert new.peer_ca_bundle == new.authorities.peer.certificate != old.peer_ca_bundle
@@ -67,9 +67,9 @@ def test_replacement_takes_two_rolling_restarts_and_none_for_leaves(
 
 def test_dry_run_shows_the_same_stages_as_the_real_run(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
-    store_before = deployment.held.state_when_read  # changes whenever the store is written
+    store_before = deployment.stored_certificates.state_when_read  # changes whenever the store is written
     plan = deployment.replace_ca(dry_run=True)
-    assert (deployment.held.state_when_read, deployment.world.done) == (store_before, [])
+    assert (deployment.stored_certificates.state_when_read, deployment.world.done) == (store_before, [])
     titles = {stage.title.partition(":")[0] for stage in plan.stages}
     assert titles == {
         "State 1 of 3, trust both CAs",
@@ -97,7 +97,7 @@ def test_the_plan_names_each_new_leaf(make_deployment: DeploymentFactory) -> Non
 
 def test_plan_warns_clients_with_the_old_cas_expiry_date(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
-    day = f"{deployment.held.authorities.client.not_after:%Y-%m-%d}"
+    day = f"{deployment.stored_certificates.authorities.client.not_after:%Y-%m-%d}"
     notes = "\n".join(deployment.replace_ca(dry_run=True).notes)
     assert "clients must trust both the new CA and 'demo etcd CA " in notes
     assert f"in any case after {day}" in notes
@@ -118,10 +118,10 @@ def test_replacing_one_ca_keeps_the_other_ca_and_its_leaves(
     make_deployment: DeploymentFactory, which: str
 ) -> None:
     deployment = make_deployment()
-    old = deployment.held
+    old = deployment.stored_certificates
     starts_before = deployment.starts()
     deployment.replace_ca(which=frozenset((which,)))
-    new = deployment.held
+    new = deployment.stored_certificates
     assert (new.ca_bundle == old.ca_bundle) is (which == "peer")
     assert (new.peer_ca_bundle == old.peer_ca_bundle) is (which == "client")
     for (node, kind), leaf in new.leaves.items():
@@ -136,10 +136,10 @@ def test_replacing_only_the_client_ca_is_refused_if_the_ca_is_shared(
     make_deployment: DeploymentFactory,
 ) -> None:
     deployment = make_deployment(pki="peer_ca: same")
-    store_before = deployment.held.state_when_read
+    store_before = deployment.stored_certificates.state_when_read
     with pytest.raises(UsageError, match="share one CA"):
         deployment.replace_ca(which=frozenset(("client",)))
-    assert deployment.held.state_when_read == store_before
+    assert deployment.stored_certificates.state_when_read == store_before
 
 
 def test_leaf_renewal_is_refused_while_members_run_with_old_cas(make_deployment: DeploymentFactory) -> None:
@@ -154,11 +154,11 @@ def test_leaf_renewal_is_refused_while_members_run_with_old_cas(make_deployment:
         deployment.replace_ca()
     deployment.world.steps_until_kill = None
 
-    store_before = deployment.held.state_when_read
+    store_before = deployment.stored_certificates.state_when_read
     with pytest.raises(Refused, match=r"n[23]: not yet restarted with the current CAs") as caught:
         deployment.rotate(FORCED)
     assert caught.value.hint.startswith("run `rotate-certs --ca` to finish")
-    assert deployment.held.state_when_read == store_before
+    assert deployment.stored_certificates.state_when_read == store_before
 
     deployment.replace_ca()
     deployment.assert_never_disrupted()
@@ -193,30 +193,30 @@ def test_replacement_is_refused_if_a_host_is_unreachable(make_deployment: Deploy
     """The last phase would lock that host's member out."""
     deployment = make_deployment()
     deployment.lose("n2")
-    store_before = deployment.held.state_when_read
+    store_before = deployment.stored_certificates.state_when_read
     with pytest.raises(Unreachable):
         deployment.replace_ca()
-    assert (deployment.held.state_when_read, deployment.world.done) == (store_before, [])
+    assert (deployment.stored_certificates.state_when_read, deployment.world.done) == (store_before, [])
 
 
 def test_replacement_is_refused_if_a_host_lacks_the_etcd_release(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
     deployment.world.machines["n2"].releases.clear()
-    store_before = deployment.held.state_when_read
+    store_before = deployment.stored_certificates.state_when_read
     with pytest.raises(Refused, match="must match the inventory") as caught:
         deployment.replace_ca()
     assert set(caught.value.hosts) == {"n2"}
-    assert deployment.held.state_when_read == store_before
+    assert deployment.stored_certificates.state_when_read == store_before
 
 
 def test_no_quorum_is_refused(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
     for name in ("n1", "n2"):
         deployment.world.stop(name)
-    store_before = deployment.held.state_when_read
+    store_before = deployment.stored_certificates.state_when_read
     with pytest.raises(Refused, match="no quorum"):
         deployment.replace_ca()
-    assert deployment.held.state_when_read == store_before
+    assert deployment.stored_certificates.state_when_read == store_before
 
 
 def test_replacement_succeeds_while_the_leader_keeps_changing(make_deployment: DeploymentFactory) -> None:
@@ -252,10 +252,10 @@ def test_second_run_after_a_finished_replacement_creates_another_ca(
 ) -> None:
     deployment = make_deployment()
     deployment.replace_ca()
-    first = deployment.held.authorities
+    first = deployment.stored_certificates.authorities
     plan = deployment.replace_ca()
     assert len(step_hosts(plan)) > 0
-    assert deployment.held.authorities != first
+    assert deployment.stored_certificates.authorities != first
     deployment.assert_never_disrupted()
     deployment.assert_converged()
 
@@ -263,12 +263,16 @@ def test_second_run_after_a_finished_replacement_creates_another_ca(
 def test_outdated_store_is_refused_and_no_member_restarts(make_deployment: DeploymentFactory) -> None:
     """The store is from before a CA replacement. Its leaves would lock each member out at its restart."""
     deployment = make_deployment()
-    older = deployment.held
+    older = deployment.stored_certificates
     deployment.replace_ca()
     deployment.store.save(
-        replace(older, state_when_read=deployment.held.state_when_read, issued=("restored",))
+        replace(
+            older,
+            state_when_read=deployment.stored_certificates.state_when_read,
+            unsaved_changes=("restored",),
+        )
     )
-    store_before = deployment.held.state_when_read
+    store_before = deployment.stored_certificates.state_when_read
     starts = deployment.starts()
 
     with pytest.raises(
@@ -282,7 +286,7 @@ def test_outdated_store_is_refused_and_no_member_restarts(make_deployment: Deplo
     assert "n2 rejects the new peer certificate" in caught.value.hosts["n1"]
     assert "old copy" in (caught.value.hint or "")
 
-    assert (deployment.held.state_when_read, deployment.starts()) == (store_before, starts)
+    assert (deployment.stored_certificates.state_when_read, deployment.starts()) == (store_before, starts)
 
 
 def test_plan_lists_the_certificates_an_external_ca_must_sign(
@@ -319,7 +323,7 @@ def test_plan_lists_the_certificates_an_external_ca_must_sign(
     deployment.world.clock = datetime.now(UTC) + timedelta(seconds=1)
     deployment.replace_ca()
     assert ca_state(deployment) is None
-    assert deployment.held.ca_bundle == chain.pem(chain.load(ca.certificate.read_bytes()))
+    assert deployment.stored_certificates.ca_bundle == chain.pem(chain.load(ca.certificate.read_bytes()))
     deployment.assert_never_disrupted()
     deployment.assert_converged()
 
@@ -333,7 +337,7 @@ def test_replacement_is_refused_if_peers_could_not_reconnect(
 
     monkeypatch.setattr("etcdctl_remote.engine.rollout.trials.peer_links.broken_connections", cut_off)
     deployment = make_deployment()
-    before = deployment.held
+    before = deployment.stored_certificates
     with pytest.raises(Refused):
         deployment.replace_ca()
-    assert (deployment.held, deployment.world.done) == (before, [])
+    assert (deployment.stored_certificates, deployment.world.done) == (before, [])

@@ -26,12 +26,12 @@ def test_killed_at_every_step_the_next_run_finishes(
     for steps_done in range(0, total, stride):
         deployment = make_deployment(pki=pki)
         starts_before = deployment.starts()
-        old = deployment.held
+        old = deployment.stored_certificates
         deployment.world.steps_until_kill = steps_done
         with pytest.raises(Crash):
             deployment.replace_ca(which=ca_request.which)
 
-        begun = deployment.held
+        begun = deployment.stored_certificates
         deployment.world.steps_until_kill = None
         new = begun.authorities
         if begun.rotation and begun.rotation.state is State.TRUST_BOTH:
@@ -40,8 +40,8 @@ def test_killed_at_every_step_the_next_run_finishes(
         deployment.world.write("between")
         deployment.replace_ca(which=ca_request.which)
 
-        assert deployment.held.rotation is None, steps_done
-        assert deployment.held.authorities == new, (
+        assert deployment.stored_certificates.rotation is None, steps_done
+        assert deployment.stored_certificates.authorities == new, (
             f"another replacement was begun after a kill at {steps_done}"
         )
         assert new != old.authorities
@@ -78,11 +78,11 @@ def test_deploy_after_a_kill_completes_the_current_state_only(
         deployment.replace_ca()
     except Crash:
         stopped = ca_state(deployment)
-        generation = deployment.held
+        generation = deployment.stored_certificates
         deployment.world.steps_until_kill = None
         deployment.deploy()
         assert ca_state(deployment) is stopped
-        assert deployment.held.ca_bundle == generation.ca_bundle
+        assert deployment.stored_certificates.ca_bundle == generation.ca_bundle
         deployment.assert_converged()
     else:
         pytest.fail("nothing was killed")

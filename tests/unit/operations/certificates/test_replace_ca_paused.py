@@ -47,19 +47,19 @@ def test_a_pause_is_kept_and_a_later_run_finishes(
 def test_pause_at_a_point_already_passed_is_a_usage_error(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
     deployment.replace_ca(pause="before-drop")
-    store_before = deployment.held.state_when_read  # changes whenever the store is written
+    store_before = deployment.stored_certificates.state_when_read  # changes whenever the store is written
     with pytest.raises(
         UsageError, match="the replacement is already past that point, in state 2 of 3, use new certificates"
     ):
         deployment.replace_ca(pause="before-leaves")
-    assert deployment.held.state_when_read == store_before
+    assert deployment.stored_certificates.state_when_read == store_before
 
 
 def test_old_client_certificate_is_accepted_until_the_old_ca_is_dropped(
     make_deployment: DeploymentFactory,
 ) -> None:
     deployment = make_deployment()
-    old = deployment.held.client("n1").certificate_pem.decode()
+    old = deployment.stored_certificates.client("n1").certificate_pem.decode()
     for pause, accepted in (("before-leaves", True), ("before-drop", True), ("", False)):
         deployment.replace_ca(pause=pause)
         assert {deployment.world.dial(f"10.0.0.{n}", 2379, old).accepted for n in (1, 2, 3)} == {accepted}
@@ -76,10 +76,10 @@ def test_names_added_during_a_pause_are_issued_and_kept(
     stopped = ca_state(deployment)
     deployment.rotate()
     assert ca_state(deployment) is stopped
-    assert "x.example" in deployment.held.leaf("n2", Kind.SERVER).names
+    assert "x.example" in deployment.stored_certificates.leaf("n2", Kind.SERVER).names
     deployment.assert_converged()
     deployment.replace_ca()
-    assert "x.example" in deployment.held.leaf("n2", Kind.SERVER).names
+    assert "x.example" in deployment.stored_certificates.leaf("n2", Kind.SERVER).names
     deployment.assert_never_disrupted()
     deployment.assert_converged()
 
@@ -116,7 +116,7 @@ def test_leaves_that_a_running_member_would_reject_are_not_installed(
     old = deployment.world.machines["n3"].trusts
     deployment.replace_ca(pause="before-leaves")
     deployment.world.machines["n3"].trusts = old
-    store_before = deployment.held.state_when_read
+    store_before = deployment.stored_certificates.state_when_read
     step_count = len(deployment.world.done)
 
     with pytest.raises(Refused, match="new certificates would not work; nothing was installed") as caught:
@@ -124,7 +124,10 @@ def test_leaves_that_a_running_member_would_reject_are_not_installed(
     assert "n3 rejects the new peer certificate: tls alert" in caught.value.hosts["n1"]
     assert "n3 rejects the new peer certificate: tls alert" in caught.value.hosts["n2"]
     assert "its own client port rejects the new client certificate" in caught.value.hosts["n3"]
-    assert (deployment.held.state_when_read, len(deployment.world.done)) == (store_before, step_count)
+    assert (deployment.stored_certificates.state_when_read, len(deployment.world.done)) == (
+        store_before,
+        step_count,
+    )
 
     # After a restart, n3 trusts both.
     deployment.world.stop("n3")
@@ -136,9 +139,9 @@ def test_leaves_that_a_running_member_would_reject_are_not_installed(
 def test_replacing_the_other_ca_during_a_replacement_is_refused(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
     deployment.replace_ca(which=frozenset(("client",)), pause="before-leaves")
-    store_before = deployment.held.state_when_read
+    store_before = deployment.stored_certificates.state_when_read
     with pytest.raises(Refused, match="--ca-only peer"):
         deployment.replace_ca(which=frozenset(("peer",)))
-    assert deployment.held.state_when_read == store_before
+    assert deployment.stored_certificates.state_when_read == store_before
     deployment.replace_ca()
     deployment.assert_converged()

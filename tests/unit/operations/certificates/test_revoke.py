@@ -59,7 +59,9 @@ def revoke_and_save(desired: DesiredState, options: RevokeOptions) -> tuple[Desi
     """Return the desired state after the revocation, and a function that plans its rollout."""
     before = stored_generation(desired)
     targets = revocation_targets(desired, options)
-    later = replace(before, revocations=build_revocations(before, targets, options, NOW), issued=("revoked",))
+    later = replace(
+        before, revocations=build_revocations(before, targets, options, NOW), unsaved_changes=("revoked",)
+    )
     Store.beside(desired.cluster).save(later)
     return replace(desired, generation=stored_generation(desired)), revocation_planner(before, targets)
 
@@ -82,7 +84,7 @@ def test_the_first_revocation_restarts_one_by_one_and_the_next_none(tmp_path: Pa
     assert "app (serial" in plan.title
     world.reset_run()
     run(plan, world)
-    assert world.lowest_alive == 2  # the fewest members that served at any time
+    assert world.fewest_serving == 2  # the fewest members that served at any time
     assert not make_plan(first, world.observe())
     assert not converge.plan(first, world.observe())
 

@@ -52,7 +52,7 @@ def test_unknown_serial_is_refused_while_nodes_differ_from_the_store(tmp_path: P
 
 def install_revocations(deployment: Deployment, *serials: str, port: crl.Port = "client") -> None:
     """Revoke these bare serials for one port, and install the list on all nodes."""
-    generation = deployment.held
+    generation = deployment.stored_certificates
     now = datetime.now(UTC)
     new = [Revoked(serial, name="", when=now, until=None, ports=(port,)) for serial in serials]
     signers: dict[crl.Port, Authority] = {
@@ -60,7 +60,7 @@ def install_revocations(deployment: Deployment, *serials: str, port: crl.Port = 
         "peer": generation.authorities.peer,
     }
     lists = crl.revoke(generation.revocations, new, signers, now)
-    deployment.store.save(replace(generation, revocations=lists, issued=("revoked",)))
+    deployment.store.save(replace(generation, revocations=lists, unsaved_changes=("revoked",)))
     deployment.deploy()
 
 
@@ -72,7 +72,7 @@ def make_store_outdated(deployment: Deployment) -> Path:
     shutil.copytree(root, old_store, symlinks=True)
     install_revocations(deployment, "def")
     newer = root.with_name("newer.crl")
-    newer.write_bytes(deployment.held.revocations.files["ca.crl"])
+    newer.write_bytes(deployment.stored_certificates.revocations.files["ca.crl"])
     shutil.rmtree(root)
     old_store.rename(root)
     return newer
@@ -124,10 +124,10 @@ def test_imported_list_is_saved_even_if_the_nodes_already_have_it(
     options = RevokeOptions(serial=serial, crl=str(newer))
     consent = unattended_consent(deployment.shown, dry_run=True)
     assert KNOWN_THERE in revoke(deployment.session(), consent, options).notes
-    assert deployment.held.revocations.serials == {"abc"}, "a dry run takes nothing in"
+    assert deployment.stored_certificates.revocations.serials == {"abc"}, "a dry run takes nothing in"
 
     assert not revoke(deployment.session(), unattended_consent(deployment.shown), options)
-    assert deployment.held.revocations.serials == {"abc", "def"}
+    assert deployment.stored_certificates.revocations.serials == {"abc", "def"}
     assert not plan_deploy(deployment)
     assert not revoke(deployment.session(), unattended_consent(deployment.shown), RevokeOptions(serial="def"))
     assert ports == {2379}, "it is not revoked for the peer port"
@@ -154,7 +154,7 @@ def test_revocation_that_nodes_already_enforce_is_saved_in_the_store(
     plan = revoke(deployment.session(), unattended_consent(deployment.shown), RevokeOptions("app"))
 
     assert set(plan.hosts) == {"n1", "n2", "n3"}
-    assert deployment.held.revocations.serials == {"abc", serial}
+    assert deployment.stored_certificates.revocations.serials == {"abc", serial}
     assert not plan_deploy(deployment)
 
 
@@ -179,7 +179,7 @@ def test_store_missing_both_revocation_lists_must_import_both(
     install_revocations(deployment, "77", port="peer")
     lists = {name: tmp_path / name for name in crl.FILES.values()}
     for name, path in lists.items():
-        path.write_bytes(deployment.held.revocations.files[name])
+        path.write_bytes(deployment.stored_certificates.revocations.files[name])
     shutil.rmtree(deployment.store.root)
     old_store.rename(deployment.store.root)
 
@@ -196,7 +196,7 @@ def test_store_missing_both_revocation_lists_must_import_both(
 
     both = RevokeOptions(serial="77", crl=",".join(map(str, lists.values())))
     assert not revoke(deployment.session(), unattended_consent(deployment.shown), both)
-    assert {(entry.serial, entry.ports) for entry in deployment.held.revocations.entries} == {
+    assert {(entry.serial, entry.ports) for entry in deployment.stored_certificates.revocations.entries} == {
         ("abc", ("client",)),
         ("def", ("client",)),
         ("77", ("peer",)),
@@ -225,7 +225,7 @@ def test_revoking_an_unknown_serial_requires_the_cluster_name(
                 RevokeOptions(serial=UNKNOWN_SERIAL),
             )
     assert deployment.world.done == []
-    assert deployment.held.revocations.serials == frozenset()
+    assert deployment.stored_certificates.revocations.serials == frozenset()
     assert UNKNOWN in deployment.shown[-1].notes
 
     assert revoke(
@@ -233,7 +233,7 @@ def test_revoking_an_unknown_serial_requires_the_cluster_name(
         unattended_consent(deployment.shown, confirm="demo"),
         RevokeOptions(serial=UNKNOWN_SERIAL),
     )
-    assert deployment.held.revocations.serials == {UNKNOWN_SERIAL.lower()}
+    assert deployment.stored_certificates.revocations.serials == {UNKNOWN_SERIAL.lower()}
     assert not revoke(
         deployment.session(), unattended_consent(deployment.shown), RevokeOptions(serial=UNKNOWN_SERIAL)
     )
@@ -259,7 +259,7 @@ def test_expired_certificates_may_be_dropped_from_the_revocation_list() -> None:
         now + timedelta(days=2),
     )
     assert crl.parse_serials(later.files["ca.crl"]) == {"def"}
-    # `forgotten` gives the serials in a node's list that the store has never revoked for that port.
-    assert later.forgotten("client", crl.parse_serials(older.files["ca.crl"])) == frozenset()
-    assert later.forgotten("peer", crl.parse_serials(older.files["ca.crl"])) == {"abc"}
-    assert older.forgotten("client", crl.parse_serials(later.files["ca.crl"])) == {"def"}
+    # `would_unrevoke` gives the serials in a node's list that the store has never revoked for that port.
+    assert later.would_unrevoke("client", crl.parse_serials(older.files["ca.crl"])) == frozenset()
+    assert later.would_unrevoke("peer", crl.parse_serials(older.files["ca.crl"])) == {"abc"}
+    assert older.would_unrevoke("client", crl.parse_serials(later.files["ca.crl"])) == {"def"}

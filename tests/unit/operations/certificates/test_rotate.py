@@ -47,10 +47,10 @@ def test_every_leaf_is_renewed_without_a_restart(make_deployment: DeploymentFact
 
 def test_nothing_is_planned_if_no_leaf_is_due(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
-    store_before = deployment.held.state_when_read  # changes whenever the store is written
+    store_before = deployment.stored_certificates.state_when_read  # changes whenever the store is written
     assert not deployment.rotate()
     assert deployment.shown == []
-    assert deployment.held.state_when_read == store_before
+    assert deployment.stored_certificates.state_when_read == store_before
 
 
 def test_leaves_are_due_in_the_last_third_of_their_validity(make_deployment: DeploymentFactory) -> None:
@@ -74,9 +74,9 @@ def test_only_the_selected_kinds_and_nodes_are_renewed(
     make_deployment: DeploymentFactory, due: Due, renewed: set[tuple[str, str]]
 ) -> None:
     deployment = make_deployment()
-    before = dict(deployment.held.leaves)
+    before = dict(deployment.stored_certificates.leaves)
     plan = deployment.rotate(due)
-    after = deployment.held.leaves
+    after = deployment.stored_certificates.leaves
     changed = {(node, kind.value) for (node, kind), leaf in after.items() if leaf != before[node, kind]}
     assert changed == renewed
     assert set(step_hosts(plan)) == {node for node, _ in renewed}
@@ -85,19 +85,19 @@ def test_only_the_selected_kinds_and_nodes_are_renewed(
 
 def test_an_unknown_node_is_a_usage_error(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
-    store_before = deployment.held.state_when_read
+    store_before = deployment.stored_certificates.state_when_read
     with pytest.raises(UsageError, match="--node n7, n9") as caught:
         deployment.rotate(Due(within=None, only=("n9", "n1", "n7"), force=True))
     assert caught.value.hint == "choose from: n1, n2, n3; repeat --node NAME for several nodes"
-    assert deployment.held.state_when_read == store_before
+    assert deployment.stored_certificates.state_when_read == store_before
 
 
 def test_a_dry_run_changes_nothing(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
-    store_before = deployment.held.state_when_read
+    store_before = deployment.stored_certificates.state_when_read
     served = deployment.served_certificates()
     assert deployment.rotate(FORCED, dry_run=True).changes == 3
-    assert deployment.held.state_when_read == store_before
+    assert deployment.stored_certificates.state_when_read == store_before
     assert deployment.served_certificates() == served
     assert deployment.shown == []
 
@@ -111,7 +111,7 @@ def test_killed_after_any_step_the_next_run_finishes(make_deployment: Deployment
         deployment.world.steps_until_kill = steps_done
         with pytest.raises(Crash):
             deployment.rotate(FORCED)
-        issued = deployment.held.leaves
+        issued = deployment.stored_certificates.leaves
         deployment.world.steps_until_kill = None
         deployment.world.write("between")
 
@@ -121,7 +121,7 @@ def test_killed_after_any_step_the_next_run_finishes(make_deployment: Deployment
         assert any(
             "differ from the certificate store: an earlier run was interrupted" in note for note in plan.notes
         )
-        assert deployment.held.leaves == issued
+        assert deployment.stored_certificates.leaves == issued
         assert deployment.starts() == starts_before
         deployment.assert_never_disrupted()
         deployment.assert_converged()
@@ -142,7 +142,7 @@ def test_names_that_changed_in_the_inventory_reissue_the_leaves_concerned(
             assert set(step_hosts(plan)) == {"n2"}
             assert "server certificate for n2 (names changed: +x.example)" in plan.notes
         assert deployment.starts() == starts_before
-        assert "x.example" in deployment.held.leaf("n2", Kind.SERVER).names
+        assert "x.example" in deployment.stored_certificates.leaf("n2", Kind.SERVER).names
         deployment.assert_never_disrupted()
 
 
@@ -158,7 +158,7 @@ def test_damaged_certificate_file_on_a_host_is_rewritten(
     make_deployment: DeploymentFactory, change: dict[str, object] | None, note: str
 ) -> None:
     deployment = make_deployment()
-    before = deployment.held.leaves
+    before = deployment.stored_certificates.leaves
     if change:
         change_pki_file(deployment.world, "n2", "server.crt", **change)
     else:
@@ -166,7 +166,7 @@ def test_damaged_certificate_file_on_a_host_is_rewritten(
     plan = deployment.rotate()
     assert step_hosts(plan) == ["n2"]
     assert note in plan.notes
-    assert deployment.held.leaves == before
+    assert deployment.stored_certificates.leaves == before
     deployment.assert_converged()
 
 
@@ -190,7 +190,7 @@ def test_host_certificates_that_differ_from_the_store_are_replaced(
     make_deployment: DeploymentFactory,
 ) -> None:
     deployment = make_deployment()
-    former = deployment.held.node_files("n2")
+    former = deployment.stored_certificates.node_files("n2")
     deployment.rotate(FORCED)
 
     # Point n2 back at its former certificates.
@@ -242,25 +242,25 @@ def test_an_unreachable_host_is_left_out(make_deployment: DeploymentFactory) -> 
 
 def test_rotate_exits_3_if_no_host_is_reachable(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
-    store_before = deployment.held.state_when_read
+    store_before = deployment.stored_certificates.state_when_read
     for name in deployment.world.machines:
         deployment.lose(name)
     with pytest.raises(Exception, match="reach") as caught:
         deployment.rotate(FORCED)
     assert getattr(caught.value, "exit_code", None) == exit_codes.UNREACHABLE
-    assert deployment.held.state_when_read == store_before
+    assert deployment.stored_certificates.state_when_read == store_before
 
 
 def test_rotate_is_refused_if_a_host_is_not_a_member(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
     deployment.world.machines["n2"] = Machine("n2", deployment.world.machines["n2"].peer)
-    store_before = deployment.held.state_when_read
+    store_before = deployment.stored_certificates.state_when_read
     with pytest.raises(Refused, match="not every host is a member of demo; nothing was changed") as caught:
         deployment.rotate(FORCED)
     assert caught.value.hosts == {
         "n2": "etcdctl-remote has not installed etcd on this host: run `deploy` first"
     }
-    assert deployment.held.state_when_read == store_before
+    assert deployment.stored_certificates.state_when_read == store_before
 
 
 def test_rotate_is_refused_without_a_local_certificate_store(make_deployment: DeploymentFactory) -> None:
@@ -303,7 +303,7 @@ def test_members_that_trust_other_cas_than_the_store_are_left_alone(
     deployment = make_deployment()
 
     # The store is in state 2 of a CA replacement, of which no member knows.
-    both = rotation.trust_both(deployment.held, deployment.cluster, days_ago(0))
+    both = rotation.trust_both(deployment.stored_certificates, deployment.cluster, days_ago(0))
     deployment.store.save(renew_leaves(rotation.next_ca_state(both), deployment.cluster, days_ago(0)))
 
     with pytest.raises(Refused, match="n1, n2, n3: not yet restarted with the current CAs"):
@@ -362,7 +362,7 @@ def test_auth_that_is_not_deployed_yet_is_left_to_deploy(make_deployment: Deploy
     deployment.cluster = replace(deployment.cluster, auth=True)
     assert not deployment.rotate()
     assert deployment.rotate(FORCED)
-    assert deployment.held.shared == {}
+    assert deployment.stored_certificates.auth_secrets == {}
 
 
 @pytest.mark.parametrize("deployed", [True, False])

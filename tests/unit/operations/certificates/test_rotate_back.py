@@ -50,12 +50,12 @@ def test_rollback_to_expired_leaves_is_refused(make_deployment: DeploymentFactor
     deployment = with_expired_leaves(make_deployment)
     deployment.world.clock = days_ago(0)
     deployment.rotate()
-    store_before = deployment.held.state_when_read  # changes whenever the store is written
+    store_before = deployment.stored_certificates.state_when_read  # changes whenever the store is written
     with pytest.raises(Refused, match="new certificates would not work; nothing was installed") as caught:
         deployment.rotate(back=True)
     assert set(caught.value.hosts) == {"n1", "n2", "n3"}
     assert "server: not valid after" in caught.value.hosts["n1"]
-    assert deployment.held.state_when_read == store_before
+    assert deployment.stored_certificates.state_when_read == store_before
     deployment.assert_converged()
 
 
@@ -109,17 +109,21 @@ def test_interrupted_renewal_of_expired_leaves_is_finished_by_a_rerun(
 def test_store_older_than_a_revocation_is_refused(make_deployment: DeploymentFactory) -> None:
     """Members refuse every connection if the revocation list that they were started with is missing."""
     deployment = make_deployment()
-    older = deployment.held
+    older = deployment.stored_certificates
     entry = Revoked("abc", name="app", when=days_ago(1), until=None, ports=("client",))
     lists = revoke(older.revocations, [entry], {"client": older.authorities.client}, days_ago(0))
-    deployment.store.save(replace(older, revocations=lists, issued=("revoked",)))
+    deployment.store.save(replace(older, revocations=lists, unsaved_changes=("revoked",)))
     deployment.deploy()
 
     # Put the store from before the revocation back.
     deployment.store.save(
-        replace(older, state_when_read=deployment.held.state_when_read, issued=("restored",))
+        replace(
+            older,
+            state_when_read=deployment.stored_certificates.state_when_read,
+            unsaved_changes=("restored",),
+        )
     )
-    store_before = deployment.held.state_when_read
+    store_before = deployment.stored_certificates.state_when_read
     served = deployment.served_certificates()
 
     with pytest.raises(Refused, match="they would reject every connection") as caught:
@@ -127,4 +131,7 @@ def test_store_older_than_a_revocation_is_refused(make_deployment: DeploymentFac
     assert caught.value.hosts == dict.fromkeys(("n1", "n2", "n3"), "runs with ca.crl")
     with pytest.raises(Refused, match="they would reject every connection"):
         deployment.replace_ca()
-    assert (deployment.held.state_when_read, deployment.served_certificates()) == (store_before, served)
+    assert (deployment.stored_certificates.state_when_read, deployment.served_certificates()) == (
+        store_before,
+        served,
+    )

@@ -433,7 +433,7 @@ def test_holders_are_the_newest_valid_certificates_of_each_application(plain: Cl
     issue(spec, IssueOptions("short", days=1), now)
     revoked = issue_certificate(spec).certificate
     lists = revoke_app(spec, keys=None)
-    Store.beside(spec).save(replace(load_generation(spec), revocations=lists, issued=("revoked",)))
+    Store.beside(spec).save(replace(load_generation(spec), revocations=lists, unsaved_changes=("revoked",)))
     assert revoked.leaf.serial in lists.serials
 
     in_two_days = holders(store_root(spec), load_generation(spec), now + timedelta(days=2))

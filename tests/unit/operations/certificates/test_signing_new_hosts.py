@@ -9,7 +9,7 @@ import pyrage
 import pytest
 
 from etcdctl_remote.engine.rollout.desired_state import DesiredState
-from etcdctl_remote.engine.rollout.plan_notes import SEALED
+from etcdctl_remote.engine.rollout.plan_notes import ENCRYPTED_KEY_NOTE
 from etcdctl_remote.operations.patroni import old_keys
 from etcdctl_remote.operations.recovery import from_survivor, recover, restore, undo
 from tests.simulation.cluster import run
@@ -66,5 +66,5 @@ def test_sealed_key_signs_due_leaves_for_rebuilt_hosts(
 
     deployment.cluster = parse_inventory(tmp_path, pki=f"{sealing}, names: [db.example.org]")
     task(deployment, tmp_path)
-    assert SEALED in deployment.shown[0].notes
+    assert ENCRYPTED_KEY_NOTE in deployment.shown[0].notes
     deployment.assert_converged()

@@ -114,15 +114,15 @@ def test_store_records_a_cluster_only_once_it_serves(tmp_path: Path) -> None:
     generation = load_generation(spec)
 
     # Neither blank hosts nor stopped members count.
-    session.certs.remember(generation, blank_world(desired).observe())
+    session.certs.record_formed(generation, blank_world(desired).observe())
     world = deployed_world(desired)
     serving = world.observe()
     for name in world.machines:
         world.stop(name)
-    session.certs.remember(generation, world.observe())
+    session.certs.record_formed(generation, world.observe())
     assert load_generation(spec).formed is None  # `formed` records that the cluster has run
 
-    session.certs.remember(generation, serving)
+    session.certs.record_formed(generation, serving)
     formed = load_generation(spec).formed
     assert formed is not None
     assert [formed.cluster_id] == list(serving.cluster_ids)

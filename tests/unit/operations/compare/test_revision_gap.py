@@ -18,7 +18,7 @@ from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.plan.steps.membership import PromoteMember
 from etcdctl_remote.remote.fleet import Fleet
 from tests.simulation.damaged_cluster import Base, Fate
-from tests.simulation.disasters import new_rescuer
+from tests.simulation.disasters import new_disaster_operator
 from tests.simulation.fake_hosts import CannedHost, command_result
 
 STATUS = Endpoint(
@@ -84,7 +84,7 @@ def test_a_failed_read_proves_nothing(answer):
 @pytest.fixture
 def with_empty_n3(tmp_path, monkeypatch):
     """Return an operator of a simulated cluster that was restored by hand, but on n3 without the snapshot."""
-    operator = new_rescuer("ours", tmp_path, monkeypatch)
+    operator = new_disaster_operator("ours", tmp_path, monkeypatch)
     operator.apply_fates(*[Fate.RESTORED_BY_HAND] * 3)
     operator.world.bases["n3"] = Base()  # n3 has none of the restored keys
     operator.world.machines["n3"].log = []

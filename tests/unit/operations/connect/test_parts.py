@@ -60,7 +60,7 @@ class Run:
 
     def perform(self, operation=own_task, *, dry_run=False):
         session = fake_session(spec=replace(cluster_spec(), auth=True))
-        session.contact.listening["n1"] = HostState("n1", scheduled=True)
+        session.contact.last_seen["n1"] = HostState("n1", has_backup_timer=True)
         guards = Guards(record_change=lambda: self.events.append("record"))
         consent = unattended_consent(self.shown, dry_run=dry_run)
         return run_with_parts(replace(session, guards=guards), consent, TaskPolicy("deploy"), operation)

@@ -142,7 +142,7 @@ def test_destroy_killed_after_any_step_is_finished_by_a_rerun(
     for kill_step in range(total):
         world = deployed_world(desired)
         world.steps_until_kill = kill_step
-        world.torn = paths_removed  # a killed `Remove` step still deletes this many paths
+        world.paths_removed_at_kill = paths_removed  # a killed `Remove` step still deletes this many paths
         with pytest.raises(Crash):
             run(plan_destroy(desired, world, delete_data=delete_data), world)
         world.steps_until_kill = None

@@ -8,7 +8,7 @@ from etcdctl_remote.errors import Refused
 from etcdctl_remote.operations.deploy import deploy
 from tests.simulation.consent import unattended_consent
 from tests.simulation.damaged_cluster import STALE_WRITES, WRITES, Fate
-from tests.simulation.disasters import new_rescuer
+from tests.simulation.disasters import new_disaster_operator
 from tests.simulation.machine import MARKER
 
 REFUSAL = r"n3 has none of the cluster's data.*\n.*`replace-node --name n3`"
@@ -16,7 +16,7 @@ REFUSAL = r"n3 has none of the cluster's data.*\n.*`replace-node --name n3`"
 
 def two_restored(installation, folder, monkeypatch):
     """Return the operator of a cluster in which n1 and n2 were restored by hand, and n3 has no data."""
-    operator = new_rescuer(installation, folder, monkeypatch)
+    operator = new_disaster_operator(installation, folder, monkeypatch)
     operator.apply_fates(Fate.RESTORED_BY_HAND, Fate.RESTORED_BY_HAND, Fate.EMPTIED)
     return operator
 
@@ -24,7 +24,7 @@ def two_restored(installation, folder, monkeypatch):
 def leave_failed_first_start(world):
     """Give n3 an empty log that has never had a leader."""
     world.machines["n3"].log = []
-    world.unled.add("n3")
+    world.without_leader_yet.add("n3")
 
 
 @pytest.mark.parametrize(("task", "has_log"), [("start", False), ("start", True), ("restart", True)])
@@ -52,5 +52,5 @@ def test_the_restored_members_start_without_it(tmp_path, monkeypatch):
     operator.world.stop_all()
     leave_failed_first_start(operator.world)
     assert operator.start().left_out == ("n3",)
-    operator.obey(operator.advised_command())
+    operator.run_advised(operator.advised_command())
     assert operator.world.holds() == [list(WRITES[:STALE_WRITES])] * 3  # the keys in each host's data

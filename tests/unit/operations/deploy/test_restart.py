@@ -39,7 +39,7 @@ def test_every_member_restarts_once_and_the_leader_last(tmp_path: Path, size: in
     run(plan, world)
     assert restart_order(plan)[-1] == leader
     assert starts_since(world, before) == dict.fromkeys(before, 1)
-    assert world.lowest_alive == (size - 1 if size > 2 else 0)  # the fewest members that served at any time
+    assert world.fewest_serving == (size - 1 if size > 2 else 0)  # the fewest members that served at any time
     assert world.machines["n1"].log == world.acknowledged
 
 
@@ -145,7 +145,7 @@ def test_a_rerun_after_a_kill_at_any_step_restarts_every_member_again(tmp_path: 
         before = start_counts(world)
         run(plan_restart(desired, world.observe(), nodes=()), world)
         assert starts_since(world, before) == dict.fromkeys(before, 1), kill_step
-        assert world.lowest_alive == 2  # never more than one member was down
+        assert world.fewest_serving == 2  # never more than one member was down
 
 
 def test_a_member_that_does_not_serve_restarts_first(tmp_path: Path) -> None:
@@ -232,7 +232,7 @@ def test_a_quorum_that_has_come_back_is_not_interrupted(tmp_path, active):
     world.reset_run()
     with pytest.raises(Refused, match="have elected a leader"):
         run(plan, world)
-    assert world.lowest_alive == 3  # no member has stopped
+    assert world.fewest_serving == 3  # no member has stopped
 
 
 @pytest.mark.parametrize("crashing", [("n2",), ("n2", "n3"), ("n1", "n2", "n3")])

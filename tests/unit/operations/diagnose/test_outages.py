@@ -28,7 +28,7 @@ def findings(*causes, **changed_hosts):
 def test_outage_comes_first_and_a_symptom_after_what_may_explain_it():
     ongoing = FoundCause(CauseKind("slow-disk", title=""), "n3", Sign(numbers="", help=""))
     # A cause whose sign has a time has ended.
-    ended = FoundCause(CauseKind("paused", title=""), "n1", Sign(numbers="", help="", at=5.0))
+    ended = FoundCause(CauseKind("paused", title=""), "n1", Sign(numbers="", help="", ended_at=5.0))
     assert findings(ongoing, ended, n2=stopped_host("n2"), n3=HANGING_HOST) == [
         ("stopped", "n2"),
         ("slow-disk", "n3"),

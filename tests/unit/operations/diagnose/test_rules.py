@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from etcdctl_remote.observed.data.wal_size import FILE, WalSize
+from etcdctl_remote.observed.data.wal_size import FILE_BYTES, WalSize
 from etcdctl_remote.observed.member.log_events import EventKind, Log, LogEvent
 from etcdctl_remote.operations.diagnose.evidence import Evidence, MemberEvidence, Samples
 from etcdctl_remote.operations.diagnose.rules import causes
@@ -148,8 +148,8 @@ def test_the_timeline_has_each_election_once_and_groups_slow_requests_into_perio
     ids=["just filled", "never deleted", "old cluster", "new cluster", "large database", "database not seen"],
 )
 def test_only_an_unusual_log_is_a_finding(wal_files, age, database_bytes, is_large):
-    # `FILE` is the size of one WAL file; etcd keeps five of them, and prepares a sixth.
-    member = {"wal": WalSize(wal_files * FILE, age), "metrics": samples(database=database_bytes)}
+    # `FILE_BYTES` is the size of one WAL file; etcd keeps five of them, and prepares a sixth.
+    member = {"wal": WalSize(wal_files * FILE_BYTES, age), "metrics": samples(database=database_bytes)}
     assert cause_codes(n1=member) == ([("large-log", "n1")] if is_large else [])
 
 

@@ -184,7 +184,7 @@ def test_a_learner_without_identity_gets_it_only_from_its_own_log(tmp_path: Path
     id_in_log = learner.member_id if own_log else 7  # 7: another member's log
     other_paths = {name: found for name, found in learner.paths.items() if name != path}
     without_identity = replace(
-        learner, marker=marker, written_by=(learner.cluster_id, id_in_log), paths=other_paths
+        learner, marker=marker, ids_in_log=(learner.cluster_id, id_in_log), paths=other_paths
     )
     state = replace(state, hosts={**state.hosts, "n4": without_identity})
 
@@ -206,7 +206,7 @@ def test_learner_catch_up_progress_is_reported(tmp_path: Path) -> None:
         assert n1_endpoint
         hosts = {
             **state.hosts,
-            "n4": replace(state.hosts["n4"], endpoint=None, received=received_bytes),
+            "n4": replace(state.hosts["n4"], endpoint=None, db_file_bytes=received_bytes),
             "n1": replace(state.hosts["n1"], endpoint=replace(n1_endpoint, db_size=400 << 20)),
         }
         return catch_up(replace(state, hosts=hosts, taken_at=at))
@@ -288,7 +288,7 @@ def test_add_is_refused_while_a_member_has_no_valid_peer_url(tmp_path: Path) -> 
     """A joining member gets all peer URLs, and etcd compares them. So the invalid member must be removed first."""
     desired, world = growing_cluster(tmp_path, start=3, end=4)
     state = world.observe()
-    invalid = replace(state.members[0], id=0xBAD, name="bad", peer_urls=(), odd=True)
+    invalid = replace(state.members[0], id=0xBAD, name="bad", peer_urls=(), has_invalid_peer_url=True)
     hosts = {
         name: replace(host, members=(*host.members, invalid)) if host.members else host
         for name, host in state.hosts.items()

@@ -41,7 +41,7 @@ def before_move(tmp_path: Path, size: int = 3, **addresses: str) -> tuple[Desire
     """Return the desired state with these new addresses, and a cluster that serves on the old ones."""
     desired = desired_cluster(tmp_path, size)
     world = membership_world(desired)
-    world.lowest_alive = None
+    world.fewest_serving = None
     return with_addresses(desired, **addresses), world
 
 
@@ -61,7 +61,7 @@ def copy_store_beside_inventory(folder: Path, desired: DesiredState) -> None:
 def open_session(desired: DesiredState, world: MembershipWorld) -> SimulatedSession:
     fleet = Fleet({name: NamedHost(name) for name in world.machines})  # type: ignore[misc]
     return SimulatedSession(
-        desired.cluster, fleet, None, UserInterface(), access=StoreAccess(proven=True), world=world
+        desired.cluster, fleet, None, UserInterface(), access=StoreAccess(proven_by_host=True), world=world
     )
 
 
@@ -83,7 +83,7 @@ def test_each_moving_member_is_updated_in_the_list_and_then_restarted(
     assert not plan(desired, world.observe())
     urls = {entry.name: entry.peer for entry in world.roster.values()}
     assert urls == {node.name: desired.cluster.peer_url(node) for node in desired.cluster.nodes}
-    assert (world.lowest_alive or 0) >= 2  # the fewest members that served at any time
+    assert (world.fewest_serving or 0) >= 2  # the fewest members that served at any time
 
 
 @pytest.mark.parametrize("moving", [{"n3": "10.1.0.3"}, ALL_MOVED])
@@ -181,7 +181,7 @@ def test_without_a_quorum_deploy_start_and_recover_advise_readdress(tmp_path: Pa
 def test_address_that_the_hosts_certificate_does_not_name_is_refused(tmp_path: Path) -> None:
     desired, world = before_move(tmp_path, n1="10.1.0.1", n2="10.1.0.2")
     cluster = keep_running_address(desired.cluster, world.observe(), "n2", desired.generation)
-    assert cluster.node("n2").bind == "10.0.0.2"
+    assert cluster.node("n2").bind_address == "10.0.0.2"
     world.machines["n2"].flags = tuple(
         flag.replace("10.0.0.2", "10.0.0.3") for flag in world.machines["n2"].flags or ()
     )

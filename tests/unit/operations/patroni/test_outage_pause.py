@@ -27,7 +27,7 @@ def test_a_restart_pauses_only_if_it_costs_the_quorum(installation, size, pauses
 
 def test_a_stop_sets_no_pause(tmp_path, monkeypatch):
     deployment = new_operator("ours", tmp_path, monkeypatch).deployment
-    plan = plan_stop(deployment.cluster, deployment.world.observe(), deployment.held)
+    plan = plan_stop(deployment.cluster, deployment.world.observe(), deployment.stored_certificates)
     assert plan
     assert not has_temporary_outage(plan)
 

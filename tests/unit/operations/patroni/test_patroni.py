@@ -53,6 +53,6 @@ def test_a_pause_is_advised_only_before_etcd_3_4_restarts_under_patroni(client, 
         "n2": SimpleNamespace(endpoint=None),
     }
     cluster = parse_inventory(extra=f"clients: {{pg: {{{client}}}}}\n")
-    session = SimpleNamespace(cluster=cluster, contact=SimpleNamespace(listening=hosts))
+    session = SimpleNamespace(cluster=cluster, contact=SimpleNamespace(last_seen=hosts))
     lines = restart_notes(session, Plan("", (Stage("", (step("n1"),)),)))
     assert "".join(lines).count("`patronictl pause --wait`") == times_advised

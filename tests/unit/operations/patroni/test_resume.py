@@ -25,11 +25,13 @@ def failover_key(members, waited=21, record=NO_PRIMARY, **named):
 
 @pytest.mark.parametrize(("role", "config"), [("primary", {}), ("master", {}), ("standby_leader", STANDBY)])
 def test_the_pause_ends_once_the_primary_leads(role, config):
-    assert scopes({"a": member(role)}, leader="a", config=config)[PREFIX].led
+    assert scopes({"a": member(role)}, leader="a", config=config)[PREFIX].has_one_leader
 
 
 def test_an_old_configuration_does_not_turn_a_primary_into_a_standby():
-    assert not scopes({"a": member("primary"), "b": STREAMING}, leader="a", config=STANDBY)[PREFIX].led
+    assert not scopes({"a": member("primary"), "b": STREAMING}, leader="a", config=STANDBY)[
+        PREFIX
+    ].has_one_leader
 
 
 @pytest.mark.parametrize(
@@ -80,7 +82,9 @@ def test_no_member_is_promoted_if_none_was_known():
 
 
 def test_the_pause_stays_while_there_are_two_primaries():
-    assert not scopes({"a": member("primary", timeline=1), "b": member("primary")}, leader="a")[PREFIX].led
+    assert not scopes({"a": member("primary", timeline=1), "b": member("primary")}, leader="a")[
+        PREFIX
+    ].has_one_leader
 
 
 def test_the_recorded_primary_wins_a_tie_only_on_its_own_timeline():

@@ -42,7 +42,7 @@ LAST = AT + timedelta(hours=3)
 def survivor(node: str, index: int, term: int = 2) -> Survivor:
     """Return the log of a member that ends at this index and term."""
     tail = Tail(term, index, HardState(term, vote=0, commit=1), end=100, crc=0, member=int(node[1:]))
-    return Survivor(node, tail, last="0.wal", written=AT, size=1000)
+    return Survivor(node, tail, last_file_name="0.wal", written=AT, database_bytes=1000)
 
 
 def log_end(world: SnapshotWorld, name: str, place: str) -> tuple[int, int]:
@@ -113,7 +113,7 @@ def plan_undo(desired: DesiredState, world: SnapshotWorld, at: datetime) -> Plan
     before = old_members(state, note, read_moved_aside(cluster, note, world.observe)) if note else None
     if note is None or before is None:
         return undo_renames.plan(ours(desired, world), state, at)
-    again = replace(rebuild_job(desired, state, Path(f"undone {at}.db"), at, note.task), earlier=note)
+    again = replace(rebuild_job(desired, state, Path(f"undone {at}.db"), at, note.task), interrupted_run=note)
     return plan(again, before, furthest(survivor_logs(world, before)))
 
 

@@ -14,7 +14,7 @@ from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.values.codes import code_of
 from tests.simulation.consent import unattended_consent
 from tests.simulation.damaged_cluster import STALE_WRITES, WRITES, Fate
-from tests.simulation.disasters import WITHOUT_QUORUM, new_rescuer
+from tests.simulation.disasters import WITHOUT_QUORUM, new_disaster_operator
 from tests.simulation.rebuilds import WORLDS
 
 CURRENT = Fate.CURRENT
@@ -141,7 +141,7 @@ KEY_NUMBERS = itertools.count()
 
 
 def cause_disaster(disaster, folder, monkeypatch):
-    operator = new_rescuer(disaster.installation, folder, monkeypatch)
+    operator = new_disaster_operator(disaster.installation, folder, monkeypatch)
     if disaster.backup_writes:
         operator.back_up(disaster.backup_writes, agreement=WITHOUT_QUORUM if disaster.unconfirmed else None)
     if disaster.timer_writes:
@@ -170,7 +170,7 @@ def run_advised(operator, command, disaster):
     applies_old_log_again = restored == 1
     differed_before_their_stop = restored and (disaster.stopped or disaster.outage)
     try:
-        return operator.obey(command)
+        return operator.run_advised(command)
     except Failed as failure:
         may_differ = command == "start" and (applies_old_log_again or differed_before_their_stop)
         if not (may_differ and failure.code == "data-differs"):
@@ -220,10 +220,10 @@ def test_a_known_disaster_takes_no_more_tasks_than_it_needs(disaster, tmp_path, 
 
 
 def test_start_does_not_let_a_stale_majority_overwrite_the_newest_log(tmp_path, monkeypatch):
-    operator = new_rescuer("ours", tmp_path, monkeypatch)
+    operator = new_disaster_operator("ours", tmp_path, monkeypatch)
     operator.apply_fates(STALE, STALE, CURRENT)
     with pytest.raises(Refused, match=r"n3 has writes that a majority lacks.*\n.*`recover`"):
-        operator.obey("start")
+        operator.run_advised("start")
     assert not operator.world.members()
 
 
@@ -239,7 +239,7 @@ def test_start_does_not_let_a_stale_majority_overwrite_the_newest_log(tmp_path, 
     ids=["backup", "damaged member"],
 )
 def test_a_move_to_new_addresses_gives_up_no_better_copy(fates, refusal, tmp_path, monkeypatch):
-    operator = new_rescuer("ours", tmp_path, monkeypatch)
+    operator = new_disaster_operator("ours", tmp_path, monkeypatch)
     operator.back_up(NEWER)
     operator.apply_fates(*fates)
     with pytest.raises(Refused, match=refusal):

@@ -20,7 +20,7 @@ from etcdctl_remote.observed.host.unit_state import UnitConfig
 from etcdctl_remote.observed.member.member_state import Served
 from etcdctl_remote.observed.state import ClusterState, Data, HostState
 from etcdctl_remote.operations.recovery import other_members, recover, resume, undo_renames
-from etcdctl_remote.operations.recovery.revisions import PACE
+from etcdctl_remote.operations.recovery.revisions import REVISIONS_PER_SECOND
 from etcdctl_remote.pki.authority import Credential
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.remote.host import Host
@@ -74,7 +74,7 @@ def test_recover_rebuilds_the_cluster_from_one_surviving_member(tmp_path: Path) 
 
 
 def test_second_recovery_raises_revisions_by_time_not_cumulatively(tmp_path: Path) -> None:
-    """A new cluster starts at `PACE` times the Unix time. Bumps do not add up, so revisions stay exact integers in JSON."""
+    """A new cluster starts at a multiple of the Unix time. Bumps do not add up, so revisions stay exact integers in JSON."""
     desired = desired_cluster(tmp_path)
     world = world_after_loss(desired)
     first_revisions = []
@@ -85,7 +85,9 @@ def test_second_recovery_raises_revisions_by_time_not_cumulatively(tmp_path: Pat
         world.stop_all()
         run(plan_recovery(desired, world, at), world)
         first_revisions.append(world.raised[world.machines["n1"].token] + 1)  # the log has 1 write
-    assert first_revisions == [int(at.timestamp()) * PACE for at in (AT, AT + timedelta(days=1))]
+    assert first_revisions == [
+        int(at.timestamp()) * REVISIONS_PER_SECOND for at in (AT, AT + timedelta(days=1))
+    ]
     assert max(first_revisions) < 1 << 53
 
 
@@ -228,7 +230,7 @@ def test_recover_is_refused_if_the_database_exceeds_the_quota(
     for name in ("n2", "n3"):
         deployment.world.stop(name)
         deployment.world.machines[name].log = None
-    large = replace(survivor("n1", index=9), size=2 << 30)
+    large = replace(survivor("n1", index=9), database_bytes=2 << 30)
     monkeypatch.setattr(recover, "read_logs", lambda session, state: {"n1": large})
     with pytest.raises(
         Refused, match=r"the database of n1 is 2 GiB, .* of 2 GiB would reject all writes"
@@ -291,7 +293,7 @@ def test_data_of_an_interrupted_run_is_kept_once_a_leader_was_elected(
     note = RestoreNote("20261121T050000", ("n1", "n2"), done=False, task="recover")
     monkeypatch.setattr(resume, "interrupted_run", lambda *args: note)
     monkeypatch.setattr(
-        OurInstallation, "moved_aside", lambda *args: {"n1": MovedAside(member=True, cluster_id=1)}
+        OurInstallation, "moved_aside", lambda *args: {"n1": MovedAside(had_data=True, cluster_id=1)}
     )
     session = fake_session(LocalHost("n1"), LocalHost("n2"))
     log = tmp_path / "member/wal/0.wal"

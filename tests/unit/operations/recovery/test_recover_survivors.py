@@ -150,7 +150,7 @@ def test_a_growing_log_of_another_history_never_outranks_the_chosen_one(tmp_path
     choice = Choice(planned_logs, planned_logs["n3"], named=True)
     with pytest.raises(Failed, match="the log of n1 has grown"):
         from_survivor._recheck_choice(deployment.session(), state, choice)
-    choice = replace(choice, apart=["n1"])  # n1 belongs to another history
+    choice = replace(choice, of_other_histories=["n1"])  # n1 belongs to another history
     assert from_survivor._recheck_choice(deployment.session(), state, choice).node == "n3"
     assert loss_note(state, size=3, choice=choice).endswith("loses the writes that only n1 took")
 
@@ -202,7 +202,7 @@ def test_wal_is_read_from_its_directory_and_a_missing_wal_is_reported(
     )
 
     logs = read_logs(session, state)
-    assert {name: (log.tail.index, log.last) for name, log in logs.items()} == {"n1": (2, "1.wal")}
+    assert {name: (log.tail.index, log.last_file_name) for name, log in logs.items()} == {"n1": (2, "1.wal")}
     assert len(messages) == 1
     assert "n2" in messages[0]
     assert f"there is no log in {tmp_path}/none/member/wal" in messages[0]

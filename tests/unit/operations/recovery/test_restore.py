@@ -163,7 +163,7 @@ def test_interrupted_undo_is_reported_with_advice_to_rerun_undo(tmp_path: Path) 
     for world in killed_runs(restored_world(desired), lambda world: plan_undo(desired, world, LATER)):
         state = observe_for_restore(desired, world)
         last_restore = unfinished_note(desired.cluster, state)
-        if last_restore and last_restore.undone and not state.has_quorum:
+        if last_restore and last_restore.undo_cluster_id and not state.has_quorum:
             assert str(last_restore).startswith("the undo of the restore that started on")
             assert "run `restore --undo` to finish it" in advice(last_restore)
             assert "`restore` again" not in advice(last_restore)

@@ -16,7 +16,7 @@ from etcdctl_remote.engine.rollout.restore_state import (
 )
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.recovery import undo_renames
-from etcdctl_remote.operations.recovery.revisions import JUMP, restore_command_with_bump
+from etcdctl_remote.operations.recovery.revisions import MIN_REVISION_GAP, restore_command_with_bump
 from etcdctl_remote.operations.recovery.undo import old_members
 from tests.simulation.builders import desired_cluster
 from tests.simulation.snapshots import restored_revision
@@ -35,14 +35,14 @@ from tests.unit.operations.recovery.restore_plans import (
 
 
 def test_an_undo_raises_revisions(tmp_path: Path) -> None:
-    """Revisions must exceed the restored cluster's by `JUMP`, or API servers keep serving from their caches."""
+    """Revisions must exceed the restored cluster's by `MIN_REVISION_GAP`, or API servers keep serving from their caches."""
     desired = desired_cluster(tmp_path)
     world = restored_world(desired)
     before = world.raised[world.machines["n1"].token]
     notes = plan_undo(desired, world, LATER).notes
     assert any(note.startswith("all data written to demo since the restore that started") for note in notes)
     run_undo(desired, world, LATER)
-    assert world.raised[world.machines["n1"].token] >= before + JUMP
+    assert world.raised[world.machines["n1"].token] >= before + MIN_REVISION_GAP
 
 
 def test_undo_warns_watchers_if_the_release_cannot_raise_revisions(tmp_path: Path) -> None:
@@ -51,7 +51,7 @@ def test_undo_warns_watchers_if_the_release_cannot_raise_revisions(tmp_path: Pat
     state = observe_for_restore(desired, restored_world(desired))
     last_restore = read_note(desired.cluster, state)
     assert last_restore
-    moved_aside = {name: MovedAside(member=True, cluster_id=1) for name in state.hosts}
+    moved_aside = {name: MovedAside(had_data=True, cluster_id=1) for name in state.hosts}
     assert old_members(state, last_restore, moved_aside)
     notes = undo_renames.plan(ours(old, restored_world(desired)), state, LATER).notes
     assert any("cannot raise revisions: restart every client that watches keys" in note for note in notes)
@@ -71,7 +71,7 @@ def test_revisions_only_go_up(tmp_path: Path) -> None:
     first = first_revision(desired, state, revision=1000, at=AT)
     written = first + 2 * 3600 * 1500  # 1500 writes a second, for the two hours until LATER
     assert first_revision(desired, down, revision=1000, at=LATER) > written
-    assert first_revision(desired, down, revision=written, at=LATER) >= written + JUMP
+    assert first_revision(desired, down, revision=written, at=LATER) >= written + MIN_REVISION_GAP
 
     # A member's revision counts if it is ahead of the clock.
     host = state.hosts["n1"]
@@ -79,16 +79,17 @@ def test_revisions_only_go_up(tmp_path: Path) -> None:
     far = replace(host, endpoint=replace(host.endpoint, revision=1 << 51))
     assert (
         first_revision(desired, replace(state, hosts={**state.hosts, "n1": far}), revision=1000, at=AT)
-        == (1 << 51) + JUMP
+        == (1 << 51) + MIN_REVISION_GAP
     )
 
     # A restore only 10 s later still begins a whole jump higher.
-    assert first_revision(desired, state, revision=1000, at=AT + timedelta(seconds=10)) >= first + JUMP, (
-        "the first was undone"
-    )
+    assert (
+        first_revision(desired, state, revision=1000, at=AT + timedelta(seconds=10))
+        >= first + MIN_REVISION_GAP
+    ), "the first was undone"
     assert (
         first_revision(desired, state, revision=None, at=AT + timedelta(seconds=10))
-        >= first_revision(desired, state, revision=None, at=AT) + JUMP
+        >= first_revision(desired, state, revision=None, at=AT) + MIN_REVISION_GAP
     )
 
 

@@ -14,7 +14,7 @@ from hypothesis import strategies as st
 from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.etcd_files.wal import HardState, Tail
-from etcdctl_remote.operations.backups.surviving_logs import RESTORED, Survivor
+from etcdctl_remote.operations.backups.surviving_logs import RESTORED_TERM, Survivor
 from etcdctl_remote.operations.deploy.end_restore import refuse_half_swapped, with_restore_ended
 from etcdctl_remote.operations.deploy.start_stop import plan_start
 from etcdctl_remote.operations.recovery.restore import plan
@@ -52,10 +52,12 @@ class TimedWorld(SnapshotWorld):
         logs = {}
         for name, machine in self.machines.items():
             written = self.led_at.get((name, machine.token))
-            term = RESTORED + bool(written)  # a restored log's term, which the first election raises
+            term = RESTORED_TERM + bool(written)  # a restored log's term, which the first election raises
             if machine.log is not None:
                 tail = Tail(term, index=9, state=HardState(term, vote=0, commit=1), end=100, crc=0, member=7)
-                logs[name] = Survivor(name, tail, last="0.wal", written=written or self.at, size=1)
+                logs[name] = Survivor(
+                    name, tail, last_file_name="0.wal", written=written or self.at, database_bytes=1
+                )
         return logs
 
 
@@ -85,7 +87,7 @@ class Scenario:
         at = self.world.at
         earlier = note_to_continue(ours(self.desired, self.world), state, self.world.logs())
         restore_plan = plan(
-            replace(rebuild_job(self.desired, state, BACKUP.path, at), earlier=earlier), BACKUP, None
+            replace(rebuild_job(self.desired, state, BACKUP.path, at), interrupted_run=earlier), BACKUP, None
         )
         before = list(self.world.acknowledged) if state.has_quorum else None
         resumes = any("was interrupted" in note for note in restore_plan.notes)

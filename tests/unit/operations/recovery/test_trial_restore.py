@@ -57,7 +57,7 @@ def trial(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, events: list[Event]) 
             return DrillResult(outcome.content, alarms=(), auth=False, where="laptop", seconds=1.0)
 
         monkeypatch.setattr(DrillSite, "restore", restore)
-        monkeypatch.setattr(DrillSite, "possible", True)
+        monkeypatch.setattr(DrillSite, "has_version", True)
         state: ClusterState = live if running else blank
         session = replace(fake_session(), ui=UserInterface(listen=events.append))
         site = DrillSite(session, state, desired.cluster.version)

@@ -197,7 +197,7 @@ def test_undo_killed_before_the_swap_leaves_the_restored_data_in_place(
     start = with_restore_ended(OurInstallation(session), observe(), Plan("start demo", ()))
     assert start.notes[0].startswith("the data on n1, n2, n3 is from the restore that started on")
     run(start, world)
-    assert read_note(deployment.cluster, observe()) == replace(note, undone=0, serving=True)
+    assert read_note(deployment.cluster, observe()) == replace(note, undo_cluster_id=0, serving=True)
 
 
 @pytest.mark.parametrize(

@@ -58,7 +58,7 @@ def contents(data):
 @given(st.lists(st.sampled_from(HARMLESS + USES), max_size=6), st.integers(0, 6))
 def test_a_log_shows_use_exactly_if_an_entry_has_a_key_or_a_user(entries, uncommitted):
     data = MemberData(later=tuple(entries), uncommitted=min(uncommitted, len(entries)))
-    assert bool(contents(data).use) == any(entry in USES for entry in entries)
+    assert bool(contents(data).sign_of_use) == any(entry in USES for entry in entries)
 
 
 @given(st.data())
@@ -70,7 +70,7 @@ def test_no_damage_to_the_log_hides_its_only_key(choices):
     with TemporaryDirectory() as folder:
         files = data.write(Path(folder, "member"))
         files.by_name[LOG_NAME].write_bytes(log)
-        assert read_contents(files).use
+        assert read_contents(files).sign_of_use
 
 
 @pytest.mark.parametrize(
@@ -85,7 +85,7 @@ def test_no_damage_to_the_log_hides_its_only_key(choices):
 )
 def test_a_database_without_a_log_is_judged_by_itself(tmp_path, buckets, use):
     write_database(tmp_path / "db", buckets)
-    assert read_contents(MemberFiles({"db": tmp_path / "db"})).use == use
+    assert read_contents(MemberFiles({"db": tmp_path / "db"})).sign_of_use == use
 
 
 @pytest.mark.parametrize(
@@ -96,7 +96,7 @@ def test_a_database_without_a_log_is_judged_by_itself(tmp_path, buckets, use):
     ],
 )
 def test_a_lost_file_proves_nothing(data, use):
-    assert contents(data).use.startswith(use)
+    assert contents(data).sign_of_use.startswith(use)
 
 
 def test_a_log_that_ends_before_the_last_snapshot_proves_nothing(tmp_path):
@@ -104,11 +104,11 @@ def test_a_log_that_ends_before_the_last_snapshot_proves_nothing(tmp_path):
     files = MemberData().write(tmp_path / "member")
     name = f"{2:016x}-{900:016x}.snap"  # TERM-INDEX, beyond the end of the log
     snapshot = {name: tmp_path / name}
-    assert "does not reach back" in read_contents(MemberFiles({**files.by_name, **snapshot})).use
+    assert "does not reach back" in read_contents(MemberFiles({**files.by_name, **snapshot})).sign_of_use
 
 
 def test_an_empty_directory_was_never_used():
-    assert read_contents(MemberFiles({})).use == ""
+    assert read_contents(MemberFiles({})).sign_of_use == ""
 
 
 def test_members_come_from_the_changes_in_the_log():

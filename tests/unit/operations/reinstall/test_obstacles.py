@@ -49,7 +49,7 @@ def test_wrong_addresses_and_names_neither_hide_nor_invent_a_member_elsewhere(
     examined = [
         ExaminedEtcd(
             other_etcd(node, name=names[node], **{"initial-cluster": founders}),
-            MemberContents(use="", member_id=int(node[1:]), members=tuple(members))
+            MemberContents(sign_of_use="", member_id=int(node[1:]), members=tuple(members))
             if node in with_log
             else MemberContents(),
         )

@@ -101,7 +101,7 @@ def test_the_last_member_is_replaced_if_the_old_release_cannot_help(
     world = release_world(deployment)
     world.broken = {("n1", "3.6.18"), ("n1", "3.5.37")}
     kill_after_step(deployment, "n1", lambda: upgrade(deployment, NEW))
-    world.agreed = NEW.line if risen else OLD.line  # the cluster version
+    world.agreed = NEW.minor_version if risen else OLD.minor_version  # the cluster version
     with pytest.raises(Refused if risen else Failed) as error:
         upgrade(deployment, NEW)
     assert "`replace-node --name n1`" in error.value.hint
@@ -193,14 +193,14 @@ def test_rerun_of_a_killed_downgrade_rolls_back_the_failed_member(
     deployment = deploy_release(start, size=size)
     world = release_world(deployment)
     world.broken = {(node, str(older))}
-    kill_after_step(deployment, node, lambda: downgrade(deployment, older.line))
+    kill_after_step(deployment, node, lambda: downgrade(deployment, older.minor_version))
     with pytest.raises(
         Failed, match=rf"{node} was rolled back to {start} and is healthy\. It did not come back"
     ):
-        downgrade(deployment, older.line)
+        downgrade(deployment, older.minor_version)
 
     world.broken = set()
-    downgrade(deployment, older.line)
+    downgrade(deployment, older.minor_version)
     assert (set(world.runs.values()), world.downgrade) == ({older}, "")
 
 
@@ -306,7 +306,7 @@ def test_no_member_is_replaced_during_a_downgrade(deploy_release: DeploymentFact
     """etcd would remove the old member, and then reject the new one. Once the downgrade is cancelled, it works."""
     deployment = deploy_release("3.7.5")
     kill_after_step(deployment, "n1", lambda: downgrade(deployment, "3.6"), EnableDowngrade)
-    desired = DesiredState(deployment.cluster, deployment.held, {})
+    desired = DesiredState(deployment.cluster, deployment.stored_certificates, {})
     with pytest.raises(Refused) as error:
         refuse_unfit_hosts(desired, deployment.world.observe(), ["n2"])
     assert "cancel it with `upgrade --to 3.7.5`" in error.value.hosts["n2"]

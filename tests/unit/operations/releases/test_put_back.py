@@ -43,7 +43,7 @@ def add_fatal_setting(deployment: Deployment, node: str) -> None:
     """Give one node a setting with which its etcd exits at once."""
     address = f"{node}: 10.0.0.{node[1:]}"
     edit(deployment, address, f"{node}: {{address: 10.0.0.{node[1:]}, settings: {{{FATAL_SETTING}}}}}")
-    release_world(deployment).poison = f"--{FATAL_SETTING.replace(': ', '=')}"
+    release_world(deployment).fatal_flag = f"--{FATAL_SETTING.replace(': ', '=')}"
 
 
 @pytest.mark.parametrize("node", ["n2", "n3", "n1"])
@@ -123,7 +123,7 @@ def crash_after_version_rises(deployment: Deployment) -> None:
     def start(name: str) -> None:
         original(name)
         if world.runs[name] == NEW:
-            world.agreed = NEW.line
+            world.agreed = NEW.minor_version
             world.start = original  # type: ignore[method-assign]
             world.broken = {(name, str(NEW))}
             world.stop(name)
@@ -217,7 +217,7 @@ def test_rollback_does_not_restore_a_hand_edited_untried_unit(deploy_release: De
         unit, text=edited, sha256=hashlib.sha256(edited.encode()).hexdigest()
     )
     world.broken = {("n2", str(NEW))}
-    world.poison = "--max-concurrent-streams=7"
+    world.fatal_flag = "--max-concurrent-streams=7"
     with pytest.raises(Failed, match=r"n2 was rolled back to 3\.5\.37 and is healthy\. It did not come back"):
         upgrade(deployment, NEW)
     assert world.machines["n2"].ready

@@ -111,7 +111,7 @@ def test_rerun_waits_for_members_to_agree_on_the_cluster_version(
     deployment = deploy_release(start)
     world = release_world(deployment)
     world.agreed = cluster_version
-    world.looks_to_agree = 4  # the cluster version rises only after a few observations
+    world.observations_until_agreed = 4  # the cluster version rises only after a few observations
     upgrade(deployment)
     assert world.ends == []
     assert_runs_release(deployment, NEWEST)
@@ -156,13 +156,13 @@ def test_single_member_is_rolled_back_too(deploy_release: DeploymentFactory) -> 
 
 def test_a_checkpoint_that_fails_leaves_no_downgrade(deploy_release: DeploymentFactory) -> None:
     deployment = deploy_release("3.6.18")
-    release_world(deployment).mute = True  # members write no snapshot of their log
+    release_world(deployment).skips_snapshots = True  # members write no snapshot of their log
     with pytest.raises(CommandFailed, match="no snapshot within 15 s"):
         upgrade(deployment, EARLY)
     assert release_world(deployment).downgrade == ""
     assert restart_count(deployment) == 0
 
-    release_world(deployment).mute = False
+    release_world(deployment).skips_snapshots = False
     upgrade(deployment, EARLY)
     assert_runs_release(deployment, EARLY)
 

@@ -48,10 +48,10 @@ def assert_runs_release(deployment: Deployment, version: Version) -> None:
     """Assert that all members run this release with all writes, the quorum was never lost, and nothing is left to do."""
     world = release_world(deployment)
     assert set(world.runs.values()) == {version}
-    assert world.agreed == version.line  # the cluster version, such as 3.6
+    assert world.agreed == version.minor_version  # the cluster version, such as 3.6
     assert world.downgrade == ""
     assert all(machine.ready and machine.log == world.acknowledged for machine in world.machines.values())
-    assert world.lowest_alive is None or world.lowest_alive >= len(world.machines) // 2 + 1
+    assert world.fewest_serving is None or world.fewest_serving >= len(world.machines) // 2 + 1
     assert f'version: "{version}"' in deployment.cluster.source.read_text()
     world.done.clear()
     assert not upgrade(deployment, version)

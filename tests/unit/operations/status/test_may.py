@@ -37,7 +37,7 @@ def test_an_election_is_waited_for(tmp_path: Path, monkeypatch: pytest.MonkeyPat
     electing = replace(state, hosts={name: leaderless(host) for name, host in state.hosts.items()})
     session = replace(replay_session(desired, electing, state), fleet=Fleet(dict.fromkeys(state.hosts)))  # type: ignore[arg-type]
     answer = may(session, "restart", ["n1"])
-    assert not answer.free
+    assert not answer.yes_is_enough
     assert "only 1 of 3 voters would be available" in answer.verdict.refusals[0]
 
 

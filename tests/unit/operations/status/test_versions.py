@@ -117,7 +117,7 @@ def test_release_candidate_is_shown_with_its_raw_version(
 
     deployment.world._host = observe_host  # type: ignore[method-assign]
     report = look_up_versions(deployment.session())
-    assert [node.odd for node in report.nodes if node.runs is None] == [candidate] * len(names)
+    assert [node.unreleased for node in report.nodes if node.runs is None] == [candidate] * len(names)
     assert [line.partition(",")[0] for line in report.advice] == [
         f"{name} runs etcd {candidate}" for name in names
     ]

@@ -60,7 +60,9 @@ class OperatorFolder:
 
         session = fake_session(*map(host, hosts), spec=reader.load(self.path / "inventory.yaml"))
         return replace(
-            session, access=replace(session.access, proven=True), ui=UserInterface(warn=self.warnings.append)
+            session,
+            access=replace(session.access, proven_by_host=True),
+            ui=UserInterface(warn=self.warnings.append),
         )
 
     def session(self, policy=DEPLOY, hosts=NODES):

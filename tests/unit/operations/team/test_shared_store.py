@@ -176,7 +176,7 @@ def test_no_task_installs_an_unshared_ca_unless_the_operator_says_so(first, tmp_
     # The operator overrules that.
     with first.recording_change(replace(DEPLOY, unshared=True)) as session:
         first.install(session, session.certs.load())
-    assert [part.left_out for part in session.ui.undone] == [("the shared store",)]
+    assert [part.left_out for part in session.ui.work_left] == [("the shared store",)]
 
 
 def test_blank_hosts_get_a_ca_only_if_it_was_shared_before(recipients, tmp_path):
@@ -209,7 +209,7 @@ def test_a_ca_replacement_is_incomplete_only_if_begun_before_a_colleague_was_rem
         while (generation := session.certs.load()).rotation:
             first.install(session, rotation.next_ca_state(generation))
 
-    assert bool(session.ui.undone) is not removed_first
+    assert bool(session.ui.work_left) is not removed_first
     assert NOT_LOCKED_OUT in first.warnings
     later = first.session()
     assert later.found_unfinished is not removed_first

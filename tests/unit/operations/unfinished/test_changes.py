@@ -71,7 +71,7 @@ def test_a_paused_upgrade_is_listed_until_it_is_finished(deploy_release):
 
 def test_a_killed_downgrade_is_listed_as_one(deploy_release):
     deployment = deploy_release(str(NEW))
-    kill_after_step(deployment, "n2", lambda: downgrade(deployment, OLD.line))
+    kill_after_step(deployment, "n2", lambda: downgrade(deployment, OLD.minor_version))
     assert list(changes_by_code(deployment)) == ["downgrade-unfinished"]
 
 
@@ -144,7 +144,7 @@ def test_an_undo_of_newer_data_needs_no_upgrade_while_the_cluster_is_down(
     # Once it is down, the new version in the inventory is enough.
     for name in world.machines:
         world.stop(name)
-    with pytest.raises(Refused, match=f'set `version: "{NEW.line}'):
+    with pytest.raises(Refused, match=f'set `version: "{NEW.minor_version}'):
         operator.undo()
     editing.set_version(deployment.cluster.source, NEW)
     reload_inventory(operator.deployment)
@@ -158,7 +158,7 @@ def test_an_undo_of_newer_data_needs_no_upgrade_while_the_cluster_is_down(
 def test_a_fresh_replacement_never_ends_with_a_ca_that_existed_before(make_deployment):
     deployment = make_deployment()
     deployment.replace_ca(pause="before-drop")
-    earlier_ca = deployment.session().certs.load().authorities.client.trust
+    earlier_ca = deployment.session().certs.load().authorities.client.root_pem
     with pytest.raises(Refused, match="finish it with `rotate-certs --ca`, then"):
         deployment.replace_ca(fresh=True)
     deployment.replace_ca()

@@ -49,7 +49,7 @@ class RebuildWorld(SiteWorld, MembershipWorld, AddressWorld):
         for name, machine in self.machines.items():
             founder_id = member_id([machine.peer], token or machine.flag("initial-cluster-token"))
             self.roster[founder_id] = MemberEntry(founder_id, name, machine.peer)
-            self.lived.add(founder_id)
+            self.ids_that_had_data.add(founder_id)
             if machine.token == token:
                 self.member_id_on[name] = founder_id
         self.cluster = cluster_id(list(self.roster))

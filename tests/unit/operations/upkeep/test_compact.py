@@ -166,7 +166,7 @@ def test_drilled_backups_map_ages_to_revisions(make_deployment: DeploymentFactor
     # The backup of a day ago took 30 s, so its revision counts as a day old only 30 s later.
     assert revision_times.choose_mark(marks, DAY, NOW).revision == 200
     assert revision_times.choose_mark(marks, DAY, NOW + timedelta(seconds=30)).revision == 300
-    assert "the backup demo-" in revision_times.choose_mark(marks, DAY, NOW).by
+    assert "the backup demo-" in revision_times.choose_mark(marks, DAY, NOW).recorded_by
 
 
 def test_unsigned_backups_do_not_date_revisions_once_a_key_exists(make_deployment: DeploymentFactory) -> None:
@@ -183,7 +183,7 @@ def test_unsigned_backups_do_not_date_revisions_once_a_key_exists(make_deploymen
     assert revision_times.read_marks(cluster, CLUSTER_ID) == ()
 
     # Signed, the backup counts again.
-    path = folder / f"{mark.by.removeprefix('the backup ')}.json"
+    path = folder / f"{mark.recorded_by.removeprefix('the backup ')}.json"
     path.write_bytes(
         sign_manifest(Manifest.decode(path.read_bytes(), "x"), store.ensure_backup_signer()).encode()
     )
@@ -217,7 +217,10 @@ def test_revision_records_from_before_a_manual_restore_are_ignored(
 
 
 def test_refusal_says_when_a_revision_of_that_age_will_be_known() -> None:
-    marks = [Mark(NOW - timedelta(hours=5), revision=10, by="x"), Mark(NOW, revision=20, by="y")]
+    marks = [
+        Mark(NOW - timedelta(hours=5), revision=10, recorded_by="x"),
+        Mark(NOW, revision=20, recorded_by="y"),
+    ]
     with pytest.raises(Refused) as caught:
         revision_times.choose_mark(marks, DAY, NOW)
     assert "after 2026-12-21 07:00 UTC" in caught.value.hint

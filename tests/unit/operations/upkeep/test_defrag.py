@@ -51,7 +51,7 @@ def test_every_member_is_defragmented_and_the_leader_last(
     plan = run_defrag(deployment, confirm="demo")
     assert defrag_order(plan)[-1] == leader
     assert set(file_sizes(world).values()) == {100}
-    assert world.lowest_alive == size - 1  # the fewest members that served at any time
+    assert world.fewest_serving == size - 1  # the fewest members that served at any time
     assert world.leading == (["n1"] if size == 1 else [])  # defragmented while it was the leader
     assert "n1: 400 MiB → 100 MiB; unavailable for 1.0 s" in deployment.messages
     assert not run_defrag(deployment)

@@ -7,10 +7,10 @@ import json
 import pytest
 
 from etcdctl_remote.operations.upkeep.defrag_time import (
+    FIXED_SECONDS,
     MARGIN,
     MIN_BYTES_PER_SECOND,
     MIN_SAMPLE_BYTES,
-    START,
     Measurement,
     estimate,
     read_measurements,
@@ -35,8 +35,8 @@ def test_estimate_without_measurements_uses_the_slowest_known_speed(
     source: str, used_bytes: float, seconds: float
 ) -> None:
     prediction = estimate("n1", int(used_bytes), ())
-    assert seconds <= prediction.seconds == START + used_bytes / MIN_BYTES_PER_SECOND
-    assert "40 MB a second" in prediction.by
+    assert seconds <= prediction.seconds == FIXED_SECONDS + used_bytes / MIN_BYTES_PER_SECOND
+    assert "40 MB a second" in prediction.basis
 
 
 def test_estimate_prefers_the_same_nodes_last_measurement() -> None:
@@ -47,11 +47,15 @@ def test_estimate_prefers_the_same_nodes_last_measurement() -> None:
         Measurement("n1", copied=1000, seconds=5.0),  # too few bytes to count
     )
     # Twice the measured size takes twice the time: 2 * 2 s on n1, and 2 * 4 s on n2.
-    assert estimate("n1", MIN_SAMPLE_BYTES * 20, measurements).seconds == pytest.approx(START + MARGIN * 4)
-    assert estimate("n2", MIN_SAMPLE_BYTES * 20, measurements).seconds == pytest.approx(START + MARGIN * 8)
+    assert estimate("n1", MIN_SAMPLE_BYTES * 20, measurements).seconds == pytest.approx(
+        FIXED_SECONDS + MARGIN * 4
+    )
+    assert estimate("n2", MIN_SAMPLE_BYTES * 20, measurements).seconds == pytest.approx(
+        FIXED_SECONDS + MARGIN * 8
+    )
     prediction = estimate("n3", MIN_SAMPLE_BYTES * 20, measurements)
-    assert prediction.seconds == pytest.approx(START + MARGIN * 8)
-    assert prediction.by == "the last run on n2 (4.0 s for 320 MiB), times 1.5"
+    assert prediction.seconds == pytest.approx(FIXED_SECONDS + MARGIN * 8)
+    assert prediction.basis == "the last run on n2 (4.0 s for 320 MiB), times 1.5"
 
 
 def test_measurements_are_read_from_the_journal() -> None:

@@ -63,7 +63,7 @@ def test_a_full_database_takes_writes_again(make_deployment: DeploymentFactory, 
     assert step_kinds(resolution) == [kind for kind in STEP_ORDER if size > 1 or kind != "MoveLeader"]
     assert any("must list their keys again" in note for note in resolution.notes)
     assert_space_freed(world)
-    assert world.lowest_alive == size - 1  # the fewest members that served at any time
+    assert world.fewest_serving == size - 1  # the fewest members that served at any time
     assert run_resolve(deployment).notes == (
         "no alarm is active; to check that the members hold the same data, run `compare`",
     )
@@ -269,11 +269,11 @@ def test_alarms_are_listed_by_member_with_advice(make_deployment: DeploymentFact
     world = add_databases(deployment)
     world.alarms = [(world.id("n2"), "NOSPACE"), (WHOLE_CLUSTER, "CORRUPT"), (0xFF, "CORRUPT")]
     report = alarms(database_session(deployment))
-    assert [(each.kind, each.who) for each in report.standing] == [
+    assert [(each.kind, each.who) for each in report.active] == [
         ("NOSPACE", "n2"),
         ("CORRUPT", "the cluster"),
         ("CORRUPT", "member ff"),
     ]
-    assert all("`alarms.resolve`" in each.fix for each in report.standing)
+    assert all("`alarms.resolve`" in each.fix for each in report.active)
     world.stop_all()
     assert not alarms(database_session(deployment)).known

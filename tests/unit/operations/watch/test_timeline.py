@@ -11,7 +11,13 @@ from etcdctl_remote.console.terminal.lines import cell_width
 from etcdctl_remote.console.terminal.style import ansi
 from etcdctl_remote.console.views.watch import frame, graph
 from etcdctl_remote.observed.member.member_state import Endpoint, Member
-from etcdctl_remote.operations.watch.timeline import EVENTS, STEPS, Counters, MemberReading, Timeline
+from etcdctl_remote.operations.watch.timeline import (
+    GRAPH_POINTS,
+    KEPT_EVENTS,
+    Counters,
+    MemberReading,
+    Timeline,
+)
 from etcdctl_remote.operations.watch.watch import Watch
 
 WHEN = datetime(2026, 1, 1, tzinfo=UTC)
@@ -95,7 +101,7 @@ def test_events_and_history_stay_bounded_over_an_hour():
     timeline = Timeline()
     for at in range(3600):
         advance(timeline, at, up(1, at, leader=1 + at % 2))
-    assert (len(timeline.events), len(timeline.view.members[0].writes)) == (EVENTS, STEPS)
+    assert (len(timeline.events), len(timeline.view.members[0].writes)) == (KEPT_EVENTS, GRAPH_POINTS)
 
 
 @pytest.mark.parametrize("width", [80, 120])

@@ -126,7 +126,7 @@ def test_leftover_copies_are_removed_even_with_a_newline_in_the_name(data: Path)
         os.utime(snap / name, (time.time() - 60,) * 2)
     chown_to_etcd(data)
     # `left` is in bytes: one for each file.
-    assert database_copies.find_copies(host, str(data)).left == 2  # type: ignore[arg-type]
+    assert database_copies.find_copies(host, str(data)).leftover_bytes == 2  # type: ignore[arg-type]
     RemoveCopies("n1", str(data), left=2).run(host, ignore_progress)  # type: ignore[arg-type]
     assert list(snap.iterdir()) == []
 

@@ -89,7 +89,7 @@ def test_only_old_and_unopened_database_copies_are_removed(tmp_path: Path) -> No
     open_ = make_copy(data_dir, "4444", size=5000)
     with open_.open("rb"):
         copies = database_copies.find_copies(LOCAL_HOST, str(data_dir))
-        assert copies.left == 340  # the bytes of `old` and `older`
+        assert copies.leftover_bytes == 340  # the bytes of `old` and `older`
         assert copies.free > 0
         run(RemoveCopies("n1", str(data_dir), left=340))
     assert not old.exists()
@@ -101,7 +101,7 @@ def test_only_old_and_unopened_database_copies_are_removed(tmp_path: Path) -> No
 
 def test_clean_directory_has_no_leftover_copies(tmp_path: Path) -> None:
     data_dir = make_data_dir(tmp_path)
-    assert database_copies.find_copies(LOCAL_HOST, str(data_dir)).left == 0
+    assert database_copies.find_copies(LOCAL_HOST, str(data_dir)).leftover_bytes == 0
     run(RemoveCopies("n1", str(data_dir), left=0))
 
 
@@ -135,9 +135,9 @@ def test_a_directory_that_cannot_be_synced_fails_the_defragmentation(
 def test_defrag_needs_room_for_the_copy_and_one_wal_segment() -> None:
     # Only the used bytes are copied, and the room of leftover copies counts as free. LOG is the size of a WAL segment.
     step = Defragment("n1", (), "/data", size=900, used=500, stall=1.0)
-    step.refuse_full(database_copies.DatabaseCopies(free=LOG + 100, left=400))
+    step.refuse_full(database_copies.DatabaseCopies(free=LOG + 100, leftover_bytes=400))
     with pytest.raises(Refused):
-        step.refuse_full(database_copies.DatabaseCopies(free=LOG + 99, left=400))
+        step.refuse_full(database_copies.DatabaseCopies(free=LOG + 99, leftover_bytes=400))
 
 
 ALREADY_COMPACTED = "echo 'Error: etcdserver: mvcc: required revision has been compacted' >&2; exit 1"

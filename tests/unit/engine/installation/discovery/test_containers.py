@@ -82,7 +82,7 @@ def test_the_inventory_tells_what_the_variables_of_a_script_hide():
     assert not find(output).has_volume
     etcd = find(output, run_by="store.service", data_dir="/srv/store")
     assert etcd.data == "/srv/store"
-    assert etcd.remembered
+    assert etcd.data_from_inventory
 
 
 # For each case: the scan's output, and words of the reason why only the owner may restart the member.

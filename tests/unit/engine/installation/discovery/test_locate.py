@@ -116,7 +116,7 @@ def test_a_unit_that_has_lost_its_settings_is_not_offered_for_a_start():
 
 def test_a_unit_without_settings_is_found_if_nothing_else_is():
     etcd = find(unit("/usr/bin/etcd"))
-    assert (etcd.runner.key, etcd.data, etcd.unread) == ("store.service", "/default.etcd", "")
+    assert (etcd.runner.key, etcd.data, etcd.why_settings_unknown) == ("store.service", "/default.etcd", "")
 
 
 @pytest.mark.parametrize(

@@ -83,7 +83,7 @@ def test_refuses_a_drop_in_that_clears_the_guards(tmp_path: Path, first_deploy: 
     desired = desired_cluster(tmp_path)
     state = (blank_world(desired) if first_deploy else deployed_world(desired)).observe()
     file = "/etc/systemd/system/etcd.service.d/mine.conf"
-    state = with_host_fields(state, "n2", emptied=(ClearedKey(file, "ExecStartPost"),))
+    state = with_host_fields(state, "n2", cleared_keys=(ClearedKey(file, "ExecStartPost"),))
     with pytest.raises(Refused) as caught:
         plan(desired, state)
     assert list(caught.value.hosts) == ["n2"]
@@ -94,7 +94,7 @@ def test_refuses_a_drop_in_that_clears_the_guards(tmp_path: Path, first_deploy: 
 def test_refuses_a_drop_in_that_clears_a_key_needed_for_the_first_start(tmp_path: Path, key: str) -> None:
     desired = desired_cluster(tmp_path)
     state = blank_world(desired).observe()
-    state = with_host_fields(state, "n2", emptied=(ClearedKey("/mine.conf", key),))
+    state = with_host_fields(state, "n2", cleared_keys=(ClearedKey("/mine.conf", key),))
     with pytest.raises(Refused) as caught:
         plan(desired, state)
     assert list(caught.value.hosts) == ["n2"]
@@ -116,7 +116,7 @@ def test_cleared_unit_key_is_refused_only_if_it_guards_the_members_data(
     """With SELinux or a systemd after 252, a wiped member could be started again without `ExecStartPre`."""
     desired = desired_cluster(tmp_path)
     state = deployed_world(desired).observe()
-    state = with_host_fields(state, "n2", **platform, emptied=(ClearedKey("/mine.conf", key),))
+    state = with_host_fields(state, "n2", **platform, cleared_keys=(ClearedKey("/mine.conf", key),))
 
     if guards:
         with pytest.raises(Refused) as caught:

@@ -227,7 +227,7 @@ def test_a_member_of_another_cluster_is_not_started_beside_the_one_that_serves(t
         endpoint=None,
         members=None,
         listed_by=None,
-        written_by=(0xBAD, 0xA3),  # the cluster ID and member ID in its log
+        ids_in_log=(0xBAD, 0xA3),  # the cluster ID and member ID in its log
         data=Data.MEMBER,
     )
     with pytest.raises(Refused) as caught:

@@ -114,7 +114,7 @@ def test_member_readded_by_hand_with_its_old_data_is_refused(tmp_path: Path) -> 
         plan(desired, replace(state, hosts=hosts))
     assert re.search(r"the removed member \w+: run `replace-node --name n3`", caught.value.hosts["n3"])
 
-    of_other_cluster = replace(hosts["n3"], written_by=(0xBAD, 0xBEEF))  # the log of another cluster
+    of_other_cluster = replace(hosts["n3"], ids_in_log=(0xBAD, 0xBEEF))  # the log of another cluster
     with pytest.raises(Refused) as caught:
         plan(desired, replace(state, hosts={**hosts, "n3": of_other_cluster}))
     assert "removed" not in caught.value.hosts["n3"], "another cluster's data may be the only copy"
@@ -133,7 +133,7 @@ def test_member_with_a_copy_of_another_members_data_is_not_started(
     state = world.observe()
     marker = state.hosts["n1"].marker
     assert marker
-    copy = replace(state.hosts["n3"], written_by=(marker.cluster_id, ids["n2"]))
+    copy = replace(state.hosts["n3"], ids_in_log=(marker.cluster_id, ids["n2"]))
     state = with_host(state, "n3", copy)
 
     start_plan = plan_start(desired.cluster, state, desired.generation)

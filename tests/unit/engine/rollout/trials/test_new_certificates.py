@@ -53,14 +53,14 @@ def state_with_clock(deployment: Deployment, node: str, ahead: timedelta) -> Clu
 
 def test_freshly_issued_certificates_pass_the_check(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
-    assert faults_by_node(deployment, deployment.held) == {}
+    assert faults_by_node(deployment, deployment.stored_certificates) == {}
     slightly_ahead = state_with_clock(deployment, "n2", ahead=timedelta(minutes=4))
-    assert faults_by_node(deployment, deployment.held, slightly_ahead) == {}
+    assert faults_by_node(deployment, deployment.stored_certificates, slightly_ahead) == {}
 
 
 def test_another_nodes_certificate_is_detected(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
-    generation = deployment.held
+    generation = deployment.stored_certificates
     wrong = with_leaf(generation, "n1", Kind.SERVER, generation.credential("n2", Kind.SERVER))
     assert set(faults_by_node(deployment, wrong)) == {"n1"}
     assert faults_by_node(deployment, wrong)["n1"].startswith(
@@ -71,7 +71,7 @@ def test_another_nodes_certificate_is_detected(make_deployment: DeploymentFactor
 def test_names_added_to_the_inventory_are_reported_as_missing(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
     deployment.cluster = replace(deployment.cluster, pki=PkiSpec(names=("x.example",)))
-    faults = faults_by_node(deployment, deployment.held)
+    faults = faults_by_node(deployment, deployment.stored_certificates)
     assert set(faults) == {"n1", "n2", "n3"}
     assert (
         faults["n1"]
@@ -82,7 +82,7 @@ def test_names_added_to_the_inventory_are_reported_as_missing(make_deployment: D
 def test_key_of_another_certificate_is_detected(make_deployment: DeploymentFactory) -> None:
     """After the switch, every new connection would fail."""
     deployment = make_deployment()
-    generation = deployment.held
+    generation = deployment.stored_certificates
     mixed = Credential(
         generation.credential("n1", Kind.PEER).certificate_pem,
         generation.credential("n1", Kind.SERVER).key_pem,
@@ -100,7 +100,9 @@ def test_validity_is_checked_against_the_nodes_clock(
 ) -> None:
     """On a node that is an hour behind, a new certificate is not valid yet. On one that is a year ahead, it has expired."""
     deployment = make_deployment()
-    faults = faults_by_node(deployment, deployment.held, state_with_clock(deployment, "n2", ahead))
+    faults = faults_by_node(
+        deployment, deployment.stored_certificates, state_with_clock(deployment, "n2", ahead)
+    )
     assert set(faults) == {"n2"}
     assert [part.partition(": ")[0] for part in faults["n2"].split("; ")] == ["server", "peer", "client"]
     assert all(
@@ -112,13 +114,20 @@ def test_validity_is_checked_against_the_nodes_clock(
 def test_leaf_of_a_ca_outside_the_bundle_is_detected(make_deployment: DeploymentFactory) -> None:
     other = make_deployment()
     deployment = make_deployment()
-    with_foreign_leaf = with_leaf(deployment.held, "n3", Kind.CLIENT, other.held.client("n3"))
+    with_foreign_leaf = with_leaf(
+        deployment.stored_certificates, "n3", Kind.CLIENT, other.stored_certificates.client("n3")
+    )
     assert faults_by_node(deployment, with_foreign_leaf) == {
         "n3": "client: the certificate is not signed by a CA in the bundle"
     }
 
     # The peers have a CA of their own.
-    peer = with_leaf(deployment.held, "n3", Kind.SERVER, deployment.held.credential("n3", Kind.PEER))
+    peer = with_leaf(
+        deployment.stored_certificates,
+        "n3",
+        Kind.SERVER,
+        deployment.stored_certificates.credential("n3", Kind.PEER),
+    )
     assert (
         "server: the certificate is not signed by a CA in the bundle"
         in faults_by_node(deployment, peer)["n3"]
@@ -128,7 +137,9 @@ def test_leaf_of_a_ca_outside_the_bundle_is_detected(make_deployment: Deployment
 def test_one_refusal_lists_the_invalid_certificates_of_all_nodes(make_deployment: DeploymentFactory) -> None:
     other = make_deployment()
     deployment = make_deployment()
-    wrong = with_leaf(deployment.held, "n1", Kind.CLIENT, other.held.client("n1"))
+    wrong = with_leaf(
+        deployment.stored_certificates, "n1", Kind.CLIENT, other.stored_certificates.client("n1")
+    )
     wrong = with_leaf(wrong, "n3", Kind.PEER, wrong.credential("n2", Kind.PEER))
     with pytest.raises(Refused, match="nothing was installed") as caught:
         refuse_invalid_leaves(DesiredState(deployment.cluster, wrong, {}), deployment.world.observe({}))
