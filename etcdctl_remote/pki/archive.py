@@ -22,13 +22,13 @@ from ..values.secret import Secret
 MAX_BYTES = 256 << 20
 MAX_FILES = 100_000
 """Far above real sizes: a store of 250 nodes has about 20 MB in about 6000 files."""
-_LINK = "current"
+_LINK = "current"  # the only symlink of a store; it points to generations/NUMBER
 _LOCK = ".lock"
 _FINDER_FILE = ".DS_Store"
 """macOS writes it into a folder that someone looks at. It is no part of the store."""
 
 Tree = Mapping[str, bytes | str]
-"""Content of files, and targets of links, by their paths in the store."""
+"""By path in the store: the content of a file (bytes), or the target of a link (str)."""
 
 
 @dataclass(frozen=True)
@@ -79,7 +79,7 @@ def pack(archive: StoreArchive) -> Secret:
 
 
 def unpack(content: Secret, place: str) -> StoreArchive:
-    """Read a tar; UsageError if it is not one, or contains something that a store cannot."""
+    """Read a tar, which messages call `place`. UsageError if it is no tar, or has an entry that no store has."""
     files: dict[str, bytes | str] = {}
     clusters: set[str] = set()
     try:
@@ -104,7 +104,7 @@ def unpack(content: Secret, place: str) -> StoreArchive:
 def _split_entry_name(entry_name: str) -> tuple[str, str]:
     """Return the cluster's name and the path in the store; ValueError if the entry does not belong in a store."""
     parts = PurePosixPath(entry_name).parts
-    below_link = len(parts) > 2 and parts[1] == _LINK
+    below_link = len(parts) > 2 and parts[1] == _LINK  # CLUSTER/current/x would be written through the link
     if len(parts) < 2 or entry_name.startswith("/") or ".." in parts or "\0" in entry_name or below_link:
         raise ValueError(f"its entry {entry_name!r} does not belong in a certificate store")
     return parts[0], "/".join(parts[1:])

@@ -43,7 +43,7 @@ class Credential:
     certificate_pem: bytes
     key_pem: Secret
     csr_pem: bytes = field(default=b"", compare=False)
-    """The request that was signed. No host gets it. A leaf that was adopted, or issued by an older release, has none."""
+    """The request that was signed. No host gets it. Empty if the leaf is from another installer, or an older release."""
 
     @property
     def intermediates(self) -> tuple[x509.Certificate, ...]:
@@ -55,8 +55,8 @@ class Authority:
     """A CA certificate (PEM) followed by its chain up to a root, and its key if that is available."""
 
     certificate: bytes
-    """The signing certificate comes first. For an external CA: all trusted roots."""
-    key: Secret | Sealed | None
+    """The signing certificate comes first. An external CA signs elsewhere, so this then holds all its trusted roots."""
+    key: Secret | Sealed | None  # unencrypted; encrypted; external or lost
     key_file: str = field(default="", compare=False)
     """The path of the key, even if it is missing; for messages."""
     is_external: bool = False
@@ -105,9 +105,9 @@ class Authority:
         return chain.pem([builder.sign(self._signer, digest_for(self._signer))]) + self.intermediates
 
     def placeholder(self, now: datetime) -> Authority:
-        """Create a throw-away CA with the same expiry, so that a plan needs no signing request or passphrase.
+        """Create a throw-away CA with the same expiry. It signs the leaves that a plan shows, which are never saved.
 
-        What it signs is never saved.
+        So no passphrase and no external CA is needed before the operator has confirmed the plan.
         """
         self.refuse_outside_lifetime(now)
         return self.until("stand-in", "ecdsa-p256", now, self.not_after)
@@ -183,7 +183,7 @@ class Authority:
     def has_signed(self, leaf: x509.Certificate, carried: Sequence[x509.Certificate] = ()) -> bool:
         """Whether a certificate in this CA's chain signed `leaf`. The signature counts, not the name.
 
-        An external CA may sign through its own intermediates, which the leaf includes.
+        An external CA may sign through its own intermediates. `carried` are those that follow the leaf in its file.
         """
         if self.is_external:
             return chain.leads_to(leaf, carried, self.chain)
@@ -196,7 +196,7 @@ class Authority:
 
     @property
     def signs_after_consent(self) -> bool:
-        """Whether signing needs an external CA or an encrypted key. If so, it waits for consent."""
+        """Whether signing needs an external CA or an encrypted key. If so, it waits until a plan is confirmed."""
         return self.is_external or isinstance(self.key, Sealed)
 
     @cached_property
@@ -238,7 +238,7 @@ class Authority:
 
 def requested_extensions(profile: Profile, key: PublicKey) -> list[tuple[x509.ExtensionType, Critical]]:
     is_rsa = isinstance(key, rsa.RSAPublicKey)
-    names_are_critical = not profile.common_name  # RFC 5280, 4.2.1.6
+    names_are_critical = not profile.common_name  # required with an empty subject: RFC 5280, 4.2.1.6
     return [
         (x509.BasicConstraints(ca=False, path_length=None), True),
         (_key_usage(key_encipherment=is_rsa), True),

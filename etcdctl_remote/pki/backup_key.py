@@ -23,7 +23,7 @@ from ..errors import UsageError
 from .reading import refuse_accessible_key
 
 FILE = "backups.key"
-_PEM = re.compile(rb"-----BEGIN .+?-----END [^\n]+", re.S)
+_PEM = re.compile(rb"-----BEGIN .+?-----END [^\n]+", re.S)  # one key, from its BEGIN line to its END line
 
 
 @dataclass(frozen=True)

@@ -78,5 +78,6 @@ def upwards(first: x509.Certificate, pool: Sequence[x509.Certificate]) -> tuple[
 def leads_to(
     leaf: x509.Certificate, carried: Iterable[x509.Certificate], trusted: Sequence[x509.Certificate]
 ) -> bool:
-    """Whether one of `trusted` signed `leaf`, directly or through the intermediates in `carried`."""
-    return any(is_signed_by(link, ca) for link in upwards(leaf, (*carried, *trusted)) for ca in trusted)
+    """Whether one of `trusted` signed `leaf`, directly or through the intermediates that came with it (`carried`)."""
+    path = upwards(leaf, (*carried, *trusted))
+    return any(is_signed_by(certificate, ca) for certificate in path for ca in trusted)

@@ -41,7 +41,7 @@ def _within(name: x509.GeneralName, limit: x509.GeneralName) -> bool:
         base = limit.value.lower().removeprefix(".")
         return not base or name.value == base or name.value.endswith(f".{base}")
     if isinstance(name, x509.IPAddress) and isinstance(limit, x509.IPAddress):
-        network = limit.value
-        nets = (ipaddress.IPv4Network, ipaddress.IPv6Network)
-        return isinstance(network, nets) and not isinstance(name.value, nets) and name.value in network
+        network_types = (ipaddress.IPv4Network, ipaddress.IPv6Network)
+        if isinstance(limit.value, network_types) and not isinstance(name.value, network_types):
+            return name.value in limit.value  # x509.IPAddress can hold either an address or a network
     return False

@@ -27,7 +27,7 @@ Port = Literal["client", "peer"]
 FILES: Mapping[Port, str] = {"client": "ca.crl", "peer": "peer-ca.crl"}
 """The file of each port, beside its bundle of CAs."""
 NEXT_UPDATE_AFTER = timedelta(days=36500)
-"""The time until a list's next update. etcd ignores it; other readers must not treat the list as outdated."""
+"""The time until a list's next update. etcd ignores it. It is long so that no other reader finds the list outdated."""
 
 
 @dataclass(frozen=True)
@@ -53,7 +53,7 @@ class ToRevoke:
     credential: Credential | None
     """None: its key is not here."""
     in_register: bool = True
-    """Whether it is in the register of applications, which means that no node uses it."""
+    """Whether the store lists it as an application's certificate. If so, no node uses it."""
     known: bool = True
     """Whether this serial is known, from the certificate store or from a revocation list."""
 
@@ -95,14 +95,14 @@ class Revocations:
         }
 
     def would_unrevoke(self, port: Port, on_node: frozenset[str]) -> frozenset[str]:
-        """Return the serials that a port refuses now, but would accept again with this store's list.
+        """Return the serials of a node's list (`on_node`) that the port would accept again with this store's list.
 
         This compares serials, not CRL numbers. An external CA numbers its lists differently, and a list with a
         higher number may come from a store that lacks a revocation.
         """
         in_our_list = parse_serials(self.files[FILES[port]]) if FILES[port] in self.files else frozenset()
         ever_revoked_here = {entry.serial for entry in self.entries if port in entry.ports}
-        return on_node - in_our_list - ever_revoked_here
+        return on_node - in_our_list - ever_revoked_here  # those that we dropped from our list have expired
 
 
 def revoke(
@@ -177,10 +177,10 @@ def import_list(
     them. `carried` has the intermediates that the leaves include.
     """
     try:
-        pem = b"-----BEGIN" in content
-        revocation_list = x509.load_pem_x509_crl(content) if pem else x509.load_der_x509_crl(content)
+        is_pem = b"-----BEGIN" in content
+        revocation_list = x509.load_pem_x509_crl(content) if is_pem else x509.load_der_x509_crl(content)
         der = revocation_list.public_bytes(Encoding.DER)
-        parse_serials(der)
+        parse_serials(der)  # raises if etcd could not read it
     except ValueError as error:
         raise UsageError(
             f"{source} is not a revocation list that etcd can read: {error}",
@@ -203,7 +203,7 @@ def _is_signed_by(
 
 
 def read(directory: Path, document: object) -> Revocations:
-    """Read a generation's revocations; UsageError names what is damaged.
+    """Read the lists in `directory`, and the entries that `Revocations.document` wrote; UsageError if damaged.
 
     A damaged list would make the members refuse every connection, so it is refused here.
     """
@@ -234,6 +234,6 @@ def _entry(fields: Mapping[str, Any]) -> Revoked:
         serial=f"{int(fields['serial'], 16):x}",
         name=str(fields["name"]),
         when=datetime.fromisoformat(fields["when"]),
-        until=until and datetime.fromisoformat(until),
+        until=until and datetime.fromisoformat(until),  # None stays None
         ports=tuple(ports),
     )

@@ -25,7 +25,7 @@ from .csr import KeyedCsr
 from .outgoing_csr import Request, accept_answer, still_fits
 
 PENDING = "pending"
-"""Where in the store the private keys of requests wait."""
+"""The folder of the certificate store that keeps each unanswered request and its private key."""
 TIMEOUT = 60.0
 """Seconds for one run of a command."""
 _DISK_HINT = "fix the disk problem, then run the task again; nothing else was changed"
@@ -34,7 +34,7 @@ _DISK_HINT = "fix the disk problem, then run the task again; nothing else was ch
 def sign_by_command(
     spec: ExternalSpec, requests: Sequence[Request], home: Path, now: datetime
 ) -> Mapping[str, Credential]:
-    """Run the command for each request in turn; Failed names each one that is not signed as requested."""
+    """Run the command in `home` for each request; return the results by label. Failed names each bad answer."""
     signed: dict[str, Credential] = {}
     errors: dict[str, str] = {}
     for request in requests:
@@ -71,9 +71,9 @@ def _run_signing_command(spec: ExternalSpec, request: Request, keyed_csr: KeyedC
         "USAGES": ",".join(f"{usage}Auth" for usage in request.profile.usages),
         "DAYS": str(request.profile.days),
     }
-    # etcdctl warns about unknown variables that start with ETCDCTL_, but existing commands read ETCDCTL_REMOTE_*.
+    # etcdctl warns about unknown variables that start with ETCDCTL_, but operators' commands may read ETCDCTL_REMOTE_*.
     # So each variable is set under both prefixes.
-    variables = {
+    prefixed = {
         f"{prefix}_{name}": value
         for prefix in ("ETCDCTLREMOTE", "ETCDCTL_REMOTE")
         for name, value in variables.items()
@@ -85,7 +85,7 @@ def _run_signing_command(spec: ExternalSpec, request: Request, keyed_csr: KeyedC
                 input=keyed_csr.csr,
                 capture_output=True,
                 cwd=home,
-                env={**os.environ, **variables},
+                env={**os.environ, **prefixed},
                 timeout=TIMEOUT,
             )
             outcome.record_exit(process.returncode)
@@ -108,8 +108,8 @@ class RequestFolder:
         """Return the signed certificates. While any is missing, write the requests and refuse."""
         signed: dict[str, Credential] = {}
         errors: dict[str, str] = {}
-        missing: dict[str, str] = {}
-        unanswered: dict[str, KeyedCsr] = {}
+        missing: dict[str, str] = {}  # for the refusal: a description of each unanswered request's file
+        unanswered: dict[str, KeyedCsr] = {}  # the same requests, to be written; by label
         for request in requests:
             profile = request.profile
             pending = _read_pending(self.store / PENDING / request.label)
@@ -181,7 +181,7 @@ class RequestFolder:
 
 
 def _read_pending(place: Path) -> KeyedCsr | None:
-    """Read a pending request and its key; None unless both are there."""
+    """Read `PLACE.csr` and `PLACE.key`; None unless both are there."""
     try:
         key = Secret(place.with_name(f"{place.name}.key").read_bytes())
         return KeyedCsr(place.with_name(f"{place.name}.csr").read_bytes(), key)

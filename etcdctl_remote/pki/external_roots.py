@@ -31,6 +31,7 @@ def read(spec: ExternalSpec) -> tuple[Authority, Authority | None]:
 
 
 def _read_roots(path: Path) -> Authority:
+    """Keep the roots of a file. Their intermediates are ignored; any other certificate raises ValueError."""
     certificates = formats.read(path)
     roots = [ca for ca in certificates if chain.is_root(ca) and is_ca(ca)]
     not_roots = [ca for ca in certificates if ca not in roots]

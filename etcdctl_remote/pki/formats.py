@@ -71,7 +71,7 @@ def _der_length(content: bytes) -> int:
     if len(content) < 2 or content[0] != 0x30 or not 0x80 <= content[1] <= 0x84:
         return 0
     length_bytes = content[1] - 0x80
-    if length_bytes == 0:  # BER's indefinite length
+    if length_bytes == 0:  # BER's indefinite length: take all the rest
         return len(content)
     header = 2 + length_bytes
     return header + int.from_bytes(content[2:header])

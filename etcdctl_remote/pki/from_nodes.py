@@ -24,7 +24,7 @@ from .inspect import Leaf, read_leaf
 from .profiles import Kind
 
 Files = Mapping[str, bytes]
-"""The content of a node's `Layout.certificates`, by file name."""
+"""The files in a node's certificate folder, by name."""
 BUNDLES = ("ca.crt", "peer-ca.crt")
 """The CAs that a node trusts for clients and for peers."""
 NAMES = (
@@ -48,7 +48,7 @@ def rebuild_generation(cluster: ClusterSpec, token: str, nodes: Mapping[str, Fil
 
 
 def with_keys_of(old: Generation, on_nodes: Generation) -> Generation | None:
-    """Update the outdated store `old` from the nodes, keeping its CA keys; None if the CAs differ or are being replaced."""
+    """Return `on_nodes` with the CAs and CA keys of the outdated `old`; None if the CAs differ or are being replaced."""
     same_cas = old.ca_bundle == on_nodes.ca_bundle and old.peer_ca_bundle == on_nodes.peer_ca_bundle
     if old.rotation or not same_cas:
         return None
@@ -103,13 +103,13 @@ def _generation(cluster: ClusterSpec, token: str, nodes: Mapping[str, Files]) ->
         leaves=leaves,
         unsaved_changes=("what the nodes hold",),
         revocations=_revocations(nodes.values()),
-        state_when_read=("-",),  # the `change_marker` of an empty store
+        state_when_read=("-",),  # how `reading.change_marker` describes an empty store
         auth_secrets=_shared_secrets(nodes),
     )
 
 
 def _shared_secrets(nodes: Mapping[str, Files]) -> dict[str, Secret]:
-    """Keep the shared secrets that most nodes have."""
+    """Keep each secret for etcd's auth that a majority of the nodes has with the same content."""
     counts = Counter(
         (name, files[name]) for files in nodes.values() for name in shared_secrets.TITLES if name in files
     )
@@ -119,7 +119,7 @@ def _shared_secrets(nodes: Mapping[str, Files]) -> dict[str, Secret]:
 def _choose_bundle(nodes: Mapping[str, Files], name: str) -> bytes:
     """Return a bundle of the CAs that most nodes trust: a node's own file if one matches.
 
-    While a CA is replaced, the bundles differ. The signing CA is still among these: no CA signs before all nodes trust it.
+    While a CA is replaced, the bundles differ. But the signing CA has a majority: it signs only once all nodes trust it.
     """
     trusted = [ca for ca, holders in _holders(nodes, name).items() if _is_majority(holders, nodes)]
     if not trusted:
@@ -158,14 +158,14 @@ def authority_of(leaves: Iterable[Leaf], bundle: bytes) -> Authority:
     """Build a CA from the signers of these leaves, followed by the other trusted roots."""
     roots = chain.load(bundle)
     paths = [chain.upwards(leaf.certificate, (*leaf.intermediates, *roots)) for leaf in leaves]
-    signers = [ca for path in paths if path[-1] in roots for ca in path[1:]]
+    signers = [ca for path in paths if path[-1] in roots for ca in path[1:]]  # a path is leaf, issuers, root
     if not signers:
         raise ValueError("they were not signed by a CA that these nodes trust")
     return Authority(chain.pem(dict.fromkeys((*signers, *roots))), key=None)
 
 
 def _revocations(nodes: Iterable[Files]) -> Revocations:
-    """Keep the longest list of each port. Lists do not name the holders of the certificates."""
+    """Keep the longest revocation list (CRL) of each port. A CRL has neither names nor expiry dates, so those stay empty."""
     files: dict[str, bytes] = {}
     for node_files in nodes:
         for name in crl.FILES.values():

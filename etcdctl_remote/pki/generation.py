@@ -1,6 +1,6 @@
-"""One state of all certificates of a cluster.
+"""A *generation*: one state of all certificates of a cluster. It is in memory, so a plan can show it before it is saved.
 
-In memory only, so that a plan can show what would be issued without touching the disk.
+If signing needs a passphrase or an external CA, a throw-away CA signs *placeholders* until the plan is confirmed.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ class Authorities:
     """The signing CAs: one for clients and servers, and one for peers, unless peers use the same CA."""
 
     client: Authority
-    own_peer: Authority | None
+    own_peer: Authority | None  # None if peers use `client`
     directory: str = field(default="", compare=False)
     """The directory under `ca/` that holds them; empty until they are saved."""
 
@@ -74,7 +74,7 @@ EXPIRED = Due()
 
 
 class State(enum.StrEnum):
-    """The progress of a CA replacement. The last state lasts until it has been verified."""
+    """The progress of a CA replacement. `TRUST_NEW` stays until the members were seen to have reached it."""
 
     TRUST_BOTH = "trust-both"
     NEW_LEAVES = "new-leaves"
@@ -124,15 +124,15 @@ class Generation:
     """The record that the cluster with this token was seen running; None if it never was."""
     revocations: Revocations = field(default_factory=Revocations)
     state_when_read: tuple[str, ...] = ()
-    """The store's state when this was read; `save` refuses if it has changed since."""
+    """The store's `reading.change_marker` when this was read. `Store.save` refuses if the store has changed since."""
     pending_requests: Mapping[Slot, Request] = field(default_factory=dict)
     """A request for each slot whose leaf is only a placeholder for the plan. `Store.sign_pending` has them signed."""
     credentials_in_use: Mapping[Slot, Credential] = field(default_factory=dict)
-    """For slots with a placeholder: the real certificate and key, if any. Members accept these, but no placeholder."""
+    """For slots with a placeholder: the previous certificate and key, if any. Members accept these, and no placeholder."""
     replaced_leaves: tuple[Leaf, ...] = field(default=(), compare=False)
-    """The leaves that were renewed in memory. Running members still show them."""
+    """The leaves that were renewed in memory. Running members still serve them."""
     placeholder_trust: bytes = b""
-    """PEM of the CAs that signed the placeholders, for the handshakes of a preflight."""
+    """PEM of the CAs that signed the placeholders, so that the checks of the network can connect with them."""
 
     auth_secrets: Mapping[str, Secret] = field(default_factory=dict)
     """The secrets that all nodes get, by file name: see `shared_secrets`."""

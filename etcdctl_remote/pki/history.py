@@ -1,7 +1,7 @@
 """Give each state of a certificate store a stamp, and remember the states that it descends from.
 
-A store is up to date if the state that the hosts have recorded is its current state, or is in its history.
-Clocks play no part.
+Several operators may each have a copy of the store, and the hosts record one stamp. A copy is up to date if the hosts'
+stamp is its current state, or is in its history. Clocks play no part.
 """
 
 from __future__ import annotations
@@ -56,7 +56,7 @@ class StoreHistory:
 
     states: frozenset[Stamp] = frozenset()
     copies: frozenset[str] = frozenset()
-    """The names of the files at `pki.shared.at` that this store has written or descends from."""
+    """The file names of the team's shared copies (at `pki.shared.at`) that this store has written or descends from."""
 
     @property
     def number(self) -> int:
@@ -75,6 +75,7 @@ def parts(root: Path, generation: Generation) -> dict[str, str]:
         root / issued.FOLDER / name / issued.META for name in reading.list_numbered(root / issued.FOLDER)
     )
     bundles = (generation.ca_bundle, generation.peer_ca_bundle)
+    # `"declared": true` marks the entry of a client of the inventory, as opposed to one from `certs.issue`.
     return {
         AUTHORITIES: digest((generation.token.encode(), *bundles, progress.encode())),
         NODES: digest(sorted(pair.certificate_pem for pair in generation.credentials.values())),

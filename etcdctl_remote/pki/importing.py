@@ -40,7 +40,7 @@ class Candidate:
 
 @dataclass(frozen=True)
 class Use:
-    """What an import needs besides the files: the leaves to sign, the time, and a way to ask for a passphrase."""
+    """What an import needs besides the files: the leaves that the CA will sign, the time, and a passphrase prompt."""
 
     profiles: Sequence[Profile]
     now: datetime
@@ -72,11 +72,11 @@ def read_candidate(certificate: Path, key_file: Path, use: Use) -> Candidate:
         else:
             names = ", ".join(repr(plain_name(ca.subject)) for ca in certificates)
             candidate.problems.append(f"{key_file} is not the key of {certificate}, which contains {names}")
-    path = chain.upwards(signer, certificates)
-    candidate.problems += [f"{certificate}: {error}" for error in _chain_errors(path, certificates, use)]
-    candidate.warnings += [f"{certificate}: {warning}" for warning in _expiry_warnings(path, use)]
+    cas = chain.upwards(signer, certificates)  # the signer, then its issuers
+    candidate.problems += [f"{certificate}: {error}" for error in _chain_errors(cas, certificates, use)]
+    candidate.warnings += [f"{certificate}: {warning}" for warning in _expiry_warnings(cas, use)]
     if key and not candidate.problems:
-        candidate.authority = Authority(chain.pem(path), key_pem(key))
+        candidate.authority = Authority(chain.pem(cas), key_pem(key))
     return candidate
 
 
@@ -126,19 +126,19 @@ def _load_key(content: Secret, path: Path, passphrase: Ask) -> object:
 
 
 def _chain_errors(
-    path: Sequence[x509.Certificate], in_file: Sequence[x509.Certificate], use: Use
+    cas: Sequence[x509.Certificate], in_file: Sequence[x509.Certificate], use: Use
 ) -> Iterator[str]:
-    """Yield every reason why members would refuse certificates from this CA."""
-    for depth, ca in enumerate(path):
+    """Yield every reason why members would refuse certificates from `cas[0]`. Its issuers follow it in `cas`."""
+    for depth, ca in enumerate(cas):
         yield from (f"{plain_name(ca.subject)!r} {error}" for error in _ca_errors(ca, depth, use.now))
-    if not chain.is_root(path[-1]):
+    if not chain.is_root(cas[-1]):
         yield (
-            f"the chain ends at {plain_name(path[-1].subject)!r}: append the certificate of its issuer "
-            f"{plain_name(path[-1].issuer)!r}, and any others up to the root"
+            f"the chain ends at {plain_name(cas[-1].subject)!r}: append the certificate of its issuer "
+            f"{plain_name(cas[-1].issuer)!r}, and any others up to the root"
         )
-    if unrelated := [plain_name(ca.subject) for ca in in_file if ca not in path]:
+    if unrelated := [plain_name(ca.subject) for ca in in_file if ca not in cas]:
         yield f"{', '.join(map(repr, unrelated))} is not part of this chain: remove it from the file"
-    for ca in path:
+    for ca in cas:
         yield from (f"{plain_name(ca.subject)!r} {error}" for error in constraint_errors(ca, use.profiles))
 
 
@@ -176,9 +176,9 @@ def _extension_errors(ca: x509.Certificate, depth: int) -> Iterator[str]:
                     yield "does not allow certificates for both server and client use (extendedKeyUsage)"
 
 
-def _expiry_warnings(path: Sequence[x509.Certificate], use: Use) -> Iterator[str]:
+def _expiry_warnings(cas: Sequence[x509.Certificate], use: Use) -> Iterator[str]:
     """Warn about a CA that expires before new leaves would."""
-    end = min(ca.not_valid_after_utc for ca in path)
+    end = min(ca.not_valid_after_utc for ca in cas)
     days = max((profile.days for profile in use.profiles), default=0)
     if use.now < end < use.now + timedelta(days=days):
         yield (

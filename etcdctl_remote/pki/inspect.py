@@ -66,13 +66,13 @@ def read_leaf(pem: bytes, key: Secret | None = None) -> Leaf:
 
 @lru_cache(maxsize=1024)
 def _read(pem: bytes) -> Leaf:
-    certificate, *carried = chain.load(pem)
+    certificate, *issuers = chain.load(pem)
     leaf = without_extensions(certificate)
-    return replace(leaf, names=_names(certificate), usages=_usages(certificate), intermediates=tuple(carried))
+    return replace(leaf, names=_names(certificate), usages=_usages(certificate), intermediates=tuple(issuers))
 
 
 def without_extensions(certificate: x509.Certificate) -> Leaf:
-    """Read all but the names and usages. That also works if an extension is not strictly DER."""
+    """Read all but the names and usages. So this works even on a certificate whose extensions cannot be parsed."""
     return Leaf(
         subject=plain_name(certificate.subject),
         issuer=plain_name(certificate.issuer),
@@ -89,7 +89,7 @@ def without_extensions(certificate: x509.Certificate) -> Leaf:
 
 
 def is_adopted_leaf(leaf: Leaf, profile: Profile) -> bool:
-    """Whether a member's leaf comes from another installer. Such a leaf needs only the profile's required names."""
+    """Whether another installer made a member's leaf, as its common name shows. It then needs only `required_names`."""
     return profile.required_names is not None and leaf.subject != profile.common_name
 
 
@@ -107,7 +107,7 @@ def lacking_names(leaf: Leaf, profile: Profile) -> list[str]:
 
 
 def key_type(certificate: x509.Certificate | x509.CertificateSigningRequest) -> str:
-    """The type of the public key, in the inventory's words where it has one."""
+    """The type of the public key, spelled as in `pki.key`, such as `ecdsa-p256` or `rsa-2048`."""
     key = certificate.public_key()
     if isinstance(key, ec.EllipticCurvePublicKey):
         return _ECDSA.get(key.curve.name, f"ecdsa-{key.curve.name}")

@@ -1,4 +1,4 @@
-"""Encrypt ("seal") and decrypt ("open") CA keys: age files, protected by a passphrase or an identity.
+"""Encrypt ("seal") and decrypt ("open") CA keys: age files, protected by a passphrase or an identity (a private key).
 
 Passphrases and decrypted keys stay in memory until the run ends, so the operator is asked only once.
 """
@@ -47,7 +47,7 @@ class Sealed:
     """The content of a `.key.age` file, and the function that decrypts it."""
 
     content: bytes = field(repr=False)
-    place: str
+    place: str  # the file's path, for messages
     opener: Opener = field(repr=False, compare=False)
 
     def open(self) -> Secret:
@@ -56,7 +56,7 @@ class Sealed:
 
 
 def by_passphrase(content: bytes) -> bool:
-    """Whether an age file is protected by a passphrase, which is then its only stanza."""
+    """Whether an age file is protected by a passphrase. Its header then has one entry, which begins with `scrypt`."""
     return content.startswith(HEADER + _SCRYPT)
 
 
@@ -72,18 +72,18 @@ def _require_age_file(content: bytes, place: str) -> None:
 class Passphrase:
     """A passphrase from the source that the operator chose: a prompt, the environment or a file descriptor."""
 
-    source: str = "ask"
+    source: str = "ask"  # or env:NAME, or fd:NUMBER
     ask: Ask | None = None
     known: Secret | None = None  # the passphrase, once it has been read
     by: str = _INVENTORY_KEY
     """The inventory key or flag that sets the source; for messages."""
-    noun: str = "passphrase"
+    noun: str = "passphrase"  # what messages call it
     descriptor_problem: str = field(init=False)
     """Why its file descriptor is unusable. Checked early, because this process may later reuse that number."""
 
     def __post_init__(self) -> None:
-        kind, _, place = self.source.partition(":")
-        self.descriptor_problem = _why_unreadable(int(place)) if kind == "fd" else ""
+        kind, _, argument = self.source.partition(":")
+        self.descriptor_problem = _why_unreadable(int(argument)) if kind == "fd" else ""
 
     def get(self, purpose: str, *, new: bool = False) -> Secret:
         """Read the passphrase, once per run. A new passphrase must be typed twice.
@@ -105,16 +105,16 @@ class Passphrase:
         return replace(self, known=None).get(purpose) if self.source == "ask" else self.get(purpose)
 
     def _read(self, purpose: str, *, new: bool) -> Secret:
-        kind, _, place = self.source.partition(":")
+        kind, _, argument = self.source.partition(":")
         if kind == "env":
-            if place not in os.environ:
+            if argument not in os.environ:
                 raise UsageError(
-                    f"the {self.noun} {purpose} should be in ${place}, which is not set",
+                    f"the {self.noun} {purpose} should be in ${argument}, which is not set",
                     f"set it, or choose another source with {self.by}: ask, env:NAME or fd:NUMBER",
                 )
-            return Secret(os.environ[place].encode())
+            return Secret(os.environ[argument].encode())
         if kind == "fd":
-            return self._from_descriptor(int(place), purpose)
+            return self._from_descriptor(int(argument), purpose)
         if self.ask is None:
             raise UsageError(
                 f"the {self.noun} {purpose} is required, but there is no terminal to ask for it", self._hint()
@@ -155,7 +155,7 @@ def _why_unreadable(number: int) -> str:
 
 @dataclass
 class Keyring:
-    """Encrypts and decrypts a cluster's CA keys as its inventory says. Create it before opening any file."""
+    """Encrypts and decrypts a cluster's CA keys. Create it before opening any file, which might take the `fd:NUMBER`."""
 
     spec: CaKeySpec = field(default_factory=CaKeySpec)
     ask: Ask | None = None
@@ -172,12 +172,12 @@ class Keyring:
         return self.opened[content]
 
     def seal(self, key: Secret, purpose: str) -> bytes:
-        """Encrypt a key as the inventory says. With recipients it is decrypted again as a cheap test."""
+        """Encrypt a key as the inventory says. Encryption for recipients is tested by decrypting, which is cheap there."""
         if self.spec.protect == "passphrase":
             sealed = encrypt(key, self.passphrase.get(purpose, new=True))
         else:
             sealed = encrypt(key, self.spec.recipients)
-            self.prove(sealed, key, purpose.removeprefix("for "))
+            self.prove(sealed, key, purpose.removeprefix("for "))  # `purpose` is "for the CA keys of …"
         self.opened[sealed] = key
         return sealed
 

@@ -37,7 +37,7 @@ class Request:
 
     owner: str
     """The node, or the application."""
-    kind: str
+    kind: str  # a node's "server", "peer" or "client"; or "application"
     profile: Profile
     authority: Authority
 
@@ -53,7 +53,7 @@ class Request:
 
 
 def still_fits(keyed_csr: KeyedCsr, profile: Profile) -> bool:
-    """Whether a request from an earlier run matches `profile` and its own key."""
+    """Whether a request from an earlier run can be reused: it matches `profile`, and the private key saved with it."""
     try:
         csr = x509.load_pem_x509_csr(keyed_csr.csr)
         key = load_key(keyed_csr.key)
@@ -77,8 +77,8 @@ def accept_answer(
     The leaf may be anywhere in the answer. It may become valid a little after `now`, because it was signed
     later and by another clock. Each node's own clock is checked before anything is installed.
     """
-    certificate = next(filter(keyed_csr.is_for, answer), answer[0])
-    path = chain.upwards(certificate, (*request.authority.chain, *answer))
+    certificate = next(filter(keyed_csr.is_for, answer), answer[0])  # a wrong key is reported below
+    path = chain.upwards(certificate, (*request.authority.chain, *answer))  # the leaf, then its issuers
     pem = chain.pem([certificate, *(ca for ca in path[1:] if not chain.is_root(ca))])
     leaf = read_leaf(pem)
     if errors := [*_leaf_errors(keyed_csr, request, leaf, now), *_chain_errors(path, request.authority, now)]:

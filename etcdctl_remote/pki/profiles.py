@@ -21,7 +21,7 @@ Address = ipaddress.IPv4Address | ipaddress.IPv6Address
 Usage = Literal["server", "client"]
 
 _BOTH: tuple[Usage, ...] = ("server", "client")
-_LABEL = re.compile(r"(?!-)[a-z0-9_-]{1,63}(?<!-)")
+_LABEL = re.compile(r"(?!-)[a-z0-9_-]{1,63}(?<!-)")  # a part of a host name; no hyphen at either end
 _MAX_NAME_BYTES = 253
 _MAX_COMMON_NAME = 64  # RFC 5280, ub-common-name
 
@@ -52,7 +52,8 @@ class Profile:
     key: KeyType = "ecdsa-p256"
     uris: tuple[str, ...] = ()
     required_names: frozenset[str] | None = None
-    """An adopted leaf is checked only for these names. None: no leaf counts as adopted."""
+    """A leaf with another common name counts as *adopted* from another installer, and needs only these names.
+    None: no leaf counts as adopted."""
 
     @property
     def names(self) -> frozenset[str]:
@@ -72,7 +73,7 @@ def node_profiles(cluster: ClusterSpec, node: NodeSpec) -> dict[Kind, Profile]:
         Kind.CLIENT: _client(cluster, node),
     }
     if cluster.pki.external:
-        # An external CA may choose another common name, so such a name does not mean an adopted leaf.
+        # An external CA may choose another common name, and its leaves must not count as adopted for that.
         return {kind: replace(profile, required_names=None) for kind, profile in profiles.items()}
     return profiles
 
@@ -81,11 +82,11 @@ def _server(cluster: ClusterSpec, node: NodeSpec) -> Profile:
     """Describe the server certificate. Its names are the advertised and bound address, extra names, and loopback.
 
     It has `clientAuth` too, because etcd's JSON gateway connects to its own gRPC port with this certificate
-    (etcd#9785). `host` is left out: only SSH uses it.
+    (etcd#9785). The node's `host` is not among the names: only SSH uses it.
     """
     local = ("localhost", "127.0.0.1", "::1")
     public = (*_names_of(node), *cluster.pki.names)
-    return _listener("etcd-server", cluster, node, names=(*local, *public), needs=public)
+    return _listener("etcd-server", cluster, node, names=(*local, *public), required=public)
 
 
 def _peer(cluster: ClusterSpec, node: NodeSpec) -> Profile:
@@ -96,17 +97,17 @@ def _peer(cluster: ClusterSpec, node: NodeSpec) -> Profile:
     they help a host with several addresses that the resolver knows.
     """
     names = (*_names_of(node), *cluster.pki.names)
-    return _listener("etcd-peer", cluster, node, names=names, needs=(node.bind_address, node.advertised))
+    return _listener("etcd-peer", cluster, node, names=names, required=(node.bind_address, node.advertised))
 
 
 def _listener(
-    prefix: str, cluster: ClusterSpec, node: NodeSpec, names: Iterable[str], needs: Iterable[str]
+    prefix: str, cluster: ClusterSpec, node: NodeSpec, names: Iterable[str], required: Iterable[str]
 ) -> Profile:
     dns, addresses = split_names(names)
     if resolvable(node.name) and node.name.lower() not in dns:
         dns = (node.name.lower(), *dns)
     pki = cluster.pki
-    needed_dns, needed_addresses = split_names(needs)
+    needed_dns, needed_addresses = split_names(required)
     needed = frozenset(map(str, (*needed_dns, *needed_addresses)))
     subject = common_name(prefix, node.name)
     return Profile(
@@ -115,7 +116,7 @@ def _listener(
 
 
 def _client(cluster: ClusterSpec, node: NodeSpec) -> Profile:
-    """Describe the certificate of etcdctl on this node. This computer also uses it, on the node's behalf.
+    """Describe the certificate of etcdctl on this node. Tasks also use it from this computer.
 
     Its only name is a URI. Strict verifiers require a name, but an https metrics port would check a DNS or
     IP name against the caller's address.

@@ -1,7 +1,7 @@
 """Read a store from disk, and say exactly which file is wrong when it is damaged.
 
-Nothing is written or repaired here. A store may lack its `current` link, because it was copied without it or
-its first save was interrupted. It is still read if it has only one generation.
+`store.py` shows the layout. A *generation* is one state of all certificates, and the link `current` names the one in use.
+A store that lacks the link, after a copy or an interrupted first save, is still read if it has only one generation.
 """
 
 from __future__ import annotations
@@ -32,9 +32,8 @@ FORMED = "cluster.json"
 RESERVED = frozenset({META, "ca.crt", "peer-ca.crt", *crl.FILES.values()})
 """The files of a generation, other than the nodes' directories."""
 
-OUTSIDE = "external"
-SEALED = "key.age"
-"""File suffixes: of the marker of an external CA, and of an encrypted key."""
+OUTSIDE = "external"  # a file suffix: `ca.external` says that the CA is external
+SEALED = "key.age"  # the file suffix of an encrypted key
 
 
 def root_of(cluster: ClusterSpec) -> Path:
@@ -52,7 +51,7 @@ def load(root: Path, opener: Opener) -> Generation | None:
         ca_sets = list_numbered(root / "ca")
         if directory is None and not ca_sets:
             return None
-        if directory is None:
+        if directory is None:  # only CAs were saved so far
             generation = from_cas(authorities(root / "ca" / _require_single(ca_sets, root / "ca"), opener))
         else:
             generation = _read_generation(root, directory, opener)
@@ -119,7 +118,7 @@ def _content(generation: Generation) -> tuple[object, ...]:
 
 
 def change_marker(root: Path) -> tuple[str, ...]:
-    """Return what a concurrent change would alter: the numbers under `ca/`, then the current generation's or "-"."""
+    """Return what a save would alter: the numbers under `ca/`, then the current generation's number ("-" if none)."""
     directory = find_current(root)
     return (*list_numbered(root / "ca"), directory.name if directory else "-")
 
@@ -163,7 +162,7 @@ def _require_single(names: tuple[str, ...], place: Path) -> str:
 def _read_generation(root: Path, directory: Path, opener: Opener) -> Generation:
     with open_record(directory / META) as meta:
         token = str(meta["token"])
-        signing_set = str(meta["signs"])
+        signing_set = str(meta["signs"])  # the name of a directory under ca/, as is `other_set`
         rotation = meta.get("rotation")
         state = State(rotation["state"]) if rotation else None
         other_set = str(rotation["other"]) if rotation else ""
@@ -271,20 +270,20 @@ def read_authority(path: Path, opener: Opener) -> Authority:
     ca = Authority(read_required(path), key, str(key_file), is_external=external_marker.exists())
     try:
         may_sign = is_ca(ca.parsed)
-        matches = not isinstance(key, Secret) or key_matches(ca.parsed, key)
+        has_wrong_key = isinstance(key, Secret) and not key_matches(ca.parsed, key)
     except ValueError as error:
         raise UsageError(f"{path} or its key cannot be read: {error}", RESTORE) from error
     if not may_sign:
         raise UsageError(f"{path} is not a CA certificate", RESTORE)
     if not ca.root_pem:
         raise UsageError(f"{path} must contain the whole chain, but the root certificate is missing", RESTORE)
-    if not matches:
+    if has_wrong_key:
         raise UsageError(f"{key_file} is not the key of {path.name}", RESTORE)
     return ca
 
 
 def _ca_key(path: Path, opener: Opener) -> tuple[Secret | Sealed | None, Path]:
-    """Return a CA's key as stored, and its path. If a killed `certs.init` left two, use the unencrypted one."""
+    """Return a CA's key as stored, and its path. A killed `certs.init` may leave both forms; the plain one wins."""
     store = path.parents[2]  # `path` is STORE/ca/NUMBER/ca.crt
     plain = path.with_suffix(".key")
     sealed = path.with_suffix(f".{SEALED}")

@@ -1,4 +1,4 @@
-"""Why a generation differs from the one on disk. Each change has fields for the code and a text for the operator."""
+"""Why certificates are renewed, and what is new since the last save. Each change has fields, and a text for people."""
 
 from __future__ import annotations
 
@@ -84,13 +84,13 @@ def renewals(changes: Iterable[Change]) -> list[Renewal]:
 def why_renew(
     leaf: Leaf, profile: Profile, ca: Authority, now: datetime, within: timedelta | None = timedelta(0)
 ) -> list[Reason]:
-    """List the reasons to replace `leaf`. It is due `within` this time of its end; None means the last third of its life.
+    """List the reasons to replace `leaf`. It is due if at most `within` is left; None means a third of its lifetime.
 
     A leaf that expires with its CA is not renewed early: the next one would expire on the same day. A different
     common name or lifetime is no reason, because a new default would then renew every user's certificates.
     """
     is_adopted = is_adopted_leaf(leaf, profile) and not ca.is_external
-    if is_adopted:  # it may keep its extra names, and need not include the intermediates
+    if is_adopted:  # from another installer: it may keep extra names, and need not include intermediates
         desired_names = leaf.names.union(lacking_names(leaf, profile))
         signed = ca.has_signed(leaf.certificate)
     else:

@@ -1,4 +1,4 @@
-"""Work out the first or next generation of certificates, and refuse an inventory that the present one does not fit."""
+"""Work out a cluster's first or next set of certificates (a generation). Refuse an inventory that contradicts it."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ def renew_leaves(
 ) -> Generation:
     """Issue what `cluster` needs and `generation` lacks; leaves that are fine stay as they are.
 
-    Nodes that left the inventory are dropped with the next change; their removal alone is not a change. With
+    The leaves of nodes that left the inventory are dropped only when something else changes. With
     `moving`, the cluster goes to other hosts, so the inventory need not share an address with `generation`.
     """
     if generation.authorities.own_peer:
@@ -59,7 +59,7 @@ def renew_leaves(
     leaves = dict(generation.leaves)
     changes = list(generation.unsaved_changes)
     pending = dict(generation.pending_requests)
-    placeholders: dict[Authority, Authority] = {}
+    stand_ins: dict[Authority, Authority] = {}  # by real CA: the throw-away CA that signs placeholders
     for slot, profile in _slots(cluster, due):
         owner, kind = slot
         signer = generation.authorities.signer(kind)
@@ -70,10 +70,10 @@ def renew_leaves(
         if not (reasons or due.force):
             continue
         if signer.signs_after_consent:
-            # A placeholder CA signs for the plan. `Store.sign_pending` replaces its leaves after consent.
+            # The plan gets a placeholder leaf. `Store.sign_pending` replaces it once the operator has confirmed.
             pending[slot] = Request(owner, kind.value, profile, signer)
-            placeholders[signer] = placeholders.get(signer) or signer.placeholder(now)
-        credentials[slot] = new_credential(placeholders.get(signer, signer), profile, now)
+            stand_ins[signer] = stand_ins.get(signer) or signer.placeholder(now)
+        credentials[slot] = new_credential(stand_ins.get(signer, signer), profile, now)
         leaves[slot] = read_leaf(credentials[slot].certificate_pem)
         remark = _remark(leaves[slot], signer, profile, now)
         changes.append(Renewal(owner, kind, tuple(reasons or [_ASKED]), remark))
@@ -85,7 +85,7 @@ def renew_leaves(
         leaves = {slot: leaves[slot] for slot in credentials}
     replaced = [leaf for slot, leaf in generation.leaves.items() if leaves.get(slot) != leaf]
     still_in_use = {slot: generation.credentials[slot] for slot in pending if slot in generation.credentials}
-    placeholder_cas = b"".join(ca.certificate for ca in placeholders.values())
+    placeholder_cas = b"".join(ca.certificate for ca in stand_ins.values())
     return replace(
         generation,
         credentials=credentials,
@@ -132,7 +132,7 @@ def _remark(leaf: Leaf, signer: Authority, profile: Profile, now: datetime) -> s
 def _refuse_other_peer_ca(ca_sets: Collection[Authorities], cluster: ClusterSpec) -> None:
     modes = {"separate" if ca_set.own_peer else "same" for ca_set in ca_sets}
     if cluster.pki.peer_ca not in modes:
-        (stored_mode,) = modes
+        (stored_mode,) = modes  # there are two modes, and the inventory's is not here
         alternative = (
             ". Or run `rotate-certs --ca`, which gives peers their own CA" if stored_mode == "same" else ""
         )
@@ -179,9 +179,9 @@ def refuse_other_nodes(generation: Generation, cluster: ClusterSpec, advice: str
     stored_addresses = {
         node: names if advertised.get(node) == node else names - {node} for node, names in peers.items()
     }
-    names, addresses = split_names(advertised.values())
+    dns_names, addresses = split_names(advertised.values())
     certified = frozenset().union(*stored_addresses.values())
-    in_common = {*names, *map(str, addresses)} & certified
+    in_common = {*dns_names, *map(str, addresses)} & certified
     if not stored_addresses or not advertised or in_common:
         return
     stored_nodes = ", ".join(

@@ -1,4 +1,4 @@
-"""Change how CA keys are stored: encrypted or unencrypted.
+"""Change how the CA keys and the clients' passwords are stored: encrypted ("sealed") or unencrypted.
 
 The certificates do not change, so the set of CAs stays the same. The old key file is removed only after the
 new one is complete, synced and test-decrypted. If the run is killed in between, both files exist and the next
@@ -65,7 +65,7 @@ def plain_copy_warnings(store: Store) -> tuple[str, ...]:
 
 
 def wrongly_protected(store: Store) -> tuple[Path, ...]:
-    """Return the CA certificates whose keys are not protected as the inventory says, and likewise the passwords."""
+    """List what is not protected as the inventory says: a CA's key by the path of its `.crt`, and the passwords' file."""
     folders = [store.root / "ca" / name for name in reading.list_numbered(store.root / "ca")]
     paths = [path for folder in folders for path in sorted(folder.glob("*ca.crt"))]
     paths.append(store.root / passwords.FILE)
@@ -73,7 +73,7 @@ def wrongly_protected(store: Store) -> tuple[Path, ...]:
 
 
 def _protections(path: Path) -> set[str]:
-    """Return the protections of a key's files: none if the key is external or lost, two after a killed run."""
+    """Return the `PROTECTION` of each file of a key. An external or lost key has no file; a killed run may leave two."""
     plain = path.with_suffix(".key")
     sealed = path.with_suffix(f".{reading.SEALED}")
     protections = {"none"} if plain.exists() else set()

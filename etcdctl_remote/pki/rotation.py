@@ -1,6 +1,6 @@
 """Replace the CAs of a running cluster: trust both, sign with the new CA, trust only the new CA.
 
-Each state is an ordinary generation. A member reads its bundle only when it starts, so the first and the last
+Each state is saved as a `Generation`. A member reads its trusted CAs only when it starts, so the first and the last
 state need a rolling restart; the new leaves in between need none. This module works in memory only. The next
 state is saved once the previous one is complete.
 """
@@ -19,7 +19,7 @@ from .authority import Authority
 from .generation import Authorities, Generation, Rotation, State
 from .renewal import new_authorities
 
-Which = Literal["client", "peer"]
+Which = Literal["client", "peer"]  # a port of etcd; each may have its own CA
 BOTH: frozenset[Which] = frozenset(("client", "peer"))
 TITLES = {
     State.TRUST_BOTH: "trust both CAs",
@@ -73,7 +73,7 @@ def trust_both(
 
 
 def _with_new_secrets(generation: Generation) -> Generation:
-    """Replace the secrets for etcd's auth, which give the role root to whoever has read a host's files.
+    """Replace the secrets for etcd's auth too: whoever has copied them from a host could otherwise still act as root.
 
     This costs no extra restart: every member restarts in the first state anyway.
     """
@@ -97,7 +97,8 @@ def next_ca_state(generation: Generation) -> Generation:
         lines = [f"{_describe(ca)} (signs from now on)" for ca in _added_cas(old, new)]
         later = replace(generation, authorities=new, rotation=Rotation(State.NEW_LEAVES, old))
     elif state is State.NEW_LEAVES:
-        lines = [f"{_describe(ca)} (no longer trusted)" for ca in _added_cas(before=new, after=old)]
+        dropped = _added_cas(before=new, after=old)  # reversed: those that only `old` has
+        lines = [f"{_describe(ca)} (no longer trusted)" for ca in dropped]
         later = replace(_with_trust(generation, new), rotation=Rotation(State.TRUST_NEW, old))
     else:
         lines = ["the replacement of the CA is done"]
@@ -113,8 +114,8 @@ def replace_at_once(generation: Generation, cluster: ClusterSpec, now: datetime)
     successors = generation.authorities
     if generation.rotation and generation.rotation.state is State.TRUST_BOTH:
         successors = generation.rotation.other
-    if expired_cas := expired_ports(successors, now):
-        successors = _create_successors(successors, cluster, now, expired_cas)
+    if ports := expired_ports(successors, now):
+        successors = _create_successors(successors, cluster, now, ports)
     lines = [
         f"{_describe(ca)} (new, used immediately because the old CA has expired)"
         for ca in _added_cas(generation.authorities, successors)
@@ -152,7 +153,7 @@ def _create_successors(
 ) -> Authorities:
     """Create the new CAs. For an external CA, the inventory must name a new root by now."""
     successors = new_authorities(cluster, now)
-    if present.own_peer is not None:
+    if present.own_peer is not None:  # with two CAs, one that is not in `which` stays
         client = successors.client if "client" in which else present.client
         peer = successors.peer if "peer" in which else present.own_peer
         successors = Authorities(client, peer)

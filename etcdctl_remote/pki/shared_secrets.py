@@ -23,8 +23,8 @@ TITLES = {Layout.TOKEN_KEY: "key that signs etcd's tokens", Layout.LOGIN: f"pass
 def needed_names(cluster: ClusterSpec, leaves: Mapping[tuple[str, Kind], Leaf]) -> tuple[str, ...]:
     """Name the secrets that the inventory's `auth` needs.
 
-    An adopted certificate must not get the role root, because applications may use the same certificate.
-    Tasks then log in with a password.
+    Tasks need a password (`LOGIN`) if etcd does not take the user from a certificate. They also need one if a node's
+    etcdctl certificate was adopted from another installer: applications may share it, so it must not get the role root.
     """
     if not cluster.auth:
         return ()
@@ -57,9 +57,9 @@ def password() -> Secret:
 
 
 def login_in(shared: Mapping[str, Secret]) -> Login | None:
-    """Read the login among these files, if there is one."""
+    """Read the login among these files, if there is one. Its file has one line, `USER:PASSWORD`."""
     content = shared.get(Layout.LOGIN)
     if content is None:
         return None
-    user, _, word = content.reveal.partition(b":")
-    return Login(untrusted.matching(USERS, user.decode(errors="replace")) or USER, Secret(word.strip()))
+    user, _, rest = content.reveal.partition(b":")
+    return Login(untrusted.matching(USERS, user.decode(errors="replace")) or USER, Secret(rest.strip()))

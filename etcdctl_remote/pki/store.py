@@ -16,9 +16,9 @@
     current            → generations/0003
     .lock
 
-A numbered directory never changes. Everything that can change (leaves, trust, token,
-the signing CA) changes at once, when `current` is pointed elsewhere. So a reader needs no lock, and a crash
-leaves either the old state or the new one.
+A *generation* is one state of the nodes' leaves, the trusted CAs, the signing CA and etcd's cluster token. A numbered
+directory never changes, so all of these change at once, when `current` is pointed elsewhere. A reader needs no lock,
+and a crash leaves either the old state or the new one.
 """
 
 from __future__ import annotations
@@ -100,7 +100,7 @@ class Store:
 
         CAs are created only for an empty store. All addresses must be known by now
         (`ClusterSpec.with_addresses`). CAs that differ from the inventory's are refused, unless the caller is
-        `replacing` them.
+        `replacing` them. With `moving`, the inventory may have none of the addresses in the stored certificates.
         """
         current = self.load()
         if current is None:
@@ -134,7 +134,7 @@ class Store:
         return replace(former, revocations=current.revocations, unsaved_changes=(Reversal(name),))
 
     def before_destroy(self, current: Generation, cluster_id: int) -> Generation:
-        """Return the last generation of a destroyed cluster, to be saved as the store's next one.
+        """Return the last generation from before a `destroy`, so that the data of `cluster_id` can be restored with it.
 
         A restore changes the cluster's id. So if no generation has `cluster_id`, the newest one with leaves is taken.
         The data can run with any generation, but only the matching one has its CAs and its login for etcd's auth.
@@ -154,7 +154,7 @@ class Store:
         return replace(former, revocations=revocations, unsaved_changes=(Reversal(name),))
 
     def sign_pending(self, generation: Generation, cluster: ClusterSpec, now: datetime) -> Generation:
-        """Replace the placeholders with real certificates, signed by a decrypted key or by the external CA.
+        """Replace a plan's placeholder leaves with real ones, signed by a decrypted key or by the external CA.
 
         Returns the same generation if it has no placeholders. Refused while requests wait in a folder.
         """
@@ -196,7 +196,7 @@ class Store:
             external.RequestFolder(spec.folder, self.root).tidy(saved)
 
     def save(self, generation: Generation) -> None:
-        """Make this state the current one, durably; nothing to do if it holds nothing new.
+        """Make this generation the current one, durably. If it holds nothing new, only a missing `current` link is made.
 
         Refused if the store was changed since `prepare` read it.
         """

@@ -1,4 +1,4 @@
-"""The certificate that makes a script the user root in a temporary etcd: see `scripts/lib/temporary_root.sh`."""
+"""A certificate with which a script logs in to a temporary etcd as its user root: see `scripts/lib/temporary_root.sh`."""
 
 from __future__ import annotations
 
@@ -19,6 +19,7 @@ def temporary_root() -> str:
     The certificate is valid whatever a host's clock says. No cluster trusts it.
     """
     key = new_key("ecdsa-p256")
+    # The profile only supplies the extensions, so its `days` are not used.
     profile = Profile("root", dns=("localhost",), addresses=(), usages=("server", "client"), days=0)
     start = datetime(1970, 1, 1, tzinfo=UTC)
     end = datetime(9999, 1, 1, tzinfo=UTC)

@@ -1,7 +1,7 @@
 """The canary's counters and its report: the outages that applications would notice while a plan runs.
 
-The canary is one client that sends requests all the time. The times that it measures are upper bounds. A gap
-is the time between two acknowledged writes. A stop is the time between two answers of a member that missed a request.
+The canary is one client that sends requests all the time. The times that it measures are upper bounds. A *gap*
+is the time between two acknowledged writes. A *stop* is the time between two answers of a member that missed a request.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ class CanaryReport:
     election_timeout: float = 1.0
     leader_changes: int = 0
     stops: Mapping[str, float | None] = field(default_factory=dict)
-    """The longest time for which each node did not answer; None where that was not seen."""
+    """The longest time for which each node did not answer; None if it never answered on its last connection."""
     why: str = ""
     """Why the writes could not be checked; empty if they were."""
 
@@ -44,11 +44,11 @@ class CanaryReport:
 
 @dataclass
 class _Streak:
-    """The time of the last answer, the longest time without one, and whether a request was missed since the last."""
+    """Measures the longest time without an answer, in one series of requests."""
 
-    last: float | None = None
+    last: float | None = None  # the time of the last answer
     longest: float = 0.0
-    missed: bool = False
+    missed: bool = False  # whether a request has failed since then
 
     def add_answer(self, now: float, *, counts_any_gap: bool) -> None:
         """Record an answer. Without `counts_any_gap`, the time since the last one counts only if a request was missed."""
@@ -71,7 +71,7 @@ class Tally:
         self._writes = _Streak()
         self._nodes = {name: _Streak() for name in nodes}
         self._stopped: dict[str, _Streak] = {}
-        """The streaks of nodes that were down when the connection to them was lost, as in a reboot."""
+        """The streaks of nodes that were silent when their connection was lost, as in a reboot. An answer resumes them."""
         self._leaders: dict[int, int] = {}  # the leader's member ID, by raft term
         self.acknowledged = 0
         self.stale = 0

@@ -1,6 +1,7 @@
 """Conditions that must hold before or after a stage. Pure functions of one observation.
 
-Whether a member may be disturbed is decided in `quorum_gate`.
+A `Gate` returns why its condition does not hold, or None if it holds. Each docstring here states the condition.
+A *link* is an open peer connection. Whether a member may be disturbed is decided in `quorum_gate`.
 """
 
 from __future__ import annotations
@@ -31,13 +32,13 @@ def all_serve(nodes: Collection[str]) -> Gate:
 def caught_up(nodes: Collection[str], lag: int = LAG) -> Gate:
     """Every one of `nodes` is healthy, and is at most `lag` entries behind what is committed.
 
-    Health is the stronger proof: to answer a linearizable read, a member has applied all that was
-    committed by then. Hosts are not observed at the same instant, so under load some always seem behind.
+    `lag` is a tolerance: hosts are not observed at the same instant, so under load some always seem behind. It is
+    safe, because a healthy member has answered a linearizable read, and so has applied all that was committed by then.
     """
-    are_healthy = all_serve(nodes)
+    health_gate = all_serve(nodes)
 
     def gate(state: ClusterState) -> str | None:
-        if reason := are_healthy(state) or denials(state):
+        if reason := health_gate(state) or denials(state):
             return reason
         endpoints = {node: state.hosts[node].endpoint for node in nodes}
         behind = {
@@ -78,7 +79,8 @@ def none_runs(nodes: Collection[str]) -> Gate:
 def would_start(node: str, *, gets_data: bool = False) -> Gate:
     """Nothing would keep `node` from starting again.
 
-    If the member is unhealthy already, only `overrides` count: settings that would change its identity, membership or data.
+    `host.overrides` always count: these settings would change the member's identity, membership or data. Most other
+    obstacles count only while the member is healthy: see `obstacles_to_stop`.
     Pass `gets_data` if the restart makes etcd's user the owner of the data. It is then no obstacle that this user has
     no access to the data yet.
     """
@@ -101,7 +103,7 @@ def has_restarted(node: str, outdated: Callable[[UnitState], bool]) -> Gate:
     `outdated` says whether a unit's process still has the old configuration. Without that check, the old process would
     pass just before it exits.
     """
-    ready = caught_up([node])
+    caught_up_gate = caught_up([node])
 
     def gate(state: ClusterState) -> str | None:
         host = state.hosts.get(node)
@@ -109,7 +111,7 @@ def has_restarted(node: str, outdated: Callable[[UnitState], bool]) -> Gate:
             return f"{node}: the old process has not exited yet"
         if host and not host.unit.running and host.unit.result == "success":
             return f"{node}: the old process has exited, and the new one has not started yet (etcd is {host.unit.active})"
-        return ready(state)
+        return caught_up_gate(state)
 
     return gate
 

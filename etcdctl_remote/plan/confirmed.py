@@ -41,7 +41,7 @@ class ConfirmedPlan:
 
     plan: Plan
     announced: tuple[type[Step], ...] = ()
-    """Further kinds of steps, which could not be listed beforehand."""
+    """Kinds of steps that are admitted although `plan` lacks them, because they could not be listed beforehand."""
     used: Counter[Action] = field(default_factory=Counter)  # the disturbing steps admitted so far
 
     def admit(self, part: Plan) -> Plan:
@@ -72,10 +72,10 @@ class ConfirmedPlan:
         return replace(part, stages=tuple(map(self._with_confirmed_risks, part.stages)))
 
     def _with_confirmed_risks(self, stage: Stage) -> Stage:
-        """Drop from a permit the severe risks that the confirmed plan did not show, and add the routine ones that it did.
+        """Adjust the risks that a stage's gate (`Permit`) accepts. A risk is *routine* if a plain yes accepts it.
 
-        If a member was slow while `stage` was planned, the gate's verdict was a refusal, so the permit accepts no risk.
-        Without the routine risks, which a plain yes accepts, that permit would stay closed even after the member is back.
+        Any other risk is dropped unless the confirmed plan showed it. The routine risks that it showed are added: a stage
+        that was planned while a member was slow accepts no risk, so its gate would stay closed after the member is back.
         """
         if not isinstance(stage.gate, Permit):
             return stage

@@ -68,14 +68,14 @@ class Transferred:
 
 @dataclass(frozen=True)
 class Waiting:
-    """A gate does not hold yet; `reason` is its latest answer."""
+    """The run waits for a condition before or after a stage; `reason` says why it does not hold yet."""
 
     reason: str
 
 
 @dataclass(frozen=True)
 class Watched:
-    report: CanaryReport  # what the canary saw while the plan ran
+    report: CanaryReport  # the outages that a test client, the canary, saw while the plan ran
 
 
 @dataclass(frozen=True)
@@ -97,7 +97,7 @@ class Defragmented:
 
 @dataclass(frozen=True)
 class AtRevision:
-    """The cluster's current revision. Later runs use it to turn an age into a revision."""
+    """The cluster's current revision. Later runs of `compact` use it to find the revision of a given time."""
 
     cluster_id: int
     revision: int

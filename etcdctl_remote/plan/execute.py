@@ -1,17 +1,16 @@
 """Run a plan: stage by stage, hosts in parallel, each stage behind its gate.
 
-Steps run only here. A step may disturb a member only if the gate of its stage is a `Permit` for that step,
-and the gate has opened on answers of the members that are less than two seconds old.
+Steps run only here. A *gate* returns why its stage may not begin, or None. A step may disturb (stop, restart, remove…)
+a member only if the gate is a `Permit` for that step, and has opened on members' answers that are less than 2 s old.
 
-Members are asked more often than their hosts: a busy host needs seconds to run the script that reads it, while its etcd
-still answers quickly. A short script checks the process and a pending shutdown just before the members are asked.
-Files, unit and disks are read before each member's turn, and while a task waits for a member, so that it notices a
-crash. Fresher facts about files would not help, because someone could change a file a second after any check. Where
-only etcdctl can ask the members, the whole observation must take less than 2 s.
+`observe` reads each host's files, unit and disks, and asks the members. It runs before each member's turn, and while a
+task waits for a member, so that a crash is noticed. On a busy host that takes seconds, although etcd answers quickly.
+So `refresh` only checks the process and a pending shutdown, and asks the members again. Fresher facts about files would
+not help, because someone could change a file a second after any check. Where only etcdctl can ask the members, the
+whole observation must take less than 2 s.
 
-These time limits do not apply once the operator has agreed to stop all members, because there is then no quorum to
-protect. In a cluster that is down, the hosts may answer slowly too, but a step must still start within 5 s: the quorum
-could come back meanwhile.
+No time limit applies once the operator has agreed to stop all members, because there is then no quorum to protect.
+A cluster that is merely down gives no such exemption from `START_WITHIN`: its quorum could come back meanwhile.
 """
 
 from __future__ import annotations
@@ -56,14 +55,13 @@ ATTEMPTS = 3
 """The least number of times that a closed gate is asked: a busy host gets a second chance, however long its answer takes."""
 
 RETRY_PAUSE = 3.0
-"""Seconds before a step that raised TooSoon is tried again. etcd counts a link only when it is five seconds old."""
+"""Seconds before a step that raised TooSoon is tried again. etcd counts a peer link only when it is five seconds old."""
 
 PATIENCE = 4.0
 """Seconds for which an awaited etcd may be down; systemd restarts a crashed one after 5."""
 
 CRASHES = 3
 """The number of crashes that ends a wait for etcd. Observations are seconds apart, and may never see it down."""
-
 
 LONGEST_PAUSE = 1.0
 """Seconds between two observations while waiting, at most."""
@@ -100,7 +98,7 @@ class Executor:
         refuse_unpermitted(plan)
         refuse_recorded(self.fleet, plan)  # no private key may pass through a sudo that records its input
         undisturbed_state = planned_from  # the last observation, unless a member was disturbed since
-        state_after_stage = None
+        state_after_stage = None  # the observation that ended the previous stage's wait, if it had one
         started: dict[str, HostState] = {}  # members that this run started, as seen before their start
         for number, stage in enumerate(plan.stages, 1):
             next_gate = plan.stages[number].gate if number < len(plan.stages) else None  # `number` is 1-based
@@ -108,6 +106,7 @@ class Executor:
             self.require_lock()
             self.before_stage(stage)
             self.tell(StageStarted(number, len(plan.stages), stage.title, stage.hosts, stage.kind))
+            # A permit can reuse an observation until a member is disturbed; other gates only until any step runs.
             reusable_state = undisturbed_state if isinstance(stage.gate, Permit) else state_after_stage
             state_at_gate: ClusterState | None
             if reusable_state and self._opens_gate(reusable_state, stage):
@@ -171,11 +170,7 @@ class Executor:
         self.sleep(max(self.interval, min(LONGEST_PAUSE, pause)))
 
     def _opens_gate(self, state: ClusterState, stage: Stage) -> bool:
-        """Whether an observation from just before a stage opens its gate.
-
-        For a permit, the caller must have disturbed no member since that observation. For any other gate, it must have
-        run no step since.
-        """
+        """Whether an observation from just before a stage opens its gate. A permit needs the members' peer links in it."""
         if stage.gate is None or (isinstance(stage.gate, Permit) and not _were_links_observed(state)):
             return False
         return self.clock() - state.taken_at < JUST_NOW and stage.gate(state) is None
@@ -223,13 +218,13 @@ class Executor:
         )
 
     def _run_steps(self, host: Host, steps: list[Step], stage: Stage, state: ClusterState | None) -> None:
-        """Run one host's steps. The gate is asked again if the journal or an earlier step has made its answer too old."""
+        """Run one host's steps. Before the first, and each that disturbs, a gate whose answer is too old is asked again."""
         for step in steps:
             self.tell(StepStarted(step.host, str(step), stops(step)))
             began = self.clock()
             try:
-                gated = step is steps[0] or bool(self.disturbs(step))
-                remark, state = self._run_step(step, host, stage, state, gated=gated)
+                needs_fresh_gate = step is steps[0] or bool(self.disturbs(step))
+                remark, state = self._run_step(step, host, stage, state, gated=needs_fresh_gate)
             except BaseException as error:
                 why = "interrupted" if self.fleet.stopping.is_set() else error_text(step.host, error)
                 self.tell(StepFailed(step.host, str(step), why))
@@ -253,7 +248,7 @@ class Executor:
             step_host = with_start_deadline(host, state) if needs_deadline else host
             try:
                 return step.run(step_host, partial(self._report_transfer, step.host)), state
-            except (Overdue, TooSoon) as error:
+            except (Overdue, TooSoon) as error:  # it started too late, or etcd is not ready for it
                 if next(attempts) >= ATTEMPTS:
                     raise
                 self.sleep(RETRY_PAUSE if isinstance(error, TooSoon) else 0)
@@ -272,11 +267,11 @@ class Executor:
         With `all_links`, every node is asked for its links, because the next stage has a permit that needs them.
 
         The wait ends early if a process stays gone or keeps crashing, if a learner is silent on a full disk, or if a
-        host is unreachable: a run never reconnects. It fails if one of the `started` members has lost its log.
+        host is unreachable: a run never reconnects. It fails if one of the `started` members has lost its write-ahead log.
         """
         began = self.clock()
         deadline = began + stage.deadline
-        gone_since: dict[str, float] = {}
+        gone_since: dict[str, float] = {}  # by node: since when it has been down or unreachable
         initial_crashes: dict[str, int] = {}
         while True:
             last_try = self.clock() > deadline

@@ -1,12 +1,12 @@
 """Resolve the alarms that make a cluster reject writes.
 
 NOSPACE: compact, shrink each member's file, and only then disarm. In any other order the next write raises the alarm
-again. CORRUPT: no alarm is disarmed until the members are known to hold the same data. A member that differs is named,
-and another task replaces it.
+again. CORRUPT: no alarm is disarmed until the members are known to hold the same data. The refusal names a member
+that differs, and the task that replaces it.
 
 Dangers, and what is done about them:
 
-- The history of keys is lost: the plan says so. If every database is well below its quota by now, it is kept.
+- The history of keys is lost: the plan says so. The history is kept if every database is well below its quota by now.
 - A member is unavailable while its database is copied: one at a time, behind the gate, the leader last.
 - The database is still too big afterwards: nothing is disarmed, and the error says what helps.
 - An interrupted run: the next one does what is left.
@@ -66,12 +66,12 @@ def resolve(session: Session, consent: Consent) -> Plan:
             _title(session.cluster, case),
             notes=(Fact("no alarm is active; to check that the members hold the same data, run `compare`"),),
         )
-    not_compared = refuse_different(session, consent, state) if CORRUPT in case.kinds else ""
+    comparison_warning = refuse_different(session, consent, state) if CORRUPT in case.kinds else ""
     databases = defrag_steps.observe_databases(
         session, _without_alarms(state), case.full_nodes, DefragLimits.of(session)
     )
     apiserver_dangers = compact.find_apiserver(session, state) if case.full_nodes else ()
-    comparison_dangers = coded("not-compared", filter(None, [not_compared]))
+    comparison_dangers = coded("not-compared", filter(None, [comparison_warning]))
     resolve_plan = plan(session.cluster, databases, case, *comparison_dangers, *apiserver_dangers)
     refuse_missing_voters(session.cluster, state, resolve_plan)
     resolve_plan = membership.with_risks(resolve_plan)
@@ -87,10 +87,10 @@ def resolve(session: Session, consent: Consent) -> Plan:
             defrag_steps.run_turns(session, observe, group, databases.limits, risks(resolve_plan))
             refuse_full(session.cluster, observe(), group)
         session.execute(Plan(resolve_plan.title, tuple(disarm_stage(observe(), case))))
-        if not_compared:
-            session.ui.tell(not_compared)
+        if comparison_warning:
+            session.ui.tell(comparison_warning)
 
-    # No canary, because an alarm rejects its test writes.
+    # No canary (the client that measures outages during a plan), because an alarm rejects its test writes.
     confirm_and_execute(session, consent, resolve_plan, state, shrink_and_disarm, canary=False)
     return resolve_plan
 
@@ -106,7 +106,7 @@ def find_alarm_case(cluster: ClusterSpec, state: ClusterState) -> AlarmCase:
 
 
 def _without_alarms(state: ClusterState) -> ClusterState:
-    """Return the state without alarms. Under a CORRUPT alarm, a gate allows nothing but a replacement."""
+    """Hide the alarms (`endpoint.errors`) for planning: under CORRUPT, a gate allows nothing but a replacement."""
     hosts = {
         name: replace(host, endpoint=replace(host.endpoint, errors=())) if host.endpoint else host
         for name, host in state.hosts.items()
@@ -119,7 +119,7 @@ def plan(cluster: ClusterSpec, databases: DefragState, case: AlarmCase, *dangers
     current, _ = compact.require_revision(databases.state)
     notes: list[str] = list(dangers)
     if case.full_nodes:
-        notes.append(compact.describe_discarded(current, current))
+        notes.append(compact.describe_discarded(current, current))  # all history is discarded
     notes += defrag_steps.api_server_notes(databases.state, case.full_nodes)
     stages = (
         *_preparing_stages(databases, case),
@@ -134,7 +134,7 @@ def _title(cluster: ClusterSpec, case: AlarmCase) -> str:
 
 
 def _preparing_stages(databases: DefragState, case: AlarmCase) -> Iterator[Stage]:
-    """Plan the steps before the defragmentation. etcd does not compact under a CORRUPT alarm."""
+    """Plan the steps before the defragmentation. etcd does not compact under CORRUPT, so that is disarmed first."""
     if case.full_nodes and CORRUPT in case.kinds:
         yield _disarm_only_stage(databases.state, agreed=True)
     yield from defrag_steps.remove_leftover_copies(databases)
@@ -145,6 +145,7 @@ def _preparing_stages(databases: DefragState, case: AlarmCase) -> Iterator[Stage
 
 def disarm_stage(state: ClusterState, case: AlarmCase) -> Iterator[Stage]:
     """Disarm, and check that every voter accepts writes. One that is still too big would raise the alarm again."""
+    # If some nodes are full, `_preparing_stages` has disarmed CORRUPT already.
     yield _disarm_only_stage(state, agreed=CORRUPT in case.kinds and not case.full_nodes)
     steps = tuple(
         ProveWrites(name, host.installed.client)
@@ -171,9 +172,9 @@ def refuse_missing_voters(cluster: ClusterSpec, state: ClusterState, plan: Plan)
     away = [voter.name for voter in quorum_view(state).voters if not voter.live]
     if not gate_closed or not away:
         return
-    down = [name for name in away if name in state.hosts and state.hosts[name].data is Data.MEMBER]
-    lost = [name for name in away if name not in down]
-    fixes = [wording_of(cluster, state).say(Remedy.START)] if down else []
+    with_data = [name for name in away if name in state.hosts and state.hosts[name].data is Data.MEMBER]
+    lost = [name for name in away if name not in with_data]
+    fixes = [wording_of(cluster, state).say(Remedy.START)] if with_data else []
     if lost:
         replacements = {place.lost: place.command for place in vacancies(cluster, state)}
         removing = ", ".join(replacements.get(name) or f"`remove-node --name {name}`" for name in lost)

@@ -1,7 +1,7 @@
 """Find which revision was current at a given time. etcd does not keep that, so we need our own records.
 
-Backups record it in their manifests, and each run of `compact` in the journal. These records decide what is discarded.
-So once a signing key exists, a backup that was not signed with that key does not count.
+Such a record is a *mark*. A backup's manifest gives one, and so does the journal entry of each run of `compact`. Marks
+decide which history `compact` discards. So once a signing key exists, a backup of unproven origin does not count.
 """
 
 from __future__ import annotations
@@ -39,8 +39,8 @@ def read_marks(
 ) -> tuple[Mark, ...]:
     """List the marks of a cluster id, oldest first. Marks of another id are ignored, even with this cluster's name.
 
-    A mark with a higher revision but an earlier time than another came from a slow clock, and gets the later time. A mark
-    above `current` (by default no limit) is from before a manual restore, so it is dropped with all earlier marks.
+    `past` is the journal, and `current` the cluster's revision. A mark above it is from before a manual restore, so it is
+    dropped with all earlier marks. Slow clocks are corrected: after revision 10 at 12:05, revision 20 at 12:00 gets 12:05.
     """
     folders = [
         open_backup_store(place, cluster.source) for place in cluster.backup.to if not is_address(place)
@@ -52,7 +52,7 @@ def read_marks(
     valid = sorted(
         (mark for mark in marks if mark.at > dropped_until), key=lambda mark: (mark.revision, mark.at)
     )
-    corrected_times = accumulate((mark.at for mark in valid), max)
+    corrected_times = accumulate((mark.at for mark in valid), max)  # the latest time so far
     return tuple(replace(mark, at=at) for mark, at in zip(valid, corrected_times, strict=True))
 
 
@@ -64,9 +64,9 @@ def _backup_marks(cluster: ClusterSpec, folders: Iterable[BackupStore], cluster_
             unproven = provenance.unproven(listing.doubts)
             trusted = [manifest for manifest in listing.manifests if manifest.name not in unproven]
             for manifest in trusted:
-                if manifest.content and manifest.cluster_id == cluster_id:
-                    taken = manifest.taken_at + timedelta(seconds=manifest.seconds)
-                    yield Mark(taken, manifest.content.revision, f"the backup {manifest.name}")
+                if manifest.content and manifest.cluster_id == cluster_id:  # `content` needs a test restore
+                    finished_at = manifest.taken_at + timedelta(seconds=manifest.seconds)
+                    yield Mark(finished_at, manifest.content.revision, f"the backup {manifest.name}")
 
 
 def _journal_marks(past: Iterable[Entry], cluster_id: int) -> Iterator[Mark]:
@@ -82,10 +82,10 @@ def choose_mark(marks: Iterable[Mark], age: timedelta, now: datetime) -> Mark:
     if old := [mark for mark in candidates if mark.at <= now - age]:
         return max(old, key=lambda mark: mark.revision)
     oldest = min(candidates, key=lambda mark: mark.at, default=None)
-    ready = f"{(oldest.at if oldest else now) + age:%Y-%m-%d %H:%M} UTC"
+    retry_time = f"{(oldest.at if oldest else now) + age:%Y-%m-%d %H:%M} UTC"
     raise Refused(
         f"there is no record of which revision was current {duration(age)} ago, and etcd does not keep one; "
         "nothing was discarded",
-        f"run the task again after {ready}. Every run of this task except a dry run records the current revision, and "
+        f"run the task again after {retry_time}. Every run of this task except a dry run records the current revision, and "
         "so does a drilled backup in a folder on this computer. To compact now, use `--revision N`",
     )

@@ -1,4 +1,4 @@
-"""One thread for each node. It asks the member each second, and connects again whenever that is needed."""
+"""Read the members for `status --watch`. Each node's thread asks its member each second, and reconnects as needed."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ PERIOD = 1.0  # seconds between two requests to the member
 METRICS_PERIOD = 2.0
 """Seconds between two readings of the metrics, which are most of the bytes."""
 CERTIFICATES_PERIOD = 300.0  # seconds between two readings of the node's certificates
-ANSWER_SECONDS = 1.5
+ANSWER_SECONDS = 1.5  # the timeout of a request to the member
 NOT_LISTENING = "etcd does not listen"
 AFTER_REFUSAL = 120.0
 """Seconds to wait after a refused login. Frequent attempts would get this computer banned."""
@@ -58,7 +58,7 @@ class NodeReader:
             self._read_through(self._session.fleet.hosts[self._name])
         with_short_timeout = replace(node, ssh=replace(node.ssh, timeout=min(node.ssh.timeout, 5)))
         only_this_node = replace(cluster, nodes=(with_short_timeout,))
-        # The endpoint of an attached member is found on its host, at the first login.
+        # An attached cluster (one that forbids `deploy`) learns a member's endpoint only if the first login worked.
         endpoint_known = node.address and (allows(cluster, "deploy") or problem is None)
         while True:
             if problem:
@@ -99,18 +99,19 @@ class NodeReader:
             self._stop.wait(PERIOD / 2)
 
     def _read_member(self, host: Host, tunnel: Tunnel, listener: MetricsListener) -> None:
-        """Read until an error. Then both connections are closed at once: a member that stops waits for them."""
+        """Read until an error. Then `tunnel` (metrics) and `member` (API) must be closed: a stopping etcd waits for them."""
         observer = self._session.observer
         context = None if listener.plain else observer.tls_context(self._name, HTTP1)
-        pages = Gateway(tunnel, context, listener.address, ANSWER_SECONDS)
+        metrics_client = Gateway(tunnel, context, listener.address, ANSWER_SECONDS)
         counters = None
         connections = self._session.contact.connections or answers.MemberConnections(observer.tls_context)
-        running = observer.running(self._name)
-        address = running.node(self._name).bind_address
-        with closing(connections.connect(host, address, running.ports.client, ANSWER_SECONDS)) as member:
+        spec = observer.running(self._name)
+        address = spec.node(self._name).bind_address
+        with closing(connections.connect(host, address, spec.ports.client, ANSWER_SECONDS)) as member:
             while not self._stop.is_set():
+                # Half a period of slack, or a round that wakes a moment early would skip the metrics.
                 if counters is None or time.monotonic() - counters.at >= METRICS_PERIOD - PERIOD / 2:
-                    counters = Counters.read(pages.get("/metrics"), time.monotonic())
+                    counters = Counters.read(metrics_client.get("/metrics"), time.monotonic())
                 answer = answers.ask_status_and_members(member, quorum=False)
                 self.latest = MemberReading(time.monotonic(), answer.endpoint, answer.members or (), counters)
                 if time.monotonic() - self._certificates_at > CERTIFICATES_PERIOD:

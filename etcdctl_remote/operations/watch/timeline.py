@@ -1,4 +1,4 @@
-"""The last minutes of a cluster: its members' readings, the verdict, and what changed. Pure."""
+"""Turn the members' readings into the view of `status --watch`: a row for each, the cluster's state, and what changed."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ KEPT_EVENTS = 50  # how many of the last changes are kept
 class Counters:
     """What is kept of a member's metrics."""
 
-    at: float
+    at: float  # when they were read, on the monotonic clock
     started: float
     """When its process started. Counters begin at 0 then."""
     writes: float
@@ -105,24 +105,24 @@ class Timeline:
 
     view: ClusterNow = field(default_factory=ClusterNow)
     events: deque[tuple[datetime, str]] = field(default_factory=lambda: deque(maxlen=KEPT_EVENTS))
-    _listed: tuple[Member, ...] = ()
-    _past: dict[str, deque[Counters]] = field(default_factory=dict)
+    _listed: tuple[Member, ...] = ()  # etcd's member list, as last seen
+    _past: dict[str, deque[Counters]] = field(default_factory=dict)  # by node, one for each point of a graph
 
     def advance(self, readings: Mapping[str, MemberReading], at: float, when: datetime) -> list[str]:
-        """Compute the view at the monotonic time `at`; return what changed."""
+        """Compute the view at the monotonic time `at`; return what changed. `when` is the time of day, for `events`."""
         fresh = {name: _unless_stale(reading, at) for name, reading in readings.items()}
         statuses = {name: reading.status for name, reading in fresh.items() if reading.status}
         if with_list := [name for name in statuses if fresh[name].members]:
             newest = max(with_list, key=lambda name: statuses[name].raft_applied)
             self._listed = fresh[newest].members
-        furthest = max((status.raft_index for status in statuses.values()), default=0)
+        highest_index = max((status.raft_index for status in statuses.values()), default=0)
         alarms = tuple(sorted({kind for status in statuses.values() for _, kind in status.alarms}))
-        rows = [self._member(name, reading, furthest) for name, reading in fresh.items()]
-        names_and_ids = {*fresh, *(status.member_id for status in statuses.values())}
-        not_in_inventory = (member for member in self._listed if not names_and_ids & {member.name, member.id})
+        rows = [self._member(name, reading, highest_index) for name, reading in fresh.items()]
+        ids = {status.member_id for status in statuses.values()}
+        unknown = (member for member in self._listed if member.name not in fresh and member.id not in ids)
         rows += [
             MemberNow(member.name or f"{member.id:x}", status=None, error="not in the inventory")
-            for member in not_in_inventory
+            for member in unknown
         ]
         before = self.view
         self.view = ClusterNow(self._state(fresh, alarms), self._leader(statuses), alarms, tuple(rows))
@@ -155,7 +155,7 @@ class Timeline:
         latest = max(following, key=lambda status: status.raft_term, default=None)
         return names.get(latest.leader, f"{latest.leader:x}") if latest else ""
 
-    def _member(self, name: str, reading: MemberReading, furthest: int) -> MemberNow:
+    def _member(self, name: str, reading: MemberReading, highest_index: int) -> MemberNow:
         last = reading.counters
         past = self._past.setdefault(name, deque(maxlen=GRAPH_POINTS))
         if reading.status is None or last is None:
@@ -163,15 +163,11 @@ class Timeline:
         if not past or last.at - past[-1].at >= SECONDS_PER_POINT or last.started != past[-1].started:
             past.append(last)
         since_start = [counters for counters in past if counters.started == last.started]
-        recent = next(
-            (
-                counters
-                for counters in reversed(since_start)
-                if last.at - counters.at >= SECONDS_PER_POINT / 2
-            ),
-            since_start[0],
-        )
-        spans = [*pairwise(past), (recent, last)]
+        # Each point of a graph measures the span between two readings. The newest point ends at `last`, and begins at
+        # least half a point earlier if it can.
+        old_enough = [counters for counters in since_start if last.at - counters.at >= SECONDS_PER_POINT / 2]
+        newest_span_start = old_enough[-1] if old_enough else since_start[0]
+        spans = [*pairwise(past), (newest_span_start, last)]
 
         def series(measure: Callable[[Counters, Counters], float | None]) -> list[float | None]:
             return [
@@ -185,7 +181,7 @@ class Timeline:
         return MemberNow(
             name,
             reading.status,
-            lag=max(0, furthest - reading.status.raft_applied),
+            lag=max(0, highest_index - reading.status.raft_applied),
             quota=last.quota,
             writes=series(lambda old, new: (new.writes - old.writes) / (new.at - old.at)),
             fsync=series(lambda old, new: metrics.percentile(0.99, new.fsync, old.fsync)),

@@ -1,4 +1,4 @@
-"""Start the readers, and yield the view each second."""
+"""Start the threads of `status --watch`, which read the members and the backups. The caller calls `Watch.advance`."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ class Watch:
     readers: dict[str, NodeReader]
     timeline: Timeline = field(default_factory=Timeline)
     backups: Listings | None = None
-    crash: Exception | None = None
+    crash: Exception | None = None  # what ended a thread; `advance` raises it
 
     @property
     def certificate_days(self) -> int | None:
@@ -73,7 +73,7 @@ class Passwords:
 
 @contextmanager
 def watch_members(session: Session, password: Callable[[str], Secret]) -> Iterator[Watch]:
-    """Watch the members during a `with` block. The block begins once every member has answered, or the wait is over."""
+    """Watch the members during a `with` block. It begins once each node has a reading, or after 2 * `STALE` s."""
     stop = threading.Event()
     cluster = session.cluster
     watch = Watch(
@@ -91,14 +91,14 @@ def watch_members(session: Session, password: Callable[[str], Secret]) -> Iterat
                 watch.backups = Listings(cluster.name, datetime.now(UTC), cluster.backup.max_age, failed)
             stop.wait(BACKUPS_PERIOD)
 
-    def record_crash(work: Callable[[], None]) -> None:
+    def run_and_keep_crash(work: Callable[[], None]) -> None:
         try:
             work()
         except Exception as error:  # a bug; without its thread the view would show old facts
             watch.crash = error
 
     for work in (read_backups, *(reader.keep_reading for reader in watch.readers.values())):
-        start_thread("watch", record_crash, work)
+        start_thread("watch", run_and_keep_crash, work)
     try:
         deadline = time.monotonic() + 2 * STALE
         while time.monotonic() < deadline and not all(reader.latest for reader in watch.readers.values()):

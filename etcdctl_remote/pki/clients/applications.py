@@ -16,7 +16,7 @@ from ..profiles import Profile, Usage, split_names
 NAME = re.compile(r"(?!(?i:ca)$)[A-Za-z0-9][A-Za-z0-9._@-]{0,63}", re.ASCII)
 """Used as both file name and common name, so at most 64 characters (RFC 5280, ub-common-name).
 
-`ca` is excluded because `ca.crt` is written to the same folder.
+The lookahead excludes `ca`, in upper or lower case, because `ca.crt` is written to the same folder.
 """
 
 MAX_DAYS = 100_000
@@ -55,11 +55,11 @@ class Application:
     """A validated request for an application's certificate."""
 
     name: str
-    """The application's name in the register and on the command line."""
+    """The application's name on the command line, and in the store's list of issued certificates."""
     kind: str
     profile: Profile
     days: int = 0
-    """The lifetime that was requested; 0: the inventory's default."""
+    """The lifetime that `--days` asked for; 0 without that flag. `profile.days` has the lifetime to use."""
 
 
 @dataclass(frozen=True)
@@ -90,7 +90,7 @@ def parse_application(cluster: ClusterSpec, options: IssueOptions) -> Applicatio
     if kind not in KINDS:
         valid_kinds = [word for word in KINDS if word]
         mistakes.append(f"--kind {kind}: {did_you_mean(kind, valid_kinds, ', '.join(valid_kinds))}")
-        kind = ""
+        kind = ""  # go on, to find the other mistakes
     name = options.name or kind
     if not NAME.fullmatch(name):
         mistakes.append(
@@ -118,7 +118,7 @@ def parse_application(cluster: ClusterSpec, options: IssueOptions) -> Applicatio
     dns, addresses = split_names(names)
     # Strict verifiers require an alternative name, so a certificate without host names gets a URI.
     uris = () if names else (f"urn:etcdctl-remote:{quote(cluster.name, safe='')}:application:{quote(name)}",)
-    common_name = "" if KINDS[kind].omits_common_name else KINDS[kind].common_name or name
+    common_name = "" if KINDS[kind].omits_common_name else (KINDS[kind].common_name or name)
     days = min(options.days or cluster.pki.leaf_days, MAX_DAYS)
     profile = Profile(common_name, dns, addresses, usages, days=days, key=cluster.pki.key, uris=uris)
     return Application(name, kind, profile, days=min(options.days, MAX_DAYS))
@@ -147,7 +147,7 @@ def _parse_names(text: str, mistakes: list[str]) -> Sequence[str]:
     names = []
     for word in words:
         try:
-            usable = any(split_names((word,)))
+            usable = any(split_names((word,)))  # both tuples are empty for 0.0.0.0
         except UsageError:
             usable = False
         if usable:

@@ -31,7 +31,7 @@ class Bundle:
 
     folder: Path
     earlier_contents: Mapping[str, frozenset[bytes]] = field(repr=False)
-    """By file name: every content that was ever issued under the application's name."""
+    """By file name: every content ever issued to the application. Empty for `ca.crt`, which `authorities` judges."""
     authorities: frozenset[x509.Certificate]
     """All CAs that this cluster ever had."""
 
@@ -47,41 +47,41 @@ class Bundle:
             raise UsageError(
                 f"--out {self.folder}: {nearest} {problem}", "choose a folder that you can write to"
             )
-        with suppress(FileNotFoundError), self._open_folder() as folder:
-            self._require_replaceable(folder)
+        with suppress(FileNotFoundError), self._open_folder() as folder_fd:
+            self._require_replaceable(folder_fd)
 
     def write(self, files: Mapping[str, bytes]) -> Mapping[str, ExistingFile]:
-        """Write all files with the permissions of those that they replace; return the replaced files."""
+        """Write the files. Each keeps the owner and mode of the file that it replaces. Return the replaced files."""
         hint = "the certificate is in the certificate store; fix the disk problem, then write the files with `certs.export`"
-        with explain_write_errors("the files", self.folder, hint), self._open_folder(make=True) as folder:
-            replaced = self._require_replaceable(folder)
+        with explain_write_errors("the files", self.folder, hint), self._open_folder(make=True) as folder_fd:
+            replaced = self._require_replaceable(folder_fd)
             if any(name.endswith(".key") for name in files):
                 gitignore.ignore(self.folder, ("*.key",))
-            shared_files.put(folder, files, replaced)
+            shared_files.put(folder_fd, files, replaced)
         return replaced
 
     @contextmanager
     def _open_folder(self, *, make: bool = False) -> Iterator[int]:
         try:
-            with shared_files.open_folder(self.folder, make=make) as folder:
-                yield folder
+            with shared_files.open_folder(self.folder, make=make) as folder_fd:
+                yield folder_fd
         except NotADirectoryError as error:
             raise UsageError(
                 f"--out {self.folder}: {error.filename} is {error.strerror}", "give the real path of a folder"
             ) from error
 
-    def _require_replaceable(self, folder: int) -> Mapping[str, ExistingFile]:
+    def _require_replaceable(self, folder_fd: int) -> Mapping[str, ExistingFile]:
         """Read the files that will be replaced; Refused if one is unrelated, or its owner cannot be kept."""
         unrelated = []
         of_other_users = []
         files = {}
         for name in self.earlier_contents:
             try:
-                file = shared_files.read_existing(folder, name)
+                file = shared_files.read_existing(folder_fd, name)
             except PermissionError:
                 of_other_users.append(name)
                 continue
-            except OSError:
+            except OSError:  # not a readable file
                 unrelated.append(name)
                 continue
             if file is None:
@@ -89,7 +89,7 @@ class Bundle:
             files[name] = file
             if not self._is_earlier_version(name, file.content):
                 unrelated.append(name)
-            elif not file.can_be_kept:
+            elif not file.can_be_kept:  # we may not create a file with its owner and group
                 of_other_users.append(name)
         if unrelated:
             raise Refused(
@@ -123,13 +123,13 @@ def prepare_bundle(folder: str, root: Path, application: Application | Issued, *
     """Describe an application's files in a folder; Refused if unrelated files are there. `root` is the store."""
     name = stem(application.name, application.kind)
     entries = with_name(read_register(root), application.name)
-    former: dict[str, frozenset[bytes]] = {}
+    earlier: dict[str, frozenset[bytes]] = {}
     if with_key:
-        former[f"{name}.key"] = frozenset(entry.key_pem.reveal for entry in entries if entry.key_pem)
-    former[f"{name}.crt"] = frozenset(entry.certificate_pem for entry in entries)
-    former[CA] = frozenset()
+        earlier[f"{name}.key"] = frozenset(entry.key_pem.reveal for entry in entries if entry.key_pem)
+    earlier[f"{name}.crt"] = frozenset(entry.certificate_pem for entry in entries)
+    earlier[CA] = frozenset()
     ca_files = (*root.glob(f"ca/[0-9]*/{CA}"), *root.glob(f"current/{CA}"))
     authorities = frozenset(ca for path in ca_files for ca in chain.load(path.read_bytes()))
-    destination = Bundle(Path(folder).expanduser().absolute(), former, authorities)
+    destination = Bundle(Path(folder).expanduser().absolute(), earlier, authorities)
     destination.refuse_others()
     return destination

@@ -1,4 +1,4 @@
-"""Keep issued certificates in the register when a store is replaced, so that a revocation by name finds them."""
+"""When a store is replaced, copy the records of its applications' certificates, so that they can be revoked by name."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from .issued import Issued
 
 
 def carry_over(old: Path, new: Store, now: datetime) -> list[str]:
-    """Add to `new` the certificates that it accepts but does not list. Return a sentence for each.
+    """Copy from `old` the certificates that still work with the CAs of `new`, but are not in it. Return a note for each.
 
     Stores that were moved aside are searched too: a killed run may have left nothing at `old`.
     """
@@ -45,7 +45,7 @@ def _readable_entries(root: Path, serials: set[str]) -> Iterator[Issued]:
 
 def _copy(entry: Issued, root: Path, new: Store) -> None:
     new.append(issued.entry_files(replace(entry, carried_over=True)))
-    with suppress(UsageError):
+    with suppress(UsageError):  # also copy the records of where its files were written, unless damaged
         for record in delivery.deliveries(root):
             if record.serial == entry.leaf.serial:
                 delivery.enter(new, record)

@@ -1,4 +1,4 @@
-"""The certificates of the inventory's clients. They are kept in the register, like those from `certs.issue`."""
+"""The certificates of the inventory's clients. Like those from `certs.issue`, they are kept in the register (`issued`)."""
 
 from __future__ import annotations
 
@@ -28,10 +28,10 @@ def newest(store: Store) -> dict[str, Issued]:
 
 
 def signers(generation: Generation) -> Authorities:
-    """Return the CAs that sign for clients. If the old key is lost, the new CA signs as soon as members trust it."""
+    """Return the CAs that sign for clients. While a CA whose key is lost is replaced, the new CA signs from the start."""
     rotation = generation.rotation
     if rotation and rotation.state is State.TRUST_BOTH and generation.authorities.client.key_lost:
-        return rotation.other
+        return rotation.other  # in this state, the new CAs
     return generation.authorities
 
 
@@ -42,7 +42,7 @@ def due(
     now: datetime,
     criteria: Due,
 ) -> dict[str, str]:
-    """Name the clients that need a new certificate, each with the reason."""
+    """Name the clients that need a new certificate, each with the reason. `present` is the result of `newest`."""
 
     def renewal_reason(client: ClientSpec) -> str:
         entry = present.get(client.name)
@@ -66,13 +66,13 @@ def issue(
     signer = signers(generation).client
     applications = [_application(cluster, client) for client in clients]
     requests = [Request(app.name, "application", app.profile, signer) for app in applications]
-    answers = store.request_signatures(cluster, requests, now) if signer.is_external and requests else {}
+    external = store.request_signatures(cluster, requests, now) if signer.is_external and requests else {}
     for app, request in zip(applications, requests, strict=True):
-        credential = answers.get(request.label) or new_credential(signer, app.profile, now)
+        credential = external.get(request.label) or new_credential(signer, app.profile, now)
         pem = credential.certificate_pem
         key = credential.key_pem
         entry = Issued(
-            number="",
+            number="",  # the store numbers the entry
             name=app.name,
             kind=app.kind,
             authority=signers(generation).directory,
@@ -82,7 +82,7 @@ def issue(
             from_inventory=True,
         )
         store.append(issued.entry_files(entry))
-        store.tidy(cluster, [credential])
+        store.tidy(cluster, [credential])  # removes the request that an external CA has answered
 
 
 def departure_notes(
@@ -109,5 +109,5 @@ def _application(cluster: ClusterSpec, client: ClientSpec) -> Application:
     """
     kind = client.kind if client.kind in KINDS else ""
     default = parse_application(cluster, IssueOptions(client.name, kind))
-    common_name = "" if client.uses_gateway else client.name
+    common_name = "" if client.uses_gateway else client.name  # the JSON gateway refuses a common name
     return replace(default, profile=replace(default.profile, common_name=common_name))

@@ -50,7 +50,7 @@ class Holder:
     trusts: frozenset[str] = frozenset()
 
     def trusts_all(self, bundle: bytes) -> bool:
-        """Whether its CA file has every CA of this bundle."""
+        """Whether its `ca.crt` has every CA of this PEM text."""
         return _fingerprints(bundle) <= self.trusts
 
     @property
@@ -68,7 +68,7 @@ class Holder:
 
 
 def record(store: Store, entry: Issued, folder: Path, bundle: bytes) -> None:
-    """Record that a certificate's files were written."""
+    """Record that a certificate's files were written to `folder`, with `bundle` as their `ca.crt`."""
     enter(store, Delivery(entry.leaf.serial, str(folder), _fingerprints(bundle)))
 
 
@@ -88,9 +88,9 @@ def deliveries(root: Path) -> tuple[Delivery, ...]:
 def holders(root: Path, generation: Generation, now: datetime) -> tuple[Holder, ...]:
     """List the applications from `certs.issue` whose certificates members accept at the moment.
 
-    The newest certificate of a name replaces the older ones, except in folders that still exist: several
-    applications may share a name. A folder that another user took over counts until newer files are written
-    elsewhere, because that user copies them from there.
+    For each name, the holder of the newest certificate is listed. So is any other holder whose folder still exists,
+    because several applications may share a name. But a folder that we can no longer write to is left out once
+    newer files were written to another folder: its owner copies them from there.
     """
     register = [entry for entry in read_register(root) if entry.accepted(generation, now)]
     position = {entry.leaf.serial: number for number, entry in enumerate(register)}
@@ -98,11 +98,11 @@ def holders(root: Path, generation: Generation, now: datetime) -> tuple[Holder, 
     oldest_first = sorted(candidates, key=lambda holder: position[holder.entry.leaf.serial])
     newest = {holder.entry.name: holder for holder in oldest_first}
     current = []
-    for number, holder in enumerate(candidates, 1):
+    for index, holder in enumerate(candidates):
         if holder.entry.from_inventory:
             continue
         is_newest = newest[holder.entry.name] is holder
-        if is_newest or (holder.folder_exists and not _is_superseded(holder, later=candidates[number:])):
+        if is_newest or (holder.folder_exists and not _is_superseded(holder, later=candidates[index + 1 :])):
             current.append(holder)
     return tuple(current)
 

@@ -1,7 +1,7 @@
 """Signing requests (CSR) from applications, whose private keys stay with their owners.
 
-Only a request's public key and its proof of the private key are used. Names, usages and anything else in it are
-never copied: the certificate's content is decided here. Requests to an external CA are in `outgoing_csr`.
+Only a request's public key is used, once its signature proves that the sender has the private key. Its names, usages
+and all else are never copied into the certificate. Requests to an external CA are in `outgoing_csr`.
 """
 
 from __future__ import annotations

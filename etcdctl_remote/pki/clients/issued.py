@@ -2,7 +2,7 @@
 
     issued/0001/       issued.json NAME.crt, and NAME.key if the key was made here
 
-An entry is written once and never changed. Revocations are stored in the generation.
+An entry is written once and never changed. So revocations are kept elsewhere: in the store's current `Generation`.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ class Issued:
     """One certificate that an application holds."""
 
     number: str
-    """The directory under `issued/`; empty until it is entered."""
+    """The directory under `issued/`; empty for an entry that was not read from there."""
     name: str
     kind: str
     authority: str
@@ -46,7 +46,7 @@ class Issued:
     from_inventory: bool = False
     """Whether it belongs to a client of the inventory. Tasks deliver and renew such a certificate."""
     carried_over: bool = False
-    """Whether it comes from a store that this one has replaced. No client of the inventory gets such a certificate."""
+    """Whether it was copied from a replaced store, so that it can be revoked. No client of the inventory gets it."""
 
     @property
     def credential(self) -> Credential | None:
@@ -103,12 +103,13 @@ def read_entries_except(root: Path, serials: Collection[str]) -> Iterator[Issued
 
 def entry_files(entry: Issued) -> Mapping[str, bytes]:
     leaf = entry.leaf
-    marks = {}
+    flags = {}
     if entry.from_inventory:
-        # `history` hashes the entries that have `declared`. A carried-over entry must not change that hash.
-        marks["was_declared" if entry.carried_over else "declared"] = True
+        # `from_inventory` is stored as "declared", and `history` hashes the entries with that key to tell the store's
+        # state. A carried-over entry must not change that hash, so it gets another key.
+        flags["was_declared" if entry.carried_over else "declared"] = True
     if entry.carried_over:
-        marks["carried_over"] = True
+        flags["carried_over"] = True
     fields = {
         "format": reading.FORMAT,
         "name": entry.name,
@@ -119,7 +120,7 @@ def entry_files(entry: Issued) -> Mapping[str, bytes]:
         "issuer": leaf.issuer,
         "authority": entry.authority,
         "days": entry.days,
-        **marks,
+        **flags,
         "not_before": leaf.not_before.isoformat(),
         "not_after": leaf.not_after.isoformat(),
     }
@@ -149,7 +150,7 @@ def _read_entry(folder: Path) -> Issued:
         authority = str(fields["authority"])
         serial = str(fields["serial"])
         days = int(fields.get("days", 0))
-        declared = fields.get("declared") is True or fields.get("was_declared") is True
+        from_inventory = fields.get("declared") is True or fields.get("was_declared") is True
         carried_over = fields.get("carried_over") is True
         if not NAME.fullmatch(name):
             raise ValueError(f"{name!r} is not a valid name")
@@ -160,7 +161,7 @@ def _read_entry(folder: Path) -> Issued:
         )
     path = folder / f"{name}.crt"
     pem = reading.read_required(path)
-    key = reading.read_private_key(folder / f"{name}.key", store=folder.parents[1])
+    key = reading.read_private_key(folder / f"{name}.key", store=folder.parents[1])  # STORE/issued/NUMBER
     try:
         leaf = read_leaf(pem, key)
     except ValueError as error:
@@ -176,6 +177,6 @@ def _read_entry(folder: Path) -> Issued:
         key_pem=key,
         leaf=leaf,
         days=days,
-        from_inventory=declared,
+        from_inventory=from_inventory,
         carried_over=carried_over,
     )

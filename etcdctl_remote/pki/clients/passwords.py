@@ -13,11 +13,11 @@ from ..authority import RESTORE
 from ..store import Store
 
 FILE = "passwords.key"
-SEALED = f"passwords.{reading.SEALED}"
+SEALED = f"passwords.{reading.SEALED}"  # the file's name when it is encrypted
 
 
 def content(store: Store) -> Secret | None:
-    """Read the file, decrypted; None if there is none. If a killed `certs.init` left two, use the unencrypted one."""
+    """Read the file, decrypted; None if there is none. A killed `certs.init` may leave both forms; the plain one wins."""
     if plain := reading.read_private_key(store.root / FILE, store.root):
         return plain
     sealed = reading.read_private_key(store.root / SEALED, store.root)
