@@ -1,4 +1,4 @@
-"""The installed program: the same collection that `invoke` finds in a checkout."""
+"""The installed program `etcdctl-remote`: Invoke with our tasks built in. Late imports keep the start fast."""
 
 from __future__ import annotations
 
@@ -61,11 +61,11 @@ class EtcdctlRemote(Program):
     def no_tasks_given(self) -> None:
         from .tasks.whole_line.executor import refuse_remainder
 
-        refuse_remainder(self.core, [])
+        refuse_remainder(self.core, [])  # the remainder is what follows `--`
         super().no_tasks_given()
 
     def execute(self) -> None:
-        """Run the tasks. The check of the whole line is loaded only for several tasks, or for words after `--`."""
+        """Run the tasks. A line with several tasks, or with words after `--`, is first checked as a whole."""
         if self.debug_before_task or self.args.debug.value or os.environ.get("INVOKE_DEBUG"):
             from .tasks.runner.debug import show_debug_log
 
@@ -93,7 +93,7 @@ class EtcdctlRemote(Program):
         sys.dont_write_bytecode = bool(sys.flags.dont_write_bytecode)
 
     def parse_core_args(self) -> None:
-        """Hide `--debug` from Invoke, whose own log has the arguments of the tasks."""
+        """Hide `--debug` from Invoke: its own debug log would print the tasks' arguments. `execute` turns ours on."""
         super().parse_core_args()
         self.debug_before_task = self.args.debug.value
         self.args.debug.value = False
@@ -103,7 +103,7 @@ class EtcdctlRemote(Program):
 
         All task modules are loaded for help, listing and completion, or if that parse fails.
         """
-        self.core.unparsed = rewrite_words(self.core.unparsed)
+        self.core.unparsed = rewrite_words(self.core.unparsed)  # such as `backup list` to `backup.list`
         if self.core.unparsed:
             with suppress(ParseError):
                 self._parse_with(tasks_up_to(self.core.unparsed[0]))
@@ -138,7 +138,8 @@ def main() -> None:
     if os.environ.get("ETCDCTLREMOTE_COMPLETE") and len(sys.argv) > 1:  # set by our completion scripts
         from .tasks.completion import candidates
 
-        print(*candidates([*rewrite_words(sys.argv[1:-1]), sys.argv[-1]]), sep="\n")
+        *finished_words, current_word = sys.argv[1:]
+        print(*candidates([*rewrite_words(finished_words), current_word]), sep="\n")
         return
     program = EtcdctlRemote(
         version=__version__,

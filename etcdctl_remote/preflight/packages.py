@@ -1,7 +1,7 @@
 """Find distribution packages whose scripts would act on our etcd.
 
-A package with the same unit name restarts or stops our etcd at each update, bypassing the gate. Some delete its data
-and its user when they are purged. Debian's does both, and can still be purged after it was removed.
+A package with the same unit name restarts or stops our etcd at each update, without a safety check. Some delete its
+data and its user when they are purged. Debian's does both, and can still be purged after it was removed.
 """
 
 from __future__ import annotations
@@ -18,17 +18,18 @@ from ..remote.host import Command
 
 _NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9+._:-]{0,99}")
 """Valid package names. The name becomes part of a command that we suggest."""
-_CALLS = re.compile(
+_CONTROLS_ETCD = re.compile(
     r"(systemctl|service|systemd-update-helper|deb-systemd-invoke|invoke-rc\.d)\s[^#]*(?<![\w@.-])etcd(?:\.service)?(?![\w@.-])"
 )
-_DELETES = re.compile(r"\b(userdel|deluser)\s")
+"""A command for the service `etcd`: `systemctl restart etcd.service` matches, `systemctl stop etcd-proxy` does not."""
+_DELETES_USER = re.compile(r"\b(userdel|deluser)\s")
 
 
 @dataclass(frozen=True)
 class Package:
     """A package that would act on an etcd that is not its own."""
 
-    manager: str
+    manager: str  # `dpkg` or `rpm`
     name: str
     restarts: bool = False
     deletes: tuple[str, ...] = ()
@@ -60,14 +61,14 @@ def read_packages(cluster: ClusterSpec, lines: Iterable[str]) -> tuple[Package, 
     script_lines: dict[tuple[str, str], list[str]] = {}
     for line in lines:
         manager, _, rest = line.partition(" ")
-        name, _, script = rest.partition(" ")
+        name, _, script_line = rest.partition(" ")
         if manager in ("dpkg", "rpm") and _NAME.fullmatch(name):
-            script_lines.setdefault((manager, name), []).append(script)
+            script_lines.setdefault((manager, name), []).append(script_line)
     packages = (
         Package(
             manager,
             name,
-            restarts=any(map(_CALLS.search, script)),
+            restarts=any(map(_CONTROLS_ETCD.search, script)),
             deletes=tuple(dict.fromkeys(_find_deletions(cluster, script))),
         )
         for (manager, name), script in script_lines.items()
@@ -79,11 +80,12 @@ def _find_deletions(cluster: ClusterSpec, script: Iterable[str]) -> Iterator[str
     """Name our directories and user if the script removes them. Removing a parent directory counts too."""
     for line in script:
         if re.search(r"\brm\s", line):
+            # The absolute paths in the line: `rm -rf /var/lib/etcd/*` gives /var/lib/etcd.
             removed = [path.rstrip("/*") for path in re.findall(r"(?<![\w.])/[^\s;'\"|&)]+", line)]
             for path in (*cluster.paths.directories, cluster.paths.config):
                 if any(f"{path}/".startswith(f"{parent}/") for parent in removed if parent):
                     yield path
-        if _DELETES.search(line) and re.search(rf"\s{re.escape(cluster.user)}(\s|;|$)", line):
+        if _DELETES_USER.search(line) and re.search(rf"\s{re.escape(cluster.user)}(\s|;|$)", line):
             yield f"the user {cluster.user}"
 
 

@@ -1,4 +1,4 @@
-"""Check that the inventory's version is available: to this computer, which uploads it, or from the distribution."""
+"""Check that the inventory's version is available: as an archive for this computer to upload, or as a host's package."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ LAPTOP = "laptop"
 
 
 def check_offers(cluster: ClusterSpec, fleet: Fleet, facts: Mapping[str, Facts]) -> list[Finding]:
-    """Say which etcd each host's package mirror offers. A host that has the version needs no package."""
+    """Say which etcd each host's package mirror offers. Another version only warns if the wanted one is installed."""
     hosts = {name: host for name, host in fleet.hosts.items() if name in facts}
     findings = []
     for name, answer in fleet.spread(hosts, lambda host: ask_for_offer(host, refresh=True)).items():
@@ -36,18 +36,17 @@ def check_offers(cluster: ClusterSpec, fleet: Fleet, facts: Mapping[str, Facts])
 
 
 def check_archives(cluster: ClusterSpec, facts: Collection[Facts], cache: Path) -> list[Finding]:
-    """Look for the archive of each architecture that lacks the version. Returns at most one finding."""
+    """Look for an archive for each architecture on which a host lacks the version. Returns at most one finding."""
     arches = {arch for host in facts if not host.installed and (arch := arch_of(host.machine))}
     if facts and all(host.installed for host in facts):
         return [Finding(LAPTOP, "release", Grade.PASS, f"every host has etcd {cluster.version}")]
-    if not arches:
+    if not arches:  # no host answered, or those that lack the version have an unsupported architecture
         return []
-    messages: list[str] = []
+    messages: list[str] = []  # progress lines, such as retries, and the result for each architecture
     try:
         for arch in sorted(arches):
-            messages.append(
-                acquire.check_availability(cluster.release, cluster.version, arch, cache, messages.append)
-            )
+            where = acquire.check_availability(cluster.release, cluster.version, arch, cache, messages.append)
+            messages.append(where)
     except Problem as problem:
         messages.append(problem.message + (f" → {problem.hint}" if problem.hint else ""))
         return [Finding(LAPTOP, "release", Grade.FAIL, "; ".join(messages))]

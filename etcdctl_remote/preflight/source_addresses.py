@@ -1,4 +1,8 @@
-"""Read from the kernels' tables each node's source address, as its peers see it, and the round-trip times."""
+"""Read from the kernels' tables each node's source address, as its peers see it, and the round-trip times.
+
+The network probe connects each node (the *dialler*) to the peer port of each other (the *acceptor*). Both kernels then list
+the connection. Behind NAT the acceptor sees another source address, which etcd must find in the dialler's certificate.
+"""
 
 from __future__ import annotations
 
@@ -17,15 +21,14 @@ from .facts import Facts
 from .latency import Trips, round_trips
 
 Sources = Mapping[tuple[str, str], Source]
-"""By dialler (the node that connects) and acceptor (its target): the dialler's address as seen on the peer port."""
+"""By dialler and acceptor: the dialler's address as the acceptor sees it."""
 
 
 def read_tables(fleet: Fleet, hosts: Mapping[str, Host], port: int) -> dict[str, list[str] | Exception]:
     """Read every host's table of connections, while those to the peer port are open."""
-    args = (sockets.grep([port]), str(port))
     command = Command(
         scripts.load("preflight/connections"),
-        args,
+        (sockets.grep([port]), str(port)),
         about="read the TCP table",
         root=False,
         writes=False,
@@ -37,13 +40,13 @@ def read_tables(fleet: Fleet, hosts: Mapping[str, Host], port: int) -> dict[str,
 def read(
     port: int, opened: Sequence[Connection], lines: Mapping[str, Sequence[str]], facts: Mapping[str, Facts]
 ) -> tuple[Sources, Trips]:
-    """Find the source addresses and the round-trip times in the tables of both ends."""
-    times = {name: round_trips(table) for name, table in lines.items()}
+    """Find the source addresses and round-trip times of the `opened` connections. `lines` has each node's table."""
+    times_by_node = {name: round_trips(table) for name, table in lines.items()}
     trips = {
-        (conn.source, conn.target): times[conn.source][address]
+        (conn.source, conn.target): times_by_node[conn.source][address]
         for conn in opened
         for address in _target_addresses(conn, facts)
-        if address in times.get(conn.source, {})
+        if address in times_by_node.get(conn.source, {})
     }
     parsed = {name: _drop_stale(sockets.parse(table), facts[name]) for name, table in lines.items()}
     return sources(port, opened, parsed, lambda conn: _target_addresses(conn, facts)), trips
@@ -51,7 +54,7 @@ def read(
 
 def _drop_stale(table: Collection[Socket], facts: Facts) -> list[Socket]:
     """Drop connections from an address that the host has lost: both kernels list them for minutes."""
-    host_addresses = {as_address(text.partition("/")[0]) for _, text in facts.addresses}
+    host_addresses = {as_address(cidr.partition("/")[0]) for _, cidr in facts.addresses}
     if not host_addresses:  # they are not known
         return list(table)
     return [row for row in table if row.local.address in host_addresses or row.local.address.is_loopback]
@@ -59,8 +62,8 @@ def _drop_stale(table: Collection[Socket], facts: Facts) -> list[Socket]:
 
 def _target_addresses(conn: Connection, facts: Mapping[str, Facts]) -> set[Address]:
     """Return the addresses that the dialler's table may show as the far end of this connection."""
-    texts = facts[conn.source].names.get(conn.host, (conn.host,))
-    return {address for text in texts if (address := as_address(text))}
+    resolved = facts[conn.source].names.get(conn.host, (conn.host,))  # an IP address stands for itself
+    return {address for text in resolved if (address := as_address(text))}
 
 
 def sources(
@@ -69,8 +72,8 @@ def sources(
     tables: Mapping[str, Collection[Socket]],
     addresses: Callable[[Connection], Collection[Address]],
 ) -> dict[tuple[str, str], Source]:
-    """Join the dialler's table with the acceptor's, for each connection to a peer port."""
-    dialled = {
+    """Join the dialler's table with the acceptor's, for each connection. `addresses` gives those of its acceptor."""
+    local_ends = {
         conn: {
             entry.local
             for entry in tables.get(conn.source, ())
@@ -78,12 +81,12 @@ def sources(
         }
         for conn in opened
     }
-    # Running members have connections of their own, also where the probe opened none.
-    explained = {entry.local for table in tables.values() for entry in table if entry.remote.port == port}
+    # These include the running members' own connections, which the acceptor must not mistake for ones that NAT rewrote.
+    all_local_ends = {row.local for table in tables.values() for row in table if row.remote.port == port}
     by_pair: dict[tuple[str, str], Source] = {}
     for conn in opened:
         accepted = {entry.remote for entry in tables.get(conn.target, ()) if entry.local.port == port}
-        source = sockets.source_of(dialled[conn], accepted, explained)
+        source = sockets.source_of(local_ends[conn], accepted, all_local_ends)
         if source.addresses:
             by_pair[conn.source, conn.target] = source
     return by_pair
@@ -92,7 +95,7 @@ def sources(
 def resolve(
     generation: Generation, fleet: Fleet, hosts: Mapping[str, Host], by_pair: Sources
 ) -> dict[str, frozenset[Address]]:
-    """Have each acceptor resolve the DNS names in the certificates of peers whose source address is not listed there."""
+    """If a dialler's certificate lacks its source address, have the acceptor resolve its DNS names, as etcd would."""
     names_by_acceptor: dict[str, set[str]] = {}
     for (dialler, acceptor), source in by_pair.items():
         names = generation.leaf(dialler, Kind.PEER).names

@@ -1,4 +1,7 @@
-"""Check that a host has free space for etcd, and that the files already there may stay. Pure."""
+"""Check that a host has free space for etcd, and that the files already there may stay.
+
+The checks only judge facts that were collected before. The *marker* is the file that shows that a host has had a member.
+"""
 
 from __future__ import annotations
 
@@ -32,19 +35,19 @@ def data(host: CheckedHost) -> Iterator[Finding]:
     facts = host.facts
     paths = host.cluster.paths
     has_marker = facts.marker is not None
-    for override in facts.data_dir_overrides:
+    for override in facts.data_dir_overrides:  # a unit or drop-in that sets another data directory
         if host.deployed and (override.has_member_data or facts.data == "member"):
             yield _other_data_dir(host, override)
             return
     for path, content in ((paths.data, facts.data), (paths.wal, facts.wal)):
         if path is None:
             continue
-        # `OTHER`: the directory has files, but none of etcd's.
+        # `OTHER`: files, but none of etcd's. They are a problem if they belong to another user than etcd's.
         if content is Data.OTHER and (path in facts.misowned or not facts.user_exists):
             yield host.finding("data", Grade.FAIL, describe_shared_directory(host.cluster, path))
         elif content is Data.NO_LOG and not host.deployed:  # etcd's files, but no record in a log
             yield host.finding("data", Grade.FAIL, f"{path} {HOLDS[content]}, {FOREIGN_FILES_ADVICE}")
-        elif content == "member" and not (host.deployed or host.has_our_log):
+        elif content == "member" and not (host.deployed or host.has_our_log):  # another cluster's data
             whose = (
                 f"of the cluster {facts.marker}"
                 if facts.marker
@@ -74,16 +77,16 @@ def data(host: CheckedHost) -> Iterator[Finding]:
 
 
 def _other_data_dir(host: CheckedHost, override: DataDirOverride) -> Finding:
-    """Report a data directory that differs from the inventory's. Checking only the inventory's would be misleading."""
+    """Report that the unit names another data directory than the inventory. At least one of the two holds data."""
     path = host.cluster.paths.data
-    has_data = host.facts.data == "member"
-    text = f"{override.by} points etcd to {override.path}, but its data is in {path}"
-    if has_data and override.has_member_data:
+    if host.facts.data != "member":
+        text = f"{override.by} points etcd to the data in {override.path}, but the inventory says {path}"
+        return host.finding("data", Grade.FAIL, f"{text}: change `paths.data` back, or move the data first")
+    if override.has_member_data:
         text = f"{override.by} points etcd to the data in {override.path}, but {path} holds data too"
-    if has_data:
-        return host.finding("data", Grade.WARN, f"{text}: `deploy` fixes this, or shows what to do")
-    text = f"{override.by} points etcd to the data in {override.path}, but the inventory says {path}"
-    return host.finding("data", Grade.FAIL, f"{text}: change `paths.data` back, or move the data first")
+    else:
+        text = f"{override.by} points etcd to {override.path}, but its data is in {path}"
+    return host.finding("data", Grade.WARN, f"{text}: `deploy` fixes this, or shows what to do")
 
 
 def config(host: CheckedHost) -> Iterator[Finding]:
@@ -109,7 +112,7 @@ def config(host: CheckedHost) -> Iterator[Finding]:
 
 
 def access(host: CheckedHost) -> Iterator[Finding]:
-    """etcd's user must be able to enter every directory above its own. We change only the directories that we manage."""
+    """Check that etcd's user can enter every directory above its own. Those whose mode a deploy sets do not count."""
     cluster = host.cluster
     facts = host.facts
     managed = {
@@ -123,15 +126,16 @@ def access(host: CheckedHost) -> Iterator[Finding]:
         f"the user {cluster.user} cannot pass {', '.join(closed)}, so etcd would not start: run "
         f"`sudo chmod a+x {shlex.join(closed)}` on {facts.node}, then run the task again"
     )
-    may_pass_by_group = "SupplementaryGroups" in (*cluster.service, *dict(facts.dropins))
+    unit_options = (*cluster.service, *dict(facts.dropins))
+    may_pass_by_group = "SupplementaryGroups" in unit_options
     yield host.finding("access", Grade.WARN if may_pass_by_group else Grade.FAIL, text)
 
 
 def disk(host: CheckedHost) -> Iterator[Finding]:
     """Check the free space where etcd is installed and where it writes."""
     paths = host.cluster.paths
-    places = host.facts.file_systems
-    quota = int(host.node.settings.get("quota-backend-bytes", "0") or 0) or QUOTA
+    by_path = host.facts.file_systems
+    quota = int(host.node.settings.get("quota-backend-bytes", "0") or 0) or QUOTA  # 0 means the default
     # Each need is a path, the bytes required there, the bytes recommended, and their purpose.
     needs = []
     if not host.facts.installed:
@@ -143,7 +147,7 @@ def disk(host: CheckedHost) -> Iterator[Finding]:
     problems = [finding for need in needs for finding in _check_room(host, *need)]
     yield from problems
     if not problems:
-        free = dict.fromkeys((places[path].mount, places[path].free) for path, *_ in needs)
+        free = dict.fromkeys((by_path[path].mount, by_path[path].free) for path, *_ in needs)
         yield host.finding(
             "disk", Grade.PASS, ", ".join(f"{size(left)} free on {mount}" for mount, left in free)
         )
@@ -171,7 +175,7 @@ def _check_room(
     if place is None:
         yield host.finding("disk", Grade.WARN, f"the free space at {path} cannot be determined")
     elif place.free < required and holds_member:
-        # Only a warning: the member already has its log, and a deploy may free the space or start it, as `start` would.
+        # Only a warning: the member's files exist already, and a deploy must be able to start it, as `start` would.
         text = f"only {size(place.free)} free on {place.mount} for {path}: free up space {purpose}"
         yield host.finding("disk", Grade.WARN, text)
     elif place.free < required:
@@ -190,8 +194,8 @@ def _check_room(
 def sandbox_findings(host: CheckedHost) -> Iterator[Finding]:
     """Find directories that the unit's sandbox would hide or make read-only, also through symbolic links.
 
-    This check is only our model of systemd. So for a running member it only warns: a later trial start decides.
-    A hidden data directory always fails, because the trial would pass, and the member might start with other data.
+    This check is only our model of systemd. So for a running member it only warns: the deploy later tries the new unit
+    on a temporary etcd. That one keeps its data in memory and would not notice a hidden data directory, which always fails.
     """
     from_dropins: dict[str, list[str]] = {}
     for option, value in host.facts.dropins:
@@ -225,16 +229,16 @@ def sandbox_findings(host: CheckedHost) -> Iterator[Finding]:
 def mounts(host: CheckedHost) -> Iterator[Finding]:
     """Find file systems whose type or mount options do not suit etcd."""
     paths = host.cluster.paths
-    places = host.facts.file_systems
-    problems = [finding for place in places.values() for finding in _check_mount(host, place)]
+    by_path = host.facts.file_systems
+    problems = [finding for place in by_path.values() for finding in _check_mount(host, place)]
     yield from problems
-    if not problems and places:
-        data_mount = f"{places[paths.data].type} at {paths.data}" if paths.data in places else ""
+    if not problems and by_path:
+        data_mount = f"{by_path[paths.data].type} at {paths.data}" if paths.data in by_path else ""
         yield host.finding("mounts", Grade.PASS, f"writable, binaries can run; {data_mount}")
 
 
 def _advise_writable(host: CheckedHost, place: FileSystem) -> str:
-    """Some distributions keep /usr read-only on purpose. If /opt is read-only too, the disk is more likely at fault."""
+    """Advise on a read-only mount. /usr may be so on purpose; if /opt (the releases) is too, the disk is likely at fault."""
     releases = host.facts.file_systems.get(Layout.RELEASES)
     is_opt_writable = releases is not None and "ro" not in releases.options
     if host.deployed:

@@ -37,10 +37,7 @@ def lint(
     facts: Mapping[str, Facts],
     on_done: Callable[[], None] = lambda: None,
 ) -> list[Finding]:
-    """Lint the unit on each host that we have facts of, by the same rules as when it is written. One finding each.
-
-    `on_done` is called after each host.
-    """
+    """Lint the unit on each host that has systemd-analyze, and return one finding each. `on_done` follows each host."""
 
     def lint_host(host: Host) -> Finding:
         try:
@@ -62,14 +59,13 @@ def lint(
 
 
 def _success_finding(node: str, systemd: int | None, output: Collection[str]) -> Finding:
-    """Report the lines that systemd ignores: a drop-in's (printed with its path), or ours that an old systemd lacks."""
+    """Report what systemd ignores. An output line is `/DROP-IN: REMARK`, or `without OPTION=VALUE` for one of our lines."""
     if ignored := [untrusted.line(line) for line in output if line.startswith("/")]:
         return Finding(node, "unit", Grade.WARN, f"systemd ignores lines of a drop-in: {'; '.join(ignored)}")
-    missing = dict.fromkeys(line.removeprefix(units.WITHOUT).partition("=")[0] for line in output if line)
-    if missing:
-        text = (
-            f"systemd {systemd} does not support {untrusted.line(', '.join(missing))}: etcd runs without them"
-        )
+    unsupported = [line.removeprefix(units.WITHOUT).partition("=")[0] for line in output if line]
+    if unsupported:
+        options = untrusted.line(", ".join(dict.fromkeys(unsupported)))
+        text = f"systemd {systemd} does not support {options}: etcd runs without them"
         return Finding(node, "unit", Grade.PASS, text)
     return Finding(node, "unit", Grade.PASS, "systemd accepts the unit")
 
@@ -82,7 +78,7 @@ def _failure_finding(node: str, problem: CommandFailed | TimedOut) -> Finding:
 
 
 def _render_unit(cluster: ClusterSpec, generation: Generation, host_facts: Facts) -> bytes:
-    """Render the unit of a first deploy. Later units differ only within lines."""
+    """Render the unit of a first deploy. Later units have the same lines with other values, so one lint covers them."""
     node = cluster.node(host_facts.node)
     membership = Membership(generation.token, "new", generation.node_files(node.name))
     spec = host_spec(cluster, node, membership, Platform(arch_of(host_facts.machine) or "amd64"))

@@ -32,7 +32,7 @@ WRONG_SUM = f"the mirror's file is damaged, or the checksum belongs to another f
 
 @dataclass(frozen=True)
 class Archive:
-    """A verified archive on this computer. With an `origin`, the hosts download it themselves, and it may be absent here."""
+    """An archive with a trusted checksum. With an `origin` the hosts download it, and the file at `path` may not exist."""
 
     path: Path
     sha256: str
@@ -60,10 +60,7 @@ def acquire(release: ReleaseSpec, version: Version, arch: str, cache: Path, say:
 
 
 def acquire_for_hosts(release: ReleaseSpec, version: Version, arch: str, cache: Path, say: Say) -> Archive:
-    """Get the archive for an installation.
-
-    If the hosts download it themselves, get only its checksum. This computer then downloads it only if a host cannot.
-    """
+    """Like `acquire`, but if the hosts download the archive, get only its checksum, and a fallback for those that fail."""
     if not release.fetched_by_hosts:
         return acquire(release, version, arch, cache, say)
     if release.archive:
@@ -73,8 +70,8 @@ def acquire_for_hosts(release: ReleaseSpec, version: Version, arch: str, cache: 
     else:
         path = _prepare_cache_path(release, version, arch, cache)
         expected = _get_expected_sum(release, version, arch, path, say)
-    pinned = replace(release, sha256={path.name: expected})
-    lock = threading.Lock()
+    pinned = replace(release, sha256={path.name: expected})  # so the fallback uses this very checksum
+    lock = threading.Lock()  # `functools.cache` alone would let two threads each start a download
 
     @functools.cache
     def start_download() -> Future[Archive]:
@@ -108,7 +105,7 @@ def find_cached(release: ReleaseSpec, version: Version, arch: str, cache: Path) 
         except Problem:
             return None
     path = _prepare_cache_path(release, version, arch, cache)
-    expected = names.pinned_checksum(release, version, arch) or _cached_sum(path)
+    expected = names.pinned_checksum(release, version, arch) or _read_sum_beside(path)
     if not expected or not path.exists():
         return None
     archive = _hash_archive(path)
@@ -134,7 +131,7 @@ def check_availability(release: ReleaseSpec, version: Version, arch: str, cache:
 
 
 def _prepare_cache_path(release: ReleaseSpec, version: Version, arch: str, cache: Path) -> Path:
-    """Return an archive's path in the cache, and create its folder. Each mirror has its own."""
+    """Return an archive's path in the cache, and create its folder. Each mirror has a folder of its own."""
     mirror_hash = hashlib.sha256(release.url.encode()).hexdigest()[:8]
     path = cache / mirror_hash / f"v{version}" / names.archive_name(version, arch, release.system)
     try:
@@ -155,7 +152,7 @@ def _verify_local(release: ReleaseSpec, version: Version, arch: str) -> Archive:
     expected = names.pinned_checksum(release, version, arch)
     sum_source = "release.sha256"
     if expected is None:
-        expected = _cached_sum(path)
+        expected = _read_sum_beside(path)
         sum_source = str(path.with_name(names.SUMS))
     if expected is None:
         hint = (
@@ -173,8 +170,7 @@ def _describe_mismatch(expected: str, sum_source: str, archive: Archive) -> str:
     return f"  expected {expected} ({sum_source})\n  seen     {archive.sha256} ({archive.size} bytes)"
 
 
-def _cached_sum(path: Path) -> str | None:
-    """Look the archive up in the SHA256SUMS beside it."""
+def _read_sum_beside(path: Path) -> str | None:
     try:
         text = as_ascii(path.with_name(names.SUMS).read_bytes()).decode("utf-8-sig", "replace")
     except FileNotFoundError:
@@ -191,7 +187,7 @@ def _get_published_sum(release: ReleaseSpec, version: Version, path: Path, say: 
 
     Without a network, use the cached checksum and say so.
     """
-    cached_sum = _cached_sum(path) if path.exists() else None
+    cached_sum = _read_sum_beside(path) if path.exists() else None
     url = names.sums_url(release, version)
     if not url.startswith("https://"):
         hint = f"use https, or set the checksum in the inventory: `release.sha256: {{{path.name}: …}}`"
@@ -201,7 +197,7 @@ def _get_published_sum(release: ReleaseSpec, version: Version, path: Path, say: 
     try:
         return _fetch_sum(Download(url, release.login, say, timeout=QUICK, retry=False), path)
     except Problem as problem:
-        if problem.__cause__ is None:  # the mirror did answer
+        if problem.__cause__ is None:  # no request failed: the answer itself is wrong
             raise
         say(f"{problem.message}; using the checksums from the last download")
         return cached_sum

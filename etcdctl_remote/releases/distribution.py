@@ -1,5 +1,6 @@
 """etcd from each host's own package mirror (`release: {from: distribution}`): which build the hosts offer.
 
+A *build* is a package's version: 3.4.23-4+b4 is a build of etcd 3.4.23.
 apt verifies the package against the mirror's signed lists. We only unpack it, so none of its scripts ever runs.
 """
 
@@ -22,7 +23,7 @@ from .acquire import Archive
 
 @dataclass(frozen=True)
 class Packages:
-    """The package version that each host is to get, by node; only where it differs from what the host has."""
+    """The build to install, by node. A host that needs no newer build is left out."""
 
     builds: Mapping[str, str]
 
@@ -36,15 +37,15 @@ class Offer:
     """What one host's package manager would download."""
 
     build: str = ""
-    """The package's version, such as 3.4.23-4+b4; empty if there is none."""
+    """Empty if there is no package."""
     newer: bool = False
-    """Whether the offered build is newer than the build that was asked about."""
+    """Whether the offered build is newer than the one that the host has; also true if the host has none."""
     trouble: str = ""
     """Why no build is offered, or why the package lists may be old."""
 
     @property
     def version(self) -> str:
-        """etcd's own version in the build: without epoch, Debian revision and `+dfsg`."""
+        """etcd's own version in the build: `1:3.5.16+dfsg-4` gives 3.5.16."""
         match = re.match(r"(?:\d+:)?(\d+\.\d+\.\d+)", self.build)
         return match[1] if match else ""
 
@@ -64,7 +65,7 @@ def ask_for_offer(host: Host, has: str = "", *, refresh: bool = False) -> Offer:
 
 
 def read_offer(output: str) -> Offer:
-    """Read the output of `install/offer.sh`."""
+    """Read the sections of `install/offer.sh`: `manager`, `failed`, `build`, and `newer`, which is a mere flag."""
     fields = {name: " ".join(lines) for name, lines in sections(output).items()}
     if fields.get("manager") != "apt":
         manager = untrusted.line(fields.get("manager") or "no known package manager", 40)
@@ -76,10 +77,8 @@ def read_offer(output: str) -> Offer:
         update_error = f"`apt-get update` failed: {untrusted.line(fields['failed'], 300)}"
     if build := untrusted.matching(BUILD, fields.get("build")):
         return Offer(build, newer="newer" in fields, trouble=update_error)
-    return Offer(
-        trouble=update_error
-        or "apt knows no package etcd-server; check its sources, and run `sudo apt-get update`"
-    )
+    no_package = "apt knows no package etcd-server; check its sources, and run `sudo apt-get update`"
+    return Offer(trouble=update_error or no_package)
 
 
 def choose_packages(
@@ -95,13 +94,13 @@ def choose_packages(
         doing="look for etcd packages",
     )
     matching = {name: offer for name, offer in offers.items() if offer.version == str(version)}
-    lacking = {
+    unavailable = {
         name: str(offer) for name, offer in offers.items() if has[name] is None and name not in matching
     }
-    if lacking:
+    if unavailable:
         raise UsageError(
             f"the distribution does not offer etcd {version} on every host; nothing was changed",
             "choose the version that the hosts offer, or remove `release.from` to download etcd's own release",
-            lacking,
+            unavailable,
         )
     return Packages({name: offer.build for name, offer in matching.items() if offer.newer})

@@ -60,7 +60,7 @@ Say = Callable[[str], None]
 
 @dataclass
 class Download:
-    """One file of a mirror. A failure is a Problem whose cause is the last request's error."""
+    """One file of a mirror. A failure raises a Problem whose `__cause__` is the last request's error."""
 
     url: str
     login: Login | None
@@ -89,9 +89,9 @@ class Download:
             try:
                 return attempt()
             except (OSError, http.client.HTTPException) as error:
-                if isinstance(error, OSError) and error.errno in (errno.ENOSPC, errno.EDQUOT):
+                if isinstance(error, OSError) and error.errno in (errno.ENOSPC, errno.EDQUOT):  # our disk
                     raise
-                if self._furthest > furthest_before:
+                if self._furthest > furthest_before:  # this attempt made progress
                     failures = 0
                 problem = self._problem(error)
                 requested_pause = _retry_after(error)
@@ -110,6 +110,7 @@ class Download:
             if not resumes:
                 file.seek(0)
                 file.truncate()
+            # The size of the whole file. `length` is what remains to be sent, or None if the server does not say.
             total = file.tell() + answer.length if answer.length else answer.length
             reported_at = monotonic()
             self.end_is_marked = total is not None or bool(answer.chunked)
@@ -147,9 +148,9 @@ class Download:
         last_url = self.visited[-1] if self.visited else self.url
         cause = _cause(error)
         code = _status(error)
-        other_host = host_of(last_url) if host_of(last_url) != host_of(self.url) else ""
+        other_host = host_of(last_url) if host_of(last_url) != host_of(self.url) else ""  # after a redirect
         if isinstance(error, http.client.InvalidURL) or "unknown url type" in str(cause):
-            # `url` was checked, so the proxy is at fault; the error's text would quote its address
+            # The inventory's URL was validated, so the proxy's is at fault. The error's text may hold its password.
             return UsageError(
                 f"{self.url}: the address in $https_proxy or $http_proxy is not valid", PROXY_HINT
             )
@@ -160,7 +161,8 @@ class Download:
         )
         if isinstance(cause, ssl.SSLCertVerificationError):
             return Failed(message, TRUST_HINT)
-        if code in NEEDS_LOGIN or (code in ABSENT and isinstance(error, HTTPError)):
+        is_absent = code in ABSENT and isinstance(error, HTTPError)  # a tunnel's 404 is only the proxy's
+        if code in NEEDS_LOGIN or is_absent:
             login_hint = f"check the password in `release.url`, or {LOGIN_HINT}" if self.login else LOGIN_HINT
             return mark_unchanged(UsageError(message, login_hint if code in NEEDS_LOGIN else version_hint))
         if self._is_temporary(error):

@@ -27,7 +27,7 @@ def ask(
     headers = {"User-Agent": "etcdctl-remote"}
     if start:
         headers["Range"] = f"bytes={start}-"
-    request = urllib.request.Request(url, headers=headers)  # noqa: S310 (`value_checks.check_release_url`)
+    request = urllib.request.Request(url, headers=headers)  # noqa: S310 (the inventory allows only http(s))
     opener = urllib.request.build_opener(_BasicAuth(url, login, visit))
     with logged(urlsplit(url).hostname, "GET a file of a release") as outcome:
         try:
@@ -53,7 +53,7 @@ def proxy_note(url: str) -> str:
 class _BasicAuth(urllib.request.BaseHandler):
     """Adds logins: the inventory's to every request to the mirror, and that of `~/.netrc` when a host asks.
 
-    It runs for every request, also after a redirect, because each login is for one host only.
+    urllib calls the methods by their names, for every request and also after a redirect. So each login stays with its host.
     """
 
     def __init__(self, url: str, login: Login | None, visit: Visit) -> None:
@@ -62,7 +62,7 @@ class _BasicAuth(urllib.request.BaseHandler):
         self._visit = visit
 
     def http_request(self, request: urllib.request.Request) -> urllib.request.Request:
-        """Add the inventory's login, and keep a proxy's login from being passed on."""
+        """Add the inventory's login, and drop a proxy's: a redirect would carry it to a host that is reached directly."""
         self._visit(request.full_url)
         request.remove_header("Proxy-authorization")
         if self._login and _origin(request.full_url) == self._mirror:
@@ -83,7 +83,7 @@ class _BasicAuth(urllib.request.BaseHandler):
 
     def http_error_404(self, request: urllib.request.Request, answer: IO[bytes], *_: Any) -> Any:
         """Try again with the login from `~/.netrc`: a mirror may hide its files from anonymous clients."""
-        with suppress(UsageError):  # the file may really be missing, so report that instead
+        with suppress(UsageError):  # ~/.netrc is unreadable: report the server's own answer instead
             return self.http_error_401(request, answer)
 
     http_error_403 = http_error_404

@@ -1,6 +1,6 @@
-"""Ask `release.url` for etcd versions that are newer than the built-in table.
+"""Ask `release.url` for etcd versions that are newer than those that this program knows (its *table*).
 
-A release site has no index that all mirrors share, so the checksums of the next few versions are asked for.
+A release site has no index that all mirrors share, so after 3.6.4 we ask for the checksums of 3.6.5, 3.6.6 and so on.
 """
 
 from __future__ import annotations
@@ -39,11 +39,12 @@ def ask(release: ReleaseSpec, in_use: Collection[Version], seconds: float = SECO
         return PublishedPatches(
             release.url, error=f"{release.url} is not asked, because the inventory has `release.archive`"
         )
-    newest_known = [_newest_known(line, in_use) for line in versions.FIRST_SAFE_PATCH]  # the maintained ones
+    maintained_minors = list(versions.FIRST_SAFE_PATCH)  # such as "3.6", oldest first
+    newest_known = [_newest_known(minor, in_use) for minor in maintained_minors]
     first_candidates = [replace(newest, patch=newest.patch + 1) for newest in newest_known]
     first_candidates.append(replace(newest_known[-1], minor=newest_known[-1].minor + 1, patch=0))
     deadline = time.monotonic() + seconds
-    newest_by_line: dict[str, Version] = {}
+    newest_by_minor: dict[str, Version] = {}
     # Each search counts as timed out until it records its own outcome.
     errors = dict.fromkeys(first_candidates, f"{release.url}: no complete answer in {seconds:g} s")
 
@@ -54,10 +55,11 @@ def ask(release: ReleaseSpec, in_use: Collection[Version], seconds: float = SECO
             while misses < AHEAD:
                 if (seconds_left := deadline - time.monotonic()) <= 0:
                     return
-                misses += 1
-                if _exists(release, version, seconds_left + 1):
-                    newest_by_line[version.minor_version] = version
+                if _exists(release, version, seconds_left + 1):  # + 1: our deadline comes first
+                    newest_by_minor[version.minor_version] = version
                     misses = 0
+                else:
+                    misses += 1
                 version = replace(version, patch=version.patch + 1)
             errors[first] = ""
         except Problem as problem:
@@ -67,14 +69,14 @@ def ask(release: ReleaseSpec, in_use: Collection[Version], seconds: float = SECO
     threads = [start_thread("releases", search, first) for first in first_candidates]
     for thread in threads:
         thread.join(deadline - time.monotonic())
-    newer = tuple(sorted(newest_by_line.values()))
+    newer = tuple(sorted(newest_by_minor.values()))
     first_error = next(filter(None, errors.values()), "")
     return PublishedPatches(release.url, newer, first_error)
 
 
-def _newest_known(line: str, in_use: Collection[Version]) -> Version:
+def _newest_known(minor: str, in_use: Collection[Version]) -> Version:
     """Return the newest patch of a minor version that is in the table or in use."""
-    return max(version for version in (versions.newest(line), *in_use) if version.minor_version == line)
+    return max(version for version in (versions.newest(minor), *in_use) if version.minor_version == minor)
 
 
 def _exists(release: ReleaseSpec, version: Version, timeout: float) -> bool:

@@ -36,7 +36,7 @@ Take = Callable[[bytes], None]
 
 
 def upload(host: Host, command: Command, path: Path, sent: Callable[[int], None] | None = None) -> Result:
-    """Run a command with a file as its input, which its script reads by `gzip -cdf`. `sent` counts plain bytes."""
+    """Run a command with a file as its input, read by `gzip -cdf`, which passes plain data on. `sent` counts plain bytes."""
     with path.open("rb") as file:
         if not _is_upload_faster_compressed(host, file, path.stat().st_size):
             return host.run(command, file, sent=sent)
@@ -46,9 +46,9 @@ def upload(host: Host, command: Command, path: Path, sent: Callable[[int], None]
 def download(
     host: Host, command: Command, size: int | None, out: Take, err: Take, stdin: BinaryIO | None = None
 ) -> None:
-    """Stream about `size` bytes, which the command's script prints by `lib/compressed.sh`.
+    """Stream about `size` bytes. On a slow line the script is told the speed, and decides whether to compress.
 
-    Raises `zlib.error` for damaged compressed data.
+    The script must print through `lib/compressed.sh`. Raises `zlib.error` for damaged compressed data.
     """
     is_small = size is not None and size < SMALL
     speed = FAST_LINE if is_small else _measure_download_speed(host, _probe_size(size))
@@ -78,8 +78,8 @@ def _is_upload_faster_compressed(host: Host, file: BinaryIO, size: int) -> bool:
     probe = Command(
         scripts.load("transfer/probe_up"), about=PROBE_ABOUT, root=False, writes=False, timeout=600
     )
-    microseconds = host.run(probe, bytes(len(sample)), check=False).text.strip()
-    sending_seconds = (untrusted.seconds(microseconds) or 0.0) / 1e6
+    microseconds = host.run(probe, bytes(len(sample)), check=False).text.strip()  # as the host timed it
+    sending_seconds = (untrusted.seconds(microseconds) or 0.0) / 1e6  # `seconds` only parses the number
     is_line_slow = sending_seconds > len(sample) / FAST_LINE
     return is_line_slow and compressing_seconds <= MAX_TIME_RATIO * sending_seconds
 
@@ -113,7 +113,7 @@ class _Compressed(io.RawIOBase):
     def __init__(self, file: BinaryIO, sent: Callable[[int], None] | None) -> None:
         self._file = file
         self._sent = sent
-        self._waiting = bytearray()
+        self._waiting = bytearray()  # compressed, but not read yet
         self._ended = False
         self._gzip = zlib.compressobj(zlib.Z_BEST_SPEED, wbits=GZIP)
 

@@ -31,12 +31,12 @@ PROHIBITED = 1  # the code of a channel that is refused as "administratively pro
 SESSION_WAIT = 30.0
 """Seconds to wait while a server is at its limit of open sessions (MaxSessions)."""
 PROHIBITED_WAIT = 2.0
-"""Seconds to retry a "prohibited" session. Old servers answer that at their limit, which our spare shells may fill."""
+"""Seconds to retry a "prohibited" session. Old servers answer that at their limit, which our waiting shells may reach."""
 NO_REASON = "Unable to open channel."
 """paramiko's message for a refused channel when another thread has taken the real reason: a transport keeps only one
 (`Transport.get_exception`). A retry gets its own reason."""
 NOT_SENT = ("open failed", "Permission denied")
-"""A server's errors for a `connect` that sent no packet: OpenSSH's for any cause, and that of other servers for EACCES."""
+"""What a server says if its own `connect` failed before any packet left: OpenSSH for any cause, other servers for EACCES."""
 LOOPBACK = "127.0.0.1"
 MAX_UNREAD_BYTES = 64 << 20
 """The limit for unread bytes on all our channels. The protocol allows 2 MiB for each."""
@@ -55,7 +55,7 @@ class Link:
     """A reference that must stay alive: paramiko closes a transport whose client is gone."""
     lost: str = ""
     """Why we gave the connection up; empty until then."""
-    forwards: dict[int, Callable[[paramiko.Channel], None]] = field(default_factory=dict)
+    forwards: dict[int, Callable[[paramiko.Channel], None]] = field(default_factory=dict)  # see `listen`
     _over: threading.Event = field(default_factory=threading.Event)  # set by `close`; it ends `watch`
     _request_lock: threading.Lock = field(default_factory=threading.Lock)
 
@@ -69,7 +69,7 @@ class Link:
 
     @property
     def by_ssh(self) -> bool:
-        """Whether the operator's own ssh has logged in. It forwards only some kinds of request."""
+        """Whether the operator's own ssh made the connection, and shares it with us. It passes on only some requests."""
         return isinstance(self.transport, SharedTransport)
 
     @property
@@ -104,7 +104,7 @@ class Link:
 
     @property
     def unread(self) -> int:
-        """Count the received bytes that are still unread. A server may ignore its window."""
+        """Count the received bytes that are still unread. A server that ignores flow control could fill our memory."""
         channels = self.transport._channels.values()  # type: ignore[attr-defined]
         return sum(len(channel.in_buffer) + len(channel.in_stderr_buffer) for channel in channels)
 
@@ -225,7 +225,7 @@ class Link:
             raise ConnectionRefusedError(errno.ECONNREFUSED, f"{where}: {error.text}") from error
 
     def _is_denied(self, port: int, timeout: float) -> bool:
-        """Whether a policy blocks sshd. OpenSSH reports a missing route alike, so this tries loopback, which has a route."""
+        """Whether a policy blocks sshd. A missing route gives the same error, so try loopback, which always has a route."""
         try:
             self._dial_until_answered(LOOPBACK, port, timeout).close()
         except paramiko.ChannelException as error:
@@ -235,7 +235,7 @@ class Link:
         return False
 
     def _dial_until_answered(self, address: str, port: int, timeout: float) -> paramiko.Channel:
-        """Try until the server's answer is known; see `NO_REASON`."""
+        """Retry while paramiko has lost the reason of a refusal (`NO_REASON`), which `_dial` raises as a TimeoutError."""
         end = time.monotonic() + timeout
         while True:
             try:
@@ -257,11 +257,11 @@ class Link:
             raise TimeoutError(errno.ETIMEDOUT, f"to {address} port {port}: {error}") from error
 
     def listen(self, address: str, handler: Callable[[paramiko.Channel], None]) -> int:
-        """Have the host listen for us, and return the port that it chose."""
+        """Have the host listen for us, and return the port that it chose. `handler` gets each connection to that port."""
         if self.by_ssh:
             raise PermissionError(errno.EPERM, f"{self.host}: ssh does not report which port the host chose")
         try:
-            answer = self.global_request("tcpip-forward", (address, 0))
+            answer = self.global_request("tcpip-forward", (address, 0))  # port 0: any free one
         except (OSError, EOFError, paramiko.SSHException) as error:
             raise self.give_up(str(error)) from error
         if answer is None:

@@ -30,7 +30,7 @@ TICK = 0.25
 SENDER_EXIT_SECONDS = 2.0
 """Seconds to wait for the sending thread once the channel is closed; it ends by itself."""
 LINGER = 1.0
-"""Seconds we still read after the process ended while a grandchild keeps its output open."""
+"""Seconds to go on reading after the process has ended, if a child that it left behind keeps its output open."""
 
 
 class Closable(Protocol):
@@ -69,7 +69,7 @@ class ErrorTail:
     data: bytearray = field(default_factory=bytearray)
 
     def take(self, data: bytes) -> None:
-        """Append new data, and drop the oldest."""
+        """Append new data, and keep only the last `INLINE` bytes."""
         self.data += data
         del self.data[:-INLINE]
 
@@ -117,14 +117,14 @@ def pump(channel: Channel, output: CapturedOutput, until: Callable[[], bool], de
                 return True
         if now > deadline:
             raise Late
-        if channel.eof_received:
+        if channel.eof_received:  # only the exit code is missing; `poll` would return at once
             channel.status_event.wait(min(TICK, deadline - now))
         else:
             poll.poll(max(1.0, 1000 * min(TICK, deadline - now)))
 
 
 def hang_up(channel: Closable) -> None:
-    """Close a channel, and the pipe that `pump` waits on.
+    """Close a channel, and the pipe behind its `fileno()`, by which paramiko signals new data to `pump`.
 
     paramiko's own thread may be writing into that pipe for data that has just arrived, and would treat the error as the
     end of the whole connection. So the pipe is first marked as closed, under the locks that this thread writes under.
@@ -139,11 +139,11 @@ def hang_up(channel: Closable) -> None:
 def drain(channel: Channel, output: CapturedOutput, max_bytes: float = math.inf) -> bool:
     """Read what has arrived, up to about `max_bytes`. Return whether there was anything."""
     before = len(output.stdout) + len(output.stderr)
-    end = before + max_bytes
-    while len(output.stdout) < end and channel.recv_ready():
+    stdout_limit = before + max_bytes
+    while len(output.stdout) < stdout_limit and channel.recv_ready():
         output.stdout += channel.recv(PIECE)
-    end = len(output.stderr) + max_bytes
-    while len(output.stderr) < end and channel.recv_stderr_ready():
+    stderr_limit = len(output.stderr) + max_bytes
+    while len(output.stderr) < stderr_limit and channel.recv_stderr_ready():
         output.stderr += channel.recv_stderr(PIECE)
     return len(output.stdout) + len(output.stderr) > before
 
@@ -158,7 +158,7 @@ class Feed:
     error: OSError | None = None
     thread: threading.Thread | None = None
     piece: Callable[[bytes], bytes] = bytes
-    """Encodes a piece for sending."""
+    """Encodes a piece for sending; by default it stays as it is."""
     last: bytes = b""
     """The marker for the end of the input. Without one, the channel's input is closed instead."""
 
@@ -177,13 +177,13 @@ class Feed:
         A command that stops reading early reports why in its exit code, so a closed channel
         is not an error here.
         """
-        while piece := self.read():
+        while data := self.read():
             try:
-                self.channel.sendall(self.piece(piece))
+                self.channel.sendall(self.piece(data))
             except (OSError, EOFError):
                 return
             if self.sent:
-                self.sent(len(piece))
+                self.sent(len(data))
         if self.error is None:
             with suppress(OSError, EOFError):
                 if self.last:

@@ -5,11 +5,11 @@ the busy file, and the next holder of the lock waits for it. The command locks t
 the lock, and a new holder writes its name before it tries the busy file. So either the new holder sees the command, or
 the command sees the new holder.
 
-A laptop that wakes from sleep still sends what it was about to send. So each command checks on its host that this run
-still holds the lock, and otherwise does nothing.
+A laptop that wakes from sleep still sends what it was about to send. So a short script before each command, its *guard*,
+checks on the host that this run still holds the lock. Otherwise the command does not run.
 
-The task `check` takes no lock. Only its listeners lock the busy file. They lock it exclusively, and do not start while
-a run holds the lock.
+The task `check` takes no lock (see `Beside`). Only the commands with which it listens on etcd's ports lock the busy file.
+They lock it exclusively, and do not start while a run holds the lock.
 """
 
 from __future__ import annotations
@@ -44,13 +44,13 @@ class Terms(Protocol):
     """The conditions that a command must meet before it starts."""
 
     def apply_to(self, command: Command, now: datetime, *, ends: bool = True) -> Command:
-        """Add these conditions to a command. `ends`: the host kills it at its timeout, unlike a held or streamed command."""
+        """Add these conditions to a command. `ends`: the host kills it at its timeout. Otherwise it is open-ended."""
         ...
 
 
 @dataclass(frozen=True)
 class Fence:
-    """The files that a command must hold, and the run that must own the lock."""
+    """The terms for a run with the lock: `holder` must still own the file `lock`, and the command holds the file `busy`."""
 
     lock: str
     busy: str
@@ -68,7 +68,7 @@ class Fence:
 
 @dataclass(frozen=True)
 class Beside:
-    """The terms for a task without the lock: its held commands start only on an idle host, and a new run waits for them."""
+    """The terms for a task without the lock: its open-ended commands start only on an idle host, and a new run waits."""
 
     lock: str
     busy: str
@@ -84,7 +84,7 @@ class Beside:
 
 @dataclass
 class StartBy:
-    """The first writing command must start by a given uptime of its host, in seconds, or it does not run.
+    """The terms after a safety check: the first writing command runs only until its host's uptime is `by` seconds.
 
     A link may stall for seconds and then continue. By then, the observation that allowed the command may be out of date.
     """
@@ -133,7 +133,7 @@ class FencedHost:
             result = self.host.run(guarded, stdin, check=check, sent=sent)
         stderr = result.stderr.decode("utf-8", "replace")
         if has_guard and (problem := guard_error(self.name, command.about, result.exit, stderr)):
-            raise problem
+            raise problem  # without `check`, the guard's refusal came as a result
         return result
 
     def lines(self, command: Command) -> Iterator[str]:
@@ -170,7 +170,6 @@ class FencedHost:
 
     @contextmanager
     def _explain_refusal(self, has_guard: bool) -> Iterator[None]:
-        """Turn a guard's exit code into an error that says what blocks the command."""
         try:
             yield
         except CommandFailed as error:

@@ -1,7 +1,7 @@
 """The only way that files get onto a host: written next to their destination, verified, then renamed.
 
 Nothing is ever half written: a reader sees the old file or the new one, with its final
-owner and mode. Contents travel on standard input only.
+owner and mode. Contents travel on standard input only: small files as one tar, which is unpacked into temporary directories.
 """
 
 from __future__ import annotations
@@ -23,16 +23,14 @@ from ..values import untrusted
 from ..values.secret import Login
 from .host import Command, Host
 
-NO_SPACE = 28
-BAD_SUM = 65
-"""Exit codes of the scripts that write: ENOSPC's number, and EX_DATAERR."""
+NO_SPACE = 28  # the scripts' exit code for a full disk (ENOSPC's number)
+BAD_SUM = 65  # their exit code for a wrong checksum (EX_DATAERR)
 UPLOAD_TIMEOUT = 3600.0
 """Seconds to upload a release archive over a slow link. A dead link is noticed long before."""
 DOWNLOAD_TIMEOUT = 600.0
-"""Seconds for a host to download an archive and keep it. Its script ends the download after half of them."""
+"""Seconds for a host to download an archive and keep it. The download itself may take half of that."""
 USUAL_SIZE = 32 << 20
 """Bytes of a release archive whose size is not known yet."""
-
 
 WRITE_ONLY = Command(scripts.load("files/write"))
 """The command that writes files, and does nothing more."""
@@ -88,15 +86,15 @@ def script_arguments(
     links: Sequence[LinkSpec],
     temporary_dirs: dict[str, str],
 ) -> Iterator[str]:
-    """Yield the `NAME=VALUE` arguments that the header of `scripts/lib/write.sh` explains."""
+    """Yield the `NAME=VALUE` arguments of `scripts/lib/write.sh`. A directory takes three: path, mode and owner."""
     for entry in dirs:  # five digits: with fewer, chmod keeps a directory's setgid bit
         yield from (f"dir={entry.path}", f"dir={entry.mode:05o}", f"dir={entry.owner}:{entry.group}")
-    yield from (f"aside={folder}" for folder in temporary_dirs.values())
+    yield from (f"aside={folder}" for folder in temporary_dirs.values())  # the directories to unpack into
     owners = [owner for owner in dict.fromkeys(map(owner_of, files)) if owner != "root:root"]
     yield from (f"owner={owner}" for owner in owners)
     for file in files:
         yield from (f"file={temporary_path(file.path, temporary_dirs)}", f"path={file.path}")
-        if owner_of(file) in owners:
+        if owner_of(file) in owners:  # such as `etcd:etcd=PATH`; the tar gives all files to root
             yield f"{owner_of(file)}={temporary_path(file.path, temporary_dirs)}"
     for link in links:
         yield f"link={temporary_path(link.path, temporary_dirs)}"
@@ -195,16 +193,16 @@ def download(host: Host, url: str, login: Login | None, remote: str, sha256: str
         secret=login is not None,
     )
     scheme, _, rest = quote(url, safe="%/:@[]?&=+~,;").partition("://")
-    user = f"{quote(login.user, safe='')}:{quote(login.password.reveal, safe='')}@" if login else ""
+    userinfo = f"{quote(login.user, safe='')}:{quote(login.password.reveal, safe='')}@" if login else ""
     try:
-        host.run(command, f"{scheme}://{user}{rest}\n".encode())
+        host.run(command, f"{scheme}://{userinfo}{rest}\n".encode())  # no process list shows the input
     except CommandFailed as error:
         if error.exit_status != BAD_SUM:  # any failed download ends in a wrong checksum
             raise with_write_hint(error) from error
         # A line with a URL may show the login, or the token of a redirect.
         messages = [line for line in error.stderr.splitlines() if line.strip() and "://" not in line]
         return untrusted.line(messages[0]) if messages else "no message"
-    except Refused as refusal:  # sudo would record the login; any other refusal also stops the upload
+    except Refused as refusal:  # sudo would log the password; any other refusal recurs at the upload
         return message_without_host(host.name, refusal)
     return ""
 

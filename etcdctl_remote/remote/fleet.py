@@ -83,8 +83,8 @@ class Fleet:
 
         With `require_all`, any unreachable host raises an error, which names all unreachable hosts.
         `password` is called for sudo's password and for passphrases, at most once each, for
-        all hosts; without it there are no prompts. `patience` is for tests. `meanwhile` is called while the
-        logins wait for the network. `called` is the word for these hosts on the screen.
+        all hosts; without it there are no prompts. Tests shorten the timeouts by `patience`. `meanwhile`
+        is called while the logins wait for the network. `called` names the hosts on the screen, such as "client host".
         """
         tell(f"connecting to {counted(len(cluster.nodes), called)}")
         connector = _Connector(cluster, read_only, password, patience, tell)
@@ -131,7 +131,8 @@ class Fleet:
     ) -> dict[str, T | Exception]:
         """Call `do` for each item, at most `workers` at a time. Return a result or an exception for each.
 
-        The calling thread runs `meanwhile` before it waits, unless it does the only item itself.
+        The caller runs `meanwhile` before it waits. Exception: outside the main thread, a single item is simply done in
+        place, without `meanwhile`. The main thread always only waits, so that it can handle Ctrl-C.
         """
         if len(items) == 1 and threading.current_thread() is not threading.main_thread():
             return {name: _attempt(do, item) for name, item in items.items()}
@@ -143,7 +144,7 @@ class Fleet:
         threads: list[threading.Thread] = []
 
         def work() -> None:
-            threads.append(threading.current_thread())  # Ctrl-C can hit the caller before it could do this
+            threads.append(threading.current_thread())  # not by the caller, which Ctrl-C may interrupt
             with suppress(queue.Empty):
                 while True:
                     name, item = waiting.get_nowait()
@@ -178,10 +179,10 @@ class Fleet:
             deadline = time.monotonic() + THREAD_EXIT_SECONDS
             for thread in threads:
                 while thread.is_alive() and time.monotonic() < deadline:
-                    thread.join(WAKE)  # a repeated SIGTERM that is noticed late would count as a new one
+                    thread.join(WAKE)  # wake often: a duplicate SIGTERM, seen late, would count as new
             restore_terminal()
             if isinstance(error, RuntimeError) and isinstance(error.__context__, KeyboardInterrupt):
-                raise error.__context__ from None  # an interrupted wait of `threading` can release its lock twice
+                raise error.__context__ from None  # Ctrl-C inside `threading` can surface as a RuntimeError
             raise
 
     def close(self) -> None:
@@ -221,7 +222,6 @@ def save_terminal_state() -> Callable[[], None]:
 
 
 def _attempt(do: Callable[[U], T], item: U) -> T | Exception:
-    """Catch any error in a thread, and return it for the caller to raise."""
     try:
         return do(item)
     except Exception as error:
@@ -242,7 +242,7 @@ class _Connector:
         tell: Callable[[str], None],
     ) -> None:
         self.tell = tell
-        self.unchecked = set[str]()
+        self.unchecked = set[str]()  # the nodes on whose route some host key is not checked
         self.read_only = read_only
         self.ask = ask
         self.patience = patience
@@ -254,7 +254,7 @@ class _Connector:
         self._gateways: Gateways | None = None
         self._closers: list[Callable[[], None]] = []
         self._closed = False
-        self._new_host_keys: list[KnownKey] = []
+        self._new_host_keys: list[KnownKey] = []  # a read-only run keeps them here, not in known_hosts
         self._hosts: dict[str, tuple[NodeSpec, SshHost]] = {}
 
     def connect(self, node: NodeSpec) -> Host:
@@ -285,9 +285,9 @@ class _Connector:
         patience = self.patience or Timeouts(connect=node.ssh.timeout)
         with self._lock:
             slot = self._slots[ssh_route.target.host, ssh_route.target.port]
-        with slot:
+        with slot:  # at most `LOGINS` at a time to this address and port
             link = open_route(ssh_route, node.name, self.gateways(), patience)
-        link.spares.fill()
+        link.spares.fill()  # start shells ahead, for the first commands
         host = SshHost(node.name, link, self.sudo, self.read_only, sudo=link.server.user != "root")
         with self._lock:
             self._closers.append(link.close)

@@ -14,7 +14,7 @@ from ..scripts import Script, join, name_of
 
 @dataclass(frozen=True)
 class Command:
-    """A script of the folder `scripts` with its arguments, which are quoted in one place.
+    """A script of the folder `scripts`, with its arguments. Callers never quote them.
 
     `script` runs as `sh -c script sh args…` with a C locale and a fixed PATH; values are
     passed as arguments ($1 …), never pasted into the script.
@@ -32,7 +32,7 @@ class Command:
     secret: bool = False
     """Whether the command is given keys or passwords. It is then refused where sudo would record them."""
     detects_log: bool = False
-    """Whether the script must be able to detect sudo's recording: see `sudo_log`."""
+    """Whether the script is told what its input and output were before sudo, to see if sudo records them (`sudo_log`)."""
 
     @property
     def log_name(self) -> str:
@@ -40,7 +40,7 @@ class Command:
         return f"script {name_of(self.script)}"
 
     def after(self, first: Script, *args: str) -> Command:
-        """Return the same command, with another script and its arguments before it."""
+        """Return a command that runs `first` before this script. `first` must `shift` its own `args` away."""
         return replace(self, script=join(first, self.script), args=(*args, *self.args))
 
 
@@ -61,7 +61,7 @@ class Result:
 class HeldCommand(Protocol):
     """A command that runs until we close it or the connection ends, such as the holder of a lock."""
 
-    first_line: str
+    first_line: str  # of its output
 
     def why_ended(self) -> str:
         """Say why the command has ended, as far as we know; empty while it runs."""
@@ -114,7 +114,7 @@ class Host(Protocol):
 
         `stdin` is streamed (an open file is read in pieces, so memory stays flat); `sent` is
         called with the number of bytes after each piece. Raises CommandFailed on a non-zero
-        exit if `check`, TimedOut, ConnectionLost, LoginFailed (sudo), Refused (read-only, or a recorded secret).
+        exit if `check`, TimedOut, ConnectionLost, LoginFailed (sudo), Refused (read-only, or sudo would log a secret).
         """
         ...
 
@@ -159,7 +159,7 @@ class Host(Protocol):
 def dial_or_relay(
     host: Host, address: str, port: int, timeout: float, *, may_relay: bool = True
 ) -> tuple[Tunnel, bool]:
-    """Connect through the host's sshd, or through its bash if sshd does not forward. Also say whether it is relayed."""
+    """Connect through the host's sshd, or through its bash if sshd does not forward. The flag is True for bash."""
     try:
         return host.dial(address, port, timeout), False
     except PermissionError:

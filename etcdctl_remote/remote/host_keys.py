@@ -7,7 +7,6 @@ fatal, because the file is the operator's and other programs write to it too.
 from __future__ import annotations
 
 import base64
-import binascii
 import fcntl
 import hashlib
 import hmac
@@ -23,7 +22,7 @@ from ..errors import HostKeyRefused
 from ..local import durable
 from .ssh_config import KnownKey, Server
 
-_appending = threading.Lock()
+_appending = threading.Lock()  # makes looking a key up and recording it one step
 
 
 @dataclass(frozen=True)
@@ -44,7 +43,7 @@ def fingerprint(blob: bytes) -> str:
 
 
 def covers(key: KnownKey, name: str) -> bool:
-    """Whether a line applies to `name`, by pattern or by hash."""
+    """Whether a known_hosts line applies to `name`: by hash (`|1|…`), or by patterns, where a `!pattern` vetoes."""
     if key.names.startswith("|1|"):
         return matches_hash(key.names, name)
     patterns = key.names.lower().split(",")
@@ -63,7 +62,7 @@ def matches_hash(hashed: str, name: str) -> bool:
     """Match a hashed name, `|1|salt|HMAC-SHA1`."""
     try:
         salt, digest = (base64.b64decode(part, validate=True) for part in hashed[3:].split("|"))
-    except (ValueError, binascii.Error):
+    except ValueError:
         return False
     return hmac.compare_digest(hmac.digest(salt, name.encode(), "sha1"), digest)
 
@@ -95,7 +94,7 @@ def parse(line: str, file: Path, number: int) -> KnownKey | None:
     names, kind, encoded = fields[:3]  # [@revoked] NAMES KIND BASE64 [COMMENT]
     try:
         blob = base64.b64decode(encoded, validate=True)
-    except (ValueError, binascii.Error):
+    except ValueError:
         return None
     if not is_complete_key(kind, blob):
         return None
@@ -130,7 +129,7 @@ def verify(server: Server, offered: OfferedKey, host: str) -> None:
 
     `host` is the name that the operator sees in messages.
     """
-    if server.revocations:
+    if server.revocations:  # this refusal makes the caller try ssh, and is shown only if ssh fails too
         raise HostKeyRefused(
             f"{host}: RevokedHostKeys is set for {server}. Only ssh can check that file, and ssh could not log in",
             f"run `{server.ssh_command}` to see why",
@@ -193,20 +192,20 @@ def append(server: Server, offered: OfferedKey, host: str) -> None:
         ) from error
     with os.fdopen(handle, "ab") as stream:
         fcntl.flock(stream, fcntl.LOCK_EX)
-        added_meanwhile = [key for key in read(file) if covers(key, server.key_name)]
+        added_meanwhile = [key for key in read(file) if covers(key, server.key_name)]  # by another process
         if added_meanwhile and all(key.blob != offered.blob for key in added_meanwhile):
             raise changed_key_error(added_meanwhile, offered, server, host)
         if not added_meanwhile:
             stream.write(line_for(file, server, offered))
             stream.flush()
-            if file.is_file():
+            if file.is_file():  # it may be /dev/null
                 durable.sync(stream.fileno())
 
 
 def line_for(file: Path, server: Server, offered: OfferedKey) -> bytes:
     """The line to add. It starts with a newline if the file does not end with one."""
     with file.open("rb") as stream:
-        size = stream.seek(0, os.SEEK_END) if file.is_file() else 0
+        size = stream.seek(0, os.SEEK_END) if file.is_file() else 0  # it may be /dev/null
         stream.seek(max(0, size - 1))
         gap = b"\n" if size and stream.read(1) != b"\n" else b""
     key = base64.b64encode(offered.blob).decode()

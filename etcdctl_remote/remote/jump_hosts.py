@@ -15,11 +15,13 @@ from .wire import Timeouts
 
 @dataclass
 class Gateways:
+    """The links to jump hosts, by the hops that lead there. A failure is kept too, so each login is tried only once."""
+
     keyring: SshKeys
     patience: Timeouts
     _links: dict[tuple[Server, ...], Link | Problem] = field(default_factory=dict)
     _locks: dict[tuple[Server, ...], threading.Lock] = field(default_factory=dict)
-    _lock: threading.Lock = field(default_factory=threading.Lock)
+    _lock: threading.Lock = field(default_factory=threading.Lock)  # guards `_locks`
 
     def reach(self, hops: tuple[Server, ...]) -> Link | None:
         """The link to the last hop, opening what is not open yet; None without hops."""
@@ -27,7 +29,7 @@ class Gateways:
             return None
         with self._lock:
             lock = self._locks.setdefault(hops, threading.Lock())
-        with lock:
+        with lock:  # one thread logs in, and the others behind these hops wait for it
             outcome = self._links.get(hops)
             if outcome is None:
                 outcome = self._open(hops)

@@ -8,13 +8,12 @@ A run that needs only a majority of the hosts takes as many locks as it can get.
 share a host, so still only one run is active at a time.
 
 Each run has a random name, which it writes into the lock. A command writes only while the lock is held under that
-name. So a run that has lost the lock can change nothing more on that host.
+name (`Fence` adds this check). So a run that has lost the lock can change nothing more on that host.
 
 A command that a dead laptop started may continue for a while, such as an unpack or a stop. So every writing command
-holds a shared lock on a second file for as long as it lives, and the next run waits for that file too.
+holds a shared lock on a second file, the *busy file*, for as long as it lives. The next run waits for that file too.
 
-A plain lock file would outlive a killed run, and people would learn to delete it. Hosts are locked in the order of their
-names, so one of two runs gets them all.
+A plain lock file would outlive a killed run, and people would learn to delete it.
 """
 
 from __future__ import annotations
@@ -128,8 +127,8 @@ def hold_most(
 ) -> Iterator[Lock]:
     """Take the lock on as many hosts as possible, and at least on a majority of all nodes. The others are left out.
 
-    The hosts are tried one by one until one is locked, then the rest together. Another
-    run's lock on any of them is still Refused.
+    The hosts are tried one by one until one is locked, then the rest together, so that one of two runs gets them all.
+    A host that another run has locked is not left out: that is an error.
     """
     with _new_lock(fleet, who, task, now=None, path=path) as lock:
         lock.left_out.update(unreachable)
@@ -165,7 +164,7 @@ def _new_lock(fleet: Fleet, who: str, task: str, now: datetime | None, path: str
 
 
 def beside(fleet: Fleet, whose: str, path: str = Layout.LOCK) -> Fleet:
-    """Return the same hosts without a lock. A command can stay open there only while no other run is active."""
+    """Return the fleet for a task that takes no lock. Its open-ended commands start only where no other run is active."""
     return _with_terms(fleet, Beside(path, busy_file(path), whose))
 
 
@@ -174,7 +173,7 @@ def _with_terms(fleet: Fleet, terms: Terms) -> Fleet:
 
 
 def busy_file(path: str) -> str:
-    """Name the file in which the commands under a lock are noted."""
+    """Return the path of the busy file that belongs to a lock file."""
     return f"{path.removesuffix('.lock')}.busy"
 
 
@@ -187,7 +186,7 @@ def _try_to_take(
     fatal = {
         name: error
         for name, error in failures.items()
-        if isinstance(error, Locked | UsageError) or not isinstance(error, Problem)
+        if isinstance(error, Locked | UsageError) or not isinstance(error, Problem)  # the latter is a bug
     }
     if fatal:
         raise gather(fatal, "take the lock")
@@ -196,7 +195,7 @@ def _try_to_take(
 
 def _no_majority_error(left_out: Mapping[str, Problem], node_count: int) -> Problem:
     problem = gather(left_out, "take the lock")
-    if len(left_out) == 1:
+    if len(left_out) == 1:  # one host's own error says it best
         return problem
     message = f"{len(left_out)} of {node_count} hosts cannot be locked, and the task needs a majority; nothing was changed"
     hint = problem.hint

@@ -58,7 +58,7 @@ class SshKeys:
     def files(
         self, paths: Iterable[Path], unusable: list[LoginFailed], *, ask: bool
     ) -> Iterator[paramiko.PKey]:
-        """Yield the keys of files. Unusable ones are skipped, as OpenSSH does, and added to `unusable`."""
+        """Yield the keys of files; `ask` allows passphrase prompts. Why a file was skipped is added to `unusable`."""
         for path in paths:
             try:
                 refuse_open_to_others(path)
@@ -74,7 +74,7 @@ class SshKeys:
         key = self._loaded.get(path)
         if isinstance(key, paramiko.PKey):
             return key
-        return read_key(path, refuse_passphrase_prompt(path).reveal)  # always raises
+        return read_key(path, refuse_passphrase_prompt(path).reveal)  # the refusal raises before `read_key`
 
     def load(self, path: Path) -> paramiko.PKey:
         """Read a key file, asking for its passphrase if it has one."""
@@ -92,7 +92,7 @@ class SshKeys:
     def describe(self, key: paramiko.PKey) -> str:
         """Name a key by its kind, its public fingerprint and its source."""
         paths = (str(path) for path, loaded in self._loaded.copy().items() if loaded is key)
-        certificate = ", with its certificate" if key.public_blob else ""
+        certificate = ", with its certificate" if key.public_blob else ""  # paramiko's name for a certificate
         return f"{_name_of(key)} from {next(paths, 'the agent')}{certificate}"
 
     def _read(self, path: Path) -> paramiko.PKey:
@@ -118,9 +118,9 @@ class SshKeys:
         *,
         ask: bool = False,
     ) -> Iterator[paramiko.PKey]:
-        """Yield keys in OpenSSH's order: agent's copies of named keys, other agent keys, files.
+        """Yield keys in OpenSSH's order: the agent's copies of configured key files, its other keys, the other files.
 
-        A key that the inventory names is tried before all others.
+        A key that the inventory names comes before all others, because it is the first of `server.identities`.
         """
         agent_keys = {key.blob: key for key in agent}
         key_files: list[Path] = []
@@ -188,9 +188,9 @@ def read_pkcs8(path: Path, password: bytes | None) -> paramiko.PKey:
     """Read a PKCS #8 key, as openssl and cloud providers write it. It is converted to OpenSSH's form for paramiko."""
     loaded: Any = load_pem_private_key(path.read_bytes(), password)
     text = loaded.private_bytes(Encoding.PEM, PrivateFormat.OpenSSH, NoEncryption()).decode()
-    name = loaded.public_key().public_bytes(Encoding.OpenSSH, PublicFormat.OpenSSH).split()[0]
-    kinds: dict[bytes, Any] = {b"ssh-rsa": paramiko.RSAKey, b"ssh-ed25519": paramiko.Ed25519Key}
-    key_class = kinds.get(name, paramiko.ECDSAKey)
+    kind = loaded.public_key().public_bytes(Encoding.OpenSSH, PublicFormat.OpenSSH).split()[0]
+    classes: dict[bytes, Any] = {b"ssh-rsa": paramiko.RSAKey, b"ssh-ed25519": paramiko.Ed25519Key}
+    key_class = classes.get(kind, paramiko.ECDSAKey)
     key: paramiko.PKey = key_class(file_obj=io.StringIO(text))
     certificate = path.with_name(f"{path.name}-cert.pub")
     if may_exist(certificate):
@@ -199,7 +199,6 @@ def read_pkcs8(path: Path, password: bytes | None) -> paramiko.PKey:
 
 
 def _public_key_error(path: Path) -> LoginFailed:
-    """Say that the private key is needed, and which file that is."""
     private = path.with_suffix("") if path.suffix == ".pub" else None
     return LoginFailed(
         f"{path} is a public key, but the private key is needed",
@@ -272,7 +271,7 @@ class KeyLogin:
             if not transport.is_active():
                 raise self.refused(tried) from error
             return False
-        if further_methods:
+        if further_methods:  # the key was accepted, but the server wants a second factor
             raise self.other_methods_error(further_methods)
         return True
 
@@ -298,7 +297,7 @@ class KeyLogin:
 
 
 def unlock(server: Server, keyring: SshKeys, host: str) -> None:
-    """Unlock the key that the inventory names before connecting: sshd hangs up on slow typists."""
+    """Unlock the inventory's key unless the agent has it. This comes before connecting: sshd hangs up on slow typists."""
     path = server.inventory_key
     if path is None:
         return

@@ -43,7 +43,7 @@ from .wire import (
 LONGEST_PAUSE = 1.0
 """Seconds between two tries to connect, at most, while sshd drops connections at random (MaxStartups)."""
 SSH_RUNS = 5
-"""How often ssh is started at most, if its connection is dropped by a server that did greet us."""
+"""The most tries with ssh while its connection is dropped. A server that never greeted paramiko gets only one."""
 _SSH_SLOTS = threading.Semaphore(10)
 """Limits the runs of ssh at a time. Each logs in at the jump hosts again, where sshd drops logins beyond ten."""
 PROXY_RUNS = 5
@@ -84,9 +84,9 @@ def open_link(
     except (Unreachable, NoCommonAlgorithm) as error:
         key = server.inventory_key
         if key and not may_exist(key) and public_blob(key) is None:
-            raise  # the key that the inventory names is missing
+            raise  # neither the inventory's key nor its .pub file exists, so ssh would fail too
         socket_or_error = _fall_back_to_ssh(login, hops, patience, error)
-        if not isinstance(socket_or_error, str):
+        if not isinstance(socket_or_error, str):  # ssh has logged in
             counting_socket = CountingSocket(socket_or_error)
             return _start_watchdog(
                 Link(host, server, patience, SharedTransport(counting_socket), counting_socket)
@@ -95,7 +95,7 @@ def open_link(
             raise no_algorithm_error(error, socket_or_error, server, host) from error
         has_locked_key = any(may_exist(path) and has_passphrase(path) for path in server.identities)
         passphrase_may_help = isinstance(error, LoginFailed) and has_locked_key and keyring.asks
-        if server.inventory_key or not passphrase_may_help:
+        if server.inventory_key or not passphrase_may_help:  # `unlock` has already asked for that key
             raise
     return _connect_by_paramiko(replace(login, ask=True), patience, via)
 
@@ -114,7 +114,7 @@ def _fall_back_to_ssh(
         return shared_socket
     if any(map(wants_touch, server.identities)):
         login.keyring.tell(f"{login.host}: logging in with ssh; if your security key blinks, touch it")
-    greeted = isinstance(error, LoginFailed | HostKeyRefused | NoCommonAlgorithm)
+    greeted = isinstance(error, LoginFailed | HostKeyRefused | NoCommonAlgorithm)  # an sshd did answer
     way = _describe_route(server, hops[-1] if hops else None)
     with logged(login.host, f"login as {server} by ssh, {way}") as outcome:
         socket_or_error = _connect_by_ssh(server, hops, patience, SSH_RUNS if greeted else 1)
@@ -143,7 +143,7 @@ def _connect_by_ssh(
 
 
 def _connect_by_paramiko(login: KeyLogin, patience: Timeouts, via: Link | None) -> Link:
-    """Connect with paramiko, and retry only the connect phase.
+    """Connect with paramiko. Retry a dropped connection, but never a refused login.
 
     sshd drops connections at random when many start at once, and that must not fail a deploy. Retries last as long as the
     connect timeout.

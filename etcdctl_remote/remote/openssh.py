@@ -37,11 +37,11 @@ QUIET = (
 
 The log level must be INFO, because ssh does not log "no common algorithm" as an ERROR.
 """
-HELLO = 1  # this and the next four are numbers of PROTOCOL.mux
-VERSION = 4
-PROXY = 0x1000000F
-PROXIED = 0x8000000F
-TERMINATE = 0x10000005
+HELLO = 1  # the first message of each side; this and the next four are numbers of PROTOCOL.mux
+VERSION = 4  # of that protocol
+PROXY = 0x1000000F  # our request to pass packets on
+PROXIED = 0x8000000F  # ssh's consent
+TERMINATE = 0x10000005  # our request to exit
 SOCKET_PARENT = "/tmp"  # noqa: S108 (we make a private directory inside it)
 """The directory of the control socket. Its path is limited to about 100 characters, and macOS's TMPDIR takes 50."""
 PERSIST_SECONDS = 5
@@ -78,7 +78,8 @@ def log_in_with_ssh(server: Server, hops: Sequence[Server], patience: Timeouts) 
                 timeout=MAX_LOGIN_SECONDS,
                 start_new_session=True,  # no terminal, so neither ssh nor its proxies can prompt
             )
-            connection = _open_proxy(path, patience)
+            connection = _open_proxy(path, patience)  # if the login failed, there is no socket: OSError
+            # Closing the connection ends ssh, by a second control socket that is opened while `path` still exists.
             connection.ending = partial(_terminate, _connect_control(path, patience))
             return connection
         except (OSError, subprocess.TimeoutExpired) as error:
@@ -118,7 +119,7 @@ def proxy_command_through(hops: Sequence[Server], folder: str) -> str:
 def _sharing_options(path: Path, server: Server, patience: Timeouts) -> tuple[str, ...]:
     """Have ssh log in, share the connection, go to the background, and notice a peer that is silent."""
     keepalive_interval = max(1, round(patience.ask_after))
-    limit = {} if server.proxy_command else {"ConnectTimeout": max(1, round(patience.connect))}
+    connect_timeout = {} if server.proxy_command else {"ConnectTimeout": max(1, round(patience.connect))}
     options = {
         "ControlPath": path,
         "ControlMaster": "yes",
@@ -126,7 +127,7 @@ def _sharing_options(path: Path, server: Server, patience: Timeouts) -> tuple[st
         "ClearAllForwardings": "yes",
         "ServerAliveInterval": keepalive_interval,
         "ServerAliveCountMax": max(1, round(patience.lost_after / keepalive_interval)),
-        **limit,
+        **connect_timeout,
     }
     arguments = ["-N", "-f", *QUIET]
     for name, value in options.items():

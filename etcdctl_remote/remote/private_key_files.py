@@ -1,18 +1,17 @@
-"""Read the public parts of a private key file, which need no passphrase."""
+"""Read the public key (the *blob*, in SSH's wire format) that belongs to a key file. That needs no passphrase."""
 
 from __future__ import annotations
 
 import base64
-import binascii
 from pathlib import Path
 
 from ..desired.inventory.encoding import read_bounded
 
-MAGIC = b"openssh-key-v1\0"
+MAGIC = b"openssh-key-v1\0"  # the first bytes of a private key in OpenSSH's format
 
 
 def may_exist(path: Path) -> bool:
-    """Whether the file may exist. Any other problem is reported when it is read."""
+    """False only if the file is certainly missing. An error, such as a denied permission, is reported when it is read."""
     try:
         return path.exists()
     except OSError:
@@ -38,7 +37,7 @@ def public_blob(path: Path) -> bytes | None:
 def _blob_of_public_file(path: Path) -> bytes | None:
     try:
         return base64.b64decode(read_bounded(path).decode("ascii").split()[1], validate=True)
-    except (OSError, ValueError, IndexError, binascii.Error):
+    except (OSError, ValueError, IndexError):
         return None
 
 
@@ -56,7 +55,7 @@ def _blob_of_private_file(path: Path) -> bytes | None:
         text = read_bounded(path).decode("ascii")
         body = "".join(line for line in text.splitlines() if line and not line.startswith("-----"))
         data = base64.b64decode(body, validate=True)
-    except (OSError, ValueError, binascii.Error):
+    except (OSError, ValueError):
         return None
     return _first_public_blob(data.removeprefix(MAGIC)) if data.startswith(MAGIC) else None
 
@@ -65,6 +64,6 @@ def _first_public_blob(data: bytes) -> bytes | None:
     """Return the first public key of an OpenSSH key file. It follows the cipher, the KDF, the KDF's options and a count."""
     for _ in range(3):  # skip three fields, each with four bytes of length
         data = data[4 + int.from_bytes(data[:4], "big") :]
-    size = int.from_bytes(data[4:8], "big")
+    size = int.from_bytes(data[4:8], "big")  # bytes 0 to 3 are the count of keys
     blob = data[8 : 8 + size]
     return blob if size and len(blob) == size else None

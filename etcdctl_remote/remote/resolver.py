@@ -19,7 +19,7 @@ FAILURE_CACHE_SECONDS = 2.0  # short, so that a task that retries gets a new ans
 
 @dataclass(frozen=True)
 class Resolver:
-    """One host's recent answers, each with the time until which it is used."""
+    """One host's recent answers: for each name, when the answer expires (`time.monotonic()`), and the addresses."""
 
     answers: dict[str, tuple[float, set[str]]] = field(default_factory=dict)
 
@@ -38,4 +38,4 @@ class Resolver:
         _, addresses = self.answers[name]
         if not addresses:
             raise OSError(errno.EHOSTUNREACH, f"{name} does not resolve")
-        return name if len(addresses) > 1 else min(addresses)
+        return name if len(addresses) > 1 else next(iter(addresses))

@@ -21,7 +21,7 @@ ENGINES = ("docker", "podman")
 POD_GRACE = 30
 """Seconds that the process of a pod or container gets to end. This is kubelet's default."""
 WEEK = 7 * 86400.0
-"""Seconds for following a log, which has no end."""
+"""The timeout, in seconds, for following a log: a command needs one, although the log has no end."""
 
 
 class Runner(ABC):
@@ -71,14 +71,14 @@ class Stoppable(Runner):
 
     @abstractmethod
     def restart_command(self, pid: int) -> Command:
-        """Replace the process `pid`. Once it has ended, the next one starts even if this run is interrupted."""
+        """Restart etcd, which now runs as `pid`. Once that has ended, the new one starts even if this run is interrupted."""
 
 
 @dataclass(frozen=True)
 class Unit(Stoppable):
-    name: str
+    name: str  # such as `etcd.service`
     edited: bool = field(default=False, compare=False)
-    """Whether the member's next settings were read from files that systemd has not loaded yet."""
+    """Whether the unit's files have edits that systemd has not loaded. We judged the edited files, so a start reloads."""
 
     def __str__(self) -> str:
         return self.name
@@ -124,7 +124,7 @@ class StaticPod(Stoppable):
     patience: float | None = None
     """Seconds without an answer after which kubelet may kill etcd; None without a liveness probe."""
     stopped: bool = False
-    """Whether its manifest was found at `stopped_manifest`."""
+    """Whether the pod was stopped by moving its manifest to `stopped_manifest`."""
     probes: tuple[str, ...] = field(default=(), compare=False)
     """Describes each probe whose failure makes kubelet stop the pod."""
 
@@ -175,7 +175,7 @@ class StaticPod(Stoppable):
     def advise_start(self, node: str) -> str:
         if self.stopped:
             return f"run `sudo mv {self.stopped_manifest} {self.manifest}` on {node}"
-        if not self.by_kubeadm:  # the static pod is then taken for RKE2's
+        if not self.by_kubeadm:  # a manifest at another path is assumed to be RKE2's, whose service starts it
             return Unit("rke2-server.service").advise_start(node)
         return (
             "kubelet starts it again by itself, within five minutes. If it does not, `sudo journalctl -u kubelet -n 50` "
@@ -236,7 +236,7 @@ class Container(Stoppable):
 
 @dataclass(frozen=True)
 class ContainerUnit(Stoppable):
-    """A systemd service that runs a container, and would start it again if only the engine stopped it."""
+    """A systemd service that runs a container, and would restart it after a mere `docker stop`. So we stop the unit."""
 
     acts_at_once = False
 
@@ -284,7 +284,7 @@ class MissingRunner(Runner):
 
     former: str
     """The `key` of the runner that ran the member before; empty if unknown."""
-    data: str
+    data: str  # the path of the data directory
 
     def __str__(self) -> str:
         return f"{self.former} (not found)" if self.former else "no known unit or container"

@@ -1,4 +1,7 @@
-"""One running command: its output so far, and where the output of our own script starts."""
+"""One running command: its output so far, and where the output of our own script starts.
+
+A login script or sudo may print first. So the remote shell prints a *mark* on both outputs just before it runs our script.
+"""
 
 from __future__ import annotations
 
@@ -23,11 +26,11 @@ class RunningCommand:
 
     @property
     def ready(self) -> bool:
-        """Whether the remote shell has started our script. Drops earlier output from a login script or sudo."""
+        """Whether the mark has arrived on both outputs. The first time it has, the marks and all before them are dropped."""
         if not self.started:
             outputs = (self.output.stdout, self.output.stderr)
             mark_positions = [output.find(mark(self.nonce)) for output in outputs]
-            if min(mark_positions) >= 0:
+            if -1 not in mark_positions:
                 self.started = True
                 for output, position in zip(outputs, mark_positions, strict=True):
                     del output[: position + len(mark(self.nonce))]
@@ -49,7 +52,7 @@ class RunningCommand:
         if marked:  # only the mark on standard output is still on its way
             return after
         _, prompted, after = bytes(self.output.stderr).rpartition(prompt(self.nonce))
-        if prompted and after.startswith(b"]"):
+        if prompted and after.startswith(b"]"):  # drop the rest of sudo-rs's prompt
             _, _, after = after.partition(b"\n")
         return after
 

@@ -18,15 +18,14 @@ from ..local.debug_log import logged
 P = ParamSpec("P")
 T = TypeVar("T")
 
-WRITE = 255 << 10
-READ = 64 << 10
-"""Bytes that every OpenSSH takes (`WRITE`) and returns (`READ`) in one request. Requests of any size cost us the same."""
+WRITE = 255 << 10  # the most bytes that every OpenSSH takes in one request; fewer, larger requests are faster
+READ = 64 << 10  # the most that every OpenSSH returns for one
 PORTABLE = 32 << 10
 """Bytes in one request to a server that is not OpenSSH."""
 WINDOW = 16 << 20
 """Bytes that are requested before the first of them arrive."""
 _EXTENDED = 200
-"""A request that only some servers know (draft-ietf-secsh-filexfer-02, 8)."""
+"""The packet type for extensions, such as fsync, which only some servers know (draft-ietf-secsh-filexfer-02, 8)."""
 
 
 @dataclass(frozen=True)
@@ -53,7 +52,7 @@ class Sftp:
 
     client: Any
     """A `paramiko.SFTPClient`."""
-    openssh: bool
+    openssh: bool  # whether the server is OpenSSH
     host: str
 
     @_log_calls
@@ -90,20 +89,20 @@ class Sftp:
 
     @_log_calls
     def write(self, path: str, start: int, piece: Callable[[int], bytes]) -> None:
-        """Write pieces until one is empty. If `start` is 0, create a private file; otherwise write into the existing one."""
+        """Write what `piece(max_bytes)` returns until it is empty, from the offset `start`. At 0, the file is made anew."""
         with self.client.open(path, "r+b" if start else "wb") as file:
             file.MAX_REQUEST_SIZE = WRITE if self.openssh else PORTABLE
             self.client.chmod(path, 0o600)
             file.seek(start)
             file.set_pipelined(True)
-            last = b""
+            last_byte = b""
             while data := piece(file.MAX_REQUEST_SIZE):
                 file.write(data)
-                last = data[-1:]
+                last_byte = data[-1:]
             # Pipelined writes are not checked. So write the last byte again: an ordinary write reports all their errors.
             file.set_pipelined(False)
-            file.seek(file.tell() - len(last))
-            file.write(last)
+            file.seek(file.tell() - len(last_byte))
+            file.write(last_byte)
             with suppress(OSError):  # not every server can sync a file; OpenSSH can
                 self.client._request(_EXTENDED, "fsync@openssh.com", file.handle)
 
@@ -129,6 +128,5 @@ class Sftp:
         request_size = file.MAX_REQUEST_SIZE
         file._prefetching = True
         file._prefetch_done = False
-        file._prefetch_thread(
-            [(at, min(request_size, end - at)) for at in range(begin, end, request_size)], None
-        )
+        requests = [(offset, min(request_size, end - offset)) for offset in range(begin, end, request_size)]
+        file._prefetch_thread(requests, None)  # the thread's body, run here; None: no limit on open requests

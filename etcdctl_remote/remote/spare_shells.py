@@ -14,14 +14,14 @@ from ..local.background import start_in_background
 from .exchange import Channel, hang_up
 
 SPARES = 2
-"""How many shells wait: one for each round trip that a new shell takes."""
+"""How many shells wait. Starting one takes two round trips, so two keep up with a command in each round trip."""
 
 
 class SpareShells:
     """The waiting shells of one connection. Safe to use from several threads."""
 
     def __init__(self, start: Callable[[], Channel | None]) -> None:
-        self._start = start
+        self._start = start  # returns None if no shell could be started
         self._wanted = SPARES
         self._spares: deque[Future[Channel | None]] = deque()
         self._lock = threading.Lock()

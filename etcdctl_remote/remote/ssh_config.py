@@ -23,7 +23,7 @@ from ..errors import UsageError
 DEFAULT_IDENTITIES = ("id_rsa", "id_ecdsa", "id_ecdsa_sk", "id_ed25519", "id_ed25519_sk")
 """The keys that OpenSSH tries if its configuration names none, in its order."""
 DEFAULT_KNOWN_HOSTS = (Path("~/.ssh/known_hosts"), Path("/etc/ssh/ssh_known_hosts"))
-TOKEN = re.compile(r"%(.)|\$\{(\w+)\}")
+TOKEN = re.compile(r"%(.)|\$\{(\w+)\}")  # such as `%h`, or `${HOME}`
 NOWHERE = Path(os.devnull)
 """The known_hosts file of a configuration that keeps no keys."""
 MAX_JUMP_DEPTH = 8
@@ -147,13 +147,14 @@ def resolve_hops(spec: SshSpec, jump: Sequence[str], depth: int = 0) -> tuple[Se
     servers: list[Server] = []
     for number, text in enumerate(jump):
         user, host, port = parse_hop(text)
-        if number == 0:
+        if number == 0:  # its own jump hosts, if any, come before it
             config = ask_openssh(host, user, port)
             servers += resolve_hops(spec, jump_of(config, host), depth + 1)
         else:
-            config = ask_openssh(host, user, port, "-o", "ProxyJump=none")
+            config = ask_openssh(host, user, port, "-o", "ProxyJump=none")  # the hop before leads here
         hop = endpoint(replace(spec, user=user, port=port), host, config)
         proxy_command = None if servers else hop.proxy_command  # only the first server can have one
+        # The inventory's key stays among the hop's `identities`, but need not work there.
         servers.append(replace(hop, inventory_key=None, proxy_command=proxy_command))
     return tuple(servers)
 
@@ -169,15 +170,15 @@ def endpoint(spec: SshSpec, name: str, config: SshConfig) -> Server:
     proxy_command = expand_tokens(first_value(config, "proxycommand") or "", token_values, environment=False)
     inventory_key = spec.key.expanduser() if spec.key else None
     identities = []
-    by_hand_options = []  # for the command that we advise
+    advised_options = []  # for the command that we advise
     arguments = []  # for the ssh that we run ourselves
     if inventory_key:
         identities.append(inventory_key)
-        by_hand_options += ["-i", str(inventory_key)]
+        advised_options += ["-i", str(inventory_key)]
         arguments += ["-o", f"IdentityFile={literal(inventory_key)}"]
     if spec.known_hosts:
         known_hosts_option = ["-o", f"UserKnownHostsFile={literal(spec.known_hosts.expanduser())}"]
-        by_hand_options += known_hosts_option
+        advised_options += known_hosts_option
         arguments += known_hosts_option
     arguments += _user_and_port(spec.user, spec.port)
     return Server(
@@ -196,7 +197,7 @@ def endpoint(spec: SshSpec, name: str, config: SshConfig) -> Server:
         bind_address=first_value(config, "bindaddress"),
         revocations=first_value(config, "revokedhostkeys") is not None,
         control_path=next(iter(paths_of(config, "controlpath", token_values)), None),
-        options=tuple(by_hand_options),
+        options=tuple(advised_options),
         ssh_arguments=(*arguments, "--", name),
     )
 
@@ -306,7 +307,7 @@ def parse_answer(text: str) -> dict[str, list[str]]:
 
 
 def first_value(config: SshConfig, keyword: str) -> str | None:
-    """None if the keyword is absent or `none`."""
+    """Return a keyword's first value; None if it is absent, empty or `none`."""
     value = next(iter(config.get(keyword, ())), "none")
     return None if value in ("none", "") else value
 
@@ -352,12 +353,12 @@ def agent_of(config: SshConfig) -> str | None:
         return os.environ.get("SSH_AUTH_SOCK") or None
     if value.startswith("$"):
         return os.environ.get(value[1:].strip("{}")) or None
-    return str(Path(value).expanduser()) if value else None
+    return str(Path(value).expanduser()) if value else None  # empty for `IdentityAgent none`
 
 
 def known_hosts_of(spec: SshSpec, config: SshConfig, token_values: Mapping[str, str]) -> tuple[Path, ...]:
     """Return the files to look a host key up in; a new key is added to the first."""
-    if not config:
+    if not config:  # ssh is not installed
         user_file, global_file = DEFAULT_KNOWN_HOSTS
         user_files: tuple[Path, ...] = (user_file.expanduser(),)
         global_files: tuple[Path, ...] = (global_file.expanduser(),)

@@ -1,4 +1,8 @@
-"""A host over SSH: commands, streams, held commands and tunnels on one connection."""
+"""A host over SSH: commands, streams, held commands and tunnels on one connection.
+
+A command is *ready* once its shell has printed the start mark: the login and sudo have passed, and our script runs.
+A `limit` is the seconds after which the host kills a command; with None, the host sets no time limit.
+"""
 
 from __future__ import annotations
 
@@ -38,7 +42,7 @@ KILLED = 128 + 9
 """The exit code if the remote shell itself was killed, and cannot report the signal."""
 RELAY_SECONDS = 30.0
 """A relay exits after this time, even if we were killed."""
-FOREVER = 10 * 365 * 86400.0
+FOREVER = 10 * 365 * 86400.0  # seconds until the deadline of a command that may run without end
 
 
 @dataclass
@@ -224,7 +228,7 @@ class SshHost:
         deadline = time.monotonic() + command.timeout + GRACE
         command_line = line(mode, nonce, len(script_text), limit, detects_log=command.detects_log)
         running = RunningCommand(self.name, command, self.link.shell(command_line), nonce, deadline)
-        if mode != "password":
+        if mode != "password":  # sudo would read the script as the password, so it is sent later
             with suppress(OSError, EOFError):  # the exit code reports the failure
                 running.channel.sendall(script_text)
         return running
@@ -232,7 +236,7 @@ class SshHost:
     def _start_without_password(
         self, command: Command, script_text: bytes, limit: float | None
     ) -> RunningCommand | None:
-        """Start by `sudo -n`, which either works or runs nothing at all. Return None if it ran nothing."""
+        """Start by `sudo -n`, which either works or runs nothing at all. None if it ran nothing: try with a password."""
         running = self._start(command, script_text, "free", limit)
         if self._read_until(running, lambda: running.ready):
             self._mode = "free"
@@ -317,7 +321,7 @@ class SshHost:
             raise Failed(f"{self.name}: {command.about}: cannot read the data to send: {sender.error}")
 
     def _finish(self, running: RunningCommand, check: bool, took: float) -> Result:
-        """Turn a finished command into a result, or raise the matching error."""
+        """Turn a finished command into a result, or raise its error. `took` is its seconds, or 0 if it had no `limit`."""
         status = self._read_exit_code(running)
         if not running.ready:
             raise LoginFailed(
@@ -341,7 +345,7 @@ class SshHost:
         return status
 
     def _require_connection(self, running: RunningCommand) -> None:
-        """Raise ConnectionLost if the link broke. A process that was only killed still closes its output in order."""
+        """Raise ConnectionLost if the link broke. If only the process was killed, the host still sends an EOF."""
         if not self.link.alive or not running.channel.eof_received:
             raise self._lost_error(running)
 

@@ -27,9 +27,9 @@ KILL_AFTER = 2
 """Seconds between SIGTERM and SIGKILL for a command that is over its time."""
 
 SUDOERS = "/etc/sudoers.d/zz-etcdctl-remote"
-"""The file for the rules that we advise. It is read last, and is not named after the login: sudo skips names with a dot."""
+"""The file for the rules that we advise. `zz` sorts last. The user's name may have a dot, and sudo skips such files."""
 NOT_ALLOWED = re.compile(r"not in the sudoers|not allowed to|may not run|I'm afraid I can't do that")
-"""What sudo and sudo-rs say if the rules forbid a command. The password may then be tried on other hosts."""
+"""What sudo and sudo-rs say if the rules forbid a command. That does not prove the password wrong."""
 
 Mode = Literal["plain", "free", "password"]  # without sudo; sudo without a password; sudo with one
 
@@ -45,10 +45,10 @@ def prompt(nonce: str) -> bytes:
 
 
 def line(mode: Mode, nonce: str, size: int, limit: float | None, *, detects_log: bool = False) -> str:
-    """The command line: it reads `size` bytes of shell script from standard input and runs them.
+    """Build `exec env … [sudo …] [timeout …] sh -c BOOT …`. BOOT prints the `mark`, then runs `size` bytes of its input.
 
     `limit` is in seconds; the host kills a command that takes longer, even when we are gone.
-    With `detects_log`, $stdin and $stdout name the two streams as they were before sudo. They are empty without sudo.
+    With `detects_log`, the script's $stdin and $stdout name its streams before sudo, which replaces those that it records.
     """
     # Not `sudo -S`: the `env` of older uutils takes that option for its own.
     sudo = {
@@ -84,8 +84,8 @@ def script(command: Command) -> bytes:
 def stream_script(command: Command) -> bytes:
     """The script for a command that may run for ever. It stops the command when we close the channel's input.
 
-    The command's own input is sent in pieces that `piece` encodes, and ends with `END_OF_INPUT`. The command is not
-    stopped if it never reads its input and was given more than a pipe holds (64 KiB).
+    The command's own input is sent in pieces that `piece` encodes, and ends with `END_OF_INPUT`. One limit: if the
+    command leaves more input unread than a pipe holds (64 KiB), the closing is not noticed, and it runs on.
     """
     inner_script = script(command).decode("utf-8", "surrogateescape")
     return script(Command(scripts.load("ssh/stream"), (str(KILL_AFTER), inner_script)))

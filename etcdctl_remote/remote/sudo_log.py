@@ -43,13 +43,13 @@ class Recording:
 
 
 def parse_recording(lines: Iterable[str]) -> Recording | None:
-    """Parse the lines `input|output SUDO_MODE LOGIN` of `DETECT_RECORDING`; None if sudo records nothing."""
+    """Parse a line for each recorded stream, such as `input password alice`; None if sudo records nothing."""
     rows = [line.split(" ", 2) for line in lines if line.count(" ") >= 2]
     if not rows:
         return None
     streams = {stream for stream, _, _ in rows}
-    _, sudo_mode, login = rows[0]
-    user = sudoers_name(login) if re.fullmatch(r"[\w.@+-]{1,64}", login) else "USER"
+    _, sudo_mode, login = rows[0]  # the mode is `password`, or `free` if sudo needs none
+    user = sudoers_name(login) if re.fullmatch(r"[\w.@+-]{1,64}", login) else "USER"  # the name is untrusted
     no_password_tag = "" if sudo_mode == "password" else "NOPASSWD: "
-    rule = f"{user} ALL=(root) {no_password_tag}NOLOG_INPUT: NOLOG_OUTPUT: /usr/bin/env"
+    rule = f"{user} ALL=(root) {no_password_tag}NOLOG_INPUT: NOLOG_OUTPUT: /usr/bin/env"  # all we run by sudo
     return Recording("input" in streams, "output" in streams, rule)

@@ -1,4 +1,4 @@
-"""Run scripts on this computer: a client's `reload`, and those that start a temporary etcd."""
+"""Run scripts on this computer: the command that makes a client load new certificates, and a temporary etcd."""
 
 from __future__ import annotations
 
@@ -40,6 +40,7 @@ def run_guarded(command: Command, folder: Path) -> Result:
     """Run a script in `folder`, and accept any exit code. Nothing that it starts outlives it, or this process."""
     argv = _argv(command.after(scripts.load("local/guard")))
     pipe = subprocess.PIPE
+    # The guard runs before the script. It kills the process group once our end of this pair closes, even if we die.
     our_end, guards_end = socket.socketpair()
     with _log_script(command) as outcome, our_end:
         with guards_end:
@@ -59,7 +60,7 @@ def _end_group(to_guard: socket.socket) -> None:
     """Have the script `local/guard` kill its process group, and wait until all those processes have ended."""
     with suppress(OSError):
         to_guard.shutdown(socket.SHUT_WR)
-        to_guard.recv(1)
+        to_guard.recv(1)  # returns when the last process that inherited the other end is gone
 
 
 def _argv(command: Command) -> list[str]:
@@ -68,7 +69,6 @@ def _argv(command: Command) -> list[str]:
 
 @contextmanager
 def _log_script(command: Command) -> Iterator[LoggedWork]:
-    """Log a script, and explain its timeout."""
     with logged(HERE, command.log_name) as outcome:
         try:
             yield outcome

@@ -1,4 +1,4 @@
-"""paramiko's SSH transport with safety limits, on our own login or on the operator's ssh."""
+"""paramiko's SSH transport with safety limits, on our own login or on the operator's ssh. It overrides private methods."""
 
 from __future__ import annotations
 
@@ -29,14 +29,13 @@ MAX_GREETING_BYTES = 64 << 10
 CHANNEL_MESSAGES = frozenset({93, 94, 95, 96, 98, 99, 100})
 """Messages that need an open channel (RFC 4254, 9): window, data, extended data, end, request, success, failure."""
 
-
 NEGOTIATED_SETTINGS = {
     "KexAlgorithms": ("kex_algo_list", "preferred_kex"),
     "HostKeyAlgorithms": ("server_key_algo_list", "preferred_keys"),
     "Ciphers": ("server_encrypt_algo_list", "preferred_ciphers"),
     "MACs": ("server_mac_algo_list", "preferred_macs"),
 }
-"""The settings for which both sides need a common algorithm, by sshd's name for each."""
+"""By sshd's name for a setting: its key in the server's parsed offer, and paramiko's attribute with our algorithms."""
 
 
 class NoCommonAlgorithm(paramiko.SSHException):
@@ -57,7 +56,7 @@ class CloseSafeTransport(paramiko.Transport):
     "ieof packet referred to nonexistent channel" (paramiko #1115 and #1705).
     """
 
-    if KexCurve25519.is_available():
+    if KexCurve25519.is_available():  # teach paramiko the name `CURVE`
         _preferred_kex = (CURVE, *paramiko.Transport._preferred_kex)  # type: ignore[attr-defined]
         _kex_info: ClassVar = {**paramiko.Transport._kex_info, CURVE: KexCurve25519}  # type: ignore[attr-defined]
 
@@ -81,9 +80,9 @@ class CloseSafeTransport(paramiko.Transport):
         return error
 
     def _send_user_message(self, data: paramiko.Message) -> None:
-        """Postpone the reading thread's own answers, such as a close, during the key exchange after each 512 MiB.
+        """Postpone the reading thread's own answers, such as a close, while keys are renewed (after each 512 MiB).
 
-        paramiko would let that thread wait for the end of the exchange, which only that thread can read.
+        The transport is that thread. paramiko would let it wait for the new keys, which only it can read: a deadlock.
         """
         if threading.current_thread() is self and not self.clear_to_send.is_set():
             self._postponed.append(data)
@@ -106,7 +105,7 @@ class CloseSafeTransport(paramiko.Transport):
         super()._parse_kex_init(m)  # type: ignore[misc]
 
     def _send_message(self, data: paramiko.Message) -> None:
-        """Send one message. paramiko holds a lock here, so a close is sent before or after it, never in between."""
+        """Send one message. It is dropped if its channel is closed. paramiko's lock keeps a close from coming between."""
         payload = data.asbytes()
         kind = payload[0]
         recipient = int.from_bytes(payload[1:5], "big")
@@ -153,11 +152,11 @@ class PlainPacketizer(BoundedPacketizer):
             self.write_all(struct.pack(">IB", len(payload) + 1, 0) + payload)
 
     def read_message(self) -> tuple[int, paramiko.Message]:
-        """Read one packet, and return its type and body. After the length come a byte for the padding, and the type."""
+        """Read one packet, and return its type and body. Its layout is: length (4 bytes), padding (1), type (1), body."""
         (size,) = struct.unpack(">I", self.read_all(4))
         packet = self.read_all(size)
         message = paramiko.Message(packet[2:])
-        message.seqno = 0
+        message.seqno = 0  # paramiko expects the attribute
         return packet[1], message
 
 
@@ -166,7 +165,7 @@ class SharedTransport(CloseSafeTransport):
 
     def __init__(self, sock: Any) -> None:
         super().__init__(sock, packetizer_class=PlainPacketizer)
-        self.initial_kex_done = True
+        self.initial_kex_done = True  # ssh has done the handshake, so paramiko must skip it
         self.active = True
         self.clear_to_send.set()
         self.start()
