@@ -1,4 +1,4 @@
-"""Give `invoke` in a checkout the help and the error messages of the installed program."""
+"""Give `invoke`, run in a git checkout, the help and the error messages of the installed program `etcdctl-remote`."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from .command_line.typos import explain_parse_error
 from .console.terminal.std_streams import excepthook, flush_at_exit
 from .tasks.help import print_task, print_tasks
 
-_PARSE_TASKS = Program.parse_tasks
+_PARSE_TASKS = Program.parse_tasks  # Invoke's own, saved before it is patched
 
 
 def patch_invoke() -> None:

@@ -9,7 +9,7 @@ from ..values.untrusted import line
 from .manifest_fields import MESSAGE_LENGTH, Message, NodeName
 
 NEVER_TRUE = "The cluster never had this state"
-"""Words in `why` that mark data salvaged only in part. Stored manifests have no other sign of that: never change them."""
+"""A phrase that `Agreement.why` has if only part of the data was salvaged. Stored manifests rely on it: never change it."""
 
 
 class Confirmation(StrEnum):
@@ -39,13 +39,13 @@ class Agreement:
 
     @property
     def objection(self) -> str:
-        """Say why the backup does not count; empty if the comparison does not speak against it."""
+        """Say why this backup may not be used as the `latest`; empty if the comparison does not speak against it."""
         doubted = self.verdict in (Confirmation.DISPUTED, Confirmation.UNCONFIRMED)
         return f"it is {self.verdict}: {self.why}" if doubted else ""
 
     @property
     def lacks_only_quorum(self) -> bool:
-        """Whether the data is unconfirmed, but is a state that its member had, and most compared members share it."""
+        """Whether the missing quorum is the only doubt: most compared members agree, and it is no partial salvage."""
         is_shared = len(self.members) > len(self.others)
         return self.verdict is Confirmation.UNCONFIRMED and is_shared and NEVER_TRUE not in self.why
 

@@ -15,7 +15,7 @@ from .store import BackupStore
 
 @dataclass(frozen=True)
 class Certificates:
-    """The newest encrypted certificates of a cluster, in one of its stores."""
+    """The file with the encrypted certificates: `name` in the backup location `url`, a remote address or a local folder."""
 
     url: str
     name: str
@@ -29,7 +29,7 @@ class Certificates:
 
 
 def find_certificates(stores: Iterable[BackupStore], cluster: str) -> Certificates | None:
-    """Find the newest certificates in any store. A store that does not respond is skipped."""
+    """Find the newest copy in any backup location; a name includes its time. A location that does not respond is skipped."""
     copies: list[Certificates] = []
     for store in stores:
         with suppress(Problem):

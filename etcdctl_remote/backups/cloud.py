@@ -3,7 +3,8 @@
 A multipart upload becomes an object only with its last part, so a partial object is never visible. A killed run leaves
 parts behind that no listing shows; a lifecycle rule of the bucket ("incomplete multipart uploads") deletes them.
 
-"The library" is obstore. It is an optional extra, so each method imports it.
+"The library" is obstore. It is an optional extra, so each method imports it. It ignores Ctrl-C, so each request runs in a
+thread while the caller waits. A `Fleet({})`, which has no hosts, serves only as that thread pool.
 """
 
 from __future__ import annotations
@@ -59,7 +60,7 @@ class Bucket:
     """The objects below a prefix, as a `BackupStore`. Safe to use from several threads."""
 
     url: str
-    place: StoreAddress
+    place: StoreAddress  # its `host` is the bucket, and its `path` the prefix
     patience: timedelta = PATIENCE
     newly_created: bool = field(default=False, init=False)
     sends_checksums: bool = field(default=False, init=False)
@@ -131,8 +132,8 @@ class Bucket:
     def query(self, parameters: Mapping[str, str]) -> ElementTree.Element | None:
         """Send S3 a query that the library lacks, such as `?versions`; None if the store refuses, fails or is not S3.
 
-        Only the library has the credentials, and it signs only `ENDPOINT/NAME`. So we give it the whole query as its
-        endpoint, and an empty name. The "/" that it appends becomes the value of the last parameter, `delimiter`.
+        Only the library has the credentials, and it signs only `ENDPOINT/NAME`. So we give it an empty name and the endpoint
+        `BUCKET_URL?versions=&delimiter=`. It appends "/", and so signs the query `?versions=&delimiter=/`.
         """
         if self.place.kind != "s3":
             return None
@@ -164,7 +165,7 @@ class Bucket:
 
     def _try_upload(self, name: str, upload: Upload) -> bool:
         """Upload a file. False if that failed but the name exists now: maybe only the response was lost."""
-        fleet = Fleet({})  # without hosts: it only provides the thread, and the event for Ctrl-C
+        fleet = Fleet({})  # its event `stopping` is set on Ctrl-C
         upload.interrupted = fleet.stopping
         send = partial(self._upload_with_checksum_retry, name, upload)
         try:
@@ -208,15 +209,15 @@ class Bucket:
         except BaseError as error:
             if wants_sums(error):
                 raise  # the caller tries again with checksums
-            # Try again, now with retries. Some stores, such as Backblaze, lack "create"; the name was checked before.
+            # Some stores, such as Backblaze, lack the mode "create". `put` has already checked that the name is free.
             lacks_conditional_writes = "NotImplemented" in str(error)
             obstore.put(self._data_client, name, content, mode=None if lacks_conditional_writes else "create")
 
     def _is_stored_intact(self, name: str, upload: Upload, *, just_uploaded: bool) -> bool:
         """Whether the stored object equals our file.
 
-        S3 reports a checksum unless a cloud key encrypts the object; then it is read back. Google and Azure report none:
-        for a file that was just sent over TLS, the size has to be enough.
+        S3's ETag is a checksum, unless a cloud key encrypts the object. If it does not match, the object is read back.
+        Google and Azure report no checksum: for a file that was just sent over TLS, the size has to be enough.
         """
         size_is_enough = just_uploaded and not self._uses_http and self.place.kind != "s3"
         metadata = self._head(name)
@@ -253,7 +254,7 @@ class Bucket:
             take(bytes(self._request("get", f"{name} cannot be fetched", fetch_piece)))
 
     def _request(self, verb: str, failure: str, send: Callable[[], T], fleet: Fleet | None = None) -> T:
-        """Send a request from a thread, because the library ignores Ctrl-C. An error's message starts with `failure`."""
+        """Call `send` in a thread, and translate the library's errors. `verb` is for the log; `failure` begins a message."""
         from obstore.exceptions import BaseError
 
         fleet = fleet or Fleet({})
@@ -294,7 +295,7 @@ class Upload:
     """A file being uploaded. Records the checksums of its parts, from which S3 derives the object's."""
 
     file: BinaryIO
-    sent: Sent
+    sent: Sent  # called with each number of newly read bytes, to show progress
     size: int
     part_md5s: list[bytes] = field(default_factory=list)
     reported_bytes: int = 0
@@ -323,7 +324,7 @@ class Upload:
         self.part_md5s.clear()
 
     def expected_etag(self) -> str:
-        """Return the ETag that S3 gives the object. Reads the rest of the file."""
+        """Return S3's ETag: the file's MD5, or for several parts `MD5_OF_THEIR_MD5S-COUNT`. Reads the rest of the file."""
         while self.read(self.part_size):
             pass
         if self.size > PART:

@@ -1,7 +1,7 @@
 """Credentials for an object store. They come from the environment or from the cloud tools' files, never from us.
 
-If credentials are missing or incomplete, the library asks the cloud's metadata server, and waits for minutes if there is
-none. So we check them first, and a machine's own role is used only if the operator asks for it.
+If credentials are missing or incomplete, the library (obstore) asks the cloud's metadata server, and waits for minutes if
+there is none. So we check them first, and a machine's own role is used only if the operator asks for it.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from ..values.untrusted import line
 
 S3_ENDPOINT = "aws_endpoint_url_s3"
 """The library prefers this option, and the variable of that name, to `endpoint`."""
-# One line for each way to log in: the variable that selects it, then those that it needs.
+# One string for each way to log in: its *selector* (the variable that chooses this way), then the variables that it needs.
 _AMAZON_LOGINS = (
     "AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY",
     "AWS_WEB_IDENTITY_TOKEN_FILE AWS_ROLE_ARN",
@@ -71,7 +71,7 @@ def drop_empty_variables() -> None:
 
 
 def read_store_options(place: StoreAddress, environ: Mapping[str, str] = os.environ) -> dict[str, str]:
-    """Return what the library does not find by itself; UsageError at once if it has no credentials that it can use."""
+    """Return the options that the library does not find by itself; UsageError if it has no credentials that it can use."""
     home = Path(environ.get("HOME") or "~").expanduser()
     if place.kind == "s3":
         return _read_amazon_options(place, environ, home)
@@ -114,7 +114,7 @@ def _check_azure(place: StoreAddress, environ: Mapping[str, str]) -> None:
 
 
 def _read_amazon_options(place: StoreAddress, environ: Mapping[str, str], home: Path) -> dict[str, str]:
-    """Read the profile of `aws configure`. The environment overrides it, and the address overrides both."""
+    """Return keys, region and endpoint. Options in the store's URL win over the environment, and that over the profile."""
     profile_variable = _first_set(("AWS_PROFILE", "AWS_DEFAULT_PROFILE"), environ)
     name = environ[profile_variable] if profile_variable else "default"
     config = Path(environ.get("AWS_CONFIG_FILE") or home / ".aws/config").expanduser()
@@ -166,7 +166,7 @@ def _choose_amazon_keys(
 def _read_profile_endpoint(place: StoreAddress, name: str, profile: Mapping[str, str], config: Path) -> str:
     """Return a profile's `endpoint_url`.
 
-    UsageError if a subsection names another server: the profile's keys would be sent to the wrong one.
+    We cannot use an `endpoint_url` nested below `s3 =`. UsageError if it differs: the keys would go to the wrong server.
     """
     endpoint = profile.get("endpoint_url", "")
     fix = "export AWS_ENDPOINT_URL_S3="
@@ -193,10 +193,11 @@ def _check_login_variables(place: StoreAddress, groups: Sequence[str], environ: 
         selector, *needed = group.split()
         if environ.get(selector):
             missing_by_selector[selector] = [name for name in needed if not environ.get(name)]
-    if missing_by_selector and all(missing_by_selector.values()):
+    has_complete_login = any(not missing for missing in missing_by_selector.values())
+    if missing_by_selector and not has_complete_login:
         selector, missing = next(iter(missing_by_selector.items()))
         raise _refusal(place, f"{selector} cannot be used without {' and '.join(missing)}")
-    return bool(missing_by_selector)
+    return has_complete_login
 
 
 def _require_url(place: StoreAddress, source: str, text: str) -> str:

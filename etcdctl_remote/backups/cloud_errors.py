@@ -1,4 +1,4 @@
-"""Turn the errors of an object store, or of its client library, into one sentence."""
+"""Turn the errors of an object store, or of its client library obstore, into one sentence."""
 
 from __future__ import annotations
 
@@ -18,6 +18,7 @@ _BAD_CREDENTIALS_CODES = [
 ]
 _ASKS_FOR_CHECKSUM = re.compile(r"Content-MD5|x-amz-(?:sdk-)?checksum-", re.I)
 _CERTIFICATE = re.compile(r"InvalidCertificate\(\s*(?:Other\(\s*OtherError\(\s*)?(\w+)")
+"""Finds the reason in `InvalidCertificate(UnknownIssuer)` or `InvalidCertificate(Other(OtherError(REASON)))`."""
 _CERTIFICATE_RULES = (
     "the server needs a version 3 certificate that is valid now, has CA:FALSE, "
     "and has the host in subjectAltName"
@@ -35,12 +36,12 @@ def wants_sums(error: Exception) -> bool:
 
 
 def describe(failure: str, error: Exception, kind: str) -> Problem:
-    """Shorten the library's page-long error to one sentence."""
+    """Shorten the library's page-long error. `failure` says what was tried; `kind` is "s3", "gs" or "az"."""
     from obstore.exceptions import PermissionDeniedError, UnauthenticatedError
 
     error_text = str(error)
     if rejection := _CERTIFICATE.search(error_text):
-        code = rejection[1].removesuffix("Context")
+        code = rejection[1].removesuffix("Context")  # "ExpiredContext" is "Expired" with details
         message = f"{failure}: its certificate is not accepted: {code}"
         if code != "UnknownIssuer":
             return Unreachable(message, _CERTIFICATE_RULES)
@@ -65,12 +66,12 @@ def describe(failure: str, error: Exception, kind: str) -> Problem:
 
 
 def _reason(error_text: str) -> str:
-    """Extract the store's or the operating system's own message from the library's error text."""
+    """Extract the cause: from the store's XML, else the innermost quoted message, else the end of the first line."""
     if answer := re.search(r"<Code>(.*?)</Code>.*?<Message>(.*?)[\n<]", error_text, re.S):
         return f"{answer[1]}: {answer[2]}"
-    inner: list[str] = re.findall(r'(?:message|error): "([^"]+)"', error_text)
-    if inner:
-        return inner[-1]
+    quoted_messages: list[str] = re.findall(r'(?:message|error): "([^"]+)"', error_text)
+    if quoted_messages:
+        return quoted_messages[-1]
     first_line, _, _ = error_text.partition("\n")
     _, _, last_part = first_line.rpartition(" - ")
     return last_part

@@ -15,13 +15,13 @@ from .retention import ALWAYS, BEFORE_LOSS, Decision
 from .store import BackupStore
 
 RELIED_ON = ALWAYS | {BEFORE_LOSS}
-"""Only backups that are kept for these reasons are checked. Reading all kept backups would take too long."""
+"""Only backups kept for these reasons, such as being the newest, are checked. Reading all would take too long."""
 
 
 def without_damaged(
     store: BackupStore, listing: Listing, decide: Callable[[Sequence[Manifest]], Sequence[Decision]]
 ) -> Listing:
-    """Move damaged backups to `unknown`, until those that the policy relies on are intact."""
+    """Move damaged backups to `listing.unknown`, and let the policy `decide` again, until all it relies on are intact."""
     sizes = store.sizes()
     checked: set[Manifest] = set()
     while unchecked := [backup for backup in _relied_on(decide(listing.manifests)) if backup not in checked]:
@@ -46,7 +46,7 @@ def _relied_on(decisions: Sequence[Decision]) -> list[Manifest]:
 def _find_damage(store: BackupStore, sizes: Mapping[str, int], backup: Manifest) -> Iterator[str]:
     """Say which files of a backup are not as they were stored. Unsigned manifests have no checksum of the certificates."""
     checksums = {backup.name: backup.stored_sha256}
-    if backup.pki:
+    if backup.pki:  # the name of the file with the encrypted certificates
         checksums[backup.pki] = backup.pki_sha256
     for name, expected in checksums.items():
         file = "its file" if name == backup.name else f"its certificate file {name}"

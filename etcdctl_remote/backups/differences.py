@@ -1,8 +1,9 @@
 """Find the keys in which the databases of two members differ, on this computer and without etcd.
 
 The files are from different moments, so one may have newer revisions, and one may be compacted further. Neither is a
-difference. Both are read side by side, in the order of their revisions (see `revisions.py`). Memory is needed only for
-the names of keys whose old revisions one file has compacted and the other has not.
+difference. etcd's bucket `key` has one entry for each put or deletion: its *name* encodes the revision, and its *message*
+is a protobuf `KeyValue`. Both files are read side by side, in the order of these names. Memory is needed only for the keys
+whose old revisions one file has compacted and the other has not.
 """
 
 from __future__ import annotations
@@ -45,20 +46,20 @@ class History:
     @classmethod
     def read(cls, node: str, path: Path) -> History:
         """Read the whole file once. Raises Malformed if its structure is damaged."""
-        marks = (value for name, value, _ in _read_bucket(path, b"meta") if name in _COMPACTIONS)
-        compacted = max(map(_revision_number, marks), default=0)
+        compactions = (value for name, value, _ in _read_bucket(path, b"meta") if name in _COMPACTIONS)
+        compacted = max(map(_revision_number, compactions), default=0)
         last = b""
         for name, _, _ in _read_bucket(path, b"key"):
             if name <= last:
                 raise Malformed("a revision is out of order")
             last = name
-        return cls(node, path, compacted, max(compacted, _revision_number(last), 1))
+        return cls(node, path, compacted, max(compacted, _revision_number(last), 1))  # an empty etcd is at 1
 
 
 def differences(first: History, second: History, reached: int = 0) -> Iterator[Difference]:
     """List the revisions that differ, up to the last one that both files have.
 
-    If both members must have `reached` a later revision, the comparison goes on to that one.
+    `reached` is a revision that both members are known to have. If it is later, the comparison goes on to that one.
     """
     end = max(reached, min(first.last, second.last))
     # A compaction drops only revisions that were overwritten or deleted before it. So an old revision that one file
@@ -67,7 +68,7 @@ def differences(first: History, second: History, reached: int = 0) -> Iterator[D
     compacted = {history.node: history.compacted for history in (first, second)}
     for name, messages in _side_by_side(first, second):
         revision = _revision_number(name)
-        if revision > max(end, first.compacted, second.compacted):
+        if revision > max(end, first.compacted, second.compacted):  # past `end`, only to clear suspects
             break
         same = messages.get(first.node) == messages.get(second.node)
         if same and not suspects:
@@ -75,14 +76,14 @@ def differences(first: History, second: History, reached: int = 0) -> Iterator[D
         # Take the shorter of the two keys: with a damaged length, a key would include a part of its value.
         key = min(filter(None, map(_key, messages.values())), key=len, default=b"")
         if key in suspects and revision <= compacted[suspects[key].missing_on]:
-            del suspects[key]
+            del suspects[key]  # it was overwritten before the compaction, so it was rightly dropped
         if same or revision > end:
             continue
-        holder = first if first.node in messages else second
-        lacking = second if holder is first else first
-        if lacking.node in messages:
+        if first.node in messages and second.node in messages:
             yield Difference(key, revision)
-        elif revision > lacking.compacted:
+            continue
+        holder, lacking = (first, second) if first.node in messages else (second, first)
+        if revision > lacking.compacted:
             yield Difference(key, revision, lacking.node)
         # `lacking` may have compacted this put away. That can be judged only if `holder` goes up to that compaction.
         elif key and len(name) == _PUT_NAME_BYTES and holder.last >= lacking.compacted:
@@ -91,7 +92,7 @@ def differences(first: History, second: History, reached: int = 0) -> Iterator[D
 
 
 def _side_by_side(*histories: History) -> Iterator[tuple[bytes, dict[str, bytes]]]:
-    """List the name of each revision, with its message by node."""
+    """Yield each name that is in any file, with {node: message} for the files that have it."""
     merged = heapq.merge(*map(_revisions, histories), key=itemgetter(0))
     for name, entries in groupby(merged, itemgetter(0)):
         yield name, {node: message for _, node, message in entries}
@@ -114,6 +115,6 @@ def _revision_number(name: bytes) -> int:
 
 
 def _key(message: bytes) -> bytes:
-    """Return the key of a `KeyValue`; empty if it is damaged, and for the entry with which a restore raises revisions."""
+    """Return the key (field 1) of a `KeyValue`; empty if it is damaged, or is a restore's entry that raises the revision."""
     field, key = next(protobuf.fields(message), (0, b""))
     return key if field == 1 and isinstance(key, bytes) else b""

@@ -1,8 +1,8 @@
-"""Restore a snapshot into a temporary member, ask that member what it holds, and delete it.
+"""A *drill*, or test restore: restore a snapshot into a temporary member, ask that member what it holds, and delete it.
 
 The same shell functions do this on this computer and on a node. The member listens on sockets in its own directory, so it
 uses no port and no other user can reach it. If the snapshot has etcd's auth enabled, we are its root user.
-The argument `compact` is a revision to which the member compacts its history before it is asked, or 0 for none.
+`programs` is the folder of etcd's binaries. `compact` is a revision to which the member first compacts, or 0 for none.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ from .spool import spool
 
 ROOM = 160 << 20
 """Bytes that a member needs besides its database: two log segments, and its own writes."""
-EXIT_UNRESTORABLE = 65
+EXIT_UNRESTORABLE = 65  # the script's exit code if the snapshot is at fault
 NO_ROOM = 28  # the script's exit code for too little free space
 _ABOUT = "run a test restore of the snapshot"
 _LOCAL_TIMEOUT = 24 * 3600.0
@@ -67,11 +67,11 @@ class DrillResult:
     """`laptop`, or the node that ran the test restore."""
     seconds: float
     earlier: datetime | None = None
-    """When the drill ran, if this result comes from a manifest."""
+    """Set if the result is that of an earlier drill, read from the backup's manifest: when that drill ran."""
 
 
 def drill_locally(programs: Path, snapshot: Path, place: Path, compact: int = 0) -> DrillResult:
-    """Restore on this computer, in a `place` that all runs share. The caller checks the snapshot's checksum."""
+    """Restore on this computer, in a temporary folder below `place`. The caller checks the snapshot's checksum."""
     need = _space_needed(snapshot)
     values = (str(programs.absolute()), temporary_root(), str(need), str(compact), str(snapshot.absolute()))
     command = Command(scripts.load("local/drill"), values, about=_ABOUT, timeout=_LOCAL_TIMEOUT)
@@ -93,7 +93,8 @@ def drill_on_node(
     sent: Callable[[int], None] | None = None,
 ) -> DrillResult:
     """Restore on a node at low priority, and only if that leaves free space for the node's own member."""
-    need = _space_needed(snapshot) + snapshot.stat().st_size + MARGIN
+    need = _space_needed(snapshot) + snapshot.stat().st_size + MARGIN  # the upload needs space too
+    # The script works in `OWN`, and removes what old releases of this program left in `FORMER_DRILLS`.
     values = (programs, temporary_root(), str(need), str(compact), Layout.OWN, Layout.FORMER_DRILLS)
     began = time.monotonic()
     command = Command(scripts.load("backups/drill"), values, about=_ABOUT, timeout=restore_timeout(need))
@@ -142,7 +143,7 @@ def read_content_at(host: Host, client: Client, revision: int, *, hashed: bool) 
 
 
 def _parse_output(text: str, where: str, seconds: float) -> DrillResult:
-    """Parse the script's output: the revision, two JSON lines, one line per alarm, and whether auth is enabled.
+    """Parse the lines: the snapshot's revision, the JSON of `hashkv`, that of `get`, then the alarms and the auth status.
 
     The JSON lines may have a later revision than the snapshot, because leases expire in the temporary member too.
     """

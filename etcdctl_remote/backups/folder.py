@@ -60,7 +60,7 @@ class Folder:
         target = self.path / name
         try:
             self._create_if_missing()
-            sweep(self.path)
+            sweep(self.path)  # removes the partial files of killed runs
             if os.path.lexists(target):
                 return self._require_identical(target, source)
             with source.open("rb") as origin, open_new_file(target) as file:
@@ -74,7 +74,7 @@ class Folder:
             raise write_error(target, error) from error
 
     def take_over(self, source: Path, sha256: str, sent: Sent) -> None:
-        """Store a private file that the caller no longer needs. On the same file system, it is not copied."""
+        """Store a private file that the caller no longer needs: by a hard link if possible, else by a copy."""
         if self._try_link(source, sha256):
             sent(source.stat().st_size)
         else:
@@ -131,12 +131,11 @@ class Folder:
             self.newly_created = True
             durable.sync_folder(self.path.parent)
             if not self.for_git:
-                from ..local import gitignore  # noqa: PLC0415 (`health` only reads the folder)
+                from ..local import gitignore  # noqa: PLC0415 (so that tasks that only read load less)
 
                 gitignore.ignore(self.path)
 
     def _require_identical(self, target: Path, source: Path) -> None:
-        """Refuse unless the existing file is identical to the new one."""
         with target.open("rb") as existing, source.open("rb") as new:
             if not _same_content(existing, new):
                 raise name_taken_error(self.url, target.name)
@@ -171,7 +170,7 @@ def folder_of(text: str, inventory: Path) -> Folder:
 
 
 def local_names(cluster: ClusterSpec) -> list[str]:
-    """Name the cluster's backups in the folders on this computer, newest first. Nothing is verified."""
+    """List the backups in the cluster's local folders, such as `prod-20260131T020000Z.db.age`, newest first; unverified."""
     folders = (
         folder_of(text, cluster.source) for text in cluster.backup.to if not backup_locations.is_address(text)
     )

@@ -1,8 +1,8 @@
 """List the backups of one cluster in a store, with their manifests.
 
-A manifest is never changed. After another drill a new one is stored as `NAME.2.json`, and the highest number counts. So a
-store may refuse to overwrite, and a run may die at any time. A proven manifest (`provenance`) is preferred to all others,
-whatever their numbers.
+The manifest of the backup NAME is `NAME.json`. It is never changed: after another drill (test restore), `NAME.2.json` is
+stored, and the highest number counts. So it does no harm if a store refuses to overwrite, or if a run dies. A manifest is
+*proven* if our key has signed it or our journal lists it (`Provenance`). It is preferred to all others, whatever its number.
 """
 
 from __future__ import annotations
@@ -43,7 +43,8 @@ def read_listing(store: BackupStore, cluster: str, provenance: Provenance | None
     provenance = provenance or Provenance()
     files = _manifests_by_backup(store.sizes(), cluster)
     backups = {name: name for name in files}
-    answers = Fleet({}).spread(backups, lambda name: read_best_manifest(store, name, files[name], provenance))
+    threads = Fleet({})  # without hosts it is only a thread pool; `spread` returns each result or error
+    answers = threads.spread(backups, lambda name: read_best_manifest(store, name, files[name], provenance))
     _refuse_unresponsive(answers.values())
     manifests = []
     unknown = {}
@@ -68,7 +69,7 @@ def read_backwards(store: BackupStore, cluster: str, provenance: Provenance) -> 
             continue
         if manifest is None or _mismatch(manifest, backup, cluster):
             continue
-        may_be_forged = provenance.has_key and provenance.doubt(manifest)
+        may_be_forged = provenance.has_key and provenance.doubt(manifest)  # no key, no check
         if not may_be_forged:
             yield manifest
 
@@ -85,7 +86,7 @@ def _mismatch(manifest: Manifest, backup: str, cluster: str) -> str:
 
 
 def _refuse_unresponsive(answers: Collection[Manifest | Exception | None]) -> None:
-    """Raise if the store does not respond, so that its backups do not look damaged. One unreadable file is only listed."""
+    """Raise a bug, a lost connection, or an error that hit every backup: otherwise the backups would look damaged."""
     errors = [
         answer for answer in answers if isinstance(answer, Exception) and not isinstance(answer, NoManifest)
     ]
@@ -100,31 +101,30 @@ def _refuse_unresponsive(answers: Collection[Manifest | Exception | None]) -> No
 def read_best_manifest(
     store: BackupStore, backup: str, names: Sequence[str], provenance: Provenance
 ) -> Manifest | None:
-    """Read a backup's last proven manifest, or else its last; None if it has none."""
-    fallback: Manifest | Problem | None = None
+    """Read a backup's last proven manifest. If none is proven, return the last, or raise its error; None if it has none."""
+    rejected: list[Manifest | Problem] = []
     for name in _names_to_try(backup, names, provenance):
         try:
             manifest = read(store, name)
         except (Failed, Refused) as problem:
-            fallback = fallback or problem
+            rejected.append(problem)
             continue
         if manifest.name == backup and not provenance.doubt(manifest):
             return manifest
-        fallback = fallback or manifest
-    if isinstance(fallback, Problem):
-        raise fallback
-    return fallback
+        rejected.append(manifest)
+    highest_numbered = rejected[0] if rejected else None
+    if isinstance(highest_numbered, Problem):
+        raise highest_numbered
+    return highest_numbered
 
 
 def _names_to_try(backup: str, names: Sequence[str], provenance: Provenance) -> Sequence[str]:
-    """Return the manifests to read, the highest number first. Without a key or a journal, return only that one.
-
-    Otherwise the original manifest is always included: in a store that forbids deletion it survives, whatever is added.
-    """
-    if not (provenance.has_key or provenance.journal_checksums):
+    """Choose among `names`, which are in ascending order, the manifests to read. The highest number comes first."""
+    if not (provenance.has_key or provenance.journal_checksums):  # nothing can be proven
         return names[-1:]
     newest = names[-MANIFESTS_TRIED:]
-    original = [name for name in names[:-MANIFESTS_TRIED] if name == f"{backup}{SUFFIX}"]
+    # Always try `NAME.json`: in a store that forbids deletion it survives, however many forged manifests are added.
+    original = [name for name in names if name == f"{backup}{SUFFIX}" and name not in newest]
     return *reversed(newest), *original
 
 
@@ -168,7 +168,7 @@ def _manifests_by_backup(sizes: Mapping[str, int], cluster: str) -> dict[str, tu
 
 
 def _number(name: str) -> int:
-    """Return the number of a manifest; the first has none in its name."""
+    """Return 2 for `NAME.2.json`, and 1 for `NAME.json`."""
     last = name.removesuffix(SUFFIX).rpartition(".")[2]
     return int(last) if last.isdecimal() else 1
 

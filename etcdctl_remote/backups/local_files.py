@@ -20,7 +20,7 @@ PIECE = 1 << 20
 ABANDONED_AFTER_SECONDS = 86400.0
 FORBIDDEN = (errno.EACCES, errno.EPERM, errno.EROFS)
 _PARTIAL = re.compile(r"\..+-[0-9]{8}T[0-9]{6}Z\.db.*\.part")
-"""The name of a partial backup or manifest. Other `.part` files are not ours."""
+"""The name of a partial backup or manifest, such as `.prod-20260131T020000Z.db.part`. Other `.part` files are not ours."""
 
 
 def is_abandoned(name: str, changed: float) -> bool:
@@ -56,7 +56,7 @@ def explain_errors(failure: str, fix: str = "") -> Iterator[None]:
 def piece_writer(
     file: BufferedRandom, path: Path, sent: Sent, check: Check | None
 ) -> Callable[[bytes], None]:
-    """Return a function that writes one piece. It reports a local disk error as such, not as an error of the source."""
+    """Return a function that writes a piece, and tells `check` and `sent`. It blames a write error on the local `path`."""
 
     def take(piece: bytes) -> None:
         try:
@@ -90,7 +90,7 @@ def sweep(folder: Path) -> None:
 
 
 def _give_free_name(part: Path, path: Path) -> None:
-    """Give a file its name; FileExistsError if that is taken."""
+    """Give the finished file `part` the name `path`. Unlike a rename, a link fails (FileExistsError) if that is taken."""
     try:
         os.link(part, path)
     except FileExistsError:

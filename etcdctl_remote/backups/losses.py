@@ -24,7 +24,7 @@ class Loss:
 
 
 def recent_losses(newest_first: Sequence[Manifest], now: datetime) -> Iterator[Loss]:
-    """Yield the losses of the last `LOSS_DAYS`, the newest first."""
+    """Yield the losses of the last `LOSS_DAYS`, the newest first. Skip backups without a count or with a failed drill."""
     comparable = (backup for backup in newest_first if backup.key_count and not backup.failed)
     for after, before in pairwise(comparable):
         if is_recent(after, now) and (_revision_fell(before, after) or describe_fewer_keys(before, after)):
@@ -36,7 +36,7 @@ def is_recent(backup: Manifest, now: datetime) -> bool:
 
 
 def describe_fewer_keys(before: Manifest, after: Manifest) -> str:
-    """Say that a backup has less than half the keys of an earlier one. Empty if not, or below `LOSS_MIN_KEYS` keys."""
+    """Say that `after` has less than half the keys of `before`. Empty if not, or if `before` has under `LOSS_MIN_KEYS`."""
     if not (before.key_count and after.key_count):
         return ""
     keys_before = before.key_count.keys
@@ -49,7 +49,7 @@ def describe_fewer_keys(before: Manifest, after: Manifest) -> str:
 
 
 def _revision_fell(before: Manifest, after: Manifest) -> bool:
-    if after.fell_from and not before.fell_from:
+    if after.fell_from and not before.fell_from:  # the fall was noticed when `after` was taken
         return True
     if before.cluster_id != after.cluster_id or not (before.key_count and after.key_count):
         return False

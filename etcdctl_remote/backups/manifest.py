@@ -3,7 +3,7 @@
 A file without its manifest is a snapshot, not yet a backup: its cluster is unknown, and so is whether it can be restored.
 
 Any user with write access to a store can put a manifest there. So each value is validated. Format 2 is format 1 with
-a signature (`provenance`). Format 3 adds `agreement` and `last_change`, and is signed if there is a key. Format 4 adds
+a `signature`. Format 3 adds `agreement` and `last_change`, and is signed if there is a key. Format 4 adds
 `counted` and `fell_from`, and is written only where one of them is set. A manifest keeps its format, so that its signature
 stays valid; one without `agreement` is read as not compared.
 """
@@ -53,7 +53,7 @@ STAMP = "%Y%m%dT%H%M%SZ"
 CLOCK_TOLERANCE = timedelta(minutes=5)
 """By how much the clocks of two computers that take backups may differ."""
 DRILLS = 100
-"""How many drills a manifest keeps: the most recent ones."""
+"""How many drills (test restores) a manifest keeps: the most recent ones."""
 
 
 _REQUIRED_KEYS = (
@@ -132,18 +132,18 @@ class Manifest:
     """How long it took to save the snapshot and to compare the members."""
     pki: str = ""
     """The encrypted file beside the backup that has the certificates and keys of the cluster; empty if there is none."""
-    pki_sha256: Annotated[str, full_match(f"|{SHA256.pattern}")] = ""
+    pki_sha256: Annotated[str, full_match(f"|{SHA256.pattern}")] = ""  # the leading "|" allows ""
     """The checksum of the file `pki`. It is written only in a signed manifest."""
     signature: Annotated[str, full_match("|[0-9a-f]{128}")] = ""
     """The Ed25519 signature of `text`, in hex; empty if it is unsigned."""
     agreement: Annotated[Agreement | None, with_keys("others", "why")] = None
-    """None before format 3, and for the backups that hosts take on their own."""
+    """Which members held the same data. None before format 3, and for the backups that hosts take on their own."""
     last_change: Annotated[str, full_match("[ -~]*")] = ""
-    """The hosts' record at `taken_at`, as `observed/host/change_record.py` encodes it; empty if they had none."""
+    """The hosts' record of the cluster's last change, as `observed/host/change_record.py` encodes it; empty if none."""
     counted: KeyCount | None = None
-    """The key count of a backup stored without `content`. It is read from the file; a host's timer asks its member."""
+    """The key count of a backup that has no `content`. We count in the file; a host's backup timer asks its member."""
     fell_from: Count = 0
-    """The revision that the cluster had reached before it lost its history; 0 if it has lost none."""
+    """If the cluster had lost its history when this backup was taken: the revision that it had before. Otherwise 0."""
 
     @property
     def key_count(self) -> KeyCount | None:
@@ -203,7 +203,8 @@ class Manifest:
     def text(self) -> bytes:
         """The bytes that are signed: everything except the signature.
 
-        Every release must produce the same bytes for the same values, so never add a field to a released format.
+        Every release must produce the same bytes for the same values, so never add a field to a released format. For that
+        reason a manifest that is not signed yet already gets the format number that it will have once it is signed.
         """
         document = {"format": max(self.format, WITH_SIGNATURE), **_document(self)}
         del document["signature"]
@@ -211,7 +212,6 @@ class Manifest:
 
     @property
     def sum(self) -> str:
-        """The SHA-256 of `text`, in hex."""
         return hashlib.sha256(self.text).hexdigest()
 
     def encode(self) -> bytes:
@@ -240,7 +240,6 @@ class Manifest:
 
 
 def _parse_json(text: bytes) -> object:
-    """Read JSON; ValueError with a plain message if it is not JSON."""
     if not text.strip():
         raise ValueError("it is empty")
     try:
@@ -254,7 +253,7 @@ class NoManifest(Failed):
 
 
 def _document(manifest: Manifest) -> dict[str, Any]:
-    """Convert a manifest to JSON values that read back unchanged."""
+    """Convert a manifest to JSON values that read back unchanged. Unset fields of formats 3 and 4 are left out."""
     content = manifest.content and {**asdict(manifest.content), "hash": f"{manifest.content.hash:08x}"}
     drills = [
         {
@@ -274,7 +273,7 @@ def _document(manifest: Manifest) -> dict[str, Any]:
         "drills": drills,
         "seconds": float(manifest.seconds),
     }
-    del document["agreement"]
+    del document["agreement"]  # `Agreement` writes its own JSON, below
     for optional in ("last_change", "counted", "fell_from"):
         if not document[optional]:
             del document[optional]

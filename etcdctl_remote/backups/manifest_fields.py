@@ -40,6 +40,7 @@ def _in_utc(time: datetime) -> datetime:
     return time.astimezone(UTC)
 
 
+# `Hex` is a hexadecimal string in JSON, `Time` is ISO 8601 with a time zone, and a `Message` is cut to one short line.
 Count = Annotated[int, Field(strict=True, ge=0, le=untrusted.MAX_INT64)]
 Seconds = Annotated[float, Field(strict=True, ge=0, le=1e9)]
 Hex = Annotated[int, BeforeValidator(lambda text: int(untrusted.matching(untrusted.HEX, text), 16))]

@@ -30,17 +30,15 @@ class OnNode:
     """What one node reports about its schedule."""
 
     node: str
-    schedule: Schedule | None = None
-    """None if the node has no schedule."""
+    schedule: Schedule | None = None  # None if the node has no schedule
     timer_is_on: bool = False
     """Whether its timer is active, and enabled at boot."""
     next_run_at: datetime | None = None
     result: str = "success"
     """How the last run ended, in systemd's word."""
-    last_line: str = ""  # that the last run has logged
+    last_line: str = ""  # the last line that the timer's service has logged
     last_line_at: datetime | None = None
-    backups: tuple[Manifest, ...] = ()
-    """Oldest first."""
+    backups: tuple[Manifest, ...] = ()  # oldest first
     skipped_manifests: tuple[str, ...] = ()
     """The manifests that cannot be read, or cannot be right, and why."""
     script_is_current: bool = True
@@ -66,11 +64,11 @@ def read_node_schedule(cluster: ClusterSpec, host: Host) -> OnNode:
 
 
 def parse(cluster: ClusterSpec, node: str, text: str, now: datetime) -> OnNode:
-    """Parse the sections of a node's answer. A part that cannot be read is left empty."""
+    """Parse the sections that `scripts/backups/list.sh` prints. A part that cannot be read is left empty."""
     answer = defaultdict[str, list[str]](list, sections(text))
     manifests, skipped = _parse_manifests(answer["backups"], now)
     last_line, last_line_at = _last_log_line(answer["said"])
-    installed = schedule.read("\n".join(answer["schedule"]))
+    installed = schedule.read("\n".join(answer["schedule"]))  # this section is the installed script
     return OnNode(
         node,
         schedule=installed,
@@ -91,7 +89,7 @@ def _first(lines: list[str]) -> str:
 
 def _script_lines(cluster: ClusterSpec, installed: Schedule, node: str) -> list[str]:
     """Return the script that this release would install for a schedule, without its empty lines."""
-    script, *_ = schedule.files(cluster, installed, node)
+    script, *_ = schedule.files(cluster, installed, node)  # the script is the first file
     return [text for text in script.data.decode().split("\n") if text]
 
 

@@ -16,7 +16,7 @@ Ask = Callable[[str], Secret]
 
 
 def open_backup_stores(cluster: ClusterSpec, ask: Ask | None = None) -> tuple[BackupStore, ...]:
-    """Return the stores of an inventory; UsageError lists everything that one of them lacks: credentials, a library.
+    """Return the stores of an inventory. One UsageError lists what any of them lacks, such as credentials or a library.
 
     Nothing is contacted yet. `ask` is asked for the passphrase of an SSH key.
     """
@@ -47,10 +47,10 @@ def open_backup_store(text: str, inventory: Path, ask: Ask | None = None) -> Bac
 
 
 def open_backup_file(text: str, inventory: Path, ask: Ask | None = None) -> tuple[BackupStore, str]:
-    """Open the store of one backup, given by its path or address, and return the store and the backup's name."""
-    path, mark, options = text.partition("?") if backup_locations.is_address(text) else (text, "", "")
+    """Split `s3://bucket/folder/NAME?region=R` into the open store `s3://bucket/folder?region=R` and NAME; a path alike."""
+    path, separator, options = text.partition("?") if backup_locations.is_address(text) else (text, "", "")
     folder, slash, name = path.rpartition("/")
     if not name:
         raise UsageError(f"{text} has no file name", "`backup.list` shows the available backups")
     location = folder or slash or "."  # "/NAME" is in the root, and a bare "NAME" in "."
-    return open_backup_store(f"{location}{mark}{options}", inventory, ask), name
+    return open_backup_store(f"{location}{separator}{options}", inventory, ask), name

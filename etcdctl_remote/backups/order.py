@@ -44,7 +44,7 @@ def newest_first(
 
 
 def _dates_in_order(oldest_first: Iterable[Manifest]) -> dict[str, datetime]:
-    """Return each backup's date, moved forward where needed so that the dates follow the given order."""
+    """Return each backup's date by name. One that is not after its predecessor's date is moved to just after that."""
     dates: dict[str, datetime] = {}
     previous_date: datetime | None = None
     for backup in oldest_first:
@@ -56,19 +56,22 @@ def _dates_in_order(oldest_first: Iterable[Manifest]) -> dict[str, datetime]:
 def _dates_by_revision(
     manifests: Iterable[Manifest], journal_dates: Mapping[str, datetime]
 ) -> dict[str, datetime]:
-    """Date each backup after those of its cluster that have a lower revision, unless both are in the journal."""
-    # The latest date so far, by cluster ID and by whether the backup is in the journal.
+    """Date each backup after those of its cluster that have a lower revision, unless both are in the journal.
+
+    Example: A has revision 5 and the date 10:00, B has revision 9 and the date 09:00. B is dated just after 10:00.
+    """
+    # The latest date among the lower revisions, by (cluster ID, whether the backup is in the journal).
     latest: dict[tuple[int, bool], datetime] = {}
     dates = dict(journal_dates)
-    with_content = [backup for backup in manifests if backup.content]
+    with_content = [backup for backup in manifests if backup.content]  # only they have a revision
     for backup in sorted(with_content, key=lambda backup: (_revision(backup), backup.taken_at)):
         in_journal = backup.name in journal_dates
         date = journal_dates.get(backup.name, backup.taken_at)
-        if lower_outside_journal := latest.get((backup.cluster_id, False)):
-            date = max(date, lower_outside_journal + _NEXT)
-        lower_in_journal = latest.get((backup.cluster_id, True))
-        if lower_in_journal and not in_journal:
-            date = max(date, lower_in_journal + _NEXT)
+        if latest_outside_journal := latest.get((backup.cluster_id, False)):
+            date = max(date, latest_outside_journal + _NEXT)
+        latest_in_journal = latest.get((backup.cluster_id, True))
+        if latest_in_journal and not in_journal:
+            date = max(date, latest_in_journal + _NEXT)
         dates[backup.name] = date
         group = (backup.cluster_id, in_journal)
         latest[group] = max(date, latest.get(group, backup.taken_at))

@@ -26,7 +26,7 @@ class OtherKeys:
 
     @property
     def prefixes(self) -> list[bytes]:
-        """The fewest prefixes that cover these keys, each as long as possible."""
+        """One prefix for each first byte, as long as possible: `/app/a`, `/app/b` and `x1` give `/app/` and `x1`."""
         by_first_byte: dict[int, list[bytes]] = {}
         for key in (*self.missing, *self.different):
             by_first_byte.setdefault(key[0], []).append(key)

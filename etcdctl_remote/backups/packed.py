@@ -25,11 +25,9 @@ from .store import Sent
 
 MAX_UNPACKED_BYTES = 16 << 30
 """Bytes after unpacking: twice the largest database that etcd recommends."""
-ENTRIES = 10_000
-"""The most files and folders in an archive."""
+ENTRIES = 10_000  # the most files and folders in an archive
 MAX_NAMES_SHOWN = 5
-SPARE = 64 << 20
-"""Bytes that stay free on this computer."""
+SPARE = 64 << 20  # bytes that stay free on this computer
 _GZIP_MAGIC = b"\x1f\x8b"
 _ZIP_MAGICS = (b"PK\3\4", b"PK\5\6")
 _TAR_MAGIC = b"ustar"
@@ -57,7 +55,7 @@ class _File(NamedTuple):
 
 
 def unpack(path: Path, sent: Sent) -> None:
-    """Replace a packed file by the one snapshot in it. Any other file stays as it is."""
+    """Replace a packed file by the one snapshot in it; any other file stays. `sent` is told the bytes that are written."""
     for magic, program in _UNSUPPORTED.items():
         if _head(path).startswith(magic):
             raise _unreadable(path, f"is packed with {program}, but only gzip, zip and tar are read")
@@ -67,7 +65,7 @@ def unpack(path: Path, sent: Sent) -> None:
             with gzip.open(path) as content:
                 _replace_file(path, content, sent)
         head = _head(path)
-        if has_magic(head):
+        if has_magic(head):  # a plain snapshot
             return
         if head.startswith(_ZIP_MAGICS):
             _unzip(path, sent)
@@ -95,7 +93,7 @@ def _unzip(path: Path, sent: Sent) -> None:
 def _untar(path: Path, sent: Sent) -> None:
     with tarfile.open(path, "r:") as archive:
         files = [entry for entry in _list_within_limit(path, archive) if entry.isfile()]
-        extract = partial(tarfile.ExFileObject, archive)
+        extract = partial(tarfile.ExFileObject, archive)  # opens one entry for reading
         _take_snapshot(path, [_File(entry.name, partial(extract, entry)) for entry in files], sent)
 
 
@@ -128,7 +126,7 @@ def _replace_file(path: Path, content: IO[bytes] | gzip.GzipFile, sent: Sent) ->
 
     The limit applies to the bytes that are written, because the sizes in an archive's headers may be false.
     """
-    path.unlink()
+    path.unlink()  # the open `content` can still read it
     path.touch(0o600)
     with path.open("wb") as file:
         while piece := content.read(1 << 20):

@@ -27,8 +27,8 @@ def unpack_local_programs(
 ) -> Path | None:
     """Return the folder with the binaries of a version; None if they are not available for this platform.
 
-    They are unpacked once, into a folder named after the archive's checksum. With `download`, which gets the
-    progress, a missing archive is fetched.
+    They are unpacked once, into a folder named after the archive's checksum. A missing archive is fetched only if
+    `download` is given: a function that is called with each line of progress.
     """
     arch = ARCHITECTURES.get(platform.machine())
     system = SYSTEMS.get(platform.system())
@@ -55,7 +55,7 @@ def unpack_local_programs(
 def _fetch(
     release: ReleaseSpec, version: Version, arch: str, cache: Path, tell: Callable[[str], None]
 ) -> Archive | None:
-    """Download the archive; None if there is none for this Mac. Older releases and some mirrors lack that build."""
+    """Download the archive. On macOS, return None if there is none: older releases and some mirrors lack that build."""
     try:
         return acquire(release, version, arch, cache, tell)
     except UsageError as problem:
@@ -83,7 +83,7 @@ def _unpack(archive: Path, names: tuple[str, ...], folder: Path) -> None:
 
 
 def _files_in(archive: Path) -> Iterator[tuple[str, IO[bytes]]]:
-    """Yield the path and content of each file. `extract` has no `filter` before Python 3.11.4, and Debian 12 has 3.11.2."""
+    """Yield each file's path and content. We avoid `extract`: in Debian 12's Python it has no `filter` for unsafe paths."""
     if archive.suffix == ".zip":
         with zipfile.ZipFile(archive) as zipped:
             for path in zipped.namelist():

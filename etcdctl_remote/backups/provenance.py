@@ -36,7 +36,7 @@ class Provenance:
         return bool(self.signer.keys)
 
     def unproven(self, doubted: Iterable[str]) -> frozenset[str]:
-        """Return those `doubted` backups that do not count: all of them if we have a key, and otherwise none."""
+        """Return the names in `doubted` that are to be distrusted: all if we have a key, none if we could not check them."""
         return frozenset(doubted if self.has_key else ())
 
     def doubt(self, manifest: Manifest) -> str:

@@ -14,7 +14,7 @@ from pathlib import Path
 from ..etcd_files.bbolt import MAGIC
 
 _MAGIC = struct.pack("<I", MAGIC)
-"""The bytes that bbolt writes after the header of its first page."""
+"""bbolt's magic number, which follows the 16-byte header of the first page."""
 _MAGIC_OFFSET = 16
 _SECTOR = 512  # a database's size is a multiple of this; a snapshot has 32 bytes more
 

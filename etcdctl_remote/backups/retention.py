@@ -4,17 +4,16 @@ One backup is kept for each hour, day, week and month (UTC) that has any: the ne
 the cluster was rebuilt with another id in that period, one is kept for each id. A backup counts if it has passed its
 drill (test restore), and nothing suggests that its data is not the cluster's true data.
 
-The policy is also applied without the backups that are disputed, are unconfirmed or have failed their drill, so that a
-long outage or a damaged database pushes out no good one.
+A backup dated in the future is always kept, and does not count for any period. The backups on both sides of a recent loss
+of data stay too, whatever the policy says: see `losses.py`.
 
-After a downgrade, the policy is also applied to the backups that the cluster's version can restore.
-
-The backups on both sides of a recent loss of data stay, whatever the policy says: see `losses`.
-
-A backup dated in the future is always kept, and does not count for any period.
-
-Any user with write access to a store can add any number of newer backups. So the policy is also applied to the proven
-backups alone, and a backup stays if either pass keeps it. An unproven backup never pushes out a proven one.
+The policy is applied to several selections of the backups, in *passes*. A backup stays if any pass keeps it:
+- All backups.
+- Those that are not disputed or unconfirmed, and have not failed their drill. So a long outage or a damaged database
+  pushes out no good one.
+- Those that the cluster's version can restore, which matters after a downgrade.
+- The *proven* ones, which our signature or our journal shows to be ours. Any user with write access to a store can add any
+  number of newer backups, and these must not push out ours.
 """
 
 from __future__ import annotations
@@ -70,7 +69,7 @@ def decide_retention(
     """
     everything = sorted(manifests, key=lambda backup: (backup.taken_at, backup.name), reverse=True)
     in_future = [backup for backup in everything if backup.ahead(now)]
-    in_past = everything[len(in_future) :]
+    in_past = [backup for backup in everything if not backup.ahead(now)]
     by_date = order.newest_first(in_past, unproven, journal_order)
     by_revision = order.newest_first(in_past, unproven, journal_order, by_revision=True)
     passes = list(_policy_passes(by_date, keep, unproven))
@@ -100,7 +99,7 @@ def _decide(backups: list[Manifest], passes: list[_KeptByReason]) -> Iterator[De
 def _around_losses(newest_first: list[Manifest], now: datetime) -> _KeptByReason:
     """Keep the last backup before each loss and, if that one does not count, also the last earlier one that does.
 
-    The first backup after a loss stays too, because it shows the loss to the next run.
+    The first backup after a loss stays too: the next run needs both backups to detect the loss again.
     """
     by_reason: _KeptByReason = {BEFORE_LOSS: [], AFTER_LOSS: []}
     for loss in recent_losses(newest_first, now):
@@ -108,7 +107,7 @@ def _around_losses(newest_first: list[Manifest], now: datetime) -> _KeptByReason
         counting = [backup for backup in earlier if backup.counts]
         by_reason[BEFORE_LOSS] += [loss.before, *counting[:1]]
         by_reason[AFTER_LOSS].append(loss.after)
-    # Releases before 0.5.0 counted keys only in a drill, so a loss after such a backup would not show.
+    # Releases before 0.5.0 counted keys only in a drill. A loss after an uncounted backup would not show: keep the newest.
     uncounted = [backup for backup in newest_first if not (backup.key_count or backup.failed)]
     by_reason[UNCOUNTED] = [backup for backup in uncounted[:1] if is_recent(backup, now)]
     return by_reason
@@ -117,7 +116,7 @@ def _around_losses(newest_first: list[Manifest], now: datetime) -> _KeptByReason
 def _policy_passes(
     newest_first: list[Manifest], keep: KeepSpec, unproven: Collection[str]
 ) -> Iterator[_KeptByReason]:
-    """Apply the policy to all backups and to the proven ones, each time also without those that have a known fault."""
+    """Yield four passes: all backups; those without a failed drill; the proven ones; the proven ones without any fault."""
     yield _apply_policy(newest_first, keep)
     yield _apply_policy([backup for backup in newest_first if not backup.failed], keep)
     proven = [backup for backup in newest_first if backup.name not in unproven]
@@ -144,7 +143,7 @@ def _certificates_down_to_proven(
 
 def _apply_policy(newest_first: list[Manifest], keep: KeepSpec) -> _KeptByReason:
     counting = [backup for backup in newest_first if backup.counts]
-    with_certificates = [backup for backup in newest_first if backup.pki]
+    with_certificates = [backup for backup in newest_first if backup.pki]  # `pki` names their file
     by_reason = {
         NEWEST: newest_first[:1],
         DRILLED: counting[:1],
@@ -158,7 +157,7 @@ def _apply_policy(newest_first: list[Manifest], keep: KeepSpec) -> _KeptByReason
 
 def _one_per_period(period: str, newest_first: list[Manifest], count: int) -> Iterator[Manifest]:
     """Choose one backup for each cluster ID in each of the last `count` periods."""
-    periods: dict[str, dict[int, list[Manifest]]] = {}
+    periods: dict[str, dict[int, list[Manifest]]] = {}  # by period, then by cluster ID
     for backup in newest_first:
         name = f"{backup.taken_at.astimezone(UTC):{PERIODS[period]}}"
         by_cluster = periods.setdefault(name, {})

@@ -52,7 +52,7 @@ def unseal(source: Path, into: Path, identity: Path | None, sent: Sent) -> None:
                 f"{source.name} cannot be decrypted: it was not encrypted for {identity}, or is damaged ({error})",
                 "set `backup.identity` to another identity, or choose another backup",
             ) from error
-        except OSError as error:
+        except OSError as error:  # pyrage reports damaged content this way
             raise streams.error or Failed(
                 f"{source.name} is damaged or incomplete: its content differs from what was encrypted",
                 "choose another backup",
@@ -61,7 +61,7 @@ def unseal(source: Path, into: Path, identity: Path | None, sent: Sent) -> None:
 
 @dataclass
 class _Streams:
-    """The input and output of pyrage. A read or write error is kept in `error`, because pyrage passes on only its text."""
+    """Both the input and the output of pyrage. It keeps a read or write error, because pyrage passes on only the text."""
 
     source: BinaryIO
     file: BufferedIOBase

@@ -60,11 +60,10 @@ class SftpFolder:
 
     @property
     def folder(self) -> str:
-        """The folder as the server knows it: relative to the home, or from the root."""
+        """The folder as the server knows it: `/~/backups` in the URL is `backups` in the home, and `/srv/x` is absolute."""
         return self.place.path.removeprefix("/~/").rstrip("/") or "/"
 
     def sizes(self) -> dict[str, int]:
-        """List the files; where there is no folder yet, there are none."""
         with self._explain_errors("its files cannot be listed"):
             files = self._run_with_retries(self._files)
             return visible_files({name: file.size for name, file in files.items()})
@@ -85,7 +84,6 @@ class SftpFolder:
             self._run_with_retries(lambda server: server.read(path, file.tell(), take), file.tell)
 
     def checksum(self, name: str) -> str:
-        """Hash a file, on the server if it can; see `BackupStore.checksum`."""
         path = posixpath.join(self.folder, name)
         with self._explain_errors(f"{name} cannot be read"):
             return self._run_with_retries(lambda server: self._hash_file(server, path))
@@ -117,12 +115,11 @@ class SftpFolder:
         server.rename(partial_path, path)
 
     def _prepare_folder(self, server: Sftp) -> None:
-        """Create the folder, and remove partial files that killed runs left in it."""
         if server.size(self.folder) is None:
             server.make(self.folder)
             self.newly_created = True
         for name, file in server.files(self.folder).items():
-            if is_abandoned(name, file.changed):
+            if is_abandoned(name, file.changed):  # a partial file that a killed run left
                 with suppress(OSError):
                     server.remove(posixpath.join(self.folder, name))
 
@@ -147,7 +144,7 @@ class SftpFolder:
         return checksum.hexdigest()
 
     def _run_with_retries(self, action: Callable[[Sftp], T], progress: Callable[[], int] = lambda: 0) -> T:
-        """Do something over SFTP. If the connection is lost, retry over a new one."""
+        """Run `action`, and again over a new connection if that is lost. `progress` returns the bytes transferred so far."""
         waits = iter(self.pauses)
         last_progress = progress()
         while True:
@@ -187,9 +184,11 @@ class SftpFolder:
 
 @dataclass
 class SftpUpload:
+    """A file that is being uploaded. It outlives a lost connection, so that the next attempt can resume."""
+
     file: BinaryIO
     sent: Sent
-    owns_partial_file: bool = False
+    owns_partial_file: bool = False  # whether this upload has begun it; a killed run's file is not resumed
     hashed_bytes: int = 0  # they were also reported as progress
     digest: hashlib._Hash = field(default_factory=hashlib.sha256)
 

@@ -15,7 +15,7 @@ from ..values.quantities import size
 
 PREFIX = "run."
 _FORMER_DRILLS = "drill."
-"""The prefix of the folders in which releases up to 0.6.0 ran their test restores. They have the same lock."""
+"""The prefix of the folders in which releases up to 0.6.0 ran their test restores. They have a file `held` too."""
 _LOCK_FILE = "held"
 
 
@@ -23,7 +23,8 @@ _LOCK_FILE = "held"
 def spool(place: Path) -> Iterator[Path]:
     """Create a private folder below `place`, and remove it afterwards. Folders of killed runs are removed first.
 
-    A run holds a lock file in its folder as long as it lives. The file is renamed to `held` only once it is locked.
+    A run locks the file `held` in its folder while it lives. The file is locked as `begun` and then renamed, so that
+    another run never finds an unlocked `held` in a folder that is in use.
     """
     try:
         place.mkdir(mode=0o700, parents=True, exist_ok=True)

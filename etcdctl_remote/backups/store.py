@@ -14,7 +14,7 @@ Sent = Callable[[int], None]
 """Called with the number of bytes after each piece."""
 Check = Callable[[bytes], None]
 """Called with each piece in order, so that a checksum needs no second reading."""
-_NAME = re.compile(r"[^./\x00-\x1f\x7f][^/\x00-\x1f\x7f]{0,254}")
+_NAME = re.compile(r"[^./\x00-\x1f\x7f][^/\x00-\x1f\x7f]{0,254}")  # no leading dot; no slash or control code
 
 
 def visible_files(sizes: Mapping[str, int]) -> dict[str, int]:
@@ -23,7 +23,7 @@ def visible_files(sizes: Mapping[str, int]) -> dict[str, int]:
 
 
 def at_most(most: int, name: str, sent: Sent) -> Sent:
-    """Return a callback that stops a fetch after `most` bytes: an endless file would fill the disk."""
+    """Wrap `sent` so that it stops the fetch of the file `name` after `most` bytes: an endless one would fill the disk."""
     received = 0
 
     def count_piece(count: int) -> None:

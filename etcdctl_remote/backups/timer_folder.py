@@ -27,7 +27,7 @@ class TimerFolder:
     path: str
     files: dict[str, int] = field(default_factory=dict)
     """The size of each file, by name, as `read_timer_folder` found them."""
-    newly_created: bool = False
+    newly_created: bool = False  # `BackupStore` demands it; we never create this folder
 
     @property
     def url(self) -> str:
@@ -53,7 +53,7 @@ class TimerFolder:
 
     def _read(self, name: str, take: Callable[[bytes], None]) -> None:
         command = Command(scripts.load("backups/send"), (self.path, name), f"send {name}", writes=False)
-        errors = ErrorTail()
+        errors = ErrorTail()  # keeps the end of standard error
         exit_status = self.host.stream(command, None, take, errors.take)
         if exit_status:
             message = f"{self.url}: {self.path}/{name} cannot be read: {line(errors)}"

@@ -1,6 +1,6 @@
-"""Buckets with versioning or object lock. A delete there only adds a marker: the data stays, and can be brought back.
+"""Buckets with versioning or object lock. A delete there only adds a *delete marker*: the data stays, hidden behind it.
 
-Deleted backups are found only in S3, and only if the credentials may list versions.
+Hidden backups are found only in S3, and only if the credentials may list versions. In XML paths, `{*}` is any namespace.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from .manifest import pki_of
 from .store import BackupStore, visible_files
 
 MAX_PAGES = 100  # of 1,000 versions each
-_VERSION = re.compile(r"[!-~]{1,1024}")
+_VERSION = re.compile(r"[!-~]{1,1024}")  # a version ID: printable ASCII
 
 
 @dataclass(frozen=True)
@@ -40,12 +40,12 @@ class HiddenBackup:
 class _File:
     size: int | None = None
     """The size of the newest version; None if only markers are left."""
-    markers: list[str] = field(default_factory=list)
-    deleted: bool = False
+    markers: list[str] = field(default_factory=list)  # the version IDs of its delete markers
+    deleted: bool = False  # whether a marker is its latest version
 
 
 def keeps_deleted(store: BackupStore, name: str) -> bool:
-    """Whether a file's data stays after a delete. False for Google, where every object has a version anyway."""
+    """Whether a file's data stays after a delete. False for Google, where every object has a version, kept or not."""
     if not isinstance(store, Bucket) or store.place.kind == "gs":
         return False
     answer = store.query({"versioning": ""})
@@ -68,7 +68,7 @@ def hidden_backup(store: BackupStore, name: str) -> HiddenBackup | None:
 
 
 def _find_hidden(store: BackupStore, prefix: str) -> dict[str, HiddenBackup]:
-    """Find the files that are deleted, or whose manifests all are."""
+    """Find the hidden backups by name. A backup is hidden if its file is deleted, or if all its manifests are."""
     if not isinstance(store, Bucket):
         return {}
     try:
@@ -77,14 +77,14 @@ def _find_hidden(store: BackupStore, prefix: str) -> dict[str, HiddenBackup]:
         return {}
     manifests: dict[str, list[str]] = {}
     for name in files:
-        if match := re.fullmatch(f"(.+?){MANIFEST}", name):
+        if match := re.fullmatch(f"(.+?){MANIFEST}", name):  # NAME.json or NAME.2.json
             manifests.setdefault(match[1], []).append(name)
     hidden = {}
     for name, file in files.items():
         own_manifests = manifests.get(name, [])
-        lost_manifests = own_manifests and all(files[manifest].deleted for manifest in own_manifests)
-        if file.deleted or lost_manifests:
-            parts = (name, *own_manifests, pki_of(name))
+        all_manifests_deleted = own_manifests and all(files[manifest].deleted for manifest in own_manifests)
+        if file.deleted or all_manifests_deleted:
+            parts = (name, *own_manifests, pki_of(name))  # the last is the file of its certificates
             deleted = {part: files[part] for part in parts if part in files and files[part].deleted}
             hidden[name] = HiddenBackup(name, file.size or 0, _undelete_command(store, deleted))
     return hidden
@@ -98,7 +98,7 @@ def _list_files(store: Bucket, prefix: str) -> dict[str, _File]:
             _, _, name = entry.findtext("{*}Key", "").rpartition("/")
             file = files.setdefault(name, _File())
             if entry.tag.endswith("Version"):
-                if file.size is None:
+                if file.size is None:  # S3 lists the newest version first
                     file.size = digits(entry.findtext("{*}Size", ""))
             elif _VERSION.fullmatch(version := entry.findtext("{*}VersionId", "")):
                 file.markers.append(version)
@@ -108,15 +108,15 @@ def _list_files(store: Bucket, prefix: str) -> dict[str, _File]:
 
 
 def _fetch_pages(store: Bucket, prefix: str) -> Iterator[Element]:
-    page_markers: dict[str, str] = {}
+    next_page: dict[str, str] = {}
     for _ in range(MAX_PAGES):
-        page = store.query({"versions": "", "prefix": _key(store, prefix), **page_markers})
+        page = store.query({"versions": "", "prefix": _key(store, prefix), **next_page})
         if page is None or not page.tag.endswith("ListVersionsResult"):
             break
         yield page
         if page.findtext("{*}IsTruncated") != "true":
             return
-        page_markers = {
+        next_page = {
             "key-marker": page.findtext("{*}NextKeyMarker", ""),
             "version-id-marker": page.findtext("{*}NextVersionIdMarker", ""),
         }

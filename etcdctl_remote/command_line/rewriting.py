@@ -8,7 +8,7 @@ from itertools import pairwise
 from ..tasks.collection import all_tasks, tasks_up_to
 
 IMPLIED_FLAGS = {"overview": "--file", "help": "--topic", "completion": "--shell"}
-"""The tasks that take words without a flag, and the flag that these stand for."""
+"""The tasks that take bare words, and the flag that such a word gets: `help logs` means `help --topic logs`."""
 _EARLY_FLAGS = ("-i", "--inventory", "-o", "--output")
 """The flags that may stand before the task. Each takes a value."""
 _EARLY_SWITCHES = ("-d", "--debug")
@@ -18,7 +18,7 @@ _EARLY_SWITCHES = ("-d", "--debug")
 def rewrite_words(words: Sequence[str]) -> list[str]:
     """Turn `-i FILE backup list` into `backup.list -i FILE`, and `help logs` into `help --topic logs`."""
     rest = list(words)
-    early = list[str]()
+    early = list[str]()  # the flags before the task, with their values
     while len(rest) > 1 and _flag_name(rest[0]) in (*_EARLY_FLAGS, *_EARLY_SWITCHES):
         count = 2 if rest[0] in _EARLY_FLAGS else 1  # `-i FILE` is two words, `--inventory=FILE` one
         early = [*early, *rest[:count]]
@@ -26,14 +26,14 @@ def rewrite_words(words: Sequence[str]) -> list[str]:
     if not rest:
         return early
     task, *rest = rest
-    # If the second word is a task itself, as in `certs backup`, the two tasks run one after the other.
+    # Join `backup list` into `backup.list`; but not `certs backup`, where the second word is a task of its own.
     if rest and f"{task}.{rest[0]}" in tasks_up_to(task).task_names and rest[0] not in all_tasks():
         task = f"{task}.{rest.pop(0)}"
     if task == "may":
         rest = _with_act_flag(rest)
     if flag := IMPLIED_FLAGS.get(task):
         rest = _with_implied_flag(rest, flag)
-    if early and _has_second_task(task, rest):
+    if early and _has_second_task(task, rest):  # the second task would not get `-i`, so change nothing
         return list(words)
     return [task, *early, *rest]
 
@@ -53,7 +53,7 @@ def _with_implied_flag(words: list[str], flag: str) -> list[str]:
 def _with_act_flag(words: list[str]) -> list[str]:
     """Read `may restart --node n1` as `may --act restart --node n1`.
 
-    After `--node`, the question is complete, and a further word begins the next task.
+    The word after `--act` or `--node` ends the arguments of `may`, so a later bare word is the next task, and stays.
     """
     for index, (previous, word) in enumerate(pairwise(("", *words))):
         if _flag_name(word) in ("--act", "--node"):
@@ -64,11 +64,8 @@ def _with_act_flag(words: list[str]) -> list[str]:
 
 
 def _has_second_task(task: str, rest: Sequence[str]) -> bool:
-    """Whether another task follows the first.
-
-    In that case a flag before the first task is not moved, because the second would act on another inventory.
-    """
-    contexts = tasks_up_to(task).to_contexts()
+    """Whether a word of `rest` is the name of a task, and not the value of one of the first task's flags."""
+    contexts = tasks_up_to(task).to_contexts()  # Invoke's parsers: one for each task, with its flags
     task_context = next((context for context in contexts if task in (context.name, *context.aliases)), None)
     flags = task_context.flags if task_context else {}
     return any(

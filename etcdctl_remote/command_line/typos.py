@@ -10,7 +10,7 @@ from ..desired.inventory.suggest import nearest
 from ..tasks.collection import all_tasks
 
 _FLAG = re.compile(r"<Argument: (\w+)[^>]*>")
-"""How Invoke shows a flag in its messages."""
+"""How Invoke shows a flag in its messages: `<Argument: dry_run (d)>`, which we turn into `--dry-run`."""
 _CORE_FLAGS = ("--help", "--list", "--version", "--dry", "--debug")
 _VERBOSE = re.compile("-v+|--verbose(=.*)?")
 _UNKNOWN = re.compile(r"No idea what '(?P<word>[^']+)' is")
@@ -18,7 +18,8 @@ _UNKNOWN = re.compile(r"No idea what '(?P<word>[^']+)' is")
 
 def explain_parse_error(error: ParseError, program: str = "etcdctl-remote") -> str:
     """Return Invoke's message, with the closest valid word and where to find the flags."""
-    message = _FLAG.sub(lambda flag: f"--{flag[1].strip('_').replace('_', '-')}", Exception.__str__(error))
+    invokes_message = Exception.__str__(error)  # not `str`: `checkout.py` makes that call this function
+    message = _FLAG.sub(lambda flag: f"--{flag[1].strip('_').replace('_', '-')}", invokes_message)
     task = (error.context.name if error.context else None) or ""
     unknown = _UNKNOWN.search(message)
     lines = [f"error: unknown task or flag: {unknown['word']}" if unknown else f"error: {message}"]
@@ -32,7 +33,7 @@ def explain_parse_error(error: ParseError, program: str = "etcdctl-remote") -> s
 
 
 def _advice(word: str, task: str) -> str | None:
-    """Say where a word belongs, or which word was meant."""
+    """Say where an unknown word belongs, or which was meant. `task` is the task before the word; empty if there is none."""
     if _VERBOSE.fullmatch(word):
         return "to see each login, script and request, use `--debug`"
     if not task and word in _flags(task=None):
@@ -55,11 +56,10 @@ def _flags(task: str | None) -> list[str]:
 
 
 def _nearest_word(word: str, task: str) -> str | None:
-    """Find the task or the flag that is closest to a mistyped word."""
     if word.startswith("--"):
         return nearest(word, [*_flags(task), "--debug"] if task else _CORE_FLAGS)
     names = [name for task_name, aliases in all_tasks().task_names.items() for name in (task_name, *aliases)]
     if not task:
         return nearest(word, names)
-    family = task.partition(".")[0]
+    family = task.partition(".")[0]  # for `backup lst`, look among `backup.*`
     return nearest(f"{family}.{word}", [name for name in names if name.startswith(f"{family}.")])

@@ -17,15 +17,14 @@ def summary(report: CanaryReport, stopped: Collection[str]) -> str:
     """Say what applications saw, as one line; `stopped` are the nodes whose etcd a step stopped."""
     if not report.acknowledged:
         return f"canary: no measurement: {report.why}"
-    stops = [  # `report.stops` has each member's longest silence in seconds; None if it was not seen
-        f"{node} {seconds:.2f} s" for node, seconds in report.stops.items() if seconds and node in stopped
-    ]
-    silent = [
+    silences = report.stops  # by node: the longest time without an answer; None if that was not measured
+    stops = [f"{node} {seconds:.2f} s" for node, seconds in silences.items() if seconds and node in stopped]
+    unexpected_silences = [
         f"{node} did not respond for {seconds:.2f} s, although no step stopped it"
-        for node, seconds in report.stops.items()
+        for node, seconds in silences.items()
         if seconds and seconds >= CRASH_SILENCE_SECONDS and node not in stopped
     ]
-    unseen = [node for node, seconds in report.stops.items() if seconds is None]
+    unseen = [node for node, seconds in silences.items() if seconds is None]
     changes = report.leader_changes
     parts = [f"{report.acknowledged} writes acknowledged, {_describe_losses(report)}"]
     if report.stale:
@@ -34,7 +33,7 @@ def summary(report: CanaryReport, stopped: Collection[str]) -> str:
     parts.append(f"{changes or 'no'} leader change{'s' if changes > 1 else ''}")
     if stopped:
         parts.append(f"longest stop: {', '.join(stops)}" if stops else "no stop of a member seen")
-    parts += silent
+    parts += unexpected_silences
     if unseen:
         parts.append(f"{', '.join(unseen)} not seen")
     return f"canary: {'; '.join(parts)}"

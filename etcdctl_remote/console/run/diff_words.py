@@ -8,10 +8,10 @@ from collections.abc import Iterator, Sequence
 from ...plan.step import Step
 from ...plan.steps.node import InstallUnit
 
-# A changed flag or option of the unit, such as `+  --flag=value \` or `-Key=value`.
+# A changed line of the unit, such as `+  --flag=value \` or `-Key=value`. The groups are the sign, the name and the value.
 _SETTING = re.compile(r'([+-]) *"?(?:--)?([A-Za-z][\w-]*)=(.*?)"?(?: \\)?')
-_INTERNAL = ("ETCDCTL_REMOTE_", "etcdctl-remote.first-start")
-NEW_FILE_HUNK = "@@ -0,0 "
+_INTERNAL = ("ETCDCTL_REMOTE_", "etcdctl-remote.first-start")  # marks our own bookkeeping, which is not shown
+NEW_FILE_HUNK = "@@ -0,0 "  # begins the only hunk of a new file
 _NEW_DIGEST = "+Environment=ETCDCTL_REMOTE_DIGEST="
 _BOOTSTRAP_FLAGS = ("initial-cluster", "initial-cluster-state", "initial-cluster-token")
 """etcd reads these only when it has no data."""
@@ -34,10 +34,10 @@ def step_in_words(step: Step) -> Iterator[str]:
 def in_words(diff: str, loads: Sequence[str] = ()) -> Iterator[str]:
     """Name each flag or option that changes in an existing file, with its old ("-") and its new ("+") value.
 
-    `loads` names what the restart of the member loads besides these settings.
+    `loads` names the other things, besides settings, that the member reads when it restarts.
     """
-    sides_by_name: dict[str, dict[str, str]] = {}
-    file_exists = False
+    sides_by_name: dict[str, dict[str, str]] = {}  # such as {"log-level": {"-": "info", "+": "debug"}}
+    file_exists = False  # whether the current hunk changes a file that exists
     restarts = False
     for line in diff.splitlines():
         if line.startswith("@@ "):
@@ -49,7 +49,8 @@ def in_words(diff: str, loads: Sequence[str] = ()) -> Iterator[str]:
         sign, name, value = setting.groups()
         if name not in _BOOTSTRAP_FLAGS:
             sides = sides_by_name.setdefault(name, {})
-            sides[sign] = " ".join(filter(None, (sides.get(sign), value))) or '""'
+            values = (sides.get(sign), value)  # a name such as `Environment` can occur several times
+            sides[sign] = " ".join(filter(None, values)) or '""'
     changed = {name: sides for name, sides in sides_by_name.items() if sides.get("-") != sides.get("+")}
     changes = [_describe_change(name, sides) for name, sides in changed.items()]
     yield from changes[:MAX_SHOWN_CHANGES]
@@ -65,7 +66,7 @@ def _describe_change(name: str, sides: dict[str, str]) -> str:
     before = sides.get("-", "")
     after = sides.get("+", "")
     if max(len(before), len(after)) > MAX_VALUE_LENGTH:
-        old = dict.fromkeys(re.split("[, ]", before))
+        old = dict.fromkeys(re.split("[, ]", before))  # as an ordered set
         new = dict.fromkeys(re.split("[, ]", after))
         items = (
             *(f"+{item}" for item in new if item and item not in old),

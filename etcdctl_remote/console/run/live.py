@@ -58,7 +58,7 @@ class NodeProgress:
 
 
 class Live:
-    """A listener that redraws itself. Safe to call from several threads.
+    """Draws the events of a running plan, with which it is called. Safe to call from several threads.
 
     It takes the terminal when a stage starts, and releases it for each question: a redraw would
     erase the line that the user types on.
@@ -88,7 +88,7 @@ class Live:
             width=width,
         )
         self._screen = self._new_screen()
-        self._while_open = ExitStack()
+        self._while_open = ExitStack()  # hides the "running for 5 s" line while we draw
 
     def _new_screen(self) -> Screen:
         """Create a new display. Restarting an old one would erase what was printed since it stopped."""
@@ -114,7 +114,7 @@ class Live:
             return
         if not keep_on_screen:
             self._finish_stage()
-        self._screen.transient = not keep_on_screen
+        self._screen.transient = not keep_on_screen  # rich erases a transient display when it stops
         self._output.print_above = None
         self._output.release_terminal = None
         self._screen.stop()
@@ -122,7 +122,7 @@ class Live:
         self._screen = self._new_screen()
 
     def leave(self) -> None:
-        """Give the terminal to a question; the next stage takes it again."""
+        """Give the terminal to a question; the next stage takes it again. Running steps stay on the screen."""
         with self._lock:
             is_busy = any(node.state == "running" for node in self._nodes.values())
         self.close(keep_on_screen=is_busy)
@@ -139,7 +139,6 @@ class Live:
             self._output.note(f"{event.host}: {one_line(event.text)}")
 
     def _open(self) -> None:
-        """Start to draw; starting again does nothing."""
         if not self._screen.is_started:
             self._while_open.enter_context(SIGN_OF_LIFE.hidden(self._output.stderr))
         self._screen.start()
@@ -187,7 +186,6 @@ class Live:
         self._console.print(Text.from_ansi(text), soft_wrap=True)
 
     def frame(self) -> RenderableType:
-        """Render the present state."""
         with self._lock:
             if self._stage is None:
                 return Text("")
@@ -202,7 +200,7 @@ class Live:
     def _table(self, now: float) -> Table:
         has_bars = any(_has_bar(node, now) for node in self._nodes.values())
         table = Table.grid(padding=(0, 1))
-        # rich narrows only the columns that may wrap, so a long step never pushes out its host.
+        # Columns: mark, node, step, bar, figures. rich narrows only the one that may wrap, so a step never hides its node.
         table.add_column(width=1, no_wrap=True)
         table.add_column(no_wrap=True)
         table.add_column()
@@ -244,8 +242,9 @@ def _figures(node: NodeProgress, now: float) -> Text:
         return Text("")
     if node.counts_items:
         return Text(f"{node.done} of {node.total}", "dim")
-    if node.transferred_at or not node.done:
-        prefix = f"{size(node.done)} transferred, working for " if node.transferred_at else "for "
-        return Text(f"{prefix}{seconds(now - (node.transferred_at or node.began))}", "dim")
+    if node.transferred_at:
+        return Text(f"{size(node.done)} transferred, working for {seconds(now - node.transferred_at)}", "dim")
+    if not node.done:
+        return Text(f"for {seconds(now - node.began)}", "dim")
     of_total = f" of {size(node.total)}" if node.total else ""
     return Text(f"{size(node.done)}{of_total}, {size(node.speed(now))}/s", "dim")

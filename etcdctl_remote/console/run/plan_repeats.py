@@ -8,11 +8,12 @@ from collections.abc import Iterator, Sequence
 from ...plan.step import PlainLines, Stage
 from .diff_words import changed_lines, step_in_words
 
-_CERTIFICATE_DIRECTORY = "[0-9a-f]{16}"
+_CERTIFICATE_DIRECTORY = "[0-9a-f]{16}"  # the name of a set of certificates, which differs by host
 
 
 def find_repeats(stages: Sequence[Stage]) -> dict[int, int]:
-    """Map the number of each repeating stage to that of the first stage with the same text but for its host."""
+    """Map each repeating stage's number to that of its original: {3: 2} if "2. Restart n1" and "3. Restart n2" are alike."""
+    # The longest names come first, so that the pattern does not take "db" out of "db-2".
     hosts = sorted({host for stage in stages for host in stage.hosts}, key=len, reverse=True)
     varying = re.compile(rf"\b({'|'.join([*map(re.escape, hosts), _CERTIFICATE_DIRECTORY])})\b")
     first_by_text: dict[str, int] = {}
@@ -28,7 +29,7 @@ def _lines(stage: Stage) -> Iterator[str]:
     yield stage.title
     for step in stage.steps:
         yield str(step)
-        if isinstance(step.diff, PlainLines):
+        if isinstance(step.diff, PlainLines):  # a list, such as of keys, and not a diff
             yield step.diff
         else:
             yield from list(step_in_words(step)) or changed_lines(step.diff)

@@ -1,4 +1,8 @@
-"""The plan, as text and as a document: what `plan`, a dry run and the question show."""
+"""The plan, as text and as a document: what `plan`, a dry run and the question (the request for confirmation) show.
+
+`width` is None for a pipe or a file. A *risk* is something that the plan's safety checks accept, such as an outage. The
+*dangers* are the severe risks and the plan's own dangers: for them, the operator must type the cluster's name.
+"""
 
 from __future__ import annotations
 
@@ -44,13 +48,13 @@ class PlanView:
 
         On a terminal the notes follow the steps, so that they do not scroll away.
         """
-        brief = bool(width) and not self.diffs
+        brief = bool(width) and not self.diffs  # a terminal without --diff
         stages = [stage for stage in self.plan.stages if stage.steps]
         repeated = find_repeats(stages) if brief and len(stages) > MAX_UNFOLDED_STAGES else {}
-        folded = bool(repeated) or any(map(self._is_outlined, stages))
+        hides_steps = bool(repeated) or any(map(self._shows_only_title, stages))
         title = paint(one_line(self.plan.title), "bold")
         steps = [*self._stages(stages, repeated, paint, width), summary(self.plan)]
-        notes = list(self._notes(paint, brief=brief, folded=folded))
+        notes = list(self._notes(paint, brief=brief, hides_steps=hides_steps))
         copies = [copies_table(self.plan.copies).text(paint, width)] if self.plan.copies else []
         lines = [title, *steps, *copies, *notes] if width else [title, *copies, *notes, *steps]
         if warnings := losses(self.plan):
@@ -58,7 +62,7 @@ class PlanView:
             lines += [paint(f"warning: {one_line(as_shown(warning))}", "red") for warning in warnings]
         return "\n".join(lines)
 
-    def _notes(self, paint: Paint, *, brief: bool, folded: bool) -> Iterator[str]:
+    def _notes(self, paint: Paint, *, brief: bool, hides_steps: bool) -> Iterator[str]:
         notes = _plain_notes(self.plan)
         if self.explains_confirm and dangers(self.plan):
             notes.append(HOW_TO_CONFIRM)
@@ -67,7 +71,7 @@ class PlanView:
         yield from (paint(f"note: {one_line(note)}", "yellow") for note in visible_notes)
         if hidden_count := len(notes) - len(visible_notes):
             yield paint(f"--diff shows every step, and {counted(hidden_count, 'more note')}", "dim")
-        elif folded:
+        elif hides_steps:
             yield paint("--diff shows every step", "dim")
 
     def _stages(
@@ -75,7 +79,7 @@ class PlanView:
     ) -> Iterator[str]:
         for number, stage in enumerate(stages, 1):
             heading = paint(f"{number}. {one_line(stage.title)}", "bold")
-            if self._is_outlined(stage):
+            if self._shows_only_title(stage):
                 yield f"{heading} ({paint(' '.join(stage.hosts), 'cyan')})"
             elif number in repeated:
                 yield f"{heading} {paint(f'(like {repeated[number]})', 'dim')}"
@@ -84,8 +88,8 @@ class PlanView:
         if stages:
             yield ""
 
-    def _is_outlined(self, stage: Stage) -> bool:
-        """Whether only the stage's title is shown. A stage that changes a setting always shows its steps."""
+    def _shows_only_title(self, stage: Stage) -> bool:
+        """Whether the stage is `outlined`, which means that its title says enough, and changes no setting."""
         if self.diffs or not stage.outlined:
             return False
         return not any(list(step_in_words(step)) for step in stage.steps)
@@ -101,15 +105,15 @@ class PlanView:
             size, details = self._size_and_details(step, width)
             hosts_by_change.setdefault((one_line(str(step)), size, clean(details)), []).append(step.host)
         names = {change: " ".join(dict.fromkeys(hosts)) for change, hosts in hosts_by_change.items()}
-        column = max(map(len, names.values()))
+        names_width = max(map(len, names.values()))
         for (title, size, diff), host_names in names.items():
             description = f"{title}  {paint(size, 'dim')}".rstrip()
-            if width and column > width // 3:  # long names get a line of their own
+            if width and names_width > width // 3:  # long names get a line of their own
                 yield from wrap_line(f"   {paint(host_names, 'cyan')}", width, indent=3)
                 yield from wrap_line(f"     {description}", width, indent=5)
             else:
-                row = f"   {paint(host_names.ljust(column), 'cyan')}  {description}"
-                yield from wrap_line(row, width, indent=column + 5) if width else [row]
+                row = f"   {paint(host_names.ljust(names_width), 'cyan')}  {description}"
+                yield from wrap_line(row, width, indent=names_width + 5) if width else [row]
             yield from (f"       {paint(line, _STYLES.get(line[:1], 'dim'))}" for line in diff.splitlines())
 
     def _size_and_details(self, step: Step, width: int | None) -> tuple[str, str]:
@@ -133,7 +137,7 @@ def _first_lines(lines: list[str]) -> str:
 
 
 def losses(plan: Plan) -> list[str]:
-    """List what can be lost, each once: first the quorum, and last the plan's own dangers, such as lost writes."""
+    """List the warnings, each once: the severe risks, the notes on what can be lost, and last the plan's own dangers."""
     severe = [risk.value for risk in risks(plan) if risk.severe]
     if any(code_of(danger) == "destroys" for danger in plan.dangers):  # that danger already names the outage
         severe = [risk for risk in severe if code_of(risk) != "outage"]
@@ -158,7 +162,6 @@ def _plain_notes(plan: Plan) -> list[str]:
 
 
 def summary(plan: Plan) -> str:
-    """Say how much there is to do."""
     if not plan and plan.left_out:
         return f"nothing can be done yet; left out: {' '.join(plan.left_out)}"
     if not plan and plan.incomplete:

@@ -44,13 +44,12 @@ class Lines:
         self._clock = clock
         self._monotonic = monotonic
         self._lock = threading.Lock()
-        self._reason = ""
-        self._began = monotonic()
+        self._reason = ""  # of the last "waiting" line
+        self._began = monotonic()  # when the current stage began
         self._last_waiting_at = float("-inf")
-        self._step_ends: dict[str, threading.Event] = {}
+        self._step_ends: dict[str, threading.Event] = {}  # by host: set when its running step ends
 
     def __call__(self, event: Event) -> None:
-        """Write the line of an event, if it has one."""
         match event:
             case StageStarted(number, total, title, hosts):
                 with self._lock:

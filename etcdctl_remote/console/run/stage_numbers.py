@@ -12,12 +12,13 @@ from ...plan.step import Plan, Stage
 class StageNumbers:
     """A listener that renumbers stages as in the shown plan, and passes all events on.
 
-    A task runs its plan in parts, and each part counts from 1. Work that the plan does not list gets no number.
+    A task runs its plan in parts, and each part counts from 1. So a stage is recognised by its title, and gets the count
+    of the shown stages that have started. Work that the plan does not list gets no number (0 of 0).
     """
 
     def __init__(self, listen: Listener) -> None:
         self._listen = listen
-        self._not_started: Counter[str] = Counter()
+        self._not_started: Counter[str] = Counter()  # how many stages of each title are still to come
         self._total = 0
 
     def follow(self, plan: Plan) -> None:

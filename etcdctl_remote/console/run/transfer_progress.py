@@ -11,12 +11,12 @@ from ...plan.step import adding_up
 from ..terminal.output import Output
 from .progress import progress
 
-HERE = "laptop"
+HERE = "laptop"  # shown where a plan shows the host
 
 
 @contextmanager
 def transfer_progress(output: Output, step: str, size: int = 0) -> Iterator[Callable[[int], None]]:
-    """Yield a function to call with the size of each piece. Progress is shown only on a terminal."""
+    """Yield a function to call with each piece's size. `size` is the total, or 0 if unknown. Only a terminal shows this."""
     if not output.terminal:
         yield lambda count: None
         return
@@ -28,5 +28,5 @@ def transfer_progress(output: Output, step: str, size: int = 0) -> Iterator[Call
         def report(done: int, total: int) -> None:
             listen(Transferred(HERE, done, max(total, done) if total else 0))
 
-        yield adding_up(report, size)
+        yield adding_up(report, size)  # turns the sizes of pieces into calls of `report`
         listen(StepDone(HERE, step, time.monotonic() - began))

@@ -37,7 +37,7 @@ class TerminalAsker:
         return False
 
     def confirm_by_name(self, cluster: str, cost: str) -> bool:
-        """Ask for the cluster's name below a risky plan. Without a terminal, refuse and name the `cost`."""
+        """Ask for the cluster's name below a risky plan. Without a terminal, refuse and quote `cost`: what can be lost."""
         if not self.present:
             raise NoTerminal(
                 "this plan needs your confirmation, and there is no terminal; nothing was changed. "
@@ -63,12 +63,12 @@ class TerminalAsker:
     def _require_terminal(self, question: str, hint: str) -> None:
         if not self.present:
             text = one_line(question)
-            cannot = " Cannot" if text.endswith("?") else ": cannot"
+            cannot = " Cannot" if text.endswith("?") else ": cannot"  # after "?" a new sentence begins
             raise NoTerminal(f"{text}{cannot} ask without a terminal", hint)
         self._release_terminal()
 
     def _release_terminal(self) -> None:
-        """Make a live display release the terminal for a question."""
+        """Make the live progress display, if there is one, stop drawing over the question."""
         if self.output.release_terminal:
             self.output.release_terminal()
 
@@ -82,6 +82,6 @@ class TerminalAsker:
         except KeyboardInterrupt as interrupt:
             self.output.stderr.write("\n")
             raise LeftAtQuestion from interrupt
-        if not line.endswith("\n"):
+        if not line.endswith("\n"):  # after Ctrl-D the cursor is still behind the prompt
             self.output.stderr.write("\n")
         return line.strip()

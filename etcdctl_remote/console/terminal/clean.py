@@ -33,5 +33,5 @@ def escape_controls(document: str) -> str:
 
 
 def one_line(text: str) -> str:
-    """Clean the text, fold it into a single line, and redact any login in it."""
+    """Clean the text, fold it into a single line, and redact any login (credentials) in it."""
     return redact(" ".join(clean(text).split()))

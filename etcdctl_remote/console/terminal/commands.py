@@ -14,8 +14,8 @@ from typing import Any
 _GAP = r"(?:\s|\x1b\[[0-9;]*m)+"
 """Matches the gap between two words of a command that a table has wrapped and coloured."""
 _COMMAND = re.compile(rf"(?<![\w`])`(?P<task>[a-z][a-z.-]*)(?P<flags>{_GAP}-[^`]*)?`")
-"""Matches a task in backticks, alone or with flags. So it leaves out `etcdctl get`, which means etcd's own program."""
-_INVENTORY = re.compile(r"(?:\s|\dm)(?:-i|--inventory)\b")  # after a space or a colour code
+"""Matches `status` and `restart --node n2` with their backticks; not `etcdctl get`, whose second word is no flag."""
+_INVENTORY = re.compile(r"(?:\s|\dm)(?:-i|--inventory)\b")  # after a space, or a colour code's end: "0m"
 
 
 @dataclass(frozen=True)

@@ -17,7 +17,6 @@ class ProblemView:
     problem: Problem
 
     def text(self, paint: Paint = plain, width: int | None = None) -> str:
-        """Render the message, one line for each host, and the hint."""
         lines = [f"{paint('error:', 'red')} {_indent_later_lines(self.problem.message, '  ')}"]
         for host, detail in self.problem.hosts.items():
             lines.append(f"  {paint(host, 'cyan')}: {_indent_later_lines(detail, '    ')}")
@@ -35,7 +34,6 @@ def show(output: Output, problem: Problem) -> None:
 
 
 def document(problem: Problem) -> dict[str, object]:
-    """Return the JSON shape of an error."""
     return {
         "error": clean(problem.message),
         "error_code": problem.code,

@@ -8,7 +8,7 @@ from itertools import accumulate
 
 _COLOUR = re.compile(r"(\x1b\[[0-9;]*m)")
 _WORD = re.compile(r"""(?:`[^`]*`|"[^"]*"|(?<![^ =])'[^']*'|[^ ])+ *""")
-"""Matches one word and the spaces after it. Text in backticks or in shell quotes counts as part of one word."""
+"""Matches a word and the spaces after it. Text in `…`, "…" or '…' is never split; the ' of "don't" opens no quote."""
 
 
 def cell_width(text: str) -> int:
@@ -20,7 +20,7 @@ def cell_width(text: str) -> int:
 def _cells(character: str) -> int:
     if unicodedata.combining(character):
         return 0
-    return 2 if unicodedata.east_asian_width(character) in ("W", "F") else 1
+    return 2 if unicodedata.east_asian_width(character) in ("W", "F") else 1  # wide, as in Chinese
 
 
 def clip_line(line: str, width: int) -> str:
@@ -38,7 +38,7 @@ def clip_line(line: str, width: int) -> str:
 def wrap_line(line: str, width: int, indent: int) -> list[str]:
     """Break a line between its words. The lines after the first are indented."""
     body = line.lstrip(" ")
-    lines = [line[: len(line) - len(body)]]
+    lines = [line[: len(line) - len(body)]]  # starts with the line's own indentation
     is_first_word = True
     for word in _WORD.findall(body):
         if not is_first_word and cell_width(lines[-1]) + cell_width(word.rstrip()) > width:
@@ -52,9 +52,9 @@ def wrap_path(path: str, width: int) -> list[str]:
     """Break a path into lines, after a slash unless that leaves a line nearly empty. Later lines are indented."""
     lines = []
     while cell_width(path) > width:
-        fitting = sum(cells <= width for cells in accumulate(map(_cells, path)))
-        slash = path.rfind("/", fitting // 4, fitting)
-        end = fitting if slash == -1 else slash + 1
+        fitting_length = sum(cells <= width for cells in accumulate(map(_cells, path)))
+        slash = path.rfind("/", fitting_length // 4, fitting_length)
+        end = fitting_length if slash == -1 else slash + 1
         lines.append(path[:end])
         path = f"  {path[end:]}"
     return [*lines, path]
@@ -73,5 +73,6 @@ def _soft_wrap_line(line: str, width: int) -> str:
     *earlier, last = wrap_line(line, width, indent=min(indent + 2, width // 2))
     if not earlier:
         return line
+    # `-n % width` is the number of cells from n to the next multiple of `width`.
     padded_to_edge = (part + " " * (-cell_width(part) % width) for part in earlier)
     return "".join(padded_to_edge) + last

@@ -32,7 +32,7 @@ from .style import Paint, columns, is_terminal, painter
 QUIET_SECONDS = 3.0  # without output, until the sign of life appears
 TICK_SECONDS = 0.5
 _DRAW = "\x1b7\x1b[?7l{}\x1b[?7h\x1b8"
-"""Writes without wrapping, and puts the cursor back. So the sign never covers a prompt, such as a ProxyCommand's."""
+"""Save the cursor, wrapping off, the text, wrapping on, restore the cursor. So the sign never covers a prompt."""
 _ERASE_TO_LINE_END = "\x1b[K"
 
 
@@ -41,7 +41,7 @@ class SignOfLife:
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
-        self._writers = 0
+        self._writers = 0  # how many `hidden` blocks are running
         self._last_output = 0.0
         self._drawn_on: TextIO | None = None
 
@@ -91,7 +91,7 @@ class SignOfLife:
 
 
 SIGN_OF_LIFE = SignOfLife()
-"""One for the whole process: a task makes several outputs, but has one terminal."""
+"""One for the whole process: a task creates several `Output`s, but has one terminal."""
 
 
 def _may_draw_on(terminal: TextIO) -> bool:
@@ -124,7 +124,7 @@ class Output:
     stdout: TextIO = field(default_factory=lambda: sys.stdout)
     stderr: TextIO = field(default_factory=lambda: sys.stderr)
     environ: Mapping[str, str] = field(default_factory=lambda: os.environ)
-    commands: Commands = field(default_factory=Commands)
+    commands: Commands = field(default_factory=Commands)  # adds `-i PATH` to the commands in a text
     print_above: Callable[[str], None] | None = None
     """Set while a live display owns the terminal: prints a line above it."""
     release_terminal: Callable[[], None] | None = None
@@ -134,7 +134,6 @@ class Output:
 
     @property
     def terminal(self) -> bool:
-        """Whether standard error is a terminal."""
         return is_terminal(self.stderr, self.environ)
 
     @property
@@ -157,7 +156,6 @@ class Output:
             self._put(self._results, redact(line))
 
     def note(self, line: str, style: str = "") -> None:
-        """Write a line to standard error."""
         self._write(self.stderr, painter(self.stderr, self.environ)(clean(line), style))
 
     def warn(self, line: str) -> None:
@@ -194,7 +192,7 @@ class Output:
             self._put(stream, soft_wrap(redacted, columns(stream, self.environ)))
 
     def _put(self, stream: TextIO, text: str) -> None:
-        """Write text whose logins are already redacted."""
+        """Write text as it is. The caller has already redacted the credentials in it."""
         with self._lock, SIGN_OF_LIFE.hidden(stream):
             if self.print_above and is_terminal(stream, self.environ):
                 self.print_above(text)

@@ -15,7 +15,7 @@ from .std_streams import describe_write_error, discard_buffer
 def passthrough(stream: TextIO) -> Callable[[bytes], None]:
     """Return a function that writes each piece at once.
 
-    Without cleaning, a hostile node or key could retitle the terminal, hide lines, or type into it.
+    Without cleaning, a hostile node, or a key stored in etcd, could retitle the terminal, hide lines, or type into it.
     """
     decoder = codecs.getincrementaldecoder("utf-8")("replace")
     is_tty = stream.isatty()
@@ -23,10 +23,10 @@ def passthrough(stream: TextIO) -> Callable[[bytes], None]:
     def write(data: bytes) -> None:
         safe_data = clean(decoder.decode(data)).encode(stream.encoding, "replace") if is_tty else data
         try:
-            with SIGN_OF_LIFE.hidden(stream):
+            with SIGN_OF_LIFE.hidden(stream):  # erases the "running for 5 s" line
                 stream.buffer.write(safe_data)
                 stream.flush()
-        except BrokenPipeError:
+        except BrokenPipeError:  # the reader has gone, as in `| head`: that is no failure
             raise
         except OSError as error:
             discard_buffer(stream)

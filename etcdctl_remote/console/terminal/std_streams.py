@@ -18,7 +18,7 @@ def describe_write_error(error: OSError) -> str:
 
 
 def discard_buffer(stream: TextIO) -> None:
-    """Discard what is still buffered, or Python would complain about it at exit."""
+    """Point the stream at /dev/null, so that Python's flush at exit does not fail on what is still buffered."""
     with suppress(OSError, ValueError):
         os.dup2(os.open(os.devnull, os.O_WRONLY), stream.fileno())
 
@@ -40,7 +40,7 @@ def handle_write_errors() -> Iterator[None]:
         try:
             yield
         finally:
-            _flush_notes()
+            _flush_stderr()
             sys.stdout.flush()
     except OSError as error:
         if not _is_from_stream(error):
@@ -54,7 +54,7 @@ def note(line: str) -> None:
         print(line, file=sys.stderr)
 
 
-def _flush_notes() -> None:
+def _flush_stderr() -> None:
     try:
         sys.stderr.flush()
     except OSError:
@@ -63,7 +63,7 @@ def _flush_notes() -> None:
 
 def flush_at_exit() -> None:
     """Flush both streams, and report a write error. This is registered with `atexit`."""
-    _flush_notes()
+    _flush_stderr()
     try:
         sys.stdout.flush()
     except OSError as error:

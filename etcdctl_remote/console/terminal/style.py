@@ -27,12 +27,10 @@ NODE_COLOURS = ("cyan", "yellow", "green", "magenta", "blue", "red")
 
 
 def plain(text: str, style: str) -> str:
-    """Leave the text as it is."""
     return text
 
 
 def ansi(text: str, style: str) -> str:
-    """Wrap the text in the style's escape sequence."""
     return f"\x1b[{_CODES[style]}m{text}\x1b[0m" if style and text else text
 
 

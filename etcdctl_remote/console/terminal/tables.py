@@ -60,7 +60,7 @@ class Table:
                 yield _Column(heading, (Cell(one_line(heading.removeprefix(">")), "bold"), *cells))
 
     def _with_wrapped_paths(self, columns: list[_Column], width: int) -> list[_Column]:
-        """Make room for the paths, and give further rows to each path that still does not fit."""
+        """Leave out optional columns until the paths fit. Then split each path that still does not into several rows."""
         for heading in self.optional:
             if not _fits(columns, columns[-1].width, width):
                 columns = [column for column in columns if column.heading != heading]
@@ -72,15 +72,16 @@ class Table:
         for row, path in enumerate(paths.cells):
             for number, part in enumerate(wrap_path(path.text, max(room, MIN_WRAP_WIDTH))):
                 for column in columns:
-                    beside = column.cells[row] if number == 0 else Cell("")
-                    cells[column].append(Cell(part, path.style) if column is paths else beside)
+                    other_cell = column.cells[row] if number == 0 else Cell("")  # only beside the first part
+                    cells[column].append(Cell(part, path.style) if column is paths else other_cell)
         return [_Column(column.heading, tuple(cells[column])) for column in columns]
 
     def _arrange(self, columns: list[_Column], width: int | None) -> tuple[list[_Column], list[_Column]]:
         """Return the columns that stand side by side, and those that go below each row. The first column always stays."""
         for heading in self.optional:
             last = columns[-1]
-            if not _fits(columns, max(last.usual_width, min(last.width, MIN_WRAP_WIDTH)), width):
+            wanted_width = max(last.usual_width, min(last.width, MIN_WRAP_WIDTH))  # since `last` can wrap
+            if not _fits(columns, wanted_width, width):
                 columns = [column for column in columns if column.heading != heading]
         beside = list(columns)
         while len(beside) > 1 and not _fits(beside, beside[-1].usual_width, width):
@@ -100,7 +101,7 @@ class _Column:
 
     @property
     def usual_width(self) -> int:
-        """The median width of the wrapped cells, so that one long message does not move every "ok" below its row."""
+        """The width that a typical cell needs when wrapped: the median, so that one long message does not decide."""
         heading_width, *cell_widths = (_wrapped_width(cell.text) for cell in self.cells)
         return self.width if self.aligns_right else max(heading_width, median_low(filter(None, cell_widths)))
 

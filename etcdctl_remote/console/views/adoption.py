@@ -8,7 +8,7 @@ from ..terminal.tables import Cell, Table
 
 
 def survey_table(survey: FoundCluster, *, written: bool) -> Table:
-    """Show one row for each member, then the notes, then the next step."""
+    """Show one row for each member, then the notes, then the next step. `written`: whether the inventory was written."""
     cluster = survey.cluster
     rows = tuple(
         (
@@ -45,7 +45,7 @@ def _settings_from(member: RunningEtcd) -> str:
 
 
 def survey_document(survey: FoundCluster, *, written: bool) -> dict[str, object]:
-    """Return the JSON shape of the first step of `adopt`."""
+    """Return the JSON shape of the first run of `adopt`, which only looks at the hosts and writes the inventory."""
     return {
         "inventory": str(survey.cluster.source) if written else None,
         "cluster": survey.cluster.name,

@@ -18,16 +18,17 @@ def alarms_table(alarms: Alarms) -> Table:
         )
         for alarm in alarms.active
     )
-    after = () if rows else (Cell("no alarm is active", "green"),)
-    unknown = Cell("the alarms are unknown: no member responds; see `status`", "red")
-    return Table(HEADINGS, rows, after=after if alarms.known else (unknown,))
+    if not alarms.known:
+        unknown = Cell("the alarms are unknown: no member responds; see `status`", "red")
+        return Table(HEADINGS, rows, after=(unknown,))
+    return Table(HEADINGS, rows, after=() if rows else (Cell("no alarm is active", "green"),))
 
 
 def alarms_document(alarms: Alarms) -> dict[str, object]:
     """Return the JSON shape of `alarms`; ids are hex strings."""
     return {
         "cluster": alarms.cluster,
-        "told": alarms.known,
+        "told": alarms.known,  # whether any member responded
         "alarms": [
             {
                 "node": alarm.node,

@@ -18,7 +18,7 @@ from ...pki.clients.issued import Issued
 OUR_VARIABLE_PREFIX = "ETCDCTL_REMOTE_"
 KUBEADM_PKI_DIRECTORY = "/etc/kubernetes/pki"
 OWN_KEY = "OWNERS-KEY-FILE"
-"""Placeholder for the key of a certificate request. Only its owner knows the path."""
+"""Placeholder for the key's path if the certificate was issued for a CSR: then only its owner has the key."""
 
 
 def sections(cluster: ClusterSpec, issuance: Issuance) -> dict[str, str]:
@@ -69,7 +69,7 @@ def kubeadm(cluster: ClusterSpec, certificate: Issued) -> str:
     """Return kubeadm's section for an external etcd, with the paths where kubeadm expects the files."""
     base = f"{KUBEADM_PKI_DIRECTORY}/apiserver-etcd-client"
     files = TlsFiles(f"{KUBEADM_PKI_DIRECTORY}/etcd/ca.crt", f"{base}.crt", f"{base}.key")
-    name = stem(certificate.name, certificate.kind)
+    name = stem(certificate.name, certificate.kind)  # the file name without its suffix
     comments = (
         f"# on each control plane: {CA} → {files.ca}",
         f"#   {name}.crt → {files.certificate}",
@@ -80,7 +80,6 @@ def kubeadm(cluster: ClusterSpec, certificate: Issued) -> str:
 
 
 def _prometheus(cluster: ClusterSpec, files: TlsFiles) -> str:
-    """Return a complete prometheus.yml with one job."""
     note = "# a complete prometheus.yml; if yours already has scrape_configs, add only the job to them"
     alternative = (
         "# with the files of `monitoring --out DIR`, you do not need it: they have this job, and alert rules"

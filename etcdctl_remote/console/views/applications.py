@@ -10,7 +10,7 @@ from .application_config import etcdctl, kubeadm, sections
 
 
 def document(cluster: ClusterSpec, issuance: Issuance) -> dict[str, object]:
-    """The certificate as JSON; no key is in it."""
+    """Return the certificate as JSON, without its private key."""
     certificate = issuance.certificate
     fields = {
         "name": certificate.name,
@@ -42,10 +42,10 @@ def _describe_issued(issuance: Issuance) -> str:
         f"{usages} certificate for {issuance.certificate.name}: {describe_subject(leaf.subject)}, "
         f"serial {leaf.serial}, valid until {leaf.not_after:%Y-%m-%d}, issued by {leaf.issuer}"
     ]
-    host_names = sorted(name for name in leaf.names if not name.startswith("urn:"))
+    host_names = sorted(name for name in leaf.names if not name.startswith("urn:"))  # URNs name no host
     if host_names:
         lines.append(f"names: {', '.join(host_names)}")
-    if issuance.bundle:
+    if issuance.bundle:  # the files that `--out` has written
         lines += map(str, issuance.bundle.paths)
     else:
         lines.append(_describe_stored(issuance))

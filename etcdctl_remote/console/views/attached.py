@@ -38,6 +38,7 @@ def document(attached: AttachResult) -> dict[str, object]:
 
 
 def _member_fields(attached: AttachResult, node: NodeSpec) -> dict[str, str | None]:
+    """Return a member's JSON. Its values, in this order, are also the columns of the table."""
     endpoint = SshTarget.of(node).endpoint
     host = attached.state.hosts.get(endpoint)
     member = attached.members.get(endpoint)

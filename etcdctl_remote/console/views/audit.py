@@ -46,11 +46,11 @@ class Run:
 
 
 def newest_first(lines: Iterable[str], tell: Tell = quiet) -> Iterator[Run]:
-    """Read runs from the journal's lines in reverse order. Only runs that are not fully read stay in memory."""
+    """Read runs from `lines`, which run from the journal's end to its start. `tell` is told of lines that are damaged."""
     entries_by_run: dict[str, list[Entry]] = {}
     for entry in entries(lines, tell):
         entries_by_run.setdefault(entry["run"], []).append(entry)
-        if entry["event"] == "start":
+        if entry["event"] == "start":  # read backwards, this completes the run
             yield _run(entries_by_run.pop(entry["run"])[::-1])
     # The remaining runs have a damaged first line.
     yield from (_run(run_entries[::-1]) for run_entries in entries_by_run.values())
@@ -64,7 +64,6 @@ def newest_runs(lines: Iterable[str], last: int | None, tell: Tell = quiet) -> t
 
 
 def _run(run_entries: Sequence[Entry]) -> Run:
-    """Sum up the entries of one run, oldest first."""
     start = next((entry for entry in run_entries if entry["event"] == "start"), {})
     end = next((entry for entry in run_entries if entry["event"] == "end"), None)
     return Run(
@@ -94,8 +93,8 @@ def _outcome(end: Entry | None) -> str:
 
 
 def find_run(lines: Iterable[str], id: str) -> Run:
-    """Find a run by its id or a unique prefix of it, in the journal's lines in reverse order; else raise UsageError."""
-    runs = newest_first(line for line in lines if id in line)
+    """Find a run by its id or a unique prefix of it, else raise UsageError. `lines` come newest first."""
+    runs = newest_first(line for line in lines if id in line)  # a cheap filter before parsing
     matches = list(islice((run for run in runs if run.id.startswith(id)), 2))
     if len(matches) != 1:
         how_many = "several runs" if matches else "no run"
@@ -129,7 +128,7 @@ def run_document(run: Run) -> dict[str, object]:
 
 
 def _public_fields(fields: Entry) -> Entry:
-    """Drop the run id, and `kind` and `code`: the journal got these later, and the JSON of `audit` keeps its shape."""
+    """Drop `run`, `kind` and `code`, also within `stages`: the JSON of `audit` must not change as the journal gains keys."""
     public = {key: value for key, value in fields.items() if key not in ("run", "kind", "code")}
     return {**public, "stages": [*map(_public_fields, public["stages"])]} if public.get("stages") else public
 
@@ -149,7 +148,6 @@ def _summary(run: Run) -> dict[str, object]:
 
 
 def run_table(run: Run) -> Table:
-    """Show what one run did, entry by entry."""
     rows = tuple(_row(entry) for entry in run.entries)
     head = f"{run.task_with_mode or 'a task'} by {run.who or 'an unknown user'}, {run.outcome}, {run.steps} steps done"
     return Table(("WHEN", "WHERE", "WHAT"), rows, before=(Cell(f"run {run.id}: {head}", "bold"),))

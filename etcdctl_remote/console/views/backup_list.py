@@ -1,4 +1,8 @@
-"""`backup.list` and `backup.prune`: their texts and their documents. A *drill* is a test restore."""
+"""`backup.list` and `backup.prune`: their texts and their documents.
+
+A *drill* is a test restore. A *place* is a backup location. Its `verdicts` are the retention policy's decisions: a backup
+with `reasons` is kept. A backup that "does not count" cannot be the `latest`, and does not satisfy `backup.max_age`.
+"""
 
 from __future__ import annotations
 
@@ -62,7 +66,7 @@ def _cells(decision: Decision, now: datetime) -> tuple[Cell | str, ...]:
 
 
 def _kept_for(decision: Decision) -> Cell:
-    """Name the rules that keep a backup. Those that hold under any `backup.keep` are named only if no other applies."""
+    """Name the rules that keep a backup. Those in `ALWAYS`, such as "newest", are named only if no other applies."""
     policy = [rule for rule in decision.reasons if rule not in ALWAYS]
     if not decision.reasons:
         return Cell("nothing: `backup.prune` deletes it", "yellow")
@@ -115,12 +119,12 @@ def _deleted_backup_remarks(place: StoreListing) -> Iterator[Cell]:
 
 
 def _describe_doubts(place: StoreListing) -> str:
-    """Name the newest backups of unverified origin."""
     names = sorted(place.listing.doubts, reverse=True)
     rest = f" and {len(names) - MAX_NAMED_UNVERIFIED} more" if len(names) > MAX_NAMED_UNVERIFIED else ""
     text = f"cannot verify the origin of {', '.join(names[:MAX_NAMED_UNVERIFIED])}{rest}"
     if not place.unproven:  # there is no key to check signatures with, so these backups still count
         return text
+    # Names sort by date. `restore` refuses `latest` if a backup of unverified origin is newer than the one that counts.
     doubt_is_newest = place.newest_drilled and max(place.unproven) > place.newest_drilled.name
     refused = "; `latest` is refused while such a backup is the newest" if doubt_is_newest else ""
     return f"does not count: {text}{refused}"
@@ -191,7 +195,6 @@ def question(report: Listings) -> str:
 
 
 def prune_result(report: Listings, result: PruneResult, *, dry_run: bool) -> tuple[str, dict[str, object]]:
-    """Return the result of `backup.prune`, as text and as a document."""
     deleted = _to_delete(report) if dry_run else list(result.deleted)
     versioned = {place.url for place in report.places if place.versioned}
     freed = [(url, manifest) for url, manifest in deleted if url not in versioned]

@@ -15,7 +15,7 @@ from ..terminal.tables import Cell, Table
 
 
 def saved_text(backup: SavedBackup) -> str:
-    """Describe the backup in a few lines, with the result of its drill first."""
+    """Describe the backup in a few lines, with the result of its drill (test restore) first."""
     manifest = backup.manifest
     drill = manifest.drills[-1] if manifest.drills else None
     if drill is None:
@@ -30,9 +30,9 @@ def saved_text(backup: SavedBackup) -> str:
         lines.append(describe(manifest.content))
     if manifest.agreement:
         lines.append(_describe_agreement(manifest.agreement))
-    if manifest.fell_from:
+    if manifest.fell_from:  # the cluster had lost its history
         lines.append(f"{manifest.objection}, and does not count")
-    if drill and drill.ok and drill.said:
+    if drill and drill.ok and drill.said:  # the drill passed, but could not compare everything
         lines.append(drill.said)
     if manifest.pki:
         lines.append(f"the certificate store is included, as {manifest.pki}")
@@ -47,13 +47,12 @@ def saved_text(backup: SavedBackup) -> str:
 def _describe_agreement(agreement: Agreement) -> str:
     if agreement.verdict is Confirmation.CONFIRMED:
         return f"the data matches {', '.join(agreement.members)}"
-    if agreement.objection:  # a warning has given the reason
+    if agreement.objection:  # the task has already printed the reason as a warning
         return f"it is {agreement.verdict}, and does not count"
     return f"it was not compared with a majority of the members ({agreement.why})"
 
 
 def saved_document(backup: SavedBackup) -> dict[str, object]:
-    """Return the manifest, and where the backup is stored."""
     return {
         **manifest_document(backup.manifest),
         "stored": list(backup.stored_in),
@@ -70,7 +69,7 @@ def verified_table(verification: Verification) -> Table:
     rows = []
     for backup in verification.backups:
         manifest = backup.manifest
-        drill = backup.manifest.drills[-1] if backup.manifest.drills else None
+        drill = manifest.drills[-1] if manifest.drills else None
         took = seconds(drill.seconds) if drill and not backup.problem else "-"
         rows.append((manifest.name, backup.store, size(manifest.size), took, _result_cell(backup)))
     return Table(("BACKUP", "LOCATION", "SIZE", "TOOK", "RESULT"), tuple(rows))
@@ -99,7 +98,7 @@ def verified_document(verification: Verification) -> dict[str, object]:
             }
             for backup in verification.backups
         ],
-        "silent": list(verification.store_errors),
+        "silent": list(verification.store_errors),  # the locations that could not be read
     }
 
 

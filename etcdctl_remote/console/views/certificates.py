@@ -1,4 +1,8 @@
-"""`certs`: its text and its document."""
+"""`certs`: its text and its document.
+
+A `Row` of the report is one certificate at one *place* (see `_LEGEND`), and `Row.leaf` is that certificate, even a CA's.
+The tables merge the places at which a certificate is in the same state.
+"""
 
 from __future__ import annotations
 
@@ -75,7 +79,7 @@ class CertificatesView:
 
 
 def _authority_rows(rows: tuple[Row, ...], all_nodes: frozenset[str]) -> tuple[tuple[Cell | str, ...], ...]:
-    """Show one row for each CA that has the same verdict and faults at several places."""
+    """Build the table's rows for the CAs. The places where a CA has the same verdict and faults share one row."""
     lines = []
     for group in _group_rows(rows, _state_key):
         first = group[0]
@@ -98,7 +102,7 @@ def _leaf_rows(rows: tuple[Row, ...]) -> tuple[tuple[Cell | str, ...], ...]:
     for places in _group_rows(rows, _certificate_key):
         groups = _group_rows(places, _state_key)
         for group in groups:
-            # A place such as `wire:2379` shows its port only if the certificate's places differ in their state.
+            # "wire:2379" is shortened to "wire" if all places of the certificate share one row.
             where = [row.place if len(groups) > 1 else row.place.partition(":")[0] for row in group]
             first = group[0]
             lines.append((first.node, first.role, " ".join(where), *_cells(first, _ok_text(first))))
@@ -106,7 +110,7 @@ def _leaf_rows(rows: tuple[Row, ...]) -> tuple[tuple[Cell | str, ...], ...]:
 
 
 def _certificate_key(row: Row) -> tuple[str, str, str]:
-    """Tell certificates apart by node and role, and those of applications also by their fingerprint."""
+    """Identify a certificate by node and role; an application's also by its fingerprint."""
     return row.node, row.role, _fingerprint(row) if row.role == APPLICATION else ""
 
 
@@ -171,14 +175,15 @@ def _fixes(rows: Iterable[Row]) -> Iterable[Cell]:
 
 def _names(rows: Iterable[Row]) -> str:
     """Name certificates briefly: `n1 (server, peer), n2 (client CA)`."""
-    roles: dict[str, dict[str, None]] = {}
+    roles: dict[str, dict[str, None]] = {}  # by node; the inner dict is an ordered set
     for row in rows:
-        roles.setdefault(LAPTOP if row.node == _NO_NODE else row.node, {})[row.role] = None
+        owner = LAPTOP if row.node == _NO_NODE else row.node
+        roles.setdefault(owner, {})[row.role] = None
     return ", ".join(f"{node} ({', '.join(node_roles)})" for node, node_roles in roles.items())
 
 
 def _failure_lines(report: CertReport, limit: timedelta) -> Iterable[Cell]:
-    """List the certificates that fail with a fault, then those that only expire too soon, with the fix."""
+    """List what fails `--fail-within`: first the faulty certificates, then those that only expire too soon, with a fix."""
     faulty: list[Row] = []
     expiring_by_fix: dict[str, list[Row]] = {}
     for row in report.failing(limit):
@@ -208,7 +213,6 @@ def _advise_renewal(report: CertReport, row: Row, limit: timedelta) -> str:
 
 
 def _first_to_expire(row: Row) -> str:
-    """Say which certificate expires first, and when. The advice for it is shown above this line."""
     if row.leaf is None or row.days is None:
         return ""
     whose = "" if row.node == _NO_NODE else f" of {row.node}"

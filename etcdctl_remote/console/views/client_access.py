@@ -21,8 +21,6 @@ from .findings import Blocks, blocks_of, findings_document, labelled_lines
 
 @dataclass(frozen=True)
 class NeedsText:
-    """What a client needs, as a block."""
-
     needs: ClientNeeds
 
     def text(self, paint: Paint, width: int | None = None) -> str:
@@ -42,30 +40,30 @@ class NeedsText:
 
 def _by_member(members: Sequence[MemberDemands], describe: Callable[[MemberDemands], str]) -> str:
     """Describe the members in one text. They are named only if their descriptions differ."""
-    nodes: dict[str, list[str]] = {}
+    nodes_by_text: dict[str, list[str]] = {}
     for member in members:
-        nodes.setdefault(describe(member), []).append(member.node)
-    if len(nodes) == 1:
-        return min(nodes)  # the only description
-    return ". ".join(f"On {join_words(names)}: {text}" for text, names in nodes.items())
+        nodes_by_text.setdefault(describe(member), []).append(member.node)
+    if len(nodes_by_text) == 1:
+        return next(iter(nodes_by_text))  # the only description
+    return ". ".join(f"On {join_words(names)}: {text}" for text, names in nodes_by_text.items())
 
 
 def _tls(member: MemberDemands) -> str:
     versions = " or ".join(version.removeprefix("TLSv") for version in member.tls_versions)
-    chain = member.port.greeting.chain
+    chain = member.port.greeting.chain  # the certificates that the member presented, its own first
     ca = f", and trust in the CA {quote_subject(chain[-1].issuer)}" if chain else ""
     return f"version {versions}{ca}" if versions else "none"
 
 
 def _certificate(member: MemberDemands) -> str:
-    if not member.needs_certificate:
+    if not member.needs_certificate:  # False, or None if that is unknown
         return "unknown" if member.needs_certificate is None else "none"
     path = member.setup.flags.get("trusted-ca-file")
     return f"one from {name_cas(member.client_cas) or 'a CA'} (in {path or 'the CAs of the system'})"
 
 
 def _login(member: MemberDemands) -> str:
-    if not member.needs_login:
+    if not member.needs_login:  # False, or None if that is unknown
         return "unknown" if member.needs_login is None else "none"
     if member.needs_certificate and member.reads_common_names:
         return (
