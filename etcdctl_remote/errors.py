@@ -34,7 +34,7 @@ class Problem(Exception):
         self.code = code_of(message) or self.code
         self.message = message
         self.what = message
-        """The message without the claim that nothing was changed, for a caller that goes on or has changed things."""
+        """The message as it was given. `mark_unchanged` adds "nothing was changed" to `message`, but never to this."""
         self.hint = hint
         self.hosts: dict[str, str] = dict(hosts or {})
         self.host = ""
@@ -124,7 +124,7 @@ class Overdue(Refused):
 
 
 class Damaged(Refused):
-    """The stored file is not what was saved."""
+    """A stored file, such as a backup, is not what was saved."""
 
 
 class Interrupted(Problem):
@@ -217,7 +217,7 @@ def collect_into(mistakes: list[UsageError]) -> Iterator[None]:
 def gather(failures: Mapping[str, Exception], doing: str) -> Problem:
     """Combine the failures of several hosts into one error of the most serious kind; nothing is lost.
 
-    The order is unreachable, refused, failed, wrong usage: an operator fixes the connection first.
+    The most serious comes first: unreachable, refused, failed, wrong usage. `doing` is the work, as in "DOING failed".
     """
     problems = {host: _as_problem(host, error, doing) for host, error in failures.items()}
     if len(problems) == 1:
@@ -322,7 +322,7 @@ def describe_error(error: BaseException) -> str:
 
 
 _COMMAND = re.compile("`(?:mkdir|ssh)[^`]*`")
-"""A command in a hint that names its host."""
+"""A command in backticks that starts with `mkdir` or `ssh`. It names one host, so it differs between hosts' hints."""
 
 
 def _hints(problems: Mapping[str, Problem]) -> str:
@@ -340,7 +340,6 @@ def _hints(problems: Mapping[str, Problem]) -> str:
 
 
 def _as_problem(host: str, error: Exception, doing: str) -> Problem:
-    """Turn any other exception into a problem that names the host."""
     if isinstance(error, Problem):
         return error
     problem = Failed(f"{host}: {doing}: {type(error).__name__}: {error}")

@@ -1,4 +1,7 @@
-"""What etcd's simple tokens mean for clients with passwords when members restart or are rebuilt."""
+"""Warnings for a plan that restarts or rebuilds members, if clients with passwords get etcd's simple tokens.
+
+A login gives a client a token. A simple token, etcd's default, lives only in the members' memory; a JWT is signed.
+"""
 
 from __future__ import annotations
 
@@ -22,8 +25,8 @@ AT_REBUILD = LossNote(
 
 def uses_simple_tokens(session: Session) -> bool:
     """Whether members issue simple tokens while auth is on, according to the certificate store and the inventory."""
-    generation = session.certs.readable()
-    default = "jwt" if generation and Layout.TOKEN_KEY in generation.auth_secrets else "simple"
+    store = session.certs.readable()
+    default = "jwt" if store and Layout.TOKEN_KEY in store.auth_secrets else "simple"  # the key signs JWTs
     token_kinds = (node.settings.get("auth-token", default) for node in session.cluster.nodes)
     return any(not kind.startswith("jwt") for kind in token_kinds)
 
@@ -41,7 +44,7 @@ def restart_notes(session: Session) -> Iterator[str]:
 def rebuild_notes(session: Session, *, in_backup: bool | None = None) -> Iterator[str]:
     """Warn before a restore, a recovery or an undo. `in_backup` says whether the backup has auth on, if known."""
     on_now = auth_seen_enabled(session)
-    desired_auth = session.cluster.auth
+    desired_auth = session.cluster.auth  # None if the inventory does not say
     if desired_auth is not None:
         users = "The inventory's clients keep today's passwords. Users that you made by hand come from the restored data"
         yield f"afterwards etcd's auth is on. {users}" if desired_auth else "afterwards etcd's auth is off"

@@ -28,10 +28,7 @@ ERRORS = (OSError, EOFError, http.client.HTTPException, ValueError, RecursionErr
 WAIT = 0.25
 """Seconds a member has to answer."""
 ROUNDS = 4
-"""A timeout is at least this many times as long as the TLS handshake took, because this computer may be far away.
-
-`Gateway` lowers its estimate of the handshake's duration after a quick answer.
-"""
+"""A timeout is at least this many times as long as a TLS handshake takes, because this computer may be far away."""
 OFF = "the member's JSON gateway is disabled (`enable-grpc-gateway`)"
 
 
@@ -60,7 +57,7 @@ class Closing(ConnectionError):
 
 @dataclass
 class Token:
-    """A login, and the token that etcd last gave for it. Connections share it, because a learner issues no token."""
+    """A login, and etcd's last token for it. All connections share one `Token`, because a learner cannot issue its own."""
 
     login: Login
     text: str = field(default="", repr=False)
@@ -87,12 +84,13 @@ class Gateway:
         is_relayed: bool = False,
     ) -> None:
         self.is_relayed = is_relayed
-        """Whether the connection takes up one of the few sessions that sshd allows."""
+        """Whether the host's bash relays it, as sshd forwards no ports. It then takes up one of sshd's few sessions."""
         self._tunnel = tunnel
         self._stream = stream_over(tunnel, context, address, DIAL_SECONDS)
         self._wait = wait
         began = time.monotonic()
         self._stream.handshake()
+        # Without TLS there is no handshake to measure. The guess then makes the timeout at least DIAL_SECONDS.
         self._handshake_seconds = time.monotonic() - began if context else DIAL_SECONDS / ROUNDS
         tunnel.settimeout(self._patience)
 
@@ -116,8 +114,8 @@ class Gateway:
         text = response.read(LIMIT)
         if len(text) == LIMIT:
             raise ConnectionError(f"its response is larger than {LIMIT >> 20} MiB")
-        two_round_trips = 2 * (time.monotonic() - began)  # as long as a handshake
-        if two_round_trips < self._handshake_seconds:
+        two_round_trips = 2 * (time.monotonic() - began)  # a request takes one, and a handshake two
+        if two_round_trips < self._handshake_seconds:  # a quick answer shortens the timeout
             self._handshake_seconds = two_round_trips
             self._tunnel.settimeout(self._patience)
         if response.status != http.HTTPStatus.OK:
@@ -152,13 +150,12 @@ def close_on_failure(connection: C) -> Iterator[C]:
 
 
 def _without_key(path: str) -> str:
-    """Shorten a path to its page. In the v2 API, the name of a key follows, and a query may hold its value."""
+    """Shorten `/v2/keys/NAME?value=VALUE` to `/v2/keys`, so that the log shows no key and no value."""
     page, _, _ = path.partition("?")
     return "/".join(page.split("/")[:3])
 
 
 def _http_error(status: int, text: str) -> OSError:
-    """Distinguish a permanent denial from a temporary failure."""
     if status == http.HTTPStatus.NOT_FOUND and not text.startswith("{"):
         return Disabled(OFF)
     if NO_USER in text:

@@ -1,6 +1,6 @@
 """etcd's gRPC API through SSH, for a cluster whose JSON gateway refuses us.
 
-With auth on, the gateway takes no user from a certificate, and refuses every certificate that has a name. This class
+With auth on, the gateway takes no user from a certificate, and refuses every certificate with a common name. `Grpc`
 has the same interface as `Gateway`, and makes one request at a time.
 """
 
@@ -67,11 +67,12 @@ class Grpc:
         began = time.monotonic()
         self._stream.handshake()
         handshake_seconds = time.monotonic() - began
-        self._patience = max(wait, ROUNDS * handshake_seconds if context else DIAL_SECONDS)
+        time_for_distance = ROUNDS * handshake_seconds if context else DIAL_SECONDS
+        self._patience = max(wait, time_for_distance)  # how long the member may be silent
         self._http = h2.connection.H2Connection(h2.config.H2Configuration(header_encoding=None))
         self._http.initiate_connection()
         self._http.increment_flow_control_window(WINDOW)
-        # A member that stops waits for a connection that sent nothing.
+        # Send HTTP/2's preface now: a connection that has sent nothing would delay the member's stop.
         self._stream.send(self._http.data_to_send())
 
     def ask(self, path: str, body: Mapping[str, object], receive: Receiver | None = None) -> dict[str, Any]:
@@ -84,18 +85,18 @@ class Grpc:
             return self._call(path, body, used_token, receive)
         except TimeoutError:
             # A simple token holds a raft index. After a restore etcd waits for that index, and never rejects it.
-            if self._token and self._token.text == used_token:
+            if self._token and self._token.text == used_token:  # else another thread has renewed it
                 self._token.text = ""
             raise
         except Denied:
             if self._token is None or path == AUTHENTICATE:
                 raise
         if self._token.text == used_token:
-            # Drop the token: a new learner accepts only tokens issued after it joined. The next login at a voter gets one.
+            # Drop the shared token even if this login fails: a new learner accepts only tokens issued after it joined.
             self._token.text = ""
         login = self._token.login
         answer = self._call(AUTHENTICATE, {"name": login.user, "password": login.password})
-        # Use our own token, not the shared one: while the JWT key is replaced, this member may reject another member's.
+        # Retry with this member's token: another thread may overwrite the shared one with a token of another JWT key.
         fresh_token = answer.get("token", "")
         self._token.text = fresh_token
         return self._call(path, body, fresh_token, receive)

@@ -15,7 +15,7 @@ from ..values.secret import Secret
 from . import protobuf
 
 Shape = Mapping[str, tuple[int, Any]]
-"""The number and type of each field. A type is int, bool, str, bytes, a shape, or a list of one type."""
+"""A message's fields, as `{name: (number, type)}`. A type is int, bool, str, bytes, a shape, or `[type]` if repeated."""
 
 
 @dataclass(frozen=True)
@@ -26,7 +26,7 @@ class Method:
     request: Shape = field(default_factory=dict)
     answer: Shape = field(default_factory=dict)
     streams: bool = False
-    """Whether the gateway puts the answer under `result`."""
+    """Whether gRPC answers with a stream of messages. The gateway puts such an answer under `result`."""
 
 
 _HEADER: Shape = {"header": (1, {"cluster_id": (1, int), "member_id": (2, int), "revision": (3, int)})}
@@ -182,13 +182,14 @@ def decode(shape: Shape, data: bytes) -> dict[str, Any]:
 
 
 def _decode_value(kind: Any, value: int | bytes) -> Any:
-    if isinstance(value, int) != (kind in (int, bool)):
+    expects_number = kind in (int, bool)
+    if isinstance(value, int) != expects_number:
         raise ValueError("a field of the response has another type than etcd gives it")
     if isinstance(value, int):
         return kind(value)
     if kind in (str, bytes):
         return value.decode("utf-8", "replace") if kind is str else base64.b64encode(value).decode()
-    return _decode_key(value) if kind is _KEY else decode(kind, value)
+    return _decode_key(value) if kind is _KEY else decode(kind, value)  # a shortcut for `keys_only`
 
 
 def _decode_key(message: bytes) -> dict[str, str]:

@@ -29,7 +29,7 @@ class Pool(Generic[C]):
 
     def keep(self, member: Hashable, connection: C) -> None:
         """Keep a connection for the next request, or close it if the member has an idle one already."""
-        # A gRPC connection is never kept: a member that stops would wait for it.
+        # Keep no gRPC connection, which delays its member's stop, and no relayed one, which takes up a session of sshd.
         may_stay = isinstance(connection, Gateway) and not connection.is_relayed
         is_kept = may_stay and self._idle.setdefault(member, connection) is connection
         if not is_kept:

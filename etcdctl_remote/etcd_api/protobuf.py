@@ -1,6 +1,7 @@
 """Protobuf's wire format, as far as etcd's messages use it: numbers and bytes. Pure.
 
-A field begins with a tag. `tag >> 3` is the field's number, and `tag & 7` is its type.
+A field is a tag, then a number, or a length and that many bytes. `tag >> 3` is the field's number, and `tag & 7` its type.
+Tags, numbers and lengths are varints: 7 bits a byte, the lowest first, and the top bit is set in all bytes but the last.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ def fields(message: bytes) -> Iterator[tuple[int, int | bytes]]:
     offset = 0
     while offset < len(message):
         tag, offset = _read_varint(message, offset)
-        value, offset = _read_varint(message, offset)
+        value, offset = _read_varint(message, offset)  # the number itself, or the length of the bytes
         if tag & 7 == _BYTES:
             yield tag >> 3, message[offset : offset + value]
             offset += value
@@ -34,7 +35,7 @@ def parse_whole(message: bytes) -> dict[int, int | bytes]:
     """Return the last value of each field; ValueError unless the fields fill the message exactly."""
     values: dict[int, int | bytes] = {}
     offset = 0
-    while offset + 1 < len(message):
+    while offset + 1 < len(message):  # a field has at least two bytes
         tag, offset = _read_varint(message, offset)
         value, offset = _read_varint(message, offset)
         if tag >> 3 == 0 or tag & 7 not in (_NUMBER, _BYTES):
@@ -74,11 +75,11 @@ def _field(number: int, value: int | bytes) -> bytes:
 
 def _read_varint(data: bytes, offset: int) -> tuple[int, int]:
     """Return a number and the offset behind it. It has ten bytes at most."""
-    if offset < len(data) and data[offset] < 0x80:
+    if offset < len(data) and data[offset] < 0x80:  # a shortcut for one byte
         return data[offset], offset + 1
     value = 0
     for count, byte in enumerate(data[offset : offset + 10]):
-        value |= (byte & 0x7F) << 7 * count
+        value |= (byte & 0x7F) << (7 * count)
         offset += 1
         if byte < 0x80:
             break

@@ -12,7 +12,7 @@ from ..local.debug_log import LoggedWork
 from .stream import AnyStream
 
 DIAL_SECONDS = 3.0
-"""Seconds for the connection, and again for the handshake; both stay within one host."""
+"""Seconds for a host's connection to its own member, and again for the TLS handshake."""
 LIMIT = 8 << 20
 """The most bytes that are read of an answer. The metrics of a large member take less than 1 MB."""
 DENIAL = re.compile(
@@ -39,7 +39,7 @@ class Incoming(io.RawIOBase):
         view[: len(piece)] = piece
         return len(piece)
 
-    def makefile(self, mode: str) -> io.BufferedReader:
+    def makefile(self, mode: str) -> io.BufferedReader:  # `HTTPResponse` calls this, as on a socket
         return io.BufferedReader(self)
 
 

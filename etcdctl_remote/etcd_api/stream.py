@@ -17,8 +17,8 @@ T = TypeVar("T")
 DEADLINE_FACTOR = 5
 """A whole handshake or response may take this many read timeouts, so that a slow trickle times out too."""
 PROBE_NAME = "etcdctl-remote"
-"""The server name in our connections to an address. etcd logs it with a rejection, so we recognise our own rejections."""
-_CHAIN = "get_unverified_chain"
+"""The TLS server name that we send to an IP address. etcd logs it when it rejects us, so we can recognise those lines."""
+_CHAIN = "get_unverified_chain"  # the method that returns the other side's chain
 _DER = 2  # the value of `_ssl.ENCODING_DER`
 
 
@@ -58,7 +58,7 @@ class Stream:
     def chain(self) -> tuple[bytes, ...] | None:
         """The chain that the other side sent (DER), its own certificate first; None if this Python cannot tell.
 
-        Before Python 3.13 only the inner object has the chain, and returns objects instead of bytes.
+        Before Python 3.13 only the private `_sslobj` has the method, and it returns objects instead of bytes.
         """
         inner = getattr(self._tls, "_sslobj", None)
         get_chain = getattr(self._tls, _CHAIN, None) or getattr(inner, _CHAIN, None)
@@ -82,6 +82,7 @@ class Stream:
             return b""
 
     def _pump(self, call: Callable[[], T]) -> T:
+        """Repeat a TLS call until it succeeds, and meanwhile move bytes between its two buffers and the tunnel."""
         while True:
             try:
                 result = call()

@@ -25,7 +25,7 @@ LARGEST_PAGE = 128 << 20
 
 bbolt keeps up to four large values in one page, and etcd advises against values of more than 10 MiB.
 """
-BRANCH = 1
+BRANCH = 1  # this and the next are the kinds of page
 LEAF = 2
 BUCKET = 1
 """The flag of an entry that is a bucket."""
@@ -33,17 +33,17 @@ PAGE = struct.Struct("<QHHI")
 """A page's header: its own number, flags, count of elements, count of overflow pages."""
 _META = struct.Struct("<III4xQ8xQQQQ")
 """A meta page: magic, version, page size, root page, page of the free list, count of pages, transaction, checksum."""
-_META_PAGE = 4
+_META_PAGE = 4  # the kind of a meta page
 _NO_FREE_LIST = (1 << 64) - 1
 CHILD = struct.Struct("<IIQ")
 """An element of a branch: offset of the key from this element, size of the key, page."""
 ELEMENT = struct.Struct("<IIII")
 """An element of a leaf: flags, offset from this element, size of the key, size of the value."""
-BUCKET_HEAD = struct.Struct("<Q8x")
+BUCKET_HEAD = struct.Struct("<Q8x")  # begins a bucket's entry: its root page, or 0 for a small bucket
 PAGE_SIZES = (4096, 8192, 16384, 32768, 65536)
 
 Entry = tuple[bytes, bytes, int]
-"""An entry's key, its value, and its share of its page's bytes."""
+"""An entry's key, its value, and the bytes that it takes up. Those may include a share of its page's unused space."""
 
 
 class Malformed(ValueError):
@@ -154,14 +154,14 @@ def is_branch(page: bytes) -> bool:
 def entries(page: bytes, flags: int, room: int) -> Iterator[Entry]:
     """List a leaf's entries, which must have these flags.
 
-    The `room` in bytes is divided among them by their sizes. If it is 0, each entry's share is its own size.
+    Each entry's share is its part of `room` bytes, in proportion to its size. With `room=0` it is just its own size.
     """
     _, kind, count, _ = PAGE.unpack_from(page.ljust(PAGE.size))
     if kind != LEAF:
         raise Malformed("a page is neither a branch nor a leaf")
     table = list(ELEMENT.iter_unpack(elements(page)))
     filled = sum(ELEMENT.size + key_size + value_size for _, _, key_size, value_size in table) if room else 0
-    end = PAGE.size + count * ELEMENT.size
+    end = PAGE.size + count * ELEMENT.size  # of the table, and later of the previous entry
     for number, (entry_flags, offset, key_size, value_size) in enumerate(table):
         start = PAGE.size + number * ELEMENT.size + offset
         if entry_flags != flags or start < end or start + key_size + value_size > len(page):

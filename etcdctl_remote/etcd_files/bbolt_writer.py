@@ -35,9 +35,9 @@ def _write_tree(file: BinaryIO, pairs: Iterable[Pair], flags: int) -> int:
     level = [_write_leaf(file, leaf, flags) for leaf in _leaves(pairs)]
     while len(level) > 1:
         # The children are spread evenly, because bbolt expects at least two in each branch.
-        count = len(level) // _CHILDREN + 1
-        ends = [len(level) * number // count for number in range(count + 1)]
-        level = [_write_branch(file, level[start:end]) for start, end in pairwise(ends)]
+        branches = len(level) // _CHILDREN + 1
+        borders = [len(level) * number // branches for number in range(branches + 1)]
+        level = [_write_branch(file, level[start:end]) for start, end in pairwise(borders)]
     _, root = level[0]
     return root
 
@@ -71,7 +71,7 @@ def _write_branch(file: BinaryIO, children: Sequence[_Child]) -> _Child:
     offset = len(children) * CHILD.size
     for key, page in children:
         table.append(CHILD.pack(offset, len(key), page))
-        offset += len(key) - CHILD.size
+        offset += len(key) - CHILD.size  # each offset counts from its own element
     first_key, _ = children[0]
     return first_key, _write_page(file, BRANCH, table, (key for key, _ in children))
 
@@ -79,7 +79,7 @@ def _write_branch(file: BinaryIO, children: Sequence[_Child]) -> _Child:
 def _write_page(file: BinaryIO, kind: int, table: Sequence[bytes], data: Iterable[bytes]) -> int:
     number = file.tell() // _PAGE_SIZE
     body = b"".join((*table, *data))
-    overflow = (PAGE.size + len(body) - 1) // _PAGE_SIZE
+    overflow = (PAGE.size + len(body) - 1) // _PAGE_SIZE  # the pages needed besides the first
     page = PAGE.pack(number, kind, len(table), overflow) + body
     file.write(page.ljust((1 + overflow) * _PAGE_SIZE, b"\0"))
     return number

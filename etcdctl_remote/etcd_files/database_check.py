@@ -1,7 +1,7 @@
 """Read one state of a database whole, and prove as far as possible that it is sound.
 
-Only bbolt's meta pages have a checksum. So this checks all that must hold between pages and between revisions, and looks
-for sectors of zeros. Other changed bytes inside a key or a value cannot be seen.
+Only bbolt's meta pages have a checksum. So this checks that pages fit their branches, that entries are in order, and that
+no revision is missing, and it looks for sectors of zeros. Other changed bytes inside a key or a value cannot be seen.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ REVISION = re.compile(rb".{8}_.{8}t?", re.DOTALL)
 _SECTOR = 512
 _ZERO_SECTOR = bytes(_SECTOR)
 _END_OF_REVISION = b"_" + bytes(8)
-"""In etcd 3.4 the root page ends with the revision of a compaction. The zeros at its end are no damage."""
+"""A revision `MAIN_0` ends in 8 zeros, which are no damage. In etcd 3.4 the root page ends with that of a compaction."""
 _FEW_ZEROS = bytes(64)
 """Python finds a short run of zeros much faster than a whole sector."""
 _ZEROS = re.compile(rb"\0*")
@@ -45,7 +45,7 @@ _PUT_NAME = 17
 """Bytes of the name of a put. A deletion's name has a `t` after them."""
 _NUMBER = rb"[\x80-\xff]{0,9}[\0-\x7f]"  # a varint of protobuf
 _AFTER_KEY = re.compile(rb"\x10%b\x18(%b)\x20%b\x2a(%b)" % (4 * (_NUMBER,)))
-"""The fields of a put behind its key: the revision of creation, this revision, the version, and the value's size."""
+"""A put's fields behind its key, each a tag and a varint: create_revision, (mod_revision), version, (the value's size)."""
 _varint = lru_cache(maxsize=10_000)(protobuf.varint)
 _SMALL_BUCKETS = (b"meta", b"members", b"cluster")
 _MINOR = re.compile(rb"3\.([0-9]{1,3})")
@@ -79,6 +79,7 @@ def check_state(path: Path, state: DatabaseState, sent: Callable[[int], None]) -
             if name == b"key":
                 history.read(ordered)
             elif name in small_buckets:
+                # The limits bound the memory. We need only the first bytes of a value, such as a number or a version.
                 small_buckets[name] = {key: value[:20] for key, value, _ in islice(ordered, 1000)}
             for _ in ordered:  # reading the rest of a bucket checks it
                 pass
@@ -90,6 +91,7 @@ def check_state(path: Path, state: DatabaseState, sent: Callable[[int], None]) -
         raise Malformed(f"revision {history.last_missing} is missing")
     minor = _MINOR.match(small_buckets[b"cluster"].get(b"clusterVersion", b""))
     last_put = protobuf.parse_whole(history.last_put)
+    put_is_last_revision = protobuf.number_at(last_put, _MODIFIED) == history.revision
     return AppliedPosition(
         index=meta[b"consistent_index"],
         term=meta.get(b"term", 0),
@@ -97,7 +99,7 @@ def check_state(path: Path, state: DatabaseState, sent: Callable[[int], None]) -
         minor=int(minor[1]) if minor else 0,
         revision=max(history.revision, compacted, 1),
         last_put=(protobuf.bytes_at(last_put, _KEY), protobuf.bytes_at(last_put, _VALUE)),
-        ends_with_put=protobuf.number_at(last_put, _MODIFIED) == history.revision > compacted,
+        ends_with_put=put_is_last_revision and history.revision > compacted,
     )
 
 
@@ -118,7 +120,7 @@ def key_of(name: bytes, message: bytes) -> bytes:
 def _is_plain_put(message: bytes, revision: int) -> bool:
     """Recognise a sound put with a short key and no lease, several times faster than `key_of` decodes it."""
     has_short_key = b"\x0a\x00" < message[:2] < b"\x0a\x80"  # the key's tag, then a length of one byte
-    fields = _AFTER_KEY.match(message, 2 + message[1]) if has_short_key else None
+    fields = _AFTER_KEY.match(message, 2 + message[1]) if has_short_key else None  # behind the key
     return fields is not None and fields.groups() == (_varint(revision), _varint(len(message) - fields.end()))
 
 
@@ -131,7 +133,7 @@ class _History:
 
     exists = False
     revision = 1
-    last_missing = 0
+    last_missing = 0  # the highest revision that the bucket skips
     last_put = b""
 
     def read(self, bucket: Iterable[Entry]) -> None:
@@ -170,7 +172,7 @@ class _CheckedDatabase(Database):
         self._sent = sent
 
     def tree(self, root: int, flags: int = 0) -> Iterator[Entry]:
-        first_keys: dict[int, bytes] = {}
+        first_keys: dict[int, bytes] = {}  # what branches list for their children, by page
         zeros = _ZeroRuns()
         for number, page in self.pages(root):
             self._sent(len(page))
@@ -209,7 +211,7 @@ def _children(branch: bytes) -> dict[int, bytes]:
 class _ZeroRuns:
     """Tells a lost sector from zeros that a client has written: a lost one begins or ends at a sector's border.
 
-    Zeros at a border count as damage only if their run is longer than every run elsewhere.
+    A run of zeros at a border counts as damage only if it is longer than every run that touches no border.
     """
 
     def __init__(self) -> None:
@@ -220,7 +222,7 @@ class _ZeroRuns:
     def note_leaf(self, number: int, page: bytes, leaf: Sequence[Entry]) -> None:
         entry_sizes = map(itemgetter(2), leaf)
         filled = page[: PAGE.size + sum(entry_sizes)]
-        if not leaf or (filled[-1] and _FEW_ZEROS not in filled):
+        if not leaf or (filled[-1] and _FEW_ZEROS not in filled):  # a shortcut: no run is possible
             return
         for start, end in _zero_runs(filled.removesuffix(_END_OF_REVISION)):
             length = min(end - start, _SECTOR)

@@ -1,6 +1,7 @@
 """Make a database of whatever pages of a damaged one can be read. The cluster may never have had the resulting state.
 
-Free pages are read too, because without the branches nothing tells them from those in use.
+Free pages are read too, because without the branches nothing tells them from those in use. In the bucket `key`, an entry's
+*name* is its revision, and its *message* has the key and the value. `sent` reports progress, in bytes read.
 """
 
 from __future__ import annotations
@@ -39,7 +40,7 @@ def collect_pages(damaged: Path, into: Path, sent: Callable[[int], None]) -> int
         for offset, leaf in _leaves(file, sent):
             for name, _, key in _revisions(leaf):
                 newest[key] = max((name, offset), newest.get(key, (b"", 0)))
-        leaf_offsets = dict(sorted(newest.values()))
+        leaf_offsets = dict(sorted(newest.values()))  # by the revision's name, oldest first
         buckets: dict[bytes, Iterable[Pair]] = {
             name: other_buckets.get(name, []) for name in (b"lease", b"cluster")
         }
@@ -65,7 +66,7 @@ def _other_buckets(file: BinaryIO) -> _Buckets:
     with suppress(Malformed):
         for state in reversed(read_states(file)):
             with suppress(Malformed):
-                pages = min(state.pages, os.fstat(file.fileno()).st_size // state.page_size)
+                pages = min(state.pages, os.fstat(file.fileno()).st_size // state.page_size)  # if cut short
                 buckets |= _whole_buckets(Database(file, state._replace(pages=pages)))
     return buckets
 

@@ -9,7 +9,7 @@ from ..etcd_api import protobuf
 from ..etcd_api.protobuf import by_number, bytes_at
 
 _V2 = 2  # these numbers are fields of `InternalRaftRequest`
-_FIRST_ABOUT_MEMBERS = 1300
+_FIRST_ABOUT_MEMBERS = 1300  # the fields from here on set versions and members' attributes
 _PUT_OR_DELETE = (4, 5)
 _TRANSACTION = 6
 _LEASE_REVOCATION = 9
@@ -21,7 +21,7 @@ _DEEPEST = 8  # the most levels of nested transactions that are read
 _V2_WRITE = re.compile(
     rb"\x08[\x80-\xff]{0,9}[\0-\x7f]\x12(?:\x03PUT|\x04POST)\x1a[\x80-\xff]{0,4}[\0-\x7f]/1"
 )
-"""A request of the v2 API (etcdserver.proto): its ID, method and path. Only the clients' keys are below /1."""
+"""A v2 write (etcdserver.proto): any ID, the method PUT or POST, and a path that begins with /1, as clients' keys do."""
 
 
 def changes_data(request: bytes) -> bool:

@@ -57,14 +57,14 @@ class Revision(NamedTuple):
 
 
 class KeyCounter:
-    """Counts the keys that exist after some revisions. It keeps 8 bytes for each; a set would need ten times that."""
+    """Counts the keys that exist after the added revisions. It keeps 8 bytes a revision; a set would need ten times that."""
 
     def __init__(self) -> None:
         self._parts = [array("q") for _ in range(256)]
-        """The hashes of the keys, negative for a deletion. All revisions of a key are in one part, in their order."""
+        """Each revision's key hash, or `~hash` for a deletion. A key stays in one part, so `total` needs only small sets."""
 
     def add(self, revision: Revision) -> None:
-        key_hash = hash(revision.key) & sys.maxsize
+        key_hash = hash(revision.key) & sys.maxsize  # not negative, so `~key_hash` always is
         self._parts[key_hash % len(self._parts)].append(~key_hash if revision.deleted else key_hash)
 
     def total(self) -> int:
@@ -120,7 +120,7 @@ class Revisions:
                         yield _revision(entry, previous_name)
                     previous_name = entry_name
                 elif (bucket, entry_name) == _COMPACTED:
-                    self.current = int.from_bytes(value[:8])
+                    self.current = int.from_bytes(value[:8])  # the revision of the last compaction
             self.last = max(self.last, int.from_bytes(previous_name[:8]))
         if not has_keys:
             raise Malformed("it has no bucket for keys")

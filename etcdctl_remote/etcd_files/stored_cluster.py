@@ -10,6 +10,7 @@ from .bbolt import Database, Malformed
 
 _BUCKETS = (b"members", b"cluster", b"auth", b"alarm")
 _PEER_URL = re.compile(rb'"peerURLs":\["([!#-~]{1,300})"')
+"""The first peer URL in a member's JSON: printable ASCII without spaces or quotes."""
 _MINOR = re.compile(rb"3\.([0-9]{1,3})")
 
 

@@ -29,11 +29,11 @@ RESTORED_TERM = 1
 RECORD_TYPE = 1  # this and the next two are the fields of a record
 RECORD_CHECKSUM = 2
 RECORD_DATA = 3
-_FRAME = 8
+_FRAME = 8  # bytes of the length with which each frame begins
 _SIZE_BITS = (1 << 56) - 1
 """The bits of a frame's length that are the size of its record. The top byte holds the size of any padding."""
 _TYPE_BYTE = 1
-"""The offset of a record's type."""
+"""The offset of a record's type: it follows the one-byte tag of the first field."""
 _SECTOR = 512
 MAX_FILE_BYTES = 1 << 28
 """The most bytes to read of one file. etcd starts a new one after 64 MiB, so a much longer file is not valid."""
@@ -71,7 +71,7 @@ class Tail:
     """Whether the file records a snapshot from before the first election, which only a restore makes."""
 
     def after(self, before: Tail) -> Tail:
-        """Return where the log ends, given the tail of the previous file."""
+        """Return where the log ends, given `before`, the tail of the previous file: at the later of the two ends."""
         index, term = max((self.index, self.term), (before.index, before.term))
         return replace(self, index=index, term=term)
 
@@ -126,9 +126,8 @@ class Reading:
             if size < 2 or self._is_torn(record):  # the zeros after the last record have size 0
                 self.ended = True
                 break
-            if (
-                record[_TYPE_BYTE] == SNAPSHOT and number_at(_data_fields(record), 2) == RESTORED_TERM
-            ):  # its term
+            is_snapshot = record[_TYPE_BYTE] == SNAPSHOT
+            if is_snapshot and number_at(_data_fields(record), 2) == RESTORED_TERM:  # field 2 is its term
                 self._restored = True
             if self._last:
                 self._last_by_type[self._last[_TYPE_BYTE]] = self._last
@@ -151,7 +150,7 @@ class Reading:
         last_by_type = dict(self._last_by_type)
         if last and _follows(last, self._before_last):
             last_by_type[last[_TYPE_BYTE]] = last
-        elif last:
+        elif last:  # it is incomplete, so the log ends one record earlier
             last = self._before_last
             end = self._begins
         entry = _data_fields(last_by_type.get(ENTRY, b""))
@@ -191,12 +190,12 @@ def read_ids(head: bytes) -> tuple[int, int] | None:
 
 
 def _padding(frame_length: int) -> int:
-    return frame_length >> 56 & 7 if frame_length < 0 else 0
+    return (frame_length >> 56) & 7 if frame_length < 0 else 0  # the top bit is set if there is padding
 
 
 def _has_zero_sector(record: bytes, offset: int) -> bool:
     """Whether a sector of a record is all zeros, as after a power failure during the write."""
-    sector_starts = range(-offset % _SECTOR, len(record), _SECTOR)
+    sector_starts = range(-offset % _SECTOR, len(record), _SECTOR)  # `offset` is its place in the file
     return any(not any(record[start : start + _SECTOR]) for start in sector_starts)
 
 

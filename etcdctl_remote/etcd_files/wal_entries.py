@@ -29,7 +29,7 @@ _CHANGE_MEMBER = 3
 _CHANGE_CONTEXT = 4
 _REMOVAL = 1
 _VERSION = re.compile(rb"\x053\.([0-9])\.0")
-"""The cluster's version, in the request that sets it."""
+"""The cluster's version in the request that sets it: the length 5, then a text such as `3.6.0`."""
 
 
 @dataclass(frozen=True)
@@ -37,7 +37,7 @@ class LogExtent:
     """What a log can add to a database."""
 
     stretches: tuple[range, ...] = ()
-    """The indexes of its readable entries."""
+    """The indexes of its readable entries, as ranges without gaps."""
     highest_index: int = 0
     """The highest index that any record names."""
     ends_cleanly: bool = False
@@ -54,6 +54,7 @@ class MemberLog:
     """A log as raft sees it: a later entry replaces all earlier ones from its index on."""
 
     def __init__(self, files: Sequence[Path], sent: Callable[[int], None] = lambda size: None) -> None:
+        """Read the files, oldest first. `sent` reports progress: it gets the size of each file."""
         self.files = files
         self.cluster_id = 0
         self.member_id = 0
@@ -64,7 +65,7 @@ class MemberLog:
         self.last_v2_write = 0
         """The last entry in which a client writes a key of the v2 API; 0 if there is none."""
         self.first_damaged: Path | None = None
-        self._indexes = array("Q")
+        self._indexes = array("Q")  # this and the next three are columns, with a row for each readable entry
         self._terms = array("Q")
         self._file_numbers = array("I")
         self._offsets = array("I")
@@ -98,7 +99,7 @@ class MemberLog:
     def term_at(self, index: int) -> int:
         """Return the term of an entry; 0 if the entry cannot be read."""
         place = bisect_left(self._indexes, index)
-        return self._terms[place] if index in self._indexes[place : place + 1] else 0
+        return self._terms[place] if place < len(self._indexes) and self._indexes[place] == index else 0
 
     def entry_at(self, index: int) -> bytes:
         """Return an entry with its term and its request; empty if it cannot be read."""
@@ -158,7 +159,7 @@ class MemberLog:
         self._last_file_read = file_number
 
     def _note_gap(self) -> None:
-        self._may_be_restored |= not self.had_leader
+        self._may_be_restored |= not self.had_leader  # the lost records may include a restore's snapshot
         if self._committed_before_gap is None:
             self._committed_before_gap = self.committed
 
@@ -174,7 +175,7 @@ class MemberLog:
         if not (0 < index < _HIGHEST and term < _HIGHEST):
             self._note_gap()
             return
-        if self._committed_before_gap is not None and term not in self._terms[-1:]:
+        if self._committed_before_gap is not None and term not in self._terms[-1:]:  # the term changed
             # In the missing records, a new leader may have replaced the entries that were not committed.
             self._drop_from(self._committed_before_gap + 1)
         self._committed_before_gap = None

@@ -17,10 +17,10 @@ from .wal import CRC, MAX_FILE_BYTES, RECORD_CHECKSUM, RECORD_DATA, crc32c
 
 DAMAGE = 0
 """The kind of a record that stands for bytes which cannot be read."""
-_FRAME = 8
+_FRAME = 8  # bytes of the length before each record; records are padded to a multiple of it
 _BLOCK = 1 << 16
 _START = re.compile(rb"\x08[\x01-\x05](?:\x10[\x80-\xff]{0,4}[\0-\x7f])?(?:\x1a([\x80-\xff]{0,4}[\0-\x7f]))?")
-"""A record up to its data: type, checksum, and the size of the data."""
+"""A record up to its data. Three fields, each behind its tag: type (1 to 5), checksum, and the data's size (captured)."""
 
 
 class LogRecord(NamedTuple):
@@ -64,7 +64,7 @@ def has_unused_end(path: Path) -> bool:
 
 
 def _written_part(path: Path) -> tuple[bytes, int]:
-    """Return the start of the file, and how much of it comes before the zeros at its end."""
+    """Return the file up to at least one block into its trailing zeros, and the offset at which those zeros begin."""
     with path.open("rb") as file:
         for start in reversed(range(0, min(path.stat().st_size, MAX_FILE_BYTES), _BLOCK)):
             block = os.pread(file.fileno(), _BLOCK, start)
@@ -76,7 +76,7 @@ def _written_part(path: Path) -> tuple[bytes, int]:
 def _record_at(content: bytes, offset: int) -> tuple[LogRecord | None, int]:
     """Return a record whose sizes agree with its frame, and where the next one begins."""
     start = offset + _FRAME
-    size = int.from_bytes(content[offset : start - 1], "little")
+    size = int.from_bytes(content[offset : start - 1], "little")  # without the byte about the padding
     end = start + size
     head = _START.match(content, start, end) if end <= len(content) else None
     if head is None:
@@ -85,7 +85,7 @@ def _record_at(content: bytes, offset: int) -> tuple[LogRecord | None, int]:
     if head.end() + data_size != end:
         return None, offset
     checksum = number_at(by_number(head[0]), RECORD_CHECKSUM) & 0xFFFFFFFF
-    kind = content[start + 1]
+    kind = content[start + 1]  # behind the first tag
     padding = -size % _FRAME
     return LogRecord(kind, offset, content[head.end() : end], checksum), end + padding
 

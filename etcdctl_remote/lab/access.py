@@ -1,4 +1,4 @@
-"""A lab's files: the SSH key, the nodes' host keys, an inventory that works at once."""
+"""Write a lab's files: the SSH key, the password of `admin`, the nodes' host keys, and an inventory that works at once."""
 
 from __future__ import annotations
 
@@ -70,8 +70,8 @@ def write_inventory(lab: Lab, version: str) -> None:
 def inventory(lab: Lab, version: str) -> str:
     """Return the text of the smallest inventory that works.
 
-    A container without CAP_SYS_RESOURCE needs no `service:` overrides: systemd 252 and 257 give
-    etcd the closest LimitNOFILE they may, and skip a negative OOMScoreAdjust (measured).
+    It has no `service:` overrides, even for a container that may not raise its limits (no CAP_SYS_RESOURCE). There,
+    systemd 252 and 257 give etcd the closest LimitNOFILE that they may, and skip a negative OOMScoreAdjust (measured).
     """
     jump = f", jump: ops@{lab.jump.address}" if lab.jump else ""
     lines = [

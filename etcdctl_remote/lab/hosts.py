@@ -49,7 +49,7 @@ def start_all(name: str, shape: Shape, folder: Path, images: Mapping[str, str]) 
     names = [f"n{index}" for index in range(1, shape.nodes + 1)]
     if shape.jump:
         names.append("jump")
-    token = hashlib.sha256(str(folder).encode()).hexdigest()[:6]
+    folder_hash = hashlib.sha256(str(folder).encode()).hexdigest()[:6]
     public_key = (folder / "id_ed25519.pub").read_text(encoding="ascii")
 
     def start(index: int) -> None:
@@ -64,7 +64,7 @@ def start_all(name: str, shape: Shape, folder: Path, images: Mapping[str, str]) 
         node = client.api.create_container(
             images[system],
             command=["sh", "-c", _INIT_IN_OWN_CGROUP] if shape.own_cgroups else None,
-            name=f"{name}-{token}-{names[index]}",  # other folders may have a lab of this name
+            name=f"{name}-{folder_hash}-{names[index]}",  # other folders may have a lab of this name
             hostname=names[index],
             labels=labels | node_labels,
             stop_signal="SIGRTMIN+3",  # has systemd shut down
@@ -103,8 +103,8 @@ def _host_config(client: DockerClient, shape: Shape, system: str) -> dict[str, A
 def _cgroups(client: DockerClient, os_name: str) -> dict[str, Any]:
     """Return the node's cgroup settings, which depend on the engine's cgroup version and on the node's systemd.
 
-    A node gets the machine's cgroup tree, in which each container is a branch. systemd 257 (Debian 13)
-    refuses a v1 tree, but accepts the v2 tree that a hybrid machine also has.
+    A node gets the machine's cgroup tree, in which each container is a branch. Only Debian 12 boots with a v1 tree.
+    From systemd 257 (Debian 13) on, a node needs the v2 tree, which a hybrid machine has under `unified`.
     """
     tree = Path("/sys/fs/cgroup")
     if str(client.info().get("CgroupVersion", "1")) == "1" and os_name != "debian12":
@@ -118,10 +118,10 @@ def _create_network(
     client: DockerClient, name: str, labels: Mapping[str, str]
 ) -> tuple[str, ipaddress.IPv4Network, ipaddress.IPv6Network | None]:
     """Make a bridge with fixed subnets, so that addresses survive reboots. It has IPv6 too, if possible."""
-    seed = hashlib.sha256(name.encode()).digest()
+    seed = hashlib.sha256(name.encode()).digest()  # the name chooses the subnets
     network = f"etcdctl-remote-{name}-{secrets.token_hex(3)}"
     last_error: Exception | None = None
-    for attempt in range(40):
+    for attempt in range(40):  # a subnet may be taken, so try 10.201.X.0 to 10.240.X.0 in turn
         subnet4 = ipaddress.IPv4Network(f"10.{201 + (seed[0] + attempt) % 40}.{seed[1]}.0/24")
         subnet6 = ipaddress.IPv6Network(f"fd{seed[2]:02x}:{seed[3:5].hex()}:{seed[5:7].hex()}:{attempt}::/64")
         ipv6_choices = (True, False) if Path("/proc/net/if_inet6").exists() else (False,)
@@ -164,7 +164,7 @@ def remove_network(network: Network) -> bool:
 
 
 def _authorized_keys_archive(public_key: str) -> bytes:
-    """Pack the public key for the three users into a tar, which is how the engine takes files."""
+    """Pack the public key for root, ops and admin into a tar, which is how the engine takes files."""
     packed = io.BytesIO()
     homes = {"root": 0, "home/ops": image.OPS_UID, "home/admin": image.ADMIN_UID}
     with tarfile.open(fileobj=packed, mode="w") as tar:
@@ -194,7 +194,6 @@ def await_boot(node: LabNode) -> str:
 
 
 def _require_running(node: LabNode) -> None:
-    """Fail at once if the node's systemd has ended."""
     handle = node.handle()
     if handle.status == "exited":
         last_lines = handle.logs(tail=3).decode(errors="replace").strip()

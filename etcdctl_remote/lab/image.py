@@ -105,8 +105,8 @@ def make_root(
     options += (
         f"--aptopt={line}" for line in sh(["apt-config", "dump", "Acquire::Check-Valid-Until"]).splitlines()
     )
-    hook_commands = ['cp "$0" "$1/customise.sh"', 'chroot "$1" sh /customise.sh', 'rm "$1/customise.sh"']
-    hook = " && ".join(hook_commands).replace("$0", str(customise))
+    copy = f'cp "{customise}" "$1/customise.sh"'  # mmdebstrap gives its hook the new root as $1
+    hook = " && ".join([copy, 'chroot "$1" sh /customise.sh', 'rm "$1/customise.sh"'])
     argv = [mmdebstrap, *options, f"--customize-hook={hook}", suite, str(target)]
     if mirror:
         argv.append(mirror)
@@ -125,11 +125,10 @@ def _bootstrap(os_name: str, tag: str, work: Path, say: Say) -> None:
     repository, _, version = tag.partition(":")
     changes = ['CMD ["/sbin/init"]']
     connect().api.import_image_from_file(str(archive), repository=repository, tag=version, changes=changes)
-    connect().images.get(tag)
+    connect().images.get(tag)  # raises if the import has failed
 
 
 def _build_from_registry(os_name: str, tag: str, work: Path, bootstrap_error: Failed) -> None:
-    """Build the image on top of a registry's image, for when mmdebstrap fails."""
     lines = [
         f"FROM debian:{suite_of(os_name)}-slim",
         "RUN apt-get update -q && DEBIAN_FRONTEND=noninteractive apt-get install -q -y"

@@ -28,9 +28,9 @@ class Shape:
     disks: Mapping[str, int] = field(default_factory=dict)
     """Small separate disks (tmpfs) that tests can fill up: mount point to MiB."""
     owner: str = ""
-    """`pid:start` of the test run that owns the lab; empty for a lab that stays until `down`."""
+    """The process that owns a test's lab, as `PID:START_TIME`; empty for a lab that stays until `lab.down`."""
     own_cgroups: bool = False
-    """Whether a node sees only its own cgroup. A kubelet would change the machine's others."""
+    """Whether a node sees only its own cgroup. Otherwise a kubelet on it would change this machine's other cgroups."""
 
     @property
     def systems(self) -> list[str]:

@@ -79,10 +79,7 @@ def list_labs() -> list[Lab]:
 
 
 def belongs_to(state: Path, folder: Path) -> bool:
-    """Whether the lab with its files in `state` belongs to this folder.
-
-    A lab whose folder is not visible from here belongs elsewhere, because it may still be in use.
-    """
+    """Whether a lab's label `state` names this resolved folder. A lab from a folder that we cannot see may be in use."""
     return state.resolve() == folder
 
 
@@ -130,11 +127,10 @@ def _require_valid(name: str, shape: Shape) -> None:
     if not 1 <= shape.nodes <= 50:
         raise UsageError(f"a lab cannot have {shape.nodes} nodes", "use 1 to 50")
     for system in shape.systems:
-        image.suite_of(system)
+        image.suite_of(system)  # raises for an unknown system
 
 
 def _reuse(lab: Lab, shape: Shape, version: str, say: Say) -> Lab:
-    """Reuse an existing lab, and start its nodes if they were stopped."""
     existing_shape = (len(lab.nodes), lab.os, lab.jump is not None, sorted(lab.disks))
     if existing_shape != (shape.nodes, shape.os, shape.jump, sorted(shape.disks)):
         description = f"{len(lab.nodes)} {lab.os} nodes{' and a jump host' if lab.jump else ''}"
@@ -166,7 +162,6 @@ def _summary(lab: Lab) -> str:
 
 
 def _finish_setup(lab: Lab, version: str) -> None:
-    """Wait for all nodes, keep their real host keys, write the inventory."""
     keys = dict(zip(lab.hosts, each(lab.hosts, await_boot), strict=True))
     access.give_password(lab)
     each(lab.hosts, lambda node: execute(node, script("keep")))  # saves the fresh state for a reset
@@ -186,9 +181,7 @@ def _require_lab(name: str, state: Path) -> Lab:
 
 def _lab_from_containers(name: str, containers: Sequence[Container]) -> Lab:
     labels = containers[0].labels
-    nodes = sorted(
-        (_node(container) for container in containers), key=lambda node: (len(node.name), node.name)
-    )
+    nodes = sorted(map(_node, containers), key=lambda node: (len(node.name), node.name))  # n2 before n10
     return Lab(
         name=name,
         state=Path(labels[STATE]),

@@ -47,7 +47,7 @@ def archive_name(version: str, machine: str = "") -> str:
 
 
 def _machine_of(name: str) -> str:
-    return name.removesuffix(".tar.gz").rpartition("-")[2]
+    return name.removesuffix(".tar.gz").rpartition("-")[2]  # such as `amd64`
 
 
 def pattern(dest: Path | None = None) -> str:
@@ -81,7 +81,6 @@ def _lock_folder(folder: Path) -> Iterator[None]:
 
 
 def _is_intact(archive: Path) -> bool:
-    """Whether the archive exists and matches its checksum in SHA256SUMS."""
     sums = archive.with_name("SHA256SUMS")
     if not archive.is_file() or not sums.is_file():
         return False
@@ -94,7 +93,7 @@ def _sha256(path: Path) -> str:
 
 
 def _obtain(version: str, archive: Path, say: Say) -> None:
-    """Try each source in turn. If all fail, report the reason of each."""
+    """Try each source in turn. A source gets the version and the archive's name, and writes that file into a folder."""
     sources: dict[str, Callable[[str, str, Path, Say], None]] = {
         "official": _download_official,
         "debian": _repack_debian,
@@ -116,7 +115,7 @@ def _obtain(version: str, archive: Path, say: Say) -> None:
 
 
 def _publish(work: Path, archive: Path) -> None:
-    """Move the finished archive into place and write its sum last."""
+    """Move the finished archive into place, and then replace its line in SHA256SUMS."""
     new_archive = work / archive.name
     line = f"{_sha256(new_archive)}  {archive.name}\n"
     new_archive.replace(archive)
@@ -170,7 +169,7 @@ def _build_with_go(version: str, name: str, work: Path, say: Say) -> None:
     sh([*nice, "get", *(f"{module}@v{version}" for module in modules)], cwd=source, env=env)
     tree = work / "tree"
     tree.mkdir()
-    # Debug information is not generated, because the linker would drop it. With GOGC, that saves a quarter of the time.
+    # The linker would drop debug information, so none is made. That and the high GOGC save a quarter of the time.
     flags = ["-trimpath", "-buildvcs=false", "-gcflags=all=-dwarf=false -c=1", "-ldflags=-s -w"]
     for program, module in zip(PROGRAMS, modules, strict=True):
         sh([*nice, "build", *flags, "-o", str(tree / program), module], cwd=source, env=env, timeout=1800)
@@ -232,7 +231,6 @@ def _private_apt(mirror: str, suite: str, home: Path) -> list[str]:
 
 
 def _require_version(version: str, tree: Path) -> None:
-    """Fail if the etcd that was unpacked from Debian's packages is not the wanted version."""
     process = subprocess.run([str(tree / "etcd"), "--version"], capture_output=True, text=True, check=False)  # noqa: S603
     first_line = process.stdout.splitlines()[:1]
     if first_line != [f"etcd Version: {version}"]:

@@ -21,7 +21,7 @@ from ..values.secret import redact
 
 LOG = logging.getLogger("etcdctl_remote")
 HERE = "laptop"
-"""The host of work on this computer."""
+"""What the log shows in place of a host's name for work on this computer."""
 
 _NUMBERS = itertools.count(1)
 """Work runs in many threads. A number pairs each start with its end."""
@@ -66,7 +66,6 @@ def logged(host: object, work: str) -> Iterator[LoggedWork]:
 
 
 def _kind_of(error: BaseException) -> str:
-    """Name an error by its class and its codes."""
     name = type(error).__name__
     match error:
         case CommandFailed(exit_status=code):

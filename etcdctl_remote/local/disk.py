@@ -36,7 +36,7 @@ def write_tree(path: Path, files: Mapping[str, bytes]) -> None:
     """Create the directory `path` with all of `files` (relative names), durably, in one rename."""
     partial = path.with_name(f"{PARTIAL}{path.name}")
     shutil.rmtree(partial, ignore_errors=True)
-    folders = list(dict.fromkeys([partial, *(partial / Path(name).parent for name in files)]))
+    folders = list(dict.fromkeys([partial, *(partial / Path(name).parent for name in files)]))  # each once
     for folder in folders:
         folder.mkdir(mode=0o700)
         folder.chmod(0o700)

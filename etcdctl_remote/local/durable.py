@@ -26,12 +26,12 @@ def atomic(
 ) -> Iterator[BufferedRandom]:
     """Open a file under the name `partial`. If the block succeeds, sync it and rename it to `path`.
 
-    With `lasting`, the file's folder is synced too, and so must be readable.
+    With `lasting`, the file's folder is synced too, and so must be readable. `partial` is by default a hidden name.
     """
     partial = partial or path.with_name(f".{path.name}.{secrets.token_hex(4)}{PART}")
     with ExitStack() as cleanup:
         with new_file(partial, mode) as file:
-            cleanup.callback(_discard, partial)
+            cleanup.callback(_discard, partial)  # does nothing after the rename
             yield file
         rename(partial, path)
     if lasting:
@@ -45,10 +45,11 @@ def _discard(partial: Path) -> None:
 
 @contextmanager
 def new_file(path: Path | str, mode: int = 0o600, folder: int | None = None) -> Iterator[BufferedRandom]:
-    """Create a file with this mode, whatever the umask, and sync it after the block. `folder` is a descriptor."""
+    """Create a file with this mode, whatever the umask, and sync it after the block. `folder` is `os.open`'s `dir_fd`."""
     descriptor = os.open(path, os.O_RDWR | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW, 0o600, dir_fd=folder)
     with os.fdopen(descriptor, "r+b") as file:
-        if mode & ~os.fstat(descriptor).st_mode:  # a USB stick may refuse any change of a mode
+        lacking_bits = mode & ~os.fstat(descriptor).st_mode
+        if lacking_bits:  # change the mode only if needed: a USB stick may refuse any change
             os.fchmod(descriptor, mode)
         yield file
         file.flush()

@@ -15,10 +15,10 @@ def extra_install_command(extra: str) -> str:
         requirements = requires("etcdctl-remote") or []
     except PackageNotFoundError:  # run from its sources
         return f"in the checkout of etcdctl-remote, run: pip install '.[{extra}]'"
-    of_extra = re.compile(rf"""([^;]+);.*\bextra == ["']{extra}["']""")
+    of_extra = re.compile(rf"""([^;]+);.*\bextra == ["']{extra}["']""")  # `PACKAGE; extra == "NAME"`
     packages = [match[1].strip() for match in map(of_extra.match, requirements) if match]
-    tool = (sys.executable, "-m", "pip", "install") if find_spec("pip") else _UV
-    return shlex.join((*tool, *packages))
+    installer = (sys.executable, "-m", "pip", "install") if find_spec("pip") else _UV
+    return shlex.join((*installer, *packages))
 
 
 _UV = ("uv", "pip", "install", "--python", sys.executable)

@@ -12,14 +12,14 @@ from . import durable, shared_files
 
 FILE = ".gitignore"
 EVERYTHING = ("*",)
-BACKUPS = ("*-[0-9]*T[0-9]*Z.db*",)
+BACKUPS = ("*-[0-9]*T[0-9]*Z.db*",)  # a backup's name has its time in UTC
 CLIENT_FILES = ("[0-9a-f]" * 16, "current", "loaded")  # a folder named by a hash, and two links
 
 
 def ignore(folder: Path, ours: Sequence[str] = EVERYTHING) -> None:
     """Give a folder a .gitignore, unless it has one that is not empty.
 
-    The new file ignores everything. If the folder has files that match no pattern in `ours`, it lists only those patterns.
+    `ours` are patterns for the files that we write there. If the folder has other files too, only ours are ignored.
     Errors are ignored: a failure to write the file must not stop a backup or a repair.
     """
     with suppress(OSError), shared_files.open_folder(folder.absolute()) as descriptor:

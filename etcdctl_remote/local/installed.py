@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 MANUAL = Path(__file__).resolve().parents[1] / "manual"
-"""README and docs in an installed package; in a checkout they are at its top."""
+"""The folder with the README and `docs` in an installed package. In a checkout it does not exist: they are at the top."""
 
 
 def page(name: str) -> str:

@@ -50,7 +50,7 @@ class ExistingFile:
 @contextmanager
 def open_folder(folder: Path, *, make: bool = False) -> Iterator[int]:
     """Open a folder; OSError if it is missing. `make` creates it, private to its owner, and any missing parents."""
-    create_mode = 0o700 if make else 0
+    create_mode = 0o700 if make else 0  # 0 means: do not create it
     descriptor = (
         _open_as_root(folder, create_mode) if os.geteuid() == 0 else _open_as_user(folder, create_mode)
     )
@@ -119,9 +119,9 @@ def replaceable(folder: Path, names: Iterable[str]) -> bool:
 
 
 def put(folder: int, files: Mapping[str, bytes], before: Mapping[str, ExistingFile]) -> None:
-    """Write all files under temporary names, then rename them.
+    """Write all files into the opened `folder` under temporary names, then rename them.
 
-    Keys get mode 0600 and the rest 0644, unless `before` has a file whose permissions to keep.
+    A file that is in `before` keeps those permissions. A new one gets mode 0600 if it is a `.key`, and otherwise 0644.
     """
     final_names: dict[str, str] = {}
     try:
@@ -140,7 +140,7 @@ def put(folder: int, files: Mapping[str, bytes], before: Mapping[str, ExistingFi
 
 
 def _write(folder: int, name: str, content: bytes, replaced: ExistingFile | None) -> None:
-    without_random_suffix, _, _ = name.rpartition(".")
+    without_random_suffix, _, _ = name.rpartition(".")  # `name` is `.client.key.RANDOM`
     # A replacement stays private until it has the old permissions.
     private = replaced or without_random_suffix.endswith(".key")
     with durable.new_file(name, 0o600 if private else 0o644, folder) as file:

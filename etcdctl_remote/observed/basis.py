@@ -1,4 +1,4 @@
-"""How we know that something is wrong. That decides what a finding may do."""
+"""How we know that something is wrong. That decides whether a task may refuse to run because of it, or only warns."""
 
 from __future__ import annotations
 
@@ -11,11 +11,11 @@ class Basis(StrEnum):
     """What a finding rests on."""
 
     SEEN = "seen"
-    """An attempt has failed. It may refuse, even if its cause is a guess."""
+    """An attempt, such as a connection, has failed. A task may refuse, even if the failure's cause is a guess."""
     CERTAIN = "certain"
-    """We have read a decisive fact, such as a flag or the end of a certificate. It may refuse."""
+    """We have read a decisive fact, such as a flag or a certificate's expiry date. A task may refuse."""
     INFERRED = "inferred"
-    """A threshold, a majority, or our model of etcd says so. It warns, and never refuses or makes a member unhealthy."""
+    """A threshold, a majority, or our model of etcd says so. A task only warns, and no member counts as unhealthy."""
 
     @property
     def is_decisive(self) -> bool:

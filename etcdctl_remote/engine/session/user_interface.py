@@ -25,10 +25,10 @@ class UserInterface:
     listen: Listener = lambda event: None
     """Follows a plan's events: a progress display."""
     canary: bool = False
-    """Whether to measure what applications see while a plan disturbs members."""
+    """Whether to measure what applications see, such as failed requests, while a plan disturbs members."""
     warn: Callable[[str], None] = lambda line: None
     """Shows a warning, also where cron has asked for silence."""
     unfinished: Callable[[Sequence[Coded]], None] | None = None
-    """Takes the changes that are unfinished when the session ends; None if nobody would see them."""
+    """Shows, when the session ends, the cluster's unfinished changes, such as a CA replacement. None skips that report."""
     work_left: list[Plan] = field(default_factory=list)
-    """Collects plans whose work the session left undone. The task shows them with its result, and exits with 1."""
+    """Collects work that this run left undone, such as updating the shared store. The task shows it, and exits with 1."""

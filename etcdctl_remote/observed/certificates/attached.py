@@ -36,12 +36,14 @@ def rows(survey: Survey) -> Iterator[Row]:
 
 
 def advice(survey: Survey, blamed: Collection[tuple[str, str]] = ()) -> Iterator[Coded]:
-    """Yield a line of `status` for each unreadable or expiring file. The `blamed` (node, path) pairs are skipped."""
+    """Yield a line of `status` for each unreadable or expiring file, except the (node, path) pairs it has `blamed`."""
     for node, on_node in survey.nodes.items():
         by_path = {
             file.path: file for file in (*on_node.attached_files, *on_node.other_clients) if file.is_used
         }
-        for file in (file for path, file in by_path.items() if (node, path) not in blamed):
+        for file in by_path.values():
+            if (node, file.path) in blamed:
+                continue
             for flaw in _file_flaws(survey, node, file):
                 problem = f"{node}: {file.path}: {flaw.symptom}"
                 if flaw.verdict is Validity.EXPIRED:
@@ -63,13 +65,14 @@ def wrong_names(node: str, file: OwnersCertificate) -> Flaw:
 
 def _issuer_flaws(survey: Survey, node: str, file: OwnersCertificate) -> Iterator[Flaw]:
     """Compare a member's peer certificate, or one of its CA files, with the CAs that most members trust."""
+    # The role of the CA files to compare with. Other roles get None, which no file has, so they are not judged.
     ca_role = {"peer": PEER_CA, PEER_CA: PEER_CA, CLIENT_CA: CLIENT_CA}.get(file.role)
     is_ca_file = file.role == ca_role
     all_files = (other for on_node in survey.nodes.values() for other in on_node.attached_files)
     usual = usual_bundle(other.bundle for other in all_files if other.role == ca_role)
     if not (usual and file.bundle):
         return
-    if is_ca_file and not any(anchors([ca], file.bundle) for ca in usual):
+    if is_ca_file and not any(anchors([ca], file.bundle) for ca in usual):  # it has none of the usual CAs
         other_key = ", with the same name but another key" if has_namesake(usual, file.bundle) else ""
         problem = f"{file.path} holds another CA than most members trust{other_key}"
         fix = f"copy that file from another member to {node}, and restart etcd"

@@ -1,6 +1,6 @@
 """Find the certificates on the hosts that make every new connection fail. Pure.
 
-Such a certificate makes many handshakes fail, so `status` and `check` report it instead of each failure.
+One such certificate makes many handshakes fail, so `status` and `check` report that certificate instead of each failure.
 """
 
 from __future__ import annotations
@@ -33,8 +33,8 @@ def certificate_causes(survey: Survey) -> dict[str, Coded]:
             f"the CA has expired ({end:%Y-%m-%d %H:%M} UTC), {_EFFECT}: run "
             f"`rotate-certs`, which creates a new CA and restarts all members together"
         )
-        trusting = [name for name, on_node in nodes.items() if _ca_expired(survey, on_node)]
-        return dict.fromkeys(trusting, Coded("certificate-expired", text))
+        affected = [name for name, on_node in nodes.items() if _ca_expired(survey, on_node)]
+        return dict.fromkeys(affected, Coded("certificate-expired", text))
     descriptions = {}
     for name, on_node in nodes.items():
         if description := next(_foreign_leaves(survey, on_node), ""):
@@ -48,7 +48,7 @@ def uncertified_addresses(
     cluster: ClusterSpec, state: ClusterState, on_disk: Mapping[str, NodeCertificates]
 ) -> Iterator[tuple[str, Coded]]:
     """Find the members that run at an address which their certificate lacks, as after an edit of their unit."""
-    stalled_with_files = on_disk.keys() & state.installed.keys() & set(state.stalled)
+    stalled_with_files = on_disk.keys() & state.installed.keys() & set(state.stalled)  # they serve no reads
     for name in sorted(stalled_with_files):
         endpoint = state.installed[name].endpoint
         leaves = parse_bundle(on_disk[name].pem("server.crt"))
@@ -80,7 +80,7 @@ def _ca_expired(survey: Survey, on_node: NodeCertificates) -> bool:
 
 
 def _foreign_leaves(survey: Survey, on_node: NodeCertificates) -> Iterator[str]:
-    """Describe a host's leaves that are not the store's: those of another node, or from a CA that it does not trust."""
+    """Describe a host's certificates that are another node's, or that come from a CA which the host does not trust."""
     for kind in _kinds_in_use(survey):
         stored = leaf_checks.stored_leaf(survey, on_node.node, kind)
         leaves = parse_bundle(on_node.pem(f"{kind.stem}.crt"))

@@ -1,6 +1,7 @@
 """Intermediate CAs: one row for each, at every place where it is stored or served. Pure.
 
-No CA bundle contains an intermediate. So each leaf's file must include its own, or the leaf cannot be verified.
+No CA bundle contains an intermediate. So a certificate's file must carry its intermediates, or it cannot be verified.
+The class `Leaf` holds the facts of any one certificate, here also of a CA. `survey.generation` is the certificate store.
 """
 
 from __future__ import annotations
@@ -31,8 +32,8 @@ _RENEW = "rotate-certs --force"  # for an external CA, once its owner has a new 
 
 def intermediates(survey: Survey) -> Iterator[Row]:
     """List the store's intermediates, then each node's; a missing one is a fault."""
-    for kinds in ((Kind.SERVER, Kind.CLIENT), (Kind.PEER,)):
-        yield from (_row(survey, "-", kinds[0], LAPTOP, leaf) for leaf in _on_laptop(survey, kinds))
+    for kinds in ((Kind.SERVER, Kind.CLIENT), (Kind.PEER,)):  # the kinds that share a CA
+        yield from (_row(survey, "-", kinds[0], LAPTOP, ca) for ca in _on_laptop(survey, kinds))  # no node
     for node in survey.cluster.nodes:
         if on_node := survey.nodes.get(node.name):
             # The server and the client certificate share an intermediate: show it once.
@@ -61,11 +62,11 @@ def _on_node(survey: Survey, on_node: NodeCertificates) -> Iterator[Row]:
     """Compare each chain that a node stores or serves with the store's chain for the same leaf."""
     for kind, place, pem, if_missing in _chains(survey, on_node):
         carried = _intermediates_in(pem)
-        yield from (_row(survey, on_node.node, kind, place, leaf) for leaf in carried)
-        for leaf in _stored_intermediates(survey, on_node.node, kind, pem):
-            if leaf not in carried:
+        yield from (_row(survey, on_node.node, kind, place, ca) for ca in carried)
+        for ca in _stored_intermediates(survey, on_node.node, kind, pem):
+            if ca not in carried:
                 fault = Flaw(Validity.MISSING, if_missing, DEPLOY)
-                yield replace(_row(survey, on_node.node, kind, place, leaf), faults=(fault,))
+                yield replace(_row(survey, on_node.node, kind, place, ca), faults=(fault,))
 
 
 def _chains(survey: Survey, on_node: NodeCertificates) -> Iterator[tuple[Kind, str, bytes | None, str]]:
@@ -86,7 +87,7 @@ def _intermediates_in(pem: bytes | None) -> tuple[Leaf, ...]:
     if not certificates:
         return ()
     first, *rest = certificates
-    path = chain.upwards(first.certificate, [ca.certificate for ca in rest])[1:]
+    path = chain.upwards(first.certificate, [ca.certificate for ca in rest])[1:]  # without `first`
     return tuple(ca for ca in rest if ca.certificate in path and not chain.is_root(ca.certificate))
 
 

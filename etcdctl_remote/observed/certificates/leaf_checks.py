@@ -1,4 +1,4 @@
-"""Check a certificate, wherever it is stored: its dates, issuer, names and usages. Pure."""
+"""Check a certificate's dates, issuer, names and usages. `survey.generation` is the certificate store, if any. Pure."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ CLOCK_TOLERANCE = timedelta(seconds=2)
 
 
 class Advice(StrEnum):
-    """The two ways to replace a faulty leaf. Rules compare these members, so their text may change."""
+    """The two ways to replace a faulty leaf. Code compares them with `is`, so rewording them breaks nothing."""
 
     DEPLOY = "`deploy` installs the files from the certificate store"
     ROTATE = "`rotate-certs`"
@@ -56,7 +56,7 @@ def signer_fingerprint(survey: Survey, role: str) -> str:
 def leaf_flaws(
     survey: Survey, node: str, kind: Kind, leaf: Leaf, fix: Advice, ahead: timedelta | None = None
 ) -> Iterator[Flaw]:
-    """Check a leaf's dates, issuer, names and usages. `ahead` is as in `date_flaws`."""
+    """Check a leaf's dates, issuer, names and usages. `fix` is the advice for its flaws; `date_flaws` explains `ahead`."""
     renew = _advise_renewal(survey, kind, leaf) if fix is ROTATE else fix
     yield from date_flaws(survey, node, leaf, ahead=ahead, window=survey.within or leaf.last_third, fix=renew)
     yield from _issuer_flaws(survey, node, kind, leaf, fix)
@@ -64,6 +64,7 @@ def leaf_flaws(
     missing_names = lacking_names(leaf, profile) if profile else []
     if missing_names:
         yield Flaw(Validity.WRONG_NAMES, f"it lacks {', '.join(missing_names)}", fix)
+    # A leaf that another installer made, and that came with `adopt`, need not have our usages.
     needed_usages = profile.usages if profile and not is_adopted_leaf(leaf, profile) else ()
     if missing_usages := [usage for usage in needed_usages if usage not in leaf.usages]:
         problem = f"it cannot be used as a {' and '.join(missing_usages)} certificate"
@@ -73,7 +74,7 @@ def leaf_flaws(
 def _advise_renewal(survey: Survey, kind: Kind, leaf: Leaf) -> str:
     if survey.generation and leaf.not_after >= survey.generation.authorities.signer(kind).not_after:
         return ROTATE_CA  # the leaf ends with its CA, so a new leaf would last no longer
-    if survey.within and survey.within > leaf.last_third:
+    if survey.within and survey.within > leaf.last_third:  # by default only the last third is renewed
         return f"`rotate-certs --within {duration(survey.within)}`"
     return ROTATE
 
@@ -81,7 +82,7 @@ def _advise_renewal(survey: Survey, kind: Kind, leaf: Leaf) -> str:
 def date_flaws(
     survey: Survey, node: str, leaf: Leaf, ahead: timedelta | None, window: timedelta, fix: str
 ) -> Iterator[Flaw]:
-    """Check a certificate's dates. `ahead` is how far the clock of `node` is ahead of this computer's."""
+    """Check the dates. It is expiring within `window` of its end. The clock of `node` is `ahead` of this computer's."""
     host_time = survey.now + (ahead or timedelta())
     clock = f"by the clock of {node}, which shows {host_time:%Y-%m-%d %H:%M} UTC"
     if leaf.not_after <= survey.now:

@@ -48,9 +48,9 @@ class OwnersCertificate:
     renew: str = ""
     """The command that renews it on its host, if we know one."""
     missing_addresses: tuple[str, ...] = ()
-    """The addresses that the member advertises, if the certificate was issued for another address."""
+    """Addresses that the member advertises, but that the certificate does not name."""
     extend: str = ""
-    """The command that adds the lacking addresses, if we know one."""
+    """The command that adds `missing_addresses` to it, if we know one."""
     bundle: tuple[Leaf, ...] = ()
     """All certificates in a member's own file; none if we cannot parse one of them."""
     is_unknown: bool = False
@@ -76,7 +76,7 @@ class NodeCertificates:
     running: bool = False
     stale: bool = False
     """Whether the running process was started with another configuration than the unit has now."""
-    wire: Wire | None = None
+    wire: Wire | None = None  # what its ports show to a new connection; None if none was tried
     attached_files: tuple[OwnersCertificate, ...] = ()
     """The member's certificates, if the cluster is attached. `files` is then empty."""
     other_clients: tuple[OwnersCertificate, ...] = ()
@@ -109,11 +109,11 @@ def read(cluster: ClusterSpec, host: Host) -> NodeCertificates:
             f"{host.name}: read certificates: the output stopped after {len(result.stdout)} bytes",
             "run the task again; if it fails again, check that `sh -c true` works on that host",
         )
-    return parse(host.name, result.text, asked_at=(sent_at + time.time()) / 2)
+    return parse(host.name, result.text, asked_at=(sent_at + time.time()) / 2)  # the round trip's middle
 
 
 def parse(node: str, output: str, asked_at: float) -> NodeCertificates:
-    """Turn the script's sections into facts. Never raises: anything unreadable counts as absent."""
+    """Turn the script's output into facts; anything unreadable counts as absent. `asked_at` is our time when it ran."""
     by_section = sections(output)
     lines = map(untrusted.clean, by_section.get("facts", []))
     facts = dict(line.split("=", 1) for line in lines if "=" in line)

@@ -44,6 +44,8 @@ _UNREADABLE = (
 
 @dataclass(frozen=True)
 class CertificateFile:
+    """The certificates of one file. Some may be readable only by OpenSSL, or by `cryptography` only in part."""
+
     pem: bytes = b""
     """All certificates that a TLS connection can use, even those that we cannot parse. Empty if the file has none."""
     leaves: tuple[Leaf, ...] = ()
@@ -68,7 +70,8 @@ def read_certificate_file(content: bytes | None) -> CertificateFile:
     blocks = [block for block in _certificate_blocks(content) if _parse(block) or _is_read_by_openssl(block)]
     leaves = tuple(filter(None, map(_parse, blocks)))
     dated = tuple(filter(None, (_parse(block) or _parse_dates(block) for block in blocks)))
-    return CertificateFile(b"".join(blocks), leaves if len(leaves) == len(blocks) else (), dated)
+    all_parsed = len(leaves) == len(blocks)
+    return CertificateFile(b"".join(blocks), leaves if all_parsed else (), dated)
 
 
 def parse_bundle(content: bytes | None) -> tuple[Leaf, ...]:

@@ -18,13 +18,13 @@ if TYPE_CHECKING:
 LAPTOP = "laptop"
 DISK = "disk"
 WIRE = "wire"
-"""The places of a certificate. `WIRE` is followed by the port, as in `wire:2379`."""
+"""The places of a certificate: our store, a node's disk, or what a member serves on a port, as in `wire:2379`."""
 CLIENT_CA = "client CA"
 PEER_CA = "peer CA"
 APPLICATION = "application"
 CLIENT_INTERMEDIATE = "client intermediate CA"
 PEER_INTERMEDIATE = "peer intermediate CA"
-"""The constants above are the roles that a row can have besides `server`, `peer` and `client`."""
+"""The five constants above are the roles that a row can have besides `server`, `peer` and `client`."""
 
 
 class Validity(StrEnum):
@@ -145,7 +145,7 @@ class CertReport:
     notes: tuple[str, ...] = ()
     unreachable: Mapping[str, str] = field(default_factory=dict)
     damaged: str = ""
-    """Why the certificate store or its register could not be read."""
+    """Why the certificate store, or its list of the applications' certificates, could not be read."""
     leaf_days: int = 0
     """How long a new leaf would live; 0: not known here."""
     ca_days: int = 0
@@ -161,8 +161,8 @@ class CertReport:
     @property
     def first_to_expire(self) -> Row | None:
         """The row that expires first; a CA comes before the leaves that expire with it."""
-        dated = [row for row in self.rows if row.leaf and not row.is_withdrawn]
-        return min(dated, key=lambda row: row.leaf.not_after if row.leaf else self.taken, default=None)
+        ends = [(row.leaf.not_after, row) for row in self.rows if row.leaf and not row.is_withdrawn]
+        return min(ends, key=lambda pair: pair[0])[1] if ends else None
 
     @property
     def deployed(self) -> bool:

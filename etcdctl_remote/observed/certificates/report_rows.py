@@ -1,6 +1,6 @@
-"""Judge every certificate at every place: on the laptop, on a node's disk, on the wire. Pure.
+"""Judge every certificate at every place: in the laptop's store, on a node's disk, and as served ("on the wire"). Pure.
 
-Two clocks count: the node's, which its member uses to verify others, and this computer's.
+Two clocks count: the node's, by which its member verifies others, and this computer's. `survey.generation` is the store.
 """
 
 from __future__ import annotations
@@ -39,9 +39,8 @@ def judge(survey: Survey) -> tuple[Row, ...]:
     for entry in survey.applications:
         row = _application_row(survey, entry)
         expired = row.left and row.left <= timedelta(0)
-        if not (
-            row.is_withdrawn and expired
-        ):  # a revoked or retired certificate is listed only until it expires
+        is_obsolete = row.is_withdrawn and expired  # a revoked or retired one is listed only until it expires
+        if not is_obsolete:
             rows.append(row)
     return tuple(rows)
 
@@ -59,7 +58,6 @@ def _without_deploy_advice(survey: Survey, rows: list[Row]) -> list[Row]:
 
 
 def _with_flaws(survey: Survey, row: Row, *groups: Iterable[Flaw]) -> Row:
-    """Complete a row with the time until its expiry and with its flaws, the gravest first."""
     flaws = [flaw for group in groups for flaw in group]
     left = row.leaf.not_after - survey.now if row.leaf else None
     return replace(row, left=left, faults=worst_first(flaws))
@@ -94,7 +92,6 @@ def _node_authorities(survey: Survey, node: str) -> Iterator[Row]:
 
 
 def _missing_cas(survey: Survey, template: Row, fingerprints: set[str]) -> Iterator[Row]:
-    """Yield the CAs that are in the store's bundle but not in a node's."""
     for leaf in stored_cas(survey, template.role):
         if leaf.fingerprint not in fingerprints:
             problem = f"{BUNDLES[template.role]} lacks this CA, which is in the certificate store"
@@ -105,8 +102,8 @@ def _missing_cas(survey: Survey, template: Row, fingerprints: set[str]) -> Itera
 def _ca_row(survey: Survey, row: Row, *other_flaws: Flaw) -> Row:
     """Complete the row of a CA with its flaws.
 
-    By default it counts as expiring once it has less time left than a new leaf would get, but not before the last
-    third of its own lifetime.
+    Unless `survey.within` is set, a CA is expiring once both hold: it is in the last third of its lifetime, and it
+    has less time left than a new leaf would get.
     """
     if row.leaf is None:
         return row
@@ -138,7 +135,6 @@ def _trust_flaws(survey: Survey, on_node: NodeCertificates, role: str, leaf: Lea
 
 
 def _leaf_rows(survey: Survey, node: str, kind: Kind) -> Iterator[Row]:
-    """Yield a row for each place of one leaf: the laptop, the node's disk, and the wire."""
     if survey.generation:
         yield _laptop_row(survey, node, kind)
     yield _disk_row(survey, node, kind)
@@ -181,7 +177,7 @@ def _disk_row(survey: Survey, node: str, kind: Kind) -> Row:
     if on_node is None or file is None:
         return _with_flaws(survey, Row(node, kind.value, DISK), (_missing_file_flaw(survey, node, name),))
     key = on_node.files.get(f"{kind.stem}.key")
-    row = Row(node, kind.value, DISK, file=key)
+    row = Row(node, kind.value, DISK, file=key)  # the row shows the key's owner and mode
     certificates = parse_bundle(file.pem)
     if not certificates:
         fix = leaf_checks.remedy(survey, node, kind, leaf=None)

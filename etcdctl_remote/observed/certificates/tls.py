@@ -1,4 +1,4 @@
-"""TLS contexts for connections through SSH tunnels. They make etcd's handshakes from here, with its certificates."""
+"""TLS contexts with which this computer makes, through SSH tunnels, the handshakes that etcd or etcdctl would make."""
 
 from __future__ import annotations
 
@@ -33,8 +33,8 @@ _AS_WEAK_AS_GO = "DEFAULT:@SECLEVEL=1"
 _NO_CHECK_TIME = 0x200000
 """OpenSSL's X509_V_FLAG_NO_CHECK_TIME, for which the ssl module has no name."""
 ANSWER = b"HTTP/1.1 503 Service Unavailable\r\nConnection: close\r\nContent-Length: 0\r\n\r\n"
-"""The response of our stand-in for etcd. An application that writes to a node that is not a member yet must
-not mistake it for success."""
+"""What `answer` responds while it plays etcd in a test of the network. It is an error, so that an application which
+writes to that node meanwhile does not take its write for done."""
 
 
 @dataclass(frozen=True)
@@ -55,7 +55,7 @@ HTTP2 = "h2"
 
 
 def client(generation: Generation, node: str, speaks: str = HTTP1) -> ssl.SSLContext:
-    """Return the context of etcdctl on a node: it presents the node's client certificate, and verifies the server."""
+    """Return the context of etcdctl on a node, with the node's client certificate. `speaks` is the protocol for ALPN."""
     return verifying_context(generation.client(node), generation, speaks)
 
 
@@ -85,8 +85,8 @@ def _trust_bundle(generation: Generation, bundle: bytes) -> bytes:
 def _contexts(generation: Generation, node: str) -> Contexts:
     """Load one node's certificates for both sides of both ports.
 
-    A placeholder stands in for a certificate that is not signed yet. Placeholders are trusted here, because this tests the
-    network. A running member does not trust them, so a node connects with its current certificate, if it has one.
+    A placeholder stands in for a certificate that is not signed yet. Both sides trust placeholders, since this tests only
+    the network. A running member does not, so the client's side presents the node's current certificate, if it has one.
     """
     clients = _trust_bundle(generation, generation.ca_bundle + generation.placeholder_trust)
     peers = _trust_bundle(generation, generation.peer_ca_bundle + generation.placeholder_trust)
@@ -162,7 +162,7 @@ def _load_credential(context: ssl.SSLContext, own: Credential) -> None:
         with os.fdopen(os.memfd_create("pair"), "wb") as stream:
             stream.write(own.certificate_pem + own.key_pem.reveal)
             stream.flush()
-            context.load_cert_chain(f"/proc/self/fd/{stream.fileno()}", password=b"")  # or OpenSSL asks
+            context.load_cert_chain(f"/proc/self/fd/{stream.fileno()}", password=b"")  # never prompt for one
         return
     password = secrets.token_hex().encode()
     key = load_pem_private_key(own.key_pem.reveal, password=None)

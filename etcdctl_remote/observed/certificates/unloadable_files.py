@@ -17,13 +17,13 @@ from .pem_files import parse_bundle
 def with_unusable(
     state: ClusterState, generation: Generation | None, on_disk: Mapping[str, NodeCertificates]
 ) -> ClusterState:
-    """Add the paths of unusable files to an observation.
+    """Return the observation with each host's `garbled_files` filled in. `generation` is the certificate store.
 
     The observation itself does not read these files, so that it stays small enough for the safety check.
     """
     hosts = dict(state.hosts)
     for name, host in state.hosts.items():
-        if name in on_disk and host.installed and not host.missing:
+        if name in on_disk and host.installed and not host.missing:  # missing files are reported already
             next_start = replace(host.next_start, garbled_files=tuple(_unusable(generation, on_disk[name])))
             hosts[name] = replace(host, next_start=next_start)
     return replace(state, hosts=hosts)

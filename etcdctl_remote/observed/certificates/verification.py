@@ -37,8 +37,8 @@ def usable_as(leaf: Leaf, usage: Usage) -> bool:
 def anchors(presented: Bundle, trusted: Bundle) -> list[Leaf]:
     """Find the trusted certificates that a chain leads to. The leaf itself may be one of them."""
     leaf, *carried = (each.certificate for each in presented)
-    links = chain.upwards(leaf, carried)
-    issuers = {link.issuer for link in links}
+    issuers = {link.issuer for link in chain.upwards(leaf, carried)}
+    # Comparing names narrows the choice, and `leads_to` then checks the signatures.
     by_name = (ca for ca in trusted if ca.certificate.subject in issuers or ca.certificate == leaf)
     return [ca for ca in by_name if ca.certificate == leaf or chain.leads_to(leaf, carried, [ca.certificate])]
 

@@ -29,10 +29,10 @@ class Permission:
 
     @classmethod
     def on_prefix(cls, prefix: str, access: int) -> Permission:
-        """Return the access to all keys with a prefix. Its last byte can be raised for the end: UTF-8 never has 0xff."""
+        """Return the access to all keys with a prefix: `/app/` gives the range from `/app/` up to `/app0`."""
         key = prefix.encode()
-        start = key or b"\0"
-        end = key[:-1] + bytes([key[-1] + 1]) if key else b"\0"
+        start = key or b"\0"  # for etcd, the range from "\0" to "\0" is all keys
+        end = key[:-1] + bytes([key[-1] + 1]) if key else b"\0"  # UTF-8 has no 0xff, so + 1 fits
         return cls(base64.b64encode(start).decode(), base64.b64encode(end).decode(), access)
 
     @property

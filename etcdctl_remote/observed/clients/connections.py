@@ -23,14 +23,14 @@ def read_client_addresses(host: Host, port: int, pid: int) -> set[str]:
     )
     connections = read_connections(host.run(command).text.splitlines())
     non_clients = own_ends(connections, pid)
-    clients = {client for (_, server_port), client in connections if server_port == str(port)}
+    clients = {remote for (_, local_port), remote in connections if local_port == str(port)}
     return {address for address, _ in clients - non_clients}
 
 
 def is_this_computer(address: str) -> bool:
     """Whether an IP address belongs to this computer.
 
-    Only for such an address does the kernel choose the same address as the source. No packet is sent.
+    It does if the kernel, asked for a route to it, chooses that same address as the source. No packet is sent.
     """
     try:
         with socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET, socket.SOCK_DGRAM) as route:
@@ -60,12 +60,12 @@ def read_connections(lines: Iterable[str]) -> dict[tuple[Socket, Socket], str]:
 
 
 def read_sockets(words: Iterable[str]) -> list[Socket]:
-    """Read words of the form `ADDRESS:PORT`. Return nothing if any word has another form."""
+    """Read words such as `10.0.0.1:2379` or `[::ffff:10.0.0.1]:2379`, which are equal. Return nothing if any is not one."""
     sockets = []
     with suppress(ValueError):
         for word in words:
             text, _, port = word.rpartition(":")
-            address = ipaddress.ip_address(text.partition("%")[0].strip("[]"))
+            address = ipaddress.ip_address(text.partition("%")[0].strip("[]"))  # without `%INTERFACE`
             sockets.append((str(getattr(address, "ipv4_mapped", None) or address), str(int(port))))
         return sockets
     return []

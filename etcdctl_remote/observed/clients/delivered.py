@@ -1,4 +1,7 @@
-"""What a client has in its directory, on a host or on this computer. A set is one version of all its files."""
+"""Read the files that we delivered to a client's directory, on a host or on this computer.
+
+A *set* is a subdirectory with one version of all those files. The links `current` and `loaded` each name a set.
+"""
 
 from __future__ import annotations
 
@@ -55,7 +58,7 @@ def observe_on_host(host: Host, client: ClientSpec) -> Delivered:
     answer = sections(host.run(command).text)
     if "end" not in answer:
         raise Failed(f"{host.name}: {about}: the output ended early", "run the task again")
-    if place := untrusted.line("".join(answer.get("open", ())), 200):
+    if place := untrusted.line("".join(answer.get("open", ())), 200):  # a directory that is open to others
         hint = f"set `clients.{client.name}.to` to a directory that only root can change"
         raise Refused(f"{host.name}: another user than root can change {place}", hint)
     if not answer.get("group"):
@@ -109,4 +112,4 @@ def observe_on_this_computer(client: ClientSpec) -> Delivered:
 
 
 def _linked_set(link: Path) -> str:
-    return str(link.readlink()) if link.is_symlink() else "other"
+    return str(link.readlink()) if link.is_symlink() else "other"  # not a link: matches no set

@@ -1,4 +1,4 @@
-"""Recognise Patroni's clusters by their keys, in any namespace but Kubernetes' own.
+"""Recognise Patroni's clusters by their keys. A *scope* is one PostgreSQL cluster, with all its keys below one prefix.
 
 Source: patroni/dcs/__init__.py, 3.0 to 4.1.
 """
@@ -23,7 +23,7 @@ SYNC = b"sync"
 MEMBERS = b"members/"
 STATUS = b"status"
 LASTING = (CONFIG, INITIALIZE, SYNC, STATUS, b"history", b"failsafe", b"optime/leader")
-"""The keys that have no lease, and that do not ask Patroni to act, as `failover` does."""
+"""The keys that describe a lasting state. The others have a lease, or are a request to act, as `failover` is."""
 NAMES = (*LASTING, LEADER, FAILOVER)
 SIGNS = (b"/" + INITIALIZE, b"/" + LEADER)
 """Each scope has a key that ends in one of these."""
@@ -119,7 +119,7 @@ def document(value: bytes) -> dict[str, Any]:
 
 
 def is_sign(key: bytes) -> bool:
-    """Whether a key is a reason to look for a scope beside it."""
+    """Whether a key suggests that its prefix is a scope."""
     return key.endswith(SIGNS) and not key.startswith(KUBERNETES)
 
 
@@ -150,8 +150,9 @@ def scopes(pairs: Iterable[KeyValue]) -> Scopes:
 
 def prefix_of(key: bytes) -> bytes:
     """Return the prefix of the scope that a key would belong to; empty if Patroni has no key of that name."""
-    folder = key.rpartition(b"/")[0] + b"/"
-    return min(prefixes([key], NAMES) or prefixes([folder], [MEMBERS]), default=b"")
+    folder = key.rpartition(b"/")[0] + b"/"  # a member's key is PREFIX/members/NAME
+    candidates = prefixes([key], NAMES) or prefixes([folder], [MEMBERS])
+    return min(candidates, default=b"")  # the shorter: `optime/leader` also ends in `leader`
 
 
 def read(etcd: MemberApi, among: Iterable[bytes]) -> Scopes:
