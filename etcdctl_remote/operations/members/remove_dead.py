@@ -36,14 +36,14 @@ def remove_dead(session: Session, consent: Consent, name: str) -> Plan:
     state = observe_members(session)
     target = find(cluster, state, name)
     editing.refuse_uneditable(editing.drop_node, cluster.source, name)
-    if sign_of_life := _dead_gate(target.name)(state):
+    if sign_of_life := _dead_gate(target.name)(state):  # a gate returns its objection, or None
         raise mark_unchanged(
             Refused(
                 f"{sign_of_life}, and only a dead member of an attached cluster is removed",
                 f"remove it with {OWNER}",
             )
         )
-    leaver = Leaver(cluster, generation=None, target=target, at=datetime.now(UTC))
+    leaver = Leaver(cluster, generation=None, target=target, at=datetime.now(UTC))  # no store of ours
     task_plan = membership.with_risks(plan(leaver, state))
     if target.member and target.member.started and not target.member.learner:
         refuse_different(session, state, name, dry_run=consent.dry_run)
@@ -56,7 +56,7 @@ def plan(leaver: Leaver, state: ClusterState) -> Plan:
     """Ask a voter to remove the dead member, and wait until a majority confirms the removal."""
     target = leaver.target
     title = f"remove {target.name} from {leaver.cluster.name}"
-    node = target.node.name if target.node else ""
+    node = target.node.name if target.node else ""  # empty if the inventory lacks the member
     if target.member is None:
         return Plan(title, notes=(Fact(f"{target.name} is not in the member list"),))
     gate = planned_permit(leaver.removal, state=state, also=_dead_gate(target.name))
@@ -83,10 +83,11 @@ def _dead_gate(name: str) -> Gate:
         member = quorum_view(state).find(name)
         if member is None:
             return None
-        if member.live or member.votes or (name in state.hosts and state.hosts[name].unit.running):
+        unit_runs = name in state.hosts and state.hosts[name].unit.running
+        if member.live or member.votes or unit_runs:  # `votes`: it runs, or other members have links to it
             return f"{name} is running"
-        links_seen = any(host.wire and host.wire.links is not None for host in state.serving.values())
-        if member.started and name not in state.hosts and not links_seen:
+        links_are_reported = any(host.wire and host.wire.links is not None for host in state.serving.values())
+        if member.started and name not in state.hosts and not links_are_reported:
             return f"{name} may be running: no member reports its links"
         return None
 

@@ -49,7 +49,7 @@ from .replaced_member import Replacement, is_started_voter
 
 
 def replace_node(session: Session, consent: Consent, old: str, new: str) -> Plan:
-    """Replace the member `old` by a new one on the node `new`, which may be the same."""
+    """Replace the member `old` by a new one on the node `new`, which may be the old member's own node."""
     hosts, state = observe_hosts(session, old, new)
     membership.refuse_no_quorum(hosts.cluster, state)
     target = replaced_member.find_old(session, state, old, new)
@@ -57,7 +57,7 @@ def replace_node(session: Session, consent: Consent, old: str, new: str) -> Plan
     change = replaced_member.identify(hosts.is_joining, state, leaver, hosts.cluster.node(new))
     leaving = change.name if change.member_to_remove else ""
     comparison = refuse_different(session, state, leaving, dry_run=consent.dry_run)
-    # The old member serves, but its data could not be compared. A dry run compares too little to tell.
+    # `unreadable`: the old member serves, but its data could not be compared. A dry run compares too little to tell.
     unreadable = leaving in comparison.serving and leaving in comparison.skipped and not consent.dry_run
     change = replace(change, data_unconfirmed=unreadable or leaving in comparison.differing)
     refuse(hosts, state, change)
@@ -66,7 +66,7 @@ def replace_node(session: Session, consent: Consent, old: str, new: str) -> Plan
     task_plan = hosts.complete_plan(session, state, change, membership.with_risks(plan(hosts, state, change)))
 
     def replace_member(session: ConfirmedSession) -> None:
-        hosts.plan_and_apply(session, state, change, lambda signed: plan(signed, state, change))
+        hosts.plan_and_apply(session, state, change, lambda signed_hosts: plan(signed_hosts, state, change))
 
     if task_plan and not consent.dry_run:
         hosts.preflight(session, state, task_plan, new_hosts.Turnover(joining=[new], leaving=[old]))
@@ -74,7 +74,7 @@ def replace_node(session: Session, consent: Consent, old: str, new: str) -> Plan
     if task_plan and confirm_and_execute(session, consent, task_plan, state, replace_member):
         state = observe_stable(session)
     elif leaving_node:
-        consent.obtain(task_plan)  # ask now: a later part would ask only after the inventory is edited
+        consent.obtain(task_plan)  # the plan may be empty, but the inventory is edited below: ask before that
     if consent.dry_run:
         return task_plan
 
@@ -95,9 +95,9 @@ def _joins_first(change: Replacement, state: ClusterState) -> bool:
     old = change.member_to_remove
     if old is None or change.same_host or change.data_unconfirmed:
         return False
-    silent = membership.silent_voters(state)
-    is_added = member_of(change.old.cluster, state, change.new) is not None
-    return old.name not in silent if is_added else not silent
+    silent_voters = membership.silent_voters(state)  # those that do not serve
+    new_is_added = member_of(change.old.cluster, state, change.new) is not None
+    return (old.name not in silent_voters) if new_is_added else not silent_voters
 
 
 # -- refusals ----------------------------------------------------------------------------------
@@ -151,20 +151,20 @@ def plan(hosts: MemberHosts, state: ClusterState, change: Replacement) -> Plan:
     cluster = hosts.cluster
     old = change.old
     new = change.new
-    clearing = hosts.clearing_stages(state, change)
+    clearing = hosts.clearing_stages(state, change)  # cleans up the old member's host
     if _joins_first(change, state):
-        members = state.members
+        members_at_join = state.members
         removal = leave.removal_stages(old, state, _permit_after_join(change, state))
-        stages = [*hosts.join_stages(state, change, members), *removal, *clearing]
+        stages = [*hosts.join_stages(state, change, members_at_join), *removal, *clearing]
     else:
-        members = old.remaining_members(state.members)
+        members_at_join = old.remaining_members(state.members)
         removal = leave.removal_stages(old, state, planned_permit(old.removal, state=state))
         stages = [
             *removal,
             *clearing,
-            *hosts.join_stages(once_handed_over(old.target.name, state), change, members),
+            *hosts.join_stages(once_handed_over(old.target.name, state), change, members_at_join),
         ]
-    stages += hosts.final_stages(state, change, members)
+    stages += hosts.final_stages(state, change, members_at_join)
     stages = [stage for stage in stages if stage.steps]
     if stages and not change.resumed:
         removed_id = change.member_to_remove.id if change.member_to_remove else 0
@@ -172,14 +172,14 @@ def plan(hosts: MemberHosts, state: ClusterState, change: Replacement) -> Plan:
         stages.insert(0, pending_change.record_stage(note, state))
     if not _joins_first(change, state):
         stages = [*hosts.trial_stages(state, change), *_release_first(stages)]
-    by = "" if change.same_host else f" by {new.name}"
+    by_whom = "" if change.same_host else f" by {new.name}"
     dangers = (*coded("healthy-voter", _dangers(change, state)), *hosts.dangers(state, change))
     notes = (*cluster.warnings, *_notes(change, state), *dangers)
-    return Plan(f"replace {change.name}{by} in {cluster.name}", tuple(stages), notes, dangers=dangers)
+    return Plan(f"replace {change.name}{by_whom} in {cluster.name}", tuple(stages), notes, dangers=dangers)
 
 
 def _release_first(stages: list[Stage]) -> list[Stage]:
-    """Get etcd onto the host before a member is removed: a download may fail, and an upload may take long."""
+    """Move the steps that install etcd to the front: a download may fail, and an upload may take long."""
     install_steps = tuple(
         step for stage in stages for step in stage.steps if isinstance(step, InstallRelease | UnpackPackage)
     )
@@ -216,7 +216,6 @@ def _notes(change: Replacement, state: ClusterState) -> Iterator[str]:
 
 
 def _dangers(change: Replacement, state: ClusterState) -> Iterator[str]:
-    """Warn about giving up data that differs from the majority's, or replacing a healthy voter that has its data."""
     host = state.hosts[change.new.name]
     serves_its_data = host.health.serves_reads and host.data is Data.MEMBER
     if change.data_unconfirmed:
@@ -229,7 +228,6 @@ def _dangers(change: Replacement, state: ClusterState) -> Iterator[str]:
 
 
 def _verify(change: Replacement, state: ClusterState) -> None:
-    """Fail unless the old member is removed from the cluster and the new node is a voter."""
     still_listed = change.old.remaining_members(state.members) != state.members
     if still_listed or not is_started_voter(change.old.cluster, state, change.new):
         raise Failed(f"{change.name} is not replaced yet", "run the task again: it continues from here")

@@ -1,4 +1,7 @@
-"""Find the member that a replacement removes, also after an interrupted run, and predict the state without it."""
+"""Find the member that a replacement removes, also after an interrupted run, and predict the state without it.
+
+Each run first leaves a *note* (`PendingChange`) on the new node, with the name and id of the member that it removes.
+"""
 
 from __future__ import annotations
 
@@ -46,11 +49,11 @@ class Replacement:
 
 
 def find_old(session: Session, state: ClusterState, old: str, new: str) -> Target:
-    """Find the old member; an earlier run may have taken it out of the list and the inventory."""
+    """Find the old member. An earlier run may have taken it out of the member list and the inventory."""
     gone = is_unknown(session.cluster, state, old)
     if gone and _find_note(state, old, new):
         return Target(old, node=None, member=None)
-    if gone and was_node(session.certs.store().root, old):
+    if gone and was_node(session.certs.store().root, old):  # our store shows that it once was a node
         _refuse_unless_done(session.cluster, state, old, new)
         return Target(old, node=None, member=None)
     return find(session.cluster, state, old)
@@ -74,7 +77,6 @@ def _refuse_unless_done(cluster: ClusterSpec, state: ClusterState, old: str, new
 
 
 def _find_note(state: ClusterState, old: str, new: str) -> PendingChange | None:
-    """Find the note that an interrupted run of this replacement has left on the new node."""
     notes = (note for note in pending_change.read(state) if note.task is Task.REPLACE and note.host == new)
     return next((note for note in notes if old in (note.name, f"{note.member_id:x}")), None)
 
@@ -93,16 +95,16 @@ def identify(
     member = old.target.member
     note = _find_note(state, change.name, new.name)
     if member is None or not change.same_host:
-        return replace(change, resumed=note is not None and (member is None or member.id == note.member_id))
+        is_noted = note is not None and (member is None or member.id == note.member_id)
+        return replace(change, resumed=is_noted)
     added_since_note = note is not None and member.id != note.member_id
-    if is_joining(state, new, member) or (added_since_note and _has_joined(state, new)):
-        removed = replace(old, target=replace(old.target, member=None))
-        return Replacement(removed, new, resumed=note is not None)
+    if is_joining(state, new, member) or (added_since_note and _runs_soundly_with_data(state, new)):
+        already_removed = replace(old, target=replace(old.target, member=None))
+        return Replacement(already_removed, new, resumed=note is not None)
     return change
 
 
-def _has_joined(state: ClusterState, node: NodeSpec) -> bool:
-    """Whether a sound member runs on this node, with its data."""
+def _runs_soundly_with_data(state: ClusterState, node: NodeSpec) -> bool:
     host = state.hosts.get(node.name)
     member = quorum_view(state).find(node.name)
     return bool(host and host.data is Data.MEMBER and member and member.sound)

@@ -1,4 +1,4 @@
-"""Which address SSH uses for a member that moves: the new one, or the same as before."""
+"""Which address SSH uses for a node whose address changes from `old` to `new`. If it uses `new`, check that it works."""
 
 from __future__ import annotations
 
@@ -47,9 +47,9 @@ _BOOT = Command(scripts.load("observe/boot_id"), about="read the boot id", write
 
 
 def refuse_other_machine(current: Host, reached: Host, address: str) -> None:
-    """Refuse if the machine at an address is not the node's: its boot id differs."""
-    current_id = untrusted.line(current.run(_BOOT).text, 100)
-    reached_id = untrusted.line(reached.run(_BOOT).text, 100)
+    """Refuse unless both connections lead to one machine. Its boot id, which is random for each boot, shows that."""
+    current_id = untrusted.line(current.run(_BOOT).text, most=100)
+    reached_id = untrusted.line(reached.run(_BOOT).text, most=100)
     if current_id != reached_id:
         raise Refused(
             f"SSH to {address} reaches a different machine than {current.name}; nothing was changed",
@@ -59,7 +59,6 @@ def refuse_other_machine(current: Host, reached: Host, address: str) -> None:
 
 
 def notes(cluster: ClusterSpec, node: NodeSpec, old: str, new: str) -> Iterator[str]:
-    """Say which address SSH uses after the move."""
     if sets_ssh_host(cluster, node.name):
         stays = f"SSH keeps using {node.host}, the `host` of {node.name} in {cluster.source.name}"
         warning = f": {old} must not be removed from its host while SSH uses it" if node.host == old else ""

@@ -18,7 +18,7 @@ class Target:
     """What a task acts on: a node, a member, or a node and its member."""
 
     name: str
-    """The gate's name for it: the node's name, the member's own name, or its id in hex."""
+    """How plans and safety checks name it: by the node's name, else the member's own name, else its id in hex."""
     node: NodeSpec | None
     member: Member | None
 
@@ -30,8 +30,8 @@ def find(cluster: ClusterSpec, state: ClusterState, name: str) -> Target:
         member = member_of(cluster, state, node)
         refuse_ambiguous(cluster, state, node, member)
         return Target(gate_name(state, member) if member else name, node, member)
-    nodes = nodes_by_id(cluster, state)
-    without_node = [member for member in state.members if member.id not in nodes]
+    node_by_member_id = nodes_by_id(cluster, state)
+    without_node = [member for member in state.members if member.id not in node_by_member_id]
     matches = [member for member in without_node if name in (member.name, f"{member.id:x}")]
     if len(matches) > 1:
         ids = ", ".join(f"{member.id:x}" for member in matches)
@@ -39,8 +39,8 @@ def find(cluster: ClusterSpec, state: ClusterState, name: str) -> Target:
     if matches:
         return Target(gate_name(state, matches[0]), node=None, member=matches[0])
     for member in state.members:
-        if member.id in nodes and name == f"{member.id:x}":
-            owner = nodes[member.id].name
+        if member.id in node_by_member_id and name == f"{member.id:x}":
+            owner = node_by_member_id[member.id].name
             raise UsageError(f"member {name} is the node {owner}", f"use its name: --name {owner}")
     choices = [node.name for node in cluster.nodes]
     choices += [member.name or f"{member.id:x}" for member in without_node]
@@ -78,15 +78,15 @@ def _ambiguities(
     if member:
         yield from _conflicts(cluster, state, node, member)
     nodes = nodes_by_id(cluster, state)
-    for other in state.members:
-        if other.name == node.name and (member is None or other.id != member.id):
-            owner = nodes.get(other.id)
+    for namesake in state.members:
+        if namesake.name == node.name and (member is None or namesake.id != member.id):
+            owner = nodes.get(namesake.id)
             fix = (
                 f"it belongs to node {owner.name}"
                 if owner
-                else f"run `remove-node --name {other.id:x}` first"
+                else f"run `remove-node --name {namesake.id:x}` first"
             )
-            yield f"member {other.id:x} at {' '.join(other.peer_urls)} is also named {node.name}: {fix}"
+            yield f"member {namesake.id:x} at {' '.join(namesake.peer_urls)} is also named {node.name}: {fix}"
     without_node = [entry for entry in state.members if entry.id not in nodes]
     if member is None and host is None and without_node:
         listing = ", ".join(f"{entry.id:x} ({entry.name or 'never started'})" for entry in without_node)
@@ -97,7 +97,7 @@ def _ambiguities(
 
 
 def _conflicts(cluster: ClusterSpec, state: ClusterState, node: NodeSpec, member: Member) -> Iterator[str]:
-    """Say what contradicts a member that was found by its id."""
+    """Say what contradicts that `member` is this node's: another host has its id, or both its name and URL differ."""
     claimants = [
         name for name, host in state.hosts.items() if name != node.name and member.id in claimed_ids(host)
     ]

@@ -1,4 +1,7 @@
-"""Decide which server of a paused scope (one Patroni cluster) was the last primary, or say why that is in doubt. Pure."""
+"""Decide which server of a paused scope (one Patroni cluster) was the last primary, or say why that is in doubt. Pure.
+
+A *member* here is a PostgreSQL server, and its *report* is its key in etcd. The `record` was made when the pause began.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +15,7 @@ from .record import PauseRecord
 
 @dataclass(frozen=True)
 class Promotion:
-    """The member that can lead without a loss of commits, or else the reason why none is asked to."""
+    """The member that can be promoted without a loss of commits (`name`), or else why none is promoted (`doubt`)."""
 
     name: bytes = b""
     doubt: str = ""
@@ -35,7 +38,7 @@ def candidate(scope: PatroniScope, record: PauseRecord) -> Promotion:
         return Promotion(doubt=f"{list_names(scope.primaries)} all run as primaries")
     if not record.members:
         return Promotion(doubt="the restored data lists no members, so the primary may be absent")
-    if scope.config.get("standby_cluster"):
+    if scope.config.get("standby_cluster"):  # its leader is itself a replica of another cluster
         return Promotion(scope.primaries[0]) if scope.primaries else Promotion(doubt="no standby leader runs")
     if scope.primaries:
         return Promotion(
@@ -64,29 +67,29 @@ def _reports_position(scope: PatroniScope, name: bytes) -> bool:
 def _among_replicas(scope: PatroniScope, record: PauseRecord) -> Promotion:
     """Choose the one member that has all the WAL and streams from no other member."""
     members = scope.members
-    newest = max(map(position, members.values()))
+    newest = max(map(position, members.values()))  # by timeline first, then by WAL position
     furthest = [name for name, report in members.items() if position(report) == newest]
     recorded_wal = document(scope.value(STATUS)).get("optime")  # the last leader's WAL position
     if isinstance(recorded_wal, int) and newest.wal < recorded_wal:
         return Promotion(
             doubt=f"every member lacks at least {recorded_wal - newest.wal} bytes of the last leader's WAL"
         )
-    sources = [name for name in furthest if _may_have_led(scope, name)]
-    if not sources:
+    possible_leaders = [name for name in furthest if _may_have_led(scope, name)]
+    if not possible_leaders:
         return Promotion(doubt=f"the newest WAL is on {list_names(furthest)}, but came from another server")
-    if len(sources) == 1:
-        return Promotion(sources[0])
-    # Patroni 3.0.2 does not report who streams, so a replica that has caught up looks like its source.
-    if record.primary in sources and record.timeline == newest.timeline:
+    if len(possible_leaders) == 1:
+        return Promotion(possible_leaders[0])
+    # Patroni 3.0.2 does not report who streams, so a replica that has caught up looks like the server it follows.
+    if record.primary in possible_leaders and record.timeline == newest.timeline:
         return Promotion(record.primary)
     return Promotion(
-        doubt=f"{list_names(sources)} have the same WAL position, and nothing shows which of them led"
+        doubt=f"{list_names(possible_leaders)} have the same WAL position, and nothing shows which of them led"
     )
 
 
 def _may_have_led(scope: PatroniScope, name: bytes) -> bool:
     """Whether a member streams from no other, and in synchronous mode is the recorded leader."""
-    leader = document(scope.value(SYNC)).get("leader")
+    leader = document(scope.value(SYNC)).get("leader")  # None unless replication is synchronous
     streams = scope.members[name].get("replication_state") == "streaming"
     return not streams and leader in (None, name.decode(errors="replace"))
 

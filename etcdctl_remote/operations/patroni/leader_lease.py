@@ -1,4 +1,4 @@
-"""Find out whether Patroni's leader reaches etcd. The leader key proves nothing: etcd extends all leases when it starts."""
+"""Tell by its lease renewals if Patroni's leader reaches etcd. Its key is no proof: a starting etcd extends leases."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from ...observed.data import keys
 
 @dataclass
 class LeaderLeases:
-    """Remembers when each lease would have expired."""
+    """Remembers when each lease would expire if nobody renewed it. A later expiry then proves a renewal."""
 
     clock: Callable[[], float] = time.monotonic
     _expiries: dict[tuple[int, int], float] = field(default_factory=dict)
@@ -28,9 +28,10 @@ class LeaderLeases:
         asked_at = self.clock()
         answer = etcd.ask("/v3/lease/timetolive", {"ID": lease})
         seconds: int = answer.get("TTL", 0)
-        if not 0 < seconds <= answer.get("grantedTTL", 0):  # it has expired, or etcd has just extended it
+        if not 0 < seconds <= answer.get("grantedTTL", 0):  # expired, or extended by an election
             return False
         term = answer.get("header", {}).get("raft_term", 0)
         latest_expiry = self.clock() + seconds + 1  # etcd rounds down
         # The lease was renewed if its earliest possible expiry is now after the latest possible one of the first call.
-        return asked_at + seconds > self._expiries.setdefault((lease, term), latest_expiry)
+        first_latest_expiry = self._expiries.setdefault((lease, term), latest_expiry)
+        return asked_at + seconds > first_latest_expiry

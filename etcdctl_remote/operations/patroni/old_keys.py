@@ -1,4 +1,4 @@
-"""Find the keys in old data that clients act on once they are back: locks and leaders, and all of Patroni's."""
+"""Find the keys that clients act on when old data is restored: those with a lease (locks, leaders), and Patroni's."""
 
 from __future__ import annotations
 
@@ -31,13 +31,13 @@ class OldKeys:
     """The revision of the last write."""
     key_count: int = 0  # of all keys
     leased: frozenset[bytes] = frozenset()
-    scopes: Scopes = field(default_factory=dict)
+    scopes: Scopes = field(default_factory=dict)  # the keys of each Patroni cluster, by their prefix
     cluster: StoredCluster = field(default_factory=StoredCluster)
     path: Path | None = field(default=None, compare=False)
     """The file that was read."""
 
     def notes(self, *, with_patroni: bool) -> Iterator[str]:
-        """Count the keys with a lease that come back."""
+        """Count the keys with a lease that come back. Patroni's keys are among them only `with_patroni`."""
         returning = sorted(
             key for key in self.leased if with_patroni or patroni.prefix_of(key) not in self.scopes
         )
@@ -66,7 +66,7 @@ def in_file(path: Path) -> OldKeys:
         for revision in revisions:
             counter.add(revision)
             _set_presence(leased, revision.key, present=not revision.deleted and revision.leased)
-            if patroni.is_sign(revision.key):
+            if patroni.is_sign(revision.key):  # its name ends like that of one of Patroni's keys
                 _set_presence(signs_of_patroni, revision.key, present=not revision.deleted)
         scopes = _read_scopes(revisions, patroni.prefixes(signs_of_patroni))
     except Damaged:
@@ -86,14 +86,14 @@ def _read_scopes(revisions: Revisions, prefixes: set[bytes]) -> Scopes:
         return {}
     starts = tuple(prefixes)
     candidates = (revision for revision in revisions if revision.key.startswith(starts))
-    last = {revision.key: revision for revision in candidates if patroni.prefix_of(revision.key) in prefixes}
+    final = {revision.key: revision for revision in candidates if patroni.prefix_of(revision.key) in prefixes}
     return patroni.scopes(
-        KeyValue(key, *revision.content()) for key, revision in last.items() if not revision.deleted
+        KeyValue(key, *revision.content()) for key, revision in final.items() if not revision.deleted
     )
 
 
 def newest(session: Session, directories: Mapping[str, Sequence[str]]) -> OldKeys:
-    """Return the newest of the members' databases. If Patroni has no keys, the first readable one is enough."""
+    """Return the newest of the members' databases. That matters only for Patroni's keys: without any, the first will do."""
     latest = OldKeys()
     for node, places in sorted(directories.items()):
         latest = max(on_host(session, node, *places), latest, key=lambda database: database.revision or 0)
@@ -106,6 +106,6 @@ def on_host(session: Session, node: str, *directories: str) -> OldKeys:
     """Read the database file in the first of these data directories that has one."""
     for data in directories:
         with suppress(Failed), work_folder() as folder:
-            fetch_file(session.fleet.hosts[node], data, folder / "db", lambda size: None)
+            fetch_file(session.fleet.hosts[node], data, folder / "db", lambda size: None)  # no progress
             return in_file(folder / "db")
     return OldKeys()

@@ -1,14 +1,14 @@
-"""Pause Patroni before a planned outage of etcd, so that its primary keeps taking writes.
+"""Pause each scope (one Patroni cluster) before a planned outage of etcd, so that its primary keeps taking writes.
 
 Dangers, and what is done about them:
 
-- The outage may be a repair. Whatever fails here is a warning, and the wait is short.
+- The outage may be an urgent repair, which must not be held up. So a failed pause only warns, and the wait is short.
 - Patroni's configuration may be edited at the same time. The pause is set by compare-and-swap.
 - A Patroni may have started since the plan was made. Its keys are looked for again just before the outage.
 - A pause would stop a failover that is under way. A scope without a leading primary is left alone.
 - A paused Patroni does not start PostgreSQL when its host boots. So there is no pause for a reboot, nor for a stop
   without a start.
-- The run may be killed. The pause has our mark, and its record is written first: see `record.py`.
+- The run may be killed. A later run can tell our pause from the operator's, and end it: see `record.py`.
 """
 
 from __future__ import annotations
@@ -55,7 +55,7 @@ def begins_outage(stage: Stage) -> bool:
 
 def has_temporary_outage(plan: Plan) -> bool:
     """Whether a plan takes the quorum away and later brings it back."""
-    intents = filter(None, map(disturbance, plan.steps))
+    intents = filter(None, map(disturbance, plan.steps))  # what the steps do to members: stop, restart, …
     restores_quorum = bool(hosts_to_start(plan.steps)) or any(intent.act in TEMPORARY for intent in intents)
     return restores_quorum and any(map(begins_outage, plan.stages))
 
@@ -64,7 +64,7 @@ def _why_no_pause(plan: Plan) -> str:
     kinds = set(map(type, plan.steps))
     if Reboot in kinds:
         return f"it would then not start PostgreSQL on a rebooted host. If PostgreSQL runs on other hosts, {_BY_HAND}"
-    if kinds >= {GiveBack, ChangeAuth}:
+    if kinds >= {GiveBack, ChangeAuth}:  # an undo of `adopt` that also changes etcd's auth
         return f"this task deletes the user that would end the pause. So {_BY_HAND}"
     return ""
 
@@ -81,9 +81,9 @@ class PlannedOutage:
 
     def forecast(self, plan: Plan) -> Plan:
         """Decide whether the plan needs a pause, and return the notes that say so."""
-        # `adopt` sees the old installation's members in its own way, and refuses unless they serve.
-        serves = serving_members(self.session) or any(isinstance(step, TakeOver) for step in plan.steps)
-        if not (serves and has_temporary_outage(plan)):
+        # `adopt` (`TakeOver`) has not seen the members through this session, but it is refused unless they serve.
+        is_up = serving_members(self.session) or any(isinstance(step, TakeOver) for step in plan.steps)
+        if not (is_up and has_temporary_outage(plan)):
             return Plan("")
         names = ["a Patroni that uses this cluster"]
         with suppress(Failed):  # `adopt` has no certificates yet
@@ -97,7 +97,7 @@ class PlannedOutage:
         else:
             self.notes = tuple(Fact(f"{name} {_PAUSED}") for name in names)
             self._pause_is_due = True
-        return Plan("", notes=self.notes)
+        return Plan("", notes=self.notes)  # no title and no steps: it only adds notes to the task's plan
 
     def before_stage(self, stage: Stage) -> None:
         """Pause Patroni if the outage begins with this stage."""
@@ -134,17 +134,17 @@ class PlannedOutage:
 
     def _advance(self, scopes: Scopes, etcd: MemberApi) -> str:
         """Pause each scope that is not paused yet, and say which members have not confirmed the pause."""
-        missing = []
+        awaited = []
         for scope in patroni.read(etcd, scopes).values():
             self.may_have_paused |= paused_by_us(scope)
             if _needs_pause(scope):
                 write_record(etcd, scope)
                 self.may_have_paused = True
                 write_unchanged(etcd, [config_key(scope, paused=True)])
-                missing.append(f"{scope} is not paused yet")
+                awaited.append(f"{scope} is not paused yet")
             elif members := _unconfirmed_members(scope):
-                missing.append(f"{scope}: no answer from {list_names(members)}")
-        return "; ".join(missing)
+                awaited.append(f"{scope}: no answer from {list_names(members)}")
+        return "; ".join(awaited)
 
 
 def _needs_pause(scope: PatroniScope) -> bool:

@@ -15,8 +15,8 @@ from .resume import MAY_BE_PAUSED, resume, resume_led, with_resume_notes
 class PatroniPart(Part):
     """Keeps Patroni paused during an outage in the task's plan.
 
-    A task that `revives` the cluster (brings it back), or that has set a pause, fails if a pause set by any task remains.
-    Any other task may be the rerun of a killed one, so it ends the pause of each Patroni cluster whose primary leads.
+    If the task `revives` the cluster (brings it back) or has set a pause, it fails while any task's pause remains.
+    Other tasks never fail for that. They end the pauses where the primary leads, as a killed run may have left one.
     """
 
     forecasts_again = True
@@ -34,17 +34,18 @@ class PatroniPart(Part):
         self._outage.before_stage(stage)
 
     def finish(self, change: ChangeRun, plan: Plan) -> Plan:
-        pause = Plan("", notes=self._outage.notes)
-        expected = self._outage.may_have_paused or any(isinstance(step, EditSnapshot) for step in plan.steps)
+        pause_notes = Plan("", notes=self._outage.notes)
+        edits_snapshot = any(isinstance(step, EditSnapshot) for step in plan.steps)  # how a rebuild pauses
+        expects_pause = self._outage.may_have_paused or edits_snapshot
         if self._revives and not change.asked:  # no host had to change, so no plan was shown
             for note in with_resume_notes(self._session, Plan("")).notes:
                 self._session.ui.tell(note)
-        if expected or self._revives:
-            resumed = _resume(self._session, expected=expected)
+        if expects_pause or self._revives:
+            resumed = _resume(self._session, expected=expects_pause)
             change.holds_rebuild_open |= resumed.incomplete and not _lacks_client_host(self._session)
-            return pause.then(resumed)
-        resume_led(self._session)
-        return pause
+            return pause_notes.then(resumed)
+        resume_led(self._session)  # only where the primary leads
+        return pause_notes
 
     def after_failure(self, error: BaseException) -> None:
         """Try to end the pause anyway: a majority may serve, and PostgreSQL must not wait for one member or client."""
@@ -57,7 +58,7 @@ class PatroniPart(Part):
 
 
 def _lacks_client_host(session: Session) -> bool:
-    """Whether a client's host is unreachable. The rebuild may then close: the pause's record in etcd keeps it reported."""
+    """Whether a client's host is unreachable. A rebuild then counts as finished despite the pause, which etcd records."""
     _, unreachable = session.client_hosts()
     return bool(unreachable)
 

@@ -1,4 +1,4 @@
-"""Find Patroni, and the versions of it that fail with some versions of etcd. Each #number is in Patroni's bug tracker."""
+"""Read Patroni's keys from etcd, and warn of versions of Patroni that fail with etcd. #N is an issue of Patroni's."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ def ask(session: Session, question: Callable[[MemberApi], Answer], *, again: boo
     """
     errors = {}
 
-    def first_answer() -> list[Answer]:
+    def first_answer() -> list[Answer]:  # a list of one or none, because an answer may itself be None
         for node in serving_members(session):
             try:
                 with closing(admin.connect_as_node(session, node, keys.LARGEST_ANSWER)) as etcd:
@@ -61,7 +61,7 @@ def ask(session: Session, question: Callable[[MemberApi], Answer], *, again: boo
                 errors[node] = error_text(node, error)
         return []
 
-    def doubt(answers: list[Answer]) -> str:
+    def doubt(answers: list[Answer]) -> str:  # a reason to try again; empty to stop
         return "no member shows Patroni's keys" if again and errors and not answers else ""
 
     answers = look_again(first_answer, doubt, session.ui.tell, SHORT_SETTLE)
@@ -94,15 +94,15 @@ def warnings(session: Session, etcd: Version, *, auth: bool) -> Plan:
     """Compare each host's Patroni with an etcd version. A pair that cannot work is a danger, which must be confirmed."""
     plan = Plan("")
     uses_distribution_package = session.cluster.release.from_distribution
-    for name, patroni in read_versions(session).items():
-        if patroni is None:
+    for name, patroni_version in read_versions(session).items():
+        if patroni_version is None:
             note = f"{name}: Patroni's version could not be read, so it was not compared with etcd's"
             plan = plan.with_notes([note])
             continue
-        prefix = f"{name}: Patroni {patroni}"
-        fatal = failures(patroni, etcd, debians=uses_distribution_package) if auth else ()
+        prefix = f"{name}: Patroni {patroni_version}"
+        fatal = failures(patroni_version, etcd, debians=uses_distribution_package) if auth else ()
         plan = plan.with_dangers(Coded("locks-out", f"{prefix} {why}") for why in fatal)
-        plan = plan.with_notes(f"{prefix} {why}" for why in weaknesses(patroni, auth=auth))
+        plan = plan.with_notes(f"{prefix} {why}" for why in weaknesses(patroni_version, auth=auth))
     return plan
 
 
@@ -149,7 +149,7 @@ def failures(patroni: Version, etcd: Version, *, debians: bool = False) -> Itera
     """
     update = "update Patroni to 3.3.9, 4.0.8, 4.1.1 or a later patch first"
     first_with_new_gateway = Version(3, 5, 0) if debians else Version(3, 6, 0)
-    if etcd in _NEEDS_LOGIN:
+    if etcd in _NEEDS_LOGIN:  # exactly these patches, not later ones
         yield f"cannot list the members of etcd {etcd}, which allows that only to root: choose a later etcd patch"
     elif _includes_change(etcd, _NEEDS_LOGIN) and not _includes_change(patroni, _LOGS_IN):
         yield f"does not log in for all requests, as etcd {etcd} demands, and will demote its primary (#3573): {update}"
@@ -171,4 +171,4 @@ def weaknesses(patroni: Version, *, auth: bool) -> Iterator[str]:
 def _includes_change(version: Version, first_patches: Sequence[Version]) -> bool:
     """Whether a version has a change, given the first patch with it in each minor version."""
     same_minor = (patch for patch in first_patches if patch.minor_version == version.minor_version)
-    return version >= next(same_minor, first_patches[-1])
+    return version >= next(same_minor, first_patches[-1])  # an unlisted minor has it only if it is newer

@@ -1,7 +1,7 @@
 """Keep PostgreSQL's primary through a rebuild: the new data has Patroni paused, and without a leader.
 
-A paused Patroni neither promotes nor demotes, and only a running primary takes the leader key.
-`patroni/resume.py` ends the pause.
+A paused Patroni neither promotes nor demotes, and only a running primary takes the leader key. `patroni/resume.py`
+ends the pause. A *scope* is one Patroni cluster: the keys below one prefix.
 
 Nothing simpler is safe. If the old leader key comes back, the replica that it names promotes itself. Without a leader
 key, a replica that lags can win the race for it. A copy of the current leader key may be outdated by the time of the
@@ -34,7 +34,7 @@ class Pause:
     old: OldKeys
     present_scopes: Scopes
     folder: Path
-    read_again: Callable[[], Scopes] = dict
+    read_again: Callable[[], Scopes] = dict  # by default it finds no scopes
     """Reads the running cluster: the operator may have paused Patroni while the plan waited for an answer."""
 
     @classmethod
@@ -49,17 +49,16 @@ class Pause:
 
     @property
     def needed(self) -> bool:
-        return (
-            bool(self.old.scopes or self.present_scopes) or self.old.revision is None
-        )  # None: unreadable data
+        is_unreadable = self.old.revision is None  # such data may have Patroni's keys
+        return bool(self.old.scopes or self.present_scopes) or is_unreadable
 
     def requests(self, snapshot: Path) -> Iterator[str]:
-        """List the changes to the snapshot. It is read here if the plan has seen only a host's database file."""
-        old = self.old if self.old.path == snapshot else old_keys.in_file(snapshot)
-        readable = self.old if old.revision is None else old
-        current = replace(self, old=readable, present_scopes=self.read_again() or self.present_scopes)
+        """List the `etcdctl txn` lines that edit the snapshot. Read it first, if `self.old` is from another file."""
+        in_snapshot = self.old if self.old.path == snapshot else old_keys.in_file(snapshot)
+        old_data = self.old if in_snapshot.revision is None else in_snapshot
+        current = replace(self, old=old_data, present_scopes=self.read_again() or self.present_scopes)
         for scope, record in current._new_scopes():
-            refuse_full(self.folder, 2 * snapshot.stat().st_size)
+            refuse_full(self.folder, 2 * snapshot.stat().st_size)  # checks the free space
             # `LASTING` are the keys that have no lease, and do not ask Patroni to act.
             values = {name: scope.value(name) for name in LASTING if name in scope.keys}
             if record:

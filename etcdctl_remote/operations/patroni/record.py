@@ -1,4 +1,4 @@
-"""The mark of a pause that a task has set, and the keys in etcd from which a later run can end it."""
+"""Tell our pause of a scope (one Patroni cluster) from the operator's, and record in etcd what a run needs to end it."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from ...observed.data.keys import KeyValue, Selection
 OUR_PAUSE = "on"
 """Our value of `pause`, which Patroni reads as true. `patronictl` writes `true`, so an operator's pause differs."""
 RECORD = PAUSE_RECORD.encode()
-"""The start of the key that lists a paused scope's members. The scope's prefix completes the key."""
+"""The start of the key that lists a paused scope's members, one a line. The scope's prefix, as /service/pg/, follows."""
 _PRIMARY = RECORD + b"-primary"
 """The start of the key that names a paused scope's leader. Versions before 0.5.0 neither write nor read that key."""
 
@@ -67,7 +67,7 @@ def read_records(etcd: MemberApi) -> dict[bytes, PauseRecord]:
     for key, members in values.items():
         if key.startswith(RECORD + b"/"):  # a list of members, not a `_PRIMARY` key
             prefix = key.removeprefix(RECORD)
-            primary = document(values.get(_PRIMARY + prefix, b""))
+            primary = document(values.get(_PRIMARY + prefix, b""))  # JSON: name and timeline
             name = str(primary.get("name", "")).encode(errors="replace")
             records[prefix] = PauseRecord(members.splitlines(), name, position(primary).timeline)
     return records

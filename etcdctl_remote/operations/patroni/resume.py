@@ -9,7 +9,7 @@ Dangers, and what is done about them:
   asked to take it, once all members have reported and there is no doubt which one it was. Otherwise Patroni stays paused,
   and the task says why.
 
-The primary's keys alone prove nothing, because they outlive a restart of etcd.
+The primary's keys alone prove nothing: they outlive a restart of etcd. A *cycle* is the time in which each Patroni reports.
 """
 
 from __future__ import annotations
@@ -50,7 +50,7 @@ _IF_PAUSED = Fact(
     "if a task has left Patroni paused, this task then promotes its last primary where needed, and ends the pause"
 )
 
-Records = Mapping[bytes, PauseRecord]
+Records = Mapping[bytes, PauseRecord]  # each scope's members and primary when it was paused, by prefix
 
 
 def resume(session: Session) -> Plan:
@@ -91,9 +91,9 @@ def resume_led(session: Session) -> None:
     """End the pauses that an earlier run has left, where the primary leads. Never fails."""
     with suppress(Failed):
         records, paused = ask(session, _read_pauses, again=False)
-        led = {prefix: scope for prefix, scope in paused.items() if scope.has_one_leader}
-        remaining = _end_pauses(session, records, led)
-        _delete_records(session, led.keys() - remaining.keys())
+        with_leader = {prefix: scope for prefix, scope in paused.items() if scope.has_one_leader}
+        remaining = _end_pauses(session, records, with_leader)
+        _delete_records(session, with_leader.keys() - remaining.keys())
 
 
 def still_paused(session: Session) -> Iterator[Coded]:
@@ -140,7 +140,7 @@ def _wait(session: Session, records: Records, paused: Scopes, seconds: float) ->
     deadline = began + seconds
     leases = LeaderLeases()
 
-    def advance(etcd: MemberApi) -> Scopes:
+    def advance(etcd: MemberApi) -> Scopes:  # one attempt; returns the scopes that stay paused
         remaining = {}
         for prefix, scope in _paused_scopes(etcd, paused).items():
             primary_leads = scope.has_one_leader and leases.renewed(etcd, scope)
@@ -155,7 +155,7 @@ def _wait(session: Session, records: Records, paused: Scopes, seconds: float) ->
 
     while True:
         with suppress(Failed):
-            paused = ask(session, advance)
+            paused = ask(session, advance)  # if no member answers, try again until the deadline
         if not paused or time.monotonic() > deadline:
             return paused
         reasons = (describe_wait(scope, records[prefix]) for prefix, scope in paused.items())

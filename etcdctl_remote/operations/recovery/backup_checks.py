@@ -15,12 +15,12 @@ from ..backups.fetch import FetchedBackup
 
 def refuse_newer(cluster: ClusterSpec, backup: FetchedBackup) -> None:
     """Refuse a backup saved by a newer minor version: an older etcd may not understand its data."""
-    # During an upgrade, newer members still write the old format.
+    # The data's format (`minor`, 0 if unknown) counts first: during an upgrade, newer members still write the old one.
     if 0 < backup.minor <= cluster.version.minor:
         return
     if backup.manifest and backup.manifest.too_new_for(cluster.version):
         saved_by = Version.parse_leading(backup.manifest.version)
-        if not allows(cluster, "upgrade"):
+        if not allows(cluster, "upgrade"):  # an attached cluster, whose version we cannot change
             raise UsageError(
                 f"{backup.name} was saved by etcd {saved_by}, but the members have {cluster.version}; nothing was changed",
                 "upgrade them first, or choose an older backup from `backup.list`",
@@ -35,7 +35,7 @@ def refuse_newer(cluster: ClusterSpec, backup: FetchedBackup) -> None:
 
 def refuse_other_cluster(cluster: ClusterSpec, backup: FetchedBackup) -> None:
     """Refuse a file without a manifest that lists only members of another cluster, unless `--foreign` was given."""
-    if not backup.foreign and _all_unknown(cluster, backup.members):
+    if not backup.foreign and _lists_only_strangers(cluster, backup.members):
         raise Refused(
             f"{backup.name} is a backup of another cluster: none of its members matches a name or address in the "
             f"inventory of {cluster.name}; nothing was changed",
@@ -45,7 +45,7 @@ def refuse_other_cluster(cluster: ClusterSpec, backup: FetchedBackup) -> None:
         )
 
 
-def _all_unknown(cluster: ClusterSpec, members: Mapping[str, str]) -> bool:
+def _lists_only_strangers(cluster: ClusterSpec, members: Mapping[str, str]) -> bool:
     """Whether a snapshot lists members, and the inventory knows none of them by its name or address."""
     names = {node.name for node in cluster.nodes}
     addresses = {urlsplit(cluster.peer_url(node)).hostname for node in cluster.nodes}
@@ -54,10 +54,9 @@ def _all_unknown(cluster: ClusterSpec, members: Mapping[str, str]) -> bool:
 
 
 def _url_host(url: str) -> str | None:
-    """Return the host of a URL; None if the URL is malformed, as one from a snapshot may be."""
     try:
         return urlsplit(url).hostname
-    except ValueError:
+    except ValueError:  # a URL from a snapshot may be malformed
         return None
 
 
@@ -69,7 +68,8 @@ def describe_danger(cluster: ClusterSpec, backup: FetchedBackup) -> str:
 def _describe_loss(cluster: ClusterSpec, backup: FetchedBackup) -> str:
     when = f"{backup.manifest.taken_at:%Y-%m-%d %H:%M} UTC" if backup.manifest else f"{backup.name} was saved"
     lost = f"all data written to {cluster.name} after {when} will be lost"
-    return f"{lost}, and perhaps earlier data too" if backup.manifest and backup.manifest.objection else lost
+    may_lack_data = backup.manifest and backup.manifest.objection
+    return f"{lost}, and perhaps earlier data too" if may_lack_data else lost
 
 
 def notes(cluster: ClusterSpec, state: ClusterState, backup: FetchedBackup) -> Iterator[str]:
@@ -108,7 +108,7 @@ def _notes_without_manifest(cluster: ClusterSpec, backup: FetchedBackup) -> Iter
         )
     listed = ", ".join(f"{name} at {urls}" for name, urls in backup.members.items())
     yield f"members recorded in {backup.name}: {listed or 'none'}"
-    if _all_unknown(cluster, backup.members):
+    if _lists_only_strangers(cluster, backup.members):
         yield (
             f"none of these members is in the inventory: this is a backup of another cluster, and {cluster.name} gets "
             "its data"

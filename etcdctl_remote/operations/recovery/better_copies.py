@@ -1,4 +1,7 @@
-"""Name the copies that may be better than the backup which the operator has chosen."""
+"""Name the copies of the data (members' files, other backups) that may be better than the backup the operator chose.
+
+Copies share a *history* if one continues the other. A restore, a split or a start without data begins a new history.
+"""
 
 from __future__ import annotations
 
@@ -21,12 +24,12 @@ from ..backups.surviving_logs import read_logs
 
 
 def better_copy_notes(session: Session, state: ClusterState, backup: FetchedBackup) -> list[LossNote]:
-    """Survey all copies, and compare them with the backup. One without a manifest has an unknown history."""
+    """Compare all copies with the backup. A backup without a manifest is not compared, because its history is unknown."""
     if backup.manifest is None:
         return []
-    session = replace(session, ui=replace(session.ui, password=None))  # the task has asked for what it needs
+    session = replace(session, ui=replace(session.ui, password=None))  # never prompt for a password here
     choice = DataChoice(session, state, newer_members(session, state))
-    if choice.ahead:
+    if choice.ahead:  # some members have writes that the serving ones have lost
         ranking = choice.ranking
     elif state.has_quorum:  # the plan's warning of the loss already covers the members' data
         ranking = rank(list_backups(session, state))
@@ -52,8 +55,8 @@ def compare_with(chosen: DataCopy, ranking: CopyRanking) -> Iterator[LossNote]:
             f"copy, run {command_for(largest)}"
         )
     not_after_data_loss = (copy for copy in usable if copy.history_label != AFTER_LOSS)
-    last = max((chosen, *not_after_data_loss), key=written_at)
-    if last.cluster_id != chosen.cluster_id:
+    last_written = max((chosen, *not_after_data_loss), key=written_at)
+    if last_written.cluster_id != chosen.cluster_id:
         yield LossNote(
-            f"{last.name} is a later copy, from another history: to use it, run {command_for(last)}"
+            f"{last_written.name} is a later copy, from another history: to use it, run {command_for(last_written)}"
         )

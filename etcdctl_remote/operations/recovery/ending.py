@@ -1,6 +1,6 @@
 """The parts that end a rebuild. Any task that ends a rebuild runs them all, so an interruption skips none of them.
 
-The clients, the schedule and Patroni lie between `VerificationPart` and `ClosingPart`: see `connect/parts.py`.
+A *rebuild* is a restore, a recovery or an undo. A *part* follows a task's plan; `connect/parts.py` has their order.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ DO_NOT_REPEAT = (
 
 
 def _rebuild_to_end(plan: Plan, unfinished: RestoreNote | None) -> RestoreNote | None:
-    """Return the unfinished rebuild whose data is in place after this plan; None if there is none."""
+    """Return the rebuild that this plan puts in place, or else an earlier one whose data already serves; None if neither."""
     switches = [stage.note for stage in plan.stages if isinstance(stage, EndOfSwitch)]
     if switches:
         return switches[-1]
@@ -45,11 +45,11 @@ class VerificationPart(Part):
         return Plan("", notes=(Fact(f"the members are compared, and the rest of {note} is done"),))
 
     def finish(self, change: ChangeRun, plan: Plan) -> Plan:
-        if not self.forecast(plan).notes:
+        if not self.forecast(plan).notes:  # the forecast has a note only if a comparison is due
             return Plan("")
         confirmed = change.confirm(self, plan)
         try:
-            verify_members(confirmed, observe_stable(confirmed), None, ())
+            verify_members(confirmed, observe_stable(confirmed), backup=None, command=())
         except Failed as problem:  # auth and the clients must not wait for the repair of a member
             change.holds_rebuild_open = True
             hosts = (f"{name}: {message}" for name, message in problem.hosts.items())
@@ -71,7 +71,7 @@ class ClusterIdPart(Part):
 
 @dataclass(eq=False)
 class ClosingPart(Part):
-    """Record that the rebuild has finished, unless a part holds it open. Tell the hosts that were away at its end."""
+    """Record the rebuild as finished, unless an earlier part has work left. Tell the hosts that were away at its end."""
 
     session: Session
     unfinished: RestoreNote | None
@@ -106,7 +106,7 @@ class ClosingPart(Part):
         return closing.with_notes([DO_NOT_REPEAT] if is_restore and plan.incomplete else [])
 
     def _update_returned_hosts(self) -> None:
-        """Update the hosts that missed the end of a rebuild. That needs no plan: their old records are outranked already."""
+        """Update the hosts that missed the end of a rebuild. That needs no plan: tasks already ignore their old records."""
         try:
             for step in installation_of(self.session).steps_for_returned_hosts():
                 step.run(self.session.fleet.hosts[step.host], ignore_progress)

@@ -42,8 +42,8 @@ def salvage_for_rebuild(
     state = survey.state
     folder = survey.folder
     _refuse_running(installation, state, best.name)
-    chosen = replace(request, node=best.name)
-    member = salvage_member(installation.session, state, folder, chosen, evidence_for(survey, best))
+    request_for_best = replace(request, node=best.name)
+    member = salvage_member(installation.session, state, folder, request_for_best, evidence_for(survey, best))
     snapshot = member.result.path
     refuse_newer_data(cluster, state, member.node, member.version.minor)
     refuse_beyond_quota(cluster, member.node, snapshot.stat().st_size)
@@ -90,14 +90,14 @@ def recover_salvaged(
     )
     plan = rebuild.with_warnings(job, plan).then(copies)
 
-    def prepare_and_switch(ready: ConfirmedSession) -> None:
-        signed_job = job.with_certificates()
-        with rebuild.cleanup_on_failure(ready, signed_job):
-            ready.execute(replace(plan, stages=_before_stop(signed_job)))
+    def prepare_and_switch(confirmed: ConfirmedSession) -> None:
+        signed_job = job.with_certificates()  # signs them, which must wait for the confirmation
+        with rebuild.cleanup_on_failure(confirmed, signed_job):
+            confirmed.execute(replace(plan, stages=_before_stop(signed_job)))
         expected = edited_content(salvaged.proof.content, job.snapshot, job.final_snapshot)
         with hint_on_failure():
             rebuild.switch_and_verify(
-                ready, signed_job, replace(plan, stages=rebuild.switch(signed_job)), expected
+                confirmed, signed_job, replace(plan, stages=rebuild.switch(signed_job)), expected
             )
 
     # No canary (a client that keeps writing, to measure the disruption): all members stop anyway.
@@ -106,7 +106,7 @@ def recover_salvaged(
 
 
 def _before_stop(job: Rebuild) -> tuple[Stage, ...]:
-    def still_down(state: ClusterState) -> str | None:
+    def still_down(state: ClusterState) -> str | None:  # `job.state` is what the plan was made from
         return "the cluster has a quorum again" if state.has_quorum and not job.state.has_quorum else None
 
     return (

@@ -34,9 +34,9 @@ class Choice:
     best: Survivor
     named: bool = False
     """Whether the operator has chosen `best` with `--node`."""
-    sides: Sequence[Side] = ()
+    sides: Sequence[Side] = ()  # hosts whose data has diverged from `best`; each is saved as a backup
     of_other_histories: Sequence[str] = ()
-    """The members that the ranking has put into other histories."""
+    """The members whose data, by the ranking of all copies, does not continue or precede that of `best`."""
 
     @property
     def given_up(self) -> list[str]:
@@ -45,7 +45,7 @@ class Choice:
 
 
 def plan(job: Rebuild, choice: Choice, cost: str) -> Plan:
-    """Show every log and which one is used. The members stop first, so that no log grows during the copy."""
+    """Plan the rebuild; `cost` says what is lost. The members stop first, so that no log grows during the copy."""
     chosen = choice.best.node
     notes = [*log_notes(job.state, choice.logs, chosen)]
     if job.pause and job.pause.old.revision is not None:
@@ -66,8 +66,8 @@ def plan(job: Rebuild, choice: Choice, cost: str) -> Plan:
 
 def _before_stop(job: Rebuild, choice: Choice) -> tuple[Stage, ...]:
     def still_no_quorum(state: ClusterState) -> str | None:
-        # A silent member is no obstacle if it cannot be in a quorum, or if the operator has named the node. If the plan
-        # was made beside a quorum, that quorum is known to have lost the cluster's history, and is no obstacle either.
+        # A member that runs but does not answer may have a quorum. That is ignored if the operator has named the node.
+        # A quorum that the plan already saw (`job.state`) is ignored too: it is known to have lost the cluster's data.
         counts_as_down = not state.has_quorum and (choice.named or not may_serve_unseen(state))
         if (counts_as_down or job.state.has_quorum) and not state.unreachable:
             return None
@@ -117,8 +117,8 @@ def _recheck_choice(session: Session, state: ClusterState, choice: Choice) -> Su
     """
     logs = read_logs(session, state)
     best = require_log(logs, choice.best.node)
-    for name, planned in choice.logs.items():
-        if name in logs and name not in choice.given_up and logs[name].rank > max(best.rank, planned.rank):
+    for name, old_log in choice.logs.items():
+        if name in logs and name not in choice.given_up and logs[name].rank > max(best.rank, old_log.rank):
             raise Failed(
                 f"the log of {name} has grown since the plan was made, and is newer than that of {best.node}. All "
                 "members are stopped, with their data",
@@ -149,7 +149,6 @@ def hint_next_best(logs: Mapping[str, Survivor], best: Survivor) -> Iterator[Non
 
 
 def log_notes(state: ClusterState, logs: Mapping[str, Survivor], chosen: str = "") -> Iterator[str]:
-    """Say what is left on each host."""
     for name, host in state.hosts.items():
         yield Detail(f"{name}: {_describe_data(host, logs.get(name))}{', chosen' if name == chosen else ''}")
 
@@ -161,7 +160,7 @@ def _describe_data(host: HostState, log: Survivor | None) -> str:
 
 
 def loss_note(state: ClusterState, size: int, choice: Choice) -> str:
-    """Say which writes will be lost, or may be. The confirmation shows this."""
+    """Say, for the confirmation, which writes will be lost or may be. `size` is the old cluster's number of members."""
     best = choice.best
     after = f"after entry {best.tail.index} of {best.node} ({best.written:%Y-%m-%d %H:%M:%S} UTC)"
     logs = {name: log for name, log in same_cluster(choice.logs, best).items() if name not in choice.given_up}

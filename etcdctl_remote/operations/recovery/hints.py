@@ -17,26 +17,26 @@ UNDO_HINT = "run `restore --undo` to get the previous data back"
 @contextmanager
 def hint_on_failure(*undo_hints: str) -> Iterator[None]:
     """Tell the operator how to continue or undo, on any error in the block and on Ctrl-C."""
-    again = "run the task again: it continues from here"
+    rerun_advice = "run the task again: it continues from here"
     try:
         yield
     except Problem as problem:
-        problem.hint = "; or ".join((problem.with_rerun(again), *undo_hints))
+        problem.hint = "; or ".join((problem.with_rerun(rerun_advice), *undo_hints))
         problem.rerun = True
         raise
     except KeyboardInterrupt as pressed:
-        raise KeyboardInterrupt("; or ".join((again, *undo_hints))) from pressed
+        raise KeyboardInterrupt("; or ".join((rerun_advice, *undo_hints))) from pressed
 
 
 @contextmanager
 def hint_on_lost_host(task: str, inventory: Path) -> Iterator[None]:
-    """Add to an unreachable host's error what to do if it never comes back."""
+    """Add to an unreachable host's error what to do if it never comes back. Only `readdress` keeps its own hint first."""
     give_up_host = wording_of(load(inventory)).say(Remedy.GIVE_UP_HOST)
     try:
         yield
     except Unreachable as problem:
         fix = f"if a host is lost for good, {give_up_host}, then run `{task}` again"
-        if task not in ("recover", "readdress"):
+        if task not in ("recover", "readdress"):  # after other tasks, the present data may have a quorum
             fix = f"{fix}; `start` starts the other members with the data they have now"
         if problem.hint and task == "readdress":
             fix = f"{problem.hint}; {fix}"

@@ -1,4 +1,4 @@
-"""Plan which of the former keys are written: those that are missing, and with `overwrite` those that differ."""
+"""Plan which *former* keys (from a backup or a revision) are written: the missing, and with `overwrite` the differing."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ class KeyPlanner:
     step: WriteKeys
     """The template of the plan's steps: it names the member to write through."""
     live: LiveObjects
-    patroni_keys: Collection[bytes] = ()
+    patroni_keys: Collection[bytes] = ()  # never written: they could change PostgreSQL's primary
 
     def plan(self) -> Plan:
         if not self.former:
@@ -47,10 +47,10 @@ class KeyPlanner:
         plan = self._of_keys(wanted) if isinstance(wanted, Selection) else self._of_namespace(wanted)
         source = self.request.source
         plan = plan.with_notes(source.notes if isinstance(source, FetchedBackup) else ())
-        return plan.with_dangers(self._dangers(plan) if plan else ())
+        return plan.with_dangers(self._dangers(plan) if plan else ())  # a plan without steps is false
 
     def _of_keys(self, selection: Selection) -> Plan:
-        changed = self._changed_keys()
+        changed = self._changed_keys()  # missing, or with another value
         allowed = [key for key in changed if not self._is_leased(key) and key not in self.patroni_keys]
         chosen = [key for key in allowed if self.request.overwrite or key not in self.present]
         differing = [key for key in allowed if key in self.present]
@@ -89,7 +89,7 @@ class KeyPlanner:
         return self.former[key].leased or (key in self.present and self.present[key].leased)
 
     def _steps(self, chosen: Collection[bytes]) -> tuple[Step, ...]:
-        """Create, then overwrite. Objects have one order for both: an old owner must be back before its dependents."""
+        """Create, then overwrite. Kubernetes' objects are not divided so: an owner must be back before its dependents."""
         missing = [key for key in chosen if key not in self.present]
         differing = [key for key in chosen if key in self.present]
         keys_by_verb = {"create": missing, "overwrite": differing}

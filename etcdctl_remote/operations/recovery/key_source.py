@@ -52,11 +52,11 @@ class KeyRequest:
 
 @dataclass(frozen=True)
 class FormerKeys:
-    """What the source of a request has."""
+    """The wanted keys as the backup or the revision has them."""
 
     entries: Keys
     selection: Selection
-    """The ranges in which a member has these keys."""
+    """The keys and prefixes to ask a member for, to get its version of these entries."""
     objects: Objects = field(default_factory=dict)
     """Those entries that are Kubernetes' objects."""
     namespaces: Objects = field(default_factory=dict)
@@ -77,7 +77,7 @@ class KeyReader:
     def connect(self) -> MemberApi:
         return admin.connect_as_node(self.session, self.node, keys.LARGEST_ANSWER)
 
-    def read(self, selection: Selection, revision: int = 0) -> Iterator[KeyValue]:
+    def read(self, selection: Selection, revision: int = 0) -> Iterator[KeyValue]:  # revision 0: now
         return self._ask(lambda etcd: keys.read(etcd, selection, revision), revision)
 
     def names(self, selection: Selection, revision: int = 0) -> Iterator[bytes]:
@@ -88,8 +88,8 @@ class KeyReader:
             with closing(self.connect()) as etcd:
                 yield from question(etcd)
         except ERRORS as error:
-            for words, meaning in _REVISION_ERRORS.items():
-                if words in str(error):
+            for etcd_error, meaning in _REVISION_ERRORS.items():
+                if etcd_error in str(error):
                     raise mark_unchanged(UsageError(f"revision {revision} {meaning}")) from error
             message = f"{self.node}: the keys cannot be read: {error_text(self.node, error)}"
             raise Failed(message, "see `health`") from error
@@ -115,13 +115,13 @@ def _read_revision(member: KeyReader, revision: int, wanted: Selection | Namespa
         return FormerKeys(collect(member.read(wanted, revision)), wanted)
     selection = _ranges_of(key for key in member.names(Selection(ROOTS), revision) if key in wanted)
     namespaces = read_objects(member.read(ALL_NAMESPACES, revision))
-    entries = collect(member.read(selection, revision), _advise_parts(wanted))
+    entries = collect(member.read(selection, revision), _advice_if_too_large(wanted))
     return FormerKeys(entries, selection, namespaces=namespaces)
 
 
 def _read_backup(path: Path, wanted: Selection | NamespaceKeys) -> FormerKeys:
     in_backup = keys_in_backup(path, lambda key: key in wanted or key.startswith(NAMESPACE_FOLDERS))
-    all_entries = collect(in_backup, _advise_parts(wanted))
+    all_entries = collect(in_backup, _advice_if_too_large(wanted))
     entries = {key: entry for key, entry in all_entries.items() if key in wanted}
     selection = wanted if isinstance(wanted, Selection) else _ranges_of(entries)
     namespaces = read_objects(entry for key, entry in all_entries.items() if key in ALL_NAMESPACES)
@@ -140,16 +140,16 @@ def keys_in_backup(path: Path, is_wanted: Callable[[bytes], bool]) -> Iterator[K
 
     The file is read twice: the first pass finds each key's last revision, so that no older value is kept in memory.
     """
-    last_positions: dict[bytes, int | None] = {}
+    last_write_at: dict[bytes, int | None] = {}  # the position in the file; None if the key was deleted
     for position, entry in enumerate(Revisions(path)):
         if is_wanted(entry.key):
-            last_positions[entry.key] = None if entry.deleted else position
+            last_write_at[entry.key] = None if entry.deleted else position
     for position, entry in enumerate(Revisions(path)):
-        if last_positions.get(entry.key) == position:
+        if last_write_at.get(entry.key) == position:
             yield KeyValue(entry.key, *entry.content())
 
 
-def _advise_parts(wanted: Selection | NamespaceKeys) -> str:
+def _advice_if_too_large(wanted: Selection | NamespaceKeys) -> str:
     if isinstance(wanted, Selection):
         return _LONGER_PREFIXES
     name = untrusted.key(wanted.name)

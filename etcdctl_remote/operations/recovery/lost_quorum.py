@@ -36,8 +36,8 @@ def _only_host_with_data(state: ClusterState) -> str:
 
 
 def may_serve_unseen(state: ClusterState) -> list[str]:
-    """Name the running members that do not say whether they have a quorum, except those with damaged data, or never any."""
-    hosts = (state.hosts[name] for name in state.uncertain)
+    """Name the members that run but do not say if they have a quorum. Skip those whose data is damaged or never existed."""
+    hosts = (state.hosts[name] for name in state.uncertain)  # a host's marker shows that it once had data
     return [
         host.node
         for host in hosts
@@ -46,12 +46,12 @@ def may_serve_unseen(state: ClusterState) -> list[str]:
 
 
 def refuse_startable(cluster: ClusterSpec, state: ClusterState) -> None:
-    """Refuse if a majority has its data."""
+    """Refuse if a majority of the voters still has its data: starting them is then enough."""
     name = cluster.name
     size = data_loss.voter_count(cluster, state)
     voters = data_loss.voters_with_data(state)
     if len(voters) >= quorum(size):
-        if data_loss.majority_readdressed(cluster, state):
+        if data_loss.majority_readdressed(cluster, state):  # their addresses have changed
             advice = data_loss.advise_start(cluster, state)
         else:
             advice = (

@@ -1,6 +1,6 @@
 """Keep every task from starting a member that has newer data than the others, or from giving that data up unasked.
 
-Every change loads this module, but few need the advice, which loads salvage and all backup stores.
+*Newer data* has acknowledged writes that the serving members lack. The operator decides which side's data is kept.
 """
 
 from __future__ import annotations
@@ -34,11 +34,11 @@ class NewerDataPart(Part):
         discarded = {step.host for step in plan.steps if isinstance(step, MoveAside | SwapData)}
         discarded |= {step.target for step in plan.steps if isinstance(step, RemoveMember)}
         touched = discarded | hosts_to_start(plan.steps)
-        records = newer_members(self.session, state, touched) if touched else {}
-        return self._judge(state, records, discarded) if records else self._warn_after_fall(state, touched)
+        newer = newer_members(self.session, state, touched) if touched else {}
+        return self._judge(state, newer, discarded) if newer else self._warn_after_fall(state, touched)
 
     def _warn_after_fall(self, state: ClusterState, touched: set[str]) -> Plan:
-        """If the cluster's revision has fallen, warn of members that are down: unseen, they may have the lost writes."""
+        """Warn if the revision is lower than this computer saw before: members that are down may have the lost writes."""
         down = [name for name in with_remains(state) if name in touched and not state.hosts[name].health.ok]
         if not (down and state.has_quorum and observed_fall(local_baselines(self.session.cluster), state)):
             return Plan("")
@@ -48,15 +48,16 @@ class NewerDataPart(Part):
         )
         return Plan("").with_dangers([Coded("loses-writes", danger)])
 
-    def _judge(self, state: ClusterState, records: NewerMembers, discarded: set[str]) -> Plan:
-        from ..backups.newer_advice import DataChoice, describe_given_up  # noqa: PLC0415 (see the module's docstring)
-        from .other_sides import describe_own_writes  # noqa: PLC0415
+    def _judge(self, state: ClusterState, newer: NewerMembers, discarded: set[str]) -> Plan:
+        from ..backups.newer_advice import DataChoice, describe_given_up  # noqa: PLC0415 (slow to load, seldom needed)
+        from .other_sides import describe_own_writes  # noqa: PLC0415 (both load salvage and all backup stores)
 
-        if undecided_nodes(records):
-            raise DataChoice(self.session, state, records).refusal()
-        if started := sorted(records.keys() - discarded):
+        if undecided_nodes(newer):
+            raise DataChoice(self.session, state, newer).refusal()
+        # The operator has chosen the others' data. So a member with newer data may be discarded, but never started.
+        if started := sorted(newer.keys() - discarded):
             fix = advise_replacement(self.session.cluster, state, started[0])
             raise mark_unchanged(Refused(describe_given_up(started[0]), fix))
-        other = min(state.serving.keys() - records.keys(), default="")
-        losses = (describe_own_writes(self.session, state, name, other) for name in records)
+        serving_member = min(state.serving.keys() - newer.keys(), default="")
+        losses = (describe_own_writes(self.session, state, name, serving_member) for name in newer)
         return Plan("").with_dangers(Coded("loses-writes", f"this plan gives up {loss}") for loss in losses)

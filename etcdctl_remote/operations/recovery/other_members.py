@@ -31,8 +31,8 @@ def _unlisted_members(installation: Installation, state: ClusterState) -> dict[s
     for entry in entries:
         name, _, url = entry.partition("=")  # NAME=URL
         names_by_url[untrusted.url(url)] = name
-    for listed in state.last_members:
-        names_by_url |= dict.fromkeys(listed.peer_urls, listed.name or f"{listed.id:x}")
+    for last_listed in state.last_members:
+        names_by_url |= dict.fromkeys(last_listed.peer_urls, last_listed.name or f"{last_listed.id:x}")
     return {
         url: name
         for url, name in names_by_url.items()
@@ -53,7 +53,7 @@ def refuse_running(installation: Installation, state: ClusterState) -> None:
     """Refuse while a member outside the inventory runs: it would keep serving the old data beside the new cluster."""
     session = installation.session
     unlisted = _unlisted_members(installation, state)
-    if generation := session.certs.load():
+    if generation := session.certs.load():  # with our certificates, we can read their member lists
         running = _in_member_list(session.cluster, state)
         if not running:
             running = _find_in_our_cluster(session, generation, state, unlisted)
@@ -85,7 +85,7 @@ def _find_responding(session: Session, unlisted: Mapping[str, str]) -> dict[str,
     return {
         name: f"{url} responds"
         for url, name in unlisted.items()
-        if responds(hosts[min(hosts)], url, None, LINK_SECONDS)
+        if responds(hosts[min(hosts)], url, None, LINK_SECONDS)  # any host can ask; None: no certificate
     }
 
 
@@ -99,7 +99,7 @@ def _find_in_our_cluster(
     cluster = session.cluster
 
     def ask(pair: tuple[str, str]) -> str:
-        name, url = pair
+        name, url = pair  # the asking node, and an unlisted member's peer URL
         credential = credential_to_present(generation, (name, Kind.PEER))
         _, member_list = request_peer_url(session.fleet.hosts[name], url, credential, "/members")
         return member_list
@@ -108,7 +108,7 @@ def _find_in_our_cluster(
     answers = session.fleet.spread({" ".join(pair): pair for pair in product(hosts, unlisted)}, ask)
     running = {}
     for name, url in product(hosts, unlisted):
-        quoted_peer_url = f'"{peer_url(cluster, cluster.node(name))}"'
+        quoted_peer_url = f'"{peer_url(cluster, cluster.node(name))}"'  # as it stands in the JSON
         member_list = str(answers[f"{name} {url}"])
         if quoted_peer_url.lower() in member_list.lower():
             running[unlisted[url]] = f"{url} responds to {name}, and has {name} in its member list"

@@ -1,4 +1,4 @@
-"""The sides of a split cluster that a recovery gives up. Each becomes a backup, from which its keys can be fetched."""
+"""A *side* is a host whose data has diverged from the data that a recovery keeps. Each side is saved as a backup."""
 
 from __future__ import annotations
 
@@ -27,16 +27,16 @@ from ...values.quantities import counted
 from ..backups.save import back_up_stopped_member
 from ..backups.surviving_logs import Survivor
 
-LONGEST_PREFIX = 60
+LONGEST_PREFIX = 60  # in bytes; the advised command cuts a longer one, and so selects more keys
 
 
 @dataclass(frozen=True)
 class Side:
-    """A host whose history is not that of the chosen member."""
+    """A host that may have writes which the chosen member, whose data is kept, never had."""
 
     node: str
     own_keys: OtherKeys | None
-    """None if the two databases could not be compared."""
+    """Its keys that the chosen member lacks, or has with another value. None if the databases could not be compared."""
     saved_at: datetime
     """The date of its backup. It is fixed beforehand, so that the plan can name the backup."""
 
@@ -131,7 +131,7 @@ def _find_diverged_hosts(
     chosen_tail = logs[chosen].tail
     for node in sorted(logs.keys() - {chosen}):
         tail = logs[node].tail
-        # A log of another cluster, or a second log of the chosen member, is always a side.
+        # Always a side: a log of another cluster, or one with the chosen member's own ID, as from a copied disk.
         apart_by_ids = tail.cluster != chosen_tail.cluster or tail.member == chosen_tail.member
         try:
             kept = downloads.database(chosen)
@@ -151,6 +151,6 @@ def _have_diverged(kept: History, given_up: History, *, has_older_log: bool) -> 
     """
     if any(differences(kept, given_up)):
         return True
-    if has_older_log and kept.compacted < given_up.last <= kept.last:
+    if has_older_log and kept.compacted < given_up.last <= kept.last:  # `kept` covers its last revision
         return False
     return stored_cluster(kept.path).peer_urls != stored_cluster(given_up.path).peer_urls

@@ -2,6 +2,7 @@
 
 Every host restores the snapshot beside its data. Then all members stop, the directories are swapped by renaming, and
 all members start together. The new cluster has a random token and so a new id: no member of the old one can join it.
+Each host keeps a *note* (`RestoreNote`) of the last run, from which an undo or a rerun finds the old data.
 """
 
 from __future__ import annotations
@@ -128,7 +129,7 @@ def needs_login(cluster: ClusterSpec, old: OldKeys) -> bool:
 
 
 def begin(job: Rebuild) -> Iterator[Stage]:
-    """Plan to mark the previous run's note. If this run then stops early, an undo does not undo that run by mistake."""
+    """Plan to add to the previous run's note that a new run began. If that stops early, an undo spares the previous run."""
     if former := _former_run(job):
         yield job.installation.write_note(
             replace(former, next_run_began=True), "Record that this task has begun"
@@ -148,7 +149,6 @@ def trials(installation: Installation, state: ClusterState) -> Iterable[Stage]:
 
 
 def tools(job: Rebuild) -> Iterator[Stage]:
-    """Plan to bring etcd's programs to the hosts that lack them."""
     if steps := tuple(step for node in job.members for step in job.installation.tool_steps(job.state, node)):
         yield Stage("Prepare the hosts", steps)
 
@@ -168,7 +168,7 @@ def copy_data_step(job: Rebuild, state: ClusterState, log: Survivor) -> Step:
 
 def prepare(job: Rebuild) -> Iterator[Stage]:
     """Plan to restore the snapshot beside the data. That is slow, but disturbs no member."""
-    yield from _edit_stages(job)
+    yield from _snapshot_edit_stages(job)
     initial_cluster = ",".join(
         f"{member.name}={url}" for member in job.members.values() for url in member.peer_urls
     )
@@ -184,8 +184,7 @@ def prepare(job: Rebuild) -> Iterator[Stage]:
     yield Stage("Prepare the new data on all hosts, next to the current data", tuple(steps))
 
 
-def _edit_stages(job: Rebuild) -> Iterator[Stage]:
-    """Plan to edit a copy of the snapshot, if Patroni must be paused or our login must be written into the data."""
+def _snapshot_edit_stages(job: Rebuild) -> Iterator[Stage]:
     if not job.pause or job.final_snapshot == job.snapshot:
         return
     changes_by_purpose = {}
@@ -195,7 +194,7 @@ def _edit_stages(job: Rebuild) -> Iterator[Stage]:
         changes_by_purpose["the login of these tasks"] = (
             f"give the user {job.login.user} its present password"
         )
-    node, member = next(iter(job.members.items()))
+    node, member = next(iter(job.members.items()))  # any host can make the edit
     title = f"in a copy of the snapshot, {', and '.join(changes_by_purpose.values())}"
     edit = EditSnapshot(
         node,
@@ -218,19 +217,19 @@ def write_note_stage(job: Rebuild) -> Stage:
 
 def stop(installation: Installation, state: ClusterState) -> Iterator[Stage]:
     """Plan to stop every member that runs, or that its runner (such as systemd or kubelet) may start again."""
-    running = [
+    to_stop = [
         name
         for name, host in state.hosts.items()
         if not (host.unit.idle and require_runner(host).acts_at_once)
     ]
     yield from installation.before_outage()
-    yield from stop_all_stages(installation.cluster, running, state, replaced=True)
+    yield from stop_all_stages(installation.cluster, to_stop, state, replaced=True)
 
 
 def swap(job: Rebuild, suffix: str = "unused") -> Stage:
     """Plan to move the present data aside, and to rename the prepared data into its place.
 
-    If an earlier run has already moved the old data aside, that stays, and the present data goes to `STAMP-suffix`.
+    If an earlier run has already moved the old data aside, that stays, and the present data goes to `TIME-suffix`.
     """
     steps: list[Step] = []
     for node, member in job.members.items():
@@ -348,8 +347,8 @@ def switch_and_verify(
     session: ConfirmedSession, job: Rebuild, plan: Plan, expected: Content | None = None
 ) -> None:
     """Run the stages that end with the new cluster serving, and check that every member has the `expected` data."""
-    known_ids = session.cluster.restored_ids | {job.cluster_id}
+    known_ids = session.cluster.restored_ids | {job.cluster_id}  # the session must accept the new id
     session = replace(session, cluster=replace(job.cluster, restored_ids=known_ids))
-    after = session.execute(plan)
-    verify_members(session, after or observe_stable(session), expected, job.command if expected else ())
+    state = session.execute(plan)
+    verify_members(session, state or observe_stable(session), expected, job.command if expected else ())
     revisions.tell_restarts(session)

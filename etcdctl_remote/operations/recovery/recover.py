@@ -62,23 +62,23 @@ def recover(
 ) -> Plan:
     """Rebuild the cluster from the data of `node`, or of the member with the newest log.
 
-    With `salvage`, the data counts as damaged although no failed start shows that.
+    With `salvage`, the data counts as damaged although no failed start shows that. `partial` accepts an incomplete salvage.
     """
-    installation, in_place = installation_of(session).for_rebuild()
+    installation, present_state = installation_of(session).for_rebuild()
     cluster = installation.cluster
-    note = installation.unfinished(in_place)
-    if note and in_place.has_quorum and _agrees_with_source(node, note):  # the new cluster serves already
+    note = installation.unfinished(present_state)
+    if note and present_state.has_quorum and _agrees_with_source(node, note):  # its new cluster serves
         return resume.finish(session, consent, note)
-    # After an interrupted run, `state` shows the data that that run has moved aside.
-    earlier, state = resume.find_data_to_recover(installation, in_place)
+    # `state` is like `present_state`, but after an interrupted run it shows the data which that run has moved aside.
+    interrupted, state = resume.find_data_to_recover(installation, present_state)
 
     survey = _survey_copies(session, state, folder, node)
-    salvage = salvage or (earlier is not None and earlier.source == SALVAGED)
+    salvage = salvage or (interrupted is not None and interrupted.source == SALVAGED)
     if not (salvage or node) and start_is_enough(cluster, state, survey.ranking):
         refuse_startable(cluster, state)
     if consent.dry_run and state.unreachable:
         return _plan_without_hosts(session, survey)
-    installation.refuse_unrestorable(in_place)
+    installation.refuse_unrestorable(present_state)
     other_members.refuse_running(installation, state)
     request = SalvageRequest("recover --salvage" if salvage else "recover", node, partial, consent.dry_run)
     best = choose_member(survey, request)
@@ -87,16 +87,16 @@ def recover(
         job, member = salvage_for_rebuild(installation, survey, best, request)
         revision = member.result.proof.content.revision  # exact only now, so compare again
         copies = _compare_with_backups(survey.ranking, best, revision, named=bool(node or partial))
-        return recover_salvaged(session, consent, replace(job, interrupted_run=earlier), member, copies)
+        return recover_salvaged(session, consent, replace(job, interrupted_run=interrupted), member, copies)
 
     choice = _choose_survivor(survey, best, named=bool(node))
     job = _build_job(installation.with_release(state, dry_run=consent.dry_run), state, choice.best, folder)
-    job = replace(job, interrupted_run=earlier)
+    job = replace(job, interrupted_run=interrupted)
     size = cluster_size(cluster, state, survey.ranking)
     recovery = plan(job, choice, loss_note(state, size, choice)).then(copies)
 
-    def rebuild_cluster(ready: ConfirmedSession) -> None:
-        copy_and_switch(ready, recovery, job, choice)
+    def rebuild_cluster(confirmed: ConfirmedSession) -> None:
+        copy_and_switch(confirmed, recovery, job, choice)
 
     # No canary (a client that keeps writing, to measure the disruption): all members stop anyway.
     confirm_and_execute(session, consent, recovery, state, rebuild_cluster, canary=False)
@@ -104,7 +104,7 @@ def recover(
 
 
 def _survey_copies(session: Session, state: ClusterState, folder: Path, node: str) -> CopySurvey:
-    """Refuse a cluster with a quorum, unless the operator names a member with data that this quorum has lost."""
+    """Find all copies of the data. A cluster with a quorum is refused, unless `node` has data which that quorum has lost."""
     newer = newer_members(session, state)
     if node not in newer:
         if state.has_quorum and undecided_nodes(newer):

@@ -29,7 +29,7 @@ def version_notes(cluster: ClusterSpec, state: ClusterState) -> Iterator[Coded]:
 def refuse_newer_data(cluster: ClusterSpec, state: ClusterState, node: str, stored_minor: int) -> None:
     """Refuse a member's data that the inventory's version cannot read. `stored_minor` is 0 if it is unknown."""
     version = _other_versions(cluster, state).get(node)
-    if version and (stored_minor or version.minor) > cluster.version.minor:
+    if version and (stored_minor or version.minor) > cluster.version.minor:  # if unknown, assume the member's
         message = (
             f"{node} has data of etcd {version.minor_version}, but the inventory asks for {cluster.version}"
         )
@@ -38,6 +38,6 @@ def refuse_newer_data(cluster: ClusterSpec, state: ClusterState, node: str, stor
 
 
 def _other_versions(cluster: ClusterSpec, state: ClusterState) -> dict[str, Version]:
-    """Return the members' versions that a rebuild changes. In an attached cluster it changes none."""
+    """Map each node to its version, if that is not the inventory's. Empty for an attached cluster: it keeps its versions."""
     versions = member_versions(cluster, state) if allows(cluster, "upgrade") else {}
     return {node: version for node, version in versions.items() if version != cluster.version}

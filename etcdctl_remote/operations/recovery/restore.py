@@ -1,7 +1,7 @@
 """Restore a whole cluster from one snapshot, onto the same hosts or blank ones.
 
-The task fetches the backup (`backups/fetch`), calls `accept` before it connects to any host, and then `restore`.
-A host's copy is only fetched once the hosts are locked (`backups/fetch_from_host`).
+The task fetches the backup, calls `accept` before it connects to any host, and then calls `restore`. The backup may be
+a `HostCopy`, a data directory on one of the hosts. That is fetched only after `accept`, once the hosts are locked.
 `accept` writes nothing on the hosts; on a laptop without certificates it installs those of the backup.
 
 Dangers, and what is done about them:
@@ -59,14 +59,14 @@ def accept(cluster: ClusterSpec, backup: ChosenBackup, consent: Consent) -> str:
         refuse_new_ca_for(cluster, backup)
         return ""
     _refuse_unfit(cluster, backup)
-    no_time_limit = replace(consent, clock=lambda: 0.0)  # no host was observed yet, so no answer is stale
+    no_time_limit = replace(consent, clock=lambda: 0.0)  # a late yes is fine: no host is observed yet
     return restore_certificates(cluster, backup, no_time_limit)
 
 
 def restore(session: Session, consent: Consent, backup: FetchedBackup, folder: Path) -> Plan:
     """Replace the data of every member with the backup."""
     backup_checks.refuse_other_cluster(require_addresses(session.cluster), backup)
-    installation, state = installation_of(session).for_rebuild(moving=True)
+    installation, state = installation_of(session).for_rebuild(moving=True)  # the hosts may be new ones
     cluster = installation.cluster
     _refuse_unfit(cluster, backup)
     installation.refuse_unrestorable(state)
@@ -79,10 +79,10 @@ def restore(session: Session, consent: Consent, backup: FetchedBackup, folder: P
     other_members.refuse_running(installation, state)
 
     installation = installation.with_release(state, dry_run=consent.dry_run)
-    site = DrillSite(session, state, cluster.version)
+    trial_site = DrillSite(session, state, cluster.version)
     keys_in_backup = backup.key_scan or start_in_background(old_keys.in_file, backup.path)
     better_copies = start_in_background(better_copy_notes, session, state, backup)
-    trial = trial_restore(site, backup, dry_run=consent.dry_run)
+    trial = trial_restore(trial_site, backup, dry_run=consent.dry_run)
     content = trial.content if trial else backup.content
     revision = content.revision if content else None
     at = datetime.now(UTC)
@@ -104,8 +104,8 @@ def restore(session: Session, consent: Consent, backup: FetchedBackup, folder: P
         consent,
         restore_plan,
         state,
-        lambda ready: _prepare_and_switch(ready, restore_plan, job, content),
-        canary=False,
+        lambda confirmed: _prepare_and_switch(confirmed, restore_plan, job, content),
+        canary=False,  # no test client measures the disruption: all members stop anyway
     )
     return restore_plan
 

@@ -24,12 +24,12 @@ from ..certificates import restore as certs_restore
 def restore_certificates(cluster: ClusterSpec, backup: FetchedBackup, consent: Consent) -> str:
     """Import the backup's certificates, and say what was done.
 
-    Refused if only another backup has certificates, because a new CA would lock out clients.
+    Do nothing if this computer has some. If only another backup has some, refuse: a new CA would lock out clients.
     """
     store = Store.beside(cluster)
     if store.load() is not None:
         return ""
-    if backup.pki is None:
+    if backup.pki is None:  # no certificates are stored next to it
         _refuse_new_ca(cluster, backup.name, backup.other_certificates)
         return ""
     if consent.dry_run:
@@ -38,18 +38,18 @@ def restore_certificates(cluster: ClusterSpec, backup: FetchedBackup, consent: C
             f"{backup.pki.name}, and a dry run writes nothing",
             "run the task without --dry-run: it asks before it changes any host",
         )
-    if backup.doubt:
-        cost = (
+    if backup.doubt:  # its origin is not proven
+        danger = (
             f"{backup.unproven}, and its certificates will be imported into {store.root}: the creator of this backup has "
             "the keys of the CA that the cluster will trust"
         )
-        consent.obtain(Plan(cost, dangers=(Coded("unsigned-backup", cost),)))
+        consent.obtain(Plan(danger, dangers=(Coded("unsigned-backup", danger),)))
     keys = Keyring(CaKeySpec(identity=cluster.backup.identity))
     return certs_restore.restore(cluster, store, backup.pki, keys, datetime.now(UTC), moving=True)
 
 
 def refuse_new_ca_for(cluster: ClusterSpec, copy: HostCopy) -> None:
-    """Refuse a host's copy, which has no certificates, if this computer has none but another backup has them."""
+    """Refuse to restore a data directory from a host (it has no certificates) if only some backup has the certificates."""
     if Store.beside(cluster).load() is None:
         _refuse_new_ca(cluster, copy.name, find_certificates(usable_stores(cluster), cluster.name))
 

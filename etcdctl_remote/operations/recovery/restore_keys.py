@@ -56,23 +56,23 @@ def restore_keys(
     if isinstance(request.source, int):
         _refuse_disputed(session, request.source, former, set(state.serving) - {member.node})
     results = WriteResults()
-    template = WriteKeys(member.node, verb="", batches=(), connect=member.connect, results=results)
-    plan = _plan(request, former, member, state, template)
-    written = keys_written_by(plan)
+    step_template = WriteKeys(member.node, verb="", batches=(), connect=member.connect, results=results)
+    plan = _plan(request, former, member, state, step_template)
+    to_write = keys_written_by(plan)
     naming = Naming(request.wanted.name) if isinstance(request.wanted, NamespaceKeys) else Naming()
-    excused: list[str] = []
+    excused: list[str] = []  # a note on the objects that Kubernetes has replaced or removed, as is normal
 
     def write_and_verify(session: ConfirmedSession) -> None:
         session.execute(plan)
-        unwritten = _unwritten(written, former, member)
-        second_look = SecondLook(session, member.objects, template, results, naming, sleep)
-        verdict = second_look.judge(written, former.objects)
+        unwritten = _unwritten(to_write, former, member)
+        second_look = SecondLook(session, member.objects, step_template, results, naming, sleep)
+        verdict = second_look.judge(to_write, former.objects)
         _raise_failures(unwritten, verdict if isinstance(verdict, Failed) else None)
         if isinstance(verdict, ExcusedNote):
             excused.append(verdict)
 
     if plan:
-        _refuse_without_room(cluster, state, bytes_needed(written.values()))
+        _refuse_without_room(cluster, state, bytes_needed(to_write.values()))
         confirm_and_execute(session, consent, plan, state, write_and_verify)
     return plan.with_notes(excused)
 
@@ -80,13 +80,13 @@ def restore_keys(
 def _plan(
     request: KeyRequest, former: FormerKeys, member: KeyReader, state: ClusterState, step: WriteKeys
 ) -> Plan:
-    of_other_cluster = check_same_cluster(request, former, member.objects)
+    foreign_warning = check_same_cluster(request, former, member.objects)
     require_namespace(request, former, member, state)
     patroni_keys = _patroni_keys(member.session, request, former)
     present = digests(member.read(former.selection))
     planner = KeyPlanner(request, former.entries, former.objects, present, step, member.objects, patroni_keys)
     plan = planner.plan()
-    return plan.then(of_other_cluster) if plan else plan.with_notes(of_other_cluster.notes)
+    return plan.then(foreign_warning) if plan else plan.with_notes(foreign_warning.notes)
 
 
 def describe_success(wanted: Selection | NamespaceKeys, plan: Plan) -> str:
@@ -94,11 +94,11 @@ def describe_success(wanted: Selection | NamespaceKeys, plan: Plan) -> str:
     excused = next((note for note in plan.notes if isinstance(note, ExcusedNote)), None)
     exceptions = ["not all objects could be restored"] if plan.left_out else []
     exceptions += [f"{excused}, as the warnings say"] if excused else []
-    others = ". ".join((*exceptions, "The others")) if exceptions else ""
+    opening = ". ".join((*exceptions, "The others")) if exceptions else ""
     if isinstance(wanted, Selection):
-        return f"{others or 'the keys in the plan'} are back"
+        return f"{opening or 'the keys in the plan'} are back"
     return (
-        f"{others or 'they'} are back, and were still there {WAIT:g} s later. The contents of volumes are not in a "
+        f"{opening or 'they'} are back, and were still there {WAIT:g} s later. The contents of volumes are not in a "
         "backup of etcd"
     )
 
@@ -130,10 +130,10 @@ def risky_patroni_keys(former: Keys, present_scopes: Scopes) -> Iterator[bytes]:
     running = [scope for scope in present_scopes.values() if scope.members]
     for scope in running:
         yield from (scope.prefix + name for name in patroni.NAMES if name != patroni.CONFIG)
-        if scope.config and (key := former.get(scope.prefix + patroni.CONFIG)):
-            old = patroni.document(key.value)
-            if any(old.get(name) != scope.config.get(name) for name in ("pause", "standby_cluster")):
-                yield key.key
+        if scope.config and (old_config_key := former.get(scope.prefix + patroni.CONFIG)):
+            old_config = patroni.document(old_config_key.value)
+            if any(old_config.get(name) != scope.config.get(name) for name in ("pause", "standby_cluster")):
+                yield old_config_key.key
 
 
 def _refuse_without_room(cluster: ClusterSpec, state: ClusterState, new_bytes: int) -> None:
@@ -157,7 +157,6 @@ def _unwritten(written: Keys, former: FormerKeys, member: KeyReader) -> list[byt
 
 
 def _raise_failures(unwritten: Collection[bytes], lost_objects: Failed | None) -> None:
-    """Raise one error for all keys and objects that are not back."""
     failures = [lost_objects] if lost_objects else []
     if unwritten:
         message = f"the other keys are restored, but not these: {list_keys(unwritten)}"

@@ -2,6 +2,7 @@
 
 A run that continues another leaves the old data where the first run put it. Once the new cluster has been in use, a run
 starts afresh instead: the current data then has the newest writes, so it is the data that an undo must bring back.
+A run is known by its `note` on the hosts. It is *switching* from that note until its new data serves.
 """
 
 from __future__ import annotations
@@ -27,7 +28,7 @@ def finish(session: Session, consent: Consent, note: RestoreNote) -> Plan:
 
 def is_in_place(session: Session, note: RestoreNote, state: ClusterState) -> bool:
     """Whether the data of this run serves or can start again, and clients may have written to it."""
-    holders = {
+    switched = {
         name: host
         for name, host in state.hosts.items()
         if host.data is Data.MEMBER
@@ -36,9 +37,9 @@ def is_in_place(session: Session, note: RestoreNote, state: ClusterState) -> boo
         and host.marker.cluster_id == note.cluster_id
     }
     if state.has_quorum:
-        return not holders.keys().isdisjoint(state.serving or state.denied)  # one of them answers
-    can_start = len(holders) >= quorum(len(state.hosts)) and not mixed_cluster_ids(session.cluster, state)
-    return can_start and had_leader(session, replace(state, hosts=holders))
+        return not switched.keys().isdisjoint(state.serving or state.denied)  # one of them answers
+    can_start = len(switched) >= quorum(len(state.hosts)) and not mixed_cluster_ids(session.cluster, state)
+    return can_start and had_leader(session, replace(state, hosts=switched))
 
 
 def had_leader(session: Session, state: ClusterState) -> bool:
@@ -65,10 +66,10 @@ def note_to_continue(
         return None
     moved_aside = installation.moved_aside(note, state)
     any_started_empty = any(old.started_empty for old in moved_aside.values())
-    if mixed_cluster_ids(installation.cluster, state) or any_started_empty:
+    if mixed_cluster_ids(installation.cluster, state) or any_started_empty:  # the switch broke off
         return note
-    in_use = any(state.has_quorum or (name in logs and logs[name].had_leader) for name in moved_aside)
-    return None if in_use else note
+    was_used = any(state.has_quorum or (name in logs and logs[name].had_leader) for name in moved_aside)
+    return None if was_used else note
 
 
 def find_data_to_recover(
@@ -85,7 +86,7 @@ def find_data_to_recover(
         return None, state
     moved_aside = installation.moved_aside(note, state)
     old_state = with_old_data(state, note, moved_aside)
-    # A host without a unit cannot have started its new member.
+    # Only these hosts can have run the new cluster: they have a unit, and the new data has replaced the old.
     swapped = [
         name for name in state.installed if name in moved_aside and not moved_aside[name].started_empty
     ]
@@ -105,7 +106,7 @@ def with_old_data(
     for name, old in moved_aside.items():
         host = hosts[name]
         if old.had_data and host.installed:
-            wal = host.installed.wal and f"{host.installed.wal}/{note.aside}"
+            wal = host.installed.wal and f"{host.installed.wal}/{note.aside}"  # stays empty if it has none
             config = replace(host.installed, data=f"{host.installed.data}/{note.aside}", wal=wal)
             hosts[name] = replace(host, data=Data.MEMBER, installed=config)
         else:

@@ -1,4 +1,4 @@
-"""etcd's restore command. Its first revision is above all that a client can have seen, so that watchers list again."""
+"""Build etcd's restore command. It raises the revision above all that a client can have seen, so watchers list again."""
 
 from __future__ import annotations
 
@@ -43,10 +43,10 @@ def restore_command_with_bump(
         return words
     plausible = [reported for reported in _revisions(state).values() if reported <= _highest_plausible(at)]
     highest = max(plausible, default=0)
-    lowest_new = max(highest + MIN_REVISION_GAP, int(at.timestamp()) * REVISIONS_PER_SECOND)
+    min_first_revision = max(highest + MIN_REVISION_GAP, int(at.timestamp()) * REVISIONS_PER_SECOND)
     if revision is None:  # with `RAISE`, each host works out the bump itself
-        return (*words, f"{RAISE}{MIN_REVISION_GAP}:{lowest_new}", "--mark-compacted")
-    return (*words, f"{_BUMP}{max(MIN_REVISION_GAP, lowest_new - revision)}", "--mark-compacted")
+        return (*words, f"{RAISE}{MIN_REVISION_GAP}:{min_first_revision}", "--mark-compacted")
+    return (*words, f"{_BUMP}{max(MIN_REVISION_GAP, min_first_revision - revision)}", "--mark-compacted")
 
 
 def member_flags(name: str, peer_urls: str, initial_cluster: str, token: str) -> tuple[str, ...]:
@@ -89,15 +89,15 @@ def _revisions(state: ClusterState) -> dict[str, int]:
 
 
 def _highest_plausible(at: datetime) -> int:
-    return 2 * int(at.timestamp()) * REVISIONS_PER_SECOND
+    return 2 * int(at.timestamp()) * REVISIONS_PER_SECOND  # twice what a restore would start at now
 
 
 def first_revision(revision: int, command: tuple[str, ...]) -> int:
-    """Return the first revision after `command`. A snapshot without writes reports 1, but is raised from 0."""
-    jump = next((int(word.removeprefix(_BUMP)) for word in command if word.startswith(_BUMP)), 0)
-    if revision == 1 and jump > 0:
-        return jump
-    return revision + jump
+    """Return a snapshot's `revision` once `command` has raised it. One without writes reports 1, but is raised from 0."""
+    bump = next((int(word.removeprefix(_BUMP)) for word in command if word.startswith(_BUMP)), 0)
+    if revision == 1 and bump > 0:
+        return bump
+    return revision + bump
 
 
 def can_raise(version: Version) -> bool:

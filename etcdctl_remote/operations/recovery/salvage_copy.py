@@ -25,7 +25,7 @@ from ...salvage.salvage import PARTIAL, Salvaged, Stage, TemporaryEtcd, describe
 from ...values.quantities import size
 
 Tell = Callable[[str], None]
-_ANY_ARCH = {"ETCD_UNSUPPORTED_ARCH": "arm64"}  # older releases do not start on arm64 without this
+_ALLOW_ARM64 = {"ETCD_UNSUPPORTED_ARCH": "arm64"}  # older releases do not start on arm64 without this
 
 
 @dataclass(frozen=True)
@@ -45,7 +45,7 @@ def salvage_copy(request: CopyRequest, stage: Stage, tell: Tell) -> Salvaged:
     with work_folder() as folder, explain_errors("the data cannot be copied"):
         files = _find_files(request, folder, stage)
         with stage("check the database and the log", files.size) as sent:
-            findings = examine(files, sent)
+            findings = examine(files, sent)  # `sent` reports the bytes read, as progress
             if request.backup:
                 add_backup(findings, request.backup, sent)
         for sentence in describe(findings):
@@ -55,13 +55,13 @@ def salvage_copy(request: CopyRequest, stage: Stage, tell: Tell) -> Salvaged:
                 "If the member has a `wal-dir`, give that folder with `--wal DIR`, and a folder to `--from`."
             )
         method = findings.method(partial=request.partial)
-        if method.outcome is Outcome.NOTHING:
+        if method.outcome is Outcome.NOTHING:  # no state that the cluster really had can be rebuilt
             add_snapshot = "If you have a snapshot of this cluster, add `--backup FILE`. "
             backup_advice = "" if request.backup else add_snapshot
             raise nothing_true(
                 f"keep these files. {backup_advice}`--partial` saves what can be read, but {PARTIAL}"
             )
-        release = request.etcd or _download_release(findings.minor, tell)
+        release = request.etcd or _newest_patch_release(findings.minor, tell)
         programs = _check_programs(release, findings.minor)
         result = salvage(findings, method, TemporaryEtcd.here(programs), folder, stage)
         with stage(f"write {request.out}", 0):
@@ -100,17 +100,16 @@ def _find_files(request: CopyRequest, folder: Path, stage: Stage) -> MemberFiles
         return unpack_member_files(request.source, folder / "files", sent)
 
 
-def _download_release(minor: int, tell: Tell) -> Path:
-    """Download the newest patch of the data's minor version, unless it is in the cache."""
-    line = f"3.{minor}"
+def _newest_patch_release(minor: int, tell: Tell) -> Path:
+    minor_version = f"3.{minor}"
     advice = "add `--etcd DIR`, a folder with the programs of the member's release"
-    if line not in versions.minor_versions():
+    if minor_version not in versions.minor_versions():
         raise mark_unchanged(Refused("the files name no version of etcd that this program knows", advice))
     try:
-        programs = unpack_local_programs(ReleaseSpec(), versions.newest(line), cache_dir(), tell)
+        programs = unpack_local_programs(ReleaseSpec(), versions.newest(minor_version), cache_dir(), tell)
     except Problem as problem:
         raise mark_unchanged(
-            Refused(f"etcd {line} is needed, but cannot be had: {problem.what}", advice)
+            Refused(f"etcd {minor_version} is needed, but cannot be had: {problem.what}", advice)
         ) from problem
     if programs is None:
         raise _cannot_run_etcd("no release of etcd for it is available")
@@ -122,7 +121,7 @@ def _check_programs(folder: Path, minor: int) -> Path:
     folder = folder.absolute()
     try:
         answer = subprocess.run(  # noqa: S603
-            [folder / "etcd", "--version"], capture_output=True, env=_ANY_ARCH, check=False
+            [folder / "etcd", "--version"], capture_output=True, env=_ALLOW_ARM64, check=False
         )
     except OSError as error:
         raise _cannot_run_etcd(f"{folder / 'etcd'}: {error.strerror}") from error
@@ -134,7 +133,7 @@ def _check_programs(folder: Path, minor: int) -> Path:
         raise UsageError(
             f"--etcd {folder}: it has etcd 3.{program_minor}, but etcd 3.{minor} has written the data"
         )
-    tools = ("etcdctl",) if program_minor < 6 else ("etcdctl", "etcdutl")
+    tools = ("etcdctl",) if program_minor < 6 else ("etcdctl", "etcdutl")  # 3.6 moved the restore
     if missing := [name for name in tools if not (folder / name).is_file()]:
         raise UsageError(f"--etcd {folder}: it lacks {' and '.join(missing)}")
     return folder
@@ -147,7 +146,7 @@ def _cannot_run_etcd(reason: str) -> Refused:
 
 def _write_snapshot(snapshot: Path, out: Path) -> None:
     """Write the snapshot to `out`. The file gets that name only when it is complete."""
-    with suppress(OSError), snapshot.open("rb") as file:  # on one file system, it needs no copy
+    with suppress(OSError), snapshot.open("rb") as file:  # try a hard link; if that fails, copy below
         durable.sync(file.fileno())
         out.hardlink_to(snapshot)
         durable.sync_folder(out.parent)

@@ -1,4 +1,4 @@
-"""Test-restore a backup before a cluster is built from it, and compare it with its manifest."""
+"""Test-restore a backup (a *drill*) before a cluster is built from it, and compare the result with its manifest."""
 
 from __future__ import annotations
 
@@ -18,8 +18,8 @@ from ..backups.fetch import FetchedBackup
 def trial_restore(site: DrillSite, source: FetchedBackup, *, dry_run: bool) -> DrillResult | None:
     """Run the test restore; Refused if the backup differs from its manifest.
 
-    If the test lacks etcd or free space, return None in a dry run or if no member runs. Otherwise raise that problem, so
-    that no running member is stopped for an untested backup.
+    Return None if the site has no etcd of that version. If the test is refused or lacks space, return None only in a dry run
+    or if no member runs. Otherwise raise that problem, so that no running member is stopped for an untested backup.
     """
     if earlier := _earlier_drill(source, site.version):
         return earlier
@@ -55,19 +55,18 @@ def _earlier_drill(source: FetchedBackup, version: Version) -> DrillResult | Non
     not list alarms, so a backup with an alarm is tested again, and so is one whose alarms cannot be read.
     """
     manifest = source.manifest
-    if manifest is None or manifest.content is None or source.doubt:
+    if manifest is None or manifest.content is None or source.doubt:  # `doubt`: its origin is unproven
         return None
     if not manifest.drilled or manifest.version != str(version):
         return None
     stored = stored_cluster(source.path)
-    if stored.has_alarm or not stored.minor:
+    if stored.has_alarm or not stored.minor:  # without a version, the file could not be read
         return None
     drill = manifest.drills[-1]
     return DrillResult(manifest.content, (), stored.auth, drill.where, drill.seconds, earlier=drill.at)
 
 
 def trial_notes(source: FetchedBackup, trial: DrillResult | None) -> Iterator[str]:
-    """Say what the trial found, or that there was none."""
     if trial is None:
         yield (
             f"{source.name} could not be tested in this run: this computer has no etcd (`release.archive` gives it "

@@ -61,13 +61,13 @@ def undo(session: Session, consent: Consent, folder: Path) -> Plan:
     installation, state = installation_of(session).for_rebuild()
     cluster = installation.cluster
     installation.refuse_unrestorable(state)
-    note = installation.read_note(state)
+    note = installation.read_note(state)  # the hosts' record of the last restore or recovery
     if note and note.next_run_began:  # a later run stopped before it changed any data
         return _undo_preparation(installation, consent, note, state)
     if note and _is_undone(session, note, state):
         return resume.finish(session, consent, note)
     old_state = old_members(state, note, installation.moved_aside(note, state)) if note else None
-    if note is None or old_state is None:
+    if note is None or old_state is None:  # no record, or no majority has old data
         return undo_by_renames(session, consent, why="")
 
     at = datetime.now(UTC)
@@ -82,20 +82,20 @@ def undo(session: Session, consent: Consent, folder: Path) -> Plan:
         snapshot=folder / "undone.db",
         command=command,
         at=at,
-        interrupted_run=note,
+        interrupted_run=note,  # even if it has finished: the undo keeps that run's directory of old data
         backup=note.backup,
         pause=pause,
     )
-    by_renames = partial(_fall_back_to_renames, consent, job, pause)
-    if not (revisions.can_raise(cluster.version) or _needs_change(job, pause)):
-        return by_renames(why="")
+    fall_back_to_renames = partial(_fall_back_to_renames, consent, job, pause)
+    if not (revisions.can_raise(cluster.version) or _old_data_needs_edits(job, pause)):
+        return fall_back_to_renames(why="")
     other_members.refuse_running(installation, state)
     logs = read_logs(session, old_state)
     _refuse_unread(cluster, old_state, logs)
     try:
         logs = keep_agreeing_logs(session, old_state, logs)
     except Refused as disputed:  # each member gets its own data back
-        return by_renames(why=disputed.what)
+        return fall_back_to_renames(why=disputed.what)
 
     job = replace(job, installation=installation.with_release(state, dry_run=consent.dry_run))
     undo_plan = plan(job, old_state, furthest(logs))
@@ -104,7 +104,7 @@ def undo(session: Session, consent: Consent, folder: Path) -> Plan:
         nonlocal undo_plan
         signed_job = job.with_certificates()
         if failure := _prepare(session, signed_job, old_state, logs):
-            undo_plan = by_renames(why=failure)
+            undo_plan = fall_back_to_renames(why=failure)
             return
         with hint_on_failure():
             rebuild.switch_and_verify(session, signed_job, replace(undo_plan, stages=_switch(signed_job)))
@@ -148,7 +148,7 @@ def _prepare(
 ) -> str:
     """Restore the old data beside the present data. Return an empty string, or why that has failed.
 
-    After such a failure the caller falls back to renames. Unreadable data is raised instead: renames would not help.
+    After such a failure the caller falls back to renames. But damaged data raises `Unreadable`: renames would not help.
     """
     refuse_full(job.snapshot.parent, max(log.database_bytes for log in logs.values()))
     session.execute(Plan(_title(job), tuple(rebuild.trials(job.installation, job.state))))
@@ -179,11 +179,11 @@ def old_members(
 ) -> ClusterState | None:
     """Return the old cluster's members with their old data; None if they are no majority, so renames are needed."""
     id_counts = Counter(old.cluster_id for old in moved_aside.values() if old.had_data)
-    cluster_id = max(id_counts, key=lambda candidate: id_counts[candidate], default=0)
-    if id_counts[cluster_id] < quorum(len(state.hosts)):
+    commonest_id = max(id_counts, key=lambda candidate: id_counts[candidate], default=0)
+    if id_counts[commonest_id] < quorum(len(state.hosts)):
         return None
     members = {
-        name: old for name, old in moved_aside.items() if old.had_data and old.cluster_id == cluster_id
+        name: old for name, old in moved_aside.items() if old.had_data and old.cluster_id == commonest_id
     }
     hosts = resume.with_old_data(state, note, members).hosts
     return replace(state, hosts={name: hosts[name] for name in members})
@@ -213,7 +213,7 @@ def plan(job: Rebuild, old_state: ClusterState, best: Survivor) -> Plan:
             f"{job.members[best.node].data}/{ASIDE}.{stamp_of(job.at)}-undone",
             restates=_describe_loss(job),
         ),
-        next(revisions.restart_notes(cluster), revisions_raised),
+        next(revisions.restart_notes(cluster), revisions_raised),  # the warning, if they are not raised
     )
     undo_plan = Plan(_title(job), stages, notes, dangers=(Coded("loses-writes", _describe_loss(job)),))
     return rebuild.with_warnings(job, undo_plan)
@@ -269,7 +269,7 @@ def _why_outdated(job: Rebuild, old: OldKeys) -> str:
     return ""
 
 
-def _needs_change(job: Rebuild, pause: Pause) -> bool:
+def _old_data_needs_edits(job: Rebuild, pause: Pause) -> bool:
     """Whether the old data has Patroni's keys, other members than the inventory, or a password that may be outdated."""
     old = pause.old
     has_other_members = old.cluster.peer_urls and old.cluster.peer_urls != _peer_urls(job)
@@ -283,14 +283,10 @@ def _peer_urls(job: Rebuild) -> set[str]:
 
 
 def _read_old_data(session: Session, old_state: ClusterState, note: RestoreNote) -> OldKeys:
-    """Read the database from before the restore.
-
-    After a finished restore, an unreadable one is refused: the members may have been downgraded since, and might not
-    start with it.
-    """
+    """Read the old database. Refuse an unreadable one: if the members were downgraded since, they might not start."""
     data_dirs = {node: config.data for node, config in old_state.installed.items()}
     old = old_keys.newest(session, {node: (data,) for node, data in data_dirs.items()})
-    if old.revision is None and not note.switching:  # no downgrade is possible during the switch
+    if old.revision is None and not note.switching:  # no downgrade happens in an unfinished restore
         raise Refused(
             "no database from before the restore could be downloaded and read, so it is unknown whether the members "
             "would start with it; nothing was changed",
@@ -305,7 +301,7 @@ def _refuse_newer(cluster: ClusterSpec, state: ClusterState, note: RestoreNote, 
     """Refuse old data that the inventory's version cannot read."""
     if old.cluster.minor <= cluster.version.minor:
         return
-    line = f"3.{old.cluster.minor}"
+    line = f"3.{old.cluster.minor}"  # a release line, such as "3.6"
     ready_for_upgrade = not note.switching and state.serving.keys() == state.hosts.keys()
     if line not in versions.minor_versions():
         fix = _FROM_BACKUP

@@ -59,8 +59,8 @@ def undo_by_renames(session: Session, consent: Consent, why: str, notes: Sequenc
 
 
 def _rename_and_start(session: ConfirmedSession, undo_plan: Plan, why: str) -> None:
-    """Rename, and start the members if they can form a quorum. Otherwise end the note, which would block a recovery."""
-    *renames, mark_serving = undo_plan.stages
+    """Rename, and start the members if they can form a quorum. If not, end the restore's note: it would block `recover`."""
+    *renames, mark_serving = undo_plan.stages  # the last stage must wait until the members have started
     if renames:
         session.execute(replace(undo_plan, stages=tuple(renames)))
         revisions.tell_restarts(session)
@@ -153,12 +153,12 @@ def _refuse_without_old_data(
     cluster: ClusterSpec, state: ClusterState, note: RestoreNote, moved_aside: Mapping[str, MovedAside]
 ) -> None:
     """Refuse if a host would stay in the restored cluster: it was added later, or its old data was removed."""
-    marked_ids = {name: host.marker.cluster_id for name, host in state.hosts.items() if host.marker}
+    present_ids = {name: host.marker.cluster_id for name, host in state.hosts.items() if host.marker}
     old_ids = {0, *(old.cluster_id for old in moved_aside.values())}  # 0: no cluster ID is known
     if moved_aside:
-        staying = [name for name, id in marked_ids.items() if id not in old_ids and name not in moved_aside]
+        staying = [name for name, id in present_ids.items() if id not in old_ids and name not in moved_aside]
     else:
-        staying = [] if note.switching else list(state.hosts)
+        staying = [] if note.switching else list(state.hosts)  # finished: no host has its old data
     if not staying:
         return
     names = ", ".join(staying)
@@ -187,8 +187,8 @@ def _refuse_losing_quorum(
     ]
     if len(had_data) >= quorum(len(state.hosts)):
         return
-    leaves_no_data = not (note.switching or had_data)
-    if not (state.has_quorum or leaves_no_data):
+    leaves_no_data = not (note.switching or had_data)  # the restore has finished, and no host had data
+    if not (state.has_quorum or leaves_no_data):  # the cluster is down anyway, so the undo costs no quorum
         return
     say = wording_of(cluster, state).say
     fix = "find another backup with `backup.list`, then run `restore --from BACKUP`"

@@ -31,7 +31,7 @@ def verify_members(
     session: ConfirmedSession, state: ClusterState, backup: Content | None, command: tuple[str, ...]
 ) -> None:
     """Compare the members with each other, and with the `backup` that `command` restored if its content is known."""
-    state = node_users.create_after_rebuild(session, state)
+    state = node_users.create_after_rebuild(session, state)  # the restored data may lack their etcd users
     clients = {name: config.client for name, config in state.installed.items() if name in state.endpoints}
     if not clients:
         session.ui.tell("the members' data was not compared: etcd auth denies access to it")
@@ -39,12 +39,12 @@ def verify_members(
     lowest_revision = min(endpoint.revision for endpoint in state.endpoints.values())
     revision = first_revision(backup.revision, command) if backup else lowest_revision
     obstacles = (prepare_hash(session.fleet.hosts[name], state) for name in clients)
-    obstacle = next(filter(None, obstacles), "")
-    if obstacle:
+    why_no_hash = next(filter(None, obstacles), "")
+    if why_no_hash:
         session.ui.tell(
-            f"the members are compared only by their number of keys, because on one of them {obstacle}"
+            f"the members are compared only by their number of keys, because on one of them {why_no_hash}"
         )
-    may_hash = not obstacle
+    may_hash = not why_no_hash
     try:  # one at a time: a member accepts no writes while it hashes
         contents = {
             name: read_content_at(session.fleet.hosts[name], clients[name], revision, hashed=may_hash)
@@ -53,7 +53,7 @@ def verify_members(
     except Compacted:
         session.ui.tell(f"the members' data was not compared: revision {revision} is already compacted")
         return
-    content, *other_contents = set(contents.values())
+    content, *other_contents = set(contents.values())  # one element if all members agree
     if other_contents or (backup and content.keys != backup.keys):
         expected = f"the {describe(backup)} of the backup" if backup else "the same data"
         raise Failed(

@@ -1,4 +1,4 @@
-"""Plan to take another installation out of the way, and forecast the hosts without it. Pure."""
+"""Plan to move aside an etcd that another tool has installed, and forecast the hosts without it. Pure."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def start_plan(others: Sequence[OtherEtcd]) -> Plan:
 def move_plan(
     cluster: ClusterSpec, state: ClusterState, examined: Sequence[ExaminedEtcd], stamp: str
 ) -> Plan:
-    """Plan to move the data aside, and only then the units: the next run finds the data and its members through them."""
+    """Plan to move the data aside, and only then the units: after an interruption, the units show where the data is."""
 
     def still_stopped(later: ClusterState) -> str | None:
         running = (
@@ -64,11 +64,11 @@ def _unit(other: OtherEtcd) -> Unit:
 
 
 def _move_data(other: OtherEtcd, stamp: str) -> Iterator[Step]:
-    """Plan to move the log, then the data. If the run ends between both, the database still shows that it has no keys."""
+    """Plan to move the log (WAL), then the data. If the run ends in between, the database still shows it has no keys."""
     etcd = other.etcd
     wal = etcd.flags.get("wal-dir", "")
     if wal and not _is_below(wal, f"{etcd.data}/member"):
-        yield LinkLog(other.node, wal)
+        yield LinkLog(other.node, wal)  # the next step expects the log in the subfolder `wal`
         yield MoveAside(other.node, wal, stamp, holds="wal")
     yield MoveAside(other.node, etcd.data, stamp)
 
@@ -86,10 +86,11 @@ def _files(cluster: ClusterSpec, host: HostState, other: OtherEtcd) -> tuple[str
         *(path for path in etcd.unit_files[1:] if PurePosixPath(path).parent.name == f"{etcd.runner}.d"),
     ]
     settings = [path for path in (etcd.config_file, *etcd.environment_files.values()) if "etcd" in path]
-    named = (*settings, *(path for flag, path in etcd.flags.items() if flag.endswith("-file")))
-    in_config = [config] if config in host.paths and any(_is_below(path, config) for path in named) else []
-    outside = [path for path in settings if not _is_below(path, config)]
-    return tuple(dict.fromkeys((*programs, *unit_files, *outside, *in_config)))
+    its_files = (*settings, *(path for flag, path in etcd.flags.items() if flag.endswith("-file")))
+    uses_config = config in host.paths and any(_is_below(path, config) for path in its_files)
+    config_folder = [config] if uses_config else []
+    other_settings = [path for path in settings if not _is_below(path, config)]
+    return tuple(dict.fromkeys((*programs, *unit_files, *other_settings, *config_folder)))
 
 
 def _is_below(path: str, directory: str) -> bool:

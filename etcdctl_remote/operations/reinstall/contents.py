@@ -1,7 +1,7 @@
 """Read from a copy of a member's database and log whether it was ever used, and who its members are.
 
-A doubt counts as use. The log must reach back to its first entry: only there does a key of the v2 API leave a trace
-after it was deleted.
+Whatever cannot be read counts as use. So does a log (WAL) that does not reach back to its first entry: once a key of
+the v2 API is deleted, only the log shows that it existed.
 """
 
 from __future__ import annotations
@@ -72,7 +72,7 @@ def _sign_in_entry(bucket: bytes, name: bytes, value: bytes) -> str:
         return _describe_key(key_of(name, value) if value else b"")
     if bucket == b"authUsers":
         return f"it has the user {untrusted.key(name)}"
-    # The value begins with the revision of a compaction, which outlasts the deleted keys.
+    # The first 8 bytes are the revision of a compaction. That shows earlier writes even after all keys were deleted.
     if bucket == b"meta" and name in _COMPACTIONS and int.from_bytes(value[:8]) > _FIRST_REVISION:
         return _describe_key(b"")
     return ""
@@ -83,7 +83,7 @@ def _describe_key(key: bytes) -> str:
 
 
 def _in_log(log: MemberLog) -> Iterator[str]:
-    """Entries that are not committed count too: another member may have committed them."""
+    """Find writes in the log. Entries that are not committed count too: another member may have committed them."""
     if log.last_v2_write:
         yield "a key of the v2 API was written to it"
     for request in log.requests(after=0):
@@ -96,7 +96,7 @@ def _gaps(files: MemberFiles, log: MemberLog) -> Iterator[str]:
     extent = log.extent
     if log.first_damaged or files.uncut_log or (files.log and not log.member_id):
         yield "its log is damaged"
-    # A snapshot from a peer, or a gap after entry 0, hides entries.
+    # Entries are missing if a peer has sent a snapshot, or if the unbroken run from entry 0 ends before the last known one.
     if files.received_databases or extent.end_after(0) < max(extent.highest_index, files.snapshot_index):
         yield "its log does not reach back to its first entry"
     if extent.highest_index and not (files.database and files.database.stat().st_size):
@@ -107,9 +107,9 @@ def _members(log: MemberLog) -> Iterator[ListedMember]:
     for member_id in sorted(log.members_after(0, frozenset())):
         name = ""
         urls: tuple[Url, ...] = ()
-        for context in log.member_descriptions(member_id):
+        for description in log.member_descriptions(member_id):  # JSON from each change of this member
             with suppress(ValueError, TypeError, AttributeError, RecursionError):
-                described = json.loads(context)
+                described = json.loads(description)
                 name = untrusted.line(described.get("name") or name, 64)
                 urls = urls_in(*described.get("peerURLs") or ()) or urls
         yield ListedMember(name, urls, member_id)

@@ -1,4 +1,4 @@
-"""Copy the files of another installation's members to this computer, and read them. What cannot be seen counts as used."""
+"""Copy the files of another installation's members here, and see if they were ever used. Unreadable ones count as used."""
 
 from __future__ import annotations
 
@@ -33,12 +33,12 @@ def examine_all(fleet: Fleet, others: Sequence[OtherEtcd]) -> list[ExaminedEtcd]
 
 def _examine(host: Host, other: OtherEtcd) -> MemberContents:
     """Copy and read a member's files. Root lists them first, because they are copied as their owner, who may not see all."""
-    places = (other.etcd.data, other.etcd.flags.get("wal-dir", ""))
+    places = (other.etcd.data, other.etcd.flags.get("wal-dir", ""))  # the data directory, and the log's
     look = Command(scripts.load("adoption/other_data"), places, "look at the other etcd's data", writes=False)
     sections = scripts.sections(host.run(look).text)
     if mounts := sections.get("unmounted"):
         path = untrusted.line(mounts[0].partition(" ")[2])  # a line is `UNIT PATH`
-        return MemberContents(f"{path} is not mounted, and may have its data")
+        return MemberContents(sign_of_use=f"{path} is not mounted, and may have its data")
     data, _ = directory.read_contents(sections.get("data", []))
     if data.blank:
         return MemberContents("it runs, but its files are gone" if other.etcd.pid else "", has_files=False)
@@ -52,18 +52,18 @@ def _examine(host: Host, other: OtherEtcd) -> MemberContents:
 def _read_copy(host: Host, places: tuple[str, str], data: Data) -> MemberContents:
     with work_folder() as folder:
         files = download_member_files(host, places, folder, _limit(), as_they_are=True)
-        has_arrived = files.log if data is Data.MEMBER else files.by_name
+        has_arrived = files.log if data is Data.MEMBER else files.by_name  # a member's log, or else any file
         if data is Data.UNKNOWN or not has_arrived:
             return MemberContents("its files cannot be read by the owner of their directory")
         return read_contents(files)
 
 
-def _limit() -> Callable[[int], None]:
+def _limit() -> Callable[[int], None]:  # a progress callback that ends a download beyond `MOST_BYTES`
     received = 0
 
-    def count(piece: int) -> None:
+    def count(piece_bytes: int) -> None:
         nonlocal received
-        received += piece
+        received += piece_bytes
         if received > MOST_BYTES:
             raise Refused(f"it has more than {size(MOST_BYTES)} of data")
 

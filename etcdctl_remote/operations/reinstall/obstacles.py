@@ -26,7 +26,7 @@ class ExaminedEtcd:
 
     @property
     def members(self) -> tuple[ListedMember, ...]:
-        """Its cluster's members. As in etcd, the settings count only until there is a log."""
+        """Its cluster's members: those in its log, or without a log those in `initial-cluster`. etcd does the same."""
         founders = founders_in(self.other.etcd.flags.get("initial-cluster", ""))
         by_settings = (ListedMember(name, (url,)) for name, urls in founders.items() for url in sorted(urls))
         return self.contents.members or tuple(by_settings)
@@ -51,6 +51,7 @@ def in_installation(cluster: ClusterSpec, state: ClusterState, others: Sequence[
     nodes = {other.node for other in others}
     for name, host in state.hosts.items():
         for foreign in host.foreign:
+            # Find an etcd that is not among `others`. One in a container on their hosts was reported above.
             is_judged = (name, foreign.unit) in units or (foreign.contained and name in nodes)
             if foreign.in_the_way(cluster) and not is_judged:
                 yield (
@@ -64,12 +65,12 @@ def in_data(cluster: ClusterSpec, examined: Sequence[ExaminedEtcd]) -> Obstacles
     for entry in examined:
         etcd = entry.other.etcd
         node = entry.other.node
-        hosts = _hosts_of_members(cluster, entry.members, examined)
+        member_nodes = _hosts_of_members(cluster, entry.members, examined)
         if entry.contents.sign_of_use:
             yield node, f"{etcd.runner} with {etcd.data}: {entry.contents.sign_of_use}"
-        elif elsewhere := [member for member, host in hosts if not host]:
+        elif elsewhere := [member for member, host in member_nodes if not host]:
             yield node, f"{etcd.runner} has members on other hosts: {join_words(elsewhere)}"
-        elif entry.contents.had_leader and (unseen := _unseen_majority(hosts, examined)):
+        elif entry.contents.had_leader and (unseen := _unseen_majority(member_nodes, examined)):
             yield (
                 node,
                 f"{etcd.runner} has had a leader, and no etcd of its members on {join_words(unseen)} was found",
@@ -79,7 +80,7 @@ def in_data(cluster: ClusterSpec, examined: Sequence[ExaminedEtcd]) -> Obstacles
 def _unseen_majority(
     hosts: Sequence[tuple[ListedMember, str]], examined: Sequence[ExaminedEtcd]
 ) -> list[str]:
-    """Name the members' hosts without an examined etcd, if these could have committed a write by themselves."""
+    """Name the members' hosts on which no etcd was found, if they are a majority: they may have committed writes alone."""
     unseen = [host for _, host in hosts if all(entry.other.node != host for entry in examined)]
     return unseen if len(unseen) >= quorum(len(hosts)) else []
 
@@ -103,7 +104,7 @@ def _hosts_of_members(
 
     matched_nodes = set(map(host_of, members))
     unmatched = [etcd.other for etcd in examined if etcd.other.node not in matched_nodes]
-    free_names = {other.node: other.etcd.flags["name"] for other in unmatched}
+    free_names = {other.node: other.etcd.flags["name"] for other in unmatched}  # each may match one member
     hosts = []
     for member in members:
         host = host_of(member) or next((node for node, name in free_names.items() if name == member.name), "")

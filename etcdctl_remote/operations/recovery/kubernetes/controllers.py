@@ -14,21 +14,21 @@ _RUN_WHEN_WRITTEN = (places.JOBS, places.PODS)
 
 
 def is_left_to_controllers(obj: KubeObject) -> bool:
-    """Whether an object is short-lived, disposable, or was being deleted anyway."""
+    """Whether an object is not worth restoring: it is short-lived, disposable, or was being deleted anyway."""
     return obj.deleting or obj.place.resource in _SHORT_LIVED or is_disposable(obj)
 
 
 def is_disposable(obj: KubeObject) -> bool:
     """Whether a controller routinely removes an object, and makes what it needs instead.
 
-    The API server does that with the IPAddress of each Service.
+    An IPAddress counts even without an owner: the API server keeps one for each Service.
     """
     resource = obj.place.resource
     return resource == b"ipaddresses" or (resource in _DISPOSABLE and bool(obj.owners))
 
 
 def is_replaceable(obj: KubeObject) -> bool:
-    """Whether a controller's object under the same key does the same work."""
+    """Whether it does no harm if a controller makes its own object under this key, in place of the restored one."""
     return is_disposable(obj) or (obj.place.resource in _REMADE_IN_PLACE and bool(obj.owners))
 
 

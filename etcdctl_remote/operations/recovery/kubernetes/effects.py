@@ -1,7 +1,7 @@
 """Warn of the side effects of writing objects: on access, Jobs, volumes and encryption.
 
 A claim's `bound_to` is the key of its volume, and a volume's that of its claim. An `opaque` object's metadata cannot be
-read, as when it is encrypted.
+read, as when it is encrypted. `writes` are the objects that the restore writes; `live` reads those in the cluster.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from .obstacles import after_writes
 MAX_WARNINGS = 20
 """The most warnings of one kind."""
 _BINDINGS = (b"rolebindings", b"clusterrolebindings")
-_CHECKED = (places.NAMESPACES, places.SERVICES, places.CLAIMS, places.VOLUMES, places.JOBS)
+_WARNED_OF = (places.NAMESPACES, places.SERVICES, places.CLAIMS, places.VOLUMES, places.JOBS)
 
 
 def warnings(writes: Objects, doomed: Objects, live: LiveObjects, naming: Naming) -> Iterator[str]:
@@ -37,7 +37,7 @@ def warnings(writes: Objects, doomed: Objects, live: LiveObjects, naming: Naming
     yield from as_warnings(f"{naming.the(job)} was unfinished, and will run again" for job in unfinished)
     yield from as_warnings(_claims_without_volume(writes, live, naming))
     yield from as_warnings(_volumes_without_claim(writes, doomed, live, naming))
-    if unchecked := [obj for obj in writes.values() if obj.opaque and obj.place.resource in _CHECKED]:
+    if unchecked := [obj for obj in writes.values() if obj.opaque and obj.place.resource in _WARNED_OF]:
         yield f"these are encrypted or unreadable, so the plan cannot warn of them: {by_kind(unchecked)}"
 
 
@@ -73,8 +73,9 @@ def kept_claim_warnings(kept: Objects, present: Objects, live: LiveObjects, nami
         volume = volumes.get(claim.bound_to)
         if live_claim is None or live_claim.opaque:
             continue
-        names_former_volume = live_claim.bound_to == claim.bound_to
-        if names_former_volume and not (volume and _is_taken(volume, live_claim)):
+        asks_for_former_volume = live_claim.bound_to == claim.bound_to
+        is_taken_from_it = volume and _is_taken(volume, live_claim)
+        if asks_for_former_volume and not is_taken_from_it:
             continue
         if volume is None or _is_taken(volume, claim):
             advice = f"That volume {'belongs to another claim' if volume else 'is gone'}"
@@ -94,10 +95,10 @@ def _volumes_without_claim(
 ) -> Iterator[str]:
     """Warn of volumes that will have no claim: written ones, and those whose claim is overwritten or doomed."""
     written_claims = (key for key, obj in writes.items() if obj.place.resource == places.CLAIMS)
-    replaced = _bound_objects((*live.get(written_claims).values(), *doomed.values()), places.CLAIMS)
-    their_volumes = after_writes(writes, live, (claim.bound_to for claim in replaced))
+    vanishing_claims = _bound_objects((*live.get(written_claims).values(), *doomed.values()), places.CLAIMS)
+    their_volumes = after_writes(writes, live, (claim.bound_to for claim in vanishing_claims))
     bound_volumes = _bound_objects({**writes, **their_volumes}.values(), places.VOLUMES)
-    volumes = [volume for volume in bound_volumes if volume.claim_uid]
+    volumes = [volume for volume in bound_volumes if volume.claim_uid]  # not those that are only reserved
     their_claims = after_writes(writes, live, (volume.bound_to for volume in volumes))
     claims = _without_doomed(their_claims, writes, doomed, live)
     for volume in volumes:
@@ -153,13 +154,13 @@ def unknown_encryption(writes: Objects, live: LiveObjects) -> Iterator[Coded]:
     by_resource = defaultdict(list)
     for obj in writes.values():
         by_resource[obj.place.root, obj.place.resource].append(obj)
-    by_key = defaultdict(list)
+    by_encryption_key = defaultdict(list)
     for objects in by_resource.values():
         unused = _unused_keys(objects, live)
         for obj in objects:
             if obj.encryption_key in unused:
-                by_key[obj.encryption_key].append(obj)
-    for name, objects in sorted(by_key.items()):
+                by_encryption_key[obj.encryption_key].append(obj)
+    for name, objects in sorted(by_encryption_key.items()):
         finding = (
             f"the key {untrusted.key(name)} encrypts {by_kind(objects)} of this plan, but none in the cluster"
             if name
@@ -174,7 +175,7 @@ def unknown_encryption(writes: Objects, live: LiveObjects) -> Iterator[Coded]:
 
 
 def _unused_keys(of_one_resource: list[KubeObject], live: LiveObjects) -> set[bytes]:
-    """Return the encryption keys that no live object uses. The empty key (no encryption) counts if live objects exist."""
+    """Return these objects' encryption keys that no live one uses. b"" (unencrypted) counts only if live ones exist."""
     unused = {obj.encryption_key for obj in of_one_resource}
     has_objects = False
     for obj in live.like(of_one_resource):

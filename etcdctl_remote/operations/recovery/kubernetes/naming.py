@@ -12,14 +12,14 @@ from ....values import untrusted
 
 MAX_NAMES = 100
 """The most objects that a message names."""
-_USUALLY_ENCRYPTED = {b"secrets": b"Secret", b"configmaps": b"ConfigMap"}
+_USUALLY_ENCRYPTED = {b"secrets": b"Secret", b"configmaps": b"ConfigMap"}  # encryption hides the kind
 
 
 @dataclass(frozen=True)
 class Naming:
     """Names objects. Those outside the namespace that is being restored get their namespace too."""
 
-    home: bytes = b""
+    home: bytes = b""  # the namespace that is being restored
 
     def name(self, obj: KubeObject) -> str:
         """Write `web`, or `shop/web`."""
@@ -57,5 +57,5 @@ def join_limited(words: list[str]) -> str:
 
 def _plural(kind: str) -> str:
     if kind.endswith("s"):
-        return f"{kind}es" if kind.endswith("ss") else kind
-    return re.sub("(?<=[^aeiou])y$", "ie", kind) + "s"
+        return f"{kind}es" if kind.endswith("ss") else kind  # Ingress: Ingresses; Endpoints stays
+    return re.sub("(?<=[^aeiou])y$", "ie", kind) + "s"  # Policy: Policies; Gateway: Gateways

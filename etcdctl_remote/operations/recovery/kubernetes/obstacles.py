@@ -1,4 +1,7 @@
-"""Why an object would not stay, or would not work, if it were written now."""
+"""Why an object would not stay, or would not work, if it were written now.
+
+`writes` are the objects to write, `former` those of the backup, and `live` reads those in the cluster.
+"""
 
 from __future__ import annotations
 
@@ -35,7 +38,7 @@ def after_writes(writes: Objects, live: LiveObjects, keys: Iterable[bytes]) -> O
 
 def taken_addresses(writes: Objects, live: LiveObjects, naming: Naming) -> Iterator[KubeObstacle]:
     """Find the Services whose cluster IP or node port another one has now. The API server would accept both."""
-    services = [obj for obj in writes.values() if obj.addresses]
+    services = [obj for obj in writes.values() if obj.addresses]  # an address: a cluster IP or a node port
     others = (obj for obj in live.like(services) if obj.key not in writes)
     holders = {address: other for other in others for address in other.addresses}
     for service in services:
@@ -51,12 +54,12 @@ def taken_addresses(writes: Objects, live: LiveObjects, naming: Naming) -> Itera
 
 def missing_definitions(writes: Objects, live: LiveObjects) -> Iterator[KubeObstacle]:
     """Find the custom resources that no API server could show. A single one in an unknown version makes listing fail."""
-    custom = defaultdict(list)
+    by_definition = defaultdict(list)
     for obj in writes.values():
         if key := obj.place.definition_key:
-            custom[key, obj.version].append(obj)
-    definitions = after_writes(writes, live, (key for key, _ in custom))
-    for (key, version), objects in sorted(custom.items()):
+            by_definition[key, obj.version].append(obj)
+    definitions = after_writes(writes, live, (key for key, _ in by_definition))
+    for (key, version), objects in sorted(by_definition.items()):
         name = f"the CustomResourceDefinition {untrusted.key(key.rpartition(b'/')[2])}"
         if key not in definitions:
             yield KubeObstacle(tuple(objects), f"{name} is gone", "install that definition first")
@@ -74,8 +77,8 @@ def orphans(writes: Objects, former: Objects, live: LiveObjects) -> Objects:
     for key, owner_keys in owners.items():
         for owner_key in owner_keys:
             dependents[owner_key].append(key)
-    orphan_keys = [key for key, owner_keys in owners.items() if not owner_keys]
-    for orphan in orphan_keys:  # the list grows during the loop
+    orphan_keys = [key for key, owner_keys in owners.items() if not owner_keys]  # no owner is left
+    for orphan in orphan_keys:  # the list grows during the loop: an orphan's dependents may be orphans too
         for key in dependents[orphan]:
             owners[key].remove(orphan)
             if not owners[key]:
@@ -89,10 +92,10 @@ def find_disowned(overwrites: Objects, writes: Objects, live: LiveObjects) -> Ob
     replaced = [obj for obj in present if not obj.opaque and obj.uid != overwrites[obj.key].uid]
     if not replaced:
         return {}
-    nearby = _possible_dependents(replaced, live)
-    owned = {key: obj for key, obj in nearby.items() if obj.owners and not obj.deleting}
-    orphans_now = orphans(owned, nearby, live)
-    orphans_afterwards = orphans({**owned, **writes}, nearby, live)
+    possible_dependents = _possible_dependents(replaced, live)
+    owned = {key: obj for key, obj in possible_dependents.items() if obj.owners and not obj.deleting}
+    orphans_now = orphans(owned, possible_dependents, live)
+    orphans_afterwards = orphans({**owned, **writes}, possible_dependents, live)
     return {key: obj for key, obj in orphans_afterwards.items() if not (key in orphans_now or key in writes)}
 
 
@@ -108,7 +111,7 @@ def _possible_dependents(owners: list[KubeObject], live: LiveObjects) -> Objects
 
 
 def _live_owners(writes: Objects, former: Objects, live: LiveObjects) -> list[KubeObject]:
-    """Read the objects that may be owners. A reference has no key, so an owner that `former` lacks is found by name."""
+    """Read the live objects that may own the writes. A reference has no key: take it from `former`, or search by name."""
     index = OwnerIndex(former.values())
     keys = set()
     names = set()

@@ -3,7 +3,7 @@
 In any other order, a running control plane interferes. The garbage collector deletes an object whose owner it cannot find,
 and a controller makes what it misses: a service account, Endpoints, a claim or a ReplicaSet. So an object comes in its
 `Phase`, but never before its namespace, its definition or its owners. If it has to wait for one of them, it joins
-their *family*, which is written in one transaction.
+their *family*, which is written in one transaction. Example: a Deployment and its ReplicaSets.
 
 One case needs a pause instead: an owner that has an owner itself, such as an operator's Deployment. The garbage
 collector watches each resource separately, so it may see the ReplicaSet first. It then examines the Deployment,
@@ -30,7 +30,7 @@ PAUSE = 2.0
 """Seconds between two waves, in which the garbage collector sees the first."""
 
 Family = list[KubeObject]
-Wave = tuple[Batch, ...]
+Wave = tuple[Batch, ...]  # a batch is one transaction
 
 
 class Phase(enum.IntEnum):
@@ -45,7 +45,7 @@ class Phase(enum.IntEnum):
     WORKLOADS = enum.auto()
 
 
-class _Turn(NamedTuple):
+class _Turn(NamedTuple):  # when an object is written: turns sort by wave, then by phase
     wave: int
     phase: Phase
 
@@ -97,7 +97,7 @@ def _families(objects: Objects) -> Iterator[tuple[_Turn, Family]]:
     ready = sorted((waiting.turn(obj), key) for key, obj in objects.items() if not waiting.missing[key])
     turn = _Turn(0, Phase.NAMESPACES)
     while ready:
-        turn, first = heapq.heappop(ready)
+        turn, first = heapq.heappop(ready)  # a sorted list is a valid heap
         family = [objects[first]]
         for member in family:  # the list grows during the loop
             for follower in waiting.released_by(member, turn.wave):
@@ -106,12 +106,12 @@ def _families(objects: Objects) -> Iterator[tuple[_Turn, Family]]:
                 else:
                     heapq.heappush(ready, (waiting.turn(follower), follower.key))
         yield turn, family
-    in_cycles = (obj for key, obj in objects.items() if waiting.missing[key])
+    in_cycles = (obj for key, obj in objects.items() if waiting.missing[key])  # they wait for each other
     yield turn, sorted(in_cycles, key=_precedence)
 
 
 class _Waiting:
-    """What each object still waits for."""
+    """Tracks each object's prerequisites that are still `missing`. An object's *followers* are those that wait for it."""
 
     def __init__(self, objects: Objects) -> None:
         self._index = OwnerIndex(objects.values())
@@ -150,7 +150,7 @@ def _prerequisites(obj: KubeObject, index: OwnerIndex) -> set[bytes]:
 
 
 def _precedence(obj: KubeObject) -> tuple[Phase, bool, bytes]:
-    """Sort within a family. If it is too large for one transaction, its beginning stays together."""
+    """Sort within a family, the most urgent first: if it needs several transactions, these still share the first."""
     return phase_of(obj), not _is_in_every_namespace(obj), obj.key
 
 

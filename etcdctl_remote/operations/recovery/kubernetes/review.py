@@ -1,7 +1,8 @@
 """Judge the objects that a restore would write.
 
-Both ways to choose keys have the same checks. `--namespace` promises a working namespace, so it refuses, or leaves
-objects out. `--prefix` and `--key` promise exactly the chosen keys, so they only warn.
+Keys are chosen in two ways, with the same checks. `--namespace` promises a working namespace, so it refuses, or leaves
+objects out. `--prefix` and `--key` promise exactly the chosen keys, so they only warn. An *orphan* is an object to write
+whose owners are gone. A *disowned* one is live, and loses its owners because the restore changes their UIDs.
 """
 
 from __future__ import annotations
@@ -69,7 +70,7 @@ def _obstacles(writes: Objects, live: LiveObjects, naming: Naming) -> list[KubeO
 
 @dataclass(frozen=True)
 class NamespaceReview:
-    """Chooses among the objects of a namespace."""
+    """Chooses which objects of a namespace to write. `missing` ones are not in the cluster; others `differ` there."""
 
     request: KeyRequest
     name: bytes
@@ -85,10 +86,10 @@ class NamespaceReview:
         blocked = _obstacles(lasting, self.live, naming)
         left_out = {obj.key: obj for obstacle in blocked for obj in obstacle.objects}
         orphans = obstacles.orphans(_without(lasting, left_out), self.former, self.live)
-        self._refuse_orphaned(_without(orphans, differ))
+        self._refuse_orphaned(_without(orphans, differ))  # those that the cluster lacks
         chosen = _without(lasting, {*left_out, *orphans})
         disowned = obstacles.find_disowned(_without(chosen, missing), chosen, self.live)
-        # Of the orphans, only a claim makes the task incomplete.
+        # `left_out` makes the task incomplete. Of the orphans, only a volume claim is added to it.
         left_out |= {key: obj for key, obj in orphans.items() if obj.place.resource == places.CLAIMS}
         notes = (
             *self._counts(chosen, missing),
@@ -107,7 +108,6 @@ class NamespaceReview:
         return chosen, plan.with_dangers(dangers)
 
     def _refuse_orphaned(self, missing_orphans: Objects) -> None:
-        """Refuse if the namespace itself cannot come back."""
         for obj in missing_orphans.values():
             if obj.place.resource == places.NAMESPACES:
                 owners = join_words(
@@ -141,7 +141,7 @@ class NamespaceReview:
         left_to_controllers = {key: obj for key, obj in missing.items() if is_left_to_controllers(obj)}
         lasting = {key: obj for key, obj in self.former.items() if not is_left_to_controllers(obj)}
         source = f"{self._label} in {self.request.origin}"
-        if chosen and lasting.keys() <= missing.keys():
+        if chosen and lasting.keys() <= missing.keys():  # the whole namespace is missing
             yield Fact(f"{source}: {by_kind(lasting.values())}")
         elif chosen:
             yield Fact(
@@ -158,12 +158,12 @@ class NamespaceReview:
             return
         naming = Naming(self.name)
         present = self.live.get(kept)
-        same = {key for key, obj in present.items() if not obj.opaque and obj.uid == kept[key].uid}
-        if same:  # controllers write to most objects, also straight after a restore
+        same_uid = {key for key, obj in present.items() if not obj.opaque and obj.uid == kept[key].uid}
+        if same_uid:  # controllers write to most objects, also straight after a restore
             yield Fact(
-                f"changed since, but with the same UID, and kept without `--overwrite`: {counted(len(same), 'object')}"
+                f"changed since, but with the same UID, and kept without `--overwrite`: {counted(len(same_uid), 'object')}"
             )
-        if others := _without(kept, same):
+        if others := _without(kept, same_uid):
             names = naming.listed(others.values())
             yield f"objects with another value are kept, unless you add `--overwrite`: {names}"
         yield from effects.as_warnings(effects.kept_claim_warnings(kept, present, self.live, naming))

@@ -53,17 +53,17 @@ class SecondLook:
 
     def judge(self, written: Keys, former: Objects) -> Failed | ExcusedNote | None:
         """Return the error that names the objects which did not stay, or else a note if some are excused."""
-        objects = {key: obj for key, obj in former.items() if key in written}
+        objects = {key: obj for key, obj in former.items() if key in written}  # as they were written
         if not objects:
             return None
         present = self._look_later(objects)
         gone = self._gone(objects, present)
-        # Once its owner is written again, such a Job would look like one that has ended.
+        # Jobs that went with their owner are never excused. Find them now: with the owner back, they look like ended ones.
         collected_jobs = obstacles.orphans(_select(gone, _is_job), objects, self.live)
         worth_rewriting = self._could_stay(_select(gone, _may_be_taken_by_mistake), objects)
-        if taken := _with_endpoints(worth_rewriting, among=gone):
+        if to_rewrite := _with_endpoints(worth_rewriting, among=gone):
             # With `modified=0`, a key is written only if it is still missing.
-            self._write_again({key: replace(written[key], modified=0) for key in taken}, taken)
+            self._write_again({key: replace(written[key], modified=0) for key in to_rewrite}, to_rewrite)
             present = self._look_later(objects)
         alive = _select(present, lambda obj: not obj.deleting)
         stayed = _select(objects, lambda obj: obj.key in alive and self._is_same(obj, alive[obj.key]))
@@ -81,7 +81,6 @@ class SecondLook:
         return self.live.get(objects)
 
     def _gone(self, objects: Objects, present: Objects) -> Objects:
-        """Find the objects that were written, and then deleted."""
         return _select(objects, lambda obj: obj.key not in present and obj.key not in self.results.skipped)
 
     def _could_stay(self, candidates: Objects, objects: Objects) -> Objects:
@@ -109,21 +108,21 @@ class SecondLook:
         """Warn of the lost objects whose loss is Kubernetes' normal work, and return their keys."""
         too_large = {key for key, reason in self.results.skipped.items() if reason is SkipReason.TOO_LARGE}
         gone = self._gone(lost, alive)
-        others = _select(lost, lambda obj: obj.key in alive and obj.key not in too_large)
-        replaceable = _select(others, controllers.is_replaceable)
+        replaced_by_others = _select(lost, lambda obj: obj.key in alive and obj.key not in too_large)
+        replaceable = _select(replaced_by_others, controllers.is_replaceable)
         routine = self._could_stay({**replaceable, **_select(gone, controllers.is_disposable)}, objects)
-        ended = _with_dependents(self._could_stay(_select(gone, _is_job), objects), gone)
+        ended_jobs = _with_dependents(self._could_stay(_select(gone, _is_job), objects), gone)
         replaced = _select(routine, lambda obj: obj.key in alive)
         removed = _select(routine, lambda obj: obj.key in gone)
         by_warning = {
             "their controllers have replaced these objects": replaced,
             "these objects are gone again, but their controllers make new ones as needed": removed,
-            "these Jobs are gone again, with what they own. They may have ended, so they are not written again": ended,
+            "these Jobs are gone again, with what they own. They may have ended, so they are not written again": ended_jobs,
         }
         for warning, group in by_warning.items():
             if group:
                 self.session.ui.warn(f"{warning}: {self.naming.listed(group.values())}")
-        return {*routine, *ended}
+        return {*routine, *ended_jobs}
 
     def _is_same(self, written: KubeObject, present: KubeObject) -> bool:
         """Whether a present object is the written one, which controllers may have changed since.
@@ -168,12 +167,12 @@ def _is_job(obj: KubeObject) -> bool:
 
 
 def _with_endpoints(objects: Objects, among: Objects) -> Objects:
-    """Add the Endpoints of the Services here. They have no owner, but their controller deletes them with the Service."""
+    """Add these Services' Endpoints from `among`. They have no owner, but their controller deletes them with the Service."""
     return {**objects, **_select(among, lambda obj: obj.place.service_key in objects)}
 
 
 def _with_dependents(owners: Objects, among: Objects) -> Objects:
-    """Add what these objects own, directly or not."""
+    """Add the objects from `among` that these own, directly or not."""
     index = OwnerIndex(owners.values())
     with_children = {**owners, **_select(among, lambda obj: bool(index.owners_of(obj)))}
     return _with_dependents(with_children, among) if len(with_children) > len(owners) else with_children

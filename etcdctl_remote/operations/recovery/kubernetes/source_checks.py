@@ -30,12 +30,12 @@ _SYSTEM = tuple(folder + b"kube-system" for folder in NAMESPACE_FOLDERS)
 
 
 def check_same_cluster(request: KeyRequest, former: FormerKeys, live: LiveObjects) -> Plan:
-    """Warn of objects from another Kubernetes cluster. `--namespace` is refused, or with `--foreign` is a danger."""
+    """Warn of a backup of another Kubernetes cluster. With `--namespace`, refuse it unless `--foreign` is given."""
     backup = request.source
     if not isinstance(backup, FetchedBackup) or not former.objects:
         return Plan("")
-    uids = {key: obj.uid for key, obj in former.namespaces.items() if key in _SYSTEM and obj.uid}
-    if all(obj.opaque or obj.uid == uids[key] for key, obj in live.get(uids).items()):
+    former_uids = {key: obj.uid for key, obj in former.namespaces.items() if key in _SYSTEM and obj.uid}
+    if all(obj.opaque or obj.uid == former_uids[key] for key, obj in live.get(former_uids).items()):
         return Plan("")
     message = (
         f"{backup.name} is a backup of another Kubernetes cluster: its namespace kube-system has another UID"
@@ -61,7 +61,7 @@ def require_namespace(
     names = _active_names(former.namespaces)
     if name in names:
         return
-    is_terminating = any(key in former.namespaces for key in former.entries)  # it exists, but is not active
+    is_terminating = any(key in former.namespaces for key in former.entries)  # the source has its key
     message = f"{request.origin} has no namespace {name}"
     if is_terminating:
         message = f"{request.origin} has the namespace {name} only while it was being deleted"
@@ -87,7 +87,7 @@ def _active_names(namespaces: Objects) -> set[str]:
 def _last_active_revision(member: KeyReader, selection: Selection, revision: int) -> int:
     """Go back through the writes of a terminating namespace, to the revision before its deletion began."""
     while entries := list(member.read(Selection(keys=selection.keys), revision)):
-        earlier = entries[0].modified - 1
+        earlier = entries[0].modified - 1  # just before the last write to the namespace's own key
         if _active_names(read_objects(entries)) or not 0 < earlier < revision:
             break
         revision = earlier
@@ -102,15 +102,15 @@ def _search_backups(
     `source_names` are the names in the request's source; None if the spelling is not in doubt.
     """
     others = [copy for copy in list_backups(session, state, sys.maxsize) if copy.name != request.origin]
-    copies = [copy for copy in others if copy.usable]
-    if copies:
+    usable = [copy for copy in others if copy.usable]
+    if usable:
         session.ui.tell(
-            f"looking for it in up to {counted(len(copies), 'other backup')}, newest first. Ctrl-C is safe"
+            f"looking for it in up to {counted(len(usable), 'other backup')}, newest first. Ctrl-C is safe"
         )
-    copies.sort(key=written_at, reverse=True)
+    usable.sort(key=written_at, reverse=True)
     searched = 0
     other_names: set[str] = set()
-    for copy, names in _namespaces_in(session, copies):
+    for copy, names in _namespaces_in(session, usable):
         if name in names:
             command = f"`restore --from {copy.name} --namespace {name}{_flags(request)}`"
             return f"the newest backup that has it is {copy.name}: run {command}"
@@ -127,7 +127,6 @@ def _search_backups(
 
 
 def _namespaces_in(session: Session, copies: Collection[DataCopy]) -> Iterator[tuple[DataCopy, set[str]]]:
-    """Read one backup at a time. Skip one that cannot be read, and say so."""
     for copy in copies:
         try:
             with work_folder() as folder, single_stage(session, f"look into {copy.name}") as sent:
