@@ -1,6 +1,7 @@
 """Tell the operator of members that are *ahead*: they have writes that the other members have lost.
 
 The operator must choose: rebuild the cluster from a member that is ahead, or accept the data of the others.
+The *lost history* is what the cluster had written before the others lost their data.
 """
 
 from __future__ import annotations
@@ -62,7 +63,7 @@ class DataChoice:
 
     session: Session
     state: ClusterState
-    records: NewerMembers
+    records: NewerMembers  # the members that were seen ahead, also those whose data was given up since
 
     @property
     def ahead(self) -> list[str]:
@@ -83,6 +84,7 @@ class DataChoice:
         return Coded(CODE, f"{describe_newer(self.state, self.ahead)}. {self._ways()}")
 
     def _ways(self) -> str:
+        """Say which commands keep the data of the members that are ahead, and which keep that of the others."""
         members = " and ".join(self.ahead)
         if not self.state.has_quorum:
             ways = self._ways_without_quorum(members)
@@ -106,7 +108,7 @@ class DataChoice:
         )
 
     def _advise_return(self) -> str:
-        """Say how tasks can read the members that are ahead again; empty if they can."""
+        """Say how to bring back members that are ahead, but unreachable or not in the inventory; empty if there are none."""
         listed = {node.name for node in self.session.cluster.nodes}
         if deleted := " and ".join(name for name in self.ahead if name not in listed):
             return f"put {deleted} back into the inventory"
@@ -125,6 +127,7 @@ class DataChoice:
         return f"To keep those writes, {rebuild}{other_way}"
 
     def _compare_databases(self) -> Overlap:
+        """Compare the furthest of the members that are ahead with the serving member that has the lowest revision."""
         state = self.state
         readable = state.serving.keys() & state.endpoints.keys() & state.installed.keys()
         others = readable - self.records.keys()
@@ -140,10 +143,10 @@ class DataChoice:
             if any(differences(own, theirs)):
                 return Overlap.BOTH_HAVE_OWN
             has_caught_up = furthest in state.serving or other_revision >= revisions[furthest]
-            # The comparison proves something only if the other database still has the history at the last revision of `own`.
+            # Finding no difference is proof only if `theirs` has reached the end of `own`, and has not compacted it away.
             if has_caught_up and theirs.compacted < own.last <= theirs.last:
                 return Overlap.OTHERS_HAVE_ALL
-        has_gone_further = other_revision > revisions[furthest] > 0
+        has_gone_further = other_revision > revisions[furthest] > 0  # the others have taken new writes
         return Overlap.BOTH_HAVE_OWN if has_gone_further else Overlap.UNPROVEN
 
     def _is_backup_newer(self) -> bool:

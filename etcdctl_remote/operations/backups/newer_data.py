@@ -1,8 +1,11 @@
 """Find the members that have data which the other members have lost.
 
-etcd keeps its IDs if a majority starts again without data, or with older data. The member that still has the newest data
+If a majority starts again with no or older data, the cluster and member IDs stay the same. The member with the newest data
 then looks like the broken one. Replacing it would lose that data. If it is started, the leader overwrites its data,
 or it serves other keys than the rest. So each such member is recorded (`newer_records.py`), and the operator decides.
+
+The evidence is the member's log, or else its database. etcd lists a member as *unstarted* until it has published its name.
+So if a member that has run is listed as unstarted, the others have forgotten it: they have lost their data.
 """
 
 from __future__ import annotations
@@ -28,7 +31,7 @@ from .sightings import record_sighting
 from .surviving_logs import Survivor, read_logs, same_cluster
 
 SMALL_DATABASE = 8 << 20
-"""The largest database, in bytes, that is read without a sign of a loss: it is downloaded and fully decoded."""
+"""The largest database, in bytes, that is downloaded and decoded for its revision although the log shows no loss."""
 
 
 def newer_members(
@@ -87,7 +90,7 @@ def accept_serving_data(session: Session, records: NewerMembers, agreement: Agre
 
 
 def follow_acceptance(session: Session, state: ClusterState, baselines: Sequence[Baseline]) -> None:
-    """Record that the operator has accepted the serving data in another folder, if the backups show that."""
+    """Give up the newer data here too, if the backups' revisions show that another folder has run `backup --accept`."""
     if not state.has_quorum or not state.endpoints or observed_fall(baselines, state):
         return
     for record in newer_records(session.cluster, state).values():
@@ -103,7 +106,7 @@ def _logs_ahead(session: Session, state: ClusterState, logs: Iterable[Survivor])
     ahead = [log for log in ahead if _is_ahead(later, log)]
     records = {log.node: _record_of(session, state, log) for log in ahead}
     for log in ahead:
-        # During its first start, a member is listed as unstarted until it has published its name.
+        # A running member that is only listed as unstarted may be in its first start: report it, but do not record it.
         if _has_more_entries(later, log) or not state.hosts[log.node].unit.running:
             _remember(session, records[log.node])
     return records
@@ -122,7 +125,7 @@ def _has_more_entries(state: ClusterState, log: Survivor) -> bool:
 
 
 def _observe_caught_up(session: Session) -> ClusterState:
-    """Observe twice. The first observation may be behind: it takes a member's status before its read makes it catch up."""
+    """Observe twice. An observation asks for a member's status first, and then makes it catch up by a read."""
     session.observe()
     return session.observe()
 
@@ -198,7 +201,7 @@ def _record_of(session: Session, state: ClusterState, log: Survivor) -> NewerMem
 def _accepted_after(session: Session, written: datetime) -> bool:
     """Whether `backup --accept` has run since `written`.
 
-    That run records no decision for an unreachable member, and in release 0.6.0 for none. So the run itself is looked for.
+    Look for the run in the journal: it records no decision for an unreachable member, and in release 0.6.0 none at all.
     """
     accepting_runs = set()
     for entry in session.past_entries():

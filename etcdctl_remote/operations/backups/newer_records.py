@@ -1,7 +1,7 @@
 """Remember in the journal which members were seen with newer data than the others.
 
-The proof is a log that goes beyond the cluster's, and new writes soon take that proof away. A record is about one
-member's data, so a replacement or a restore ends it without another entry.
+The proof is a raft log that is longer than the cluster's, and new writes soon take that proof away. A record has the IDs
+of one member's data. So it stops applying when the member is replaced or restored, and needs no entry that ends it.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ NewerMembers = Mapping[str, NewerMember]
 
 
 def read_records(cluster: ClusterSpec) -> NewerMembers:
-    """Return each node's last record, whether or not its data still exists."""
+    """Return each node's last record, even if its data is gone. Leave out members that agree with the accepted data."""
     records = {}
     with suppress(UsageError):  # tasks that write report a journal that cannot be read
         for entry in entries(line for line in read_lines(beside(cluster.source)) if '"newer-data"' in line):
@@ -42,7 +42,7 @@ def undecided_nodes(records: NewerMembers) -> list[str]:
 
 
 def _still_applies(record: NewerMember, state: ClusterState) -> bool:
-    """Whether the recorded data may still exist. Another cluster ID, log ID or member ID shows that it was replaced."""
+    """Whether the recorded data may still exist. Another ID of the cluster, the member or its log shows a replacement."""
     if any(host.cluster_id != record.cluster_id for host in state.serving.values()):
         return False
     host = state.hosts.get(record.host)
@@ -52,7 +52,7 @@ def _still_applies(record: NewerMember, state: ClusterState) -> bool:
     if host and host.data_member_id:
         return host.data_member_id == record.member_id
     if host and not (host.log_id or state.last_members):
-        return not record.log_id  # the IDs are unknown, so only a record made without a log applies
+        return not record.log_id  # no log and no member list: keep only a record that had no log either
     return any(member.id == record.member_id for member in state.last_members)
 
 

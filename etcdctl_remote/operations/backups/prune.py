@@ -1,4 +1,4 @@
-"""Delete the backups that the policy does not keep. Only this cluster's backups with a valid manifest are deleted."""
+"""Delete the backups that `list.py` has marked as `to_delete`: only this cluster's, and only with a valid manifest."""
 
 from __future__ import annotations
 
@@ -17,8 +17,7 @@ from .list import Listings, StoreListing
 
 @dataclass(frozen=True)
 class PruneResult:
-    deleted: tuple[tuple[str, Manifest], ...]
-    """The store's address, and the backup."""
+    deleted: tuple[tuple[str, Manifest], ...]  # pairs of a store's address and a backup
     problems: tuple[Problem, ...]
 
 
@@ -28,12 +27,12 @@ def prune(
     """Delete the backups after confirmation. A store that fails does not stop the others."""
     if any(place.to_delete for place in report.places) and not agreed():
         raise Declined("not confirmed; nothing was deleted")
-    places = {place.url: place for place in report.places}
+    listings_by_url = {place.url: place for place in report.places}
     deleted: list[tuple[str, Manifest]] = []
     problems = list(report.store_errors.values())
     for store in stores:
         try:
-            for backup in _delete_expired(store, places[store.url], tell):
+            for backup in _delete_expired(store, listings_by_url[store.url], tell):
                 deleted.append((store.url, backup))
         except Problem as problem:
             problems.append(problem)
@@ -41,7 +40,7 @@ def prune(
 
 
 def describe_unknown_files(report: Listings) -> Iterator[str]:
-    """Name the files that are kept because they or their manifests are damaged, or a manifest is not written yet."""
+    """Name the files that are kept because they are no valid backup: damaged, or with a damaged or missing manifest."""
     for place in report.places:
         yield from newest_lines(
             f"{place.url}: keeping {name}: {why}" for name, why in place.listing.unknown.items()
@@ -59,7 +58,7 @@ def _delete_expired(store: BackupStore, place: StoreListing, tell: Listener) -> 
         tell(StepStarted(store.url, step))
         try:
             manifests = place.listing.manifest_files[backup.name]
-            if backup.pki:
+            if backup.pki:  # the file with the encrypted certificate store
                 store.remove(backup.pki)
             store.remove(backup.name)
             for name in manifests:

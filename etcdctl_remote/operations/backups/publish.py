@@ -47,12 +47,12 @@ class SnapshotFile:
 
     session: Session
     path: Path
-    _encryption: Future[str] | None = None
+    _encryption: Future[str] | None = None  # its result is the SHA-256 of the encrypted file
 
     @contextmanager
     def encrypting(self) -> Iterator[None]:
-        """Encrypt during the block, if that leaves enough disk space for a drill."""
-        needed = 2 * (self.path.stat().st_size + ROOM)
+        """Encrypt in the background during the block, if that leaves enough disk space for a test restore."""
+        needed = 2 * (self.path.stat().st_size + ROOM)  # for the encrypted and the restored copy
         if not self.session.cluster.backup.encrypt or shutil.disk_usage(self.path.parent).free < needed:
             yield
             return
@@ -124,11 +124,11 @@ def publish(
 
 
 def _removed_recipients(session: Session) -> list[str]:
-    """List the keys in `backup.encrypt` that the hosts' last record shows as removed from `pki.shared`."""
+    """List the keys in `backup.encrypt` that were removed from `pki.shared`, by the hosts' record of the last change."""
     last = session.records.last
     if last is None or not (last.recipients or session.cluster.pki.shared):
         return []
-    removed = last.inventory.keys() - last.recipients
+    removed = last.inventory.keys() - last.recipients  # a removed key stays there, without a value
     return [recipient for recipient in session.cluster.backup.encrypt if recipient_key(recipient) in removed]
 
 
@@ -162,8 +162,8 @@ def _store(
 ) -> tuple[tuple[str, ...], tuple[str, ...]]:
     """Put the files into every store; return the stores that took them, and what went wrong with the others.
 
-    The first file is the snapshot, with this `sha256`. Only the last store may use `take_over`, which drops the file
-    from the page cache: a later store would then read it from the disk, and get a damaged copy if that disk is bad.
+    The first file is the snapshot, with this `sha256`. Only the last store may use `Folder.take_over`, which drops the
+    file from the page cache: a later store would then read it from the disk, and get a damaged copy if that disk is bad.
     """
     snapshot, *small_files = files
     total_size = sum(file.stat().st_size for file in files)

@@ -5,17 +5,17 @@ Dangers, and what is done about them:
 - The snapshot may not restore. Before it is stored, it is restored into a temporary member and compared with the member
   it came from.
 - A member may hold wrong data. The members are compared, and the snapshot comes from their majority.
-- Without a quorum, no member is sure to have every write. The best one is saved, but that backup does not count.
-- The cluster may have lost its data, and still serve. If its revision has fallen, or a member is known to have newer
-  data, the backup does not count.
+- Without a quorum, no member is sure to have every write. The best one is saved, but that backup does not *count*: it is
+  stored, but is never taken as the `latest`.
+- The cluster may have lost its data, and still serve. If its revision has *fallen* below a *baseline* (a revision that
+  an earlier task saw), or a member is known to have newer data, the backup does not count.
 - A member that is behind gives an old snapshot. A linearizable read through that member comes first.
 - A partial file could get the final name. Stores take a file completely or not at all, and the manifest comes last.
 - CA keys could leak from a store. They are stored encrypted, or not at all.
 - Others may write to a store. The manifest is signed, and `restore` checks the signature.
 
-A backup that does not *count* is stored, but is never taken as the `latest`. The snapshot is encrypted during its drill
-(the test restore), because the download keeps Python busy, and the drill does not. Each location gets a file of its own,
-so one bad sector cannot damage two copies.
+The snapshot is encrypted during its *drill* (the test restore), when Python is idle, and not during its download. Each
+location gets a file of its own, so one bad sector cannot damage two copies.
 """
 
 from __future__ import annotations
@@ -86,7 +86,7 @@ def backup(
 ) -> SavedBackup:
     """Save, test-restore, compare and store. `folder` is a private folder that holds the snapshot meanwhile."""
     cluster = session.cluster
-    # Before the observation, so that a backup which another run takes meanwhile does not look like a fall.
+    # Read these first: a backup that another run takes after our observation has a higher revision, and looks like a fall.
     earlier_backups = newest_backups(cluster, stores)
     baselines = read_baselines(cluster, earlier_backups)
     state = observe_stable(session)
@@ -99,7 +99,7 @@ def backup(
     if request.drill:
         with snapshot.encrypting():
             manifest, problems = _drill(reporter, state, manifest, path)
-    if not (manifest.content or manifest.failed):
+    if not (manifest.content or manifest.failed):  # no drill has run, so none has counted the keys
         manifest = replace(manifest, counted=_count_keys(session, path))
     newer = _find_newer(session, state, baselines) if state.has_quorum else {}
     if not request.accept:
@@ -144,7 +144,7 @@ def _find_loss(
         )
         problems.append(loss.with_text(message))
     if fall := observed_fall(baselines, state):
-        if fall.sighting:  # the backup may fail, or prove no revision
+        if fall.sighting:  # journal the fall now: the backup may still fail, or prove no revision
             session.announce(fall.sighting)
         fell_from = fall.from_revision
         problems.append(fall.advice(session.cluster.name, "see `status`" if ahead else ""))
@@ -152,7 +152,7 @@ def _find_loss(
 
 
 def back_up_stopped_member(session: Session, state: ClusterState, node: str, taken_at: datetime) -> None:
-    """Store one member's data, with its whole log, as a backup that does not count. Its host must have our copy of etcd."""
+    """Store a member's data, log included, as a backup that does not count. The host needs our etcd to apply the log."""
     cluster = session.cluster
     reporter = StageReporter(session, total=2)
     with work_folder() as folder:
@@ -181,7 +181,6 @@ def _count_keys(session: Session, snapshot: Path) -> KeyCount | None:
 
 
 def _fewer_keys(manifest: Manifest, earlier_backups: Sequence[Manifest]) -> Iterator[Coded]:
-    """Warn if most keys have gone since the backup before."""
     if earlier_backups and (fewer := describe_fewer_keys(earlier_backups[-1], manifest)):
         yield Coded("fewer-keys", f"{fewer}. `backup.prune` keeps that one for {LOSS_DAYS} days")
 
@@ -324,7 +323,7 @@ def _take_snapshot(
     offset = local_clock_offset(state, datetime.now(UTC))
     if offset:
         session.ui.tell(_clock_warning(offset))
-    taken_at = datetime.now(UTC) - max(offset, timedelta(0))
+    taken_at = datetime.now(UTC) - max(offset, timedelta(0))  # by the earlier of the two clocks
     path = folder / name_of(session.cluster.name, taken_at)
     began = time.monotonic()
     if state.has_quorum or state.denied:  # etcd's auth may hide a quorum from us
@@ -361,12 +360,12 @@ def _disagreement(manifest: Manifest) -> Iterator[Coded]:
     """Say why the backup does not count, or which member differs from it."""
     repair = "Run `compare`: it shows the keys that differ, and the command that repairs them"
     objection = manifest.agreement.objection if manifest.agreement else ""
-    by_name = f"the snapshot does not count as a backup, and is restored only by its name; {objection}"
+    not_counted = f"the snapshot does not count as a backup, and is restored only by its name; {objection}"
     match manifest.agreement:
         case Agreement(Confirmation.UNCONFIRMED):
-            yield Coded("backup-unconfirmed", f"{by_name}. `status` shows what brings the quorum back")
+            yield Coded("backup-unconfirmed", f"{not_counted}. `status` shows what brings the quorum back")
         case Agreement(Confirmation.DISPUTED):
-            yield Coded("data-differs", f"{by_name}. {repair}")
+            yield Coded("data-differs", f"{not_counted}. {repair}")
         case Agreement(others=differing) if differing:
             names = ", ".join(differing)
             message = f"the data of {names} differs from that of the majority, which this backup holds"

@@ -58,11 +58,11 @@ class ScheduleRequest:
 
 def parse_schedule_flags(every: str, keep: int, days: int, max_size: str) -> ScheduleRequest:
     """Read the flags; UsageError before any host is asked."""
-    span = parse_duration(every, "--every", schedule.MIN_INTERVAL) if every else None
-    if span is not None:
-        schedule.calendar(span)  # refuses an interval that does not divide an hour or a day
+    interval = parse_duration(every, "--every", schedule.MIN_INTERVAL) if every else None
+    if interval is not None:
+        schedule.calendar(interval)  # refuses an interval that does not divide an hour or a day
     return ScheduleRequest(
-        every=span,
+        every=interval,
         keep=keep or None,
         days=days or None,
         max_size=schedule.parse_size_flag(max_size, "--max-size") if max_size else None,
@@ -70,7 +70,6 @@ def parse_schedule_flags(every: str, keep: int, days: int, max_size: str) -> Sch
 
 
 def refuse_mixed(request: ScheduleRequest, *, show: bool, remove: bool) -> None:
-    """Refuse flags that contradict each other."""
     changes_schedule = request != ScheduleRequest()
     if sum((show, remove, changes_schedule)) > 1:
         raise UsageError(
@@ -154,7 +153,7 @@ def plan(cluster: ClusterSpec, observed: ScheduleState, request: ScheduleRequest
         for name, host in member_hosts.items()
         for step in _install_steps(cluster, desired, host, observed.reports[name])
     )
-    # An unreachable node may have the newest backup, and it may be its turn. A removed node's backups do not count.
+    # Only the backups of members count. While one is unreachable, nothing is late: it may have taken the newest backup.
     member_reports = {name: observed.reports[name] for name in member_hosts}
     all_reachable = observed.state.unreachable.keys().isdisjoint(desired.nodes)
     late = is_late(member_reports, desired, observed.at) and all_reachable
@@ -171,7 +170,7 @@ def plan(cluster: ClusterSpec, observed: ScheduleState, request: ScheduleRequest
         tuple(stage for stage in stages if stage.steps),
         tuple(_left_out_notes(left_out, observed.state)),
         left_out=left_out,
-        incomplete=any(name in observed.state.hosts for name in left_out),
+        incomplete=any(name in observed.state.hosts for name in left_out),  # reachable, but no member
     )
 
 
@@ -301,14 +300,14 @@ def cron(cluster: ClusterSpec, program: Path) -> str:
     """Return the line for this computer's crontab: a backup with its drill, then a prune.
 
     The certificates are included if this computer has them and `backup.encrypt` has recipients. That needs no prompt:
-    encrypted CA keys are copied as they are. The job runs often enough that one run may fail. The minute depends on the
-    cluster, because one computer may back up several. `%` is escaped, because cron reads it as the end of the line.
+    encrypted CA keys are copied as they are. The job runs twice within `backup.max_age`, so one run may fail. The minute
+    depends on the cluster, because one computer may back up several. `%` is escaped: cron reads it as the end of the line.
     """
     inventory = cluster.source.absolute()
-    short_enough = [
+    possible_intervals = [
         hours for hours in (2, 3, 4, 6, 8, 12, 24) if 2 * timedelta(hours=hours) <= cluster.backup.max_age
     ]
-    hours = max(short_enough, default=1)
+    hours = max(possible_intervals, default=1)
     hour_field = {24: "3", 1: "*"}.get(hours, f"*/{hours}")  # a daily job runs in the hour after 03:00
     with_pki = cluster.backup.encrypt and Store.beside(cluster).root.exists()
     flags = ["--with-pki"] if with_pki else []

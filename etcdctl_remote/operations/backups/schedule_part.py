@@ -1,7 +1,8 @@
 """The part of a change that keeps the backup schedule current.
 
 The schedule's files name the members, etcd's user and etcd's programs. A cluster has a schedule while any of its hosts
-has the timer. Nothing here may hold up a repair, so a problem only makes the task incomplete.
+has the timer. `forecast` says what will be done after the task's own `plan`, and `finish` does it. Nothing here may hold
+up a repair, so a problem only makes the task incomplete.
 """
 
 from __future__ import annotations
@@ -23,8 +24,6 @@ AFTERWARDS = Fact(
 
 
 class SchedulePart(Part):
-    """Updates the schedule that the nodes had before the task."""
-
     def __init__(self, session: Session) -> None:
         self._session = session
         self._earlier_reports: Mapping[str, OnNode] = {}
@@ -34,7 +33,7 @@ class SchedulePart(Part):
             return Plan("")
         try:
             self._earlier_reports = schedule.read_node_reports(self._session)
-            if plan:
+            if plan:  # the steps depend on its outcome, so they can only be announced
                 return Plan("", notes=(AFTERWARDS,))
             return _plan_update(self._session, self._earlier_reports)
         except Problem as problem:
@@ -42,7 +41,7 @@ class SchedulePart(Part):
 
     def finish(self, change: ChangeRun, plan: Plan) -> Plan:
         shown = change.forecast(self, plan)
-        if not (self._earlier_reports and (plan or shown)):
+        if not self._earlier_reports or not (plan or shown):  # no schedule, or nothing changes
             return shown
         confirmed = change.confirm(self, plan).allowing(WriteFiles, InstallTimer, TakeBackup)
         try:

@@ -1,4 +1,4 @@
-"""Write a sign of lost data into the journal, also from a task that only reads, and so has no journal open."""
+"""Journal a *sighting* of lost data: a revision that has fallen, or a member with newer data than the others."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ if TYPE_CHECKING:
 
 
 def record_sighting(session: Session, task: str, sighting: Baseline | NewerMember, message: str) -> None:
-    """Add the sighting to this run's journal. If none is open, write a whole run of `task` that ends with `message`."""
+    """Add it to this run's journal. A task that only reads has none: add a run of `task` that ends with `message`."""
     from ...plan.journal import Journal  # noqa: PLC0415 (a healthy cluster needs no journal)
 
     if session.journal:
@@ -25,4 +25,4 @@ def record_sighting(session: Session, task: str, sighting: Baseline | NewerMembe
         session.ui.warn(f"{problem.message}. So the loss is reported only until new writes hide it")
         return
     journal(sighting)
-    journal.end(0, message)
+    journal.end(0, message)  # 0 is the exit code

@@ -20,17 +20,17 @@ def sign_and_record(session: Session, manifest: Manifest) -> Manifest:
     """
     try:
         store = session.certs.store()
-        key = store.root / FILE
-        key_is_new = not key.exists()
+        key_file = store.root / FILE
+        key_is_new = not key_file.exists()
         signer = store.ensure_backup_signer(needs_certificates=has_store(session.cluster))
         manifest = sign_manifest(manifest, signer)
-        if key_is_new and not has_store(session.cluster):
+        if key_is_new and not has_store(session.cluster):  # attached: it has no certificates to back up
             session.ui.tell(
-                f"created {key}, which signs backups. Keep a copy, and give it to colleagues who take backups"
+                f"created {key_file}, which signs backups. Keep a copy, and give it to colleagues who take backups"
             )
         elif key_is_new:
             session.ui.tell(
-                f"created {key}, which signs backups from now on. Run `certs.backup`, and give the file to colleagues "
+                f"created {key_file}, which signs backups from now on. Run `certs.backup`, and give the file to colleagues "
                 f"that have a copy of {store.root}"
             )
     except Problem as problem:

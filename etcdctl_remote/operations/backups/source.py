@@ -24,8 +24,6 @@ from ..compare.comparison import Comparison
 
 @dataclass(frozen=True)
 class DownloadedSnapshot:
-    """A snapshot that has arrived on this computer, and its member."""
-
     node: str
     cluster_id: int
     member_id: int
@@ -46,7 +44,7 @@ def save_from_majority(
         comparison = compare_for_backup(reporter.session, state, downloaded.node, path)
     if comparison.majority and downloaded.node not in comparison.majority:
         path.unlink()
-        reporter.total += 1
+        reporter.total += 1  # one more stage, for the second snapshot
         followers = (name for name in comparison.majority if name != state.leader)
         source = next(followers, comparison.majority[0])
         downloaded = save_from_member(reporter, state, source, path)
@@ -54,7 +52,7 @@ def save_from_majority(
 
 
 def agreement(comparison: Comparison, node: str) -> Agreement:
-    """Say how far a comparison confirms the data of one member."""
+    """Say whether the other members confirm the data of `node`, dispute it, or were not compared with it."""
     agreeing = next((tuple(sorted(group)) for group in comparison.groups if node in group), (node,))
     differing = tuple(name for name in comparison.compared if comparison.differs and name not in agreeing)
     if node in comparison.majority and len(agreeing) > 1:
@@ -66,7 +64,7 @@ def agreement(comparison: Comparison, node: str) -> Agreement:
 
 
 def choose_member(state: ClusterState, node: str = "") -> str:
-    """Choose the member to save from: the most up-to-date healthy voter, a follower if possible."""
+    """Choose the member to save from: `node`, or else the most up-to-date healthy voter, a follower if possible."""
     sound = {
         member.name
         for member in quorum_view(state).members
@@ -92,7 +90,7 @@ def choose_member(state: ClusterState, node: str = "") -> str:
 
 
 def _auth_refusal(nodes: Sequence[str], denials: Mapping[str, str], etcdctl: str) -> Refused:
-    """Say whose certificate needs which role. A host that we do not manage has no `etcdctl`."""
+    """Say whose certificate needs the role root. On a host that we do not manage, `etcdctl` is empty: advise a password."""
     return Refused(
         "etcd auth is enabled, and only users with the role root may take a snapshot; nothing was saved",
         auth.advise_users(nodes, etcdctl) if etcdctl else auth.GIVE_PASSWORD,

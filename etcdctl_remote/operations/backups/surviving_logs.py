@@ -1,4 +1,4 @@
-"""The data that members still have: the end of each log, read from disk whether or not etcd runs."""
+"""Find the member with the newest data: read the end of each write-ahead log from disk, whether or not etcd runs."""
 
 from __future__ import annotations
 
@@ -30,28 +30,28 @@ FIRST_FILE = "0000000000000000-0000000000000000.wal"
 
 @dataclass(frozen=True)
 class Survivor:
-    """What is left on one host."""
+    """The log and the database that one host still has."""
 
     node: str
     tail: Tail
     last_file_name: str
-    written: datetime
-    """When the log's last file was last written to."""
+    written: datetime  # when that file was last written to
     database_bytes: int
 
     @property
     def rank(self) -> tuple[int, int]:
         """Compare logs as raft does: the later term, then the greater index."""
-        return self.tail.term or self.tail.state.term, self.tail.index
+        term = self.tail.term or self.tail.state.term
+        return term, self.tail.index
 
     @property
     def had_leader(self) -> bool:
         """Whether the log shows an election since its cluster was restored. Only then can the log hold a new write."""
-        return self.tail.term > RESTORED_TERM  # a restored log starts in the term `RESTORED`
+        return self.tail.term > RESTORED_TERM  # the term in which a restore begins its log
 
     @property
     def may_be_restored(self) -> bool:
-        """Whether the log may have begun with a restore. Only its first file can disprove that, and we read only its end."""
+        """Whether the log may have begun with a restore. Only its first file shows that, and we read only the last."""
         return self.tail.restored or self.last_file_name != FIRST_FILE
 
     def __str__(self) -> str:
@@ -82,7 +82,7 @@ def keep_agreeing_logs(
 
     Without such a majority, return all logs if no keys differ, and refuse otherwise.
     """
-    # A copy of a member's directory on another host gets no second vote.
+    # One vote for each member ID: if its directory was copied to another host, the further log wins.
     by_member = {log.tail.member: log.node for log in sorted(logs.values(), key=lambda log: log.rank)}
     comparison = compare_files(session, state, list(by_member.values()))
     if comparison.majority:

@@ -1,6 +1,7 @@
 """Test-restore stored backups again, so that damage is found before they are needed.
 
-A drill does not prove who made a backup. So its result is signed only if the backup's origin was proven before.
+The result of this *drill* goes into the manifest. A drill does not prove who made a backup. So the new manifest is signed
+only if the backup was *proven* to be ours before, by our signature or by the journal.
 Otherwise an unsigned manifest stays unsigned, and one that another key signed is left as it is.
 """
 
@@ -38,8 +39,7 @@ class VerifyResult:
     manifest: Manifest
     store: str
     problem: str = ""
-    doubt: str = ""
-    """Why its origin is not proven; empty if it is."""
+    doubt: str = ""  # why its origin is not proven; empty if it is
 
 
 @dataclass(frozen=True)
@@ -60,14 +60,14 @@ def verify(
     state = observe_stable(session, within=SHORT_SETTLE) if session.fleet.hosts else ClusterState({})
     verifier = _Verifier(session, state, read_provenance(session.cluster), folder)
     chosen: list[tuple[BackupStore, Manifest]] = []
-    silent: list[Problem] = []
+    store_problems: list[Problem] = []
     for store in stores:
         try:
             chosen += [(store, backup) for backup in verifier.choose(store, name, everything=everything)]
         except Problem as problem:
-            silent.append(problem)
-    if not chosen and silent:
-        raise silent[0]
+            store_problems.append(problem)
+    if not chosen and store_problems:
+        raise store_problems[0]
     if not chosen:
         missing = name or f"a backup of {session.cluster.name}"
         raise UsageError(f"no backup location has {missing}", "`backup.list` shows the available backups")
@@ -76,7 +76,7 @@ def verify(
     for store, manifest in chosen:
         result = verifier.drill(manifest, store, reporter)
         verified.append(verifier.record(manifest, store, result))
-    return Verification(tuple(verified), tuple(problem.message for problem in silent))
+    return Verification(tuple(verified), tuple(problem.message for problem in store_problems))
 
 
 @dataclass(frozen=True)
@@ -104,13 +104,13 @@ class _Verifier:
             self.session.ui.tell(line)
         if everything:
             return backups
-        dated = newest_first(
+        not_in_future = newest_first(
             (backup for backup in backups if not backup.ahead(datetime.now(UTC))),
             self.provenance.unproven(listing.doubts),
             self.provenance.journal_order,
         )
-        proven = [backup for backup in dated if backup.name not in listing.doubts]
-        candidates = proven or dated or backups
+        proven = [backup for backup in not_in_future if backup.name not in listing.doubts]
+        candidates = proven or not_in_future or backups
         return candidates[:1]
 
     def drill(self, manifest: Manifest, store: BackupStore, reporter: StageReporter) -> VerifyResult:
@@ -138,7 +138,7 @@ class _Verifier:
             return result
         try:
             if doubt and manifest.signature:
-                raise Refused(doubt)
+                raise Refused(doubt)  # another key has signed it; reported below
             if not doubt:
                 manifest = sign_and_record(self.session, manifest)
             store_manifest(store, manifest)

@@ -1,4 +1,4 @@
-"""Save what the best member has, when there is no quorum. The member may run or not, and stays as it is.
+"""Without a quorum, save the data of the *best* member: the one that raft would elect. It may run, and is not changed.
 
 Its last writes are only in its log. So, as in `recover`, a temporary etcd applies the log to a copy of the data. Where that
 fails, for example on a full disk, the database file alone is saved. On a host that we do not manage, only the
@@ -42,7 +42,7 @@ class AllDamaged(Refused):
 def save_from_remains(
     session: Session, state: ClusterState, path: Path, request: SalvageRequest, *, with_log: bool
 ) -> DownloadedSnapshot:
-    """Save the best member's data. Salvage it if it is known to be damaged, or turns out to be."""
+    """Save the best member's data. If its files are damaged, or turn out to be, salvage what can be read of them."""
     if request.node:
         hosts = {name: host for name, host in state.hosts.items() if name == request.node}
         state = replace(state, hosts=hosts)
@@ -51,14 +51,14 @@ def save_from_remains(
         members = members_by_log(survey.ranking.copies)
         best = members[0] if members else None
         if best and not best.damaged:
-            # Record only the proven revision: the backup's own may be too high, as the log's end may never be committed.
+            # Journal a revision that the cluster surely reached. The backup's may be higher: it may have uncommitted writes.
             session.announce(Baseline(best.cluster_id, best.proven_revision))
         if best is None or not best.damaged:
             with suppress(AllDamaged):
                 return _save_best_member(survey, path, request.node, with_log=with_log)
         try:
             return _salvage(survey, path, request)
-        except NothingTrue:
+        except NothingTrue:  # no state that the cluster really had is left
             raise
         except Problem as problem:
             session.ui.warn(f"{problem.what}. So nothing is salvaged, and a database file is saved as it is")
@@ -97,7 +97,7 @@ def _save_best_member(survey: CopySurvey, path: Path, node: str, *, with_log: bo
     _refuse_several_clusters(logs)
     comparison = compare_files(session, state, state.hosts)
     damaged = set()
-    for name in sorted(state.hosts, key=lambda name: name in comparison.differing):
+    for name in sorted(state.hosts, key=lambda name: name in comparison.differing):  # the majority first
         try:
             return _save(
                 session, state, name, log=logs.get(name), path=path, comparison=comparison, with_log=with_log
@@ -110,9 +110,9 @@ def _save_best_member(survey: CopySurvey, path: Path, node: str, *, with_log: bo
             damaged.add(name)
             failures[name] = f"its database is damaged: {error}"
         session.ui.tell(f"the data of {name} could not be saved: {failures[name]}")
-    refusal = AllDamaged if damaged and damaged == state.hosts.keys() else Refused
+    error_class = AllDamaged if damaged and damaged == state.hosts.keys() else Refused
     who_cannot = f"{node} cannot" if node else "no member can"
-    raise refusal(
+    raise error_class(
         f"{who_cannot} provide a snapshot; nothing was saved",
         "`status` shows why, and what to do",
         failures,

@@ -17,10 +17,10 @@ OPERATOR = "operator"
 
 
 def deliver(store: Store, destination: Bundle, entry: Issued, ca_bundle: bytes) -> tuple[str, ...]:
-    """Write the files and record that in the store; return notes for the operator."""
-    name = stem(entry.name, entry.kind)
-    key = {f"{name}.key": entry.key_pem.reveal} if entry.key_pem else {}
-    replaced = destination.write({**key, f"{name}.crt": entry.certificate_pem, CA: ca_bundle})
+    """Write the certificate, its key and the CAs into a folder, and record that in the store; return notes."""
+    file_stem = stem(entry.name, entry.kind)
+    key_file = {f"{file_stem}.key": entry.key_pem.reveal} if entry.key_pem else {}
+    replaced = destination.write({**key_file, f"{file_stem}.crt": entry.certificate_pem, CA: ca_bundle})
     record(store, entry, destination.folder, ca_bundle)
     notes = []
     if CA in replaced and replaced[CA].content != ca_bundle:
@@ -35,7 +35,7 @@ def deliver(store: Store, destination: Bundle, entry: Issued, ca_bundle: bytes) 
 def _key_access_notes(
     destination: Bundle, replaced: Mapping[str, ExistingFile], entry: Issued
 ) -> Iterator[str]:
-    """Say what to do with a key that only its writer can read: the application runs as another user."""
+    """Say what to do if only the operator can read the new key, but the application runs as another user."""
     key = f"{stem(entry.name, entry.kind)}.key"
     user = KINDS[entry.kind].user
     if not entry.key_pem or entry.name == OPERATOR or user == "root":

@@ -1,9 +1,10 @@
 """Keep applications connected while a CA is replaced: no state is entered that would cut one off.
 
-Members switch to certificates of the new CA once every application has a CA file with it. They drop the old CA once
-every application has a certificate of the new one. The store's register lists their files. A run stops before
-a state that would lock one out. The next run shows that as a danger, and `--confirm CLUSTER` accepts all lockouts in
-advance. After `certs.restore --from-hosts` the register is lost, so the operator has to confirm both steps.
+A replacement has three states, each a `Generation` of the store: TRUST_BOTH, NEW_LEAVES, TRUST_NEW. The second needs the
+new CA in every application's CA file. The third needs a certificate of the new CA for each. The store's *register* lists
+the applications and their files. A run stops before a state that would lock one out. The next run shows that as a
+danger, and `--confirm CLUSTER` accepts all lockouts in advance. After `certs.restore --from-hosts` the register is lost,
+so the operator has to confirm both the second and the third state.
 """
 
 from __future__ import annotations
@@ -77,12 +78,9 @@ class Transition:
 
 @dataclass(frozen=True)
 class Applications:
-    """The applications of a cluster, as its store knows them."""
-
-    store: Path
+    store: Path  # the folder of the certificate store, which has the register
     now: datetime
-    overruled: bool
-    """Whether `--confirm` was given: then no application is waited for."""
+    overruled: bool  # whether `--confirm` was given: then no application is waited for
     colleague_left: bool = False
     """Whether the replacement is to lock out someone who had the store. Any certificate in it may be theirs."""
     accepted: tuple[str, ...] = ()
@@ -102,7 +100,7 @@ class Applications:
         for current, following in pairwise(requested):
             if self.blocking_lockout(current):
                 break
-            if lockout := self.next_lockout(current):
+            if lockout := self.next_lockout(current):  # it does not block, so it was accepted
                 left_behind += lockout.dangers
             states.append(following)
         stops_early = len(states) < len(requested)

@@ -1,4 +1,4 @@
-"""Ask whether etcd's auth is on, for the one application whose configuration depends on it.
+"""Ask whether etcd's auth is on, so that the settings shown with a new certificate for Patroni are right.
 
 Patroni needs a user and password once auth is on. If it has them while auth is off, versions up to 4.0.7 never
 start on etcd 3.6.
@@ -28,7 +28,7 @@ def with_auth_state(
     That stays unknown before the first deploy, or if no member responds.
     """
     generation = Store.beside(cluster).load() if issuance.certificate.kind == "patroni" else None
-    if generation is None or generation.formed is None:
+    if generation is None or generation.formed is None:  # not for Patroni, or the cluster has never run
         return issuance
     try:
         with connect() as session:
@@ -42,14 +42,17 @@ def with_auth_state(
 
 
 def _ask_auth_enabled(session: Session) -> bool | None:
-    """Ask the JSON gateway, which Patroni uses. If auth is on, it refuses a node's certificate, even without a quorum."""
+    """Ask the JSON gateway, which Patroni uses. With auth on, it refuses a node's certificate with the error `NO_USER`.
+
+    That works even without a quorum. None if no member responds.
+    """
     generation = session.certs.load()
     cluster = session.cluster
     for name, host in session.fleet.hosts.items():
         credential = credential_to_present(generation, (name, Kind.CLIENT))
         address = cluster.node(name).bind_address
         plain = cluster.tls.plain_clients
-        served, text = request_port(host, address, cluster.ports.client, credential, STATUS, plain=plain)
-        if served.accepted:
-            return NO_USER in text
+        connection, body = request_port(host, address, cluster.ports.client, credential, STATUS, plain=plain)
+        if connection.accepted:
+            return NO_USER in body
     return None

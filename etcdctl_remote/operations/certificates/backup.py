@@ -20,7 +20,7 @@ DISK_HINT = "existing files were not changed; fix the disk problem, then run the
 def backup(
     cluster: ClusterSpec, store: Store, out: Path, recipients: Sequence[str], passphrase: Passphrase
 ) -> StoreArchive:
-    """Write the backup; for recipients if there are any, else for the passphrase."""
+    """Write the backup to `out`, encrypted for the `recipients` (public keys), or without any with the passphrase."""
     if store.load() is None:
         raise Refused(
             f"there are no certificates of {cluster.name} on this computer: nothing to back up",
@@ -36,8 +36,8 @@ def backup(
         )
     with hold_lock(store.root / ".lock"):
         archive = StoreArchive(cluster.name, tree(store.root))
-    to = recipients or passphrase.get(f"for {out.name}", new=True)
-    content = encrypt(pack(archive), to)
+    encrypt_for = recipients or passphrase.get(f"for {out.name}", new=True)
+    content = encrypt(pack(archive), encrypt_for)
     with explain_write_errors("the backup", out, DISK_HINT):
         disk.put(out, content)
     return archive

@@ -2,7 +2,7 @@
 
 An expired CA cannot be trusted next to a new one, so the new CA is installed everywhere and all members restart
 together. That interrupts the existing connections, so the operator has to confirm with the cluster's name.
-`rotate` and `replace_ca` both lead here.
+`rotate` and `replace_ca` both lead here. A `Generation` is one version of the store's CAs and node certificates (leaves).
 """
 
 from __future__ import annotations
@@ -57,7 +57,7 @@ def replace_expired_ca(session: Session, consent: Consent, generation: Generatio
 
     def install_new_ca(session: ConfirmedSession) -> None:
         nonlocal desired, planned
-        if generation.pending_requests:  # placeholders, which are signed only after consent
+        if generation.pending_requests:  # the plan had placeholders: the real leaves are signed only now
             desired = apply.sign_certificates(session, desired)
             planned = plan(desired, state)
             refuse_invalid_leaves(desired, state)
@@ -71,8 +71,8 @@ def replace_expired_ca(session: Session, consent: Consent, generation: Generatio
             "the CA was replaced, but some steps are still left", "run the task again", remaining.by_host
         )
     saved = session.certs.load()
-    if saved and saved.rotation and not state.unreachable:  # every host has the new CA: close the record
-        session.certs.save(rotation.next_ca_state(saved))
+    if saved and saved.rotation and not state.unreachable:  # every host has the new CA
+        session.certs.save(rotation.next_ca_state(saved))  # after the last state, this ends the replacement
     return planned
 
 

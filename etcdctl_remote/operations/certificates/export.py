@@ -1,4 +1,4 @@
-"""Export a client certificate from the register, with the CAs that sign the members' certificates."""
+"""Write the files of a client certificate again, with the current CAs. The store's *register* has all that were issued."""
 
 from __future__ import annotations
 
@@ -33,10 +33,9 @@ def export(
     for_clients = [entry for entry in issued.with_name(register, name) if "client" in entry.leaf.usages]
     entry = next((entry for entry in reversed(for_clients) if entry.accepted(generation, now)), None)
     signer = generation.authorities.client
-    from_old_ca = entry is not None and not signer.has_signed(
-        entry.leaf.certificate, entry.leaf.intermediates
-    )
-    if name == OPERATOR and (entry is None or from_old_ca):
+    leaf = entry.leaf if entry else None
+    from_old_ca = leaf is not None and not signer.has_signed(leaf.certificate, leaf.intermediates)
+    if name == OPERATOR and (entry is None or from_old_ca):  # only the operator gets a new one here
         return issue(cluster, IssueOptions(OPERATOR, out=out), now, keys)
     if entry is None:
         raise Refused(

@@ -2,7 +2,7 @@
 
 Dangers, and what is done about them:
 
-- Another cluster's certificates are taken: the hosts must report this cluster's name, and all have the same token.
+- Another cluster's certificates are taken: the hosts must report this cluster's name, and have the same cluster token.
 - The existing store has something that the hosts lack: it is moved aside, never deleted.
 - The CA keys are lost: the restored store works but cannot sign; a note explains how to get new CAs.
 - An outdated store has client keys and passwords that were replaced since: the clients get new ones.
@@ -61,13 +61,13 @@ def restore_from_hosts(session: Session, now: datetime) -> RecoveredStore:
         name: host for name, host in state.hosts.items() if has_our_name(cluster, host) and host.installed
     }
     token = _require_one_token(session, hosts)
-    stored = _signing_store(session, token)
+    stored = _generation_that_can_sign(session, token)
     if stored and not session.access.outdated_parts:  # the store can sign, and is up to date
         return _restore_shared_secrets(session, replace(state, hosts=hosts))
     files, unread = _read_hosts(session, hosts)
     generation = from_nodes.rebuild_generation(cluster, token, files)
     with staging_store(store) as restored:
-        if stored and (with_ca_keys := from_nodes.with_keys_of(stored, generation)):
+        if stored and (with_ca_keys := from_nodes.with_keys_of(stored, generation)):  # the same CAs
             generation = with_ca_keys
             _update_copy(session, restored, generation, now)
         else:
@@ -76,8 +76,8 @@ def restore_from_hosts(session: Session, now: datetime) -> RecoveredStore:
             backup_key = {} if cas_were_replaced else signing_key_file(store.root)
             write(StoreArchive(cluster.name, backup_key), restored.root)
             restored.save(generation)
-        record = session.records.last
-        if record and record.store:
+        record = session.records.last  # the hosts' record of the last change
+        if record and record.store:  # take over its version of the store, so as not to look outdated
             shared_copies = [record.shared.name] if record.shared else []
             history.extend(restored.root, [record.store.stamp], shared_copies)
         summary = swap_in(store, restored.root, now)
@@ -89,13 +89,13 @@ def restore_from_hosts(session: Session, now: datetime) -> RecoveredStore:
 
 
 def _update_copy(session: Session, copy: Store, generation: Generation, now: datetime) -> None:
-    """Fill `copy` with this store's files and the hosts' generation.
+    """Fill `copy` with this store's files, and with the certificates read from the hosts (`generation`).
 
     The nodes do not have the clients' certificates and passwords. If those are outdated, new certificates are
     issued, and the passwords are dropped so that the next deploy creates new ones.
     """
     cluster = session.cluster
-    authors_by_part = session.access.outdated_parts
+    authors_by_part = session.access.outdated_parts  # who has changed each outdated part; None if unknown
     has_unrecorded_change = None in authors_by_part.values()  # then no record says what else has changed
     if history.CLIENTS in authors_by_part or has_unrecorded_change:
         # Issue in the real store, not in the copy: requests to an external CA must outlast this run.
@@ -142,7 +142,6 @@ def refuse_logged_output(host: Host) -> None:
 
 
 def _require_one_token(session: Session, hosts: Mapping[str, HostState]) -> str:
-    """Return the token on which all hosts of this cluster agree."""
     tokens = {name: token for name, host in hosts.items() if (token := host.token)}
     if not tokens:
         raise Refused(
@@ -159,7 +158,7 @@ def _require_one_token(session: Session, hosts: Mapping[str, HostState]) -> str:
     return next(iter(tokens.values()))
 
 
-def _signing_store(session: Session, token: str) -> Generation | None:
+def _generation_that_can_sign(session: Session, token: str) -> Generation | None:
     """Return the store's certificates if they belong to the cluster with this token, and the CA's key is not lost."""
     generation = session.certs.readable()
     if generation and generation.token == token and not generation.authorities.client.key_lost:

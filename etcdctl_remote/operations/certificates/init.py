@@ -1,7 +1,7 @@
 """Create a cluster's CAs before its first deploy, or import existing ones.
 
-Hosts are contacted only if the journal shows a deploy from here, but the certificates are gone. The members of
-that cluster would not trust a new CA.
+If the journal shows a deploy from here, but the certificates are gone, the task first calls `refuse_second_ca`: the
+members of that cluster would not trust a new CA. Nothing else contacts a host.
 
 A second run does nothing, unless the inventory asks for another protection of the CA keys. Then it encrypts
 them, or decrypts them permanently.
@@ -32,7 +32,7 @@ from ...pki.store import Store
 
 @dataclass(frozen=True)
 class Imports:
-    """The CAs to import, each `CERT,KEY`; empty: create it here."""
+    """The CAs to import, each as two paths: `CERT,KEY`. A CA that is not given is created here."""
 
     client: str = ""
     peer: str = ""
@@ -89,13 +89,13 @@ def certs_init(cluster: ClusterSpec, store: Store, imports: Imports, *, dry_run:
         for port, ca in authorities.distinct.items()
     )
     if not dry_run:
-        first = replace(
+        first_generation = replace(
             from_cas(authorities),
             unsaved_changes=descriptions,
             new_authorities=True,
             state_when_read=change_marker(store.root),
         )
-        store.save(first)
+        store.save(first_generation)
     return InitResult(descriptions, warnings, authorities)
 
 
@@ -145,7 +145,7 @@ def read_imports(
 
 
 def _profiles(cluster: ClusterSpec, port: str) -> list[Profile]:
-    """List the profiles that this CA will sign. An address that only a host knows becomes 0.0.0.0, which they omit."""
+    """List the node profiles that this port's CA must sign. An unknown address becomes 0.0.0.0, which a profile omits."""
     shared_ca = cluster.pki.peer_ca == "same"
     for_peers = port == "peer"
     nodes = (node if node.address else replace(node, address="0.0.0.0") for node in cluster.nodes)  # noqa: S104
@@ -170,9 +170,8 @@ def _refuse_different_cas(
 
 
 def _reseal_keys(cluster: ClusterSpec, store: Store, *, dry_run: bool) -> list[str]:
-    """Encrypt or decrypt the CA keys that are not protected as the inventory says."""
-    paths = wrongly_protected(store)
-    copies = plain_copies(store)
+    paths = wrongly_protected(store)  # encrypted or plain, where the inventory says otherwise
+    copies = plain_copies(store)  # unencrypted keys in stores that were moved aside
     if (paths or copies) and not dry_run:
         reseal(store, paths)
     protection = PROTECTION[cluster.pki.ca_key.protect]

@@ -5,7 +5,7 @@ register, with its key if that was created here. So its holder is known when a C
 has to be revoked. Dangers, and what is done about them:
 
 - After `auth enable`, etcd uses a client's common name as its user name: a note warns about `root`.
-- A request can ask for anything: only its key is used (see `pki.clients.incoming_csr`).
+- A signing request (`--csr`) can ask for anything: only its key is used (see `pki.clients.incoming_csr`).
 - An unrelated file is overwritten: refused, before anything is signed.
 """
 
@@ -68,7 +68,7 @@ def issue(
     entry = _entry(app, generation, signed)
     number = store.append(issued.entry_files(entry))
     if entry.credential:
-        store.tidy(cluster, [entry.credential])
+        store.tidy(cluster, [entry.credential])  # remove the request that an external CA has answered
     file_notes = deliver(store, destination, entry, generation.ca_bundle) if destination else ()
     in_store = store.root / issued.FOLDER / number
     notes = (*_notes(app, entry, generation, now), *file_notes)
@@ -108,10 +108,11 @@ def load_existing(cluster: ClusterSpec, keys: Keyring | None = None) -> Generati
 
 
 def _entry(app: Application, generation: Generation, signed: Credential | bytes) -> Issued:
+    """Make the entry for the register. With `--csr` we have no key, so `signed` is only the certificate's PEM."""
     pem = signed if isinstance(signed, bytes) else signed.certificate_pem
     key = None if isinstance(signed, bytes) else signed.key_pem
     return Issued(
-        number="",
+        number="",  # the store assigns it
         name=app.name,
         kind=app.kind,
         authority=generation.authorities.directory,
@@ -146,7 +147,6 @@ def _notes(app: Application, entry: Issued, generation: Generation, now: datetim
 
 
 def _read_csr(path: str) -> bytes:
-    """Read a signing request; UsageError if the file is unreadable."""
     try:
         return read_bounded(Path(path).expanduser(), incoming_csr.LIMIT)
     except OSError as error:

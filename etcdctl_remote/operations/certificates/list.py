@@ -62,7 +62,7 @@ def certs(session: Session, within: timedelta | None = None) -> CertReport:
 
 
 def _report_attached(session: Session, within: timedelta | None) -> CertReport:
-    """Report the certificates of an attached cluster, which has no store to compare them with."""
+    """Report on an attached cluster: another tool manages it, so we have no store to compare its certificates with."""
     answers = session.fleet.spread(session.fleet.hosts, session.observer.certificates_of)
     nodes, failed = split_answers(answers, "read certificates")
     problems = {**session.unreachable, **failed}
@@ -81,7 +81,7 @@ def _report_attached(session: Session, within: timedelta | None) -> CertReport:
 
 
 def _former_addresses(session: Session, nodes: Mapping[str, NodeCertificates]) -> tuple[str, ...]:
-    """If a certificate is for a former address of its node, say what else must be changed to the new address."""
+    """If a certificate lacks its node's address, the node may have moved: name the settings that still have the old one."""
     if not any(file.missing_addresses for on_node in nodes.values() for file in on_node.attached_files):
         return ()
     faults = session.observer.address_faults(session.observe(), certificates={})
@@ -98,7 +98,7 @@ def _read_register(session: Session, generation: Generation | None) -> tuple[tup
 
 
 def _read_store(session: Session) -> tuple[Generation | None, str]:
-    """Return the store's generation, or why it cannot be read. A damaged store must not hide the nodes' rows."""
+    """Return the store's certificates, or why they cannot be read. A damaged store must not hide the nodes' rows."""
     try:
         return session.certs.load(), ""
     except Problem as problem:

@@ -1,4 +1,4 @@
-"""The certificates' dates as a Prometheus textfile."""
+"""Write the report of `certs` as a Prometheus textfile. Each row is one certificate at one *place*, such as a disk."""
 
 from __future__ import annotations
 
@@ -24,7 +24,6 @@ def write(path: Path, report: CertReport) -> None:
 
 
 def exposition(report: CertReport) -> str:
-    """Render the report in Prometheus' text format."""
     return prometheus.render(_HELP, report.cluster, _samples(report))
 
 
@@ -36,10 +35,11 @@ def _samples(report: CertReport) -> Iterator[Sample]:
         if row.leaf:
             labels = {**_labels(row), "subject": row.leaf.subject, "serial": row.leaf.serial}
             yield f"{kind}_not_after_timestamp_seconds", labels, row.leaf.not_after.timestamp()
-        yield f"{kind}_ok", _labels(row), float(row.verdict in MILD)
+        yield f"{kind}_ok", _labels(row), float(row.verdict in MILD)  # MILD: the verdicts that are no failure
     yield "certs_last_run_timestamp_seconds", {}, report.taken.timestamp()
     yield "certs_unreachable_hosts", {}, len(report.unreachable)
 
 
 def _labels(row: Row) -> dict[str, str]:
-    return {"node": "" if row.node == "-" else row.node, "role": row.role, "place": row.place}
+    node = "" if row.node == "-" else row.node  # "-" marks a CA on this computer
+    return {"node": node, "role": row.role, "place": row.place}

@@ -1,10 +1,10 @@
 """Replace CAs without an outage, in three states: trust both CAs, use new certificates, trust only the new CA.
 
-etcd reads its CAs only at its start, so the first and the last state take a rolling restart. Each state is applied
-by deploy's plan. Dangers, and what is done about them:
+etcd reads its CAs only at its start, so the first and the last state take a rolling restart. Each state is a
+`Generation` of the store, and deploy's plan applies it. Dangers, and what is done about them:
 
-- A leaf of the new CA before every member trusts it breaks the next reconnect: the state is recorded in the store,
-  and the next one begins only when this one is verified. A killed run continues from the record.
+- If a member gets a certificate (a *leaf*) of the new CA before all trust that CA, its next reconnect fails. So each
+  state is recorded in the store, and is verified before the next begins. A killed run continues from the record.
 - An application without the new CA, or with a certificate of the old one, is cut off. The inventory's clients get their
   files after each state. For others the run stops, and names the commands that help (see
   `application_lockouts`); only the cluster's name overrules that.
@@ -91,7 +91,7 @@ def replace_ca(session: Session, consent: Consent, task: CaRequest) -> Plan:
     )
     requested = _cut_at_pause(task.pause, _remaining_states(desired, task.which, now))
     first = requested[0]
-    new_login = first.login != stored.login
+    new_login = first.login != stored.login  # our own user in etcd is replaced too
     user_plan = node_users.plan_missing(session, state, first, nodes=()) if new_login else Plan("")
     applications, route, plan = _plan_route(cluster, state, applications, requested, user_plan)
     if first.auth_secrets != stored.auth_secrets:
@@ -116,7 +116,7 @@ def replace_ca(session: Session, consent: Consent, task: CaRequest) -> Plan:
 
     confirm_and_execute(session, consent, plan, state, enter_states)
     if route.stops_early:
-        applications.refuse_lockout(reached)
+        applications.refuse_lockout(reached)  # ends the task, and names the applications to update
     _conclude(session, applications, reached)
     if stored.rotation and rotation.require_rotation(reached).state is State.TRUST_NEW:
         session.ui.warn(ONLY_FINISHED)
@@ -130,7 +130,7 @@ def _plan_route(
     requested: tuple[Generation, ...],
     user_plan: Plan,
 ) -> tuple[Applications, Transition, Plan]:
-    """Plan `user_plan`, then the states before the first lockout.
+    """Plan the steps for our own etcd user (`user_plan`), then the states before the first that locks an application out.
 
     If none of that is left to do, plan the state that locks applications out, with an objection for the operator.
     """
@@ -164,7 +164,7 @@ def _refuse_bad_ca_only(cluster: ClusterSpec, generation: Generation, which: Col
     """Refuse `--ca-only` if there is only one CA, or if a replacement of other CAs is unfinished."""
     rotation.refuse_ca_only_if_shared(cluster, which)
     in_progress = rotation.ports_being_replaced(generation)
-    continues_it = set(which) in (rotation.BOTH, in_progress)
+    continues_it = set(which) in (rotation.BOTH, in_progress)  # no `--ca-only`, or the same CA
     if in_progress and not continues_it:
         raise Refused(
             f"--ca-only {' '.join(sorted(which))}: "
@@ -262,10 +262,10 @@ def _plan_all_states(cluster: ClusterSpec, route: Transition, state: ClusterStat
 
 
 def _verify(session: Session, desired: DesiredState) -> None:
-    """Observe again: nothing may be left to do for this state, and no member shows an old leaf."""
+    """Observe again: nothing may be left to do for this state, and no member serves an old leaf."""
     apply.verify(session, desired)
 
-    def not_shown() -> dict[str, str]:
+    def not_served() -> dict[str, str]:
         state = session.observe(dials=tuple(session.fleet.hosts))
         return {
             name: why
@@ -273,7 +273,7 @@ def _verify(session: Session, desired: DesiredState) -> None:
             if (why := switch_certificates.why_not_shown(desired, state, name))
         }
 
-    if mismatches := look_again(not_shown, switch_certificates.describe_not_shown, session.ui.tell):
+    if mismatches := look_again(not_served, switch_certificates.describe_not_shown, session.ui.tell):
         raise Failed(
             "some members do not serve the expected certificates",
             "check `certs`, then run the task again",

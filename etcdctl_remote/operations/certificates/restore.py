@@ -30,10 +30,10 @@ from .backup import DISK_HINT
 def restore(
     cluster: ClusterSpec, store: Store, source: Path, keys: Keyring, now: datetime, *, moving: bool = False
 ) -> str:
-    """Restore a backup and move the existing store aside. Return what was done; empty: nothing to do.
+    """Restore a backup and move the existing store aside. Return what was done; empty if the store was the same.
 
     If the backup has no key for signing backups, the existing one is kept: newer backups cannot be verified
-    without it. A backup for other hosts is refused, unless the cluster is `moving`.
+    without it. A backup for other hosts is refused, unless the cluster is `moving` to other hosts.
     """
     archive = unpack(keys.open(_read_backup(source), str(source)), str(source))
     if archive.cluster != cluster.name:
@@ -100,16 +100,16 @@ def _refuse_unfit(cluster: ClusterSpec, restored: Store, source: Path, *, moving
 
 
 def swap_in(store: Store, partial: Path, now: datetime) -> str:
-    """Replace the store with the one in `partial`, keeping its issued certificates. Say what was done; empty if nothing."""
+    """Replace the store by the one in `partial`, which first gets the old one's client certificates. Say what was done."""
     carried_over = carry_over(store.root, replace(store, root=partial), now)
     if carried_over and store.root.exists() and tree(store.root) == tree(partial):
-        return ""
+        return ""  # those certificates were the only difference
     summary = _rename(store, partial, now)
     return ". ".join((summary, *carried_over, *plain_copy_warnings(store)))
 
 
 def _rename(store: Store, partial: Path, now: datetime) -> str:
-    """Swap with two renames. If killed between them, the next run has nothing to move aside and continues."""
+    """Swap with two renames. If the run is killed between them, the next finds no store, and only does the second."""
     root = store.root
     if not root.exists():
         partial.rename(root)

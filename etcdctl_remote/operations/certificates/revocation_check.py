@@ -52,8 +52,8 @@ def verify_revocation(session: Session, generation: Generation, targets: Sequenc
 def _test_port(
     session: Session, generation: Generation, host: Host, port: Port, revoked: Credential
 ) -> list[str]:
-    """Report what one port does wrong. The valid certificate goes last, to show that the link still worked."""
-    cluster = session.observer.running(host.name)
+    """Report what one port does wrong. A valid certificate is tried last, to show that a refusal was no network fault."""
+    cluster = session.observer.running(host.name)  # the settings in use, not those of the inventory
     node = session.cluster.node(host.name)
     port_number = cluster.ports.client if port == "client" else cluster.ports.peer
     valid = generation.credential(node.name, Kind.CLIENT if port == "client" else Kind.PEER)
@@ -68,7 +68,7 @@ def _test_port(
         connect = partial(probe, host, node.bind_address, port_number)
         with_revoked = _probe_until_sure(session, host, partial(connect, revoked, protocol))
         with_valid = _probe_until_sure(session, host, partial(connect, valid, protocol))
-        if with_revoked.accepted is not False:
+        if with_revoked.accepted is not False:  # None means that the answer was unclear
             failures.append(f"{where} {_describe_acceptance(with_revoked)}")
         if with_valid.accepted is not True:
             failures.append(f"{where} does not accept a valid certificate: {with_valid.detail}")

@@ -1,4 +1,4 @@
-"""Import revocation lists: from the owner of the CA, or copied from a node."""
+"""Import revocation lists (`--crl`), from the CA's owner or from a node. Each of etcd's ports, client and peer, has one."""
 
 from __future__ import annotations
 
@@ -24,14 +24,14 @@ def import_lists(
     signers: Mapping[Port, Authority],
     now: datetime,
 ) -> Revocations:
-    """Import lists from comma-separated files. Each must also contain all earlier revocations.
+    """Import the lists in `paths`, separated by commas. They must have the `targets`, and all earlier revocations.
 
     The lists decide on which port a certificate is refused: each CA has its own list.
     """
-    carried = {ca for leaf in generation.leaves.values() for ca in leaf.intermediates}  # intermediate CAs
+    intermediates = {ca for leaf in generation.leaves.values() for ca in leaf.intermediates}
     for target in targets:
-        carried |= set(target.credential.intermediates if target.credential else ())
-    lists = _read_lists(paths, signers, tuple(carried))
+        intermediates |= set(target.credential.intermediates if target.credential else ())
+    lists = _read_lists(paths, signers, tuple(intermediates))
     serials_by_port = {port: crl.parse_serials(der) for port, der in lists.items()}
     if omissions := list(_omissions(generation, targets, serials_by_port, now)):
         raise UsageError(
@@ -58,12 +58,12 @@ def import_lists(
 
 
 def _read_lists(
-    paths: str, signers: Mapping[Port, Authority], carried: Sequence[x509.Certificate]
+    paths: str, signers: Mapping[Port, Authority], intermediates: Sequence[x509.Certificate]
 ) -> dict[Port, bytes]:
     """Read each list; its signer decides which ports it is for."""
     lists: dict[Port, bytes] = {}
     for path in paths.split(","):
-        ports, der = crl.import_list(_read(path), path, signers, carried)
+        ports, der = crl.import_list(_read(path), path, signers, intermediates)
         for port in ports:
             if port in lists and crl.parse_serials(lists[port]) != crl.parse_serials(der):
                 raise UsageError(
@@ -84,7 +84,7 @@ def _omissions(
         lacking = [port for port in target.revoked.ports if serial not in serials_by_port.get(port, ())]
         if not any(serial in listed for listed in serials_by_port.values()):
             yield f"{target} is not in the list"
-        elif target.revoked.name and lacking:  # without a name, its ports are only a guess
+        elif target.revoked.name and lacking:  # a bare serial has only guessed ports
             yield f"{target} would still be accepted on the {' and '.join(lacking)} port"
     for port, serials in serials_by_port.items():
         for serial in generation.revocations.listed(port, now):
@@ -98,7 +98,7 @@ def _entries(
     ports_by_serial: Mapping[str, tuple[Port, ...]],
     now: datetime,
 ) -> tuple[Revoked, ...]:
-    """Add the new entries. Earlier ones also get every port whose list now contains them."""
+    """Return an entry for each revoked serial, old or new, with the ports that now refuse it."""
     targets_by_serial = {target.revoked.serial: target.revoked for target in targets}
     entries = []
     for entry in before.entries:

@@ -1,4 +1,4 @@
-"""Find the certificates to revoke, and create the revocation lists. Contacts no host."""
+"""Find the certificates to revoke (the *targets*), and create the revocation list of each port. Contacts no host."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ def find_targets(
         raise UsageError(
             "give either --name or --serial", "`certs.list` shows the names; add `-o json` for the serials"
         )
-    register = issued.read_register(root)
+    register = issued.read_register(root)  # all certificates that were issued to applications
     if options.serial:
         return (_find_by_serial(root, generation, register, options, now),)
     of_name = issued.with_name(register, options.name)
@@ -97,14 +97,14 @@ def build_revocations(
 def with_listed_ports(
     generation: Generation, targets: Sequence[ToRevoke], revocations: Revocations, options: RevokeOptions
 ) -> tuple[ToRevoke, ...]:
-    """Fill in the ports of unknown serials from the lists. A serial in an imported list counts as known."""
+    """For each serial that the store never issued, take the ports from its entry in `revocations`."""
     entries = {entry.serial: entry for entry in revocations.entries}
 
     def fill_in_ports(target: ToRevoke) -> ToRevoke:
         if target.known:
             return target
         serial = target.revoked.serial
-        known = bool(options.crl) or serial in generation.revocations.serials
+        known = bool(options.crl) or serial in generation.revocations.serials  # in a list, so no typo
         return replace(target, revoked=entries[serial], known=known)
 
     return tuple(map(fill_in_ports, targets))
@@ -156,7 +156,7 @@ def _find_by_serial(
         if not (entry.valid(now) or options.crl):
             raise _expired_error(entry)
         return _target_of(entry, generation, now)
-    former = former_leaf(root, serial)
+    former = former_leaf(root, serial)  # a certificate that a node had earlier
     if former is None:
         unknown = Revoked(serial, name="", when=now, until=None, ports=("client", "peer"))
         return ToRevoke(unknown, credential=None, in_register=False, known=False)
@@ -167,10 +167,7 @@ def _find_by_serial(
 
 
 def _target_of(entry: Issued, generation: Generation, now: datetime) -> ToRevoke:
-    """Describe an entry of the register as a certificate to revoke.
-
-    A certificate without client usage cannot connect, so `verify_revocation` signs another with the same serial.
-    """
+    """A certificate without client usage cannot connect, so `verify_revocation` signs another with the same serial."""
     credential = entry.credential if "client" in entry.leaf.usages else None
     ports = _ports(Kind.CLIENT, generation)
     revoked = Revoked(entry.leaf.serial, entry.name, when=now, until=entry.leaf.not_after, ports=ports)

@@ -1,6 +1,6 @@
 """Revoke certificates, and verify that every member refuses them before reporting success.
 
-Revocations are stored in the generation, and the list is uploaded with the certificates. etcd learns only at
+Revocations are stored and uploaded with the nodes' certificates (the `Generation`). etcd learns only at
 startup that there is a list, so the first list of a port restarts every member, one at a time. From then on
 etcd reads the list at each connection. Dangers, and what is done about them:
 
@@ -72,7 +72,7 @@ def revoke(session: Session, consent: Consent, options: RevokeOptions) -> Plan:
     desired = apply.with_archives(session, desired, state, dry_run=consent.dry_run)
     planned = with_unsigned(plan(desired, state, before, targets), desired)
     signers = before.authorities.by_port.values()
-    needs_sealed_key = not options.crl and any(isinstance(ca.key, Sealed) for ca in signers)
+    needs_sealed_key = not options.crl and any(isinstance(ca.key, Sealed) for ca in signers)  # encrypted
     if planned and needs_sealed_key:
         planned = replace(planned, notes=tuple(dict.fromkeys((*planned.notes, ENCRYPTED_KEY_NOTE))))
     coverage = [_coverage(session, options.name, targets)] if options.name else []
@@ -81,7 +81,7 @@ def revoke(session: Session, consent: Consent, options: RevokeOptions) -> Plan:
 
     def install_lists(session: ConfirmedSession) -> None:
         nonlocal desired, planned
-        if needs_sealed_key:  # a placeholder CA has signed the planned list
+        if needs_sealed_key:  # the plan's list had a stand-in signer: the real key is decrypted only now
             signed = build_revocations(before, targets, options, now)
             desired = replace(desired, generation=replace(after, revocations=signed))
         if needs_sealed_key or after.pending_requests:
@@ -93,7 +93,7 @@ def revoke(session: Session, consent: Consent, options: RevokeOptions) -> Plan:
     if planned:
         apply.check(session, desired, state, planned)
         confirm_and_execute(session, consent, planned, state, install_lists)
-    elif options.crl:
+    elif options.crl:  # the nodes have the list already; only the store lacks it
         session.certs.save(after)
     verify_revocation(session, session.certs.load() or after, targets)
     if planned and coverage:  # the notes of an empty plan are shown with its result
@@ -118,6 +118,7 @@ def plan(desired: DesiredState, state: ClusterState, before: Generation, targets
     if not state.has_quorum:
         raise lost_quorum(desired, state)
     drift = planner.plan(replace(desired, generation=before), state)  # what a plain deploy would change
+    # A certificate that is not an application's may be a node's old one, which a node that lacks a deploy still uses.
     unregistered = [target.revoked.serial for target in targets if not target.in_register]
     if drift and any(_is_newly_refused(desired, state, serial) for serial in unregistered):
         switch_certificates.refuse_lost_revocations(replace(desired, generation=before), state)

@@ -1,7 +1,7 @@
 """`rotate-certs --back`: return to the certificates before the newest change. A second run undoes the first.
 
-Leaves are switched as `rotate` does it. If the CAs differ too, every member restarts, by deploy's plan. Dangers, and
-what is done about them:
+The store keeps each version of the certificates as a *generation*. The nodes' certificates (leaves) are switched as in
+`rotate.py`. If the CAs differ too, every member restarts, by deploy's plan. Dangers, and what is done about them:
 
 - A CA that was dropped, maybe because its key leaked, is trusted again: the plan names it.
 - The former leaves have expired, were revoked, or belong to a destroyed cluster: refused.
@@ -39,8 +39,7 @@ def roll_back(session: Session, consent: Consent) -> Plan:
     desired = DesiredState(cluster, session.certs.store().require_former())
     state = apply.observe(session, desired)
     refuse_wrong_clock(state)
-    # The former generation is the last state of a CA replacement, the members run with other CAs, and there is no quorum.
-    # That counts as an interrupted replacement of an expired CA, which is finished instead of the rollback.
+    # If the hosts look as if the replacement of an expired CA was interrupted, finish that instead of rolling back.
     if expired_ca.was_interrupted(desired, state):
         return expired_ca.replace_expired_ca(session, consent, current)
 

@@ -2,7 +2,7 @@
 
 Dangers, and what is done about them:
 
-- A wrong leaf shows only at the next handshake, maybe weeks later: each is tried against the running members before
+- A wrong leaf fails only at the next handshake, maybe weeks later: each is tried against the running members before
   it is installed, and both ports get a new connection before the next member is touched.
 - With a wrong clock on this computer, all leaves look expired, or new ones get dates that no member accepts: refused.
 - An older copy of the store brings back other CAs, or certificates that were revoked: refused.
@@ -64,7 +64,7 @@ def rotate(session: Session, consent: Consent, due: Due) -> Plan:
 
     planned = with_unsigned(plan(desired, state, now), desired)
     if not (consent.dry_run or desired.generation.pending_requests):
-        sudo_log_check = start_in_background(refuse_recorded, session.fleet, planned)
+        sudo_log_check = start_in_background(refuse_recorded, session.fleet, planned)  # would sudo log a key?
         refuse_rejected_leaves(session, desired, state, tuple(planned.hosts))
         sudo_log_check.result()
 
@@ -98,12 +98,13 @@ def plan(desired: DesiredState, state: ClusterState, now: datetime) -> Plan:
     reachable = [node.name for node in desired.cluster.nodes if node.name in state.hosts]
     serving = [name for name in reachable if state.hosts[name].health.ok]
     unhealthy_to_update = [name for name in writes if name not in serving]
+    # The members that must serve after each switch of certificates.
     awaited = [*serving, *(name for name in unhealthy_to_update if not _stays_stopped(state.hosts[name]))]
     not_awaited = [name for name in reachable if name not in awaited]
     _refuse_unrelated_failure(desired, state, not_awaited, writes)
 
     crashed = _crashed_members(state, writes)
-    # With a quorum, a crashed member is only mentioned in a note.
+    # A crashed member whose certificates are correct is started only if there is no quorum. Otherwise it gets a note.
     to_repair = unhealthy_to_update if state.has_quorum else [*unhealthy_to_update, *crashed]
     leader_last = sorted(serving, key=lambda name: (name == state.leader, name))
     stages = list(_repair_stages(desired, state, {name: writes.get(name, ()) for name in to_repair}))
@@ -134,7 +135,6 @@ def _writes(desired: DesiredState, state: ClusterState) -> dict[str, tuple[Write
 
 
 def _other_cas_refusal(desired: DesiredState, members: Collection[str]) -> Refused:
-    """Say why members may run with other CAs than the store has."""
     names = ", ".join(members)
     if desired.generation.rotation:
         return Refused(
@@ -267,7 +267,7 @@ def _ca_notes(generation: Generation, now: datetime) -> Iterator[str]:
 def verify(session: Session, desired: DesiredState, now: datetime) -> None:
     """Observe again, and fail if any step is left or a running member does not serve its new certificates."""
 
-    def not_shown(state: ClusterState) -> dict[str, str]:
+    def not_served(state: ClusterState) -> dict[str, str]:
         running = (name for name, host in state.hosts.items() if host.unit.running)
         return {
             name: why for name in running if (why := switch_certificates.why_not_shown(desired, state, name))
@@ -275,11 +275,11 @@ def verify(session: Session, desired: DesiredState, now: datetime) -> None:
 
     state = look_again(
         lambda: observe_stable(session, paths_to_observe(desired), tuple(session.fleet.hosts)),
-        lambda state: switch_certificates.describe_not_shown(not_shown(state)),
+        lambda state: switch_certificates.describe_not_shown(not_served(state)),
         session.ui.tell,
     )
     remaining = plan(replace(desired, generation=session.certs.prepare_leaves()), state, now)
-    mismatches = not_shown(state)
+    mismatches = not_served(state)
     if remaining or mismatches:
         raise Failed(
             "the certificates were renewed, but the final check found differences",

@@ -1,4 +1,4 @@
-"""Take the inventory's clients through the states of a CA replacement."""
+"""Give the inventory's clients new files after each state of a CA replacement: trust both CAs, switch, trust the new."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from .deliver import STEPS, deliver
 
 
 def notes(cluster: ClusterSpec, first: Generation) -> Plan:
-    """Say what the clients get, and warn of each API server without `reload`, which would be locked out."""
+    """Return a plan with only notes and dangers. A Kubernetes API server without a `reload` command would be locked out."""
     if not cluster.clients or "client" not in rotation.ports_being_replaced(first):
         return Plan("")
     names = ", ".join(client.name for client in cluster.clients)
@@ -39,18 +39,18 @@ def notes(cluster: ClusterSpec, first: Generation) -> Plan:
 
 
 def deliver_for_ca_state(session: ConfirmedSession, reached: Generation) -> None:
-    """Give the clients the files of the state that was reached, so that the replacement is not closed without them.
+    """Give the clients the files for the state that the members have `reached`, before the replacement goes on or ends.
 
-    Failed if a client does not have them afterwards, and a next state would lock it out.
+    Raise `Failed` if a client does not have them afterwards, and a next state would lock it out.
     """
     if not session.cluster.clients or "client" not in rotation.ports_being_replaced(reached):
         return
-    behind = deliver(session.allowing(*STEPS), ClientUpdate())
-    if behind and rotation.require_rotation(reached).state is not State.TRUST_NEW:  # not the last state
+    without_files = deliver(session.allowing(*STEPS), ClientUpdate())
+    if without_files and rotation.require_rotation(reached).state is not State.TRUST_NEW:  # not the last
         raise Failed(
             f"paused after {rotation.ca_state_title(reached)}; the cluster keeps working. "
             "The next state would lock out clients",
             "fix that, or remove a host that is lost for good from `clients`. Then continue with `rotate-certs --ca`",
-            {str(place): why for place, why in behind.items()},
+            {str(place): why for place, why in without_files.items()},
             rerun=True,
         )

@@ -1,4 +1,4 @@
-"""The rows of `certs` for what is on each client's disk."""
+"""The rows of `certs` for the clients: one for each *place* (a client on one host), with the flaws of its files."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def rows(session: Session, survey: Survey) -> Iterator[Row]:
     """Judge the certificate of every client, on each of its hosts."""
     delivered, problems = observe_directories(session)
     revoked = survey.generation.revocations.serials if survey.generation else ()
-    stored = {
+    stored = {  # each client's newest certificate in the store
         entry.name: entry
         for entry in survey.applications
         if entry.from_inventory and not entry.carried_over and entry.leaf.serial not in revoked
@@ -48,10 +48,11 @@ def _flaws(
 ) -> Iterator[Flaw]:
     generation = survey.generation
     key = delivered.files.get(KEY)
-    window = survey.within or leaf.last_third
+    window = survey.within or leaf.last_third  # how long before its end it counts as expiring
     yield from leaf_checks.date_flaws(survey, client.name, leaf, ahead=None, window=window, fix=RENEW)
     is_revoked = generation and leaf.serial in generation.revocations.serials
-    if is_revoked or (generation and not leaf.trusted_by(generation.ca_bundle)):
+    is_untrusted = generation and not leaf.trusted_by(generation.ca_bundle)
+    if is_revoked or is_untrusted:
         yield Flaw(Validity.REFUSED, "it is revoked, or its CA was replaced", RENEW)
     elif stored and leaf.fingerprint != stored.leaf.fingerprint:
         yield Flaw(Validity.DIFFERS_FROM_LAPTOP, "the certificate store has another certificate", RENEW)

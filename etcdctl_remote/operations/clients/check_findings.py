@@ -1,4 +1,4 @@
-"""The findings of `check` for the clients: what a deploy would meet on their hosts."""
+"""The findings of `check` for the clients: whether a deploy could give each its files, on each of its hosts."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ def findings(session: Session) -> Iterator[Finding]:
         for place in places_of(client):
             if place in problems:
                 yield Finding(place.host, "client", Grade.FAIL, f"{client.name}: {problems[place]}")
-            elif delivered[place].deleted_mount:
+            elif delivered[place].deleted_mount:  # a container has mounted files that are gone
                 yield Finding(place.host, "client", Grade.WARN, notes.deleted_mount(place))
             else:
                 yield Finding(place.host, "client", Grade.PASS, f"{client.name}: {client.to}")
@@ -28,7 +28,7 @@ def findings(session: Session) -> Iterator[Finding]:
 
 
 def _recorded_keys(session: Session) -> Iterator[Finding]:
-    """Fail for each client's host whose sudo would record a key. The nodes have this check already."""
+    """Fail for each client's host where sudo logs input, and so an uploaded key. The nodes have this check already."""
     fleet, _ = session.client_hosts()
     hosts = {name: host for name, host in fleet.hosts.items() if name not in session.fleet.hosts}
     for name, problem in fleet.spread(hosts, lambda host: host.refuse_recorded()).items():

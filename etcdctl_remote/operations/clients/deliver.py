@@ -1,11 +1,11 @@
 """Bring the clients, and etcd's auth, to what the inventory says.
 
-Dangers, and what is done about them:
+A *place* is one client on one host. It is *behind* while it lacks its new files. Dangers, and what is done about them:
 - New files that do not work lock a client out: its access is granted and tried before it gets them.
 - A reload takes an instance down: one host at a time, and after a failure the client's other hosts are skipped.
 - Enabling auth locks out unprepared clients: it comes last, once every client has its files. Then each client's access is
   tried again, and if one is denied, auth is turned off again.
-- The run may be killed: secrets are saved first, and the link `loaded` shows which client still needs a reload.
+- The run may be killed: secrets are saved first, and the symlink `loaded` shows which client still needs a reload.
 """
 
 from __future__ import annotations
@@ -48,7 +48,7 @@ def survey(
 ) -> tuple[DesiredClients, ClientState]:
     """Observe the clients, and work out what they should have.
 
-    With `ahead`, plan for the time after the task, when the members are those of the inventory.
+    With `ahead`, plan for the time after the task: the endpoints are then the inventory's, not the present members'.
     """
     cluster = session.cluster
     desired = read_desired_clients(session, update)
@@ -60,7 +60,7 @@ def survey(
     inventory_urls = {node.name: cluster.client_url(node) for node in nodes if node.address or node.advertise}
     member_urls = _voter_urls(observed.cluster_state, inventory_urls)
     urls = inventory_urls if ahead or not member_urls else member_urls
-    applies_inventory = ahead and update.sets_auth
+    applies_inventory = ahead and update.sets_auth  # as `deploy` does; other tasks keep the TLS settings
     specs = [cluster] if applies_inventory else [session.observer.running(node.name) for node in nodes]
     # With `tls.clients: both`, members serve https but still advertise http.
     if not any(spec.tls.plain_clients for spec in specs):
@@ -77,7 +77,7 @@ def survey(
 
 
 def _voter_urls(cluster_state: ClusterState, inventory_urls: Mapping[str, str]) -> dict[str, str]:
-    """Return the client URL of each voter. One that has been down since a rebuild has a name, but has published no URL."""
+    """Return the client URL of each voter. One that is down since a rebuild has published none: use the inventory's."""
     return {
         voter.name: voter.client_urls[0] if voter.started else inventory_urls[voter.name]
         for voter in cluster_state.voters
@@ -128,7 +128,7 @@ def deliver(session: ConfirmedSession, update: ClientUpdate) -> dict[Place, str]
     files = planner.deliveries(desired, observed)
     failed = _deliver_files(session, desired, observed, files)
 
-    without_renewals = replace(update, due=None, new_passwords=False)
+    without_renewals = replace(update, due=None, new_passwords=False)  # they must not happen twice
     desired, observed = survey(session, without_renewals)
     behind = planner.deliveries(desired, observed).behind | failed
     restrictions = planner.restrictions(desired, observed, behind)
@@ -179,7 +179,7 @@ def _deliver_files(
             try:
                 client_session.execute(Plan(stage.title, (stage,)))
             except Problem as problem:
-                session.guards.require_lock()
+                session.guards.require_lock()  # a lost lock ends the task, and not only this client
                 failed[place] = state.describe_problem(place, problem)
                 break
     return failed
@@ -230,5 +230,5 @@ def _verify_auth(
         raise Failed(f"etcd's auth is not as the inventory says; left to do: {remaining[0].title}")
 
 
-def _fail_to_connect() -> NoReturn:
+def _fail_to_connect() -> NoReturn:  # the connection of an `Admin` whose stages are only shown
     raise ConnectionError("no member serves")

@@ -24,7 +24,7 @@ from ..auth import node_users
 from ..auth.changes import ROOT, Account
 
 RETIRED = "@retired"
-"""The suffix that marks a retired login in the file of passwords. No client's own name has an `@`."""
+"""In the file of passwords, marks the last login of a client that now uses its certificate. No client's name has an `@`."""
 
 
 @dataclass(frozen=True)
@@ -67,7 +67,7 @@ class DesiredClients:
         login = self.logins.get(client.name)
         user = login.user if login else client.name
         if client.kind == "apiserver":
-            return Account(user)
+            return Account(user)  # with the role root
         read_only = client.access == "read"
         access = READ if read_only else READWRITE
         verb = "read" if read_only else "read and write"
@@ -125,12 +125,12 @@ def with_logins(desired: DesiredClients, accounts: Accounts, *, renew: bool) -> 
     """Give each client the login that `desired.auth` calls for.
 
     A new password comes with a new user, NAME@2, so that the old one works until every host has been reloaded. If
-    etcd has a later user than the store, the store is an old copy: its password may have been changed for a reason.
+    etcd has NAME@3 and the store only NAME@2, the store is an old copy. Its password may have leaked, so make NAME@4.
     """
     if desired.auth is None:
         return desired
 
-    def login(name: str) -> Login:
+    def login_for(name: str) -> Login:
         previous = desired.logins.get(name)
         number_in_store = _number(previous.user) if previous else 0
         numbers_in_etcd = [_number(user) for user in accounts.ours if client_of(user) == name]
@@ -148,7 +148,7 @@ def with_logins(desired: DesiredClients, accounts: Accounts, *, renew: bool) -> 
         for name, previous in {**desired.retired_logins, **desired.logins}.items()
         if name in without_password
     }
-    return replace(desired, logins={name: login(name) for name in with_password}, retired_logins=retired)
+    return replace(desired, logins={name: login_for(name) for name in with_password}, retired_logins=retired)
 
 
 def is_superseded(desired: DesiredClients, accounts: Accounts, user: str) -> bool:
@@ -164,7 +164,7 @@ def _number(user: str) -> int:
 
 
 def issue_and_save(session: Session, desired: DesiredClients) -> DesiredClients:
-    """Issue the certificates that are due, and save them and the passwords: no host gets what the store lacks."""
+    """Issue the certificates that are due, and save them and the passwords, before any host gets them."""
     store = session.certs.store()
     generation = desired.generation
     all_logins = {

@@ -43,7 +43,7 @@ from .state import Place
 SAME_START_SECONDS = 2.0
 """Two members that start within this time count as started together."""
 UNUSED_AFTER_SECONDS = 5.0
-"""Seconds without a connection that show that no Patroni uses a member: it always has a watch open."""
+"""After so many seconds without a connection, no Patroni uses a member: Patroni always has a watch open."""
 _NONE_STAYS = (
     "clients may know none of the new endpoints. Patroni, if you use it, loses etcd until it is restarted"
 )
@@ -72,7 +72,7 @@ class EndpointChange(Part):
         changed = {name for name in before.keys() & after.keys() if before[name] != after[name]}
         if not changed:
             return Plan("")
-        if len(patroni.serving_members(session)) > 1:
+        if len(patroni.serving_members(session)) > 1:  # only then can the endpoints go one at a time
             self.losing_endpoint = {
                 name for name in changed if _host_ports([before[name]]) != _host_ports([after[name]])
             }
@@ -83,6 +83,7 @@ class EndpointChange(Part):
         return for_clients.then(self._for_patroni(before, {name: after[name] for name in changed}))
 
     def _for_patroni(self, before: Mapping[str, str], changed: Mapping[str, str]) -> Plan:
+        """Return the note or danger for Patroni. `changed` has the new URL of each member whose URL changes."""
         session = self.session
         seconds = _refresh_seconds(session)  # 0 if no Patroni runs
         scheme_changes = any(
@@ -101,9 +102,9 @@ class EndpointChange(Part):
         danger = Coded("locks-out", f"{why}. {RESTART}")
         if seconds or any(client.kind == "patroni" for client in session.cluster.clients):
             return Plan("").with_dangers([danger])
-        if patroni.serving_members(session):
+        if patroni.serving_members(session):  # etcd serves, and has no keys of a running Patroni
             return Plan("")
-        return Plan("", notes=(LossNote(danger),))  # a stopped cluster shows no keys
+        return Plan("", notes=(LossNote(danger),))  # etcd is down: a Patroni may exist unseen
 
     def before_stage(self, session: ConfirmedSession, stage: Stage) -> None:
         """Prepare the clients for the loss of a member's endpoint, if this stage is the first that touches the member."""
@@ -153,7 +154,6 @@ def _planned_endpoints(session: Session, plan: Plan) -> dict[str, str]:
 
 
 def _host_ports(urls: Iterable[str]) -> set[str]:
-    """Return the URLs as `host:port`, without their scheme."""
     return {url.lower().partition("://")[2] for url in urls}
 
 
@@ -195,7 +195,7 @@ def _rebuild_dangers(
 ) -> Iterator[Coded]:
     """Warn if a rebuild keeps no endpoint that the clients know.
 
-    Blank hosts do not show the old endpoints. The nodes' certificates in the store and the clients' files do.
+    If the hosts are blank, `before` is empty. The old addresses are then taken from the nodes' certificates in the store.
     """
     generation = session.certs.readable()
     certified = {name for leaf in generation.leaves.values() for name in leaf.names} if generation else set()

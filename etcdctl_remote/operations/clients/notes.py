@@ -1,4 +1,7 @@
-"""The notes and dangers of the clients' part of a plan. A danger must be confirmed with the cluster's name."""
+"""The notes and dangers that a plan shows about clients. A danger must be confirmed with the cluster's name.
+
+A *place* is one client on one host. `Delivered.current` names the set of files that it has, and is empty before the first.
+"""
 
 from __future__ import annotations
 
@@ -48,7 +51,7 @@ def notes(desired: DesiredClients, observed: ClientState, deliveries: Deliveries
 def _new_files_notes(
     desired: DesiredClients, client: ClientSpec, changed: Sequence[Delivered]
 ) -> Iterator[str]:
-    """Say what new files mean for one client. `changed` is the present content of each place that has a stage."""
+    """Say what new files mean for one client. `changed` has the present files of each of its places to update."""
     (endpoints,) = (file for file in desired.files(client).files if file.path.endswith(f"/{ENDPOINTS}"))
     if any(not delivered.current for delivered in changed):
         yield Fact(
@@ -109,12 +112,12 @@ def dangers(desired: DesiredClients, observed: ClientState) -> Iterator[Coded]:
 
 
 def _unknown_clients(desired: DesiredClients, accounts: Accounts) -> Iterator[Coded]:
-    """Warn before a client that this folder never knew loses its access. This needs no record on the hosts."""
+    """Warn before deleting the user of a client that neither the inventory nor the store knows: a colleague may need it."""
     if not (desired.auth and accounts.enabled):
         return
     known_clients = {*desired.certificates, *(client.name for client in desired.cluster.clients)}
     for name in sorted({*map(client_of, accounts.ours)} - known_clients):
-        is_node_user = name.startswith(auth.user(""))
+        is_node_user = name.startswith(auth.user(""))  # the prefix of all nodes' users
         if name != ROOT and not is_node_user:
             text = (
                 f"the client {untrusted.line(name)} loses its access, but this certificate store never had it"

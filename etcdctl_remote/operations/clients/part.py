@@ -1,4 +1,8 @@
-"""The clients' part of a change. It is shown and confirmed with the task's plan, and is done after it."""
+"""The clients' part of a change. It is shown and confirmed with the task's plan, and is done after it.
+
+A *place* is one client on one host; it is *behind* while it lacks its files. A rebuild, such as a restore, stays recorded
+as unfinished (`holds_rebuild_open`) while a place is behind, unless its host is only unreachable (*absent*).
+"""
 
 from __future__ import annotations
 
@@ -31,7 +35,7 @@ class ClientsPart(Part):
     def forecast(self, plan: Plan) -> Plan:
         """Plan the clients' steps that follow the task's own plan.
 
-        A problem with the clients refuses only a task that sets auth and rebuilds nothing. It must not hold up a repair.
+        A problem with the clients must not hold up a repair. It is raised only if the task sets auth and is no rebuild.
         """
         session = self._session
         clients_plan = Plan("")
@@ -52,7 +56,7 @@ class ClientsPart(Part):
 
     def finish(self, change: ChangeRun, plan: Plan) -> Plan:
         shown = change.forecast(self, plan)
-        # After a plan of the task, the clients may need steps that could not be foreseen.
+        # If the operator was `asked` about the task's own plan, that covers any step that the clients need afterwards.
         announced_steps = STEPS if change.asked else ()
         has_work = _has_clients_or_auth(self._session) if change.asked else bool(shown)
         if not has_work:
@@ -61,7 +65,7 @@ class ClientsPart(Part):
             return shown.with_notes(advice)
         behind = _finish(change.confirm(self, plan).allowing(*announced_steps), self._update)
         change.holds_rebuild_open |= not all(map(is_absent, behind.values()))
-        return _with_result(_without_served(shown, behind), behind, self._update)
+        return _with_result(_drop_updated_places(shown, behind), behind, self._update)
 
     def _lacks_only_absent_hosts(self, shown: Plan) -> bool:
         if not shown.left_out:
@@ -112,7 +116,7 @@ def _advise_finishing(update: ClientUpdate, reasons: Collection[str] = ()) -> st
     return f"run `{'deploy' if needs_users else 'rotate-certs'}`, which finishes the clients' part"
 
 
-def _without_served(shown: Plan, behind: Mapping[Place, str]) -> Plan:
+def _drop_updated_places(shown: Plan, behind: Mapping[Place, str]) -> Plan:
     """Correct the `shown` plan: a place that it left out, but that is not `behind`, has got its files after all."""
     still_behind = {str(place) for place in behind}
     notes = [

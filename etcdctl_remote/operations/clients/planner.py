@@ -1,4 +1,4 @@
-"""Plan the clients' part of a task: first their access, then their files, last what takes access away. Pure."""
+"""Plan for the clients: first grant access, then deliver files to each *place* (a client on a host), last revoke access."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ _TITLES = {CERTIFICATE: "certificate", CA: "CAs", ENDPOINTS: "endpoints", PASSWO
 
 
 class LacksUser(str):
-    """A reason why a client is left out, which only a task that sets auth can remove."""
+    """The reason why a client is left out, if only a task that sets auth, such as `deploy`, can mend that."""
 
 
 @dataclass(frozen=True)
@@ -73,7 +73,7 @@ def restrictions(desired: DesiredClients, observed: ClientState, behind: Collect
         for name, login in desired.retired_logins.items()
         if login in accounts.logins and name not in waiting
     ]
-    if desired.auth is None:
+    if desired.auth is None:  # this task leaves auth as it is
         return [*password_ends, *plan_deletions(_obsolete_users(desired, observed, waiting), accounts)]
     if desired.auth is False:
         return list(plan_deletions(accounts.ours, accounts, kept_roles=()))
@@ -109,7 +109,7 @@ def _obsolete_users(desired: DesiredClients, observed: ClientState, waiting: Col
 
 
 def _logins_in_use(desired: DesiredClients, observed: ClientState) -> Iterator[str]:
-    """Name the etcd users that our own tasks log in as, now or earlier, while a host may still have an earlier login."""
+    """Name the users of our own tasks, old and new, if an old one may be in use: we have no login, or are replacing it."""
     generation = desired.generation
     has_login = generation and generation.login
     replacing_login = generation and generation.rotation and generation.rotation.state is State.TRUST_BOTH
@@ -140,7 +140,8 @@ def _would_lock_out(
 def _steps(client: ClientSpec, host: str, files: ClientFiles, delivered: Delivered) -> Iterator[Step]:
     """Yield the steps that write a client's files on one host, and reload the client.
 
-    The first files are followed by no reload: the application has yet to be pointed to them.
+    Each set of files has a folder, `files.name`. The symlink `CURRENT` points to the set in use, and `LOADED` to the one
+    that was last reloaded. The first files are followed by no reload: the application has yet to be pointed to them.
     """
     reloads = bool(delivered.current and (client.reload or client.ready))
     differs = (

@@ -52,13 +52,12 @@ class ClientState:
 
 
 def places_of(client: ClientSpec) -> list[Place]:
-    """List a client's places, in the inventory's order."""
-    host_names = [host.name for host in client.hosts] or [LAPTOP]
+    host_names = [host.name for host in client.hosts] or [LAPTOP]  # without hosts, its files stay here
     return [Place(client.name, name) for name in host_names]
 
 
 def observe(session: Session, logins: Collection[Login]) -> ClientState:
-    """Observe the cluster, the clients' directories and etcd's accounts, and try these logins."""
+    """Observe the cluster, the clients' directories and etcd's accounts, and test which of these logins etcd accepts."""
     state = observe_stable(session)
     uses_auth = session.cluster.auth is not None or state.denied or tokens.auth_seen_enabled(session)
     try:
@@ -96,7 +95,6 @@ def observe_directories(session: Session) -> tuple[dict[Place, Delivered], dict[
 
 
 def describe_problem(place: Place, problem: Problem) -> str:
-    """Put a problem and its hint into one line."""
     line = "; ".join(filter(None, (message_without_host(place.host, problem), problem.hint)))
     return Coded("unreachable", line) if isinstance(problem, Unreachable) else line
 
@@ -107,6 +105,7 @@ def is_absent(reason: str) -> bool:
 
 
 def _refuse_others_files(cluster: ClusterSpec, client: ClientSpec, directory: Delivered) -> None:
+    # The file `SOURCE` names the cluster and the client that the installed files were made for.
     if directory.current and directory.texts[SOURCE].strip() != source(cluster, client).encode():
         raise Refused(
             f"{client.to}/current does not hold the files of {client.name} for {cluster.name}",

@@ -17,7 +17,7 @@ from .state import ClientState
 
 
 def try_access(session: Session, desired: DesiredClients, observed: ClientState, client: ClientSpec) -> str:
-    """Say why no member serves this client; empty if one does, or if none serves at all.
+    """Say why no member accepts this client; empty if one does, or if the whole cluster is down.
 
     While auth is off, etcd checks only the certificate. A denied user is a failure only if this task sets `auth: true`.
     """
@@ -33,7 +33,7 @@ def try_access(session: Session, desired: DesiredClients, observed: ClientState,
                     _log_in(etcd, caller.login if observed.accounts.enabled else None)
             return ""
         except ERRORS as error:
-            if isinstance(error, Denied) and not account:
+            if isinstance(error, Denied) and not account:  # TLS worked, and there is no user to test
                 return ""
             why = f"{node} does not accept it: {error_text(node, error) or type(error).__name__}; see `certs` and `logs`"
     return why
@@ -42,7 +42,7 @@ def try_access(session: Session, desired: DesiredClients, observed: ClientState,
 def _read_keys(etcd: MemberApi, permissions: Collection[Permission]) -> None:
     """Read from each range of keys that the client may read.
 
-    Some versions give their status only to root, so it is asked only if there are no keys to read.
+    Without any, ask for the member's status. That is no test for other clients: some etcd versions give it only to root.
     """
     for keys in permissions:
         etcd.ask("/v3/kv/range", {"key": keys.key, "range_end": keys.end, "limit": 1, "keys_only": True})

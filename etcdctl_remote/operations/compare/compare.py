@@ -26,7 +26,7 @@ def compare(session: Session, state: ClusterState) -> Comparison:
         with work_folder() as folder:
             comparison = Databases(session, state, folder, saved={}).complete(comparison, stopped)
     if comparison.differing and (gap := observed_gap(session.fleet, state)):
-        is_ahead = gap.higher.keys().isdisjoint(comparison.majority)
+        is_ahead = gap.higher.keys().isdisjoint(comparison.majority)  # only a minority has higher revisions
         return replace(comparison, ahead=tuple(gap.higher) if is_ahead else ())
     return comparison
 
@@ -43,12 +43,13 @@ def compare_serving(session: Session, state: ClusterState) -> Comparison:
 def compare_for_backup(session: Session, state: ClusterState, node: str, snapshot: Path) -> Comparison:
     """Compare the members that serve, given the `snapshot` of `node`.
 
-    Some members are spared a hash, which would delay their writes. Their databases are read only until a majority agrees.
+    Some members are not asked for a hash, which would delay their writes. They are *optional*: their databases are read
+    only until a majority agrees.
     """
     comparison = compare_hashes(session, state)
     optional = comparison.spared_from_hash - {node}
-    unknown = comparison.serving.difference(comparison.compared)
-    if unknown and not (comparison.majority and unknown <= optional):
+    not_compared = comparison.serving.difference(comparison.compared)
+    if not_compared and not (comparison.majority and not_compared <= optional):
         with work_folder() as folder:
             databases = Databases(session, state, folder, saved={node: snapshot}, optional=optional)
             comparison = databases.complete(comparison, stopped=())
@@ -66,9 +67,9 @@ def compare_files(session: Session, state: ClusterState, names: Collection[str])
     comparison = Comparison(session.cluster.name, state.size(len(session.cluster.nodes)))
     if len(names) < 2:
         return comparison
-    files = ClusterState({name: HostState(name, installed=state.installed[name]) for name in names})
+    as_if_stopped = ClusterState({name: HostState(name, installed=state.installed[name]) for name in names})
     with work_folder() as folder:
-        return Databases(session, files, folder, saved={}).complete(comparison, sorted(names))
+        return Databases(session, as_if_stopped, folder, saved={}).complete(comparison, sorted(names))
 
 
 def compare_hashes(session: Session, state: ClusterState) -> Comparison:
