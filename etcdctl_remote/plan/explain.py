@@ -14,24 +14,24 @@ FIX = "fix the error in etcd's log (`logs` shows all of it; settings are in the 
 def explain(cluster: ClusterSpec, state: ClusterState, reason: str) -> Problem:
     """Return an error that says why each member is unhealthy. `state` must come from `Observer.examine`.
 
-    The hint has the fixes of the causes that were found. If there is none, it has those of the failures in etcd's logs.
+    The hint lists the fixes of the diagnosed causes. Without any, it lists those of the errors in etcd's logs, or is `FIX`.
     """
     reasons = dict(state.unreachable)
     fixes = []
-    fallback_fixes = []
+    fixes_from_logs = []
     for name, host in state.hosts.items():
         if host.health.serves_reads:
             continue
         if cause := find_cause(cluster, state, name):
             reasons[name] = cause.symptom
             fixes.append(cause.fix)
-        elif host.failure:
+        elif host.failure:  # an error in etcd's log
             reasons[name] = host.failure.symptom
             if host.failure.fix:
-                fallback_fixes.append(host.failure.fix)
+                fixes_from_logs.append(host.failure.fix)
         else:
             reasons[name] = why_unhealthy(state, name) or "it is healthy"
     failed = any(host.unit.active == "failed" for host in state.hosts.values())
-    hint = "; ".join(dict.fromkeys(fixes or fallback_fixes)) or FIX
+    hint = "; ".join(dict.fromkeys(fixes or fixes_from_logs)) or FIX
     error_class = Failed if failed else TimedOut
     return error_class(reason, hint, dict(sorted(reasons.items())))

@@ -1,4 +1,4 @@
-"""How many more voters a cluster can lose, given the links between its healthy members. Pure.
+"""How many more voters a cluster can lose, given the links (peer connections) between its healthy members. Pure.
 
 Two followers that cannot reach each other are not a quorum without the leader. Such a cluster tolerates no
 failure, although all three members are healthy.
@@ -16,7 +16,7 @@ from .quorum_gate import largest_linked_group
 from .quorum_view import quorum_view
 
 TRIALS = 10_000
-"""Combinations of failures that are tried for each count: enough for fifteen voters. Beyond, the result may be too low."""
+"""The most combinations to try for one number of failures: enough for 15 voters. With more, the result may be too low."""
 
 
 @dataclass(frozen=True)
@@ -41,11 +41,11 @@ def _lack_link(first: MemberView, second: MemberView) -> bool:
 
 def tolerates(state: ClusterState) -> int | None:
     """Return how many more voters may fail before writes stop; -1 if they have stopped, None if unknown."""
-    spare = state.tolerates
+    spare = state.tolerates  # serving voters minus the quorum; it ignores links
     if spare is None or not state.has_quorum:
         return spare
     if spare <= 0 or not broken_links(state):
-        return max(spare, 0)  # the quorum may depend on a member that responds only to its peers
+        return max(spare, 0)  # negative despite a quorum if a voter responds only to its peers
     voters = quorum_view(state).voters
     live = [voter for voter in voters if voter.live]
     needed = quorum(len(voters))

@@ -61,6 +61,7 @@ class Journal:
         who = operator()
         fields = {"task": task, "cluster": cluster, "who": who, "pid": os.getpid(), "arguments": arguments}
         try:
+            # This `clock` is the imported, monotonic one. `self._clock` gives the time of day.
             self._append("start", **fields, clock=round(clock(), 3), boot=boot())
         except BlockingIOError as error:
             raise Failed(
@@ -68,7 +69,7 @@ class Journal:
                 "stop that run, or resume it if it is suspended",
             ) from error
         except OSError as error:
-            self._warned = True  # the error below is the warning
+            self._warned = True  # so that `_write` does not repeat the error below
             raise UsageError(
                 f"{self._path}: cannot write the journal: {error.strerror}",
                 "every run that can change a host must be recorded there: make sure that it is a regular file, that you "
@@ -91,10 +92,7 @@ class Journal:
         self._write("plan", title=plan.title, changes=plan.changes, stages=stages)
 
     def record_included_runs(self, runs: Iterable[str]) -> None:
-        """Record that this inventory includes the changes of these runs from other folders.
-
-        `team/inventory_check.py` explains why.
-        """
+        """Record that this inventory has the changes of these runs in other folders: see `team/inventory_check.py`."""
         self._write("saw", runs=list(runs))
 
     def __call__(self, event: Event) -> None:
@@ -149,7 +147,7 @@ class Journal:
             try:
                 _lock_file(descriptor, 0.0 if self._warned else PATIENCE)  # wait only until the first failure
                 os.write(descriptor, _missing_newline(descriptor) + line.encode())
-                if event != "done":
+                if event != "done":  # the next line that is synced takes it along
                     durable.sync(descriptor)
             finally:
                 os.close(descriptor)

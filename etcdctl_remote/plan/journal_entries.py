@@ -28,7 +28,7 @@ _NAMES_BY_TYPE: dict[type | tuple[type, ...], str] = {
     dict: "arguments",
     list: "stages hosts runs",
 }
-"""The fields of all events, by their type. Other fields are not checked: a newer version may have written them."""
+"""The names of all events' fields, by type. Other fields are not checked: a newer version may have written them."""
 _FIELD_TYPES = {name: kind for kind, names in _NAMES_BY_TYPE.items() for name in names.split()}
 _REQUIRED_FIELDS = {
     "revision": ("at", "cluster_id", "revision"),
@@ -56,13 +56,13 @@ class Baseline:
     name: str = ""
     """The name of the backup that has this revision; empty if the task only asked the members."""
     accepted: bool = False
-    """Whether this revision replaces the earlier baselines, as that of a sound backup does. If not, it only raises them."""
+    """Whether it replaces all earlier baselines, as a sound backup's does. If not, it counts only if it is higher."""
     fell_from: int = 0
     """The revision that the cluster had reached before it lost its history; 0 if it has lost none."""
 
     @property
     def is_sighting(self) -> bool:
-        """Whether it records a fallen revision that was seen without taking a backup."""
+        """Whether a task that took no backup saw that the revision has fallen."""
         return bool(self.fell_from) and not self.name
 
 
@@ -117,7 +117,7 @@ def recorded_backups(lines: Iterable[str]) -> tuple[tuple[str, ...], frozenset[s
     backup_runs: set[str] = set()
     names: list[str] = []
     checksums: set[str] = set()
-    for entry in entries(line for line in lines if '"backup"' in line):
+    for entry in entries(line for line in lines if '"backup"' in line):  # parse only lines that can matter
         if entry["event"] == "start" and entry.get("task") == "backup":
             backup_runs.add(entry["run"])
         elif entry["event"] == "backup":
@@ -172,7 +172,7 @@ def read_backwards(path: Path) -> Iterator[str]:
             offset = file.seek(0, os.SEEK_END)
             rest = b""  # the end of a line that begins in an earlier block
             while offset:
-                size = min(offset, max(BLOCK, len(rest)))
+                size = min(offset, max(BLOCK, len(rest)))  # reads grow with a very long line
                 offset = file.seek(offset - size)
                 rest, *whole_lines = (file.read(size) + rest).split(b"\n")
                 yield from (line.decode("utf-8", "replace") for line in reversed(whole_lines))

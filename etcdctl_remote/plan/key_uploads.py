@@ -1,4 +1,4 @@
-"""Private keys are sent to hosts only if sudo does not record them on the way."""
+"""Private keys are sent to hosts only if sudo does not log the input of commands there, which would include the keys."""
 
 from __future__ import annotations
 

@@ -76,10 +76,9 @@ def unit_step(node: str, unit: FileSpec, host: HostState) -> InstallUnit:
 def _dir_differs(desired: DirSpec, present: PathState | None) -> bool:
     if present is None:
         return True
-    usable_shared = desired.shared and present.foreign_entries and _can_stay(desired, present)
-    if not present.has_deleted_owner and (
-        desired.keeps_permissions or usable_shared
-    ):  # orphan: owner deleted
+    holds_others_files = desired.shared and present.foreign_entries
+    may_keep_permissions = (holds_others_files and _can_stay(desired, present)) or desired.keeps_permissions
+    if may_keep_permissions and not present.has_deleted_owner:  # a new user could get a deleted owner's id
         return False
     expected = ("directory", desired.mode, desired.owner, desired.group)
     return (present.kind, present.mode, present.owner, present.group) != expected
@@ -100,7 +99,7 @@ def _keeps_mode(desired: DirSpec, host: HostState) -> bool:
 def _can_stay(desired: DirSpec, present: PathState) -> bool:
     """Whether a directory can stay as it is: root's files are safe in it, and those who need them have access."""
     all_may_enter = desired.mode & 0o001
-    return present.holds_files_for("" if all_may_enter else desired.group)
+    return present.holds_files_for("" if all_may_enter else desired.group)  # "" stands for any user
 
 
 def _link_differs(desired: LinkSpec, present: PathState | None) -> bool:

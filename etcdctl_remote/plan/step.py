@@ -43,7 +43,7 @@ class Transient(str):
     """A reason for a closed gate that goes away by itself."""
 
     seconds: float
-    code: str | None
+    code: str | None  # the stable name of the reason, if the text is a `Coded` one
 
     def __new__(cls, text: str, seconds: float) -> Transient:
         """Take the text, and the seconds that the reason may last at most."""
@@ -61,7 +61,7 @@ class Step(Protocol):
 
     @property
     def diff(self) -> str:
-        """The change to files as a unified diff, or a `PlainLines`. The journal does not get it."""
+        """What `--diff` shows: a unified diff of files, or `PlainLines`. It is never written to the journal."""
         ...
 
     def __str__(self) -> str:
@@ -137,7 +137,7 @@ class LossNote(str):
 
 
 def as_shown(note: str) -> str:
-    """Return a note as the screen shows it: the risk of an outage names the plan as its cause.
+    """Return a note as the screen shows it. Only the note of an outage changes, to say that the plan causes it.
 
     JSON keeps the original sentence, because scripts compare it.
     """
@@ -163,11 +163,11 @@ class Plan:
     if_empty: str = ""
     """Why there is nothing to do, if the plan has no steps."""
     objection: Refused | None = None
-    """Why the operator should rather do something else first. Where nobody can be asked, the task ends with it."""
+    """Why the operator should rather do something else first. If no one can be asked, the task raises it."""
     limiting_flags: tuple[str, ...] = ()
-    """Flags without which a run that was confirmed in advance would do more than this plan."""
+    """Flags that keep a later run to this plan. Without them, a run that is confirmed in advance would do more."""
     copies: CopyRanking | None = None
-    """The copies of the data, if the plan chooses among them."""
+    """The ranked copies of the data (members, backups), if the plan chooses among them."""
 
     def __bool__(self) -> bool:
         return bool(self.steps)

@@ -1,9 +1,9 @@
 """Refuse to start a member whose next start would change its identity, membership or data. Pure.
 
 This is checked before a plan is confirmed. The executor checks it again right before each stage
-that starts a member, and afterwards that the member still has its log.
+that starts a member, and afterwards that the member still has its write-ahead log.
 
-The inode and birth time of the log's directory must stay the same, because a log that began anew can have the same IDs.
+A log is known by `log_id`, the inode and birth time of its directory: a new log can have the same cluster and member IDs.
 """
 
 from __future__ import annotations
@@ -36,16 +36,16 @@ def planned_copies(steps: Iterable[Step]) -> dict[str, StartCopy]:
 
 
 def unsafe_start(steps: Sequence[Step], state: ClusterState) -> Refused | None:
-    """Return a refusal if the steps start a member with an override that they leave, or without a needed copy of its data.
+    """Return a refusal if the steps start a member that keeps an override, or whose start may erase data without a copy.
 
     An override is a setting with which the start would change the member's identity, membership or data.
     """
-    rewritten = {step.host for step in steps if isinstance(step, InstallUnit | LoadUnit | TakeOver)}
+    gets_our_unit = {step.host for step in steps if isinstance(step, InstallUnit | LoadUnit | TakeOver)}
     reasons = {}
     for name in sorted(hosts_to_start(steps) & state.hosts.keys()):
         overrides = state.hosts[name].overrides
         remaining = [
-            override for override in overrides if not (override.fixed_by_deploy and name in rewritten)
+            override for override in overrides if not (override.fixed_by_deploy and name in gets_our_unit)
         ]
         if copy_for(state.hosts[name]) and name not in planned_copies(steps):
             remaining.append(
@@ -86,4 +86,4 @@ def _has_lost_log(before: HostState, state: ClusterState) -> bool:
     host = state.hosts.get(before.node)
     if host is None:
         return before.node in state.foreign_hosts
-    return host.data.blank or host.log_id not in ("", before.log_id)
+    return host.data.blank or host.log_id not in ("", before.log_id)  # an empty id proves nothing

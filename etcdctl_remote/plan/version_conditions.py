@@ -9,7 +9,7 @@ from .step import Gate
 
 
 def agreed_on(line: str, nodes: Collection[str]) -> Gate:
-    """Every one of `nodes` reports the minor version `line`, such as 3.6, as the cluster version.
+    """Make the condition that all `nodes` report the minor version `line`, such as 3.6, as the cluster version.
 
     The leader sets it to the lowest minor version of all members, every four seconds, while all are reachable.
     """
@@ -17,14 +17,14 @@ def agreed_on(line: str, nodes: Collection[str]) -> Gate:
 
 
 def stored_as(line: str, nodes: Collection[str]) -> Gate:
-    """Every one of `nodes` stores its data in the format of this minor version, so its binaries can read it."""
+    """Make the condition that all `nodes` store their data in the format of the minor version `line`."""
     return _all_on(_storage, "the storage version", line, nodes)
 
 
 def _all_on(
     version_of: Callable[[ClusterState, str], str], label: str, line: str, nodes: Collection[str]
 ) -> Gate:
-    """Every one of `nodes` reports a version that belongs to this minor version."""
+    """Make a `Gate`: it returns None if each node's version belongs to `line`, and otherwise names those that differ."""
 
     def gate(state: ClusterState) -> str | None:
         versions = {name: version_of(state, name) for name in sorted(nodes)}

@@ -26,7 +26,7 @@ class CheckedHost:
 
     @property
     def deployed(self) -> bool:
-        """Whether this host was deployed for this very cluster: its marker or its unit's token says so."""
+        """Whether it was deployed for this cluster: its marker file names the cluster, or its unit has our token."""
         return self.facts.marker == self.cluster.name or self.facts.token == self.generation.token
 
     @property
@@ -37,8 +37,7 @@ class CheckedHost:
     @property
     def has_our_log(self) -> bool:
         """Whether the write-ahead log here is this cluster's. It may be the only trace after the host was reinstalled."""
-        # The store's record of the cluster; None if it was never seen running.
-        formed = self.generation.formed
+        formed = self.generation.formed  # the store's record of the cluster; None if never seen running
         return formed is not None and self.facts.wal_cluster_id == formed.cluster_id
 
     def finding(self, check: str, result: Grade, message: str) -> Finding:

@@ -29,7 +29,7 @@ from .release import check_archives, check_offers
 from .storage import room_to_join
 from .unit import lint
 
-Sent = Callable[[int], None]
+Sent = Callable[[int], None]  # tells the progress display that this many more items are finished
 
 
 @contextmanager
@@ -51,7 +51,7 @@ class Scope:
     joining: Mapping[str, int] = field(default_factory=dict)
     """Bytes of the database that each of these nodes will receive."""
     ignored: Mapping[str, Collection[str]] = field(default_factory=dict)
-    """By node, the checks whose failure forbids nothing, because the task will remove its cause."""
+    """By node: the checks that may fail without stopping the task, because the task will remove the cause."""
     cache: Path | None = None
     """The archive cache on this computer, for checking that the inventory's version is available."""
     part: Callable[[str, int], AbstractContextManager[Sent]] = ignore_progress
@@ -122,8 +122,8 @@ def refuse_failing(
 ) -> tuple[Finding, ...]:
     """Run the checks that can forbid a deploy; Refused lists every failure of every node at once.
 
-    Healthy members prove that their network works, so the scope can leave it out. The data check is ignored for
-    `cleared` nodes, whose data is about to be moved aside. For `leaving` nodes only the network check counts.
+    A caller may turn off `scope.network` if healthy members prove that it works. The data check is ignored for
+    `cleared` nodes, whose data is about to be moved aside. For nodes that are `leaving`, only the network check counts.
     """
     findings = run(cluster, generation, fleet, scope)
     failures = [
@@ -148,7 +148,7 @@ def refuse_failing(
 
 def _is_ignored(failure: Finding, cleared: Collection[str], leaving: Collection[str]) -> bool:
     """Whether a failed check does not forbid the deploy; see `refuse_failing`."""
-    if failure.check == RECORDED:  # sudo's recording blocks only uploads of keys, which the plan checks
+    if failure.check == RECORDED:  # sudo logs its input; a plan that uploads keys checks that itself
         return True
     if failure.check == "data" and failure.node in cleared:
         return True
@@ -187,7 +187,7 @@ def _gather_facts(cluster: ClusterSpec, fleet: Fleet, sent: Sent) -> tuple[dict[
         finally:
             count_host()
 
-    answers = fleet.spread(fleet.hosts, ask, HOSTS)
+    answers = fleet.spread(fleet.hosts, ask, HOSTS)  # in parallel; by host, the result or the exception
     facts = {name: answer for name, answer in answers.items() if isinstance(answer, Facts)}
     failures = [_failure(name, answer) for name, answer in answers.items() if isinstance(answer, Exception)]
     return facts, failures

@@ -24,7 +24,7 @@ from .facts_command import FIREWALLS, command
 from .needrestart import restarts_etcd
 from .packages import Package, read_packages
 
-Sections = Mapping[str, list[str]]
+Sections = Mapping[str, list[str]]  # the output of `scripts/preflight/facts.sh`: its lines, by section
 
 
 @dataclass(frozen=True)
@@ -106,11 +106,11 @@ class Facts:
     foreign: tuple[str, ...] = ()
     """Files that we did not install, at paths that we would use: the unit and the binaries."""
     occupied: tuple[OccupiedDirectory, ...] = ()
-    """The directory `paths.config` and its `pki`, if they hold other programs' files and no link of this program."""
+    """The directory `paths.config` and its subfolder `pki`, if they hold other programs' files and no link of ours."""
     token: str | None = None  # the `initial-cluster-token` in the unit
     data_dir_overrides: tuple[DataDirOverride, ...] = ()
     marker: str | None = None
-    """The cluster that the host's marker names; empty if that cannot be read."""
+    """The cluster named in the marker, a file that says that a member has run here. Empty: unreadable. None: no marker."""
     data: Data = Data.ABSENT
     wal: Data = Data.ABSENT
     wal_cluster_id: int | None = None
@@ -137,7 +137,7 @@ class Facts:
     names: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     """What host names of the inventory resolve to here."""
     etc_hosts_lines: tuple[tuple[int, str], ...] = ()
-    """Lines of /etc/hosts with a host name of the inventory: number and text. Number 0 has cloud-init's template."""
+    """Lines of /etc/hosts with a host name of the inventory: number and text. Number 0 names cloud-init's template."""
     firewalls: frozenset[str] = frozenset()  # the active firewall services
     rules: Rules = field(default_factory=Rules)
     """The host's firewall rules. Only read if a port is blocked."""
@@ -150,11 +150,11 @@ class Facts:
     enforcing: bool | None = None
     """Whether SELinux is enforcing."""
     etcd_on_other_ports: bool = False
-    """Whether the free ports are certain to stay free, because etcd already runs on other ports."""
+    """Whether etcd runs on other ports than the inventory's, so that it will not take those. The caller sets it."""
 
     @property
     def runs_our_etcd(self) -> bool:
-        return self.unit.running and bool(self.unit.digest)  # only our unit gives the process a digest
+        return self.unit.running and bool(self.unit.digest)  # only our unit sets this digest variable
 
     @property
     def etcd_needs_ports(self) -> bool:
@@ -272,7 +272,7 @@ def _with_installation(facts: Facts, cluster: ClusterSpec, by_section: Sections)
         foreign=tuple(by_section["foreign"]),
         occupied=tuple(_occupied_directory(line) for line in by_section["config"]),
         token=_first_line(by_section, "token"),
-        data_dir_overrides=_data_dir_overrides(by_section["sent"]),
+        data_dir_overrides=_data_dir_overrides(by_section["sent"]),  # units that send etcd elsewhere
         misowned=tuple(by_section["owners"]),
         real_paths={words[0]: words[1] for words in _words(by_section, "links") if len(words) > 1},
         impassable_dirs=tuple(sorted(set(by_section["closed"]))),
@@ -370,9 +370,9 @@ def _file_systems(cluster: ClusterSpec, by_section: Sections) -> dict[str, FileS
     # `mounts` has lines `MOUNT TYPE OPTIONS`, `places` those of `df -Pk`, and `inodes` those of `df -Pi`.
     mount_rows = (line.split(" ", 2) for line in by_section.get("mounts", []))
     mounts = {row[0]: row for row in mount_rows}
-    rows = zip(*(by_section.get(name, []) for name in ("places", "inodes", "types")), strict=False)
+    places, inode_lines, types = (by_section.get(name, []) for name in ("places", "inodes", "types"))
     by_path: dict[str, FileSystem] = {}
-    for path, (blocks, inodes, type_) in zip(written_paths, rows, strict=False):
+    for path, blocks, inodes, type_ in zip(written_paths, places, inode_lines, types, strict=False):
         free_kib = blocks.split()[3]
         mount = blocks.partition("% ")[2]  # the mount point follows the percentage, and may have spaces
         _, kind, options = mounts.get(mount, ["", type_, ""])

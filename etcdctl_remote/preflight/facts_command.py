@@ -1,7 +1,7 @@
 """Build the command that makes a host print every fact, in sections.
 
-It only reads. It needs only coreutils, grep, sed and systemd: other tools have a fallback (for `ip`,
-the kernel's own table).
+The script only reads, and needs only coreutils, grep, sed and systemd. It can do without other tools: if `ip` is
+missing, for example, it reads the kernel's own table.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ FIREWALLS = ("ufw", "firewalld")
 
 
 def host_names(cluster: ClusterSpec) -> tuple[str, ...]:
-    """The host names that members connect to: only `advertise` can hold one."""
+    """The DNS names that members connect to. In the inventory, only a node's `advertise` can be such a name."""
     return tuple(sorted({node.advertised for node in cluster.nodes if as_address(node.advertised) is None}))
 
 
@@ -51,7 +51,7 @@ def command(cluster: ClusterSpec) -> Command:
     values = (
         *cluster.paths.arguments,
         cluster.user,
-        grep(ports(cluster).values(), LISTEN),
+        grep(ports(cluster).values(), LISTEN),  # a pattern for the sockets that listen on these ports
         " ".join(host_names(cluster)),
         f"{NEEDED} ip" if any(node.interface or node.dns_name for node in cluster.nodes) else NEEDED,
         OPTIONAL,
@@ -65,5 +65,5 @@ def command(cluster: ClusterSpec) -> Command:
         about="inspect the host",
         writes=False,
         timeout=30,
-        detects_log=True,
+        detects_log=True,  # also find out what sudo records
     )

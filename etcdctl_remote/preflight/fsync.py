@@ -29,7 +29,7 @@ GOAL_MS = 10.0
 
 def command(path: str) -> Command:
     """Build the probe for the file system of `path`. It writes, and removes what it wrote."""
-    args = (path, str(WRITES), str(SIZE), str(int(SECONDS * 1e9)))
+    args = (path, str(WRITES), str(SIZE), str(int(SECONDS * 1e9)))  # the last in nanoseconds
     return Command(scripts.load("preflight/fsync"), args, about=f"measure fdatasync at {path}", timeout=30)
 
 

@@ -25,7 +25,7 @@ from .storage import access, config, data, disk, mounts, sandbox_findings
 OLDEST_SYSTEMD = 239
 """The oldest supported systemd, as in RHEL 8. It ignores unit options that it does not know: see `preflight.unit`."""
 RECORDED = "sudo log"
-"""The name of the check for sudo's recording. It blocks only changes that upload keys: see `plan.key_uploads`."""
+"""The name of the check whether sudo logs input or output. It blocks only uploads of keys: see `plan.key_uploads`."""
 LISTENER = "systemd-socket-"
 """The name of the network probe's listener, cut to fifteen characters as the kernel does."""
 SKEW_WARN = 0.5
@@ -80,7 +80,7 @@ def sudo_recording(host: CheckedHost) -> Iterator[Finding]:
 
 
 def certificates(host: CheckedHost) -> Iterator[Finding]:
-    """Fail if the host is a member but its CA is not on this computer: its certificates cannot be checked."""
+    """Fail if the host is a member but the certificate store is empty: its certificates cannot be checked."""
     if host.generation.new_authorities and host.facts.marker == host.cluster.name:
         folder = f"certs/{host.cluster.name}"
         text = (
@@ -149,7 +149,7 @@ def clock(host: CheckedHost) -> Iterator[Finding]:
 
 def _laptop_clock_advice(host: CheckedHost) -> str:
     """Blame this computer's clock, which dates the certificates, if the nodes agree with each other but not with it."""
-    asked_at = host.facts.asked_at
+    asked_at = host.facts.asked_at  # this computer's time when the host read its clock; 0 if unknown
     nodes_agree = len(host.cluster.nodes) > 1 and abs(host.offset) <= SKEW_FAIL
     differs_from_laptop = asked_at and abs(host.facts.clock - asked_at) > SKEW_FAIL
     if not (nodes_agree and differs_from_laptop):
@@ -164,7 +164,7 @@ def _laptop_clock_advice(host: CheckedHost) -> str:
 def address(host: CheckedHost) -> Iterator[Finding]:
     bind = as_address(host.node.bind_address)
     facts = host.facts
-    interfaces = [(name, as_address(text.partition("/")[0]), text) for name, text in facts.addresses]
+    interfaces = [(name, as_address(cidr.partition("/")[0]), cidr) for name, cidr in facts.addresses]
     interface = next((name for name, ip, _ in interfaces if ip == bind), None)
     if bind is not None and bind.is_unspecified:
         yield host.finding("address", Grade.PASS, f"{bind}: all of the host's addresses")
@@ -173,7 +173,7 @@ def address(host: CheckedHost) -> Iterator[Finding]:
         advertised_as = f", advertised as {host.node.advertise}" if host.node.advertise else ""
         yield host.finding("address", Grade.PASS, f"{bind}{on_interface}{advertised_as}")
     else:
-        present = ", ".join(f"{name} {text}" for name, ip, text in interfaces if ip and not ip.is_loopback)
+        present = ", ".join(f"{name} {cidr}" for name, ip, cidr in interfaces if ip and not ip.is_loopback)
         name = host.node.name
         address = host.node.bind_address
         text = f"{address} is not an address of this host, which has {present or 'none'}: fix nodes.{name}.address"
@@ -188,7 +188,7 @@ def listeners(host: CheckedHost) -> Iterator[Finding]:
     for kind, port in ports(host.cluster).items():
         for socket, owner in facts.other_listeners(port):
             if host.deployed and owner.pid and owner.pid == facts.unit.pid:
-                continue  # our unit's own process, whose digest a drop-in has erased
+                continue  # our own etcd, not recognized because a drop-in has cleared its digest variable
             taken = True
             address = socket.local.address
             where = "all addresses" if address.is_unspecified else f"{address}"

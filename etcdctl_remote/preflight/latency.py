@@ -22,18 +22,18 @@ DEFAULT_ELECTION = 1000
 MAX_ELECTION_TIMEOUT_MS = 50_000
 """Milliseconds; the longest election timeout that etcd accepts."""
 STEP = 50
-"""Milliseconds. The proposal is the measured time plus a tenth, rounded up to a multiple of this."""
+"""Milliseconds. The proposed heartbeat interval is the round trip plus a tenth, rounded up to a multiple of this."""
 
 Trips = Mapping[tuple[str, str], float]
 """By source and target: the fastest round trip, in milliseconds."""
 
-_NUMBER = r"([0-9]{1,9}(?:\.[0-9]{1,9})?)"
+_NUMBER = r"([0-9]{1,9}(?:\.[0-9]{1,9})?)"  # such as 0.042
 _QUICKEST = re.compile(rf"(?<!\S)minrtt:{_NUMBER}")
-_AVERAGE = re.compile(rf"(?<!\S)rtt:{_NUMBER}")
+_AVERAGE = re.compile(rf"(?<!\S)rtt:{_NUMBER}")  # at the start of a word, so not minrtt: or rcv_rtt:
 
 
 def round_trips(lines: Iterable[str]) -> dict[Address, float]:
-    """Read `ss -Hnti`: a line with both ends of a connection, then one with what the kernel measured on it."""
+    """Return the fastest round trip to each address. `ss -Hnti` prints a connection's ends, then a line of measurements."""
     fastest: dict[Address, float] = {}
     remote: Address | None = None
     for line in lines:
@@ -74,7 +74,7 @@ def timeouts(cluster: ClusterSpec) -> tuple[int, int]:
 def is_too_far(cluster: ClusterSpec, round_trip: float) -> bool:
     """Whether the heartbeat interval or the election timeout is too short for this round trip.
 
-    The limits are half a round trip and ten round trips, each less a tenth, by which the measurement may be off.
+    The limits are 0.5 and 10 round trips. The measurement may be off by a tenth, so 0.45 and 9 are used.
     """
     beat, election = timeouts(cluster)
     return beat < round_trip * 0.45 or election < round_trip * 9

@@ -1,7 +1,7 @@
 """Listen on etcd's ports of a node before etcd runs there. The listeners end when we close them.
 
-systemd's own `systemd-socket-activate` binds the port, `systemd-socket-proxyd` carries each
-connection to us through SSH: nothing is written, nothing is installed.
+systemd's own `systemd-socket-activate` binds the port, and `systemd-socket-proxyd` forwards each connection through
+SSH to a TLS server on this computer. Nothing is written or installed on the host.
 """
 
 from __future__ import annotations
@@ -33,8 +33,8 @@ class Listeners:
 
     node: str
     open: dict[str, str] = field(default_factory=dict)
-    """By port kind: `tls` (ends at our TLS server), `plain` (TCP only), `etcd` (our running etcd), `http` (the
-    same without TLS), or `former` (our running etcd, whose certificates do not have its new names yet)."""
+    """What holds the "client" and the "peer" port: `tls` (our TLS server), `plain` (our listener, TCP only), `etcd` (our
+    running etcd), `http` (that etcd without TLS), or `former` (that etcd, whose certificates lack its new names)."""
     unprobed_reasons: dict[str, str] = field(default_factory=dict)
     """By port kind: why a port that is not in `open` cannot be probed."""
     _resources: list[HeldCommand | Listener | Tunnel] = field(default_factory=list)
@@ -99,6 +99,7 @@ def _sockets(cluster: ClusterSpec, name: str, kind: str, port: int) -> list[str]
     urls = urls_in(*listen_urls(cluster, node))
     on_port = [url for url in urls if url.port == port and url.is_address]
     everywhere = [url.host for url in on_port if url.is_everywhere]
+    # One wildcard address, such as 0.0.0.0, covers all others.
     addresses = everywhere[:1] or [node.bind_address, *(url.host for url in on_port if not url.is_local)]
     return [
         f"[{address}]:{port}" if ":" in address else f"{address}:{port}"
@@ -123,9 +124,9 @@ def _listen(
     command = Command(
         scripts.load("preflight/listen"), (str(TTL), *words), about="listen on etcd's ports", timeout=10
     )
-    process = host.hold(command)
+    process = host.hold(command)  # it runs until it is closed
     listeners._resources.insert(0, process)
-    # The line is a word, then for each socket `|` if it listens, or `|ADDRESS:PORT: ERROR`, in any order.
+    # The script's first line is a word, then for each socket, in any order, `|` if it listens or `|ADDRESS:PORT: ERROR`.
     failed = [untrusted.line(text, 200) for text in process.first_line.split("|")[1:] if text]
     for kind in sockets:
         beginnings = tuple(f"{socket}:" for socket in sockets[kind])

@@ -23,11 +23,11 @@ AddressSet = frozenset[Address]
 
 def names(cluster: ClusterSpec, facts: Mapping[str, Facts]) -> Iterator[Finding]:
     advertised_names = host_names(cluster)
-    members = [node for node in cluster.nodes if node.advertised in advertised_names]
+    named_nodes = [node for node in cluster.nodes if node.advertised in advertised_names]
     for host, host_facts in facts.items():
         by_name = {name: addresses(host_facts.names.get(name, ())) for name in advertised_names}
         problems = list(_check_resolution(host, by_name))
-        for node in members:
+        for node in named_nodes:
             problems += _check_loopback(host_facts, node)
         yield from problems
         if not advertised_names:
@@ -44,11 +44,11 @@ def explain_by_address(cluster: ClusterSpec, facts: Mapping[str, Facts], conn: C
     node = cluster.node(conn.target)
     dialled = addresses([conn.host, *facts[conn.source].names.get(conn.host, ())])
     host_addresses = addresses(text.partition("/")[0] for _, text in facts[node.name].addresses)
-    other_addresses = frozenset(address for address in dialled & host_addresses if not address.is_loopback)
-    urls = listeners.peer_urls if conn.kind == "peer" else listeners.client_urls
-    listening = addresses(urlsplit(url).hostname or "" for url in urls(cluster, node))
+    dialled_on_host = frozenset(address for address in dialled & host_addresses if not address.is_loopback)
+    urls_of = listeners.peer_urls if conn.kind == "peer" else listeners.client_urls
+    listening = addresses(urlsplit(url).hostname or "" for url in urls_of(cluster, node))
     went_to_etcd = dialled & (listening | addresses([node.bind_address]))
-    if not other_addresses or went_to_etcd:
+    if not dialled_on_host or went_to_etcd:
         return None
     if any(address.is_unspecified for address in listening):
         return None
@@ -57,11 +57,11 @@ def explain_by_address(cluster: ClusterSpec, facts: Mapping[str, Facts], conn: C
         setting = f"{key}.advertise is {conn.host}"
         alternative = f"remove {key}.advertise"
     else:
-        setting = f"{key}.advertise is {conn.host}, which resolves to {_format(other_addresses)}"
+        setting = f"{key}.advertise is {conn.host}, which resolves to {_format(dialled_on_host)}"
         alternative = f"make that name resolve to {node.bind_address} on all hosts"
     text = (
         f"{setting}, another address of this host. Members and clients connect there, but etcd listens on "
-        f"{node.bind_address} ({key}.address): set {key}.address to {min(map(str, other_addresses))}, or {alternative}"
+        f"{node.bind_address} ({key}.address): set {key}.address to {min(map(str, dialled_on_host))}, or {alternative}"
     )
     return Finding(node.name, "address", Grade.FAIL, text)
 
@@ -125,7 +125,7 @@ def _format(resolved: AddressSet) -> str:
 def _hosts_file_line(host_facts: Facts, name: str, resolved: AddressSet) -> str:
     """Name the line of /etc/hosts with this entry; empty if the answer came from DNS."""
     for number, text in host_facts.etc_hosts_lines:
-        address, *line_names = text.partition("#")[0].split() or [""]
+        address, *line_names = text.partition("#")[0].split() or [""]  # without its comment
         if name.casefold() in map(str.casefold, line_names) and addresses([address]) <= resolved:
             return f" (line {number} of /etc/hosts: `{' '.join([address, *line_names])}`)"
     return ""
@@ -133,7 +133,6 @@ def _hosts_file_line(host_facts: Facts, name: str, resolved: AddressSet) -> str:
 
 def _cloud_init_hint(host_facts: Facts) -> str:
     """Name cloud-init's template, if /etc/hosts says that cloud-init rewrites it at each boot."""
-    path = next(
-        (text for number, text in host_facts.etc_hosts_lines if not number), ""
-    )  # number 0: the template
+    # The entry with the line number 0 is no line of /etc/hosts, but the template's path.
+    path = next((text for number, text in host_facts.etc_hosts_lines if number == 0), "")
     return f", also in {path}, from which cloud-init rewrites /etc/hosts at each boot" if path else ""

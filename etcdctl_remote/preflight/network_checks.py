@@ -1,6 +1,7 @@
 """Turn the network probe's results into findings: what works, what is blocked, and where. Pure.
 
-The *dialler* of a connection is the node that opens it, and the *acceptor* its target. `Trial.outcome` lists the outcomes.
+The *dialler* of a connection is the node that opens it, and the *acceptor* its target. A `Trial` is one tested
+connection. It was blocked if its outcome is "refused" or "lost" (no response); `Trial.outcome` lists the others.
 """
 
 from __future__ import annotations
@@ -46,9 +47,9 @@ def network_findings(
 
 
 def _awaits_signature(generation: Generation, trial: Trial) -> bool:
-    """Whether a member rejected the placeholder that a new node has until its certificate is signed."""
-    # A slot names one certificate: its node and its kind.
-    slot = trial.conn.source, Kind.PEER if trial.conn.kind == "peer" else Kind.CLIENT
+    """Whether a member rejected a new node's placeholder certificate. That is expected until the real one is signed."""
+    kind = Kind.PEER if trial.conn.kind == "peer" else Kind.CLIENT
+    slot = (trial.conn.source, kind)  # names the dialler's certificate
     return (
         slot in generation.pending_requests
         and slot not in generation.credentials_in_use
@@ -84,7 +85,6 @@ def blocked_findings(
     cluster: ClusterSpec, facts: Mapping[str, Facts], trials: Iterable[Trial]
 ) -> Iterator[Finding]:
     """Report blocked connections: first those that a wrong address or name explains, then the others, grouped by port."""
-    groups: dict[tuple[str, int, str, str], list[Connection]] = {}
     explanations = {
         trial: explain_by_address(cluster, facts, trial.conn) or explain_by_name(cluster, facts, trial.conn)
         for trial in trials
@@ -93,6 +93,7 @@ def blocked_findings(
     yield from dict.fromkeys(filter(None, explanations.values()))
     unexplained = [trial for trial, explanation in explanations.items() if not explanation]
     commands = _firewall_commands(cluster, facts, [trial.conn for trial in unexplained])
+    groups: dict[tuple[str, int, str, str], list[Connection]] = {}
     for trial in unexplained:
         key = (trial.conn.target, trial.conn.port, trial.outcome, trial.reason)
         groups.setdefault(key, []).append(trial.conn)
@@ -118,7 +119,7 @@ def _opening_hints(
     conns: Sequence[Connection],
     commands: Mapping[str, Sequence[str]],
 ) -> dict[str, str]:
-    """Say by host how to open a port, with all of that host's `commands`."""
+    """Say how to open a port, for each host that may block `conns`. Its hint has all its `commands`, for other ports too."""
     if not (nodes := _firewall_commands(cluster, facts, conns)):
         target = conns[0].target
         sources = [cluster.node(conn.source).bind_address for conn in conns]
@@ -130,7 +131,7 @@ def _opening_hints(
 def _firewall_commands(
     cluster: ClusterSpec, facts: Mapping[str, Facts], conns: Iterable[Connection]
 ) -> dict[str, list[str]]:
-    """List by host the commands that allow these connections in each chain that may block them."""
+    """List by host the commands that allow these connections in each firewall chain that may block them."""
     by_node: dict[str, dict[str, None]] = {}
     for conn in conns:
         source = _host_rules(cluster, facts, conn.source)

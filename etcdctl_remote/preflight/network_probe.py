@@ -44,9 +44,9 @@ class Probe:
     """The results of the probe. `network_checks` turns them into findings."""
 
     trials: tuple[Trial, ...] = ()
-    sources: Sources = field(default_factory=dict)
+    sources: Sources = field(default_factory=dict)  # by source and target: the address that the target sees
     unprobed: Mapping[tuple[str, str], str] = field(default_factory=dict)
-    """Why a node's port of this kind could not be tried."""
+    """By node and kind of port ("client", "peer"): why that port could not be tried."""
     resolved: Mapping[str, frozenset[Address]] = field(default_factory=dict)
     """By target node: the addresses to which that node resolves the DNS names in its peers' certificates."""
     table_errors: Mapping[str, str] = field(default_factory=dict)
@@ -65,7 +65,7 @@ class Probe:
 
 
 Attempt = Callable[[Sequence[Connection], Mapping[str, Listeners], ExitStack], list[Trial]]
-"""Tests these connections to open ports. They stay open as long as the stack."""
+"""Tests connections, given each node's listeners. The connections stay open until the stack is closed."""
 
 
 def probe(
@@ -82,7 +82,7 @@ def probe(
     hosts = {name: host for name, host in fleet.hosts.items() if name in facts}
     tls_contexts = contexts(generation, hosts)
 
-    def shake_hands(
+    def try_tls(
         conns: Sequence[Connection], listeners: Mapping[str, Listeners], stack: ExitStack
     ) -> list[Trial]:
         def try_one(conn: Connection) -> Trial:
@@ -95,7 +95,7 @@ def probe(
         trials = _try_all(fleet, conns, try_one)
         return retry_with_bash(fleet, hosts, trials, stack)
 
-    def connect(conns: Sequence[Connection], _: Mapping[str, Listeners], stack: ExitStack) -> list[Trial]:
+    def try_tcp(conns: Sequence[Connection], _: Mapping[str, Listeners], stack: ExitStack) -> list[Trial]:
         answers = dial(fleet, hosts, conns, stack)
         for _conn in conns:
             on_done()
@@ -104,19 +104,19 @@ def probe(
     conns = list(among(cluster, hosts))
     with_tls, without_tls = split(conns, list(hosts))
     network = _Network(cluster, fleet, hosts, facts)
-    result = network.test(with_tls, tls_contexts, shake_hands)
+    result = network.test(with_tls, tls_contexts, try_tls)
     if without_tls:
-        result |= network.test(without_tls, tls_contexts={}, attempt=connect)
+        result |= network.test(without_tls, tls_contexts={}, attempt=try_tcp)
         if unconfirmed := _missing_from_tables(result):
             confirmed = tuple(trial for trial in result.trials if trial.conn not in unconfirmed)
-            result = replace(result, trials=confirmed) | network.test(unconfirmed, tls_contexts, shake_hands)
+            result = replace(result, trials=confirmed) | network.test(unconfirmed, tls_contexts, try_tls)
         position = {conn: number for number, conn in enumerate(conns)}
         result = replace(result, trials=tuple(sorted(result.trials, key=lambda trial: position[trial.conn])))
     return replace(result, resolved=source_addresses.resolve(generation, fleet, hosts, result.sources))
 
 
 def _missing_from_tables(result: Probe) -> list[Connection]:
-    """List the connections that succeeded but are missing from the target's table. A TLS test shows who answered."""
+    """List the connections that opened but are not in the target's TCP table. Another machine may have answered them."""
     conns = [trial.conn for trial in result.trials if trial.outcome == "connected"]
     return [conn for conn in conns if (conn.source, conn.target) not in result.sources]
 
@@ -156,12 +156,12 @@ class _Network:
         }
 
         def opens(conn: Connection) -> bool:
-            etcd = Reader(self.cluster.user, pid=self.facts[conn.source].unit.pid)
+            etcd_user = Reader(self.cluster.user, pid=self.facts[conn.source].unit.pid)
             return opens_for_etcd(
-                self.hosts[conn.source], etcd, Destination(conn.host, conn.port, DIAL_SECONDS)
+                self.hosts[conn.source], etcd_user, Destination(conn.host, conn.port, DIAL_SECONDS)
             )
 
-        answers = self.fleet.spread(blocked, opens) if blocked else {}
+        answers = self.fleet.spread(blocked, opens) if blocked else {}  # each True, False or an exception
         return [
             Trial(trial.conn, "connected") if answers.get(str(trial.conn)) is True else trial
             for trial in trials

@@ -1,7 +1,7 @@
 """Make the requests of `interface` through etcd's API, on a host where this program has not installed etcdctl.
 
-An upload of etcdctl would leave a file, and root must not run a container's program. Before each change an empty script
-runs on the host, so that the lock and the gate's deadline apply.
+An upload of etcdctl would leave a file, and root must not run a container's program. `interface` documents each method.
+The API bypasses the guards of commands on a host, so `_connect_to_change` applies them before each change.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ WAIT = 30.0
 """Seconds for an answer. etcd gives up on a request by itself before that."""
 _ALARMS = {1: "NOSPACE", 2: "CORRUPT"}  # by etcd's numbers
 _DEACTIVATE = 2  # etcd's number for the action that disarms an alarm
-_NEVER_TRUE = {"result": 2, "target": 2, "mod_revision": 0}
+_NEVER_TRUE = {"result": 2, "target": 2, "mod_revision": 0}  # result 2 is LESS, target 2 is MOD
 """The condition of a transaction that never holds: a key's last revision is less than 0."""
 _BLOB_FIELD = 3  # the protobuf field of a snapshot's message that has the bytes
 _KEY = {"key": to_base64("etcdctl-remote")}  # for requests that need some key; it is never written
@@ -51,7 +51,7 @@ class ByApi:
 
     host: Host
     connect: Connect
-    about: str
+    about: str  # the purpose of the requests, for errors
 
     def members(self) -> tuple[Member, ...]:
         with self._connect_to_read() as etcd:
@@ -71,7 +71,7 @@ class ByApi:
 
     def hash(self, revision: int) -> tuple[int, int, int]:
         with suppress(CommandFailed), self._connect_to_read() as etcd:  # it fails under the alarm CORRUPT
-            etcd.ask(READ, _KEY)
+            etcd.ask(READ, _KEY)  # a linearizable read makes the member catch up
         with self._connect_to_read(HASH_WAIT) as etcd:
             return etcdctl.hash_of(etcd.ask("/v3/maintenance/hashkv", {"revision": revision}))
 
@@ -82,7 +82,7 @@ class ByApi:
 
         try:
             with self._connect_to_read() as etcd:
-                etcd.ask(READ, _KEY)
+                etcd.ask(READ, _KEY)  # a linearizable read makes the member catch up
                 etcd.ask("/v3/maintenance/snapshot", {}, receive)
         except CommandFailed as error:
             return error.stderr
@@ -158,7 +158,7 @@ class ByApi:
         try:
             with closing(self.connect(self.host, wait)) as etcd:
                 yield etcd
-        except Problem:
+        except Problem:  # one of our own errors, which has its message already
             raise
         except (*ERRORS, LookupError) as error:
             hint = (

@@ -28,7 +28,7 @@ class ByEtcdctl:
 
     host: Host
     argv: tuple[str, ...]
-    about: str
+    about: str  # the purpose of the requests, for errors
 
     def members(self) -> tuple[Member, ...]:
         text = self._member_list()
@@ -46,12 +46,13 @@ class ByEtcdctl:
         with self._explain_errors():
             text = self._read(*words, "-w", "json", f"--command-timeout={wait}s", timeout=wait + 30)
         with self._explain_bad_output("get", text):
-            return untrusted.number(json.loads(text[text.index("{") :]).get("count", 0), untrusted.MAX_INT64)
+            answer = json.loads(text[text.index("{") :])  # warnings may come first
+            return untrusted.number(answer.get("count", 0), untrusted.MAX_INT64)
 
     def revision(self) -> int:
         text = self._read("get", "health", "--keys-only", "-w", "json", timeout=READ_WAIT + 10)
         with self._explain_bad_output("get", text):
-            return etcdctl.revision_of(json.loads(text[text.index("{") :]))
+            return etcdctl.revision_of(json.loads(text[text.index("{") :]))  # warnings may come first
 
     def hash(self, revision: int) -> tuple[int, int, int]:
         values = (str(revision), *self.argv)
@@ -114,6 +115,7 @@ class ByEtcdctl:
         )
 
     def _member_list(self) -> str:
+        """Return the JSON line of `member list`; if there is none, the whole output, for the error."""
         with self._explain_errors("see `members` and `status`"):
             text = self._read("-w", "json", "member", "list", timeout=30)
         return next((line for line in text.split("\n") if line.startswith('{"header"')), text)

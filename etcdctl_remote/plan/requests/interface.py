@@ -16,14 +16,14 @@ READ_WAIT = 5
 COMPACTED = "required revision has been compacted"
 
 UNHEALTHY = "etcdserver: unhealthy cluster"
-"""etcd's error while voters have not been connected for 5 s (`HealthInterval`). Before 3.5.30 and 3.6.11, one such
-voter causes it. Later versions need only as many connected voters as the quorum with one more member."""
+"""etcd's error for a member change while too few voters have been connected for 5 s (`HealthInterval`). Before 3.5.30 and
+3.6.11 it needs all of them. Later versions need only the quorum of a cluster with one more member."""
 
 BEHIND = "in sync with leader"
 """etcd's error while a learner has less than nine tenths of the leader's log."""
 
 LINK_SECONDS = 20
-"""Seconds to wait until etcd counts new links."""
+"""Seconds to wait until etcd stops answering `UNHEALTHY`, because the voters have been connected for long enough."""
 
 IN_SYNC = 60
 """Seconds to wait until etcd agrees that a learner has caught up."""
@@ -54,7 +54,7 @@ class Requests(Protocol):
         ...
 
     def snapshot(self, take: Callable[[bytes], None], size: int) -> str:
-        """After a linearizable read, pass on a snapshot of about `size` bytes. Return etcd's errors, if any."""
+        """After a linearizable read, call `take` with each piece of a snapshot of about `size` bytes. Return any errors."""
         ...
 
     def defragment(self) -> None: ...
@@ -74,7 +74,7 @@ class Requests(Protocol):
     def pass_through_log(self, wait: int) -> None:
         """Send a request through the raft log, and wait at most `wait` seconds for the answer.
 
-        The request lists the alarms. Like a write it takes a log entry, but it needs no lock and no role.
+        The request lists the alarms. Like a write it takes a log entry, but it needs neither our lock nor a role in etcd.
         """
         ...
 

@@ -1,4 +1,7 @@
-"""Steps that take a member over from another installation, and give it back. None touches its data."""
+"""Steps that take a member over from another installation, and give it back. None touches its data.
+
+The *record* is the directory `Layout.ADOPTION` on the host. It keeps what `adopt --undo` needs.
+"""
 
 from __future__ import annotations
 
@@ -48,10 +51,10 @@ class SecureReleases:
 
 @dataclass(frozen=True)
 class LinkLog:
-    """Let our unit and the old one use the same log."""
+    """Let both units use one write-ahead log: the old one has it in DIR, and ours expects it in DIR/wal."""
 
     host: str
-    wal: str
+    wal: str  # DIR: the old unit's `wal-dir`
     diff: str = ""
 
     def __str__(self) -> str:
@@ -91,7 +94,7 @@ class TakeOver:
     """Replace the old unit with this program's unit, and restart the member. The stage's gate must be a `Permit`."""
 
     host: str
-    unit: str
+    unit: str  # the old unit's name
     diff: str = ""
 
     def __str__(self) -> str:
@@ -125,7 +128,7 @@ class RetireUnit:
     host: str
     unit: str
     files: tuple[str, ...]
-    stamp: str
+    stamp: str  # the time, as the suffix of the new names
     diff: str = ""
 
     def __str__(self) -> str:

@@ -1,4 +1,4 @@
-"""Steps for the API server of Kubernetes on a member's host. During a restore it would serve from its caches."""
+"""Stop and start Kubernetes' API server on a member's host. During a restore, it would serve its stale caches."""
 
 from __future__ import annotations
 

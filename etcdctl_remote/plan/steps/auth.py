@@ -43,6 +43,6 @@ class ChangeAuth:
 def _send(etcd: MemberApi, path: str, body: Mapping[str, object]) -> None:
     try:
         etcd.ask(path, body)
-    except ConnectionError as answer:
-        if not _ALREADY_DONE.search(str(answer)):
+    except ConnectionError as error:  # also raised if etcd answers with an error
+        if not _ALREADY_DONE.search(str(error)):
             raise

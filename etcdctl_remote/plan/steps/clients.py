@@ -1,4 +1,7 @@
-"""Steps for a client: write its files on a host or on this computer, and reload it."""
+"""Steps for a client: write its files on a host or on this computer, and reload it.
+
+Each *set* of files is a directory that is named by 16 hex digits. The links `current` and `loaded` each select a set.
+"""
 
 from __future__ import annotations
 
@@ -58,8 +61,8 @@ class WriteFolder:
             gitignore.ignore(self.folder, gitignore.CLIENT_FILES)
             for file in self.files.files:
                 disk.put(Path(file.path), file.data)
-            # The links still point to the previous set.
-            sets_to_keep = {links[0].resolve(), new_set.resolve()}
+            previous_set = links[0].resolve()  # the links are not switched yet
+            sets_to_keep = {previous_set, new_set.resolve()}
             for link in links:
                 disk.link(link, self.files.name)
             for old in self.folder.iterdir():
@@ -70,7 +73,7 @@ class WriteFolder:
 
 @dataclass(frozen=True)
 class Reload:
-    """Run a client's `reload`, and wait until its `ready` succeeds."""
+    """Run a client's `reload`, wait until its `ready` succeeds, and point the link `loaded` to the new set."""
 
     host: str
     client: ClientSpec = field(repr=False)
@@ -80,14 +83,14 @@ class Reload:
 
     def __str__(self) -> str:
         reload = self.client.reload
-        by_verb = {"update and restart the pod of": MANIFEST} if reload == STATIC_POD else {"run": reload}
-        by_verb["wait for"] = self.client.ready
-        return ", then ".join(f"{verb} '{command}'" for verb, command in by_verb.items() if command)
+        first = ("update and restart the pod of", MANIFEST) if reload == STATIC_POD else ("run", reload)
+        actions = (first, ("wait for", self.client.ready))
+        return ", then ".join(f"{verb} '{target}'" for verb, target in actions if target)
 
     def run(self, host: Host, progress: Progress) -> None:
         client = self.client
         key = f"clients.{self.client.name}"
-        reload = "" if client.reload == STATIC_POD else client.reload
+        reload = "" if client.reload == STATIC_POD else client.reload  # a static pod has its own script
         loaded = f"{client.to}/{LOADED}"
         link_on_host = loaded if client.hosts else ""
         words = (link_on_host, self.files, reload, client.ready, str(READY_SECONDS))

@@ -14,18 +14,18 @@ from ...remote.host import Command, Host
 from ..step import Progress
 
 Holds = Literal["member", "wal"]
-"""What etcd keeps in a directory: its data, or its log."""
+"""The subfolder that etcd keeps in a directory: `member` for its data, `wal` for a separate write-ahead log."""
 
 IN_USE = 73
 """Exit code of the script if an etcd uses the data, or is about to (EX_CANTCREAT)."""
 
 ASIDE = "moved-aside"
-"""Prefix of the directory that holds moved data inside a mount point. It does not count as a member's data."""
+"""A mount point cannot be renamed, so its data moves into its subfolder `moved-aside.STAMP`. That is no member's data."""
 
 
 @dataclass(frozen=True)
 class MoveAside:
-    """Rename a directory to `<path>.<date>`. Data is never deleted without the operator's consent."""
+    """Rename a directory to `<path>.<stamp>`. Data is never deleted without the operator's consent."""
 
     host: str
     path: str
@@ -33,7 +33,7 @@ class MoveAside:
     whose: Identity | None = None
     """The member that the data belongs to. It is recorded beside the data, so that the move can be undone."""
     within: bool = False
-    """Whether the directory is a link or holds other files. Then etcd's files move within it, as in a mount point."""
+    """Whether it is a link or holds other files, so etcd's files move into `ASIDE`. For the title: the script decides."""
     holds: Holds = "member"
     diff: str = ""
 
@@ -104,7 +104,7 @@ class SetAside:
         listing = host.run(
             Command(scripts.load("data/holds"), (self.data, self.wal), about=about, writes=False)
         )
-        if Data.NO_LOG in read_contents(listing.text.splitlines()):
+        if Data.NO_LOG in read_contents(listing.text.splitlines()):  # etcd's files, but no log with records
             places = (self.data, self.wal) if self.wal else (self.data,)
             try:
                 host.run(Command(scripts.load("data/set_aside"), places, about=str(self)))

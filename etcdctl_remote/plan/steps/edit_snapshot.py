@@ -18,7 +18,7 @@ from .snapshot import receive_snapshot
 
 
 def request(verb: str, *words: bytes) -> str:
-    """Write a line for `etcdctl txn`. Every byte is escaped, so no key or value can be more than one word."""
+    """Write a line for `etcdctl txn`. Every byte is escaped, so a space or quote cannot split a key or value."""
     escaped = ("".join(f"\\x{byte:02x}" for byte in word) for word in words)
     return " ".join((verb, "--", *(f'"{word}"' for word in escaped)))
 
@@ -33,11 +33,11 @@ class EditSnapshot:
     into: Path
     requests: Callable[[Path], Iterable[str]] = field(repr=False, compare=False)
     """Returns the lines of the transaction for a snapshot, which may not exist yet when the plan is made."""
-    data: str
-    user: str
+    data: str  # the host's data directory, in which the temporary etcd works
+    user: str  # etcd's system user
     tool: str  # etcdutl, or etcdctl for 3.4
     login: Login | None = None
-    """A user that gets this password and the role root."""
+    """An etcd user and password to put into the snapshot, with the role root."""
     diff: str = ""
 
     def __str__(self) -> str:
@@ -56,6 +56,7 @@ class EditSnapshot:
             scripts.load("restore/edit"), values, about=self.title, timeout=restore_timeout(size)
         )
         with tempfile.TemporaryFile(dir=self.into.parent) as payload, self.snapshot.open("rb") as snapshot:
+            # The script reads a line `USER PASSWORD` (or an empty one), the requests, an empty line, and the snapshot.
             if self.login:
                 payload.write(f"{self.login.user} ".encode() + self.login.password.reveal)
             payload.write(f"\n{lines}\n".encode())

@@ -1,6 +1,6 @@
-"""Steps that give a new member of an attached cluster its data, before its own unit or pod first starts it.
+"""Steps that give a new member its data before it first starts, in a cluster that another tool has installed.
 
-Without data, the settings of that unit or pod might found another cluster.
+Without data, that tool's unit or pod might start the member as a new cluster.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from .restore import PREPARED, SwapData
 CATCH_UP = 3600.0
 """Seconds for a learner to receive a whole database: 8 GB over a slow link."""
 STALL_SECONDS = 300
-"""Seconds for which a learner's files need not grow: it loads the database after receiving it."""
+"""Seconds without growth of a learner's files before the step fails. They do not grow while it loads the database."""
 
 
 @dataclass(frozen=True)

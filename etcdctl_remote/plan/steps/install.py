@@ -22,7 +22,7 @@ FORBIDDEN = 77
 """Exit code of the scripts if the host does not allow etcd to run (EX_NOPERM)."""
 SLOW_UPLOAD_SECONDS = 20.0
 """If an upload takes more seconds than this, the operator is told that hosts can download etcd."""
-SPEED_SAMPLE_SECONDS = 3.0
+SPEED_SAMPLE_SECONDS = 3.0  # how long an upload runs before its speed is judged
 WINDOW = 2 << 20
 """Bytes that SSH accepts before it has sent any. They do not count for an upload's speed."""
 
@@ -60,7 +60,7 @@ class InstallRelease:
             self._upload(host, archive, _with_slow_upload_advice(progress))
         elif why := files.download(host, self.origin.url, self.origin.login, archive, self.sha256):
             remark = f"cannot download {self.origin.url}: {why.rstrip('.')}; sending it from this computer"
-            progress(0, 0, remark)  # no bytes yet, only the remark
+            progress(0, 0, remark)  # no bytes yet, only the remark on the failed download
             self.origin.acquire()
             self._upload(host, archive, progress)
         about = f"unpack {archive}"
@@ -103,7 +103,7 @@ def _with_slow_upload_advice(progress: Progress) -> Callable[[int, int], None]:
     def report(done: int, total: int) -> None:
         nonlocal advised
         took = time.monotonic() - began
-        # At the speed so far, the whole upload takes at most SLOW_UPLOAD_SECONDS.
+        # The projected time, took * total / done, is at most SLOW_UPLOAD_SECONDS. Both sizes leave out WINDOW.
         fast_enough = took * (total - WINDOW) <= SLOW_UPLOAD_SECONDS * (done - WINDOW)
         if advised or took < SPEED_SAMPLE_SECONDS or fast_enough:
             progress(done, total)

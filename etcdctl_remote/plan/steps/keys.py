@@ -16,9 +16,8 @@ from ...values import untrusted
 from ...values.quantities import counted
 from ..step import PlainLines, Progress, adding_up
 
-KEYS = 64
-BYTES = 1 << 19
-"""The limits for a transaction of several keys. By default etcd accepts twice the keys, and three times the bytes."""
+KEYS = 64  # our limit for one transaction; etcd's default is 128
+BYTES = 1 << 19  # likewise; etcd's default is 1.5 MiB
 MOD_REVISION = 2
 """etcd's number for comparing the revision of a key's last write. That revision is 0 if the key does not exist."""
 _TOO_MUCH = ("too many operations", "request is too large", "larger than max")
@@ -44,10 +43,10 @@ class WriteResults:
 
 @dataclass(frozen=True)
 class WriteKeys:
-    """Write each key, unless its revision in the cluster differs from the key's field `modified`."""
+    """Write each key, unless it has changed: its last write in the cluster must still be at revision `KeyValue.modified`."""
 
     host: str
-    verb: str
+    verb: str  # the first word of the step's title
     batches: tuple[Batch, ...] = field(repr=False)
     connect: Callable[[], MemberApi] = field(repr=False, compare=False)
     diff: str = ""
@@ -60,7 +59,7 @@ class WriteKeys:
         return tuple(pair for batch in self.batches for pair in batch)
 
     def writing(self, batches: tuple[Batch, ...]) -> WriteKeys:
-        """Return the step for these keys, which it lists in the plan."""
+        """Return a copy of this step for these keys, with their names as its `diff`."""
         names = sorted(pair.key for batch in batches for pair in batch)
         return replace(
             self, batches=batches, diff=PlainLines("\n".join(f"+{untrusted.key(name)}" for name in names))
@@ -83,7 +82,7 @@ class WriteKeys:
     def _write(self, etcd: MemberApi, keys: Sequence[KeyValue], sent: Callable[[int], None]) -> None:
         """Write keys in one transaction. If they are too many, or one has changed, write each half in the same way."""
         result = _transact(etcd, keys) if fits(keys) else SkipReason.TOO_LARGE
-        if isinstance(result, int):
+        if isinstance(result, int):  # written, at this revision
             self.results.revisions.update((pair.key, result) for pair in keys)
             sent(_size(keys))
         elif len(keys) == 1:

@@ -19,12 +19,12 @@ from ..step import Progress
 class MoveLeader:
     """Transfer leadership to another member before this one stops. If the transfer fails, it is not stopped.
 
-    If etcd's auth denies the request, that is only reported: etcd transfers leadership by itself when it stops.
+    If etcd's auth denies it and the member stops next, that is only reported: a stopping etcd hands over by itself.
     """
 
     host: str
     to: str
-    member_id: int
+    member_id: int  # of the member `to`
     client: Client
     stops: bool = True
     """Whether this member stops next. Then etcd transfers leadership even if we may not ask for it."""
@@ -67,6 +67,7 @@ class MoveLeader:
         return None
 
     def _denial_error(self, error: CommandFailed, message: str) -> CommandFailed:
+        # A tuple is the command line of our etcdctl. `etcdctl.sh` beside it is the wrapper for operators.
         etcdctl = f"{self.client[0]}.sh" if isinstance(self.client, tuple) else "etcdctl"
         return CommandFailed(
             self.host,

@@ -1,4 +1,7 @@
-"""Steps that change the member list. Each looks at the list first, so that running it twice does no harm."""
+"""Steps that change the member list. Each looks at the list first, so that running it twice does no harm.
+
+A request that fails may have taken effect all the same, so most steps look at the list again before they raise.
+"""
 
 from __future__ import annotations
 
@@ -67,8 +70,7 @@ class JoinAsLearner:
     host: str
     peer_url: str
     cluster: str
-    identity: str
-    """The file that records this host's cluster and member id."""
+    identity: str  # the path of the file that records this host's cluster and member id
     etcdctl: tuple[str, ...]
     """The etcdctl call by which this host reaches the voters, up to the sub-command."""
     listed: bool = False
@@ -89,8 +91,8 @@ class JoinAsLearner:
                 f"see `members`; if its data is lost, run `replace-node --name {self.host}`",
             )
         cluster_id = ByEtcdctl(host, self.etcdctl, "read the member list").cluster_id()
-        marker = Identity(self.cluster, f"{cluster_id:x}", f"{entry.id:x}", self.host)
-        files.write(host, files=(FileSpec(self.identity, marker.encode()),))
+        identity = Identity(self.cluster, f"{cluster_id:x}", f"{entry.id:x}", self.host)
+        files.write(host, files=(FileSpec(self.identity, identity.encode()),))
 
 
 _WHY_NOT_ADDED = {
@@ -108,8 +110,7 @@ class PromoteMember:
     """Ask a voter to promote a learner. etcd itself decides whether the learner has caught up."""
 
     host: str
-    target: str
-    """The node of the learner."""
+    target: str  # the node of the learner
     peer_url: str
     client: Client
     diff: str = ""
@@ -142,15 +143,14 @@ class RemoveMember:
     """Ask a member that stays to remove another from the member list, by its id."""
 
     host: str
-    target: str
-    """The node of the member, or its id in hex."""
+    target: str  # the node of the member, or its id in hex
     member_id: int
     client: Client
     diff: str = ""
 
     def __str__(self) -> str:
-        named = "" if self.target == f"{self.member_id:x}" else f" ({self.member_id:x})"
-        return f"remove {self.target}{named} from the member list"
+        id_suffix = "" if self.target == f"{self.member_id:x}" else f" ({self.member_id:x})"
+        return f"remove {self.target}{id_suffix} from the member list"
 
     def run(self, host: Host, progress: Progress) -> None:
         if not _is_listed(read_member_list(host, self.client), self.member_id):

@@ -1,7 +1,7 @@
 """Test the settings with which another tool's unit would start next, while its member keeps running.
 
-systemd starts a copy of the unit, so it works out the user, the flags and the variables itself. That copy has its own
-network, cannot open the member's data, and keeps its own data in memory.
+systemd starts a copy of the unit, so it works out the user, the flags and the variables itself. That copy, the *trial*, has
+its own network, cannot open the member's data, and keeps its own data in memory.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ PIDFile=
 WatchdogSec=0
 FailureAction=none
 """
-"""Settings that keep the copy from using the member's network and files. The member's files may not exist any more."""
+"""Keeps the copy off the member's network. The empty values drop the unit's own paths, which may not exist any more."""
 
 
 @dataclass(frozen=True)
@@ -80,16 +80,18 @@ class TryNextStart:
                 "nothing was stopped",
                 f"if `systemctl cat {self.unit}` on that host is right, run `sudo systemctl daemon-reload` there",
             )
-        sources = " or ".join(f"{self.config_file} {untrusted.line(result.text, 600)}".split())
+        unit_files = untrusted.line(result.text, 600)  # the script prints the files with the unit's settings
+        sources = " or ".join(f"{self.config_file} {unit_files}".split())
         raise Refused(
             f"{self.host}: {self.unit} would not start: {cause}; nothing was stopped",
             f"correct that on the host, where the settings are in {sources or self.unit}. Then run the task again",
         )
 
     def _files(self) -> tuple[FileSpec, ...]:
+        """Return `play`, the script that the copy runs in place of etcd; `last`, its final drop-in; and its config."""
         hidden_paths = " ".join(escape_argument(f"-{path}") for path in (f"{self.data}/member", self.wal))
         last_dropin = f"{_ISOLATION}{TRIAL_SERVICE}{NO_OTHER_COMMANDS}InaccessiblePaths={hidden_paths}\n"
-        if PurePosixPath(self.cwd).is_relative_to(self.data):  # it may be lost, until a restore creates it
+        if PurePosixPath(self.cwd).is_relative_to(self.data):  # `-`: the directory may be missing
             last_dropin += f"WorkingDirectory=-{self.cwd.replace('%', '%%')}\n"
         return (
             FileSpec(f"{Layout.TRIAL}/play", scripts.load("attach/trial_etcd").encode()),

@@ -22,9 +22,7 @@ if TYPE_CHECKING:
     from .start_copy import StartCopy
 
 HEAD_START = 3.0
-"""Seconds to wait for a member before the next one starts anyway: a large database takes longer to load.
-
-Members that start at the same moment wait 7 s for each other's hash (`InitialCorruptCheck`)."""
+"""Seconds to wait, at most, for a member that goes first (see `StartEtcd.after`). A large database takes longer."""
 
 
 @dataclass(frozen=True)
@@ -81,7 +79,7 @@ class InstallUnit:
 
 
 def write_units(host: Host, specs: Sequence[FileSpec], by: Command) -> None:
-    """Write systemd's files with a command that lints them. If systemd rejects one, say where to fix it."""
+    """Write systemd's files through the command `by`, which lints them. If systemd rejects one, say where to fix it."""
     try:
         files.write(host, files=specs, by=by)
     except CommandFailed as error:
@@ -119,7 +117,7 @@ class StartEtcd:
     which succeeds long before they respond."""
     wait: bool = False
     """Whether the host then waits briefly for etcd to be ready. Waiting costs the host less than being observed."""
-    runner: Stoppable = OUR_UNIT
+    runner: Stoppable = OUR_UNIT  # what starts and stops the member, such as a unit or a static pod
     copy: StartCopy | None = None  # a copy of the data to make first, if the start may erase the data
 
     def __str__(self) -> str:
@@ -157,7 +155,7 @@ class RestartByRunner(RestartEtcd):
     """Restart a member that another tool has installed."""
 
     runner: Stoppable = OUR_UNIT
-    pid: int = 0
+    pid: int = 0  # of the running etcd
     copy: StartCopy | None = None
     """The copy of the data to make while the member is stopped. If copying fails or is interrupted, it stays stopped."""
 
@@ -201,8 +199,8 @@ class StopEtcd:
     after: tuple[str, ...] = ()
     """Peer URLs of members that stop first. The step waits at most `HEAD_START` seconds until they no longer respond."""
     replaced: bool = False
-    """Whether its data is replaced next. Then it is killed after a second, since clients' watch streams would delay
-    it for seven more. As after a power loss, all that it has acknowledged is in its log."""
+    """Whether its data is replaced next. Then etcd is killed after 1 s, because clients' watch streams would delay
+    its exit by 7 s more. As after a power loss, all that it has acknowledged is in its log."""
     runner: Stoppable = OUR_UNIT
 
     def __str__(self) -> str:

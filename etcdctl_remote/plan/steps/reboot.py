@@ -29,7 +29,7 @@ PAUSE = 2.0
 
 @dataclass(frozen=True)
 class StopForReboot:
-    """Stop etcd as the first half of a restart. If the run ends early, the host starts it again."""
+    """Stop etcd as the first half of a restart. If this task ends early, the host starts etcd again by itself."""
 
     host: str
     diff: str = ""
@@ -52,7 +52,7 @@ class RunCommand:
 
     host: str
     diff: str
-    """The command. It is here and not in the title, because it may hold a password."""
+    """The command. It may hold a password, so it is kept in `diff`, which unlike the title never reaches the journal."""
     tell: Callable[[str], None] = field(repr=False, compare=False)
 
     def __str__(self) -> str:
@@ -75,11 +75,11 @@ class Reboot:
     """Reboot a host, wait until it has another boot id, and take its lock again. The stage's gate must be a `Permit`."""
 
     host: str
-    within: float
+    within: float  # seconds for the host to come back
     reconnect: Callable[[str], None] = field(repr=False, compare=False)
     lock_again: Callable[[str], None] = field(repr=False, compare=False)
     needed: Callable[[], bool] | None = field(default=None, repr=False, compare=False)
-    """Asks whether the host needs a reboot. It must cache its answer, because a slow answer makes the step run again."""
+    """Asks whether the host needs a reboot. It must cache the answer: if asking outlasts the gate, the step runs again."""
     diff: str = ""
 
     def __str__(self) -> str:

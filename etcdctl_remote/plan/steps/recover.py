@@ -27,14 +27,13 @@ class Unreadable(Failed):
 
 @dataclass(frozen=True)
 class SnapshotFromData:
-    """Start a copy of a member's data on its own, with its whole log committed, and download its snapshot."""
+    """Copy a member's data, mark the copy's whole log as committed, start a lone etcd on it, and download a snapshot."""
 
     host: str
     data: str
     wal: str
-    programs: str
-    last: str
-    """The name of the log's last file."""
+    programs: str  # the directory of etcd's binaries
+    last: str  # the name of the log's last file
     tail: Tail  # where the log ends, and the records that mark all of it as committed
     into: Path
     diff: str = ""
@@ -47,9 +46,10 @@ class SnapshotFromData:
     def run(self, host: Host, progress: Progress) -> None:
         sent = adding_up(progress, total=0)  # the size is not known
         commit_records = base64.b64encode(self.tail.commit_records).decode()
-        places = (self.data, self.wal, self.programs, temporary_root())
+        certificate = temporary_root()  # with it, the script is root in the temporary etcd
+        directories = (self.data, self.wal, self.programs)
         self.into.unlink(missing_ok=True)
-        values = (*places, self.last, str(self.tail.end), commit_records, self.copy)
+        values = (*directories, certificate, self.last, str(self.tail.end), commit_records, self.copy)
         try:
             receive_snapshot(
                 host, Command(scripts.load("restore/revive"), values, about=str(self)), self.into, sent

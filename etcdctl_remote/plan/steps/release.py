@@ -47,7 +47,7 @@ class CheckV2Store:
             host.run(Command(scripts.load("releases/check_v2"), words, about=str(self), timeout=600.0))
         except CommandFailed as error:
             if "unknown flag" in error.stderr or "unknown command" in error.stderr:
-                return  # after `adopt`, etcdctl may stand in for etcdutl; `v2_store` has read the same files
+                return  # an adopted etcdctl may stand in for etcdutl; our `v2_store` has read these files
             raise Refused(
                 f"{self.host}: etcd 3.6 would not start with the data in {self.data}: {main_error_line(error.stderr)}",
                 REMOVE_V2_ACCOUNTS,
@@ -63,8 +63,7 @@ class SaveSnapshot:
     into: Path
     keep: int = 5
     """How many snapshots of one etcd version are kept; the oldest are deleted."""
-    size: int = 0
-    """The size of the database, in bytes."""
+    size: int = 0  # of the database, in bytes
     diff: str = ""
 
     def __str__(self) -> str:
@@ -99,7 +98,8 @@ class SaveSnapshot:
             part.unlink(missing_ok=True)
         durable.sync_folder(folder)
         # A snapshot is named STAMP-etcd-VERSION.db.
-        same_version = folder.glob(f"*-etcd-{self.into.name.rpartition('-')[2]}")
+        _, _, version_and_suffix = self.into.name.rpartition("-")
+        same_version = folder.glob(f"*-etcd-{version_and_suffix}")
         oldest_first = sorted(same_version, key=lambda path: path.stat().st_mtime)
         for old in oldest_first[: -self.keep]:
             old.unlink()
@@ -143,8 +143,8 @@ class CancelDowngrade:
 class RewriteMembers:
     """Have every member rewrite the member list in its database. The list does not change, and no member restarts.
 
-    3.6 starts from that stored list. Before 3.5.20, etcd never updated a learner there after its promotion. A member on a
-    newer patch corrects only the entries of members that start after it (etcd-io/etcd#19557; seen with 3.5.16, 3.5.33
+    3.6 starts from that stored list. Before 3.5.20, a promoted learner stayed a learner there. A member with a newer
+    patch corrects only the entries of members that start after it (etcd-io/etcd#19557; seen with 3.5.16, 3.5.33
     and 3.6.14). Setting a member's peer URL to its present value rewrites its entry on all members.
     """
 
@@ -166,7 +166,7 @@ class RewriteMembers:
 
 @dataclass(frozen=True)
 class AddEntries:
-    """Lengthen the log, so that members with a lower `snapshot-count` write a snapshot."""
+    """Add raft entries that change nothing, so that members whose `snapshot-count` is below `count` write a snapshot."""
 
     host: str
     count: int

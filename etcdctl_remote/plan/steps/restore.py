@@ -23,9 +23,8 @@ from ...remote.host import Command, Host
 from ..step import Plan, Progress, adding_up
 from .data import ASIDE, IN_USE
 
-BAD_SNAPSHOT = 65
-NO_ROOM = 28
-"""Exit codes of `scripts/restore/prepare.sh`: etcd rejects the snapshot; there is not enough free space."""
+BAD_SNAPSHOT = 65  # exit code of `scripts/restore/prepare.sh` if etcd rejects the snapshot
+NO_ROOM = 28  # its exit code if there is not enough free space
 MARGIN = 256 << 20
 """Bytes that stay free beside the restored data: two log files, and what etcd writes until an operator checks."""
 
@@ -89,11 +88,11 @@ class Places:
     data: str
     wal: str
     config: str
-    """Empty for a member that we do not manage, which has no marker."""
+    """The directory with the marker, which says that the member has run. Empty for a member that we do not manage."""
     old_data_stamp: str
-    """The stamp of the data from before the restore. Runs that continue a restore keep it."""
+    """The STAMP for the data from before the restore: the time of the first run. Runs that continue it keep that."""
     superseded_stamp: str
-    """The stamp under which data that an earlier run has restored is moved aside."""
+    """The STAMP for data that an earlier run has restored: this run's time, usually with a suffix."""
 
     @property
     def first(self) -> bool:
@@ -123,7 +122,7 @@ class SwapData:
     host: str
     places: Places
     mark: str = ""
-    """The restored member's identity: the content of `identity`."""
+    """The content of the restored member's identity file."""
     diff: str = ""
 
     def __str__(self) -> str:

@@ -34,7 +34,7 @@ from ..requests.choice import member_on
 
 _MAX_ENTRY_BYTES = 1000
 _MEMBER = re.compile(rb'{"id":\d+,"peerURLs":\[([^]]{1,500})\][^{}]{0,200}?"name":"([^"\\]{1,200})"')
-"""A member's entry in etcd's database. `_MAX_ENTRY_BYTES` is its greatest length."""
+"""Finds URLS and NAME in a database's `{"id":1,"peerURLs":[URLS],"name":"NAME"`, within `_MAX_ENTRY_BYTES` bytes."""
 GROWTH = 1 << 30
 """Bytes by which a database may grow between its observation and its snapshot, in addition to doubling."""
 REREADS = 2
@@ -47,8 +47,8 @@ TRAILER = 32
 class TrailerCheck:
     """Hash all but the last 32 bytes of a stream, and compare the hash with those bytes."""
 
-    total: hashlib._Hash = field(default_factory=hashlib.sha256)
-    tail: bytes = b""
+    total: hashlib._Hash = field(default_factory=hashlib.sha256)  # of all bytes so far, except `tail`
+    tail: bytes = b""  # the last 32 bytes so far
     size: int = 0
 
     def take(self, data: bytes) -> None:
@@ -62,7 +62,7 @@ class TrailerCheck:
 
     @property
     def sound(self) -> bool:
-        """Whether it is a complete snapshot: bbolt's pages, followed by their checksum."""
+        """Whether it is a complete snapshot: bbolt's pages (a multiple of 512 bytes), followed by their checksum."""
         return self.size % 512 == TRAILER and self.total.digest() == self.tail
 
     @property
@@ -102,12 +102,12 @@ def members(path: Path) -> dict[str, str]:
             for urls, name in _MEMBER.findall(tail + piece):
                 unquoted_urls = urls.replace(b'"', b"").decode("utf-8", "replace")
                 peer_urls[name.decode("utf-8", "replace")] = unquoted_urls
-            tail = piece[-_MAX_ENTRY_BYTES:]
+            tail = piece[-_MAX_ENTRY_BYTES:]  # an entry may span two pieces
     return dict(sorted(peer_urls.items()))
 
 
 def fetch(host: Host, client: Client, into: Path, sent: Callable[[int], None], size: int) -> Sums:
-    """Write a member's snapshot to a new file that only its owner can read; Failed unless it is complete."""
+    """Write a member's snapshot to a new, private file; Failed unless it is complete. `sent` gets each piece's size."""
     about = "save a snapshot"
     member = member_on(host, client, about)
     return _save(SnapshotSource(host.name, about, lambda take: member.snapshot(take, size), size), into, sent)
@@ -177,7 +177,7 @@ def _write(source: SnapshotSource, into: Path, sent: Callable[[int], None], limi
             file.write(data)
             sent(len(data))
 
-        with suppress(zlib.error):  # the snapshot's own checksum decides
+        with suppress(zlib.error):  # a broken compressed stream: the check below reports it
             errors = source.run(take)
     if not check.sound:
         why = (
@@ -225,7 +225,7 @@ def read(path: Path) -> Sums:
 
 
 _ERROR_PREFIX = re.compile(r"^(?:Error: |[-\d]+ [:.\d]+ C \| )")
-"""The prefix of an error from etcdctl, or from etcd 3.4."""
+"""The prefix of an error from etcdctl, or from etcd 3.4: `2024-01-31 12:00:00.123456 C | `."""
 
 
 def main_error_line(text: str) -> str:

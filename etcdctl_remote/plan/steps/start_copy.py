@@ -1,9 +1,8 @@
 """The copy of a data directory that is made before a start which may erase that directory.
 
 Bitnami's start script tries etcd first, and deletes the directory if that fails, with all that was moved aside in it.
-
-We cannot foresee what makes it fail. The copy is an archive in a directory of root's, because the place beside the data
-may be outside the volume, or another user's.
+We cannot foresee such a failure, so we copy before every start. The copy is a tar in root's own `Layout.OWN`, because
+the parent of the data directory may be outside the volume, or belong to another user.
 """
 
 from __future__ import annotations
@@ -19,7 +18,7 @@ from ...observed.state import HostState
 from ...remote.host import Command, Host
 from ...remote.runners import Stoppable
 
-SECONDS = 3600.0
+SECONDS = 3600.0  # the timeout for making a copy
 
 
 @dataclass(frozen=True)
@@ -27,8 +26,8 @@ class StartCopy:
     """Copies a stopped member's data directory to where only root can reach it."""
 
     data: str
-    log: str
-    runner: Stoppable
+    log: str  # the directory of the write-ahead log
+    runner: Stoppable  # what starts and stops the member
 
     def __str__(self) -> str:
         return f"copy {self.data} to {Layout.OWN}"
@@ -44,7 +43,7 @@ class StartCopy:
         self._run(host, Command(scripts.load("attach/copy_data"), values, str(self), timeout=SECONDS))
 
     def advise_putting_back(self, node: str, log_id: str) -> str:
-        """Say where the copy of this log is, and how it gets back into its place."""
+        """Say where the copy is, and how to put it back. Its name has `log_id`, which identifies the write-ahead log."""
         archive = f"{Layout.OWN}/before-start.{log_id}.tar"
         unpacked = shlex.quote(f"{self.data}.{log_id}")
         commands = (

@@ -10,12 +10,12 @@ from ...desired.host.schedule import SERVICE, TIMER
 from ...desired.host.spec import FileSpec
 from ...remote import units
 from ...remote.host import Command, Host
-from ...values.untrusted import line
+from ...values import untrusted
 from ..step import Progress
 from .node import write_units
 
 MAX_RUN_SECONDS = 7300.0
-"""Seconds: the service itself gives up after two hours."""
+"""Seconds to wait for a backup: a little more than the two hours after which the service gives up."""
 
 
 @dataclass(frozen=True)
@@ -37,7 +37,7 @@ class InstallTimer:
 class TakeBackup:
     """Run a node's backup service now. It takes a backup if it is this node's turn.
 
-    systemd runs the backup and we only watch, so the run after a killed one does not have to wait for it.
+    systemd runs the backup, and this task only watches. So if the task is killed, the next need not wait for the backup.
     """
 
     host: str
@@ -52,7 +52,7 @@ class TakeBackup:
         wait = Command(
             scripts.load("backups/await"), (SERVICE,), about=about, writes=False, timeout=MAX_RUN_SECONDS
         )
-        return line(host.run(wait).text) or None
+        return untrusted.line(host.run(wait).text) or None
 
 
 @dataclass(frozen=True)

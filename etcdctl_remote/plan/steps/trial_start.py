@@ -26,10 +26,9 @@ PKI = f"{Layout.TRIAL}/pki"
 """The directory for certificates that are not installed on the host yet."""
 UNIT = "etcdctl-remote-trial.service"
 
-CLIENTS = 81
-MEMBERS = 82
-OTHERS = 83
-"""Exit codes of the script: etcd runs, but its handshake with clients, new members or running members fails."""
+CLIENTS = 81  # exit code of the script if etcd runs, but its handshake with clients fails
+MEMBERS = 82  # likewise with a new member
+OTHERS = 83  # likewise with the running members
 REASONS = {
     CLIENTS: "would start, but no client could use it",
     MEMBERS: "would start, but no member could connect",
@@ -37,6 +36,7 @@ REASONS = {
 }
 
 
+# The trial's own [Service] settings, which follow those of etcd's unit. An empty value clears the unit's setting.
 # A trial needs more memory, processes and time than the unit allows: it runs two etcds, and keeps the log in memory.
 TRIAL_SERVICE = f"""\
 Type=oneshot
@@ -126,6 +126,7 @@ class TrialStart:
         return (self.release, self.address, self.name, self.pki, *lists)
 
     def _files(self) -> tuple[FileSpec, ...]:
+        """Return the certificates, `play` (the trial's script), etcd's `unit`, and the settings to apply `last`."""
         texts = {
             "play": scripts.load("install/trial_etcd"),
             "unit": self.unit,
@@ -140,7 +141,7 @@ class TrialStart:
         )
 
     def _variables_to_unset(self) -> list[str]:
-        """Name the variables that etcd would refuse beside flags that only the trial has."""
+        """Name the variables of flags that only the trial sets. etcd refuses a setting that is both flag and variable."""
         only_in_trial = (_flag_names(self.trial_only_flags) | _MEMBER_ONLY_FLAGS) - _flag_names(self.words)
         return sorted(f"ETCD_{name.upper().replace('-', '_')}" for name in only_in_trial)
 
@@ -169,5 +170,5 @@ def _flag_names(flags: Iterable[str]) -> set[str]:
 
 
 def _fix(node: str, lines: Iterable[str]) -> str:
-    failure = find_failure(node, [json.dumps({"MESSAGE": line}) for line in lines])
+    failure = find_failure(node, [json.dumps({"MESSAGE": line}) for line in lines])  # as journald gives them
     return failure.fix if failure else ""

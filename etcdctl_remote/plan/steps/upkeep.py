@@ -48,13 +48,13 @@ class Defragment:
     host: str
     client: Client
     data: str
-    size: int
+    size: int  # of the database file, in bytes
     used: int
     """Bytes of the database that are in use. Only these are copied."""
     stall: float
     """Seconds for which the member may be unavailable."""
     sync: bool = False
-    """Whether this etcd renames the new file into place without syncing the directory."""
+    """Whether the step must sync the directory, because this etcd renames the new file into place without doing so."""
     diff: str = ""
 
     def __str__(self) -> str:
@@ -70,7 +70,6 @@ class Defragment:
 
     def refuse_full(self, copies: database_copies.DatabaseCopies) -> None:
         """Refuse if the copy would not fit. etcd 3.4 would exit, and all versions leave half a copy on the full disk."""
-        # `left` is the size of the leftover copies of earlier attempts.
         if copies.free + copies.leftover_bytes < self.used + LOG:
             raise Refused(
                 f"{self.host}: {self.data} has {size(copies.free)} free, but the database copy and the log need up to "
@@ -109,9 +108,9 @@ class DisarmAlarms:
         return "disarm the alarms"
 
     def run(self, host: Host, progress: Progress) -> None:
-        never = "" if self.agreed else CORRUPT
+        protected_alarm = "" if self.agreed else CORRUPT
         try:
-            member_on(host, self.client, str(self)).disarm(never)
+            member_on(host, self.client, str(self)).disarm(protected_alarm)
         except CommandFailed as error:
             if error.exit_status != EXIT_ALARM_ACTIVE:
                 raise
@@ -121,14 +120,13 @@ class DisarmAlarms:
             ) from error
 
 
-_ACTIVATE = 1
-_CORRUPT = 2
-"""etcd's numbers for raising an alarm, and for the alarm CORRUPT."""
+_ACTIVATE = 1  # etcd's number for the action that raises an alarm
+_CORRUPT = 2  # etcd's number for the alarm CORRUPT
 
 
 @dataclass(frozen=True)
 class RaiseCorruptAlarm:
-    """Raise a CORRUPT alarm that names the faulty member. While the alarms name none, every gate stays closed.
+    """Raise a CORRUPT alarm that names the faulty member. Until an alarm does, no safety check passes.
 
     etcdctl has no command for that, so the request goes directly to the member on this host.
     """

@@ -35,10 +35,10 @@ class RemoveV2Keys:
     def run(self, host: Host, progress: Progress) -> None:
         self._save()
         refuse_written(self.keys, self.api.listed())
-        top_level = [entry.key for entry in self.keys if entry.key.count("/") == 1]
+        top_level = [entry.key for entry in self.keys if entry.key.count("/") == 1]  # /a, but not /a/b
         for key in top_level:
             path = f"/v2/keys{quote(key)}?recursive=true"
-            self.api.ask(  # the key is gone already, or else the answer must have an "action"
+            self.api.ask(  # the function checks the answer: the key was gone already, or it has an "action"
                 "DELETE", path, lambda answer: answer.get("errorCode") == NOT_FOUND or answer["action"]
             )
 
