@@ -50,13 +50,13 @@ class SshListener:
         self._link = link
         self._address = address
         self._arrived: queue.Queue[TunnelChannel] = queue.Queue()
-        self.port = link.listen(address, self._arrived.put)
+        self.port = link.listen(address, self._arrived.put)  # each new connection goes into the queue
 
     def accept(self, timeout: float) -> Tunnel:
         try:
             return SshTunnel(self._arrived.get(timeout=timeout), self._link.host)
         except queue.Empty as empty:
-            self._link.require_alive()
+            self._link.require_alive()  # a lost connection is the better explanation
             raise TimeoutError(
                 f"{self._link.host}: no connection arrived on port {self.port} within {timeout:g} s"
             ) from empty

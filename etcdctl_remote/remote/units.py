@@ -9,12 +9,10 @@ from ..desired.layout import Layout
 from .host import Command
 
 UNIT = "etcd.service"
-
-
 BAD_UNIT = 78
 """Exit code of the remote scripts for a unit that systemd complains about (EX_CONFIG)."""
 WITHOUT = "without "
-"""The prefix with which `lint` prints a line of `may_be_ignored` that this systemd does ignore."""
+"""`lint` prints `without LINE` for each optional line of the unit (`may_be_ignored`) that this systemd is too old for."""
 FIX = "fix it under `service` in the inventory (or in the drop-in file, if systemd names one)"
 
 
@@ -25,7 +23,7 @@ def start(unit: str = UNIT, *, reload: bool = False) -> Command:
 
 
 def await_start() -> Command:
-    """Wait up to three seconds for a start to finish. A gate checks whether it succeeded."""
+    """Wait up to three seconds for a start to finish. A later safety check finds out whether it succeeded."""
     return Command(scripts.load("systemd/await_start"), (UNIT,), about=f"wait for {UNIT}")
 
 
@@ -50,7 +48,7 @@ def load_unit() -> Command:
 
 
 def replace_unit(may_be_ignored: Sequence[str] = (), *, lint: bool = True) -> Command:
-    """For `files.write` of a unit: lint it before it takes its place, load it afterwards.
+    """Return the command to give `files.write` as `by`: it lints the new unit, puts it in place, and loads it.
 
     It is linted in its temporary directory under its real name, so that systemd finds the
     operator's drop-ins. systemd does not treat a line that it ignores (an unknown key, a bad
@@ -63,7 +61,7 @@ def replace_unit(may_be_ignored: Sequence[str] = (), *, lint: bool = True) -> Co
 
 
 def replace_timer(timer: str, may_be_ignored: Sequence[str] = ()) -> Command:
-    """For `files.write` of a timer and its service: lint both, then start the timer, now and at boot."""
+    """Like `replace_unit`, for a timer and its service. It also starts the timer, now and at boot."""
     return Command(scripts.load("systemd/write_timer"), ("\n".join(may_be_ignored), timer))
 
 

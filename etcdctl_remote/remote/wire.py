@@ -1,4 +1,4 @@
-"""The byte stream below SSH: connecting, timeouts, and detecting a dead server."""
+"""The byte stream below SSH: connecting, timeouts, and errors. A server's first line is its *greeting* or *banner*."""
 
 from __future__ import annotations
 
@@ -139,6 +139,7 @@ def stalled_error(server: Server, host: str, patience: Timeouts, *, greeted: boo
 
 
 def connection_error(error: Exception, server: Server, host: str) -> Unreachable:
+    """Explain a failed connection. The error's class gives a first cause and hint, which the special cases replace."""
     hints = {
         ConnectionRefusedError: "nothing listens on that port: check that sshd is running, and check `ssh.port`",
         TimeoutError: "the host is down, or a firewall drops packets; raise `ssh.timeout` to wait longer",
@@ -153,10 +154,9 @@ def connection_error(error: Exception, server: Server, host: str) -> Unreachable
     os_message = error.strerror if isinstance(error, OSError) else None
     cause = os_message or str(error) or type(error).__name__
     if server.proxy_command:
-        ended = isinstance(error, EOFError | ConnectionError) or "protocol banner" in cause
-        cause = (
-            f"ProxyCommand did not connect ({'it exited before sshd sent its banner' if ended else cause})"
-        )
+        ended = isinstance(error, EOFError | ConnectionError) or "protocol banner" in cause  # paramiko's text
+        detail = "it exited before sshd sent its banner" if ended else cause
+        cause = f"ProxyCommand did not connect ({detail})"
         hint = f"run `{server.ssh_command}` to see why"
     elif "protocol banner" in cause or isinstance(error, (EOFError, ConnectionResetError)):
         cause = "the connection was accepted, then closed before sshd sent its banner"
@@ -167,7 +167,7 @@ def connection_error(error: Exception, server: Server, host: str) -> Unreachable
         cause = "the server sends an endless banner"
     if is_endless_greeting(error) or "protocol version" in cause:
         hint = "the program on that port is not sshd: check `ssh.port`"
-    silent = isinstance(error, OSError | EOFError) or "banner" in str(error) or is_endless_greeting(error)
+    no_sshd = isinstance(error, OSError | EOFError) or "banner" in str(error) or is_endless_greeting(error)
     # `Unanswered` skips the fallback to ssh, which is still worth a try behind a ProxyCommand.
-    kind = Unanswered if silent and not server.proxy_command else Unreachable
+    kind = Unanswered if no_sshd and not server.proxy_command else Unreachable
     return kind(f"{host}: cannot connect to {server}: {cause}", hint)

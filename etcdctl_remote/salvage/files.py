@@ -18,7 +18,7 @@ from ..values.quantities import size
 from ..values.untrusted import line
 
 _NUMBERS = "[0-9a-f]{16}-[0-9a-f]{16}"  # SEQUENCE-INDEX of a log file, TERM-INDEX of a snapshot
-_NAME = re.compile(rf"db|[0-9a-f]{{16}}\.snap\.db|{_NUMBERS}\.(wal|snap)(\.broken)?")
+_NAME = re.compile(rf"db|[0-9a-f]{{16}}\.snap\.db|{_NUMBERS}\.(wal|snap)(\.broken)?")  # all of etcd's files
 _FOLDERS = ("member/snap", "member/wal", "snap", "wal")
 _EXPECTED = "give the folder that has `member` in it, or a tar archive of that folder"
 
@@ -42,7 +42,7 @@ class MemberFiles:
 
     @property
     def uncut_log(self) -> list[Path]:
-        """The log as it was before etcd last cut it at a record that it could not read; empty if it never did."""
+        """The log before etcd last cut it at an unreadable record, keeping the original as `.broken`; else empty."""
         originals = self._with_suffix(".wal.broken")
         if not originals:
             return []
@@ -52,7 +52,7 @@ class MemberFiles:
 
     @property
     def snapshots(self) -> dict[int, Path]:
-        """The `.snap` files by their log index. Their names are TERM-INDEX in hex."""
+        """The `.snap` files by their log index. A name is TERM-INDEX, each of 16 hex digits."""
         return {int(path.name[17:33], 16): path for path in self._with_suffix(".snap", ".snap.broken")}
 
     @property
@@ -91,9 +91,9 @@ def unpack_member_files(
     """Unpack etcd's files from an archive, and return those of its outermost data directory.
 
     Only files directly in a folder named in `folders` are unpacked, so copies such as `snap.bak` stay out. The archive's
-    folder names are never used in a path on this computer.
+    folder names are never used in a path on this computer. `sent` gets the bytes written, for the progress.
     """
-    directories: dict[PurePosixPath, dict[str, Path]] = {}
+    directories: dict[PurePosixPath, dict[str, Path]] = {}  # each data directory's unpacked files, by name
     try:
         with tarfile.open(archive) as tar:
             for number, entry in enumerate(_check_entries(archive, tar)):
@@ -103,7 +103,7 @@ def unpack_member_files(
                     _unpack(tar, entry, path, sent)
                     directories.setdefault(_data_directory(name), {})[name.name] = path
     except (OSError, EOFError, ValueError, zlib.error, lzma.LZMAError, tarfile.TarError) as error:
-        reason = line(str(error).partition(":\n")[0], 200)
+        reason = line(str(error).partition(":\n")[0], 200)  # without tarfile's list of tried formats
         raise mark_unchanged(Damaged(f"{archive} is not a whole tar archive: {reason}", _EXPECTED)) from error
     depth = min((len(name.parts) for name in directories), default=0)
     outermost = [name for name in directories if len(name.parts) == depth]
@@ -114,7 +114,7 @@ def unpack_member_files(
 
 
 def _data_directory(file: PurePosixPath) -> PurePosixPath:
-    above = file.parent.parent
+    above = file.parent.parent  # the file is in DATA/member/snap, DATA/snap, or the same with `wal`
     return above.parent if above.name == "member" else above
 
 

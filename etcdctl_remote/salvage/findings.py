@@ -1,4 +1,7 @@
-"""Find out what is sound in a member's files."""
+"""Find out what is sound in a member's files, which is to say undamaged.
+
+A database file has up to two *states*, the newest and the one before. A sound one is a *base* to replay the log on.
+"""
 
 from __future__ import annotations
 
@@ -28,14 +31,14 @@ class Examination:
 
     files: MemberFiles
     log: MemberLog
-    extent: LogExtent
+    extent: LogExtent  # how far the log reaches, corrected by what the other files show
     cut_off: MemberLog | None = None
     """The original log, if etcd has cut readable entries off it and continued without them; otherwise None."""
     bases: list[Base] = field(default_factory=list)
     lines: list[str] = field(default_factory=list)
     """A sentence about each state that was examined."""
 
-    def method(self, *, partial: bool = False) -> SalvageMethod:
+    def method(self, *, partial: bool = False) -> SalvageMethod:  # the best base, and how far a replay gets
         return choose_method(self.bases, self.extent, partial=partial)
 
     @property
@@ -46,7 +49,8 @@ class Examination:
     def rank(self) -> tuple[int, int]:
         """The term and index of the last entry that can be recovered. raft compares members by these."""
         method = self.method()
-        return self.log.term_at(method.last_index) or method.base.applied.term, method.last_index
+        term = self.log.term_at(method.last_index) or method.base.applied.term  # 0: the log lacks the entry
+        return term, method.last_index
 
     @property
     def minor(self) -> int:
@@ -74,7 +78,7 @@ class Examination:
     def damaged_parts(self) -> list[str]:
         """Name the parts that keep etcd from starting with all the data in these files: the database, the log, or both."""
         base = self.method().base
-        has_sound_database = base.place is not None and base.place[0] == self.files.database  # its file
+        has_sound_database = base.place is not None and base.place[0] == self.files.database  # [0]: its file
         parts = []
         if not has_sound_database or base.is_previous:
             parts.append("database")
@@ -150,7 +154,7 @@ def _extent(files: MemberFiles, log: MemberLog) -> LogExtent:
 
 
 def _add_bases(findings: Examination, path: Path, title: str, sent: Sent) -> None:
-    """Add the newest sound state of a file, if it belongs to the log."""
+    """Add a file's newest sound state, if it belongs to the log. Only the member's own database has a second try."""
     is_members_database = path == findings.files.database
     try:
         with path.open("rb") as file:
@@ -187,9 +191,9 @@ def _is_foreign(applied: AppliedPosition, log: MemberLog) -> bool:
 
 
 def _may_precede_restore(applied: AppliedPosition, extent: LogExtent) -> bool:
-    """Whether the database's last put can be checked against a log that did not begin with an empty database.
+    """Whether the database may be an older snapshot that someone copied over the member's, and the log could show that.
 
-    That check shows whether someone has copied an older snapshot over the member's database.
+    That takes a log that may follow a restore and has every entry up to the state, and a state that ends with a put.
     """
     return applied.ends_with_put and not extent.began_empty and extent.end_after(0) >= applied.index
 
@@ -203,7 +207,7 @@ def _last_write_fits(applied: AppliedPosition, log: MemberLog) -> bool:
     has_writes = False
     for request in log.requests(after=0, last=applied.index):
         keys = list(written_keys(request))
-        if key in keys and value in request:
+        if key in keys and value in request:  # the value is searched for in the raw bytes
             return True
         has_writes |= bool(keys)
     return bool(log.files) and not has_writes
@@ -220,7 +224,7 @@ def _consider_uncut_log(findings: Examination, sent: Sent) -> None:
         return
     present_end = findings.log.extent.highest_index
     database_is_ahead = any(base.applied.index > present_end for base in findings.bases)
-    if database_is_ahead and original.highest_index > present_end:
+    if database_is_ahead and original.highest_index > present_end:  # the database has applied lost entries
         findings.log = uncut
         findings.extent = _extent(findings.files, uncut)
     elif original.highest_index > original.stretches[0][-1]:  # the original has entries after its first gap

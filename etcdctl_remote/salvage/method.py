@@ -1,4 +1,4 @@
-"""Choose how to salvage a member, from what is sound in its files. Pure."""
+"""Choose how to salvage a member, from what is sound (undamaged) in its files. Pure."""
 
 from __future__ import annotations
 
@@ -24,9 +24,9 @@ class Outcome(StrEnum):
 
 @dataclass(frozen=True)
 class Base:
-    """A sound state, on which the log can be replayed."""
+    """A sound state of a database, on which the log can be replayed. A file keeps two: the newest, and the one before."""
 
-    applied: AppliedPosition
+    applied: AppliedPosition  # the last log entry that the state contains
     place: tuple[Path, DatabaseState] | None = None  # its file and meta page; None for `EMPTY`
     is_previous: bool = False
     """Whether the file also has a newer state, which is damaged."""
@@ -45,7 +45,7 @@ class SalvageMethod:
 
 
 def choose_method(bases: Sequence[Base], log: LogExtent, *, partial: bool = False) -> SalvageMethod:
-    """Take the base from which the log leads furthest; among equals, the first.
+    """Take the base from which the log leads furthest; among equals, the first. `partial` allows the outcome `PARTIAL`.
 
     An empty database is a base only if the log proves that the cluster began with one. etcd would also replay the log of
     a restored cluster onto an empty database, and would then serve only a part of the keys.
@@ -54,8 +54,8 @@ def choose_method(bases: Sequence[Base], log: LogExtent, *, partial: bool = Fals
     if not candidates:
         return SalvageMethod(Outcome.PARTIAL if partial else Outcome.NOTHING)
     base = max(candidates, key=lambda candidate: log.end_after(candidate.applied.index))
-    last = log.end_after(base.applied.index)
-    # A database that is ahead of the log shows that the log has lost its end.
+    last = log.end_after(base.applied.index)  # the replay ends at the log's first gap
+    # `last` is lower if entries follow a gap. It is higher if the database is ahead of the log, which then lost its end.
     complete = log.ends_cleanly and last == log.highest_index
     if partial and base is EMPTY and not complete:  # the damaged database may hold far more
         return SalvageMethod(Outcome.PARTIAL)

@@ -37,7 +37,7 @@ from .method import Base
 BASE = "base.db"
 LOG = "new.wal"
 RESULT = "salvaged.db"
-"""The files in the folder of a replay. The scripts have the same names, peer URLs and token."""
+"""The files in the folder of a replay. The replay scripts must use these names, and the peer URLs and token below."""
 _REPLAYING_MEMBER = member_id(["unix://peer:0"], "salvage")
 _ABSENT_MEMBER = member_id(["unix://absent:0"], "salvage")
 _MEMBERS = (_REPLAYING_MEMBER, _ABSENT_MEMBER)
@@ -48,8 +48,8 @@ _REMOVE = 1  # the type of a ConfChange that removes a member
 
 
 def write_base(base: Base, folder: Path) -> None:
-    """Write the base's database into `folder`. Both meta pages of the copy then describe the chosen state."""
-    if base.place is None:
+    """Write the base's database into `folder`. Both its meta pages get the chosen state, so etcd can use no other."""
+    if base.place is None:  # the empty base: only etcd's two essential buckets
         write_database(folder / BASE, {b"key": (), b"meta": ()})
         return
     path, state = base.place
@@ -84,19 +84,19 @@ def _records(requests: Iterable[bytes]) -> Iterator[tuple[int, bytes]]:
 
 
 def replay_here(programs: Path, folder: Path) -> None:
-    """Replay the log in `folder` on this computer. The result still lacks the checksum of a snapshot."""
+    """Replay the log in `folder` on this computer, with the etcd in `programs`. The result still lacks its checksum."""
     seconds = restore_timeout((folder / BASE).stat().st_size + (folder / LOG).stat().st_size)
     command = Command(
         scripts.load("local/replay"), (str(programs.absolute()),), "replay the log", timeout=seconds
     )
-    with spool(folder) as place:
+    with spool(folder) as scratch:  # a private folder that is removed afterwards
         for name in (BASE, LOG):
-            (folder / name).rename(place / name)
-        answer = run_guarded(command, place)
+            (folder / name).rename(scratch / name)
+        answer = run_guarded(command, scratch)
         errors = answer.stderr.decode(errors="replace")
         if answer.exit:
             raise _failure("this computer", main_error_line(errors))
-        (place / "data/member/snap/db").rename(folder / RESULT)
+        (scratch / "data/member/snap/db").rename(folder / RESULT)
     _finish(folder / RESULT, errors)
 
 
@@ -118,7 +118,7 @@ def replay_on_host(host: Host, programs: str, folder: Path) -> None:
                 raise _failure(host.name, "the result is far larger than the data")
             result.write(piece)
 
-        if host.stream(command, stdin, take, errors.take):
+        if host.stream(command, stdin, take, errors.take):  # the exit code
             raise _failure(host.name, main_error_line(str(errors)))
     upload.unlink()
     _finish(folder / RESULT, str(errors))
@@ -126,7 +126,7 @@ def replay_on_host(host: Host, programs: str, folder: Path) -> None:
 
 
 def _finish(result: Path, errors: str) -> None:
-    """Prove that etcd has applied the last entry, and cut off the unused end of its database."""
+    """Prove that etcd has applied the last entry, which removes the member, and cut off the unused end of its database."""
     try:
         with result.open("rb") as file:
             database = Database(file)

@@ -1,4 +1,4 @@
-"""Make a proven snapshot of what is sound in a member's files, and say exactly what it holds.
+"""Make a snapshot of what is sound in a member's files, prove it by a test restore (a *drill*), and say what it holds.
 
 Dangers, and what is done about them:
 
@@ -34,7 +34,7 @@ Stage = Callable[[str, int], AbstractContextManager[Sent]]
 """Shows the progress of one stage, by its title and its bytes, or `_NO_SIZE`."""
 _NO_SIZE = 0
 PARTIAL = "keys may be missing, old, or back from deletion"
-NAMED_KEYS = 20
+NAMED_KEYS = 20  # the most lost keys that a message names
 
 
 @dataclass(frozen=True)
@@ -55,7 +55,7 @@ class TemporaryEtcd:
 def _prove_here(programs: Path, database: Path) -> DrillResult:
     """Test-restore a database on this computer, and append the checksum that makes it a snapshot.
 
-    The checksum is computed during the drill, because a local drill does not need it.
+    A local drill works without the checksum, so both run at the same time.
     """
     with database.open("r+b") as file:
         checksum = start_in_background(hashlib.file_digest, file, "sha256")
@@ -69,9 +69,9 @@ class Salvaged:
     path: Path
     outcome: Outcome
     proof: DrillResult
-    later_keys: tuple[bytes, ...]
+    later_keys: tuple[bytes, ...]  # the keys of log entries that are readable, but could not be recovered
     had_all_writes: bool
-    """Whether no other member can have acknowledged a write without this one."""
+    """Whether this was the only member, so that the cluster cannot have acknowledged a write that it never got."""
     is_committed: bool = True
     """Whether the last entry is known to be committed. A leader that was cut off may log entries that never are."""
     lacks_v2_keys: bool = False
@@ -87,7 +87,7 @@ class Salvaged:
 
     @property
     def loss(self) -> str:
-        """What is lost, in one or more sentences without the last full stop."""
+        """What is lost, as one or more sentences. The caller adds the last full stop."""
         if self.is_lossless:
             return "No acknowledged write is lost"
         if self.lacks_v2_keys:
@@ -128,7 +128,7 @@ def describe(findings: Examination) -> Iterator[str]:
 
 def _describe_log(findings: Examination, method: SalvageMethod) -> str:
     extent = findings.extent
-    if not extent.stretches:
+    if not extent.stretches:  # a stretch is a run of readable entries without a gap
         return "no entry of the log can be read" if findings.log.files else "the log is missing"
     if method.outcome is Outcome.EVERYTHING and not findings.log.first_damaged:
         sentence = f"the log is sound up to entry {method.last_index}"
@@ -141,7 +141,7 @@ def _describe_log(findings: Examination, method: SalvageMethod) -> str:
     elif method.base is EMPTY:
         sentence += ", and reaches back to the cluster's first start"
     elif method.outcome is Outcome.EVERYTHING and method.last_index > method.base.applied.index:
-        sentence += ", and covers the gap"
+        sentence += ", and covers the gap"  # between the base and the member's last entry
     if findings.log.first_damaged:
         sentence += f". {findings.log.first_damaged.name} is damaged"
     if findings.cut_off:

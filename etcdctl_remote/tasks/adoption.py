@@ -78,7 +78,7 @@ def attach(
     )
     choice = MemberChoice(_check_flag("--endpoint", attached.check_endpoint, endpoint), place)
     path = Path(inventory or DEFAULT).expanduser()
-    with remember_inventory(str(path)):  # the environment does not choose the file to write
+    with remember_inventory(str(path)):  # printed commands get `-i` with the new file
         out = screen(output)
     ui = user_interface(out)
     password = passphrase_from(root_password, ui.password, "--root-password")
@@ -147,8 +147,8 @@ def adopt(
         )
     ask = user_interface(screen(flags.output)).password
     password = passphrase_from(root_password, ask, "--root-password")
-    if not has_look_flags:
-        refuse_ansible(choose_inventory(flags.inventory), "adopt", "")
+    if not has_look_flags:  # -i may name an Ansible inventory by mistake
+        refuse_ansible(choose_inventory(flags.inventory), "adopt", name="")
     if has_look_flags:  # the first step only looks, and writes an inventory
         _look(flags, LookRequest(cluster, host, SshFlags(user, key, known_hosts=known_hosts), password))
     elif undo or finish:
@@ -165,7 +165,7 @@ def _look(flags: ChangeFlags, request: LookRequest) -> None:
 
     path = Path(flags.inventory or DEFAULT).expanduser()
     written = not flags.dry_run
-    with remember_inventory(str(path)):  # the environment does not choose the file to write
+    with remember_inventory(str(path)):  # printed commands get `-i` with the new file
         out = screen(flags.output)
     survey = write_from_hosts(path, request, user_interface(out), dry_run=flags.dry_run)
     out.result(survey_table(survey, written=written), survey_document(survey, written=written))
@@ -193,7 +193,7 @@ def _undo_or_finish(flags: ChangeFlags, *, undo: bool) -> None:
     from ..operations.adoption.finish import finish
     from ..operations.adoption.undo import undo as give_back
 
-    policy = replace(ADOPT, writes_units=False)
+    policy = replace(ADOPT, writes_units=False)  # neither applies the inventory's settings
     if undo:
         on_success = "every member runs from its old unit"
         run_and_report(policy, give_back, flags, on_success, journal_flags={"undo": True})
@@ -207,7 +207,7 @@ def _take_backup(session: Session) -> None:
     from ..console.views.backup_results import saved_text
     from ..operations.backups.save import BackupRequest, backup, refuse_locked_out
 
-    refuse_locked_out(session.cluster)
+    refuse_locked_out(session.cluster)  # if our own key could not decrypt the backup
     with work_folder() as folder:
         stores = open_backup_stores(session.cluster, session.ui.password)
         result = backup(session, stores, folder, BackupRequest())

@@ -1,4 +1,4 @@
-"""The tasks about backups."""
+"""The tasks `backup.*`. Each loads its code only when it runs. The *journal* is the local record of runs."""
 
 from __future__ import annotations
 
@@ -57,15 +57,16 @@ def backup_save(
     path = choose_inventory(inventory)
     arguments.refuse_unknown_names(path, node)
     cluster = load(path)
-    refuse_locked_out(cluster)
+    refuse_locked_out(cluster)  # if our own key could not decrypt the backup
     stores = open_backup_stores(cluster, user_interface(out).password)
     if with_pki:
         catch_up(path, user_interface(out))  # update the local certificate store from the shared one
-    pki = seal_pki(cluster) if with_pki else b""
+    pki = seal_pki(cluster) if with_pki else b""  # the certificate store, as an encrypted archive
     journal_flags = {"node": node, "drill": drill, "with_pki": with_pki, "accept": accept}
     with progress(out) as listen, work_folder() as folder:
         ui = user_interface(out, listen)
-        with open_session(path, read_policy("backup", "command"), ui=ui, arguments=journal_flags) as session:
+        policy = read_policy("backup", mode="command")  # may run commands on hosts, without the lock
+        with open_session(path, policy, ui=ui, arguments=journal_flags) as session:
             request = BackupRequest(drill, node, pki, accept, partial)
             result = operation(session, stores, folder, request)
             if result.problems and session.journal:
@@ -103,7 +104,7 @@ def backup_verify(
     journal_flags = {"name": name, "all": all_}
     with progress(out) as listen, work_folder() as folder:
         ui = user_interface(out, listen)
-        policy = read_policy("backup.verify", "command")
+        policy = read_policy("backup.verify", mode="command")  # may run commands on hosts, without the lock
         with open_session(path, policy, ui=ui, arguments=journal_flags) as session:
             stores = open_backup_stores(session.cluster, ui.password)
             verification = operation(session, stores, folder, name, everything=all_)
@@ -183,10 +184,10 @@ def backup_prune(
             out.warn(line)
         to_delete = BackupsView(report, only_to_delete=True)
         if dry_run:
-            out.show(to_delete)
+            out.show(to_delete)  # as the result
             result = PruneResult(deleted=(), problems=tuple(report.store_errors.values()))
         else:
-            out.inform(to_delete)
+            out.inform(to_delete)  # as the background of the question
             result = prune(
                 report, stores, lambda: yes or TerminalAsker(out).confirm(question(report)), journal
             )

@@ -1,4 +1,4 @@
-"""The tasks that create, back up and restore the certificate store on this computer."""
+"""The tasks that create, back up and restore the certificate store: the folder on this computer with all CAs and keys."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from ..console.terminal.output import Output
     from ..pki.keyring import Ask, Passphrase
 
-RESTORE = read_policy("certs.restore", "command", StoreUse.REPLACES)
+RESTORE = read_policy("certs.restore", mode="command", store=StoreUse.REPLACES)  # for asking the hosts
 
 
 @changing_without_question
@@ -102,18 +102,18 @@ def certs_backup(
         raise UsageError("--recipient cannot be used with --passphrase", "leave out one of the two")
     terminal = screen(output)
     ui = user_interface(terminal)
-    phrase = passphrase_from(passphrase or "ask", ui.password)
+    phrase = passphrase_from(passphrase or "ask", ui.password)  # read only if there are no recipients
     with open_offline(choose_inventory(inventory), "certs.backup", {"out": bool(out)}, ui) as (cluster, _):
         store = Store.beside(cluster)
         stamp = f"{datetime.now(UTC):%Y%m%dT%H%M%SZ}"
         path = Path(out).expanduser() if out else store.root.with_name(f"{cluster.name}-{stamp}.tar.age")
         recipients = [] if passphrase else list(recipient or cluster.pki.ca_key.recipients)
         archive = operation(cluster, store, path, recipients, phrase)
-    count = len(archive.tree)
+    file_count = len(archive.tree)
     protection = f"for {counted(len(recipients), 'recipient')}" if recipients else "with the passphrase"
     terminal.result(
-        f"{path} written: {count} files, encrypted {protection}. Now copy it to another computer.",
-        {"backup": str(path), "files": count, "bytes": archive.bytes},
+        f"{path} written: {file_count} files, encrypted {protection}. Now copy it to another computer.",
+        {"backup": str(path), "files": file_count, "bytes": archive.bytes},
     )
 
 
@@ -165,12 +165,12 @@ def certs_restore(
         return
     phrase = passphrase_from(passphrase or "ask", ui.password)
     with open_offline(choose_inventory(inventory), "certs.restore", {}, ui) as (cluster, keys):
-        # A file with the suffix `PKI` comes from `backup --with-pki`.
+        # A file from `backup --with-pki` (suffix `PKI`) is encrypted like the data backups, any other like the CA keys.
         default_identity = cluster.backup.identity if from_.endswith(PKI) else cluster.pki.ca_key.identity
         if not default_identity and cluster.pki.shared:
             default_identity = cluster.pki.shared.identity
         identity_file = Path(identity).expanduser() if identity else default_identity
-        keys = replace(keys, spec=replace(keys.spec, identity=identity_file))
+        keys = replace(keys, spec=replace(keys.spec, identity=identity_file))  # to decrypt the backup
         keys.passphrase = phrase
         outcome = operation(cluster, Store.beside(cluster), Path(from_).expanduser(), keys, datetime.now(UTC))
     out.result(
@@ -184,8 +184,7 @@ def _restore_from_hosts(inventory: str, out: Output, ui: UserInterface) -> None:
     from .runner.open_session import open_session
 
     path = choose_inventory(inventory)
-    journal_flags = {"from_hosts": True}
-    with open_session(path, RESTORE, ui=ui, arguments=journal_flags) as session:
+    with open_session(path, RESTORE, ui=ui, arguments={"from_hosts": True}) as session:
         result = restore_from_hosts(session, datetime.now(UTC))
     for note in result.notes:
         out.warn(note)
@@ -206,7 +205,7 @@ def _restore_from_shared(inventory: str, out: Output, ui: UserInterface) -> None
 
 
 def passphrase_from(source: str, ask: Ask | None, flag: str = "--passphrase") -> Passphrase:
-    """Parse the source of a passphrase. The passphrase itself is never an argument."""
+    """Parse where to read a passphrase: `ask`, `env:NAME` or `fd:NUMBER`. The passphrase itself is never an argument."""
     from ..desired.inventory import value_checks
     from ..pki.keyring import Passphrase
 

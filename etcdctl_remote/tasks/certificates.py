@@ -1,4 +1,4 @@
-"""The tasks about certificates."""
+"""The tasks `certs.*`: list, issue, export and revoke. Those about the store itself are in `certificate_store`."""
 
 from __future__ import annotations
 
@@ -34,9 +34,6 @@ if TYPE_CHECKING:
     from ..operations.certificates.issue import Issuance
 
 
-# -- look --------------------------------------------------------------------------------------
-
-
 @command
 @helps(
     within="mark certificates that expire within this time, for example 30d, 12h or 2w "
@@ -64,6 +61,7 @@ def certs_list(
     from ..operations.certificates import metrics as textfile
     from ..operations.certificates.list import certs as operation
 
+    # What expires within `window` is marked; what expires within `limit` fails the task.
     window, limit, metrics_file = _parse_list_flags(within, fail_within, metrics)
     report = look("certs", lambda session: operation(session, window), inventory, output, StoreUse.UNCHECKED)
     screen(output).result(CertificatesView(report, limit), document(report, limit))
@@ -94,9 +92,6 @@ def _parse_list_flags(
             require_writable(metrics_file)
     refuse_mistakes(mistakes)
     return window, limit, metrics_file
-
-
-# -- for applications --------------------------------------------------------------------------
 
 
 @changing_without_question
@@ -151,7 +146,7 @@ def certs_issue(
     else:
         terminal.result(applications.issued_text(cluster, issuance), document)
     tell_notes(terminal, issuance.notes)
-    exit_if_undone(ui)
+    exit_if_undone(ui)  # exits 1 if, for example, the shared store could not be updated
 
 
 @changing_without_question
@@ -178,7 +173,7 @@ def certs_export(
     path = choose_inventory(inventory)
     ui = user_interface(terminal)
     with changing_store(path, "certs.export", {"name": name}, ui) as (cluster, keys):
-        with_addresses = fill_in_addresses(cluster, path, ui)
+        with_addresses = fill_in_addresses(cluster, path, ui)  # asks the hosts, if the inventory lacks some
         issuance = operation(with_addresses, IssueOptions(name, out=out), datetime.now(UTC), keys)
     issuance = _with_auth_state(with_addresses, issuance, path, ui)
     terminal.result(*applications.export_result(with_addresses, issuance))
@@ -187,6 +182,7 @@ def certs_export(
 
 
 def _with_auth_state(cluster: ClusterSpec, issuance: Issuance, path: Path, ui: UserInterface) -> Issuance:
+    """For a certificate of Patroni, ask the cluster whether etcd's auth is on. Other kinds contact no host."""
     from ..operations.certificates.auth_state import with_auth_state
     from .runner.open_session import open_session
 
@@ -220,9 +216,9 @@ def certs_revoke(
     from .runner.open_session import catch_up
 
     path = choose_inventory(flags.inventory)
-    refuse_attached(load(path), "certs.revoke")
+    refuse_attached(load(path), "certs.revoke")  # a cluster that another tool manages
     options = RevokeOptions(name, serial, crl)
-    catch_up(path, user_interface(screen(flags.output)))  # from the shared store, if there is one
+    catch_up(path, user_interface(screen(flags.output)))  # update our store from the shared one, if any
     refuse_bad_input(path, options)
     revoke = functools.partial(operation, options=options)
     journal_flags = {"name": name, "serial": serial, "crl": bool(crl)}

@@ -1,4 +1,4 @@
-"""The task `check`: of the hosts, or from the host of an application."""
+"""The task `check`. It checks the cluster's hosts, or with `--from`, whether another host's applications can connect."""
 
 from __future__ import annotations
 
@@ -47,9 +47,9 @@ def _check_hosts(inventory: str, output: str) -> bool:
     with progress(out) as listen:
         ui = user_interface(out, listen)
         with open_session(choose_inventory(inventory), read_policy("check", "command"), ui=ui) as session:
-            check_nodes = check_managed if allows(session.cluster, "deploy") else check_attached
-            on_hosts = check_nodes(session)
-            for_clients, needs = check_clients(session)
+            is_managed = allows(session.cluster, "deploy")  # otherwise another tool runs the cluster
+            on_hosts = check_managed(session) if is_managed else check_attached(session)
+            for_clients, client_needs = check_clients(session)  # no needs unless the cluster runs
             findings = (*on_hosts, *for_clients)
             fails = any(finding.result is Grade.FAIL for finding in findings)
             if fails and session.journal:
@@ -57,10 +57,10 @@ def _check_hosts(inventory: str, output: str) -> bool:
     from ..console.views.client_access import NeedsText, needs_document
     from ..console.views.reports import findings_grid, findings_table
 
-    table = (findings_grid if out.width else findings_table)(findings)  # the grid is for a terminal
-    if needs:
-        clients = {"clients": needs_document(needs)}
-        out.result(replace(table, followed_by=NeedsText(needs)), document(findings) | clients)
+    table = findings_grid(findings) if out.width else findings_table(findings)  # only a terminal has a width
+    if client_needs:
+        clients = {"clients": needs_document(client_needs)}
+        out.result(replace(table, followed_by=NeedsText(client_needs)), document(findings) | clients)
     else:
         out.result(table, document(findings))
     return fails

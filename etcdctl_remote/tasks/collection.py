@@ -25,7 +25,7 @@ SUBJECTS = (
     "help",
     "completion",
 )
-"""The modules with `TASKS`, or with a family of tasks as their `namespace`. The most used come first."""
+"""The task modules, the most used first. Each has `TASKS`, or a `namespace` with a family such as `backup.*`, or both."""
 
 
 @cache
@@ -51,6 +51,6 @@ def tasks_up_to(name: str) -> Collection:
 def _add_subject(tasks: Collection, subject: str) -> None:
     module = import_module(f".{subject}", __package__)
     for task in getattr(module, "TASKS", ()):
-        tasks.add_task(task, task.name.removesuffix("_"))
+        tasks.add_task(task, task.name.removesuffix("_"))  # the function `help_` is the task `help`
     if hasattr(module, "namespace"):
         tasks.add_collection(module.namespace)

@@ -18,7 +18,7 @@ FILES = "<files>"
 """Tells the script to offer file names."""
 SHELLS = ("bash", "zsh", "fish")
 """Each shell has its script beside this file."""
-_CHOICES = {
+_CHOICES = {  # the values of flags, by the flag's long name
     "output": "text json",
     "level": "debug info warn error",
     "act": "stop restart remove promote defragment move-leader",
@@ -26,7 +26,7 @@ _CHOICES = {
     "ca-only": "client peer",
     "only": "server peer client",
 }
-_PATHS = (
+_PATHS = (  # the flags that take a path
     "inventory",
     "file",
     "out",
@@ -58,7 +58,7 @@ def completion(context: Context, shell: str = "") -> None:
 
 
 def candidates(words: Sequence[str]) -> list[str]:
-    """Complete the last word. The words before it have passed through `command_line.rewriting`."""
+    """Complete the last word. The earlier ones are normalised: the task comes first, as `backup.list`."""
     *before, last = words
     with suppress(Problem, OSError):
         choices = list(_next_words(before, last))
@@ -70,15 +70,15 @@ def candidates(words: Sequence[str]) -> list[str]:
 
 def _next_words(before: Sequence[str], last: str) -> Iterable[str]:
     """Return the words that may follow `before`: tasks, flags, or the values of a flag."""
-    contexts = {
+    contexts = {  # Invoke's description of each task's flags, by the task's names
         name: context
         for context in all_tasks().to_contexts()
         for name in (context.name, *context.aliases)
         if name
     }
     context = contexts.get(before[0]) if before else None
-    if context is None:
-        return [FILES] if before[-1:] in (["-i"], ["--inventory"]) else sorted(contexts)
+    if context is None:  # no task yet
+        return [FILES] if before and before[-1] in ("-i", "--inventory") else sorted(contexts)
     task = context.name or ""
     previous = before[-1]
     flag = context.flags.get(context.flags.aliases.get(previous, previous))
@@ -87,7 +87,7 @@ def _next_words(before: Sequence[str], last: str) -> Iterable[str]:
         inventory = inventories[-1] if inventories else ""
         long_name = flag.names[0].strip("_").replace("_", "-")
         return _values(task, long_name, inventory, last)
-    if not last.startswith("-"):
+    if not last.startswith("-"):  # three tasks take a word without a flag
         match task:
             case "help":
                 return ["topics", *topics(), *contexts]

@@ -1,4 +1,4 @@
-"""The tasks that set up, start, stop and remove a cluster."""
+"""The tasks that set up, start, stop and remove a cluster. Each has a `TaskPolicy`: the shared checks that it gets."""
 
 from __future__ import annotations
 
@@ -31,11 +31,11 @@ if TYPE_CHECKING:
 
 DEPLOY = TaskPolicy("deploy", clients=ClientUpdate(sets_auth=True), sets_recipients=True, ends_rebuild=True)
 # `start` and `stop` must also work without a certificate store, and during an unfinished restore.
-_ALL_MEMBERS = dataclasses.replace(
+_START_OR_STOP = dataclasses.replace(
     upkeep_policy("start"), store=StoreUse.OPTIONAL, needs_users=False, during_restore=True
 )
-START = dataclasses.replace(_ALL_MEMBERS, during_adoption=True, ends_rebuild=True)
-_STOP = dataclasses.replace(_ALL_MEMBERS, task="stop", needs_all_hosts=True)
+START = dataclasses.replace(_START_OR_STOP, during_adoption=True, ends_rebuild=True)
+_STOP = dataclasses.replace(_START_OR_STOP, task="stop", needs_all_hosts=True)
 
 
 @command
@@ -79,7 +79,7 @@ def init(
     path = operation.init(
         inventory, cluster=cluster, nodes=node, version=version, login=SshFlags(user, key, ssh, known_hosts)
     )
-    with remember_inventory(str(path)):  # the environment does not choose the file to write
+    with remember_inventory(str(path)):  # printed commands get `-i` with the new file
         out = screen(output)
     for line in load(path).warnings:
         out.warn(line)
@@ -103,9 +103,10 @@ def plan(context: Context, inventory: str = "", output: str = "text") -> None:
     out = screen(output)
     policy = dataclasses.replace(DEPLOY, task="plan", mode="read", needs_users=False)
     with open_session(choose_inventory(inventory), policy, ui=user_interface(out)) as session:
+        # A dry run of `deploy`, with the parts that follow it: clients, backup schedule and Patroni.
         deploy_plan = run_with_parts(session, consent_on(out, yes=False, dry_run=True), policy, operation)
     show_plan(out, deploy_plan)
-    if deploy_plan:
+    if deploy_plan:  # it has steps
         raise Exit(code=5)
 
 
@@ -122,7 +123,7 @@ def deploy(context: Context, flags: ChangeFlags, unshared: bool = False, replace
     Example: `etcdctl-remote deploy`
     """
 
-    @Deferred
+    @Deferred  # imports the operation while the SSH logins wait for the network
     def operation() -> Operation:
         if replace:
             from ..operations.reinstall.reinstall import reinstall
@@ -314,7 +315,7 @@ def _undo_destroy(flags: ChangeFlags, date: str, *, outdated: bool) -> None:
 
 
 def _destroy_policy(*, outdated: bool) -> TaskPolicy:
-    """Describe `destroy` and its undo. `outdated` is the flag that accepts a folder which is behind the hosts."""
+    """Describe `destroy` and its undo. `outdated` lets it run although a colleague's folder has newer changes."""
     rebuild = rebuild_policy("destroy", outdated=outdated)
     return dataclasses.replace(
         rebuild, keeps_schedule=False, unshared=True, during_adoption=False, ends_rebuild=False

@@ -89,6 +89,7 @@ def usage(
         else:
             title, path, wal = _take_snapshot(choose_inventory(inventory), out, node, folder)
         report = replace(operation(path, typed_key(prefix), min(depth, MAX_DEPTH)), wal=wal)
+    # The advice differs for a cluster that another tool manages. A backup may have no inventory, and gets the default.
     wording = OURS if from_ else wording_of(load(choose_inventory(inventory)))
     view = UsageView(title, report, live=not from_, wording=wording)
     out.result(view, {"source": title, **document(report)})
@@ -106,7 +107,7 @@ def _fetch_backup(inventory: str, out: Output, source: str, folder: Path) -> Fet
         with transfer_progress(out, "fetch the backup") as count_bytes:
             return fetch_plain_file(source, folder, count_bytes)
     chosen = choose_backup(inventory, out, source, folder, foreign=True)
-    if not isinstance(chosen, HostCopy):
+    if not isinstance(chosen, HostCopy):  # it is fetched already
         return chosen
     path = choose_inventory(inventory)
     with (
@@ -117,6 +118,7 @@ def _fetch_backup(inventory: str, out: Output, source: str, folder: Path) -> Fet
 
 
 def _take_snapshot(inventory: Path, out: Output, node: str, folder: Path) -> tuple[str, Path, WalSize | None]:
+    """Return a title for a fresh snapshot, its file, and the size of its member's write-ahead log."""
     from ..console.run.progress import progress
     from ..observed.data.wal_size import measure
     from ..operations.backups.save import save_fresh_snapshot
@@ -129,13 +131,13 @@ def _take_snapshot(inventory: Path, out: Output, node: str, folder: Path) -> tup
         open_session(inventory, read_policy("usage", "command"), ui=user_interface(out, listen)) as session,
     ):
         session.require_a_host()
-        source, path = save_fresh_snapshot(session, folder, node)
+        source_node, path = save_fresh_snapshot(session, folder, node)
         try:
-            wal = measure(session.observer.placement(source).wal, session.fleet.hosts[source])
+            wal = measure(session.observer.placement(source_node).wal, session.fleet.hosts[source_node])
         except Problem as problem:
             session.ui.tell(f"warning: the size of the write-ahead log is unknown: {problem.message}")
             wal = None
-    return f"the database of {source}", path, wal
+    return f"the database of {source_node}", path, wal
 
 
 @command

@@ -103,13 +103,14 @@ def _format_flag(task: str, flag: Argument) -> str:
 
 def _value_name(task: str, flag: Argument, long: str) -> str:
     text = flag.help or ""
-    if pair := re.search(r"\bas NAME=(?:\[USER@\])?(?P<value>[A-Z]+)", text):  # the help text names the form
+    # The help text may name the form: "as NAME=[USER@]HOST[:PORT]" gives NAME=HOST.
+    if pair := re.search(r"\bas NAME=(?:\[USER@\])?(?P<value>[A-Z]+)", text):
         return f"NAME={pair['value']}"
     if flag.kind is int:
         return "N"
     if (task, long) in VALUE_NAMES_BY_TASK:
         return VALUE_NAMES_BY_TASK[task, long]
-    if long == "to" and (noun := re.search(r"\b(version|node)\b", text)):
+    if long == "to" and (noun := re.search(r"\b(version|node)\b", text)):  # --to VERSION, or --to NODE
         return noun.group().upper()
     for value_name, flags in VALUE_NAMES.items():
         if long.replace("-", "_") in flags.split():
@@ -137,13 +138,14 @@ def topics() -> dict[str, Path]:
 def sections(page: str) -> Iterator[tuple[str, str]]:
     """Yield the anchor of each heading, and its text up to the next heading of the same or a higher rank."""
     code_or_headings = re.finditer(r"(?s:```.*?```)|^(?P<rank>#+) (?P<title>.+)", page, re.M)
-    headings = [match for match in code_or_headings if match["rank"]]
-    for number, heading in enumerate(headings, 1):
-        ends = (later.start() for later in headings[number:] if len(later["rank"]) <= len(heading["rank"]))
+    headings = [match for match in code_or_headings if match["rank"]]  # a `#` in a code block is no heading
+    for number, heading in enumerate(headings):
+        following = headings[number + 1 :]
+        ends = (later.start() for later in following if len(later["rank"]) <= len(heading["rank"]))
         yield _anchor(heading["title"]), page[heading.start() : next(ends, None)]
 
 
-def _anchor(heading: str) -> str:
+def _anchor(heading: str) -> str:  # "Lost quorum?" gives "lost-quorum"
     return re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-").lstrip("-")
 
 
@@ -154,10 +156,10 @@ class _Section(NamedTuple):
 
 
 def look_up(words: list[str]) -> tuple[str, str] | None:
-    """Return a page's name and its text, or else the section with the shortest heading that has the words.
+    """Return a page's name and the text to show: the page that the words name, or the section that fits best.
 
-    If the first word names a page, that page is searched first. Earlier versions printed links to sections that have
-    since moved or gone, so the other pages come next, and then the whole page. The glossary is the last resort.
+    That is the one with the shortest heading that has the words. For `help PAGE WORDS` the order is: a section of PAGE, a
+    section of another page (an old link's section may have moved), all of PAGE. The glossary is the last resort.
     """
     pages = {name: path.read_text("utf-8") for name, path in topics().items()}
     if (query := _anchor(" ".join(words))) in pages:

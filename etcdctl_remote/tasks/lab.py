@@ -37,13 +37,13 @@ def lab_up(
 
     Example: `etcdctl-remote lab.up --name demo`
     """
-    lab = _import_lab()
+    lab_module = _import_lab()
     out = screen(output)
-    existing = lab.find(name)
+    existing = lab_module.find(name)
     if existing is None:
-        _require_writable(lab.DEFAULT_STATE)
+        _require_writable(lab_module.DEFAULT_STATE)
     has_inventory = existing is not None and existing.inventory.is_file()
-    started = lab.up(name, lab.Shape(nodes=nodes, os=os), say=out.note)
+    started = lab_module.up(name, lab_module.Shape(nodes=nodes, os=os), say=out.note)
     outcome = "kept as it was" if has_inventory else "written"
     out.result(
         f"{started.inventory} {outcome}. Next: `deploy -i {started.inventory}`.", _lab_document(started)
@@ -58,9 +58,9 @@ def lab_list(context: Context, output: str = "text") -> None:
 
     Example: `etcdctl-remote lab.list`
     """
-    nodes = _import_lab()
+    lab_module = _import_lab()
     out = screen(output)
-    labs, others = _by_folder(nodes)
+    labs, others = _by_folder(lab_module)
     rows = (f"{lab.name}  {node.name}  {node.address}" for lab in labs for node in lab.nodes)
     for lab in others:
         out.note(_describe_foreign_lab(lab))
@@ -77,11 +77,11 @@ def lab_down(context: Context, name: str = "lab", output: str = "text") -> None:
 
     Example: `etcdctl-remote lab.down --name demo`
     """
-    lab = _import_lab()
+    lab_module = _import_lab()
     out = screen(output)
-    was_removed = lab.down(name, say=out.note)
+    was_removed = lab_module.down(name, say=out.note)
     if not was_removed:
-        _, others = _by_folder(lab)
+        _, others = _by_folder(lab_module)
         for other in others:
             if other.name == name:
                 out.note(_describe_foreign_lab(other))
@@ -92,7 +92,7 @@ def lab_down(context: Context, name: str = "lab", output: str = "text") -> None:
 
 
 def _import_lab() -> ModuleType:
-    """Import the lab, which is an extra: an operator of real hosts does not need it."""
+    """Import the module that runs labs. It needs the optional package docker, which an operator of real hosts may lack."""
     if find_spec("docker") is None:
         from ..local.extras import extra_install_command
 
@@ -103,7 +103,6 @@ def _import_lab() -> ModuleType:
 
 
 def _require_writable(folder: Path) -> None:
-    """Refuse before anything is created if the folder for the lab's files is not writable."""
     place = folder if folder.exists() else folder.absolute().parent
     if not os.access(place, os.W_OK | os.X_OK):
         raise UsageError(
@@ -112,17 +111,17 @@ def _require_writable(folder: Path) -> None:
         )
 
 
-def _by_folder(nodes: ModuleType) -> tuple[list[Lab], list[Lab]]:
+def _by_folder(lab_module: ModuleType) -> tuple[list[Lab], list[Lab]]:
     """Split the labs into those created in this folder and those of other folders."""
-    here = nodes.DEFAULT_STATE.resolve()
-    labs: list[Lab] = nodes.list_labs()
+    here = lab_module.DEFAULT_STATE.resolve()  # ./.lab, with a `state` folder for each lab
+    labs: list[Lab] = lab_module.list_labs()
     local_labs = [lab for lab in labs if lab.state.resolve().parent == here]
     return local_labs, [lab for lab in labs if lab not in local_labs]
 
 
 def _describe_foreign_lab(lab: Lab) -> str:
-    """Say where another folder's lab was created, and how to remove it."""
-    names = " ".join(node.container for node in (*lab.nodes, *filter(None, [lab.jump])))
+    hosts = [*lab.nodes, lab.jump] if lab.jump else [*lab.nodes]
+    names = " ".join(host.container for host in hosts)
     return (
         f"lab {lab.name} was created in {lab.state.parent.parent}. To remove it, run "
         f"`lab.down --name {lab.name}` there; "

@@ -1,4 +1,4 @@
-"""The tasks about members."""
+"""The tasks that list, add, remove and move members. Each first checks its flags (`arguments`), and then connects."""
 
 from __future__ import annotations
 
@@ -20,6 +20,7 @@ if TYPE_CHECKING:
 
 
 def _member_change(task: str, leaving: str = "") -> TaskPolicy:
+    """Describe a change of the member list. `leaving` is a removed node, which clients must no longer use."""
     return TaskPolicy(
         task, needs_all_hosts=False, changes_members=True, clients=ClientUpdate(leaving=leaving)
     )
@@ -58,6 +59,7 @@ def move_leader(context: Context, flags: ChangeFlags, to: str = "") -> None:
     arguments.refuse_unknown_names(choose_inventory(flags.inventory), to)
     transfer = functools.partial(operation, to=to)
     on_success = f"{to or 'another member'} is the leader"
+    # `repairs_data`: the task can be one step in repairing a member's data, so members may still differ after it.
     policy = replace(upkeep_policy("move-leader"), repairs_data=True)
     run_and_report(policy, transfer, flags, on_success, journal_flags={"to": to})
 
@@ -123,10 +125,9 @@ def remove_node(context: Context, flags: ChangeFlags, name: str = "") -> None:
 
     arguments.remove_node(choose_inventory(flags.inventory), name)  # checks the flags
     remove_member = functools.partial(operation, name=name)
-    journal_flags = {"name": name}
     on_success = "the member is removed from the cluster, confirmed by a majority"
     policy = replace(_member_change("remove-node", leaving=name), writes_units=False, repairs_data=True)
-    run_and_report(policy, remove_member, flags, on_success, journal_flags=journal_flags)
+    run_and_report(policy, remove_member, flags, on_success, journal_flags={"name": name})
 
 
 @changing
@@ -188,7 +189,7 @@ def readdress(context: Context, flags: ChangeFlags, name: str = "", address: str
         "every moved member is healthy at its new address and connected to the others. "
         "Next: give the new endpoints to applications that are not under `clients`"
     )
-    policy = TaskPolicy("readdress", ends_rebuild=True)
+    policy = TaskPolicy("readdress", ends_rebuild=True)  # moving all members together rebuilds the cluster
     with hint_on_lost_host("readdress", choose_inventory(flags.inventory)):
         run_and_report(policy, move_members, flags, on_success, journal_flags=journal_flags)
 

@@ -35,8 +35,7 @@ def overview(context: Context, file: list[str] = [], output: str = "text") -> No
     paths = list(dict.fromkeys(map(Path, file))) or list(inventories(Path()))
     if not paths:
         raise UsageError("there is no inventory in this folder", "name the files, or go to their folder")
-
-    documents: dict[Path, object] = {}
+    documents: dict[Path, object] = {}  # each cluster's part of the JSON output
 
     def show_cluster(path: Path) -> Summary:
         try:
@@ -44,13 +43,13 @@ def overview(context: Context, file: list[str] = [], output: str = "text") -> No
                 result = summary(session, path)
         except Problem as problem:
             result = Summary(path, problem=problem)
-        with remember_inventory(str(path)), suppress(SystemExit):  # raised if the pipe's reader has gone
-            documents[path] = commands().all_with_inventory(document(result))
+        with remember_inventory(str(path)), suppress(SystemExit):  # exit: the output pipe was closed
+            documents[path] = commands().all_with_inventory(document(result))  # its advice gets `-i PATH`
             screen(output).show(OverviewRow(paths, result))
         return result
 
     screen(output).show(OverviewRow(paths))  # the headings
-    # A fleet without hosts serves as a pool of threads.
+    # `spread` runs a function in threads and handles Ctrl-C, so an empty fleet serves as a pool. `HOSTS` is its size.
     answers = Fleet({}).spread({str(path): path for path in paths}, show_cluster, HOSTS).values()
     for answer in answers:
         if isinstance(answer, Exception):  # a bug: `show_cluster` catches every expected problem

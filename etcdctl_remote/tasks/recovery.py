@@ -1,4 +1,4 @@
-"""The tasks that bring a whole cluster back."""
+"""The tasks that bring data back: `restore` from a backup, and `recover` from a surviving member."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ def restore(
     foreign: bool = False,
     prefix: list[str] = [],  # noqa: B006 (Invoke reads the default as "repeatable")
     key: list[str] = [],  # noqa: B006
-    namespace: list[str] = [],  # noqa: B006 (as a text, `--namespace "$UNSET"` would mean the whole cluster)
+    namespace: list[str] = [],  # noqa: B006 (a list, so that an empty value is not taken for no flag)
     revision: int = 0,
     overwrite: bool = False,
     outdated: bool = False,
@@ -65,7 +65,7 @@ def restore(
     """
     selects_keys = bool(prefix or key or namespace)
     if selects_keys or revision or overwrite:
-        mistakes = {
+        mistakes = {  # each message, and whether it applies
             "--undo cannot be used with --prefix, --key, --namespace, --revision or --overwrite": undo,
             "--outdated cannot be used with --prefix, --key, --namespace, --revision or --overwrite": outdated,
             "--revision and --overwrite need --prefix, --key or --namespace": not selects_keys,
@@ -183,7 +183,7 @@ def choose_backup(
     with_pki: bool = False,
     scan_keys: bool = False,
 ) -> ChosenBackup:
-    """Find the backup that `--from` names. Unless it is a host's copy, fetch and check it in `folder`. Contacts no node."""
+    """Find the backup that `--from` names, and fetch and check it in `folder`. NODE:NAME is only parsed, not fetched."""
     from ..console.run.transfer_progress import transfer_progress
     from ..desired.inventory.reader import load
     from ..operations.backups.fetch import Fetcher, locate_backup
@@ -208,9 +208,9 @@ def _choose_and_accept(flags: ChangeFlags, source: str, folder: Path, *, foreign
 
     cluster = load(choose_inventory(flags.inventory))
     out = screen(flags.output)
-    if not has_store(cluster):
+    if not has_store(cluster):  # an attached cluster has no certificate store
         return choose_backup(flags.inventory, out, source, folder, foreign=foreign, scan_keys=True)
-    catch_up(cluster.source, user_interface(out))
+    catch_up(cluster.source, user_interface(out))  # update our store from the shared one, if any
     with_pki = Store.beside(cluster).load() is None  # without a local store, take the backup's certificates
     backup = choose_backup(
         flags.inventory, out, source, folder, foreign=foreign, with_pki=with_pki, scan_keys=True
@@ -219,6 +219,7 @@ def _choose_and_accept(flags: ChangeFlags, source: str, folder: Path, *, foreign
     def show(plan: Plan) -> None:
         out.warn(plan.title)
 
+    # `accept` may ask whether to import the backup's certificates. Of that small plan, only the title is shown.
     consent = consent_on(out, yes=flags.yes, dry_run=flags.dry_run)
     consent = replace(
         consent, show=show, cluster=cluster.name, inventory=cluster.source, confirm=flags.confirm

@@ -37,9 +37,9 @@ def versions(context: Context, inventory: str = "", output: str = "text") -> Non
         "versions", lambda session: (look_up_versions(session), session.cluster.release), inventory, output
     )
     published = (
-        newer_patches.PublishedPatches("")  # the release site does not matter for a distribution's packages
+        newer_patches.PublishedPatches(url="")  # a distribution's packages have no release site to ask
         if release.from_distribution
-        else newer_patches.ask(release, report.unlisted)
+        else newer_patches.ask(release, in_use=report.unlisted)  # those newer than this program knows
     )
     screen(output).result(versions_table(report, published), versions_document(report, published))
 
@@ -93,13 +93,13 @@ def downgrade(context: Context, flags: ChangeFlags, to: str = "") -> None:
 
     if not to:
         raise UsageError("downgrade needs a version", "give --to X.Y, or --to X.Y.Z for an older patch")
-    names_patch = to.count(".") == 2
-    target = parse_upgrade_target(to) if names_patch else parse_downgrade_target(to)
+    is_exact = to.count(".") == 2  # X.Y.Z, which is parsed like an upgrade's target; otherwise X.Y
+    target = parse_upgrade_target(to) if is_exact else parse_downgrade_target(to)
 
     def downgrade_members(session: Session, consent: Consent) -> Plan:
         from ..operations.releases.downgrade import downgrade as operation
 
-        return operation(session, consent, target, exact=names_patch)
+        return operation(session, consent, target, exact=is_exact)
 
     policy = TaskPolicy("downgrade", clients=None)
     run_and_report(policy, downgrade_members, flags, "done. Next: `backup`", journal_flags={"to": to})

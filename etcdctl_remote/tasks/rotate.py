@@ -75,13 +75,13 @@ def rotate_certs(
     Example: `etcdctl-remote rotate-certs --within 30d`
     """
     replaces_ca = ca or bool(ca_only)
-    # A leaf is a certificate that is not a CA. These flags are for renewing leaves.
+    # A leaf is a certificate that is not a CA. The flags for leaves and those for CAs exclude each other.
     leaf_flags = {"--only": only, "--node": node, "--within": within is not None, "--force": force}
     leaf_flags |= {"--if-needed": if_needed, "--back": back}
     pauses = {"--pause-before-leaves": pause_before_leaves, "--pause-before-drop": pause_before_drop}
     ca_flags = {"--ca": replaces_ca, **pauses}
     mistakes = [*_conflicts(leaf_flags, ca_flags), *_wrong_values(only, within, ca_only)]
-    if passwords and (others := _typed_flags(leaf_flags | ca_flags)):
+    if passwords and (others := _given_flags(leaf_flags | ca_flags)):
         mistakes.append(
             UsageError(f"--passwords cannot be used with {' '.join(others)}", "run them one after the other")
         )
@@ -129,7 +129,6 @@ def _renewal(due: Due, *, back: bool) -> Operation:
 
 
 def _due(only: str, nodes: list[str], within: str | None, *, force: bool) -> Due:
-    """Return which node certificates count as due."""
     from ..pki.generation import Due
     from ..pki.profiles import Kind
 
@@ -148,7 +147,7 @@ def _ca_request(ca_only: str, *, before_leaves: bool, before_drop: bool) -> CaRe
         pause = "before-leaves"
     elif before_drop:
         pause = "before-drop"
-    return CaRequest(frozenset(which for which in BOTH if ca_only in ("", which)), pause)
+    return CaRequest(frozenset(name for name in BOTH if not ca_only or name == ca_only), pause)
 
 
 def _split_kinds(only: str) -> list[str]:
@@ -177,38 +176,40 @@ def _unknown_values(inventory: str, nodes: list[str], ca_only: str) -> list[Usag
     from ..desired.inventory.reader import load, refuse_unknown
 
     mistakes: list[UsageError] = []
-    with collect_into(mistakes):
+    with collect_into(mistakes):  # an error ends only its own block, and is added to the list
         cluster = load(choose_inventory(inventory))
         with collect_into(mistakes):
             refuse_unknown(nodes, cluster)
         if ca_only in CA_NAMES:
             from ..pki.rotation import BOTH, refuse_ca_only_if_shared
 
-            refuse_ca_only_if_shared(cluster, [which for which in BOTH if ca_only == which])
+            refuse_ca_only_if_shared(
+                cluster, [name for name in BOTH if name == ca_only]
+            )  # one name, as a Literal
     return mistakes
 
 
-def _typed_flags(values_by_flag: Mapping[str, object]) -> list[str]:
+def _given_flags(values_by_flag: Mapping[str, object]) -> list[str]:
     return [flag for flag, value in values_by_flag.items() if value]
 
 
-def _conflicts(leaves: Mapping[str, object], authorities: Mapping[str, object]) -> Iterator[UsageError]:
-    leaf_flags = _typed_flags(leaves)
-    ca_flags = _typed_flags(authorities)
-    others = [flag for flag in leaf_flags if flag != "--back"]
+def _conflicts(leaf_values: Mapping[str, object], ca_values: Mapping[str, object]) -> Iterator[UsageError]:
+    leaf_flags = _given_flags(leaf_values)
+    ca_flags = _given_flags(ca_values)
+    beside_back = [flag for flag in leaf_flags if flag != "--back"]
     if leaf_flags and ca_flags:
         yield UsageError(
             f"{' '.join(leaf_flags)} cannot be used with {' '.join(ca_flags)}",
             "replacing a CA renews all its node certificates: leave out one of the two",
         )
-    if ca_flags and not authorities["--ca"]:
+    if ca_flags and not ca_values["--ca"]:
         yield UsageError(f"{' '.join(ca_flags)} needs --ca", "add --ca: only a CA replacement can pause")
-    if "--back" in leaf_flags and others:
+    if "--back" in leaf_flags and beside_back:
         yield UsageError(
-            f"--back cannot be used with {' '.join(others)}",
+            f"--back cannot be used with {' '.join(beside_back)}",
             "--back undoes the whole last change: leave out the other flags",
         )
-    if authorities["--pause-before-leaves"] and authorities["--pause-before-drop"]:
+    if ca_values["--pause-before-leaves"] and ca_values["--pause-before-drop"]:
         yield UsageError(
             "--pause-before-leaves cannot be used with --pause-before-drop",
             "run the task with --pause-before-leaves first, then again with --pause-before-drop",

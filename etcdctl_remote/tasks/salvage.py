@@ -50,9 +50,9 @@ def salvage(
     request = CopyRequest(
         source=Path(from_).expanduser(),
         out=Path(out).expanduser(),
-        wal=_optional(wal),
-        backup=_optional(backup),
-        etcd=_optional(etcd),
+        wal=_optional_path(wal),
+        backup=_optional_path(backup),
+        etcd=_optional_path(etcd),
         partial=partial,
     )
     terminal = screen(output)
@@ -60,7 +60,7 @@ def salvage(
     terminal.result(salvage_text(result, request.out), salvage_document(result, request.out))
 
 
-def _optional(path: str) -> Path | None:
+def _optional_path(path: str) -> Path | None:
     return Path(path).expanduser() if path else None
 
 

@@ -51,18 +51,18 @@ def backup_schedule(
     Example: `etcdctl-remote backup.schedule --every 6h`
     """
     from ..desired.inventory.reader import load
-    from ..operations.backups import schedule as operation
+    from ..operations.backups import schedule
 
-    request = operation.parse_schedule_flags(every, keep, days, max_size)
-    operation.refuse_mixed(request, show=show, remove=remove)
+    request = schedule.parse_schedule_flags(every, keep, days, max_size)
+    schedule.refuse_mixed(request, show=show, remove=remove)  # only one of settings, --show and --remove
     if show:
         _show(inventory, output)
         return
 
     def set_timers(session: Session, consent: Consent) -> Plan:
         if remove:
-            return operation.remove(session, consent)
-        return operation.backup_schedule(session, consent, request)
+            return schedule.remove(session, consent)
+        return schedule.backup_schedule(session, consent, request)
 
     on_success = (
         "the timers are removed; existing backups stay"
@@ -75,7 +75,7 @@ def backup_schedule(
         upkeep_policy("backup.schedule"), set_timers, flags, on_success, journal_flags=journal_flags
     )
     if not remove:
-        cron_line = operation.cron(load(choose_inventory(inventory)), _program())
+        cron_line = schedule.cron(load(choose_inventory(inventory)), _program())
         screen(output).note(
             f"to also take drilled backups from this computer, add this line to its crontab:\n{cron_line}"
         )
@@ -92,6 +92,6 @@ def _show(inventory: str, output: str) -> None:
 
 
 def _program() -> Path:
-    """Return this program's full path if it is beside its Python, because cron has a short PATH."""
+    """Return how a crontab line calls this program: by its full path if that is known, because cron has a short PATH."""
     program = Path(sys.executable).with_name("etcdctl-remote")
     return program if program.is_file() else Path(program.name)

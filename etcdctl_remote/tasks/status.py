@@ -36,7 +36,7 @@ def health(context: Context, inventory: str = "", output: str = "text") -> None:
     Example: `etcdctl-remote health`
     """
 
-    @Deferred
+    @Deferred  # imports the operation while the SSH logins wait for the network
     def operation() -> Callable[[Session], HealthReport]:
         from ..operations.status.health import health
 
@@ -71,7 +71,7 @@ def status(context: Context, inventory: str = "", output: str = "text", watch: b
     if watch:
         return _watch(inventory, output)
     report = look("status", operation, inventory, output)
-    leave_out({line.code for line in report.advice})  # do not repeat this advice as unfinished changes
+    leave_out({line.code for line in report.advice})  # or the closing reminders would repeat this advice
     from ..console.views.reports import status_document, status_table
 
     out = screen(output)
@@ -89,7 +89,7 @@ def _watch(inventory: str, output: str) -> None:
         raise UsageError("--watch cannot be used with --output json", "leave out one of the two")
     out = screen(output)
     ui = user_interface(out)
-    passwords = Passwords(ui.password)
+    passwords = Passwords(ui.password)  # remembers them: the live view cannot ask when it reconnects
     ui = replace(ui, password=passwords.ask if ui.password else None)
     with (
         open_session(choose_inventory(inventory), read_policy("status"), ui=ui) as session,
@@ -153,7 +153,7 @@ def etcdctl(context: Context, command: str = "", inventory: str = "", node: str 
     words = split(command)
     out = screen("text")
     path = choose_inventory(inventory)
-    arguments = {"node": node, "command": verb(command)}
+    arguments = {"node": node, "command": verb(command)}  # for the journal; later words may hold a password
     has_no_input = sys.stdin is None or sys.stdin.isatty()
     stdin = None if has_no_input else open(0, "rb", buffering=0, closefd=False)  # noqa: SIM115
     policy = read_policy("etcdctl", "command", StoreUse.UNCHECKED)
@@ -203,8 +203,8 @@ def logs(
         raise UsageError(f"--level {level}: unknown level", f"choose from {', '.join(LEVELS)}")
     seconds = int(parse_duration(since, "--since").total_seconds()) if since else 0
     out = screen(output)
-    readable = output == "text" and bool(out.width) and not raw
-    shows_last_ten = readable and not (lines or since or level)
+    reformats = output == "text" and bool(out.width) and not raw  # only a terminal has a width
+    shows_last_ten = reformats and not (lines or since or level)
     if shows_last_ten:
         lines = 10
     elif not lines:
@@ -226,7 +226,7 @@ def logs(
         if output == "json":
             out.result("", view.document(view.merge(journals.values())))
         else:
-            _show_journals(out, journals, follow=follow, readable=readable)
+            _show_journals(out, journals, follow=follow, readable=reformats)
     if shows_last_ten and not follow:
         out.note("These are the last 10 lines of each node.", "dim")
         out.note("For more, add --lines 100, --since 1h or --level warn.", "dim")
@@ -239,7 +239,7 @@ def _show_journals(
 ) -> None:
     from ..console.views import logs as view
 
-    log = view.ReadableLog(out, tuple(journals))
+    log = view.ReadableLog(out, tuple(journals))  # folds repeats; `write_counts` says how many there were
     entries = (
         view.follow(journals, out.warn, tick=log.write_counts) if follow else view.merge(journals.values())
     )
@@ -267,7 +267,7 @@ def audit(context: Context, inventory: str = "", output: str = "text", run: str 
     if last and run:
         raise UsageError("--last cannot be used with --run", "use --last to list runs, or --run to show one")
     out = screen(output)
-    lines = read_backwards(beside(choose_inventory(inventory)))
+    lines = read_backwards(beside(choose_inventory(inventory)))  # of the journal file, newest first
     if run:
         chosen = history.find_run(lines, run)
         out.result(history.run_table(chosen), history.run_document(chosen))

@@ -117,8 +117,8 @@ def alarms_resolve(context: Context, flags: ChangeFlags) -> None:
     """
     from ..operations.upkeep.resolve_alarms import resolve as operation
 
-    on_success = "the cluster accepts writes"
-    run_and_report(replace(upkeep_policy("alarms.resolve"), repairs_data=True), operation, flags, on_success)
+    policy = replace(upkeep_policy("alarms.resolve"), repairs_data=True)  # members' data may differ after it
+    run_and_report(policy, operation, flags, "the cluster accepts writes")
 
 
 TASKS = (defrag, compact)

@@ -1,4 +1,4 @@
-"""Sentences with a code for scripts. A sentence may be reworded; its code never changes."""
+"""Sentences that carry a code, such as `not-managed`, for scripts to match. The wording may change, the code never."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ class Coded(str):
 
     code: str
     fix = ""
-    """The end of the sentence that says what to do; empty unless `with_fix` added it."""
+    """The sentence's last part, which says what to do; empty unless `with_fix` added it."""
 
     def __new__(cls, code: str, sentence: str) -> Coded:
         """Take the code first, so that a long sentence does not hide it."""
@@ -34,7 +34,7 @@ class Coded(str):
         advice.fix = fix
         return advice
 
-    def __getnewargs__(self) -> tuple[str, str]:  # type: ignore[override]
+    def __getnewargs__(self) -> tuple[str, str]:  # type: ignore[override]  # for copy and pickle
         return self.code, str(self)
 
 
@@ -56,7 +56,7 @@ def reports(code: str) -> Callable[[Callable[_P, Mapping[str, str]]], Callable[_
 
 
 def with_code_of(cause: str, sentence: str) -> str:
-    """Give a sentence the code of the cause that it quotes, if that has one."""
+    """Give `sentence` the code of `cause`, an earlier sentence that it builds on. Without such a code it stays plain."""
     return Coded(code, sentence) if (code := code_of(cause)) else sentence
 
 

@@ -9,8 +9,8 @@ from datetime import timedelta
 from fractions import Fraction
 
 _NUMBER = r"([0-9]{1,20}(?:\.[0-9]{1,9})?) ?"
-_SIZE = re.compile(rf"{_NUMBER}(?:b|([kmgt])(i?b?))", re.I | re.A)
-_TERM = re.compile(rf"{_NUMBER}([a-zµ]+) ?")
+_SIZE = re.compile(rf"{_NUMBER}(?:b|([kmgt])(i?b?))", re.I | re.A)  # `512b`, `8G`, `8 GiB`, `1.5GB`
+_TERM = re.compile(rf"{_NUMBER}([a-zµ]+) ?")  # one number with its unit: `1h30m` has two terms
 _SECONDS_BY_SPELLINGS = {
     "us µs": "1e-6",
     "ms msec millisecond milliseconds": "1e-3",
@@ -38,9 +38,10 @@ def read_size(text: str) -> int | None:
 
 
 def read_duration(text: str, unit: str) -> int | None:
-    """Read `250ms`, `1h30m` or `7 days` as a whole number of `unit`; None if it is not one."""
+    """Read `250ms`, `1h30m` or `7 days` in `unit`, such as `ms`; None if it is invalid, or no whole number of those."""
     terms = _TERM.findall(text)
-    if not terms or _TERM.sub("", text) or any(word not in _SECONDS for _, word in terms):
+    leftover = _TERM.sub("", text)
+    if not terms or leftover or any(word not in _SECONDS for _, word in terms):
         return None
     count = sum(Fraction(number) * _SECONDS[word] for number, word in terms) / _SECONDS[unit]
     return int(count) if count.denominator == 1 else None
@@ -71,7 +72,7 @@ def _without_trailing_zeros(number: float) -> str:
 
 
 def seconds(count: float) -> str:
-    """Write a step's duration: `0.8 s`, `75 s`."""
+    """Write a duration: `0.8 s`, `75 s`."""
     return f"{count:.1f} s" if count < 10 else f"{count:.0f} s"
 
 

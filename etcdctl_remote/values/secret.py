@@ -28,18 +28,18 @@ class Login:
 HIDDEN = "…"
 """Replaces a secret."""
 
-# The login in a URL. The scheme has only one slash if the URL was read as a path. The literal `user:password@` is the
-# example in our hints, and is not hidden.
+# The login in a URL, from `://` to `@`: `://bob:pa/ss@` or `://token@`, but not a port, as in `://host:2379/a@b`.
 _LOGIN = re.compile(
-    r"(?:://|(?<=http):/|(?<=https):/)(?!/|user:password@)(?:"
+    r"(?:://|(?<=http):/|(?<=https):/)"  # a URL that was read as a path has only one slash
+    r"(?!/|user:password@)(?:"  # the literal `user:password@` is the example in our hints, and stays
     r"[^\s/?#@\[\],:]*:(?!\d{1,5}(?:[\s/?#,;'\"`)]|$))[^\s]{0,300}"  # user:password, also one that is not escaped
-    r"|(?P<user>[^\s/?#@,'\"`]+)"
+    r"|(?P<user>[^\s/?#@,'\"`]+)"  # or only a user
     r")@"
 )
 _SIGNED = re.compile(
     r"(?i)(?<=[?&])([a-z0-9_-]*(?:sig|signature|token|secret|password|credential)=)[^\s&'\"`]+"
 )
-"""The signature in a URL, for example of cloud storage."""
+"""A secret query parameter, such as `&X-Amz-Signature=…`. The group is its name with the `=`."""
 _QUOTED = re.compile(r"(['\"][^'\"@:]*(?:://[^'\"@:]*)?):(?!//)[^'\"]*@")
 """A login inside quotes, with or without a scheme. The group is the part before the password."""
 _PUBLIC_USER_SCHEMES = ("sftp", "ssh", "scp")
@@ -52,7 +52,7 @@ def redact(text: str) -> str:
         return text
 
     def hide(match: re.Match[str]) -> str:
-        scheme = text[max(0, match.start() - 4) : match.start()].lower()
+        scheme = text[max(0, match.start() - 4) : match.start()].lower()  # its last four letters
         is_public = match["user"] and scheme.endswith(_PUBLIC_USER_SCHEMES)
         return match[0] if is_public else f"://{HIDDEN}@"
 

@@ -42,7 +42,7 @@ _INVISIBLE = re.compile("[\x00-\x1f\x7f-\x9f\u200b-\u200f\u2028-\u202e\u2060-\u2
 
 def number(value: object, most: int = MAX_UINT64) -> int:
     """Return a whole number from 0 to `most`; TypeError or ValueError on anything else."""
-    if type(value) is not int:
+    if type(value) is not int:  # `isinstance` would accept True
         raise TypeError(f"{line(repr(value), 80)} is not a whole number")
     if not 0 <= value <= most:
         raise ValueError(f"{line(value, 40)} is not between 0 and {most}")
@@ -74,7 +74,7 @@ def url(value: object) -> str:
     if match is None:
         return ""
     try:
-        ipaddress.IPv6Address(match["ipv6"] or "::")
+        ipaddress.IPv6Address(match["ipv6"] or "::")  # an absent part is replaced by a valid one
         digits(match["port"] or "0", 65535)
     except ValueError:
         return ""
@@ -106,7 +106,7 @@ def unpack_text(data: bytes) -> str:
 
 def line(value: object, most: int = LINE) -> str:
     """Return a text as one line for a person: no control characters, cut to `most` characters."""
-    text = _INVISIBLE.sub(" ", str(value)[: 4 * most]).strip()
+    text = _INVISIBLE.sub(" ", str(value)[: 4 * most]).strip()  # the first cut only limits the work
     return text if len(text) <= most else f"{text[: most - 1]}…"
 
 
@@ -124,7 +124,7 @@ def clean(value: object, most: int = LINE) -> str:
 def key(name: bytes, most: int = 200) -> str:
     r"""Write the name of an etcd key as one word that is safe to show. Odd bytes become `\xNN`."""
     is_cut = len(name) > most
-    # Unless its input is final, this decoder leaves out a last character that is incomplete.
+    # The cut may split a character. With `final=False`, this decoder drops that fragment instead of escaping it.
     text = codecs.getincrementaldecoder("utf-8")("surrogateescape").decode(name[:most], final=not is_cut)
     return "".join(map(_escape_character, text)) + ("…" if is_cut else "")
 
@@ -136,7 +136,7 @@ def _escape_character(character: str) -> str:
 
 
 def typed_key(text: str) -> bytes:
-    """Read a name from the command line, as `key` writes it."""
+    """Read an etcd key from the command line: the reverse of `key`, so its escapes become bytes."""
     return re.sub(rb"\\x([0-9a-f]{2})", lambda escape: bytes([int(escape[1], 16)]), os.fsencode(text))
 
 

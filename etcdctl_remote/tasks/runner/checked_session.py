@@ -1,7 +1,8 @@
 """Prepare a session after the SSH logins: check that the hosts belong to the cluster, lock them, and check the store.
 
 `open_session` loads this module while the logins wait for the network. Code that only some tasks need is imported
-where it is used.
+where it is used. The *store* is this computer's folder of certificates. The *records* on the hosts describe the last
+change, by any operator, and so show whether the store is outdated.
 """
 
 from __future__ import annotations
@@ -40,7 +41,7 @@ def prepare_session(session: Session, path: Path, policy: TaskPolicy) -> Iterato
         except Problem:
             from ...operations.unfinished.in_store import report_from_store
 
-            if cluster.managed:
+            if cluster.managed:  # without a session, only the store can tell of an unfinished CA replacement
                 report_from_store(cluster, session.ui)
             raise
         with report_unfinished_after(ready):
@@ -52,9 +53,10 @@ def _prepare_attached(session: Session, policy: TaskPolicy) -> Iterator[Session]
     """Prepare the session of an attached cluster, which has no certificate store and no records on its hosts."""
     from ...engine.installation.attached.session import find_attached
 
-    _guard_secrets(session, policy)
+    _keep_secrets_out_of_git(session, policy)
     session = find_attached(session, for_change=policy.mode == "change")
-    with _hold_lock(session, policy) if policy.mode == "change" else nullcontext(session) as ready:
+    locking = _hold_lock(session, policy) if policy.mode == "change" else nullcontext(session)
+    with locking as ready:
         yield ready
 
 
@@ -68,7 +70,7 @@ def _prepare_managed(session: Session, policy: TaskPolicy) -> Iterator[Session]:
         from ...operations.connect import unreachable_hosts
 
         raise unreachable_hosts.explain_unreachable(session)
-    _guard_secrets(session, policy)
+    _keep_secrets_out_of_git(session, policy)
     get_records = _start_reading_records(session, policy)
     session = refuse_foreign_hosts(session, policy)
     connections = MemberConnections(session.certs.tls_context, session.certs.login)
@@ -76,13 +78,14 @@ def _prepare_managed(session: Session, policy: TaskPolicy) -> Iterator[Session]:
         session = replace(
             session,
             contact=replace(session.contact, connections=connections),
+            # Connects at the first call, if any, and stays connected until the session ends.
             client_hosts=cache(lambda: stack.enter_context(_connect_client_hosts(cluster, ui, policy.mode))),
         )
         if is_change:
             connections.open_ahead(cluster, session.fleet.hosts)
             session = stack.enter_context(_hold_lock(session, policy))
-            session.guards.refuse_edited_inventory()  # refuses if the inventory was edited while we waited for the lock
-        if any(node.interface or node.dns_name for node in cluster.nodes):
+            session.guards.refuse_edited_inventory()  # we may have waited long for the lock
+        if any(node.interface or node.dns_name for node in cluster.nodes):  # addresses to look up
             from ...operations.connect.addresses import with_addresses
 
             session = with_addresses(session, policy)
@@ -105,7 +108,7 @@ def _prepare_managed(session: Session, policy: TaskPolicy) -> Iterator[Session]:
             yield session
 
 
-def _guard_secrets(session: Session, policy: TaskPolicy) -> None:
+def _keep_secrets_out_of_git(session: Session, policy: TaskPolicy) -> None:
     if policy.mode != "read":
         from ...operations.connect import git_secrets
 
@@ -156,7 +159,6 @@ def _connect_client_hosts(
 
 
 def _refuse_edited(path: Path, cluster: ClusterSpec) -> None:
-    """Refuse if the inventory was edited while this run waited for the lock or for an answer."""
     if reader.load(path) != cluster:
         raise Refused(
             f"{path} was edited while this run waited; nothing was changed",

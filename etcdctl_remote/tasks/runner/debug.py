@@ -1,6 +1,6 @@
 """Turn the debug log on: our own lines go to standard error, and those of libraries nowhere.
 
-Invoke's `-d` turns on every logger. But paramiko's lines only count channels, and hpack's contain etcd's auth tokens.
+Invoke's `-d` turns on every logger. But paramiko's lines are noise, and those of HTTP/2 (hpack) contain etcd's auth tokens.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from ...local.debug_log import HERE, LOG, log
 
 class _TerminalHandler(logging.StreamHandler):  # type: ignore[type-arg]
     def emit(self, record: logging.LogRecord) -> None:
-        with SIGN_OF_LIFE.hidden(self.stream):
+        with SIGN_OF_LIFE.hidden(self.stream):  # erase the line with the elapsed time first
             super().emit(record)
 
 
@@ -43,7 +43,7 @@ def show_debug_log(tasks: Iterable[ParserContext]) -> None:
 
 def _silence_libraries() -> None:
     """Silence all other loggers, except Invoke's own if Invoke has turned logging on."""
-    invoke.util.log.setLevel(invoke.util.log.getEffectiveLevel())
+    invoke.util.log.setLevel(invoke.util.log.getEffectiveLevel())  # pin it: it inherits from the root logger
     logging.getLogger().setLevel(logging.CRITICAL)
 
 

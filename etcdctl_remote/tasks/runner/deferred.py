@@ -11,9 +11,9 @@ T = TypeVar("T")
 
 
 class Deferred(Generic[P, T]):
-    """A function that `open_session` loads during the logins.
+    """A function that is imported at its first call, or earlier by `load`, which runs during the SSH logins.
 
-    Use it as the decorator of a loader, which imports the function and returns it.
+    Put `@Deferred` on a loader that imports the real function and returns it. Calling the result calls the real function.
     """
 
     def __init__(self, load: Callable[[], Callable[P, T]]) -> None:

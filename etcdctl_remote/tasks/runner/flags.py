@@ -62,7 +62,7 @@ class IntArgument(Argument):
         return cls(names=flag.names, kind=int, default=flag.default, help=flag.help)
 
     def set_value(self, value: Any, cast: bool = True) -> None:
-        """Store a positive number; store any other value as `NoNumber`."""
+        """Store a positive number, and any other value as `NoNumber`. Without `cast`, Invoke wants the value unchecked."""
         is_valid = not cast or (str(value).isdecimal() and int(value) > 0)
         super().set_value(value if is_valid else NoNumber(value), cast and is_valid)
 
@@ -74,20 +74,20 @@ class ShortFlagTask(Task):  # type: ignore[type-arg]
         opts = super().arg_opts(name, default, taken_names)
         long = opts["names"][0]
         opts["names"] = (long, SHORT[name]) if name in SHORT else (long,)
-        opts["help"] = vars(self.body).get("help", {}).get(name) or HELP.get(name)
+        opts["help"] = vars(self.body).get("help", {}).get(name) or HELP.get(name)  # `helps` stores it
         return opts
 
     def get_arguments(self, ignore_unknown_help: bool | None = None) -> list[Argument]:
         flags = super().get_arguments(ignore_unknown_help)
         for repeatable in (flag for flag in flags if flag.kind is list):
-            # Otherwise Invoke ignores `--prefix $UNSET`, and the task takes everything.
+            # Makes Invoke demand a value. It would ignore a last `--prefix` without one, and the task would take all keys.
             repeatable.raw_value = None
         return [IntArgument.of(flag) if flag.kind is int else flag for flag in flags]
 
 
 @contextmanager
 def report_problems(output: str, *, changes: bool = False) -> Iterator[None]:
-    """Show a problem in the chosen output format, and exit with its exit code."""
+    """Show a problem in the chosen format, and exit with its code. With `changes`, Ctrl-C also says how to continue."""
     try:
         yield
     except (Exit, BrokenPipeError):
@@ -97,9 +97,9 @@ def report_problems(output: str, *, changes: bool = False) -> Iterator[None]:
         from ...console.terminal.output import Output
 
         problem = _problem(unwrap_interrupt(error), changes)
-        # In a message about the inventory, `backup` names a section and not the task.
-        keys = ("backup",) if isinstance(problem, BadInventory) else ()
-        show(Output("json" if output == "json" else "text", commands=commands(but=keys)), problem)
+        # Task names in backticks get `-i FILE`. But in a message about the inventory, `backup` names a section.
+        not_tasks = ("backup",) if isinstance(problem, BadInventory) else ()
+        show(Output("json" if output == "json" else "text", commands=commands(but=not_tasks)), problem)
         raise Exit(code=problem.exit_code) from error
 
 
@@ -172,7 +172,7 @@ def command(body: Body) -> ShortFlagTask:
             remember_inventory(arguments.get("inventory", "")),
             ending_with_unfinished(),
             report_problems(output, changes=changes),
-            SIGN_OF_LIFE.shown_on(sys.stderr, os.environ),
+            SIGN_OF_LIFE.shown_on(sys.stderr, os.environ),  # the elapsed time, while nothing else is shown
         ):
             refuse_flags(arguments)
             choose_output(output)

@@ -11,14 +11,14 @@ from ...errors import UsageError
 
 ENVIRONMENT = "ETCDCTLREMOTE_INVENTORY"
 FORMER_ENVIRONMENT = "ETCDCTL_REMOTE_INVENTORY"
-"""The older name. etcdctl reads every `ETCDCTL_…` variable, and warns that it does not know this one."""
+"""Still accepted. It was renamed because etcdctl warns of every `ETCDCTL_…` variable that it does not know."""
 _VARIABLES = (ENVIRONMENT, FORMER_ENVIRONMENT)
 DEFAULT = "inventory.yaml"
 INIT = "init --cluster NAME --node NAME=ADDRESS"
 
 
 def choose_inventory(flag_value: str) -> Path:
-    """Return the inventory to use. Raise UsageError if it is not a file, or is an example."""
+    """Return the inventory to use. Raise UsageError if it is missing, a folder, or the example."""
     from_environment = {os.environ[name] for name in _VARIABLES if os.environ.get(name)}
     if not flag_value and len(from_environment) > 1:
         raise UsageError(
@@ -41,7 +41,7 @@ def choose_inventory(flag_value: str) -> Path:
         raise UsageError(f"{chosen}: {error}") from error
     if stat.S_ISDIR(mode):
         raise UsageError(f"{path} is a folder", f"give a file, for example -i {path / DEFAULT}")
-    if stat.S_ISREG(mode):
+    if stat.S_ISREG(mode):  # a pipe can be read only once, so it is left to the task
         _refuse_example(path)
     return path
 
@@ -57,7 +57,7 @@ def inventory_flag(flag_value: str) -> str:
     An inventory from the environment is named too, because the variable may be set for one command only.
     """
     from_environment = [os.environ[name] for name in _VARIABLES if os.environ.get(name)]
-    named = [flag_value, *from_environment] if flag_value else from_environment
+    named = [flag_value, *from_environment] if flag_value else from_environment  # the first is used
     if all(os.path.realpath(path) == os.path.realpath(DEFAULT) for path in named):
         return ""
     return f" -i {shlex.quote(os.path.expanduser(named[0]))}"  # noqa: PTH111 (Path's raises for an unknown user)

@@ -1,4 +1,4 @@
-"""The unfinished changes that a task reports after its result or its error."""
+"""Remind the operator, after any task, of changes that earlier runs left unfinished, such as a CA replacement."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ def remember_unfinished(changes: Sequence[Coded]) -> None:
 
 
 def leave_out(codes: Collection[str]) -> None:
-    """Forget the changes that the task's result already ends with."""
+    """Forget the changes with these codes, because the task's own result already mentions them."""
     remember_unfinished([change for change in _UNFINISHED.get() if change.code not in codes])
 
 

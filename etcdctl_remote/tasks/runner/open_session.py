@@ -1,4 +1,4 @@
-"""Build the `Session` of a task: load the inventory, open the journal, and connect to the hosts."""
+"""Build the `Session` of a task: load the inventory, open the journal (the local record of runs), and connect."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def open_session(
 ) -> Iterator[Session]:
     """Connect to all hosts of an inventory, and check them as the task's `policy` requires.
 
-    Those functions in `needs` that are `Deferred` are loaded while the logins wait for the network.
+    `arguments` are the flags for the journal. The `Deferred` functions in `needs` are imported during the logins.
     """
     from ...remote.fleet import Fleet
 
@@ -51,7 +51,7 @@ def open_session(
         journal = None
         if not read_only:
             journal = stack.enter_context(_record_run(cluster, policy.task, arguments or {}, ui))
-        # Before any connection is opened: a connection could reuse the number of a passphrase's file descriptor.
+        # These two come before any connection: if `fd:N` names a closed descriptor, a socket could get that number.
         keys = Keyring(cluster.pki.ca_key, ui.password)
         password_source = cluster.attach.root_password
         root_password = (
@@ -98,7 +98,7 @@ def _record_run(
         else:
             journal.end(1, f"{type(error).__name__}: {error}", "bug")
         raise
-    journal.end(1 if ui.work_left else journal.exit)
+    journal.end(1 if ui.work_left else journal.exit)  # `work_left`: parts that the task had to leave out
 
 
 @contextmanager
@@ -113,7 +113,7 @@ def open_offline(
         if not arguments.get("dry_run"):
             git_secrets.guard(cluster, ui)
         yield cluster, Keyring(cluster.pki.ca_key, ui.password)
-        report_from_store(cluster, ui)
+        report_from_store(cluster, ui)  # reminds of an unfinished CA replacement
 
 
 @contextmanager
@@ -122,8 +122,8 @@ def changing_store(
 ) -> Iterator[tuple[ClusterSpec, Keyring]]:
     """Open the certificate store for a change, and keep the journal.
 
-    Hosts are contacted only for a shared store. That store is changed under the cluster's lock, and the hosts record
-    its new file.
+    Hosts are contacted only if a team shares the store (`pki.shared`). It is then changed under the cluster's lock, and
+    the hosts record which version is the newest.
     """
     policy = TaskPolicy(task, needs_all_hosts=False, writes_units=False, clients=None)
     with ExitStack() as stack:
@@ -131,7 +131,7 @@ def changing_store(
         if reader.load(path).pki.shared and not arguments.get("dry_run"):
             try:
                 session = stack.enter_context(open_session(path, policy, ui=ui, arguments=arguments))
-            except Unreachable as problem:
+            except Unreachable as problem:  # go on locally, and report that the change is not shared
                 from ...operations.team.shared_store import not_shared
 
                 ui.work_left.append(not_shared(problem.what))

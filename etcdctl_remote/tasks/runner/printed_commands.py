@@ -1,4 +1,4 @@
-"""Add the running task's inventory to the commands that the task prints."""
+"""Add the running task's inventory to the commands that it prints: `deploy` becomes `deploy -i prod.yaml`."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from .inventory_choice import inventory_flag
 if TYPE_CHECKING:
     from ...console.terminal.commands import Commands
 
-_FLAG = ContextVar("inventory_flag", default="")
+_FLAG = ContextVar("inventory_flag", default="")  # such as " -i prod.yaml"; empty for the default file
 
 
 def program_name() -> str:
@@ -35,7 +35,7 @@ def remember_inventory(inventory: str) -> Iterator[None]:
 
 
 def commands(but: Collection[str] = ()) -> Commands:
-    """Return the `Commands` that adds the running task's inventory to printed commands, except to those in `but`.
+    """Return the object that adds the flag to printed commands, for all tasks that take `-i` except those in `but`.
 
     `init` never gets the inventory, because it refuses a file that exists.
     """

@@ -1,6 +1,7 @@
 """How a task runs an operation: the question, the progress, the journal and the closing line.
 
-Heavy modules are imported inside the functions, so that `--help` stays fast.
+The *canary* is the test writes and reads that measure what applications see during a change. A plan is false if it has
+no steps. Heavy modules are imported inside the functions, so that `--help` stays fast.
 """
 
 from __future__ import annotations
@@ -76,7 +77,7 @@ def changing(body: Callable[..., None]) -> ShortFlagTask:
         canary = not values.pop("no_canary")
         body(context, ChangeFlags(**values, canary=canary), **arguments)
 
-    shared_flags = [
+    shared_flags = [  # Invoke derives a task's flags from its signature, so they are added there
         Parameter(name, Parameter.KEYWORD_ONLY, default=default) for name, default in FLAGS.items()
     ]
     own_flags = [parameter for name, parameter in signature(body).parameters.items() if name != "flags"]
@@ -103,7 +104,7 @@ def changing_without_question(body: Callable[..., None]) -> ShortFlagTask:
 
 @Deferred
 def _run_with_parts() -> Callable[[Session, Consent, TaskPolicy, Operation], Plan]:
-    from ...operations.connect.parts import run_with_parts
+    from ...operations.connect.parts import run_with_parts  # parts: clients, backup schedule and Patroni
 
     return run_with_parts
 
@@ -163,6 +164,7 @@ def run_and_report(
         with open_session(
             path, policy, ui=ui, arguments=arguments, needs=[operation, _run_with_parts]
         ) as session:
+            # Each of these is called with every plan that is shown.
             followers = [numbers.follow, lambda plan: shown_notes.update(plan.notes)]
             if session.journal:
                 followers.append(session.journal.plan)
@@ -239,7 +241,7 @@ def finish(
     if plan.left_out or not plan:
         tell_notes(out, (note for note in plan.notes if note not in shown_notes))
     outcome = on_success if plan else "nothing to do"
-    if plan.left_out:
+    if plan.left_out:  # nodes that the plan had to skip
         outcome = f"{on_success if plan else 'nothing was started'}; left out: {' '.join(plan.left_out)}"
     text = f"{plan.title}: {outcome}"
     fields = document(plan)
@@ -304,9 +306,7 @@ def consent_on(
     from ...engine.session.consent import Consent
 
     def show(plan: Plan) -> None:
-        if (
-            out.release_terminal
-        ):  # otherwise the last line of a live display would come between plan and question
+        if out.release_terminal:  # end a live display, or its last line would come between plan and question
             out.release_terminal()
         out.inform(PlanView(plan, diffs))
         for follow in followers:

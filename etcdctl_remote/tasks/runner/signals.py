@@ -26,15 +26,15 @@ def interrupt_on_sigterm() -> Iterator[None]:
     As with Ctrl-C, a second signal stops the program at once. But `timeout` sends SIGTERM to both the
     process and its group, so two signals in quick succession count as one.
 
-    Python drops an interrupt that arrives in a finalizer, and every import runs a finalizer. A dropped interrupt
-    is therefore sent again.
+    Python drops an interrupt that arrives in a finalizer, and every import runs a finalizer. It only reports it to
+    `sys.unraisablehook`. So our hook starts a thread that sends the signal again.
     """
     if threading.current_thread() is not threading.main_thread():
         yield
         return
     main_thread = threading.get_ident()
     former_hook = sys.unraisablehook
-    handles_sigterm = signal.getsignal(signal.SIGTERM) is signal.SIG_DFL
+    handles_sigterm = signal.getsignal(signal.SIGTERM) is signal.SIG_DFL  # leave another's handler alone
     signal_times: list[float] = []
     ended = threading.Event()
 
@@ -52,15 +52,15 @@ def interrupt_on_sigterm() -> Iterator[None]:
             return
         while _is_executing(main_thread, on_unraisable.__code__):  # the hook would drop the interrupt too
             time.sleep(RESEND_SECONDS)
-        signal_times.clear()
+        signal_times.clear()  # or the new signal would count as a duplicate
         signal.pthread_kill(main_thread, signal.SIGTERM if handles_sigterm else signal.SIGINT)
 
     def on_unraisable(unraisable: sys.UnraisableHookArgs) -> None:
         if unraisable.exc_type is not KeyboardInterrupt:
             former_hook(unraisable)
             return
-        stack.callback(start_thread("interrupt-again", resend_interrupt).join)
-        stack.callback(ended.set)
+        stack.callback(start_thread("interrupt-again", resend_interrupt).join)  # `stack` is opened below
+        stack.callback(ended.set)  # runs before the join: a task that has ended needs no signal
 
     if handles_sigterm:
         signal.signal(signal.SIGTERM, on_sigterm)

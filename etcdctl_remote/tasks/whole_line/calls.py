@@ -16,9 +16,9 @@ Flags = Mapping[str, tuple[str, ...]]
 """The values of each typed flag, by its shortest spelling. A switch has none: `{"-y": (), "--node": ("n1",)}`."""
 
 _WRITING_TASKS = ("etcdctl", "init", "attach", "salvage", "monitoring")
-"""The tasks that can change something although they have no `-y`."""
+"""A task that has `-y` (--yes) can change something. These tasks can too, although they lack it."""
 _READ_ONLY_FLAGS = ("-n", "--show", "--schema")
-"""The flags with which a task changes nothing."""
+"""The flags with which a task changes nothing. `-n` is --dry-run."""
 
 
 @dataclass(frozen=True)
@@ -44,7 +44,7 @@ class Call:
 
     @property
     def inventory(self) -> str:
-        """The value of `-i`; empty if it was not given."""
+        """The value of `-i`; empty if it was not given, or if the task is not ours and means something else by it."""
         values = self.flags.get("-i", ()) if "-i" in self.task.flags else ()
         return values[0] if values else ""
 
@@ -86,7 +86,7 @@ def call_of(context: ParserContext, tasks: Tasks, words: Collection[str]) -> Cal
 def _shortest_spelling(argument: Argument) -> str:
     """Return the shortest way to type a flag: `-i`, `--from`, `--no-drill`."""
     name = min(argument.names, key=len).strip("_").replace("_", "-")
-    if argument.default is True:
+    if argument.default is True:  # such a switch can only be typed to turn it off
         return f"--no-{argument.names[0]}"
     return f"-{name}" if len(name) == 1 else f"--{name}"
 

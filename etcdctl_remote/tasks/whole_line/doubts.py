@@ -36,7 +36,7 @@ class Surroundings:
     default_inventory: str
     """The inventory of a task without `-i`."""
     default_spellings: frozenset[str]
-    """The line's values of `-i` that name that same file."""
+    """The line's values of `-i` that name that same file, such as `./inventory.yaml`."""
 
 
 @dataclass(frozen=True)
@@ -59,7 +59,7 @@ def judge(typed: Line, surroundings: Surroundings) -> Doubt | None:
             line = doubt.meant
     if not reasons:
         return None
-    # Advice never has --confirm, so that a risky plan still asks for the cluster's name.
+    # People type the suggested line as printed. Without --confirm, a risky plan still asks for the cluster's name.
     return Doubt(tuple(reasons), [call.without_flag("--confirm") for call in line])
 
 
@@ -68,7 +68,7 @@ def _help_with_change(line: Line, surroundings: Surroundings) -> Doubt | None:
     for index, call in enumerate(line):
         if call.task.name == "help" and len(line) > 1:
             neighbour = line[index + 1] if index + 1 < len(line) else line[index - 1]
-            meant = call if call.flags else call.with_flag("--topic", neighbour.task.name)
+            meant = call if call.flags else call.with_flag("--topic", neighbour.task.name)  # help on it
             return Doubt(("`help` is a task of its own, and does not keep the others from running",), [meant])
     return None
 
@@ -97,7 +97,7 @@ def _act_after_may(line: Line, surroundings: Surroundings) -> Doubt | None:
 
 
 def _partial_dry_run(line: Line, surroundings: Surroundings) -> Doubt | None:
-    """Find `restart -y deploy -n`, where only `deploy` is a dry run. The corrected line drops changes that have no `-n`."""
+    """Find `restart -y deploy -n`, where only `deploy` is a dry run. The fix adds `-n`, or drops a task that lacks it."""
     dry_calls = [call for call in line if "-n" in call.flags and call.task.writes]
     real_calls = [call for call in line if call.changes]
     if dry_calls and real_calls:
@@ -108,7 +108,7 @@ def _partial_dry_run(line: Line, surroundings: Surroundings) -> Doubt | None:
 
 
 def _partial_inventory(line: Line, surroundings: Surroundings) -> Doubt | None:
-    """Find `restart -y health -i staging.yaml`. The correction gives a task the next `-i` of the line, or else the last."""
+    """Find `restart -y health -i staging.yaml`, which restarts the default cluster. The fix copies the next or last `-i`."""
     named = [call for call in line if call.inventory and call.inventory not in surroundings.default_spellings]
     unnamed = [call for call in line if _uses_default_inventory(call)]
     if named and unnamed:

@@ -1,4 +1,4 @@
-"""Run the tasks of a command line, but only after the whole line has been read."""
+"""Check a whole command line before its first task runs: `restart -y help`, for example, would really restart."""
 
 from __future__ import annotations
 
@@ -19,14 +19,14 @@ from ..runner.inventory_choice import default_inventory
 from .calls import Call, TaskFacts, call_of, task_of
 from .doubts import Line, Surroundings, judge
 
-_INVOKE_EXECUTE = Program.execute
+_INVOKE_EXECUTE = Program.execute  # the original, which `use_under_invoke` replaces
 
 
 class WholeLineExecutor(Executor):
     """Invoke's executor, but it ignores no typed word, and asks or warns before it runs a doubtful line."""
 
     reads: Sequence[InvokeCall] = ()
-    """The line's calls of our tasks that change nothing."""
+    """The line's calls of our tasks (each is a `ShortFlagTask`) that change nothing. They may run repeatedly."""
 
     def execute(self, *tasks: Any) -> dict[Any, Any]:
         our_tasks = [context for context in tasks if isinstance(self.collection[context.name], ShortFlagTask)]
@@ -53,10 +53,10 @@ class WholeLineExecutor(Executor):
 
     def _without_repeated_changes(self, contexts: Sequence[ParserContext]) -> Line:
         """Return the calls that will run, and warn of each change that `dedupe` will skip."""
-        parsed = self.normalize(tuple(contexts))
+        invoke_calls = self.normalize(tuple(contexts))  # in the form that `dedupe` compares
         line = []
         for index, call in enumerate(map(self._call, contexts)):
-            if call.changes and self.config.tasks.dedupe and parsed[index] in parsed[:index]:
+            if call.changes and self.config.tasks.dedupe and invoke_calls[index] in invoke_calls[:index]:
                 note(
                     f"warning: `{call.task.name}` is repeated with the same flags, and runs only once; "
                     "to run it again, use a second command line"
@@ -82,7 +82,7 @@ def refuse_remainder(core: ParseResult, line: Line) -> None:
     if not core.remainder:
         return
     hint = "leave out `--`"
-    if line and "-c" in line[-1].task.flags:
+    if line and "-c" in line[-1].task.flags:  # the task `etcdctl`
         hint = "put all arguments for etcdctl in quotes after -c, for example `etcdctl -c 'get KEY'`"
     with report_problems(_output_format(line)):
         raise UsageError(f"no task reads the words after `--` ({core.remainder}); nothing was run", hint)

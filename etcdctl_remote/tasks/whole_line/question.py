@@ -1,4 +1,4 @@
-"""Show what a doubtful line would do. A person is asked; a script gets the same text as a warning."""
+"""Explain a command line that may be a mistake, such as `restart -y help`. A person is asked; a script is only warned."""
 
 from __future__ import annotations
 
@@ -45,14 +45,14 @@ def _explanation(line: Line, doubt: Doubt) -> Iterator[str]:
 
 def _effect(call: Call) -> str:
     """Say whether a call changes something, and on which cluster."""
-    if "-i" not in call.task.flags:
+    if "-i" not in call.task.flags:  # the task takes no inventory
         return "changes something on this computer" if call.changes else ""
     cluster = _describe_inventory(call.inventory or default_inventory())
     return f"acts on {cluster}" if call.changes else f"only reads {cluster}"
 
 
 def _describe_inventory(inventory: str) -> str:
-    """Name an inventory and, if it can be read, its cluster. A pipe is left for the task to read."""
+    """Name an inventory and, if it can be read, its cluster. A pipe is not read: the task could not read it again."""
     with suppress(Problem, OSError, RuntimeError):
         path = Path(inventory).expanduser()
         if path.is_file():
@@ -64,7 +64,7 @@ def _describe_inventory(inventory: str) -> str:
 def _terminal_of_person() -> Iterator[TextIO | None]:
     """Yield the terminal at which a person typed this line, also if the output goes to a pipe; None for a script.
 
-    A shell that reads from a person makes each command the leader of a process group. A script's commands stay in the
+    An interactive shell makes each command the leader of a process group. A script's commands stay in the
     script's group, although they share its terminal.
     """
     with ExitStack() as cleanup:
