@@ -219,7 +219,7 @@ def _choose_and_accept(flags: ChangeFlags, source: str, folder: Path, *, foreign
     def show(plan: Plan) -> None:
         out.warn(plan.title)
 
-    # `accept` may ask whether to import the backup's certificates. Of that small plan, only the title is shown.
+    # `accept` asks before it imports certificates of unproven origin. The title of that plan is the warning.
     consent = consent_on(out, yes=flags.yes, dry_run=flags.dry_run)
     consent = replace(
         consent, show=show, cluster=cluster.name, inventory=cluster.source, confirm=flags.confirm

@@ -183,9 +183,7 @@ def _unknown_values(inventory: str, nodes: list[str], ca_only: str) -> list[Usag
         if ca_only in CA_NAMES:
             from ..pki.rotation import BOTH, refuse_ca_only_if_shared
 
-            refuse_ca_only_if_shared(
-                cluster, [name for name in BOTH if name == ca_only]
-            )  # one name, as a Literal
+            refuse_ca_only_if_shared(cluster, [name for name in BOTH if name == ca_only])  # as a Literal
     return mistakes
 
 
