@@ -21,8 +21,8 @@ class Layout:
     UNITS = "/etc/systemd/system"
     UNIT = f"{UNITS}/etcd.service"
     RELEASES = "/opt/etcd"
-    CURRENT = "pki/current"  # below `config`
-    MARKER = "member"  # below `config`
+    CURRENT = "pki/current"  # below `config`; see `certificates`
+    MARKER = "member"  # below `config`; see `marker`
     TOKEN_KEY = "token.key"  # noqa: S105 - a file name
     LOGIN = "login.key"  # among the certificates: the etcd user and password of tasks, if they need one
     BACKUP_DROPIN = f"{UNITS}/etcd-backup.service.d/etcdctl-remote.conf"
@@ -30,15 +30,15 @@ class Layout:
     BACKUPS = "/var/backups"
     OWN = "/var/lib/etcdctl-remote"  # for a task's files; unlike in /var/tmp, only root can write here
     PENDING_CHANGE = f"{OWN}/member-change"  # records an unfinished change of members
-    LAST_CHANGE = f"{OWN}/last-change"  # records who made the last change, and with which store
+    LAST_CHANGE = f"{OWN}/last-change"  # records who made the last change, and with which certificates
     # The value of `config` after `adopt`. Other programs may still read the old installation's /etc/etcd.
     ADOPTED_CONFIG = "/etc/etcdctl-remote"
     ADOPTION = f"{OWN}/adoption"  # what `adopt --undo` needs; `scripts/lib/adoption.sh` describes it
     STAGED_UNIT = f"{ADOPTION}/staged.service"  # our unit, while the old one still runs
     ADOPTED_UNIT = f"{ADOPTION}/adopted.service"  # the same file, once our unit runs
-    OLD_UNIT_NAME = f"{ADOPTION}/unit"
+    OLD_UNIT_NAME = f"{ADOPTION}/unit"  # a file that holds the name of the old unit
     OBSOLETE = f"{ADOPTION}/obsolete"  # lists the files that only the old unit needs
-    # On an attached cluster, `RELEASES` may belong to the tool that runs the members.
+    # Replaces `RELEASES` for the restore of an attached cluster, where that may belong to the tool that runs the members.
     RESTORE_RELEASES = "/opt/etcdctl-remote-restore"
     POD_LOGS = f"{OWN}/pod-logs"  # copies of the logs that kubelet deletes when a pod stops
     FORMER_DRILLS = "/var/tmp/etcdctl-remote"  # noqa: S108 (0.1.0 ran drills there; only root's files are removed)
@@ -102,9 +102,9 @@ class Layout:
     def wal_dir(self) -> str:
         """The directory with the files of the write-ahead log.
 
-        Never `wal` itself, which may be a mount point: etcd creates the log as `wal.tmp` beside this directory, removes
-        this directory, and renames `wal.tmp` to it (server/storage/wal/wal.go, `Create`). After `adopt` this directory is
-        a link to `wal`, the old `wal-dir`.
+        It is below `self.wal`, because that may be a mount point, which etcd cannot replace: etcd creates the log as
+        `wal.tmp`, removes this directory, and renames `wal.tmp` to it (server/storage/wal/wal.go, `Create`). After `adopt`
+        this path is a link to `self.wal`, the old installation's `wal-dir`.
         """
         parent = self.wal or f"{self.data}/member"
         return f"{parent}/wal"

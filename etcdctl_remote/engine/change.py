@@ -1,4 +1,7 @@
-"""The parts that follow a task's own operation, and how one question covers them all."""
+"""Run a task's own operation and then its parts, such as updating the clients, after a single question to the operator.
+
+Each part gives a forecast: the plan of what it will do. The forecasts are appended to the first plan that is shown.
+"""
 
 from __future__ import annotations
 
@@ -23,10 +26,10 @@ class Part:
         return Plan("")
 
     def before_stage(self, session: ConfirmedSession, stage: Stage) -> None:
-        """Prepare for a stage of the task, or of an earlier part. `session` calls no part, and has an empty plan."""
+        """Prepare for a stage of the task or of an earlier part. What `session` runs does not call this hook again."""
 
     def finish(self, change: ChangeRun, plan: Plan) -> Plan:
-        """Do this part's work after `plan` has run, and return what it adds to the result."""
+        """Do this part's work after `plan` has run, and return what it adds to the result: by default, its forecast."""
         return change.forecast(self, plan)
 
     def after_failure(self, error: BaseException) -> None:
@@ -43,15 +46,15 @@ class ChangeRun:
     asked: bool = False
     """Whether a plan was shown for confirmation. That plan included the forecasts of all remaining parts."""
     holds_rebuild_open: bool = False
-    """Whether a rebuild must stay recorded as unfinished, because the comparison of the members, the clients or Patroni
-    are left to do. Work that is left only because a host is unreachable does not count."""
+    """Whether the hosts must keep recording a rebuild (a restore, say) as unfinished, because work is left: comparing the
+    members, or updating the clients or Patroni. Work that is left only because a host is unreachable does not count."""
     _forecasts: dict[Part, Plan] = field(default_factory=dict)
 
     def run_in_order(self, operation: Operation) -> Plan:
         """Run the operation and then each part. Return the whole plan; in a dry run, the one that would run."""
         waiting = list(self.parts)
         try:
-            plan = operation(self._with_hooks(self.parts), self._with_forecasts(self.parts))
+            plan = operation(self._session_with_hooks(self.parts), self._consent_with_forecasts(self.parts))
             while waiting:
                 part = waiting.pop(0)
                 addition = self.forecast(part, plan) if self.consent.dry_run else part.finish(self, plan)
@@ -75,10 +78,11 @@ class ChangeRun:
         """
         place = self.parts.index(part)
         if not self.asked:
-            self._with_forecasts(self.parts[place:]).obtain(plan)
-        return _confirm_without_canary(self._with_hooks(self.parts[place + 1 :]), self.forecast(part, plan))
+            self._consent_with_forecasts(self.parts[place:]).obtain(plan)
+        session = self._session_with_hooks(self.parts[place + 1 :])
+        return _confirm_without_canary(session, self.forecast(part, plan))
 
-    def _with_forecasts(self, parts: Sequence[Part]) -> Consent:
+    def _consent_with_forecasts(self, parts: Sequence[Part]) -> Consent:
         def extend(plan: Plan) -> Plan:
             self.asked = True
             for part in parts:
@@ -87,7 +91,7 @@ class ChangeRun:
 
         return replace(self.consent, extend=extend)
 
-    def _with_hooks(self, parts: Sequence[Part]) -> Session:
+    def _session_with_hooks(self, parts: Sequence[Part]) -> Session:
         def before_stage(stage: Stage) -> None:
             for part in parts:
                 part.before_stage(_confirm_without_canary(self.session, Plan("")), stage)
@@ -96,5 +100,5 @@ class ChangeRun:
 
 
 def _confirm_without_canary(session: Session, plan: Plan) -> ConfirmedSession:
-    """A part disturbs no member, so it needs no canary."""
+    """A part disturbs no member, so it needs no canary: the client that writes test keys while a plan runs."""
     return session.with_confirmed_plan(ConfirmedPlan(plan), begin=lambda: None)

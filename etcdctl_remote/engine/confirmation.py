@@ -35,15 +35,15 @@ def confirm_and_execute(
     `procedure` is for a task that does more than execute `plan`, such as signing first or verifying afterwards.
     The canary is a client that writes test keys during the plan. Pass `canary=False` if the cluster takes no writes anyway.
     """
-    consent.uphold_objection(plan)
+    consent.uphold_objection(plan)  # raises the plan's objection if nobody is there to overrule it
     refuse_unfinishable(session, plan, state)
     refuse_unreachable_peers(session, state, plan, dry_run=consent.dry_run)
     if consent.dry_run:
         return False
-    if plan or plan.dangers:
+    if plan or plan.dangers:  # a plan without steps is false
         consent.obtain(plan)
     with ExitStack() as stack:
-        # The canary starts with the first change, so that it does not run while a passphrase is typed.
+        # Each change calls `begin`, and `cache` lets only the first call start the canary: not while a passphrase is typed.
         begin = cache(lambda: stack.enter_context(with_canary(session, plan, on=canary and state.has_quorum)))
         confirmed = session.with_confirmed_plan(ConfirmedPlan(plan), begin)
         if procedure:

@@ -37,16 +37,16 @@ _COMMENT = re.compile(r"(^|\s)#.*")
 def replace_symptoms(mistakes: Iterable[Mistake], text: str) -> list[Mistake]:
     """Replace the mistakes that a paste error causes with the paste error itself."""
     lines = [_COMMENT.sub("", line) for line in re.split("\r\n|\r|\n", text)]
-    by_line = {}
+    paste_errors_by_line = {}
     for number, line in enumerate(lines, 1):
         if paste_error := _paste_error(number, line):
-            by_line[number] = paste_error
+            paste_errors_by_line[number] = paste_error
     reported: list[Mistake] = []
     for mistake in mistakes:
         if not mistake.is_syntax_error:  # only its own line can be the cause
-            reported.append(by_line.get(mistake.line, mistake))
-        elif {mistake.line, _line_above(lines, mistake.line)} & by_line.keys():
-            reported += by_line.values()  # the parser stopped here, so report all paste errors at once
+            reported.append(paste_errors_by_line.get(mistake.line, mistake))
+        elif {mistake.line, _line_above(lines, mistake.line)} & paste_errors_by_line.keys():
+            reported += paste_errors_by_line.values()  # the parser read no further, so report them all
         else:
             reported.append(mistake)
     return reported
@@ -55,12 +55,12 @@ def replace_symptoms(mistakes: Iterable[Mistake], text: str) -> list[Mistake]:
 def _paste_error(line_number: int, line: str) -> Mistake | None:
     for pattern, text in PATTERNS:
         if match := pattern.search(line):
-            return Mistake(line_number, match.end() or 1, text)
+            return Mistake(line_number, match.end() or 1, text)  # columns count from 1
     return None
 
 
 def _line_above(lines: list[str], line_number: int) -> int:
-    """Return the number of the nearest line above that is not empty."""
+    """Return the number of the nearest line above that is not empty; 0 if there is none."""
     for above in range(min(line_number - 1, len(lines)), 0, -1):
         if lines[above - 1].strip():
             return above

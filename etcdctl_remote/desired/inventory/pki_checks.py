@@ -1,4 +1,4 @@
-"""Checks across the keys under `pki`: which CA signs, and how a CA key is stored."""
+"""Checks across the keys under `pki`. A fault with `key=True` points at the YAML key, and not at its value."""
 
 from __future__ import annotations
 
@@ -9,41 +9,41 @@ from .yamltree import InventoryFault
 
 def errors(pki: Mapping[str, object]) -> Iterator[InventoryFault]:
     """List contradictions under `pki`. Values of the wrong type are left to the schema."""
-    key = pki.get("ca_key")
+    ca_key = pki.get("ca_key")
     external = pki.get("external")
-    if isinstance(key, Mapping):
-        yield from _ca_key(key)
+    if isinstance(ca_key, Mapping):
+        yield from _ca_key(ca_key)
     if not isinstance(external, Mapping):
         return
-    yield from _external(external, separate=pki.get("peer_ca", "separate") == "separate")
-    if isinstance(key, Mapping) and key.get("protect", "none") != "none":
+    yield from _external(external, separate_peer_ca=pki.get("peer_ca", "separate") == "separate")
+    if isinstance(ca_key, Mapping) and ca_key.get("protect", "none") != "none":
         text = "with `external` there is no CA key on this computer to protect; remove one of the two"
         yield InventoryFault(("pki", "ca_key", "protect"), text, key=True)
 
 
-def _ca_key(key: Mapping[str, object]) -> Iterator[InventoryFault]:
+def _ca_key(ca_key: Mapping[str, object]) -> Iterator[InventoryFault]:
     """Check `ca_key`. `passphrase` and `identity` are always allowed: they decrypt keys that were encrypted earlier."""
-    protect = key.get("protect", "none")
+    protect = ca_key.get("protect", "none")
     place = ("pki", "ca_key")
-    if "recipients" in key and protect != "age":
+    if "recipients" in ca_key and protect != "age":
         text = f"`recipients` has no effect with `protect: {protect}`; expected `protect: age`"
         yield InventoryFault((*place, "recipients"), text, key=True)
     if protect == "age":
-        if not key.get("recipients"):
+        if not ca_key.get("recipients"):
             text = "`protect: age` needs keys to encrypt for; add `recipients`: age1… or SSH public keys"
             yield InventoryFault((*place, "protect"), text)
-        if not key.get("identity"):
+        if not ca_key.get("identity"):
             text = "`protect: age` needs a key to decrypt with; add `identity`: a file with an age identity or SSH key"
             yield InventoryFault((*place, "protect"), text)
 
 
-def _external(external: Mapping[str, object], *, separate: bool) -> Iterator[InventoryFault]:
+def _external(external: Mapping[str, object], *, separate_peer_ca: bool) -> Iterator[InventoryFault]:
     place = ("pki", "external")
-    if separate and not external.get("peer_trust"):
+    if separate_peer_ca and not external.get("peer_trust"):
         text = "peers use a separate CA; add `peer_trust`, or set `peer_ca: same`"
         yield InventoryFault(place, text, key=True)
     for name in ("peer_trust", "peer_command"):
-        if not separate and external.get(name):
+        if not separate_peer_ca and external.get(name):
             yield InventoryFault(
                 (*place, name),
                 f"`{name}` needs a separate CA for peers; expected `peer_ca: separate`",

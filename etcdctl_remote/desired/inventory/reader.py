@@ -26,8 +26,7 @@ from .model import ClusterSpec, Version
 from .suggest import did_you_mean
 from .yamltree import Mistake, Tree
 
-MAX_INVENTORY_BYTES = 1 << 20
-"""Bytes. Even a thousand nodes with their own settings need less."""
+MAX_INVENTORY_BYTES = 1 << 20  # even a thousand nodes with their own settings need less
 HINT = f"fix the inventory; {page('docs/inventory.md')} describes every key"
 
 
@@ -49,10 +48,10 @@ def refuse_unknown(nodes: Collection[str], cluster: ClusterSpec) -> None:
 def mistakes_at(path: Path, releases: Iterable[Version], without: str = "") -> list[str]:
     """List the mistakes that an inventory would have at each of these versions, with the setting `without` removed."""
     text = _read_text(path)
-    parse(text, path)  # raises if the inventory is invalid as it is
+    parse(text, path)  # called only to raise if the inventory is invalid as it is
     tree = read_tree(text)
     (tree.data.get("settings") or {}).pop(without, None)
-    first_by_place: dict[tuple[int, int], Mistake] = {}
+    first_by_place: dict[tuple[int, int], Mistake] = {}  # one mistake for each line and column
     for version in releases:
         tree.data["version"] = str(version)
         mistakes, _ = checks.mistakes(tree)
@@ -84,7 +83,7 @@ def _describe_bad_byte(error: UnicodeDecodeError) -> str:
 
 
 def refuse_ansible(path: Path, task: str, name: str) -> None:
-    """Refuse if the file that `task` is to write is an Ansible inventory, and name the command that was meant."""
+    """Refuse if the file that `task` is to write is an Ansible inventory, and advise the command that was meant."""
     from . import ansible  # noqa: PLC0415 (its advice needs the code that writes inventories)
 
     try:
@@ -107,8 +106,8 @@ def parse(text: str, path: Path) -> ClusterSpec:
         if not tree.mistakes:
             tree.mistakes.append(Mistake(1, 1, "not an inventory; expected `cluster`, `version` and `nodes`"))
         raise _bad_inventory(path, paste_errors.replace_symptoms(tree.mistakes, text))
-    if number := tree.spellings.get(("version",)):  # YAML has not read the version as text
-        tree.data["version"] = number  # as typed, because advice to put 3.6 in quotes would not help
+    if as_typed := tree.spellings.get(("version",)):  # YAML has read it as no text, such as the number 3.6
+        tree.data["version"] = as_typed  # or the schema would advise quotes, which do not make 3.6 valid
     model, schema_mistakes = _validate(tree)
     mistakes_across_keys, warnings = checks.mistakes(tree)
     mistakes = tree.mistakes + schema_mistakes + mistakes_across_keys
@@ -132,7 +131,7 @@ def _bad_inventory(path: Path, mistakes: list[Mistake]) -> errors.UsageError:
 
 def _mistake_lines(path: Path, mistakes: Iterable[Mistake]) -> Iterable[str]:
     ordered = sorted(mistakes, key=lambda mistake: (mistake.line, mistake.column))
-    return dict.fromkeys(
+    return dict.fromkeys(  # drops repeated lines
         f"{path}:{mistake.line}:{mistake.column}: {_printable(redact_quotes(mistake.text))}"
         for mistake in ordered
     )
@@ -152,7 +151,7 @@ def _validate(tree: Tree) -> tuple[schema.Inventory | None, list[Mistake]]:
 
 def _mistake(tree: Tree, error: Any, model: type[schema.Inventory]) -> Mistake:
     """Turn one of pydantic's errors into a sentence: what is wrong; what was expected."""
-    loc = _path_in_file(tree, tuple(error["loc"]))
+    loc = _path_in_file(tree, tuple(error["loc"]))  # such as ("nodes", "n1", "address")
     kind = error["type"]
     key = str(loc[-1]) if loc else ""
     if kind == "extra_forbidden":
@@ -164,7 +163,7 @@ def _mistake(tree: Tree, error: Any, model: type[schema.Inventory]) -> Mistake:
         return tree.mistake(loc[:-1], f"`{key}` is missing; expected {_key_description(model, loc)}")
     if kind == "value_error":
         return tree.mistake(loc, str(error["ctx"]["error"]), key="[key]" in error["loc"])
-    while loc and loc not in tree.values:
+    while loc and loc not in tree.values:  # go up to the nearest value that the file has
         loc = loc[:-1]
     expected = _describe_expected(error, written=tree.spellings.get(loc, ""))
     return tree.mistake(loc, f"{_describe_value(tree, loc)}; expected {expected}")
@@ -176,14 +175,14 @@ def _path_in_file(tree: Tree, loc: tuple[str | int, ...]) -> tuple[str | int, ..
     for part in loc:
         if part == "[key]":
             continue
-        inside = (*path, part) in tree.values or path in ((), *_SECTIONS) or part == loc[-1]
-        scalar_branch = part in _BRANCHES or str(part).startswith(("list[", "dict[", "function-"))
-        if inside and not scalar_branch:
+        may_be_key = (*path, part) in tree.values or path in ((), *_SECTIONS) or part == loc[-1]
+        is_branch_name = part in _BRANCHES or str(part).startswith(("list[", "dict[", "function-"))
+        if may_be_key and not is_branch_name:
             path = (*path, part)
     return path
 
 
-_SECTIONS = tuple(
+_SECTIONS = tuple(  # the paths below which a key is kept even if the file does not have it
     (name,)
     for name in ("nodes", "ssh", "release", "paths", "ports", "listen", "tls", "pki", "backup", "clients")
 )
@@ -191,7 +190,7 @@ _BRANCHES = frozenset({"str", "int", "float", "bool", "none"})  # pydantic's nam
 
 
 def _describe_value(tree: Tree, path: tuple[str | int, ...]) -> str:
-    """Describe the value at this path, as the file spells it."""
+    """Describe the value at this path as the file spells it, such as "`port` is a list"."""
     value: Any = tree.data
     for part in path:
         value = value[part]
@@ -222,14 +221,14 @@ def _describe_expected(error: Any, written: str) -> str:
     if kind == "literal_error":
         return str(context["expected"]).replace("'", "")
     bounds = {"ge": "at least", "le": "at most", "gt": "more than", "max_length": "at most"}
-    for bound, sign in bounds.items():
+    for bound, words in bounds.items():
         if bound in context:
-            return f"{sign} {context[bound]}"
+            return f"{words} {context[bound]}"
     return str(error["msg"]).removeprefix("Input should be ")
 
 
 def _keys(model: type[Any], path: tuple[str | int, ...]) -> list[str]:
-    """List the keys that exist at this place."""
+    """List the keys that the schema allows in the map at this path."""
     fields = model.model_fields
     if not path:
         return [field.alias or name for name, field in fields.items()]
@@ -258,7 +257,7 @@ def _advise_move(model: type[Any], key: str, loc: tuple[str | int, ...]) -> str:
             f" (at the top level, `{key}` is the {top_level_field.description})" if top_level_field else ""
         )
         return f"move it under `{sections[0]}`{aside}"
-    section, _, inner = re.sub("[-_.]", " ", key, count=1).partition(" ")  # such as `ssh_user`
+    section, _, inner = re.sub("[-_.]", " ", key, count=1).partition(" ")  # `ssh_user` gives ssh and user
     if inner in keys_by_section.get(section, ()):
         return f"write it as `{inner}` under `{section}`"
     if top_level_field:
@@ -270,4 +269,4 @@ def _advise_move(model: type[Any], key: str, loc: tuple[str | int, ...]) -> str:
 def _key_description(model: type[Any], loc: tuple[str | int, ...]) -> str:
     fields = model.model_fields if len(loc) == 1 else {}
     field = fields.get(str(loc[-1]))
-    return str(field.description) if field else "it here"
+    return str(field.description) if field else "it here"  # the message then ends with "expected it here"

@@ -1,7 +1,7 @@
 """The shape of `inventory.yaml`: keys, types, defaults, and a sentence on each.
 
-This is the one place where outside input enters, so the models are pydantic's. Imported only
-by what reads an inventory or writes its JSON schema: pydantic is slow to load.
+pydantic is slow to load, so only code that reads an inventory or writes its JSON schema imports this module. A
+`BeforeValidator` expands a short form: `section` reads an empty section as `{}`, `address_as_map` X as `{address: X}`.
 """
 
 from __future__ import annotations

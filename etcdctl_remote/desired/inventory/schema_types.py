@@ -53,8 +53,7 @@ def _as_list(value: object) -> object:
 
 
 def _strip_text(value: object) -> object:
-    """Drop the line end of a folded YAML text."""
-    return value.strip() if isinstance(value, str) else value
+    return value.strip() if isinstance(value, str) else value  # a folded YAML text ends with a line break
 
 
 def _require_unit(value: object) -> object:
@@ -66,7 +65,7 @@ def _require_unit(value: object) -> object:
 
 def _check_duration(text: str) -> str:
     try:
-        if parse_duration(text, ""):
+        if parse_duration(text, ""):  # a duration of zero is false, and is refused below
             return text
     except UsageError as error:
         raise ValueError(f"{text!r} is not a duration; {error.hint}") from None
@@ -96,19 +95,19 @@ def require_port(entry: str) -> str:
 
 
 def _pattern(regex: str) -> Any:
-    """Give editors the pattern. Our own check reports a mismatch, with its own message."""
+    """Put a pattern into the JSON schema, for editors. pydantic does not enforce it: our checks have better messages."""
     return Field(json_schema_extra={"pattern": f"^({regex})$"})
 
 
 Name = Annotated[str, AfterValidator(value_checks.check_name), _pattern(value_checks.NAME.pattern)]
-Release_ = Annotated[str, AfterValidator(_check_version), _pattern(r"v?\d+\.\d+\.\d+")]
+Release_ = Annotated[str, AfterValidator(_check_version), _pattern(r"v?\d+\.\d+\.\d+")]  # an etcd version
 SshHost = Annotated[str, AfterValidator(value_checks.check_ssh_host)]
 Advertised = Annotated[str, AfterValidator(value_checks.check_advertised)]
-Alternative = Annotated[str, AfterValidator(value_checks.check_alt_name)]
+Alternative = Annotated[str, AfterValidator(value_checks.check_alt_name)]  # a subject alternative name
 Interface = Annotated[
     str, AfterValidator(value_checks.check_interface), _pattern(value_checks.INTERFACE.pattern)
 ]
-Hop = Annotated[str, AfterValidator(value_checks.check_hop)]
+Hop = Annotated[str, AfterValidator(value_checks.check_hop)]  # a jump host
 User = Annotated[str, AfterValidator(value_checks.check_user), _pattern(value_checks.USER.pattern)]
 Login = Annotated[str, AfterValidator(value_checks.check_login)]
 RemotePath = Annotated[str, AfterValidator(value_checks.check_remote_path), _pattern("/.+")]
@@ -117,16 +116,16 @@ Sha256 = Annotated[str, AfterValidator(value_checks.check_sha256), _pattern(valu
 Url = Annotated[str, AfterValidator(value_checks.check_release_url), _pattern("https?://.+")]
 Archive = Annotated[str, AfterValidator(value_checks.check_archive)]
 LocalPath = Annotated[str, AfterValidator(value_checks.check_local_path)]
-Source = Annotated[
+Source = Annotated[  # where a passphrase is read from
     str, AfterValidator(value_checks.check_passphrase_source), _pattern(value_checks.SOURCE.pattern)
 ]
 Recipient = Annotated[
     str, AfterValidator(value_checks.check_recipient), _pattern(value_checks.RECIPIENT.pattern)
 ]
-Span = Annotated[
+Span = Annotated[  # a duration, such as 24h
     str, AfterValidator(_check_duration), BeforeValidator(_require_unit), _pattern("([0-9.]+ ?[a-z]+ ?)+")
 ]
-Place = Annotated[str, AfterValidator(backup_locations.check_location)]
+Place = Annotated[str, AfterValidator(backup_locations.check_location)]  # a backup location
 Places = Annotated[
     list[Place], BeforeValidator(_as_list, json_schema_input_type=Place | list[Place]), Field(min_length=1)
 ]
@@ -144,9 +143,9 @@ Port = Annotated[int, Field(ge=1, le=65535), _number()]
 Days = Annotated[int, Field(ge=1, le=36500), _number("days")]
 Seconds = Annotated[float, Field(gt=0, le=600), _number("seconds")]
 Hops = Annotated[list[Hop], BeforeValidator(_split_hops, json_schema_input_type=str | list[str])]
-SCALAR = {"type": ["string", "number", "boolean", "null"]}
+SCALAR = {"type": ["string", "number", "boolean", "null"]}  # this and the next two are pieces of JSON schema
 LIST = {"type": "array", "items": SCALAR}
-GATES = {"type": "object", "additionalProperties": {"type": "boolean"}}
+GATES = {"type": "object", "additionalProperties": {"type": "boolean"}}  # etcd's `feature-gates`
 # Any, because `settings.check` and `service.check` give better messages than a union would.
 Setting = Annotated[Any, WithJsonSchema({"anyOf": [SCALAR, LIST, GATES]})]
 Option = Annotated[Any, WithJsonSchema({"anyOf": [SCALAR, LIST]})]

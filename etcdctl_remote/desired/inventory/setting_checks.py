@@ -9,7 +9,7 @@ from .model import PkiSpec
 
 
 def check_combinations(settings: Mapping[str, str]) -> list[Complaint]:
-    """List what etcd refuses at start because two settings do not fit each other."""
+    """List what etcd refuses at start because settings do not fit each other, and warn of risky settings."""
     complaints = []
     heartbeat = _number(settings.get("heartbeat-interval", ""), otherwise=100)  # etcd's default, in ms
     election = _number(settings.get("election-timeout", ""), otherwise=1000)  # etcd's default, in ms
@@ -45,15 +45,16 @@ def check_combinations(settings: Mapping[str, str]) -> list[Complaint]:
 
 
 def default_key_type(nodes: Iterable[Mapping[str, str]]) -> str:
-    """Return the default of `pki.key`, given each node's settings."""
+    """Return the default of `pki.key`: the usual type, or RSA if a node's `cipher-suites` do not work with that type."""
     return "rsa-2048" if any(check_key_type(settings, PkiSpec().key) for settings in nodes) else PkiSpec().key
 
 
 def check_key_type(settings: Mapping[str, str], key: str) -> list[Complaint]:
     """Warn if no cipher suite of TLS 1.2 works with this type of key. Our tasks use TLS 1.3, and would not notice."""
-    key_kind, _, _ = key.partition("-")  # `key` is such as rsa-2048
-    kinds = {kind for kind in ("rsa", "ecdsa") if f"_{kind}_" in settings.get("cipher-suites", "").lower()}
-    if not key or not kinds or key_kind in kinds:
+    key_kind, _, _ = key.partition("-")  # `rsa-2048` gives `rsa`
+    suites = settings.get("cipher-suites", "").lower()  # such as tls_ecdhe_rsa_with_aes_128_gcm_sha256
+    usable_kinds = {kind for kind in ("rsa", "ecdsa") if f"_{kind}_" in suites}
+    if not key or not usable_kinds or key_kind in usable_kinds:
         return []
     text = f"none of these suites works with `pki.key: {key}`, so clients with TLS 1.2 cannot connect; remove `pki.key`"
     return [Complaint("cipher-suites", text, warning=True)]

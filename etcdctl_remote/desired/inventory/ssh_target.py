@@ -24,7 +24,7 @@ class SshTarget:
         """Read the value of a flag; ValueError says what is wrong with it."""
         login, at, endpoint = text.rpartition("@")
         user = value_checks.check_login(login) if at else None
-        if value_checks.is_ip_address(endpoint):
+        if value_checks.is_ip_address(endpoint):  # without brackets, the colons of IPv6 do not start a port
             return cls(value_checks.check_ssh_host(endpoint), user)
         match = _HOST_AND_PORT.fullmatch(endpoint)
         if match is None:
@@ -54,7 +54,7 @@ class SshTarget:
         return {key: value for key, value in (("user", self.user), ("port", self.port)) if value}
 
     def node_keys(self, address: str) -> dict[str, object]:
-        """Return the keys with which SSH reaches the node at this address; none if the address is enough."""
+        """Return `host` and `ssh` for the inventory's node at this address, each only if SSH needs it."""
         keys = {"host": "" if self.host == address else self.host, "ssh": self.ssh_section}
         return {key: value for key, value in keys.items() if value}
 

@@ -10,7 +10,7 @@ def nearest(word: str, candidates: Iterable[str]) -> str | None:
     """Return the known word that was probably meant, or None."""
     choices = {choice.lower(): choice for choice in candidates}
     matches = difflib.get_close_matches(word.lower().replace("_", "-"), choices, n=1, cutoff=0.6)
-    if not matches:
+    if not matches:  # most names have dashes, but some do have underscores
         matches = difflib.get_close_matches(word.lower(), choices, n=1, cutoff=0.6)
     return choices[matches[0]] if matches else None
 

@@ -1,4 +1,4 @@
-"""An inventory as flat keys and values, for the hosts' record of the last change. Pure.
+"""An inventory as flat keys and values, which the hosts store so that another operator's can be compared with it. Pure.
 
 What differs from one computer to the next is left out. Any value that could be private is hashed.
 """
@@ -13,12 +13,12 @@ from dataclasses import asdict
 from .model import ClientSpec, ClusterSpec
 
 HASHED = "#"  # the prefix of a hashed value
-RECIPIENT = "pki.shared.recipients."
+RECIPIENT = "pki.shared.recipients."  # the prefix of the key for each operator's public key
 _PLAIN = re.compile(r"[0-9.]+[a-z]{0,2}|true|false")  # values that cannot be private, such as 30m
 
 
 def summary(cluster: ClusterSpec) -> dict[str, str]:
-    """Return the keys that have a value."""
+    """Return entries such as `ports.client: 2379` and `nodes.n1: listed`. Keys without a value are left out."""
     shared = cluster.pki.shared
     recipients = shared.recipients if shared else ()
     node_names = [name for node in cluster.nodes for name in node.names]
@@ -42,19 +42,20 @@ def summary(cluster: ClusterSpec) -> dict[str, str]:
 
 def recipient_key(recipient: str) -> str:
     """Name a public key by its last characters, so that a person can find it. The comment of an SSH key is ignored."""
-    without_comment = recipient.split()[:2]  # `age1…`, or `ssh-ed25519 KEY COMMENT`
-    key = without_comment[-1]
+    key = recipient.split()[:2][-1]  # all of `age1…`, or the KEY of `ssh-ed25519 KEY COMMENT`
     return RECIPIENT + re.sub("[^A-Za-z0-9]", "_", key[-12:])
 
 
 def _settings(cluster: ClusterSpec) -> Iterator[tuple[str, str]]:
     for name in {name for node in cluster.nodes for name in node.settings}:
         values = sorted({node.settings[name] for node in cluster.nodes if name in node.settings})
-        yield f"settings.{name}", " ".join(values) if all(map(_PLAIN.fullmatch, values)) else _hashes(*values)
+        are_plain = all(map(_PLAIN.fullmatch, values))
+        yield f"settings.{name}", " ".join(values) if are_plain else _hashes(*values)
 
 
 def _access(client: ClientSpec) -> str:
     """Hash the client's kind and each of its rights separately, so that a comparison shows added and removed rights."""
+    # `readwrite` also counts as `read`, so that a change from `read` to `readwrite` only adds a right.
     rights = (f"{access} {prefix}" for prefix in client.prefixes for access in {"read", client.access})
     return _hashes(client.kind, *rights)
 

@@ -17,14 +17,14 @@ NAME = re.compile(r"[A-Za-z0-9]([A-Za-z0-9._-]{0,61}[A-Za-z0-9])?")
 LABEL = r"[A-Za-z0-9_]([A-Za-z0-9_-]{0,61}[A-Za-z0-9_])?"
 HOST_NAME = re.compile(rf"{LABEL}(\.{LABEL})*\.?")
 SSH_HOST = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._-]{0,252}")
-HOP = re.compile(
+HOP = re.compile(  # [user@]host[:port]
     r"([A-Za-z0-9_][A-Za-z0-9._-]*@)?([A-Za-z0-9_][A-Za-z0-9._-]*|\[[0-9A-Fa-f:.]+\])(:[0-9]{1,5})?"
 )
 INTERFACE = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._@-]{0,14}")
 USER = re.compile(r"[a-z_][a-z0-9_-]{0,31}")
 LOGIN = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._@\\-]{0,63}")
 REMOTE_PATH = re.compile(r"(/[A-Za-z0-9_+@.-]+)+")
-_MIRROR = re.compile(r"https?://([^\s/?#@]+@)?([\w.-]+|\[[0-9A-Fa-f:.]+\])(:\d{1,5})?(/[^\s?#]*)?")
+_URL_WITH_LOGIN = re.compile(r"https?://([^\s/?#@]+@)?([\w.-]+|\[[0-9A-Fa-f:.]+\])(:\d{1,5})?(/[^\s?#]*)?")
 SHA256 = re.compile(r"[0-9A-Fa-f]{64}")
 SOURCE = re.compile(r"ask|env:[A-Za-z_][A-Za-z0-9_]*|fd:[0-9]{1,4}")
 RECIPIENT = re.compile(r"age1[a-z0-9]{20,}|ssh-(ed25519|rsa) [A-Za-z0-9+/]+={0,2}( [^\n]*)?")
@@ -50,7 +50,7 @@ VOLATILE = re.compile(r"/(dev|proc|run|sys|var/lock|var/run)(/|$)")
 OWN_ADDRESS = "address"
 """Stands for each node's own address under `listen`."""
 EVERYWHERE = ("0.0.0.0", "[::]")  # noqa: S104 (recognised, not bound)
-LISTENER = re.compile(
+LISTENER = re.compile(  # [http://]HOST[:PORT]
     rf"(https?://)?(?P<host>{OWN_ADDRESS}|localhost|[0-9.]{{7,15}}|\[[0-9a-f:.]{{2,45}}\])(:(?P<port>[0-9]{{1,5}}))?"
 )
 
@@ -58,10 +58,9 @@ LISTENER = re.compile(
 def check_listener(text: str) -> str:
     """Check an entry of `listen`."""
     match = LISTENER.fullmatch(text)
-    valid_host = match and (
-        match["host"] in (OWN_ADDRESS, "localhost") or is_ip_address(match["host"].strip("[]"))
-    )
-    if not (match and valid_host and 0 < int(match["port"] or 1) < 65536):
+    host = match["host"] if match else ""
+    valid_host = host in (OWN_ADDRESS, "localhost") or is_ip_address(host.strip("[]"))
+    if not (match and valid_host and 0 < int(match["port"] or 1) < 65536):  # the port is optional
         raise ValueError(
             f"{text!r} is not something to listen on; expected [http://]HOST[:PORT], where HOST is `{OWN_ADDRESS}`, "
             "`localhost` or an IP address (IPv6 in brackets)"
@@ -70,14 +69,13 @@ def check_listener(text: str) -> str:
 
 
 def _require_match(pattern: re.Pattern[str], text: str, expected: str) -> str:
-    """Return the text if all of it matches; else raise ValueError that says what was `expected`."""
     if not pattern.fullmatch(text):
         raise ValueError(f"{text!r} is not {expected}")
     return text
 
 
 def parse_number(value: object, unit: str = "") -> object:
-    """Convert a number in quotes, or a duration if the number counts a `unit`. Leave other values as they are."""
+    """Convert `"5"` to 5, and `2m` to 120 if the `unit` is seconds. Leave other values as they are."""
     if not isinstance(value, str):
         return value
     if re.fullmatch(r"-?[0-9]{1,19}(\.[0-9]+)?", value.strip()):
@@ -115,7 +113,7 @@ def check_address(text: str) -> str:
         raise ValueError(f"{text!r} is not an IP address; expected IPv4 or IPv6{hint}") from None
     first_octet = int(ip) >> 24 if ip.version == 4 else 1  # 1 lets IPv6 pass the test below
     special = ip.is_unspecified or ip.is_multicast or getattr(ip, "scope_id", None)
-    if special or not 0 < first_octet < 224:  # 0.0.0.0/8 and 240.0.0.0/4 belong to no host
+    if special or not 0 < first_octet < 224:  # no host has 0.x.x.x, or an address from 224.0.0.0 up
         raise ValueError(f"{text} is not the address of a single host; expected a unicast address")
     if ip.is_link_local:
         raise ValueError(
@@ -149,7 +147,7 @@ def check_advertised(text: str) -> str:
 def check_alt_name(text: str) -> str:
     """Check a subject alternative name: an address or a DNS name, `*.` allowed in front."""
     if _looks_numeric(text):
-        return check_address(text) if not is_loopback(text) else str(ipaddress.ip_address(text))
+        return str(ipaddress.ip_address(text)) if is_loopback(text) else check_address(text)
     check_host_name(text.removeprefix("*."))
     return text
 
@@ -218,7 +216,7 @@ def check_sha256(text: str) -> str:
 
 def check_release_url(text: str) -> str:
     """Check the URL of a mirror. A URL with a login is not shown in the error."""
-    if "@" in text and not _MIRROR.fullmatch(text):
+    if "@" in text and not _URL_WITH_LOGIN.fullmatch(text):
         raise ValueError(
             "cannot parse the login in this URL; expected https://user:password@host/path. In the "
             "password, write %40 for @, %2F for /, %23 for #, %3F for ?, %25 for % and %20 for a space"

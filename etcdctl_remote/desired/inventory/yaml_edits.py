@@ -1,7 +1,7 @@
 """Text edits that add, remove or change one entry of a YAML map.
 
-The rest of the text keeps its comments, order, quotes and layout. Only the comments on the lines of a removed
-entry are removed with it.
+The rest of the text keeps its comments, order, quotes and layout; a removed entry takes only the comments on its lines.
+A `Node` is PyYAML's, and knows its place in the text. Flow style is `{a: 1}` or `[a, b]`; block style is indented lines.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ class MapEntry:
 
 
 def apply_edits(text: str, edits: Iterable[TextEdit]) -> str:
-    """Return the text after these edits, which must not overlap."""
+    """Return the text after these edits, which must not overlap. The last goes first, so that no position shifts."""
     for edit in sorted(edits, key=lambda edit: (edit.start, edit.end), reverse=True):
         text = text[: edit.start] + edit.text + text[edit.end :]
     return text
@@ -59,7 +59,7 @@ def find_entry(node: Node | None, key: str) -> MapEntry | None:
 
 
 def items(text: str, node: Node) -> list[MapEntry]:
-    """List the maps in a list, each under its first key. In block style, an item starts at its dash."""
+    """List the items of a list of maps, each as an entry with its first key. In block style, an item starts at its dash."""
     flow = getattr(node, "flow_style", False)
     maps = []
     for item in node.value:
@@ -73,7 +73,7 @@ def items(text: str, node: Node) -> list[MapEntry]:
 
 def _end(node: Node) -> int:
     """Return where the last word of a node ends. A block's own end mark comes after the comments that follow it."""
-    if not isinstance(node.value, list) or not node.value or getattr(node, "flow_style", False):
+    if not isinstance(node.value, list) or not node.value or getattr(node, "flow_style", False):  # no block
         return int(node.end_mark.index)
     last = node.value[-1]
     return max(map(_end, last if isinstance(last, tuple) else (last,)))  # a map holds (key, value) pairs
@@ -81,8 +81,8 @@ def _end(node: Node) -> int:
 
 def replace_value(scalar: ScalarNode, word: str) -> TextEdit:
     """Replace a scalar, and keep its style of quotes."""
-    mark = scalar.style if scalar.style in ("'", '"') else ""
-    new = f"{mark}{word}{mark}" if mark else quote_yaml(word)
+    quote = scalar.style if scalar.style in ("'", '"') else ""
+    new = f"{quote}{word}{quote}" if quote else quote_yaml(word)
     return TextEdit(scalar.start_mark.index, scalar.end_mark.index, new)
 
 
@@ -105,7 +105,7 @@ def insert_entry(text: str, node: MappingNode, after: MapEntry, line: str) -> Te
     newline = "\r\n" if "\r\n" in text else "\n"
     indent = " " * after.key.start_mark.column
     end = _line_end(text, after)
-    separator = "" if text[:end].endswith("\n") else newline
+    separator = "" if text[:end].endswith("\n") else newline  # the file may lack its last line break
     return TextEdit(end, end, f"{separator}{indent}{line}{newline}")
 
 

@@ -15,8 +15,7 @@ from typing import Any
 import yaml
 
 LIMIT_DEPTH = 30
-LIMIT_NODES = 50_000
-"""Limits after aliases are expanded: a file of one screen can expand to a billion nodes."""
+LIMIT_NODES = 50_000  # counted after aliases are expanded: one screen can expand to a billion YAML nodes
 
 Path = tuple[str | int, ...]  # the keys and list indexes that lead to a value
 INT = re.compile(r"[+-]?(0|[1-9][0-9]*)")
@@ -52,8 +51,8 @@ class Tree:
     keys: dict[Path, tuple[int, int]] = field(default_factory=dict)  # line and column
     values: dict[Path, tuple[int, int]] = field(default_factory=dict)  # line and column
     spellings: dict[Path, str] = field(default_factory=dict)
-    """Scalars that are not text, as the file spells them."""
-    nodes_read: int = 0
+    """The spelling of each scalar that YAML does not read as text, such as `3.10` or `yes`."""
+    nodes_read: int = 0  # for `LIMIT_NODES`
 
     def at(self, path: Path, *, key: bool = False) -> tuple[int, int]:
         """Return line and column of the value (or its key), or of what encloses it."""
@@ -92,7 +91,7 @@ class TooLarge(Exception):
 def parse(text: str) -> Tree:
     """Read one YAML document; errors are collected in `mistakes`, not raised."""
     tree = Tree()
-    loader = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
+    loader = getattr(yaml, "CSafeLoader", yaml.SafeLoader)  # the faster one, if PyYAML has it
     try:
         _refuse_deep_nesting(yaml.parse(text, Loader=loader))
         root = yaml.compose(text, Loader=loader)
@@ -128,7 +127,7 @@ def _syntax_mistake(error: yaml.MarkedYAMLError, text: str) -> Mistake:
     line = mark.line + 1 if mark else 1
     column = mark.column + 1 if mark else 1
     problem = ", ".join(part for part in (error.context, error.problem) if part)
-    line_text = "".join(text.splitlines()[line - 1 : line])
+    line_text = "".join(text.splitlines()[line - 1 : line])  # empty after the end of the file
     hint = next((f"; {fix}" for words, fix in _HINTS.items() if words in problem), "")
     indentation = line_text.removesuffix(line_text.lstrip())
     if "\t" in indentation:
@@ -179,7 +178,7 @@ def _read_mapping(node: Any, path: Path, tree: Tree) -> dict[str, Any]:
                 tree.mistakes.append(Mistake(*place, text))
             tree.keys[(*path, key.value)] = place
             entries[key.value] = _walk(value, (*path, key.value), tree)
-    return merged | entries
+    return merged | entries  # the map's own keys win over those from `<<`
 
 
 def _read_merge(node: Any, path: Path, tree: Tree) -> dict[str, Any]:
@@ -196,7 +195,7 @@ def _read_merge(node: Any, path: Path, tree: Tree) -> dict[str, Any]:
 
 
 def _read_scalar(node: Any, path: Path, tree: Tree) -> Any:
-    kind = node.tag.rpartition(":")[2]
+    kind = node.tag.rpartition(":")[2]  # `tag:yaml.org,2002:int` gives `int`
     text = node.value
     if kind == "str":
         return text
@@ -209,4 +208,4 @@ def _read_scalar(node: Any, path: Path, tree: Tree) -> Any:
         return int(text)
     if kind == "float" and FLOAT.fullmatch(text) and len(text) < 20:
         return float(text)
-    return text
+    return text  # such as 0755, 12:30, a date, or a very long number

@@ -3,8 +3,8 @@
 In an expression, `JOB` selects the members' metrics, and `CLUSTER` those that `certs --metrics` and `backup.list --metrics`
 write. `ELECTION` is the election timeout in seconds. In a text, `NODE` stands for the member's name.
 
-No planned task may fire a rule. So a rule's `lasting` (Prometheus' `for`) is longer than the window of its rate. For a
-rule about a restart, it is longer than the time for which Prometheus shows a single sample: a minute, by default.
+Routine work, such as a rolling restart, must fire no rule. So a rule's `lasting` (Prometheus' `for`) is longer than one
+short event stays visible: for the whole window of a rate, and as a single sample for a minute, by default.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ class Alert(NamedTuple):
     expression: str
     lasting: str
     summary: str
-    command: str
+    command: str  # a task of etcdctl-remote, with its flags
 
 
 def quantile(histogram: str, window: str = "5m") -> str:
@@ -31,10 +31,10 @@ def quantile(histogram: str, window: str = "5m") -> str:
 FSYNC = quantile("disk_wal_fsync_duration")
 ROUND_TRIP = quantile("network_peer_round_trip_time", "10m")
 QUOTA_USED = "etcd_mvcc_db_total_size_in_bytes{JOB} / etcd_server_quota_backend_bytes{JOB}"
-_VOTERS = "up{JOB} unless on (instance) last_over_time(etcd_server_is_learner{JOB}[1d]) == 1"
+_VOTERS = "up{JOB} unless on (instance) last_over_time(etcd_server_is_learner{JOB}[1d]) == 1"  # no learners
 _DAY = 86400
-_LEADERS = "etcd_server_leader_changes_seen_total{JOB}"
-_FLAPPING = f"increase({_LEADERS}[15m]) > 4 and ({_LEADERS} > 5 or increase({_LEADERS}[1h]) > 15)"
+_CHANGES = "etcd_server_leader_changes_seen_total{JOB}"  # counted by each process since its start
+_FLAPPING = f"increase({_CHANGES}[15m]) > 4 and ({_CHANGES} > 5 or increase({_CHANGES}[1h]) > 15)"
 """The condition for a leader that changes too often.
 
 A rolling restart raises the counter too: for the transfer of leadership, and for the first leader that a new process sees.

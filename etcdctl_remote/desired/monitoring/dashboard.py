@@ -9,9 +9,8 @@ from ..inventory.model import ClusterSpec
 from .alerts import FSYNC, QUOTA_USED, ROUND_TRIP, for_cluster, job, quantile
 
 COLUMNS = 3
-WIDTH = 8
+WIDTH = 8  # of a panel, in units of Grafana's grid, which is 24 wide
 HEIGHT = 8
-"""The height of a panel, in units of Grafana's grid. The grid is 24 units wide."""
 
 
 class Panel(NamedTuple):
@@ -19,7 +18,7 @@ class Panel(NamedTuple):
 
     title: str
     unit: str
-    expression: str
+    expression: str  # PromQL, in which `for_cluster` replaces `{JOB}` with this cluster's job
 
 
 def _rate(counter: str) -> str:
@@ -49,7 +48,7 @@ PANELS = (
 
 
 def dashboard(cluster: ClusterSpec) -> dict[str, object]:
-    """Return the dashboard, for import or provisioning. Its data source is chosen at the top."""
+    """Return the dashboard, for import or provisioning. Its user chooses the data source, the variable `source`."""
 
     def panel_json(number: int, panel: Panel) -> dict[str, object]:
         row, column = divmod(number, COLUMNS)

@@ -1,4 +1,4 @@
-"""The files for Prometheus and Grafana, as `monitoring` writes them and as a client of kind `prometheus` gets them."""
+"""The files for Prometheus and Grafana, for the task `monitoring` and for a client of kind `prometheus`."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ def header(cluster: ClusterSpec) -> str:
 def files(
     cluster: ClusterSpec, endpoints: Mapping[str, str], tls: TlsFiles, folder: str = ""
 ) -> dict[str, str]:
-    """Return each file's text by name. `endpoints` are the members' client URLs; `folder` ends with a slash, if given."""
+    """Return each file's text by name. `endpoints` has each node's client URL; `folder/` is where Prometheus finds them."""
     urls = {node: metrics_url(cluster, url) for node, url in endpoints.items()}
     targets = [{"targets": [url.partition("://")[2]], "labels": {"node": node}} for node, url in urls.items()]
     job = client_config.prometheus(cluster, list(endpoints.values()), tls, f"{folder}{TARGETS}")

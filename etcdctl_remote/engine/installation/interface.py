@@ -1,4 +1,8 @@
-"""What a procedure may ask about the way in which etcd is installed."""
+"""What a procedure may ask about how etcd is installed: by us, or by another tool.
+
+A rebuild (a restore, say) gives all members new data. Its switch lasts until that is in place. A note on the hosts records
+how far one run has come.
+"""
 
 from __future__ import annotations
 
@@ -24,10 +28,8 @@ class MemberSettings:
     peer_urls: tuple[str, ...]
     user: str
     data: str
-    wal: str = ""
-    """The directory of its log, if that has one of its own."""
-    config: str = ""
-    """The directory of its marker; empty if it has none."""
+    wal: str = ""  # the directory of its write-ahead log, if that has one of its own
+    config: str = ""  # the directory of its marker; empty if it has none
     initial_cluster: tuple[str, ...] = ()
     """The members that it is known to have had, as `NAME=URL`."""
 
@@ -53,7 +55,7 @@ class Installation(ABC):
 
     @abstractmethod
     def for_rebuild(self, *, moving: bool = False) -> tuple[Self, ClusterState]:
-        """Observe all that a rebuild depends on. With `moving`, the hosts may never have been this cluster's."""
+        """Observe all that a rebuild depends on. `moving` accepts hosts that were never this cluster's."""
 
     @abstractmethod
     def member(self, state: ClusterState, node: str) -> MemberSettings: ...
@@ -126,7 +128,7 @@ class Installation(ABC):
 
     @abstractmethod
     def rebuild_notes(self, *, auth: bool | None) -> Iterable[str]:
-        """Say what new data means for this installation. `auth` is its state in that data, if known."""
+        """Say what new data means for this installation. `auth` is whether that data has auth on, if known."""
 
     # -- where a run is recorded ---------------------------------------------------------------
 

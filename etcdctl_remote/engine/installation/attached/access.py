@@ -46,14 +46,14 @@ class Access:
     """What a TLS connection to one member needs."""
 
     server_pem: bytes = b""
-    """The certificates by which the member is recognised."""
+    """The certificates that we trust for the member: its own, and its CA's."""
     client: Credential | None = None
     why_cannot_connect: str = ""
     client_files: BorrowedFiles | None = None
     client_cas: bytes = b""
     """The CAs whose clients the member accepts."""
 
-    def context(self, speaks: str) -> SSLContext:
+    def context(self, speaks: str) -> SSLContext:  # `speaks` is the ALPN protocol, such as h2
         if self.why_cannot_connect:
             raise Failed(self.why_cannot_connect)
         return tls.pinned_context(self.server_pem, self.client, speaks)
@@ -63,27 +63,28 @@ def borrow(host: Host, member: Located, attach: AttachSpec) -> Access:
     """Take the client certificate that the inventory names, or else the first that the member accepts."""
     if member.endpoint.scheme == "http":
         return Access()
+    # With `auto-tls`, etcd makes its own certificate below `fixtures`, so the TLS flags do not count.
     flags = {} if makes_own_certificate(member.etcd.flags, Port.CLIENT) else member.etcd.flags
     server_path = flags.get("cert-file", f"{member.data}/fixtures/client/cert.pem")
     ca_path = flags.get("trusted-ca-file", "")
-    pairs = {attach.cert: attach.key} if attach.cert and attach.key else key_paths(flags)
+    key_of = {attach.cert: attach.key} if attach.cert and attach.key else key_paths(flags)
     reader = ROOT if attach.cert else member.etcd.reader
-    files = _read_certificates(host, reader, [server_path, ca_path, *pairs])
+    files = _read_certificates(host, reader, [server_path, ca_path, *key_of])
     if attach.cert and (unread := [path for path in (server_path, ca_path) if path and not files[path].pem]):
-        files |= _read_certificates(host, member.etcd.reader, unread)  # its unit may mount them
+        files |= _read_certificates(host, member.etcd.reader, unread)  # they may be mounted only for etcd
     ca = files[ca_path]
-    server = files[server_path].pem + ca.pem
-    if not server or (ca_path and not ca.pem):
+    server_pem = files[server_path].pem + ca.pem
+    if not server_pem or (ca_path and not ca.pem):
         return Access(why_cannot_connect=f"{ca_path or server_path} cannot be read, or has no certificate")
     needs_client_certificate = ca_path or flags.get("client-cert-auth") == "true"
     if not needs_client_certificate:
-        return Access(server)
+        return Access(server_pem)
     candidates = {
         BorrowedFiles(path, key, reader.user): files[path]
-        for path, key in pairs.items()
+        for path, key in key_of.items()
         if _may_be_accepted(files[path], ca)
     }
-    accesses = _with_keys(host, reader, Access(server, client_cas=ca.pem), candidates)
+    accesses = _with_keys(host, reader, Access(server_pem, client_cas=ca.pem), candidates)
     # `leaves` is empty if we cannot parse a file. Then, or with restrictions, only a connection shows what is accepted.
     is_understood = all(file.leaves for file in (ca, *candidates.values()))
     if is_understood and flags.keys().isdisjoint(_RESTRICTIONS):
@@ -117,10 +118,10 @@ def is_for_clients(file: Sequence[Leaf], trusted: Sequence[Leaf]) -> bool:
 
 def _may_be_accepted(file: CertificateFile, ca: CertificateFile) -> bool:
     """Whether the member may accept a certificate. Others are not tried: a rejection leaves a warning in etcd's log."""
-    leaf = file.dated[0] if file.dated else None
+    leaf = file.dated[0] if file.dated else None  # `dated` are those whose subject and dates we can read
     if leaf is not None and leaf.not_after <= datetime.now(UTC):
         return False
-    if file.is_unknown:  # a self-signed certificate may be a CA
+    if file.is_unknown:  # we cannot parse all of it: try it, unless it is self-signed and so may be a CA
         return leaf is None or leaf.subject != leaf.issuer
     return bool(file.leaves) and is_for_clients(file.leaves, ca.leaves)
 

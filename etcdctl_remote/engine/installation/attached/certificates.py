@@ -1,4 +1,4 @@
-"""Read the certificates of a member that we do not manage, and say how its owner renews them."""
+"""Read the certificates of a member that we do not manage, by role (`server`, `peer`, …), with commands to renew them."""
 
 from __future__ import annotations
 
@@ -51,20 +51,20 @@ _KUBEADM_NAMES = {
 def read_certificates(host: Host, etcd: FoundEtcd) -> tuple[OwnersCertificate, ...]:
     """Read the certificates that the member uses, and under kubeadm also those of its two clients."""
     paths = {role: etcd.flags[flag] for role, flag in MEMBER_FILES.items() if flag in etcd.flags}
-    kubeadm = isinstance(etcd.runner, StaticPod) and etcd.runner.by_kubeadm and CLIENT_CA in paths
-    if kubeadm:
+    by_kubeadm = isinstance(etcd.runner, StaticPod) and etcd.runner.by_kubeadm and CLIENT_CA in paths
+    if by_kubeadm:
         folder = posixpath.dirname(paths[CLIENT_CA])
         paths["client"] = f"{folder}/healthcheck-client.crt"
         paths["apiserver"] = f"{posixpath.dirname(folder)}/apiserver-etcd-client.crt"
     paths = {role: path for role, path in paths.items() if not path.startswith(UNREACHABLE)}
     files = read_files(host, etcd.reader, "certificates", list(paths.values()))
     cas = [paths[role] for role in (CLIENT_CA, PEER_CA) if role in paths]
-    existing_keys = read_files(host, etcd.reader, "exists", key_names(cas))
+    existing_ca_keys = read_files(host, etcd.reader, "exists", key_names(cas))
 
     def describe(role: str, path: str) -> OwnersCertificate:
         file = read_certificate_file(files.get(path))
         is_authority = role in (CLIENT_CA, PEER_CA)
-        candidates = file.dated if is_authority else file.dated[:1]
+        candidates = file.dated if is_authority else file.dated[:1]  # any CA of a bundle, or a chain's first
         leaf = max(candidates, key=lambda candidate: candidate.not_after, default=None)
         side = Port.PEER if role in ("peer", PEER_CA) else Port.CLIENT
         is_used = uses_tls_files(etcd.flags, side)
@@ -75,17 +75,17 @@ def read_certificates(host: Host, etcd: FoundEtcd) -> tuple[OwnersCertificate, .
 
     def with_commands(file: OwnersCertificate, leaves: tuple[Leaf, ...]) -> OwnersCertificate:
         issuer = next((ca for ca in cas if _is_directly_issued(leaves, parse_bundle(files.get(ca)))), "")
-        signing_key = next((name for name in key_names([issuer]) if name in existing_keys), "")
+        signing_key = next((name for name in key_names([issuer]) if name in existing_ca_keys), "")
         signing = _Signing(file.path, key_paths(etcd.flags).get(file.path, ""), issuer, signing_key)
-        lacks = _uncertified_addresses(etcd, file.path, leaves[0])
-        extend = signing.extend_command(lacks, leaves[0]) if lacks else ""  # kubeadm's renewal adds no name
+        missing = _uncertified_addresses(etcd, file.path, leaves[0])
+        extend = signing.extend_command(missing, leaves[0]) if missing else ""  # kubeadm cannot add names
         if etcd.platform and etcd.platform.renew:
             renew = etcd.platform.fill_in(etcd.platform.renew, etcd.data)
-        elif kubeadm:
+        elif by_kubeadm:
             renew = f"sudo kubeadm certs renew {_KUBEADM_NAMES[file.role]}"
         else:
             renew = signing.renew_command()
-        return replace(file, renew=renew, missing_addresses=lacks, extend=extend)
+        return replace(file, renew=renew, missing_addresses=missing, extend=extend)
 
     return tuple(describe(role, path) for role, path in paths.items())
 
@@ -158,7 +158,7 @@ class _Signing:
 
     def _command(self, options: str, before: str = "") -> str:
         path = self.path
-        if path == self.key or any(shlex.quote(word) != word for word in astuple(self)):
+        if path == self.key or any(shlex.quote(word) != word for word in astuple(self)):  # "" is quoted too
             return ""
         request = f"openssl x509 -x509toreq -in {path} -signkey {self.key} -copy_extensions copy"
         sign = f"openssl x509 -req -CA {self.ca} -CAkey {self.ca_key} -copy_extensions copy {options} -out {path}.new"

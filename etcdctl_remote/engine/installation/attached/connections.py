@@ -1,8 +1,7 @@
 """Connections to members that we do not manage. They use gRPC: the owner's JSON gateway may be off, or broken.
 
-A member is recognised by the cluster ID in its log, which a stopped member has too. Its TLS port must show a
-certificate from its own files, or from its CA. Names and dates are not checked, because the connection starts on that
-host.
+A member is recognised by the cluster ID in its write-ahead log, which a stopped member has too. Its TLS port must
+show a certificate from its own files or its CA. Names and dates are not checked: the connection starts on its own host.
 """
 
 from __future__ import annotations
@@ -48,7 +47,7 @@ def with_access(cluster: ClusterSpec, host: Host, member: Located) -> AttachedMe
 
 
 class AttachedConnections(MemberConnections):
-    """Connects with the borrowed certificates, and logs in as `root` where etcd's auth denies them a request."""
+    """Connects with certificates from the members' hosts, and logs in as `root` where etcd's auth denies a request."""
 
     def __init__(self, members: Mapping[str, AttachedMember], root: Login | None) -> None:
         super().__init__(self.context)
@@ -70,7 +69,7 @@ class AttachedConnections(MemberConnections):
         return self.open(host, wait)
 
     def metrics(self, host: Host, address: str, port: int) -> str | None:
-        """Fetch the metrics over a new connection, which also works where sshd forbids forwarding."""
+        """Fetch the metrics over a new connection, which also works where sshd forbids forwarding; None on an error."""
         listener = self.members[host.name].metrics
         with suppress(*ERRORS), closing(open_tunnel(host, listener.address, listener.port)) as tunnel:
             context = None if listener.plain else self.context(host.name, HTTP1)

@@ -1,4 +1,7 @@
-"""Examine an etcd whose cluster ID is not the inventory's. It may have kept the identity of its first start."""
+"""Examine an etcd whose cluster ID is not the inventory's, because it may have kept its "first identity".
+
+An etcd that first started alone stays a cluster of its own, although its settings now list several members.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +19,7 @@ from .connections import AttachedConnections, AttachedMember
 
 
 class KeepsFirstIdentity(NotOurs):
-    """A host's etcd first started as a single-member cluster, and still is one. Advice is added once members are known."""
+    """A host's etcd has kept its first identity. The observer adds advice once it has seen the other members."""
 
     def __init__(self, identity: FirstIdentity, hint: str) -> None:
         super().__init__(identity.symptom, f"{CAUSE}; {hint}")
@@ -24,7 +27,7 @@ class KeepsFirstIdentity(NotOurs):
 
 
 def examine_identity(host: Host, member: AttachedMember) -> FirstIdentity | None:
-    """Count the keys of an etcd that has `started_alone`; None if it has other members by now."""
+    """Describe an etcd that first started alone, with its number of keys if it answers; None if it has other members now."""
     count = None
     connections = AttachedConnections({host.name: member}, root=None)
     with suppress(*ERRORS), closing(connections.open(host, answers.TIMEOUT)) as etcd:

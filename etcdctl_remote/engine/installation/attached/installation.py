@@ -31,15 +31,16 @@ from .owners_only import refuse_owners_restart, refuse_owners_restore
 from .record import RestoreRun, Restores
 
 KUBELET_BACK_OFF = 45.0
-"""Seconds to wait for a pod that an interrupted restart has ended. kubelet pauses for 10, then 20, then 40."""
-Check = Callable[[Located, HostState, Mapping[str, str]], Iterator[str]]
+"""Seconds to wait for a pod that an interrupted restart has ended. Before a new start, kubelet pauses 10, 20, then 40 s."""
+Check = Callable[[Located, HostState, Mapping[str, str]], Iterator[str]]  # a check of `stop_checks`
 
 
 @dataclass(frozen=True)
 class AttachedInstallation(Installation):
     """The installation of a cluster that another tool runs.
 
-    A rebuild uploads the official release: a host may have no etcdutl, and root must not run a container's programs.
+    `Installation` documents the methods. A rebuild (restore or recovery) gives all members new data, and uploads the
+    official release for that: a host may have no etcdutl, and root must not run a container's programs.
     """
 
     archives: Mapping[str, Archive] = field(default_factory=dict)
@@ -109,11 +110,11 @@ class AttachedInstallation(Installation):
             yield Stage("Stop the API servers", tuple(map(StopApiServer, self._api_servers)))
 
     def start_stages(self, start: Stage, *, after_outage: bool) -> Iterator[Stage]:
-        """Start the API servers after the members. They wait only for a quorum, so one failed member cannot block them."""
+        """Start Kubernetes' API servers once the members have a quorum, so that one failed member cannot block them."""
         servers_to_start = [
             name
             for name, manifest in self._api_servers.items()
-            if after_outage or manifest == API_SERVER.stopped_manifest
+            if after_outage or manifest == API_SERVER.stopped_manifest  # or an earlier run has stopped it
         ]
         if servers_to_start:
             yield replace(start, until=_has_quorum)
@@ -187,7 +188,7 @@ class AttachedInstallation(Installation):
         return Stage(title, tuple(steps))
 
     def end_note(self, note: RestoreNote, title: str) -> Stage:
-        """Close an unfinished run. If that run changed no data, the previous restore can still be undone."""
+        """Close an unfinished run. If it changed no data, keep the previous restore's record, so that this can be undone."""
         last = self._restores.last
         run = replace(self._restores.followed_by(self.cluster, note), undoes=note.stamp)
         if last and last.stamp != note.stamp and not note.undo_cluster_id:
@@ -208,7 +209,7 @@ class AttachedInstallation(Installation):
                 # The old data is moved aside, and the new data is not in its place yet.
                 between_renames = old.data is Data.MEMBER and prepared[name].data is Data.MEMBER
                 has_unknown_id = marker is not None and marker.cluster_id not in restored_ids
-                started_empty = between_renames and has_unknown_id
+                started_empty = between_renames and has_unknown_id  # a boot then started etcd without data
                 had_data = old.data is Data.MEMBER or (old.data is Data.NO_LOG and note.source == SALVAGED)
                 old_cluster_id = old.marker.cluster_id if old.marker else 0
                 moved[name] = MovedAside(had_data, old_cluster_id, started_empty)
@@ -224,8 +225,9 @@ class AttachedInstallation(Installation):
             raise mark_unchanged(Refused(message, "follow the advice for each host above", reasons))
 
     def _record_path(self, node: str, kind: record.Kind) -> str:
-        has_own_port = isinstance(self.members[node].etcd.runner, Unit | StaticPod)
-        volume = "" if has_own_port else record.remembered_data(self.cluster, node)
+        # Containers on one host may all use the same client port, so their records are also named after their data.
+        owns_client_port = isinstance(self.members[node].etcd.runner, Unit | StaticPod)
+        volume = "" if owns_client_port else record.remembered_data(self.cluster, node)
         return record.path_of(self.cluster, kind, volume)
 
     def _closing_steps(self, hosts: Collection[str], last: RestoreRun) -> Iterator[Step]:
@@ -269,5 +271,5 @@ def _listed_peer_urls(state: ClusterState) -> dict[str, tuple[str, ...]]:
 
 
 def _has_quorum(state: ClusterState) -> str | None:
-    """Wait for a quorum. A member that denies our login counts too, because restored data may have other passwords."""
+    """Say what to wait for; None with a quorum. A denied login ends the wait too: restored data may have other passwords."""
     return None if state.has_quorum or state.denied else "the members have no quorum"

@@ -19,13 +19,13 @@ def update_command(host: Host, connections: AttachedConnections, member_id: int,
     """Build the command that sets a member's peer URLs. Without etcdctl, as under kubeadm, curl calls the JSON gateway."""
     member = connections.members[host.name]
     etcdctl = find_etcdctl(host, member)
-    if etcdctl or connections.logs_in or not _has_gateway(member):
+    if etcdctl or connections.logs_in or not _has_gateway(member):  # the curl command below cannot log in
         options = etcdctl_options(connections, host.name, _endpoint(member))
         request = ["member", "update", f"{member_id:x}", "--peer-urls", ",".join(urls)]
         return as_user(client_user(member), [etcdctl or "etcdctl", *options, *request])
     body = json.dumps({"ID": str(member_id), "peerURLs": urls}, separators=(",", ":"))
     url = f"{_endpoint(member)}/v3/cluster/member/update"
-    curl = ["curl", "-fsS", *_tls_options(member, url, unverified="--insecure"), "-d", body, url]
+    curl = ["curl", "-fsS", *_tls_options(member, url, skip_verify="--insecure"), "-d", body, url]
     return as_user(client_user(member), curl)
 
 
@@ -40,7 +40,7 @@ def etcdctl_command(host: Host, connections: AttachedConnections, words: Sequenc
 
 def etcdctl_options(connections: AttachedConnections, node: str, url: str) -> list[str]:
     """List the options with which etcdctl on this node reaches the member at `url`."""
-    tls = _tls_options(connections.members[node], url, unverified="--insecure-skip-tls-verify")
+    tls = _tls_options(connections.members[node], url, skip_verify="--insecure-skip-tls-verify")
     login = ["--user", "root"] if connections.logs_in else []
     return ["--endpoints", url, *tls, *login]
 
@@ -71,22 +71,22 @@ def _endpoint(member: AttachedMember) -> str:
     return next(iter(member.etcd.addresses.urls(CLIENT_URLS)), located_url)
 
 
-def _tls_options(member: AttachedMember, url: str, unverified: str) -> list[str]:
-    """List the TLS options, which etcdctl and curl share. The option `unverified` is used if there is no CA (`auto-tls`)."""
+def _tls_options(member: AttachedMember, url: str, skip_verify: str) -> list[str]:
+    """List the TLS options, which etcdctl and curl share. `skip_verify` is the tool's option for no CA (`auto-tls`)."""
     if url.startswith("http:"):
         return []
     flags = member.etcd.flags
     ca = flags.get("trusted-ca-file") or flags.get("cert-file")
-    options = ["--cacert", ca] if ca else [unverified]
+    options = ["--cacert", ca] if ca else [skip_verify]
     if files := member.access.client_files:
         options += ["--cert", files.certificate, "--key", files.key]
-    elif member.endpoint.scheme == "http" and "key-file" in flags:  # none was borrowed for a plain endpoint
+    elif member.endpoint.scheme == "http" and "key-file" in flags:  # we use http, and so borrowed none
         options += ["--cert", flags.get("cert-file", ""), "--key", flags["key-file"]]
     return options
 
 
 def client_user(member: AttachedMember) -> str:
-    """Choose who runs a request. Prefer etcd's user to root, because that user may own the program."""
+    """Choose who runs a request: the reader of the client key, or else etcd's user, who may own the program."""
     files = member.access.client_files
     return files.reader if files else member.etcd.user
 
@@ -94,4 +94,4 @@ def client_user(member: AttachedMember) -> str:
 def as_user(user: str, words: Sequence[str]) -> str:
     if user in ("0", "root"):
         return shlex.join(["sudo", *words])
-    return shlex.join(["sudo", "-u", f"#{user}" if user.isdecimal() else user, *words])
+    return shlex.join(["sudo", "-u", f"#{user}" if user.isdecimal() else user, *words])  # `#` marks a user ID

@@ -56,22 +56,20 @@ class AddressCheck:
 
         An address at which SSH reaches the host, or at which the peer port answers, is behind NAT and does not count.
         """
-        if etcd.addresses.unbindable or not self.state.hosts[host.name].unit.running:
-            return etcd.addresses.unbindable
+        if etcd.addresses.unbindable or not self.state.hosts[host.name].unit.running:  # no port to test
+            return etcd.addresses.unbindable  # those that etcd is told to listen on, but cannot
         node = self.cluster.node(host.name)
         member = self._listed_member(host.name)
         known_by = {node.advertised, *addresses_in(member.peer_urls if member else ())}
-        doubtful = etcd.addresses.doubtful(known_by) - {node.host}
+        doubtful = etcd.addresses.doubtful(known_by) - {node.host}  # on no interface of the host
         # Test from another host: some NAT devices do not forward a host's connection to itself.
         source = next((other for other in self.hosts.values() if other is not host), host)
         return {address for address in doubtful if _is_silent(source, address, self.cluster.ports.peer)}
 
     def _in_certificates(self, name: str, etcd: FoundEtcd) -> Iterator[AddressFault]:
         files = self.certificates[name].attached_files if name in self.certificates else ()
-        lacking_addresses = {
-            file.path: file for file in files if file.missing_addresses
-        }  # two roles may share a file
-        for file in lacking_addresses.values():
+        by_path = {file.path: file for file in files if file.missing_addresses}  # two roles may share a file
+        for file in by_path.values():
             flaw = wrong_names(name, file)
             advice = Coded("wrong-certificate", f"{name}: {file.path}: {flaw.symptom}").with_fix(flaw.fix)
             for_clients = file.path == etcd.flags.get("cert-file")
@@ -96,8 +94,8 @@ class AddressCheck:
             return f"stop this learner, run `remove-node --name {name}`, and add it again"
         if not self.state.serving:
             return "the list can be changed only with a quorum"
-        through = name if name in self.state.serving else min(self.state.serving)
-        return f"run `{update_command(self.hosts[through], self.connections, member.id, urls)}` on {through}"
+        via = name if name in self.state.serving else min(self.state.serving)
+        return f"run `{update_command(self.hosts[via], self.connections, member.id, urls)}` on {via}"
 
     def _in_inventory(self, name: str, etcd: FoundEtcd, former: set[str]) -> Iterator[AddressFault]:
         old = self.cluster.node(name).advertised
@@ -145,16 +143,16 @@ def _files_of_settings(host: Host, etcd: FoundEtcd) -> dict[str, str]:
     units = [
         StartSource(SourceKind.UNIT, path, text.decode(errors="replace")) for path, text in texts.items()
     ]
-    start = launch(units, ())
+    start = launch(units, ())  # the flags and variables that these unit files give etcd
     in_units = {flag: setting.source.file for flag, setting in {**start.variables, **start.flags}.items()}
     return {**in_units, **etcd.environment_files}
 
 
 def _replace_command(etcd: FoundEtcd, old: str, files: Collection[str]) -> str:
-    """Build the command that corrects the settings; empty if the new address or a file is uncertain."""
+    """Build a sed command for the settings; empty if the new address or a file is unknown, or a flag has both addresses."""
     new = etcd.addresses.successor(old)
-    would_repeat = set(etcd.addresses.settings_with(old)) & set(etcd.addresses.settings_with(new))
-    if not new or would_repeat or any(shlex.quote(file) != file for file in files):
+    flags_with_both = set(etcd.addresses.settings_with(old)) & set(etcd.addresses.settings_with(new))
+    if not new or flags_with_both or any(shlex.quote(file) != file for file in files):
         return ""
     pattern = old.replace(".", "[.]")
     return _sed_command(etcd.runner, rf"'s/\b{pattern}\b/{new}/g' {' '.join(files)}")

@@ -23,14 +23,14 @@ _FORCE = "force-new-cluster"
 
 
 def overrides(etcd: FoundEtcd) -> Iterator[Obstacle]:
-    """Find what forbids the next start. Nothing is known of a unit that starts etcd through a script."""
+    """Find settings that forbid the next start: unknown ones, `force-new-cluster`, and edits that select other data."""
     if etcd.why_settings_unknown:
         yield Obstacle(
             f"its settings are unknown, because {etcd.why_settings_unknown}",
             "correct that, then run `start`",
             Basis.CERTAIN,
         )
-    changed = set(etcd.differs_from_unit if etcd.program else ())
+    changed = set(etcd.differs_from_unit if etcd.program else ())  # no `program`: a script starts etcd
     forced = etcd.flags.get(_FORCE) == "true"
     if _FORCE in changed and not etcd.config_file:
         forced = not forced  # the next start gets the opposite of what the running process has
@@ -81,7 +81,7 @@ def plan_trial(host: Host, member: Located) -> TryNextStart:
 
 
 def one_setting_a_line(config: bytes) -> str:
-    """Rewrite a config file so that a script can append to it; empty if it is not a map. Values keep their spelling."""
+    """Rewrite etcd's YAML config so that a script can append to it; empty if it is no map. Values keep their spelling."""
     root = None
     with suppress(yaml.YAMLError, RecursionError):
         root = yaml.compose(config, yaml.SafeLoader)
@@ -89,9 +89,9 @@ def one_setting_a_line(config: bytes) -> str:
         return ""
     root.flow_style = False
     for key, value in root.value:
-        key.style = None
+        key.style = None  # no quotes
         if not isinstance(value, yaml.ScalarNode):
-            value.flow_style = True
-        elif value.style:
+            value.flow_style = True  # `[a, b]` or `{a: b}`, on one line
+        elif value.style:  # quoted, or a block of lines: double quotes write line breaks as `\n`
             value.style = '"'
     return str(yaml.serialize(root, width=sys.maxsize))

@@ -82,7 +82,7 @@ class AttachedObserver(Observer):
         with ExitStack() as stack:
             attempts = self.fleet.spread(self.fleet.hosts, partial(self._open, stack))
             opened, failed = split_answers(attempts, "observe")
-            began = clock()
+            began = clock()  # the age of the answers counts from here
             hosts, _ = split_answers(self.fleet.spread(opened, partial(self._ask, dials)), "observe")
         self.contact.last_seen.update(hosts)
         problems = {**self.unreachable, **failed, **self._alone_without_v3_keys(hosts)}
@@ -94,10 +94,9 @@ class AttachedObserver(Observer):
         return self._test_links(generation=None, state=without_split(state))
 
     def _alone_without_v3_keys(self, hosts: Mapping[str, HostState]) -> dict[str, Problem]:
-        """Find the members without v3 keys that keep the identity of their first start.
+        """Find the members without v3 keys that first started alone, and so still are clusters of their own.
 
-        Such a member first started alone, and still is a cluster of its own. If the inventory has a cluster ID, the
-        comparison with that ID has found these members already.
+        If the inventory has a cluster ID, the comparison with that ID has found these members already.
         """
         if self.cluster.cluster_id is not None:
             return {}
@@ -113,12 +112,12 @@ class AttachedObserver(Observer):
         return None
 
     def examine(self, state: ClusterState) -> ClusterState:
-        def examine(observed: HostState) -> HostState:
+        def with_failure(observed: HostState) -> HostState:
             log = self.placement(observed.node).runner.log(self.fleet.hosts[observed.node], LINES)
             return replace(observed, failure=failure_in(observed, log))
 
         unhealthy = {name: host for name, host in state.hosts.items() if not host.health.ok}
-        examined, _ = split_answers(self.fleet.spread(unhealthy, examine), "examine")
+        examined, _ = split_answers(self.fleet.spread(unhealthy, with_failure), "examine")
         return replace(state, hosts={**state.hosts, **examined})
 
     def explain(self, state: ClusterState, reason: str) -> Problem:
@@ -230,19 +229,20 @@ class AttachedObserver(Observer):
         observed = replace(observed, installed=config, overrides=tuple(overrides(member.etcd)))
         if not observed.unit.running or observed.unit.frozen:
             return observed, None
-        silence = replace(observed, endpoint_error=f"etcd does not respond at {config.endpoint}")
+        silent = replace(observed, endpoint_error=f"etcd does not respond at {config.endpoint}")
         try:
-            if observed.unit.sub == "start" and self._is_silent(host, member):
-                return silence, None
+            if observed.unit.sub == "start" and self._is_silent(host, member):  # systemd still waits for it
+                return silent, None
             etcd = stack.enter_context(closing(self.connections.open(host, answers.TIMEOUT)))
             answer = answers.ask_status_and_members(etcd, quorum=False)
         except ConnectionRefusedError:
             # `unasked` means that the member may serve, although we could not ask it. A new process may just not listen yet.
-            return replace(silence, unasked=(observed.unit.age or 0) > STARTUP_SECONDS), None
+            return replace(silent, unasked=(observed.unit.age or 0) > STARTUP_SECONDS), None
         except TimeoutError:
             if self.connections.lacks_leader(host, *member.address_and_port):
                 return replace(observed, endpoint_error=NO_LEADER), None
-            return replace(silence, unasked=observed.health.uncertain and _is_blocked(host, member)), None
+            may_serve = observed.health.uncertain and _is_blocked(host, member)  # behind a firewall, say
+            return replace(silent, unasked=may_serve), None
         except ERRORS as error:
             unasked = isinstance(error, _CONNECTION_ERRORS)
             return replace(observed, endpoint_error=error_text(host.name, error), unasked=unasked), None
@@ -267,7 +267,7 @@ class AttachedObserver(Observer):
         """Find a member again after a start, if that may have changed its address or revealed its settings."""
         members = self.connections.members
         former = members[host.name].etcd
-        has_new_process = pid not in (0, former.pid)
+        has_new_process = pid not in (0, former.pid)  # 0: none runs
         if has_new_process and (former.own_network or former.data_from_inventory):
             place = MemberPlace(former.runner.key, former.data)
             pinned = replace(self.cluster, attach=replace(self.cluster.attach, members={host.name: place}))
@@ -300,9 +300,9 @@ class AttachedObserver(Observer):
         if not (etcd and observed.endpoint and observed.endpoint.leader):
             return observed
         asking = start_in_background(answers.ask_status_and_members, etcd)
-        if observed.node in dials:
-            place = self.fleet.hosts[observed.node], *self.connections.members[observed.node].address_and_port
-            metrics = result_within(LINK_SECONDS, start_in_background(self.connections.metrics, *place))
+        if observed.node in dials:  # the caller wants this member's peer links, which its metrics show
+            where = self.fleet.hosts[observed.node], *self.connections.members[observed.node].address_and_port
+            metrics = result_within(LINK_SECONDS, start_in_background(self.connections.metrics, *where))
             links = active_peers(metrics or "")
             observed = replace(observed, wire=Wire(client=Served(), peer=Served(), links=links))
         try:
@@ -317,12 +317,12 @@ def _is_blocked(host: Host, member: AttachedMember) -> bool:
 
 def _setup(cluster: ClusterSpec, node: str, etcd: FoundEtcd) -> MemberSetup:
     remembered = cluster.attach.members.get(node, MemberPlace()).data_dir
-    own = (str(interface.ip) for interface in etcd.host_network.interfaces if not interface.ip.is_loopback)
+    ips = (str(interface.ip) for interface in etcd.host_network.interfaces if not interface.ip.is_loopback)
     return MemberSetup(
         node,
         etcd.flags,
         place=etcd.place_of,
-        addresses=names_in_inventory(cluster.node(node)).union(own),
+        addresses=names_in_inventory(cluster.node(node)).union(ips),
         runner=etcd.runner,
         reader=etcd.reader,
         config_file=etcd.config_file,
@@ -336,7 +336,7 @@ def _advise(problem: Problem, state: ClusterState) -> str:
 
 
 def read_host(cluster: ClusterSpec, member: Located, host: Host) -> HostState:
-    """Read a host; NotOurs if its data is another cluster's. The ids in the member's log stand in for our marker."""
+    """Read a host; NotOurs if its data is another cluster's. It has no marker, so one is made from the IDs in etcd's WAL."""
     etcd = member.etcd
     wrapped = "wrapped" if etcd.is_wrapped else ""
     values = (etcd.runner.service, member.data, member.wal, str(etcd.pid), Layout.PENDING_CHANGE, wrapped)
@@ -347,7 +347,7 @@ def read_host(cluster: ClusterSpec, member: Located, host: Host) -> HostState:
     observed = replace(
         observed,
         unit=replace(observed.unit, flags=flags),
-        asked_at=(before + time.time()) / 2,
+        asked_at=(before + time.time()) / 2,  # our best guess of when the host answered
         read_at=clock(),
     )
     if not etcd.has_volume and observed.data is not Data.MEMBER:

@@ -18,7 +18,7 @@ _GIVE_VOLUME = "run `backup` while it runs, create it again with a volume, and r
 
 @dataclass(frozen=True)
 class OwnersOnly:
-    """Why only its owner stops and starts a member, and how its data is restored."""
+    """Why only its owner stops and starts a member, and the advice on how to restore its data by hand."""
 
     reason: str
     restore: str
@@ -31,9 +31,7 @@ def owners_only(node: str, etcd: FoundEtcd) -> OwnersOnly | None:
         return OwnersOnly(f"etcd is a part of {platform.name}", platform.fill_in(platform.restore, etcd.data))
     if not isinstance(etcd.runner, Stoppable):
         return OwnersOnly("nothing on the host would start etcd", f"first {etcd.runner.advise_start(node)}")
-    if not (
-        etcd.has_volume or etcd.why_settings_unknown
-    ):  # without its settings, its volumes are unknown too
+    if _lacks_volume(etcd):
         return OwnersOnly(_NO_VOLUME, _GIVE_VOLUME)
     if etcd.why_stop_unsafe:
         return OwnersOnly(etcd.why_stop_unsafe, "run `backup`, change that, and run the task again")
@@ -44,13 +42,15 @@ def owners_only(node: str, etcd: FoundEtcd) -> OwnersOnly | None:
 
 
 def refuse_owners_restore(node: str, member: Located) -> None:
-    if limit := owners_only(node, member.etcd):
-        raise mark_unchanged(Refused(f"{node} cannot be restored in place: {limit.reason}", limit.restore))
+    if restriction := owners_only(node, member.etcd):
+        raise mark_unchanged(
+            Refused(f"{node} cannot be restored in place: {restriction.reason}", restriction.restore)
+        )
 
 
 def refuse_owners_restart(node: str, member: Located) -> None:
-    if limit := owners_only(node, member.etcd):
-        message = f"only its owner restarts {node}: {limit.reason}"
+    if restriction := owners_only(node, member.etcd):
+        message = f"only its owner restarts {node}: {restriction.reason}"
         raise mark_unchanged(Refused(message, f"`may --act restart --node {node}` says when that is safe"))
 
 
@@ -63,11 +63,11 @@ def refuse_shared_hosts(members: Mapping[str, Located]) -> None:
 
 
 def volume_warning(node: str, etcd: FoundEtcd) -> str:
-    return (
-        ""
-        if etcd.has_volume or etcd.why_settings_unknown
-        else f"{node}: {_NO_VOLUME}. To be safe, {_GIVE_VOLUME}"
-    )
+    return f"{node}: {_NO_VOLUME}. To be safe, {_GIVE_VOLUME}" if _lacks_volume(etcd) else ""
+
+
+def _lacks_volume(etcd: FoundEtcd) -> bool:
+    return not etcd.has_volume and not etcd.why_settings_unknown  # unknown settings hide the volumes too
 
 
 def _describe_shared_host(etcd: FoundEtcd) -> str:

@@ -1,7 +1,7 @@
 """The record of a restore on each host of an attached cluster: a `RestoreNote`, and all IDs that the cluster has had.
 
-The hosts have no marker, so only these IDs tie restored data to an older inventory. A run first writes the file
-`unfinished`, and replaces it with the file `last` when it ends. The host that has come furthest decides.
+A restore changes the cluster ID, and only these IDs tie the new data to an inventory with an older one. A run (a restore,
+recovery or undo) writes the file `unfinished`, and replaces it with `last` at its end. The most advanced host decides.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ class RestoreRun:
     task: Literal["restore", "recover", "restore --undo"]
     source: Message
     """What the data was restored from. Only the last word is read, as `RestoreNote.source`."""
-    stamp: Stamp
+    stamp: Stamp  # the time of the run's start, which names the run
     nodes: tuple[NodeName, ...]
     ids: Annotated[tuple[Hex, ...], Field(min_length=2)]
     """All IDs that the cluster has had, the new one last. The longest list is the newest, even if the clocks are wrong."""
@@ -48,13 +48,12 @@ class RestoreRun:
     peer_urls: Mapping[NodeName, tuple[Annotated[str, AfterValidator(untrusted.url)], ...]] = field(
         default_factory=dict
     )
-    """The URLs in the member list, kept because a rerun cannot ask the members for them. 0.4.0 ignores this key."""
-    renaming_back: bool = False
-    """See `RestoreNote.renaming_back`. 0.4.0 ignores this key."""
+    """The URLs in the member list, kept because a rerun cannot ask the members for them. Our 0.4.0 ignores this key."""
+    renaming_back: bool = False  # an undo that only renames directories has begun; our 0.4.0 ignores this key
     # The other keys are those of `RestoreNote`. Releases before 0.6.0 ignore them.
-    serving: bool = False
+    serving: bool = False  # the new data is in place, and only the final steps remain
     backup: Message = ""
-    next_run_began: bool = False
+    next_run_began: bool = False  # a later run has begun, but has changed no data yet
 
 
 @dataclass(frozen=True)
@@ -125,7 +124,7 @@ class Restores:
 
 
 def path_of(cluster: ClusterSpec, kind: Kind, volume: str = "") -> str:
-    """Name a record so that several clusters can share a host: by the client port, and in a container by its `volume`."""
+    """Name a record so that several clusters can share a host: by the client port, and for a container by its data path."""
     suffix = f"-{sha256(volume.encode()).hexdigest()[:8]}" if volume else ""
     return f"{Layout.OWN}/restore-{cluster.ports.client}{suffix}.{kind}"
 

@@ -3,9 +3,9 @@
 They do what `replace-node` does: a temporary etcd makes a learner's first start beside the old data, and the result takes
 the place of that data. `replace-node` then finds a learner with its data, and starts and promotes it.
 
-In addition, the learner gets a copy of a voter's database. A leader that still has its whole log sends only that log,
-and the log lacks the keys of a restore that has overlooked the `wal-dir`. The copy knows which entries it contains, so
-etcd applies none twice. It is taken after the first start, because it must not be older than the learner's log.
+The learner also gets a snapshot of a voter's database. A leader that still has its whole log sends only that log, which
+lacks the restored keys if an earlier restore has overlooked the `wal-dir`. The snapshot records the last entry that it
+has, so etcd applies none twice. It is taken after the first start: it must not be older than the learner's log.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ class RejoinByHand:
     """etcdctl, and the options with which it reaches a voter that has the majority's data."""
     etcd: tuple[str, ...]
     """etcd, and the flags that say who the learner is and how it reaches its peers."""
-    stamp: str
+    stamp: str  # names the folders of this attempt
 
     @property
     def aside(self) -> str:
@@ -77,7 +77,7 @@ class RejoinByHand:
             yield shlex.join(["sudo", "mv", runner.manifest, runner.stopped_manifest])
 
     def _make_directories(self) -> Iterator[str]:
-        """Create the directories for the moves, even on a new disk. The `wal-dir` is last: it may be inside the others."""
+        """Create what `_swap_data` needs, even on a new disk. The `wal-dir` is last: it may be inside the others."""
         folders = (f"{self.member.data}/member/snap", f"{self.aside}/member/wal", self._prepared)
         yield self._make_if_lost(self.member.data)
         yield as_user(self._user, ["mkdir", "-p", "-m", "700", *folders])
@@ -88,7 +88,7 @@ class RejoinByHand:
         return f"sudo test -d {path} || sudo install -d -m 700 -o {shlex.quote(self._user)} {path}"
 
     def _first_start(self) -> str:
-        """Build the command that `scripts/attach/join.owner.sh` runs. It returns once the learner has caught up."""
+        """Build the temporary etcd's command, as in `scripts/attach/join.owner.sh`. It ends once that has caught up."""
         properties = [
             "Type=notify",
             f"TimeoutStartSec={CATCH_UP:.0f}",
@@ -102,7 +102,7 @@ class RejoinByHand:
             "--data-dir=.",
             "--initial-cluster-state=existing",
             "--quota-backend-bytes=-1",  # a quota below the cluster's would raise an alarm for all members
-            "--listen-client-urls=unix://localhost:0",
+            "--listen-client-urls=unix://localhost:0",  # a socket file, so that no client finds it
         ]
         options = [word for setting in properties for word in ("-p", setting)]
         literal = [word.replace("$", "$$") for word in etcd]  # systemd expands variables

@@ -29,8 +29,7 @@ from .owners_only import refuse_shared_hosts, volume_warning
 from .record import RestoreRun, read_restores
 
 _NUMBER_SETTINGS = ("election-timeout", "heartbeat-interval", "quota-backend-bytes")
-_TEXT_SETTINGS = ("logger", "log-outputs", "enable-v2")
-"""The settings that tasks read from a node."""
+_TEXT_SETTINGS = ("logger", "log-outputs", "enable-v2")  # these two tuples list the settings that tasks read
 
 
 def find_attached(session: Session, *, for_change: bool) -> Session:
@@ -47,13 +46,13 @@ def find_attached(session: Session, *, for_change: bool) -> Session:
 
 
 def _ids_of_empty_members(session: Session, unfinished: RestoreRun | None) -> set[int]:
-    """Find the cluster IDs of the empty members that started because their host booted during a swap of data.
+    """Find the cluster IDs of members that started empty, which the records of the restore may lack.
 
-    The records of the restore may lack these IDs.
+    A restore renames the old data away, and then the new data into place. A host that boots in between starts etcd empty.
     """
     if unfinished is None:
         return set()
-    any_cluster = replace(session.cluster, cluster_id=None)
+    any_cluster = replace(session.cluster, cluster_id=None)  # so that `read_host` accepts any ID
 
     def id_of_empty_member(host: Host) -> int:
         member = locate(any_cluster, host)
@@ -73,7 +72,7 @@ def follow_cluster_id(session: Session) -> None:
     if len(ids) == 1 and session.cluster.cluster_id not in ids:
         try:
             editing.set_cluster_id(session.cluster.source, min(ids))
-        except Problem as problem:  # the hosts' record leads from the old ID to the new one
+        except Problem as problem:  # harmless: the hosts' record links the old ID to the new one
             session.ui.warn(str(problem))
 
 
@@ -84,7 +83,7 @@ def find_members(session: Session) -> tuple[Session, dict[str, AttachedMember]]:
 
     def find(host: Host) -> AttachedMember:
         member = locate(cluster, host)
-        if Layout.PENDING_CHANGE in _read_own_host(cluster, member, host).paths:
+        if Layout.PENDING_CHANGE in _read_own_host(cluster, member, host).paths:  # a member change is open
             with_pending_change.append(host.name)
         return with_access(cluster, host, member)
 
@@ -141,7 +140,7 @@ def is_denied(connections: AttachedConnections, fleet: Fleet) -> bool:
             return True
         except ERRORS:
             continue
-        break
+        break  # the first member that answers decides
     return False
 
 

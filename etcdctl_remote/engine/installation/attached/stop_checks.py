@@ -1,4 +1,4 @@
-"""Refuse attached members that cannot safely stop, get other data and start again. `read_surroundings` gives `facts`."""
+"""Refuse attached members that cannot safely stop, get other data and start again. See `read_surroundings` for `facts`."""
 
 from __future__ import annotations
 
@@ -84,7 +84,7 @@ def obstacles_to_rejoin(member: Located, host: HostState, facts: Mapping[str, st
         yield f"{data} cannot be read: see `sudo ls -lR {data}`"
     for mount in host.unmounted:
         yield f"{mount.path} is not mounted, and may have the data: run `sudo systemctl start {shlex.quote(mount.unit)}`"
-    if facts.get("owner") and facts.get("user") not in ("0", facts["owner"]):
+    if facts.get("owner") and facts.get("user") not in ("0", facts["owner"]):  # both are user IDs; 0 is root
         user = etcd.user if etcd.mounts is None else untrusted.line(facts.get("user"))
         yield f"etcd's user does not own {data}: run `sudo chown {shlex.quote(user)} {data}`"
 
@@ -94,7 +94,7 @@ def _unproven_data(member: Located, host: HostState, facts: Mapping[str, str]) -
     if database := untrusted.line(facts.get("other_database", "")):
         source = member.etcd.source_of("data-dir")
         yield f"the running etcd uses {database}, and not the data in {member.data}: correct data-dir in {source}"
-    if host.ids_in_log or facts.get("prepared"):  # the run that prepared data there has checked this already
+    if host.ids_in_log or facts.get("prepared"):  # its WAL proves it, or an earlier restore has checked it
         return
     if member.etcd.former_data:
         yield (
@@ -140,6 +140,7 @@ def read_surroundings(host: Host, member: Located) -> dict[str, str]:
 
     `user` and `owner` are the IDs of etcd's user and of the data's owner. `missing` lists needed files, `strays` extra pod
     manifests, and `bound` the units that stop with etcd. `api_server` is the manifest of this member's API server.
+    `prepared` is set if restored data waits there, and `other_database` if etcd has a database open outside its `data-dir`.
     """
     etcd = member.etcd
     manifests = (path for pod in (KUBEADM_ETCD, API_SERVER) for path in (pod.manifest, pod.stopped_manifest))

@@ -38,7 +38,7 @@ class HostScan:
         self.services = [service for service in services if service.is_valid]
 
     def candidates(self) -> Iterator[FoundEtcd]:
-        """List static pods, then units, then containers without a unit. The etcd of a platform is left to `on_platforms`."""
+        """List static pods, then units, then containers without a unit. `on_platforms` covers k3s and the like."""
         for path, facts in self._sections_of_kind("pod"):
             with suppress(*UNREADABLE):
                 yield read_pod(MANIFESTS[path], facts["manifest"], self.processes)
@@ -46,10 +46,10 @@ class HostScan:
         for service in self.services:
             with suppress(*UNREADABLE):
                 yield from self._of_service(service, containers)
-        yield from map(self._without_unit, containers)
+        yield from map(self._without_unit, containers)  # `_of_service` has removed those that a unit starts
 
     def last_resorts(self, run_by: str) -> Iterator[FoundEtcd]:
-        """List the units that give etcd no settings. They count only if nothing else fits: they may be leftovers."""
+        """List the units that give etcd no settings. They may be leftovers, so they count only if nothing else fits."""
         for service in self.services:
             with suppress(*UNREADABLE):
                 if not service.platform and (etcd := read_unit_without_settings(service, run_by)):
@@ -62,6 +62,7 @@ class HostScan:
             return None
         if unit := self._container_service(service):
             return unit.without_settings()
+        # `differs_from_unit` also stands for a setting that a script hides.
         return FoundEtcd(Unit(name), flags={}, differs_from_unit=("data-dir",), platform=service.platform)
 
     def unsupported(self) -> str:
@@ -82,7 +83,7 @@ class HostScan:
     def _of_service(self, service: FoundService, containers: list[FoundContainer]) -> Iterator[FoundEtcd]:
         """Yield the members of a unit, and take its containers out of the list."""
         if unit := self._container_service(service):
-            if unit.is_rootless:
+            if unit.is_rootless:  # not supported
                 return
             of_unit = unit.own_containers(containers)
             for container in of_unit:
@@ -105,7 +106,7 @@ class HostScan:
 
     def _container_service(self, service: FoundService) -> ContainerService | None:
         if any(service.runs(process) for process in self.processes if "contained" not in process.facts):
-            return None
+            return None  # the unit runs etcd directly on the host
         command = engine_command_of(service)
         return ContainerService(service, command, self._volumes(command.engine)) if command else None
 

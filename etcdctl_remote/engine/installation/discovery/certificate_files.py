@@ -38,9 +38,8 @@ class CertificateFiles:
     """What one member presents and trusts. A port without TLS has neither."""
 
     leaves: Mapping[Kind, LeafFile] = field(default_factory=dict)
-    """The client certificate, which etcdctl uses, is the server or the peer certificate."""
-    trusted: Mapping[Port, bytes] = field(default_factory=dict)
-    """PEM of the CAs."""
+    """The entry for `Kind.CLIENT`, which etcdctl uses, repeats the server's or the peer's."""
+    trusted: Mapping[Port, bytes] = field(default_factory=dict)  # PEM of each port's CAs
     ca_paths: Mapping[Port, str] = field(default_factory=dict)
 
     @property
@@ -51,13 +50,13 @@ class CertificateFiles:
 
 
 def key_names(cas: Iterable[str]) -> tuple[str, ...]:
-    """Say where cfssl, openssl and kubeadm would put the keys of these CAs."""
+    """List the usual paths of these CAs' keys: for `ca.pem`, `ca-key.pem` (cfssl) and `ca.key` (openssl, kubeadm)."""
     stems = map(posixpath.splitext, dict.fromkeys(cas))
     return tuple(name for stem, suffix in stems for name in (f"{stem}-key{suffix}", f"{stem}.key"))
 
 
 def read_certificate_files(flags: Flags, read: Callable[[Sequence[str]], list[bytes]]) -> CertificateFiles:
-    """Read the certificates of each port that listens on https."""
+    """Read the certificates of each port that listens on https. `read` returns the contents of files, by their paths."""
     leaves = {}
     trusted = {}
     ca_paths = {}

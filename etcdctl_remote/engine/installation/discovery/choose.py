@@ -13,10 +13,11 @@ from .listeners import endpoint_of
 
 
 def choose(cluster: ClusterSpec, node: str, candidates: Sequence[FoundEtcd]) -> FoundEtcd | None:
-    """Choose by the inventory, then by the port. Prefer a running etcd only after that, because the member may be down."""
+    """Narrow the candidates by the inventory, then by port, and only then to running ones: the member may be down."""
     if place := cluster.attach.members.get(node):
         _refuse_namesake(node, place, candidates)
         candidates = [etcd for etcd in candidates if _is_at(etcd, place) or _has_moved(cluster, node, etcd)]
+    # Each filter below is a preference: `or` keeps the previous list if none passes. A stopped etcd has no `pid`.
     fitting = [etcd for etcd in candidates if _has_endpoint(cluster, etcd)] or candidates
     fitting = [etcd for etcd in fitting if etcd.pid] or fitting
     if not any(etcd.pid for etcd in fitting):
@@ -48,7 +49,7 @@ def _is_at(etcd: FoundEtcd, place: MemberPlace) -> bool:
 
 
 def _has_moved(cluster: ClusterSpec, node: str, etcd: FoundEtcd) -> bool:
-    """Whether an etcd runs under the node's name at the cluster's port.
+    """Whether an etcd is the member in a new place: it runs with the node's name and the cluster's port.
 
     The IDs cannot decide this, because every etcd with default settings has the same ones.
     """
@@ -57,7 +58,7 @@ def _has_moved(cluster: ClusterSpec, node: str, etcd: FoundEtcd) -> bool:
 
 
 def _refuse_namesake(node: str, place: MemberPlace, candidates: Sequence[FoundEtcd]) -> None:
-    """Refuse if the member may have moved into a container: its old data would be saved, or started a second time."""
+    """Refuse if a container runs an etcd with the stopped member's name. Tasks might back up or start its outdated data."""
     running = [etcd for etcd in candidates if etcd.pid]
     if any(_is_at(etcd, place) for etcd in running):
         return

@@ -56,7 +56,7 @@ def from_process(words: Sequence[str], environment: Sequence[str], *, strict: bo
     """
     pairs = (entry.partition("=") for entry in environment if entry.startswith("ETCD_"))
     unprefixed = ((name.removeprefix("ETCD_"), value) for name, _, value in pairs if name.isupper())
-    variables = {name.lower().replace("_", "-"): value for name, value in unprefixed}
+    variables = {name.lower().replace("_", "-"): value for name, value in unprefixed}  # DATA_DIR is data-dir
     known_variables = {name: value for name, value in variables.items() if name in settings.flags()}
     return _normalize(known_variables | dict(_parse_flags(list(words), strict=strict)))
 
@@ -65,7 +65,7 @@ def from_command(command: Sequence[str], environment: Sequence[str]) -> dict[str
     """Read the command of a container, which may begin with the program or with `sh -c`."""
     if "-c" in command[:-1]:
         script = command[command.index("-c") + 1].replace("\\\n", " ")
-        call = re.search(r"(?:^|[\s/])etcd +(-[^;&|\n]*)", script)
+        call = re.search(r"(?:^|[\s/])etcd +(-[^;&|\n]*)", script)  # etcd's flags in that script
         command = re.sub("[\"']", "", call[1]).split() if call else ()
     words = list(dropwhile(lambda word: not word.startswith("-") or word == "--", command))
     return from_process(words, environment, strict=False)
@@ -84,9 +84,9 @@ def _parse_flags(words: list[str], *, strict: bool) -> Iterator[tuple[str, str]]
         flag = settings.flags().get(name)
         if strict and not flag:
             raise ValueError(f"its flag --{untrusted.line(name, 60)} is unknown")
-        if not equals and flag and flag.kind == "bool":
+        if not equals and flag and flag.kind == "bool":  # a boolean flag never takes the next word
             value = "true"
-        elif not equals and words and (flag or not words[0].startswith("-")):
+        elif not equals and words and (flag or not words[0].startswith("-")):  # a guess if it is unknown
             value = words.pop(0)
         if flag:
             yield name, value
@@ -100,36 +100,37 @@ def from_file(text: str) -> dict[str, str]:
         raise ValueError("its config file is not valid YAML") from None
     if not isinstance(data, dict):
         raise ValueError("its config file is not a map of settings")
-    nested = {prefix + key for prefix in _TLS_SECTIONS.values() for key in _TLS_KEYS}
-    nested.update(_FLAG_OF_KEY.values())
-    values = {name: value for name, value in data.items() if name in settings.flags() and name not in nested}
+    tls_flags = {prefix + key for prefix in _TLS_SECTIONS.values() for key in _TLS_KEYS}
+    tls_flags.update(_FLAG_OF_KEY.values())  # a file sets these only inside its TLS sections
+    values = {key: value for key, value in data.items() if key in settings.flags() and key not in tls_flags}
     for section, prefix in _TLS_SECTIONS.items():
         if not isinstance(data.get(section), dict):
             continue
         for key, value in data[section].items():
             name = _FLAG_OF_KEY.get(f"{prefix}{key}", f"{prefix}{key}")
-            if name in nested:
+            if name in tls_flags:
                 values[name] = value
     return _normalize({name: _as_text(name, value) for name, value in values.items() if value is not None})
 
 
 def key_in_file(flag: str) -> str:
-    """Return the key that sets a flag in a config file."""
+    """Return the key that sets a flag in a config file: `peer-transport-security.cert-file` for `peer-cert-file`."""
     name = next((key for key, its_flag in _FLAG_OF_KEY.items() if its_flag == flag), flag)
     key = name.removeprefix("peer-")
     if name not in _FLAG_OF_KEY and key not in _TLS_KEYS:
         return flag
-    return f"{'client' if key == name else 'peer'}-transport-security.{key}"
+    side = "peer" if name.startswith("peer-") else "client"
+    return f"{side}-transport-security.{key}"
 
 
 def ignored_settings(flags: Flags, version: Version, *, in_file: bool) -> Iterator[str]:
-    """Name the settings that have no effect. As flags in our unit, they would take effect, or make etcd exit."""
+    """Name the settings that this etcd ignores. Copied into our unit as flags, they would take effect, or make etcd exit."""
     for name in sorted(flags):
         if not settings.flags()[name].known_to(version) or (in_file and name in _NOT_IN_FILES):
             yield name
     for port, prefix in (("client", ""), ("peer", "peer-")):
         needed = "https://" in flags.get(f"listen-{port}-urls", "") and f"{prefix}cert-file" not in flags
-        if flags.get(f"{prefix}auto-tls") == "true" and not needed:
+        if flags.get(f"{prefix}auto-tls") == "true" and not needed:  # a certificate file wins over it
             yield f"{prefix}auto-tls"
 
 

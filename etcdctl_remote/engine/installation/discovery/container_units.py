@@ -18,12 +18,12 @@ from .platforms import platform_of_container
 from .services import FoundService
 
 _PROJECT_FOLDER_LABEL = "com.docker.compose.project.working_dir"
-_DELETES_VOLUMES = re.compile(r" down\b[^;\n]* (-v|--volumes)\b| volume (rm|prune)\b")
+_DELETES_VOLUMES = re.compile(r" down\b[^;\n]* (-v|--volumes)\b| volume (rm|prune)\b")  # as `compose down -v`
 
 
 def engine_command_of(service: FoundService) -> EngineCommand | None:
-    """Find the command in the unit, or in the script that it starts."""
-    script = re.sub(r"""["']|\$@""", "", service.facts.get("script", ""))
+    """Find the call of Docker or Podman: the unit's own command, or else the last in the script that it starts."""
+    script = re.sub(r"""["']|\$@""", "", service.facts.get("script", ""))  # drop quotes and `$@`
     lines = [service.start.words, *map(str.split, reversed(script.splitlines()))]
     return next(filter(None, map(read_engine_command, lines)), None)
 
@@ -47,11 +47,11 @@ class ContainerService:
         ]
 
     def may_start(self, container: FoundContainer) -> bool:
-        """Whether this unit may be what keeps a container running: it runs, and hides which containers it starts."""
+        """Whether this unit may be what keeps a container running: it runs, and we cannot see which containers it starts."""
         command = self.command
         if self.service.shown("MainPID") == "0" or container.runner.engine != command.engine:
             return False
-        if command.verb == "up":
+        if command.verb == "up":  # Compose; a project folder of `/` means that the unit names none
             return _PROJECT_FOLDER_LABEL in container.labels and self._project_folder == "/"
         is_named = command.value("--name") or command.image
         return self._has_variables and not is_named
@@ -67,10 +67,10 @@ class ContainerService:
         """
         name = container.runner.name
         runner = replace(self._runner, container=name, engine_has_log=container.engine_has_log)
-        etcd = replace(container.etcd, runner=runner, why_stop_unsafe=self._unsafe_stop)
+        etcd = replace(container.etcd, runner=runner, why_stop_unsafe=self._why_stop_unsafe)
         if self.command.verb == "start":  # the unit reuses this container, with all its volumes
             return etcd
-        mounts = {
+        mounts = {  # a new container would not get the anonymous volumes
             path: source
             for path, source in (etcd.mounts or {}).items()
             if path not in container.anonymous_volumes
@@ -101,7 +101,7 @@ class ContainerService:
             own_network=command.value("--net", "--network") != "host",
             container_user=user_id(command.value("-u", "--user")),
             platform=platform_of_container(command.image),
-            why_stop_unsafe=self._unsafe_stop,
+            why_stop_unsafe=self._why_stop_unsafe,
             mounts_unknown=self._has_variables or (has_named_volume and not self.volumes),
         )
 
@@ -112,7 +112,7 @@ class ContainerService:
             flags={},
             mounts={},
             platform=platform_of_container(self.command.image),
-            why_stop_unsafe=self._unsafe_stop,
+            why_stop_unsafe=self._why_stop_unsafe,
             runs_compose_project=self.command.verb == "up",
         )
 
@@ -121,11 +121,11 @@ class ContainerService:
         return ContainerUnit(self.service.unit, self.command.engine)
 
     @property
-    def _has_variables(self) -> bool:
+    def _has_variables(self) -> bool:  # a shell's, whose values we cannot know
         return any("$" in word for word in (*self.command.options, *self.command.arguments))
 
     @property
-    def _unsafe_stop(self) -> str:
+    def _why_stop_unsafe(self) -> str:
         service = self.service
         commands = f"{service.facts['show']};{service.properties};{service.facts.get('script', '')}"
         deletes = _DELETES_VOLUMES.search(commands)
@@ -142,14 +142,14 @@ class ContainerService:
             return in_foreground and container.labels.get(_PROJECT_FOLDER_LABEL) == self._project_folder
         if name := command.value("--name"):
             return name == container.runner.name
-        has_its_mounts = dict(self._mounts()).items() <= (container.etcd.mounts or {}).items()
+        has_its_mounts = dict(self._mounts()).items() <= (container.etcd.mounts or {}).items()  # a subset
         return has_its_mounts and self.next_start() is not None
 
     @property
     def _project_folder(self) -> str:
         command = self.command
         folder = command.value("--project-directory") or posixpath.dirname(command.value("-f", "--file"))
-        return posixpath.normpath(posixpath.join(self.service.cwd, command.value("cd"), folder))
+        return posixpath.normpath(posixpath.join(self.service.cwd, command.value("cd"), folder))  # `cd DIR`
 
     def _mounts(self) -> Iterator[tuple[str, str]]:
         for target, source in self.command.mounts():
@@ -177,6 +177,6 @@ def _differences(running: FoundEtcd, created_with: config.Flags, next_start: Fou
     """Name what would give the next container other data than the running one has."""
     yield from config.deciding_differences(created_with, next_start.flags)
     paths = [running.flags["data-dir"]] if "data-dir" in running.flags else list(running.mounts or ())
-    same_process = replace(next_start, pid=running.pid)
+    same_process = replace(next_start, pid=running.pid)  # paths outside volumes contain the pid
     if any(running.on_host(path) != same_process.on_host(path) for path in paths):
         yield "volume"

@@ -20,7 +20,7 @@ Volumes = Mapping[str, str]
 """The host's directory of each volume, by its name."""
 ORCHESTRATED = {"io.kubernetes.pod.name", "com.docker.swarm.task.id", "com.hashicorp.nomad.alloc_id"}
 """The labels of containers that may move to another host."""
-_TOOL = re.compile(r"(.*/)?(etcdctl|etcdutl|grpc-proxy|gateway)")
+_TOOL = re.compile(r"(.*/)?(etcdctl|etcdutl|grpc-proxy|gateway)")  # such a word means: no member
 
 
 @dataclass(frozen=True)
@@ -41,6 +41,7 @@ def read_volumes(lines: Sequence[str]) -> Iterator[tuple[str, str]]:
     """Yield names with directories. A volume that is mounted only while its container runs is left out."""
     for line in lines:
         # A line is NAME|DRIVER|MOUNTPOINT|TYPE|DEVICE, where the last two are the volume's options.
+        # A plain volume has neither, and lies at MOUNTPOINT. A bind volume lies at DEVICE.
         match untrusted.clean(line).replace("<no value>", "").split("|"):
             case [name, "local", directory, "", ""] | [name, "local", _, "" | "none" | "bind", directory]:
                 yield name, directory
@@ -55,13 +56,12 @@ def read_container(
     labels = details["Config"].get("Labels") or {}
     if not runner.name or ORCHESTRATED & labels.keys():
         return None
-    declared = _declared_etcd(runner, details, volumes)
+    declared = _declared_etcd(runner, details, volumes)  # from the container's settings, not its process
     etcd = declared
     for process in processes:
         if process.pid == details["State"]["Pid"] or details["Id"] in process.facts["cgroup"]:
-            etcd = replace(
-                process.with_its_settings(declared), user="0", container_user=process.status("Uid")
-            )
+            running = process.with_its_settings(declared)
+            etcd = replace(running, user="0", container_user=process.status("Uid"))  # root reads its files
     command = [details["Path"], *details["Args"]]
     may_hold_data = etcd.mounts and not any(map(_TOOL.fullmatch, command))
     if not (etcd.pid or etcd.flags or may_hold_data):
@@ -86,7 +86,7 @@ def container_flags(image: str, command: Sequence[str], environment: Sequence[st
     flags = config.from_command(command, environment)
     if platform := platform_of_container(image, next(iter(command), "")):
         flags.setdefault("data-dir", platform.data)
-    return {name: value for name, value in flags.items() if "$" not in value}
+    return {name: value for name, value in flags.items() if "$" not in value}  # `$` is a shell's variable
 
 
 def user_id(user: str) -> str:

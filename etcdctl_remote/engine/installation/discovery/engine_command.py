@@ -17,7 +17,7 @@ _OPTION_WITHOUT_VALUE = re.compile(
     r"-[aditPq]+|--(attach|detach|env-host|init|interactive|no-\w+|oom-kill-disable|privileged|publish-all|quiet"
     r"|read-only|read-only-tmpfs|replace|rm|rmi|sig-proxy|tty)"
 )
-ETCD = re.compile(r"etcd(?!ctl|utl)")
+ETCD = re.compile(r"etcd(?!ctl|utl)")  # in the name of an image
 
 
 @dataclass(frozen=True)
@@ -25,14 +25,14 @@ class EngineCommand:
     """One call of Docker or Podman."""
 
     engine: str
-    verb: str
+    verb: str  # run, start or up
     options: tuple[str, ...]
-    """All words before the image."""
+    """For `run`, the words between it and the image. For `start` and `up`, the whole command."""
     image: str = ""
     arguments: tuple[str, ...] = ()
 
     def values(self, *names: str) -> Iterator[str]:
-        """Yield the values of an option, except those with a script's variables."""
+        """Yield the values of an option with any of these names, as in `-v X` or `--volume=X`. Skip values with `$`."""
         for word, following in pairwise((*self.options, "")):
             name, equals, attached = word.partition("=")
             value = attached if equals else following
@@ -70,12 +70,12 @@ def read_engine_command(words: Sequence[str]) -> EngineCommand | None:
 
 
 def _read_run(engine: str, words: tuple[str, ...]) -> EngineCommand:
-    is_value = False
+    is_option_value = False
     for index, word in enumerate(words):
-        if is_value:
-            is_value = False
+        if is_option_value:
+            is_option_value = False
         elif word.startswith("-"):
-            is_value = "=" not in word and not _OPTION_WITHOUT_VALUE.fullmatch(word)
+            is_option_value = "=" not in word and not _OPTION_WITHOUT_VALUE.fullmatch(word)
         elif ETCD.search(word):
             return EngineCommand(engine, "run", words[:index], word, words[index + 1 :])
-    return EngineCommand(engine, "run", words)
+    return EngineCommand(engine, "run", words)  # no word looks like an etcd image

@@ -20,17 +20,17 @@ def read_settings(host: Host, etcd: FoundEtcd) -> FoundEtcd:
     flags = etcd.flags
     path = etcd.on_host(posixpath.join(etcd.cwd, flags["config-file"])) if "config-file" in flags else ""
     if path.startswith(UNREACHABLE):  # the file is inside a stopped container
-        flags = {}
+        flags = {}  # with a config file, etcd ignores its flags
     elif path:
         text = read_files(host, etcd.config_reader, "whole", [path]).get(path, b"")
         try:
             flags = config.from_file(text.decode("utf-8", "replace"))
         except ValueError as error:
             why = error if text else "its config file cannot be read"
-            if not etcd.pid and isinstance(etcd.runner, Unit):
+            if not etcd.pid and isinstance(etcd.runner, Unit):  # the broken file may be why it is stopped
                 return etcd.without_settings(f"{why}: {path}")
             raise Failed(f"{host.name}: {etcd.runner}: {why}", f"correct {path} on that host") from None
         etcd = replace(etcd, config_file=path)
     flags = config.absolute(flags, etcd.cwd)
-    paths = {name: etcd.on_host(path) for name, path in flags.items() if name.endswith(("-file", "-dir"))}
-    return replace(etcd, flags=flags | paths)
+    on_host = {name: etcd.on_host(value) for name, value in flags.items() if name.endswith(("-file", "-dir"))}
+    return replace(etcd, flags=flags | on_host)

@@ -17,14 +17,14 @@ from .platforms import KnownPlatform
 class FoundEtcd:
     """One etcd, as it runs or as it would start."""
 
-    runner: Runner
+    runner: Runner  # what starts it: a unit, a static pod or a container
     flags: config.Flags
     user: str = "0"
     """The name or ID of the user who reads its files. A container's user may be unable to reach them, so root does."""
     groups: tuple[str, ...] = ()
     """The groups that its unit adds to those of that user."""
     cwd: str = "/"
-    pid: int = 0
+    pid: int = 0  # 0 if it is stopped
     mounts: Mapping[str, str] | None = None
     """The host's directory for each one in its container; None without a container."""
     container_address: str = ""
@@ -41,7 +41,7 @@ class FoundEtcd:
     variables: Mapping[str, str] = field(default_factory=dict)
     """For each flag that its unit sets by a variable, the name of that variable."""
     shadowed: Mapping[str, str] = field(default_factory=dict)
-    """For each flag that its unit also sets as a variable, the `EnvironmentFile=` with that variable, or nothing."""
+    """For each flag that its unit also sets as a variable, the `EnvironmentFile=` with it; empty if in the unit."""
     missing_files: tuple[str, ...] = ()
     """The `EnvironmentFile=` that its unit names, and that do not exist."""
     unit_files: tuple[str, ...] = ()
@@ -54,14 +54,14 @@ class FoundEtcd:
     container_user: str = ""
     """The ID of the user in its container, if known."""
     published_ports: tuple[int, ...] = ()
-    platform: KnownPlatform | None = None
+    platform: KnownPlatform | None = None  # the product that brings it, such as k3s
     why_stop_unsafe: str = ""
     runs_compose_project: bool = False
     fellow_members: tuple[str, ...] = ()
     """The names of the other members of its cluster on the same host."""
     former_data: str = ""
     """The inventory's data directory, if this etcd is stopped and its settings name another directory."""
-    data_from_inventory: bool = False
+    data_from_inventory: bool = False  # the host does not show its data directory
     why_settings_unknown: str = ""  # only set for a stopped etcd
 
     @property
@@ -74,7 +74,7 @@ class FoundEtcd:
 
     @property
     def config_reader(self) -> Reader:
-        """Reads the config file on the host, because that file selects the data, and the process may see an old copy."""
+        """Like `reader`, but outside etcd's process, which may see an old copy of the config file that selects the data."""
         return Reader(self.user, self.groups)
 
     @property
@@ -89,10 +89,10 @@ class FoundEtcd:
 
     @property
     def start_erases(self) -> bool:
-        """Whether its next start may delete its data directory. Settings that we cannot see may name other members."""
+        """Whether its platform's start script may delete the data, as it does with peers. Hidden settings may name peers."""
         hides_settings = self.mounts_unknown or self.data_from_inventory or bool(self.config_file)
-        has_peers = hides_settings or "," in self.flags.get("initial-cluster", "")
-        return self.platform is not None and self.platform.start_erases and has_peers
+        may_have_peers = hides_settings or "," in self.flags.get("initial-cluster", "")
+        return self.platform is not None and self.platform.start_erases and may_have_peers
 
     @property
     def addresses(self) -> Addresses:
@@ -117,7 +117,7 @@ class FoundEtcd:
         return self.environment_files.get(flag) or str(self.runner)
 
     def place_of(self, flag: str) -> str:
-        """Name a setting as the owner writes it, and its file. A setting that is not set is placed where `name` is."""
+        """Name a setting and its file, such as `ETCD_NAME in /etc/default/etcd`. An unset one belongs beside `name`."""
         if self.config_file:
             return f"{config.key_in_file(flag)} in {self.config_file}"
         variable = f"ETCD_{flag.upper().replace('-', '_')}"

@@ -17,13 +17,13 @@ def endpoint_of(etcd: FoundEtcd) -> SplitResult | None:
 
 
 def metrics_endpoint_of(etcd: FoundEtcd) -> SplitResult | None:
-    """Choose a listener for metrics if the client port serves only gRPC, as under k3s and RKE2."""
+    """Choose a listener for metrics; None unless `listen-client-http-urls` leaves the client port only gRPC, as in k3s."""
     http_urls = etcd.flags.get("listen-client-http-urls")
     return _nearest(etcd, etcd.flags.get("listen-metrics-urls", http_urls)) if http_urls else None
 
 
 def _nearest(etcd: FoundEtcd, urls: str) -> SplitResult | None:
-    """Choose a listener among `urls`, preferably on the loopback address, which works without a network."""
+    """Choose the first of `urls` on the loopback address, which works without a network, or else the first of all."""
     listeners = _listeners(etcd, urls)
     return min(listeners, key=lambda parts: parts.hostname not in _LOOPBACK.values(), default=None)
 

@@ -70,16 +70,16 @@ def locate(cluster: ClusterSpec, host: Host) -> Located:
 
 
 def _find(cluster: ClusterSpec, host: Host) -> FoundEtcd:
-    place = cluster.attach.members.get(host.name, MemberPlace())
+    place = cluster.attach.members.get(host.name, MemberPlace())  # the inventory's `run_by` and `data_dir`
     scan = search(host, untrusted.matching(untrusted.SERVICE, place.run_by))
     candidates = _read_candidates(host, scan, place)
     etcd = choose(cluster, host.name, candidates)
-    if etcd is None and not scan.unsupported():
+    if etcd is None and not scan.unsupported():  # try the units that give etcd no settings
         last_resorts = [read_settings(host, unit) for unit in scan.last_resorts(place.run_by or "")]
         etcd = choose(cluster, host.name, last_resorts)
         if etcd and not etcd.why_settings_unknown and place.data_dir not in (None, etcd.data):
             etcd = etcd.without_settings(f"{etcd.runner} gives etcd none: it would not use {place.data_dir}")
-    if etcd is None:
+    if etcd is None:  # only the inventory can still describe the member
         if not place.data_dir:
             raise _not_found(host.name, scan, place, candidates)
         run_by = place.run_by or ""
@@ -88,7 +88,7 @@ def _find(cluster: ClusterSpec, host: Host) -> FoundEtcd:
         etcd = _fill_from_inventory(cluster, host.name, etcd, place.data_dir)
     elif place.data_dir and _may_hide_data_in(etcd, place.data_dir):
         etcd = _fill_from_inventory(cluster, host.name, etcd, place.data_dir)
-    elif not etcd.pid and place.data_dir and place.data_dir != etcd.data:
+    elif not etcd.pid and place.data_dir and place.data_dir != etcd.data:  # its settings have changed
         etcd = replace(etcd, former_data=place.data_dir)
     fellows = tuple(other.flags["name"] for other in fellow_members(etcd, candidates))
     return replace(etcd, host_network=scan.network, fellow_members=fellows)
@@ -102,8 +102,8 @@ def _read_candidates(host: Host, scan: HostScan, place: MemberPlace) -> list[Fou
         try:
             candidates.append(read_settings(host, etcd))
         except Failed:
-            is_member = etcd.is_run_by(place.run_by) if place.run_by else etcd is found[0]
-            if etcd.pid or is_member:
+            may_be_member = etcd.is_run_by(place.run_by) if place.run_by else etcd is found[0]
+            if etcd.pid or may_be_member:
                 raise
     return candidates
 

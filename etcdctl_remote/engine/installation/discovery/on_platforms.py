@@ -34,9 +34,9 @@ def _find(
 ) -> FoundEtcd | None:
     if process := next(filter(service.runs, processes), None):
         return process.with_its_settings(FoundEtcd(Unit(service.name), flags={}))
-    root = _root(service, platform)
+    root = _root(service, platform)  # no process of the unit is etcd, so look at the platform's files
     runner: Runner = Unit(service.name)
-    if platform.manifest:
+    if platform.manifest:  # RKE2 runs etcd as a static pod
         pod = StaticPod(f"{root}/{platform.manifest}")
         runner = pod
         with suppress(*UNREADABLE):
@@ -52,7 +52,7 @@ def _find(
 
 
 def _root(service: FoundService, platform: KnownPlatform) -> str:
-    """Return the platform's own `data-dir`. A flag wins over the config files, and a later file over an earlier one."""
+    """Return the platform's own `data-dir`. The last wins, of: the default, the config files, `-d`, `--data-dir`."""
     flags = service.start.flags
     paths = [platform.root, *_DATA_DIR.findall(service.facts.get("config", ""))]
     paths += [flags[name].value for name in ("d", "data-dir") if name in flags]

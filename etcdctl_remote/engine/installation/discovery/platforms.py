@@ -6,7 +6,7 @@ import shlex
 from collections.abc import Collection
 from dataclasses import dataclass, replace
 
-WITH_ETCDUTL = (
+WITH_ETCDUTL = (  # advice for a restore by hand; `fill_in` replaces the names in braces, here and below
     'on each host, run "etcdutl snapshot restore FILE --data-dir NEW" with that member\'s --name and '
     "--initial-advertise-peer-urls, all members in --initial-cluster, and one new --initial-cluster-token for all. With "
     "etcdutl 3.5.10 or newer, add --bump-revision 1000000000 --mark-compacted. Then {stop}. Move {data}/member aside, put "
@@ -32,14 +32,12 @@ class KnownPlatform:
     """The data directory: below `root`, or inside the container."""
     unit: str = ""
     root: str = ""
-    """The default of the platform's own `data-dir`. The paths here are relative to it."""
-    config: str = ""
-    """etcd's config file."""
-    manifest: str = ""
+    """The default of the platform's own `data-dir`. `data`, `config` and `manifest` are relative to it."""
+    config: str = ""  # etcd's config file
+    manifest: str = ""  # that of etcd's static pod
     image: str = ""
     """A part of the name of its image, or of the path of the program that the image starts."""
-    label: str = ""
-    """A label of its container."""
+    label: str = ""  # a label of its container
     restore: str = ""
     """How its owner restores it. If this is set, no task stops or starts its members."""
     renew: str = ""

@@ -15,7 +15,7 @@ from . import config
 from .found import FoundEtcd
 from .processes import EtcdProcess
 
-MANIFESTS = {
+MANIFESTS = {  # the pod for each path of a manifest; a pod is stopped by moving its manifest away
     KUBEADM_ETCD.manifest: KUBEADM_ETCD,
     KUBEADM_ETCD.stopped_manifest: replace(KUBEADM_ETCD, stopped=True),
 }
@@ -53,7 +53,8 @@ def _seconds_until_killed(container: Mapping[str, Any]) -> float | None:
     probe = container.get("livenessProbe")
     if not probe:
         return None
-    return (int(probe.get("failureThreshold", 3)) - 1) * float(probe.get("periodSeconds", 10))
+    failures = int(probe.get("failureThreshold", 3))  # 3 and 10 are Kubernetes' defaults
+    return (failures - 1) * float(probe.get("periodSeconds", 10))  # the first probe may fail at once
 
 
 def _probes(container: Mapping[str, Any]) -> Iterator[str]:

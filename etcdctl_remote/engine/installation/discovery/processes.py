@@ -13,9 +13,8 @@ from ....values import untrusted
 from . import config
 from .found import FoundEtcd
 
-OUR_VARIABLE = "ETCDCTL_REMOTE_DIGEST="
-Facts = Mapping[str, str]
-"""The values of one section."""
+OUR_VARIABLE = "ETCDCTL_REMOTE_DIGEST="  # only our own units set it
+Facts = Mapping[str, str]  # what the script prints about one process or unit, such as `cwd` and `cgroup`
 
 
 @dataclass(frozen=True)
@@ -26,7 +25,7 @@ class EtcdProcess:
     facts: Facts = field(repr=False)
 
     def status(self, name: str) -> str:
-        match = re.search(rf"^{name}:\s*([0-9]{{1,10}})", self.facts["status"], re.M)
+        match = re.search(rf"^{name}:\s*([0-9]{{1,10}})", self.facts["status"], re.M)  # /proc/PID/status
         return match[1] if match else ""
 
     @property
@@ -55,7 +54,7 @@ class EtcdProcess:
         return config.from_process(words, self.facts["environment"].split("\0"), strict=strict)
 
     def with_its_settings(self, declared: FoundEtcd) -> FoundEtcd:
-        """Return `declared` with the settings that this process was started with, whatever its files say now."""
+        """Return `declared`, which was read from a unit or container, with the settings that this process really has."""
         cwd = untrusted.clean(self.facts["cwd"])
         return replace(declared, flags=self.flags, user=self.status("Uid"), cwd=cwd, pid=self.pid)
 

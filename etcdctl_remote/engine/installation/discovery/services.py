@@ -18,7 +18,7 @@ from .processes import OUR_VARIABLE, EtcdProcess, Facts
 
 _OTHER_ENGINES = ("nerdctl", "ctr", "rkt", "systemd-nspawn")
 """Programs under which etcd's paths are not the host's."""
-_DIRECTORIES = {
+_DIRECTORIES = {  # for each variable that systemd sets: the unit's option, and the directory that it is below
     "STATE_DIRECTORY": ("StateDirectory", "/var/lib"),
     "CONFIGURATION_DIRECTORY": ("ConfigurationDirectory", "/etc"),
 }
@@ -55,7 +55,7 @@ class FoundService:
         return StartSource(SourceKind.LOADED, text=self.properties)
 
     def shown(self, key: str) -> str:
-        return dict(self._loaded.options).get(key, "")
+        return dict(self._loaded.options).get(key, "")  # one of `properties`, such as MainPID
 
     @property
     def is_valid(self) -> bool:
@@ -73,10 +73,11 @@ class FoundService:
 
     @property
     def cwd(self) -> str:
-        return untrusted.clean(self.shown("WorkingDirectory").lstrip("!-") or "/")
+        return untrusted.clean(self.shown("WorkingDirectory").lstrip("!-") or "/")  # `!`, `-`: optional
 
     @cached_property
     def start(self) -> Launch:
+        """The command, flags and variables of its next start. A fact `file PATH` holds an `EnvironmentFile=`."""
         files = [
             StartSource(SourceKind.VARIABLES, text=text, path_in_unit=key.removeprefix("file "))
             for key, text in self.facts.items()
@@ -114,12 +115,12 @@ def read_service(service: FoundService, processes: Sequence[EtcdProcess]) -> Fou
     return replace(
         process.with_its_settings(declared),
         differs_from_unit=config.deciding_differences(process.flags, next_flags),
-        mounts={} if "own_mounts" in process.facts else None,
+        mounts={} if "own_mounts" in process.facts else None,  # `{}`: its paths are not the host's
     )
 
 
 def read_unit_without_settings(service: FoundService, run_by: str) -> FoundEtcd | None:
-    """Return the etcd of a unit that gives it no setting, or that systemd cannot read. `run_by` is from the inventory."""
+    """Return the etcd of a unit that gives it no setting, or that systemd rejects. `run_by` is from the inventory."""
     is_rejected = service.shown("LoadState") in ("bad-setting", "error")
     if not (service.start.runs_etcd or (is_rejected and service.name in (run_by, "etcd.service"))):
         return None
