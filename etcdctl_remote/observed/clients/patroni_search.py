@@ -22,13 +22,13 @@ class Search:
     revision: int = 0
     """Every key that was created up to this revision, and still exists, has been seen."""
     signs: frozenset[bytes] = frozenset()
-    """The keys that point to a scope. Some may have been deleted since."""
+    """The keys that end in `/initialize` or `/leader`, and so suggest a Patroni cluster. Some may be deleted by now."""
     parts: tuple[Range, ...] = tuple(keys.outside(patroni.KUBERNETES))
     """The ranges to search, split so that a member can filter each of them with little memory."""
 
 
 def find_scopes(etcd: MemberApi, searches: dict[int, Search]) -> patroni.Scopes:
-    """Read all present scopes. `searches` keeps the search of each cluster id for the next call. Raises `gateway.ERRORS`."""
+    """Read all Patroni clusters. `searches` keeps the progress by cluster id for the next call. Raises `gateway.ERRORS`."""
     cluster_id, revision = keys.present_revision(etcd)
     search = searches.get(cluster_id, Search())
     if revision < search.revision:  # the cluster has older data now
@@ -40,7 +40,7 @@ def find_scopes(etcd: MemberApi, searches: dict[int, Search]) -> patroni.Scopes:
 
 
 def _continue_search(etcd: MemberApi, search: Search, revision: int) -> Search:
-    """Add the new keys. `revision` was read before them, so the next look covers whatever is created meanwhile."""
+    """Add the new keys. `revision` was read before them, so the next search covers whatever is created meanwhile."""
     signs = set(search.signs)
     parts = []
     for part in search.parts:

@@ -1,8 +1,8 @@
 """Find the clients that still use http on a member's client port.
 
 The kernel's tables do not show whether a connection uses TLS, and etcd counts both kinds together. So a script watches
-the first bytes of the packets for a while. A connection that stays silent, such as a watch, may be plain. It is reported
-unless its address is seen to use TLS.
+the first bytes of the packets for a while. A connection that stays silent, such as an idle etcd watch, may be plain. It is
+reported, unless another connection from its address is seen to use TLS.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ def read(output: str, port: int, pid: int, http_addresses: Collection[str] = ())
     before = read_connections(answer.get("before", []))
     after = read_connections(answer.get("after", []))
     non_clients = own_ends(before | after, pid)
-    # A connection that began or ended during the watch may have had no time to send anything.
+    # Only a connection that was open before and after can count as silent: others may have had no time to send.
     kinds = {
         client: "silent"
         for (server_address, server_port), client in before.keys() & after.keys()

@@ -42,5 +42,5 @@ def probe(host: Host, address: str, port: int, own: Credential, protocol: Protoc
     if reply.is_garbled:
         return Acceptance(accepted=None, detail="its response was not understood")
     alert = isinstance(reply.error, ssl.SSLError) and "ALERT" in (reply.error.reason or "")
-    is_refused = alert or reply.certificate
+    is_refused = alert or reply.certificate  # with a certificate: it closed after its handshake
     return Acceptance(accepted=False if is_refused else None, detail=reply.detail)

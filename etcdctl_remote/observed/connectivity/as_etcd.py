@@ -16,7 +16,7 @@ from .attempt import Destination
 
 
 def opens_for_etcd(host: Host, etcd: Reader, destination: Destination) -> bool:
-    """Whether etcd can open a TCP connection. False also if we cannot try it, so the first result stands."""
+    """Whether etcd's user can open a TCP connection. False also if we cannot try, so it still counts as blocked."""
     values = (*etcd.arguments, destination.address, str(destination.port), f"{destination.seconds:g}")
     command = Command(
         scripts.load("connectivity/dial_as_etcd"), values, "connect as etcd", writes=False, timeout=15

@@ -39,7 +39,7 @@ _HTTP2_GREETING = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\x00\x00\x00\x04\x00\x00\x00
 _SETTINGS_TYPE = b"\x04"
 """The fourth byte of a SETTINGS frame, which an HTTP/2 server sends first."""
 _EARLY = 0.9
-"""A timeout that comes before this share of the time limit belongs to another channel of the SSH connection."""
+"""A timeout before 90 % of the limit is that of another channel of the SSH connection, and says nothing of this port."""
 
 
 class Reach(StrEnum):
@@ -129,15 +129,15 @@ def connect(
 ) -> Reply:
     """Connect to `address` as a peer or a client of `url` would. Never raises.
 
-    Any server certificate is accepted here and checked later, so that we can name a wrong one. Without `own`, etcd will
-    probably reject us. We then send `PROBE_NAME` as the server name, which marks that rejection in its log as ours.
+    `own` is our certificate. Any server certificate is accepted here and checked later, so that we can name a wrong one.
+    Without `own`, etcd will probably reject us. The stream then sends its `PROBE_NAME`, which marks that log line as ours.
     """
     is_peer = side is Port.PEER
     try:
         context = unverified_context(own, HTTP1 if is_peer else HTTP2) if url.has_tls else None
     except (ssl.SSLError, ValueError) as error:
         return Reply(Reach.UNTRIED, f"this computer cannot use the certificate: {describe_error(error)}")
-    path = MEMBERS_PATH if is_peer else None
+    path = MEMBERS_PATH if is_peer else None  # a client gets the HTTP/2 greeting instead
     request = PortRequest(context, path, limits.answer, server_name=url.host if own else "")
     try:
         return try_port(host, Destination(address, url.port, limits.dial), request)
@@ -184,7 +184,8 @@ def _open(host: Host, destination: Destination) -> tuple[Tunnel, bool]:
 def _why_unconnected(error: Exception, *, waited: bool) -> Reach:
     if isinstance(error, TimeoutError):
         return Reach.TIMEOUT if waited else Reach.UNTRIED
-    return Reach.UNTRIED if isinstance(error, PermissionError | EOFError) else Reach.REFUSED
+    says_nothing_of_port = isinstance(error, PermissionError | EOFError)  # SSH itself has refused or ended
+    return Reach.UNTRIED if says_nothing_of_port else Reach.REFUSED
 
 
 def _failure(outcome: Reach, error: Exception, so_far: Reply | None = None) -> Reply:

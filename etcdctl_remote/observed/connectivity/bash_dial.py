@@ -65,14 +65,14 @@ def dial(
     answers = fleet.spread({name: hosts[name] for name in by_source}, dial_from, HOSTS) if by_source else {}
     all_results: dict[Connection, str] = {}
     for answer in answers.values():
-        if isinstance(answer, dict):
+        if isinstance(answer, dict):  # else an error: that host gives no results
             all_results |= answer
     return all_results
 
 
 def combine_results(trial: Trial, result: str | None) -> Trial:
-    """Combine bash's result with SSH's. An empty `result` means that bash timed out."""
-    if result is None or "not found" in result:
+    """Combine bash's `result` with SSH's `trial`. The result is `open`, an error, empty after a timeout, or None."""
+    if result is None or "not found" in result:  # bash could not try it
         return trial
     if result == "open":
         return Trial(trial.conn, "tcp", trial.reason)

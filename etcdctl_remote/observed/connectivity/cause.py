@@ -30,11 +30,11 @@ class ConnectionCause:
     """It replaces `fix` on a cluster that we manage, unless it is empty."""
     needs_restart: bool = False
     """Whether etcd notices the fix only at its next start."""
-    side: Port = Port.PEER
+    side: Port = Port.PEER  # the port that it affects
     victims: frozenset[str] = frozenset()
     """The nodes that are unhealthy because of it."""
     blocks_clients: bool = False
     """Whether no client can connect, although the member listens for clients."""
     about_certificates: bool = False
     """Whether other certificates would help."""
-    restart_may_help: bool = False
+    restart_may_help: bool = False  # whether `node` only has to load its changed files

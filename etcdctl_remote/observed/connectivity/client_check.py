@@ -1,4 +1,4 @@
-"""A quick test for a cluster that looks healthy: connect once to each client URL, from the next member's host.
+"""A quick test for a cluster that looks healthy: connect once to each member's client URLs, from another member's host.
 
 It runs no command on a host, except to resolve a name that the inventory lacks. If a URL fails, `gather.py` tests in full.
 """
@@ -21,7 +21,7 @@ from .setup import MemberSetup, Port, Url, public
 def working_urls(fleet: Fleet, setups: Mapping[str, MemberSetup]) -> set[tuple[str, Url]]:
     """Find the nodes and URLs at which a client can connect, and accepts the server's certificate."""
     names = list(setups)
-    next_node = dict(zip(names, (*names[1:], *names[:1]), strict=True))
+    next_node = dict(zip(names, (*names[1:], *names[:1]), strict=True))  # n1: n2, n2: n3, n3: n1
     paths = {
         f"{name} {url}": (name, url)
         for name, setup in setups.items()
@@ -61,5 +61,5 @@ def verifies(presented: Bundle, url: Url, trusted: Bundle, now: datetime) -> boo
         return False
     leaf = presented[0]
     in_time = leaf.not_before <= now <= leaf.not_after
-    signed = not trusted or bool(anchors(presented, trusted))
+    signed = not trusted or bool(anchors(presented, trusted))  # if the CAs are unknown, do not judge
     return in_time and signed and valid_for(leaf, url.host) and usable_as(leaf, "server")

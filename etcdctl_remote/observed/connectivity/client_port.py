@@ -51,7 +51,7 @@ class ApiAnswer:
 class ClientPort:
     """The results of one host's requests to one client URL."""
 
-    greeting: Reply = field(default_factory=lambda: Reply(Reach.UNTRIED))
+    greeting: Reply = field(default_factory=lambda: Reply(Reach.UNTRIED))  # to a gRPC client's first bytes
     apis: Mapping[Api, ApiAnswer] = field(default_factory=dict)
     """Empty if we could not connect."""
 
@@ -66,7 +66,7 @@ class PortClient:
     host: Host
     url: Url
     address: str
-    own: Credential | None
+    own: Credential | None  # our certificate and key
 
     def greet(self) -> Reply:
         return connect(self.host, Port.CLIENT, self.url, self.address, self.own)
@@ -96,7 +96,7 @@ class PortClient:
         except Disabled:
             return ApiAnswer(ApiState.OFF)
         except Denied:
-            pass
+            pass  # a denial shows that the API answers
         except ERRORS as error:
             return ApiAnswer(ApiState.FAILS, untrusted.quotable(describe_error(error), 200))
         return ApiAnswer(ApiState.ANSWERS)

@@ -39,8 +39,8 @@ class Trial:
     """One of:
 
     - `tls`: the TLS handshake succeeded.
-    - `connected`: TCP works, and TLS was not tried.
-    - `tcp`: TCP works, but TLS could not be tried.
+    - `connected`: TCP works, and no test of TLS was planned.
+    - `tcp`: TCP works, but the planned test of TLS was not possible.
     - `waiting`: etcd holds the port, but does not answer yet.
     - `refused`: the connection failed with an error.
     - `lost`: the connection got no response.

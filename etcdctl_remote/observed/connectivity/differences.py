@@ -20,9 +20,9 @@ def odd_flags(setup: MemberSetup, others: Sequence[MemberSetup]) -> list[str]:
     odd = []
     for flag in flags:
         usual = {_comparable(other, flag) for other in others}
-        same_text = all(other.flags.get(flag) == setup.flags.get(flag) for other in others)
+        is_identical = all(other.flags.get(flag) == setup.flags.get(flag) for other in others)
         others_agree = len(usual) == 1
-        if others_agree and _comparable(setup, flag) not in usual and not same_text:
+        if others_agree and _comparable(setup, flag) not in usual and not is_identical:
             odd.append(flag)
     return odd
 
@@ -30,8 +30,8 @@ def odd_flags(setup: MemberSetup, others: Sequence[MemberSetup]) -> list[str]:
 def _comparable(setup: MemberSetup, flag: str) -> frozenset[str]:
     value = setup.flags.get(flag, "")
     if flag not in _SHARED:
-        # Replace the member's own name and addresses by one placeholder, the longest first.
-        own = sorted({setup.node, *setup.addresses}, key=len, reverse=True)
+        # Replace the member's name and addresses, as whole words, by a placeholder: `/data/n1` then equals `/data/n2`.
+        own = sorted({setup.node, *setup.addresses}, key=len, reverse=True)  # longest first
         value = re.sub(rf"(?<![A-Za-z0-9])({'|'.join(map(re.escape, own))})(?![A-Za-z0-9])", "\0", value)
     return frozenset(value.split(","))
 

@@ -1,4 +1,4 @@
-"""The results of a test of the connections. The rules read nothing else. Pure."""
+"""What a test of the members' connections has seen. The rules that find the causes read nothing else. Pure."""
 
 from __future__ import annotations
 
@@ -88,9 +88,8 @@ class MemberFacts:
 
     def is_proven_with(self, other: MemberFacts) -> bool:
         """Whether both members are linked, and have started with their present files. That proves that the files work."""
-        return self.is_linked_to(other) and all(
-            each.has_started_with(each.peer_files) for each in (self, other)
-        )
+        members = (self, other)
+        return self.is_linked_to(other) and all(each.has_started_with(each.peer_files) for each in members)
 
     def certificates(self, flag: str) -> tuple[Leaf, ...]:
         return self.bundles.get(self.setup.flags.get(flag, ""), ())
@@ -136,7 +135,7 @@ class Attempt:
     route: IpRoute | None
     """None if the URL's name does not resolve, or was not looked up."""
     reply: Reply
-    unresolved: bool = False
+    unresolved: bool = False  # whether the URL's name does not resolve
     anonymous: bool = False
     """Whether the connection used TLS, and we had no certificate to present."""
 
@@ -178,7 +177,7 @@ class ConnectionEvidence:
     """The inventory's hosts whose etcd has another cluster's data. No connection to or from them is tried."""
     untested: Mapping[str, str] = field(default_factory=dict)
     """Why a node is missing from `members`, by node."""
-    revision_fell: bool = False
+    revision_fell: bool = False  # whether the cluster's revision is lower than it once was
 
     def others(self, member: MemberFacts) -> list[MemberFacts]:
         return [other for other in self.members.values() if other.node != member.node]

@@ -29,7 +29,7 @@ SAVE_RULES_ADVICE = (
 _NAME = re.compile(r"[A-Za-z_][A-Za-z0-9_-]{0,63}")
 _TARGET = re.compile(r" -[jg] (\S+)")
 _NON_FINAL = frozenset(("", "ACCEPT", "RETURN", "LOG", "NFLOG", "MARK", "CONNMARK"))
-"""The targets that do not jump to another chain. After them, a later rule may still drop the packet."""
+"""Rule targets that neither drop a packet nor jump into another chain."""
 _SERVICES = frozenset(("ufw", "firewalld"))
 """Firewall services that keep their rules in their own chains."""
 
@@ -39,7 +39,7 @@ class Rules:
     """One host's rules for incoming and outgoing packets."""
 
     tables: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
-    """Lines as `iptables-save` writes them, by `iptables` or `ip6tables`."""
+    """The lines of `iptables-save`, by program: `iptables` or `ip6tables`."""
     chains: tuple[tuple[str, str, str, str], ...] = ()
     """Chains of nftables that may drop something: family, table, name, side."""
     services: frozenset[str] = frozenset()
@@ -111,7 +111,7 @@ def opening_commands(source: HostRules, target: HostRules, port: int) -> Iterato
     for end, side, packet in checkpoints:
         if may_drop(end, side, packet):
             yield end.node, f"sudo {packet.tables} -I {side} {_iptables_match(packet)} -j ACCEPT"
-        elif not packet.answer and not end.rules.services:
+        elif not packet.answer and not end.rules.services:  # otherwise see `advise_without_rule`
             yield from ((end.node, command) for command in _nft_commands(end, side, packet))
 
 
@@ -156,7 +156,9 @@ def may_drop(end: HostRules, side: Side, packet: Packet) -> bool:
     only what etcd needs anyway.
     """
     rules = end.rules.tables.get(packet.tables, ())
-    for rule in (rule for rule in rules if rule.startswith(f"-A {side} ")):
+    for rule in rules:
+        if not rule.startswith(f"-A {side} "):
+            continue
         match = _TARGET.search(rule)
         target = match[1] if match else ""
         if packet.answer and "--dport" in rule:  # an answer goes to a random port

@@ -1,4 +1,4 @@
-"""Gather the evidence: read every member's host, then try each connection. Only reads, and listens on no port.
+"""Test the members' connections: read every member's host, then try each connection. Only reads, and listens on no port.
 
 Connections go only to the inventory's hosts. The keys of an attached member are read into memory, to connect as it does.
 """
@@ -51,7 +51,7 @@ class _Reading:
 def gather(
     fleet: Fleet, members: Sequence[Subject], outsiders: Sequence[Subject], sides: Collection[Port]
 ) -> ConnectionEvidence:
-    """Test the connections to these ports. A host that fails is listed in `untested`."""
+    """Test the connections to the ports in `sides`. The `outsiders` have another cluster's data, and are only read."""
     subjects = {subject.host.name: subject for subject in (*members, *outsiders)}
     readings, failed = split_answers(fleet.spread(subjects, _read_member, HOSTS), "test the connections")
     facts = {name: reading.facts for name, reading in readings.items()}
@@ -79,17 +79,18 @@ def _paths_to_test(evidence: ConnectionEvidence) -> Iterator[Path]:
 
 
 def _read_member(subject: Subject) -> _Reading:
+    """Read a member's host, log, certificates and keys in parallel, and then its member list if that is unknown."""
     host = subject.host
     observed = subject.observed
     setup = subject.setup
-    paths = {
+    paths = {  # by flag; without the files inside a stopped container
         flag: setup.flags[flag] for flag in tls_flags(setup) if not setup.flags[flag].startswith(UNREACHABLE)
     }
     key_paths = {flag: paths[flag] for flag in key_flags(setup).values() if flag in paths}
     bundle_paths = {path for flag, path in paths.items() if flag not in key_paths}
     system_cas = SYSTEM_CAS if "peer-trusted-ca-file" not in paths and setup.uses_tls_files(Port.PEER) else ()
-    watched = filter(None, {*paths.values(), *system_cas, setup.config_file})
-    reading_host = start_in_background(host_facts.ask, host, setup, sorted(watched))
+    paths_to_stat = filter(None, {*paths.values(), *system_cas, setup.config_file})
+    reading_host = start_in_background(host_facts.ask, host, setup, sorted(paths_to_stat))
     reading_log = start_in_background(_read_complaints, host, setup, observed)
     reading_keys = start_in_background(_read_keys, host, setup, key_paths)
     files = _read_certificates(host, setup, bundle_paths)
@@ -105,10 +106,10 @@ def _read_member(subject: Subject) -> _Reading:
     key_fits = {flag: file.has_key(key) if key else None for flag, (file, key) in files_and_keys.items()}
     facts = replace(facts, key_fits=key_fits)
     peer = _peer_credential(facts, files_and_keys)
-    stored = observed.members or observed.own_members
-    if not (stored or subject.was_asked):
-        stored = _ask_own_port(host, facts, peer)
-    return _Reading(replace(facts, member_list=stored), peer)
+    member_list = observed.members or observed.own_members
+    if not (member_list or subject.was_asked):
+        member_list = _ask_own_port(host, facts, peer)
+    return _Reading(replace(facts, member_list=member_list), peer)
 
 
 def _read_certificates(host: Host, setup: MemberSetup, paths: Collection[str]) -> dict[str, CertificateFile]:
@@ -163,7 +164,8 @@ def _ask_own_port(host: Host, member: MemberFacts, peer: Credential | None) -> t
     urls = member.setup.urls(Port.PEER.listen)
     if not (urls and member.runs) or member.setup.own_network:
         return ()
-    url = min(urls, key=lambda url: url.is_local)
+    url = min(urls, key=lambda url: url.is_local)  # prefer one that is not local
+    # The host's addresses, those that the inventory knows first.
     own = sorted(map(str, member.host.addresses), key=lambda address: address not in member.setup.addresses)
     address = next(iter(own), "") if url.is_everywhere else url.host
     if address not in (*own, "127.0.0.1", "localhost", "::1"):  # connect only to this host
@@ -225,7 +227,7 @@ def _limits_for(target: MemberFacts) -> TimeLimits:
 
 
 def _repeat_if_blocked(fleet: Fleet, evidence: ConnectionEvidence, attempt: Attempt) -> Attempt:
-    """Repeat a blocked peer connection as etcd's user. An open link proves nothing: it outlives a new firewall rule."""
+    """Repeat a blocked peer connection as etcd's user, whom a firewall may admit. An open link may predate the rule."""
     path = attempt.path
     if not (attempt.is_blocked and path.side is Port.PEER):
         return attempt
@@ -254,7 +256,7 @@ def _leads_to(evidence: ConnectionEvidence, path: Path, route: IpRoute) -> bool:
 def _recheck_relayed(
     fleet: Fleet, evidence: ConnectionEvidence, attempts: Sequence[Attempt]
 ) -> tuple[Attempt, ...]:
-    """Repeat unanswered relayed connections with the host's bash. A relay does not show whether TCP worked."""
+    """If a connection that bash relayed for us got no answer, ask bash whether TCP works: a relay does not show that."""
     unclear = (each for each in attempts if each.reply.relayed and not (each.works or each.reply.certificate))
     repeated = {attempt.path: _connection(attempt) for attempt in unclear}
     with ExitStack() as stack:

@@ -17,11 +17,11 @@ from ..host.addresses import HostNetwork, read_network
 from .setup import MemberSetup
 from .sockets import as_address
 
-# A line of `ss`, for its local address, port and process.
+# A line of `ss`: `LISTEN 0 4096 10.0.0.1:2379 *:* users:(("etcd",pid=7,fd=8))`. Captures address, port and process.
 _LISTENER = re.compile(r"LISTEN +\d+ +\d+ +\[?([^\]\s%]+)\S*:(\d{1,5}) +\S+ *(?:users:\(\(\"([^\"]*)\")?")
 _CONNECTIONS = re.compile(r" *(\d{1,9}) (\d{1,5}) \[?([^\]\s]+)\]?")  # COUNT LOCAL_PORT REMOTE_ADDRESS
 _ETCD = ("etcd", "k3s", "exe")
-"""The prefixes of the process names under which etcd runs."""
+"""The prefixes of the process names under which etcd runs. k3s has etcd built in, and may run as /proc/self/exe."""
 
 
 @dataclass(frozen=True)
@@ -43,7 +43,7 @@ class ListeningSocket:
 @dataclass(frozen=True)
 class FileState:
     access: Literal["readable", "denied", "missing"]
-    changed: float = 0.0
+    changed: float = 0.0  # its mtime
     unchanged_since_start: bool = False
     """Whether its content, owner and mode are unchanged since the running etcd started."""
 
@@ -63,7 +63,7 @@ class HostFacts:
     limits: Mapping[str, Limit] = field(default_factory=dict)
     proxies: Mapping[str, str] = field(default_factory=dict)
     """The variables about proxies in etcd's environment, without users and passwords."""
-    proxy_file: str = ""
+    proxy_file: str = ""  # the file of the unit that sets a proxy
     former_dir_has_log: bool = False
     """Whether the data directory in the inventory has a log, although the settings name another directory."""
     has_snapshot: bool = False

@@ -1,4 +1,7 @@
-"""Rules about one connection: the name, the address, the listener, the route, and the answer. Pure."""
+"""Find why one connection fails: its name, address, listener, route or answer. Pure.
+
+Two members are *linked* if both are healthy, and neither reports that it lacks a connection to the other.
+"""
 
 from __future__ import annotations
 
@@ -75,7 +78,7 @@ class Hop:
             return Basis.CERTAIN
         both_serve = self.source.observed.health.ok and self.target.observed.health.ok
         has_lost_link = self.side is Port.PEER and both_serve and not self.is_linked
-        return Basis.SEEN if has_lost_link else Basis.INFERRED
+        return Basis.SEEN if has_lost_link else Basis.INFERRED  # a lost link is etcd's own failed attempt
 
     @property
     def url_origin(self) -> str:
@@ -125,16 +128,15 @@ def _name_fault(hop: Hop) -> ConnectionCause | None:
 
 
 def _address_fault(hop: Hop) -> ConnectionCause | None:
-    """Blame a URL that does not lead to the member's host."""
     route = hop.attempt.route
     target = hop.target
     if route is None or not target.host.addresses or route.address in target.host.addresses:
         return None
     if hop.url.is_local and hop.source is target:
         return None
-    declared_nat = hop.is_translated and target.setup.from_inventory
+    is_nat_in_inventory = hop.is_translated and target.setup.from_inventory
     works_for_etcd = hop.side is Port.PEER and hop.is_linked and not hop.is_translated
-    if declared_nat or works_for_etcd:
+    if is_nat_in_inventory or works_for_etcd:
         return None
     fix = _advise_url(hop)
     if hop.url.is_local:
@@ -230,7 +232,7 @@ def _answer_fault(hop: Hop) -> ConnectionCause | None:
         return None  # etcd serves no client before it is ready
     problem = f"{hop.url_origin} and listens there, but does not answer, although it serves at another URL"
     cause = hop.cause(target, "no answer", problem, f"see `logs --node {target}`. If it stays so")
-    return replace(cause, blocks_clients=True, needs_restart=True)
+    return replace(cause, blocks_clients=True, needs_restart=True)  # a restart completes that sentence
 
 
 def is_blocked(hop: Hop) -> bool:
@@ -260,7 +262,7 @@ def proxy_fault(hop: Hop) -> ConnectionCause | None:
 
 
 def file_limit_fault(member: MemberFacts) -> ConnectionCause | None:
-    """Blame the limit on open files, if the connections have used it up. etcd counts them for each listener."""
+    """Blame the limit on open files, if clients have used up their share of it, or etcd has used up all of it."""
     host = member.host
     if not (host.file_limit and member.runs):
         return None

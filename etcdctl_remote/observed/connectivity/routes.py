@@ -33,7 +33,7 @@ Routes = Mapping[str, tuple[IpRoute, ...]]
 
 
 def ask(host: Host, reader: Reader, names: Collection[str]) -> Routes:
-    """Resolve names as the reader's process would: it may have an /etc/hosts of its own."""
+    """Resolve names as etcd's process, the `reader`, would: it may have an /etc/hosts of its own."""
     values = (*reader.arguments, *names)
     command = Command(scripts.load("connectivity/routes"), values, "look up routes", writes=False, timeout=10)
     return parse(host.run(command).text, names)
@@ -44,15 +44,16 @@ def parse(output: str, names: Collection[str]) -> Routes:
     resolved = {
         name: tuple(_routes(name, sections.get("routes", ()), sections.get("hosts", ()))) for name in names
     }
-    unanswered = {
+    literal_addresses = {  # an IP address stands for itself, even if the script printed nothing about it
         name: (IpRoute(address),) for name in names if (address := as_address(name)) and not resolved[name]
     }
-    return resolved | unanswered
+    return resolved | literal_addresses
 
 
 def _routes(name: str, lines: Sequence[str], hosts_lines: Sequence[str]) -> Iterator[IpRoute]:
     for line in lines:
-        line_name, text, source, *_ = *line.split(), "", "", ""  # NAME ADDRESS SOURCE; SOURCE may be `none`
+        # NAME ADDRESS SOURCE, padded in case words are missing. SOURCE is `none` if there is no route.
+        line_name, text, source, *_ = *line.split(), "", "", ""
         if line_name == name and (address := as_address(text)):
             number = _hosts_line(name, address, hosts_lines)
             yield IpRoute(address, as_address(source), exists=source != "none", hosts_line=number)
@@ -71,13 +72,12 @@ def proxy_variable(environment: Mapping[str, str], url: Url) -> str:
     """Name the variable that sends a connection to a proxy, by the rules of Go; empty for a direct connection."""
     variables = (f"{url.scheme.upper()}_PROXY", f"{url.scheme}_proxy")
     exceptions = environment.get("NO_PROXY") or environment.get("no_proxy", "")
-    if url.is_local or any(_excepts(entry.strip().lower(), url) for entry in exceptions.split(",")):
+    if url.is_local or any(_no_proxy_covers(entry.strip().lower(), url) for entry in exceptions.split(",")):
         return ""
     return next((variable for variable in variables if variable in environment), "")
 
 
-def _excepts(entry: str, url: Url) -> bool:
-    """Whether an entry of NO_PROXY covers a URL."""
+def _no_proxy_covers(entry: str, url: Url) -> bool:
     entry = entry.removesuffix(f":{url.port}").strip("[]")
     if entry == "*":
         return True

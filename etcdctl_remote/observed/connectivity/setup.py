@@ -1,4 +1,4 @@
-"""One member's settings and URLs, as its installation reports them. Pure."""
+"""One member's etcd flags and URLs, in one form for managed and attached clusters. Pure."""
 
 from __future__ import annotations
 
@@ -126,8 +126,8 @@ class MemberSetup:
     """Says where the operator finds a flag, such as `ETCD_NAME in /etc/default/etcd`."""
     addresses: frozenset[str] = frozenset()
     """The names and addresses that the inventory has for its host, and those that the host is known to have."""
-    runner: Runner = OUR_UNIT
-    reader: Reader = ROOT
+    runner: Runner = OUR_UNIT  # what starts and stops it
+    reader: Reader = ROOT  # the user and process as which its files are read
     config_file: str = ""
     """The file from which `flags` were read. It may have been edited since the member started."""
     own_network: bool = False
@@ -177,4 +177,4 @@ class Subject:
     setup: MemberSetup
     observed: HostState
     was_asked: bool = False
-    """Whether `examine` has asked for its own member list already."""
+    """Whether the member was already asked for its own member list, so that asking again would not help."""

@@ -34,7 +34,8 @@ def parse(lines: Iterable[str]) -> tuple[Socket, ...]:
     return tuple(_socket(match) for line in lines if (match := _LINE.match(line)))
 
 
-_END = r"((?:[0-9A-F]{8}|[0-9A-F]{32}):[0-9A-F]{4})"
+_END = r"((?:[0-9A-F]{8}|[0-9A-F]{32}):[0-9A-F]{4})"  # ADDRESS:PORT in hex, for IPv4 or IPv6
+# `NUMBER: LOCAL REMOTE STATE`, five other columns, and the inode.
 _LINE = re.compile(rf"\s*[0-9]+: {_END} {_END} ([0-9A-F]{{2}})(?:\s+\S+){{5}}\s+([0-9]{{1,20}})(?:\s|$)")
 
 
@@ -87,11 +88,9 @@ def source_of(dialled: Collection[End], accepted: Collection[End], explained: Co
     `dialled` are this client's local ends of its connections to the server, and `explained` the local ends of all
     clients. `accepted` are the remote ends that the server sees.
 
-    An end that both sides list means no NAT. Otherwise NAT has rewritten it, and the unexplained ends are the
-    candidates. Those with the client's port come first, because NAT keeps the port if it can.
-
-    The tables are not read at the same instant. So an end with another port and another client's address is taken
-    for a connection that is missing from that client's table.
+    An end that both sides list means no NAT. Otherwise NAT has rewritten it into an accepted end that no client lists.
+    Among those, take the ones with a port of this client, because NAT keeps the port if it can. If there is none, take
+    all but those at another client's address: the tables are not read at one instant, so its table may lack its own end.
     """
     if same := frozenset(dialled) & frozenset(accepted):
         return Source(frozenset(end.address for end in same))

@@ -1,6 +1,6 @@
 """Rules about a member that does not start, or has started as another cluster. Pure.
 
-etcd logs what it rejects. So one rule finds the settings that its last error mentions, and says where they are written.
+etcd logs what it rejects. So, unless a cause is seen directly, the settings that its last error mentions are blamed.
 """
 
 from __future__ import annotations
@@ -46,8 +46,8 @@ def start_cause(evidence: ConnectionEvidence, member: MemberFacts) -> Connection
         return cause
     if not member.fails_to_start:
         return None
-    by_test = _low_limit(member) or _taken_port(member) or _not_among_founders(member)
-    return by_test or _unloaded_edit(member) or _rejected_setting(evidence, member)
+    seen_directly = _low_limit(member) or _taken_port(member) or _not_among_founders(member)
+    return seen_directly or _unloaded_edit(member) or _rejected_setting(evidence, member)
 
 
 def _cause(member: MemberFacts, topic: str, problem: str, fix: str) -> ConnectionCause:
@@ -89,7 +89,7 @@ def _moved_data(evidence: ConnectionEvidence, member: MemberFacts) -> Connection
 
 
 def _former_founders(evidence: ConnectionEvidence, member: MemberFacts) -> ConnectionCause | None:
-    """Blame data whose member list differs from `initial-cluster`. Without a first quorum, no member change explains it."""
+    """Blame data whose member list differs from `initial-cluster`. If it never served, no member change explains that."""
     setup = member.setup
     stored = {url for entry in member.member_list for url in urls_in(*entry.peer_urls)}
     configured = {url for urls in setup.initial_cluster.values() for url in urls}
@@ -132,9 +132,11 @@ def _low_limit(member: MemberFacts) -> ConnectionCause | None:
 
 def _taken_port(member: MemberFacts) -> ConnectionCause | None:
     setup = member.setup
+    if setup.own_network:  # a container's ports are not the host's
+        return None
     others = [listener for listener in member.host.listeners or () if not listener.is_etcd]
     for flag in (Port.PEER.listen, Port.CLIENT.listen, "listen-metrics-urls"):
-        for url in () if setup.own_network else setup.urls(flag):
+        for url in setup.urls(flag):
             for listener in others:
                 wanted_address = listener.address if url.is_everywhere else as_address(url.host)
                 if listener.takes(wanted_address, url.port):
@@ -166,7 +168,7 @@ def _not_among_founders(member: MemberFacts) -> ConnectionCause | None:
 
 def _rejected_setting(evidence: ConnectionEvidence, member: MemberFacts) -> ConnectionCause | None:
     others = [other.setup for other in evidence.others(member)]
-    odd = differences.odd_flags(member.setup, others)
+    odd = differences.odd_flags(member.setup, others)  # set otherwise than on all other members
     named = mentioned_flags(member.setup, _last_error(member))
     failure = member.observed.failure
     if failure is None or failure.kind not in (None, Topic.SETTINGS, Topic.SETUP, Topic.PEERS):
@@ -242,7 +244,8 @@ def other_clusters(evidence: ConnectionEvidence) -> Iterator[ConnectionCause]:
         clusters.values(), key=lambda group: (group[0].node in evidence.members, len(group)), default=[]
     )
     listed = next((member.member_list for member in ours if member.member_list), ())
-    for member in (member for group in clusters.values() if group is not ours for member in group):
+    strays = (member for group in clusters.values() if group is not ours for member in group)
+    for member in strays:
         entry = member.entry_in(listed)
         if entry and not entry.started and not member.setup.from_inventory:
             yield _other_cluster(member, ours)
@@ -289,7 +292,7 @@ def advise_after_correction(evidence: ConnectionEvidence) -> Iterator[str]:
     nodes: dict[str, list[MemberFacts]] = {}
     for member in evidence.members.values():
         if member.has_data:
-            nodes.setdefault(_advise_moving(member, hosts=""), []).append(member)
+            nodes.setdefault(_advise_moving(member, hosts=""), []).append(member)  # keyed by the advice
     if nodes:
         yield "That is not enough, because the data keeps the identity of the first start"
     for group in nodes.values():

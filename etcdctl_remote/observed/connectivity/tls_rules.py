@@ -1,7 +1,7 @@
 """Rules about TLS: a member's peers and clients must accept its certificates. Pure.
 
-Most rules read only the files, so they also apply to a stopped member. `rejection` explains the other failures. If two
-members are linked and have started with their present files, only the dates are checked.
+Most rules read only the files, so they also apply to a stopped member. `rejection` explains the other failures. Two members
+are *proven* if they are connected to each other and have started with their present files. Then only dates are checked.
 """
 
 from __future__ import annotations
@@ -78,16 +78,16 @@ def certificate_causes(evidence: ConnectionEvidence) -> Iterator[ConnectionCause
     """Verify each certificate as every peer and client that receives it would. Yield the first fault of each check."""
     for member in evidence.members.values():
         yield from _odd_authorities(evidence, member)
-    for check in (check for check in _checks(evidence) if check.chain):
-        cause = _date_fault(check) if check.is_proven else _first_fault(evidence, check)
-        if cause:
+    for check in _checks(evidence):
+        if not check.chain:
+            continue
+        if cause := (_date_fault(check) if check.is_proven else _first_fault(evidence, check)):
             yield cause
 
 
 def _first_fault(evidence: ConnectionEvidence, check: _Check) -> ConnectionCause | None:
-    """Return the first fault, but prefer a proven one to an inferred one."""
-    causes = filter(None, (_trust_fault(evidence, check), _date_fault(check), _usage_fault(check)))
-    return min(causes, key=lambda cause: not cause.basis.is_decisive, default=None)
+    causes = filter(None, (_trust_fault(evidence, check), _date_fault(check), _usage_or_name_fault(check)))
+    return min(causes, key=lambda cause: not cause.basis.is_decisive, default=None)  # inferred ones come last
 
 
 def _checks(evidence: ConnectionEvidence) -> Iterator[_Check]:
@@ -129,7 +129,7 @@ def _odd_authorities(evidence: ConnectionEvidence, member: MemberFacts) -> Itera
         flag = side.flag("trusted-ca-file")
         others = evidence.others(member)
         unproven = (other for other in others if side is Port.CLIENT or not member.is_proven_with(other))
-        theirs = [other.certificates(side.flag("cert-file")) for other in unproven]
+        theirs = [other.certificates(side.flag("cert-file")) for other in unproven]  # their chains
         accepted = (anchors(chain, member.trusted(side)) for chain in theirs if chain)
         if not _has_odd_ca(evidence, member, side) or all(accepted):
             continue
@@ -237,7 +237,6 @@ def _other_server_ca(check: _Check, problem: str) -> ConnectionCause | None:
 
 
 def _date_fault(check: _Check) -> ConnectionCause | None:
-    """Judge the dates of a chain and of its CA, by the verifier's clock."""
     verifier = check.verifier
     now = datetime.fromtimestamp(verifier.observed.clock, UTC)
     clock = f"the clock of {verifier.node} shows {now:%Y-%m-%d %H:%M} UTC"
@@ -259,8 +258,7 @@ def _date_fault(check: _Check) -> ConnectionCause | None:
     return None
 
 
-def _usage_fault(check: _Check) -> ConnectionCause | None:
-    """Blame a certificate that lacks the needed usage, or the host of a URL at which it is served."""
+def _usage_or_name_fault(check: _Check) -> ConnectionCause | None:
     leaf = check.chain[0]
     if not usable_as(leaf, check.usage):
         problem = f"may not be used as a {check.usage} certificate, so {check.audience} reject it"
@@ -287,7 +285,7 @@ def _url_leads_to(member: MemberFacts, url: Url) -> bool:
 
 
 def rejection(evidence: ConnectionEvidence, attempt: Attempt) -> ConnectionCause | None:
-    """Explain why the target has ended a connection that its certificate files should allow."""
+    """Explain why the target has ended a TLS connection, for reasons that the certificate files do not show."""
     cause = _explain_rejection(evidence, attempt)
     return cause and replace(cause, basis=Basis.SEEN)
 
@@ -357,5 +355,5 @@ def _source_address_fault(
 
 def _changed_since_start(member: MemberFacts, flag: str) -> bool:
     file = member.host.files.get(member.setup.flags.get(flag, ""))
-    age = member.observed.unit.age
+    age = member.observed.unit.age  # seconds since etcd started
     return file is not None and age is not None and file.changed > member.observed.clock - age

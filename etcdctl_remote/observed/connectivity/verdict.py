@@ -28,7 +28,7 @@ def find_causes(evidence: ConnectionEvidence, explained: Collection[str] = ()) -
     own = [cause for member in members for cause in _own_causes(evidence, member)]
     own += (cause for cause in start_rules.other_clusters(evidence) if cause.node not in explained)
     certificates = list(tls_rules.certificate_causes(evidence))
-    settled = {*explained, *_nodes(own, Port.PEER)}
+    settled = {*explained, *_nodes(own, Port.PEER)}  # nodes whose trouble is explained by now
     causes = own + _port_causes(evidence, Port.PEER, settled, certificates)
     settled |= {cause.node for cause in causes}
     causes += _port_causes(evidence, Port.CLIENT, settled, certificates)
@@ -70,15 +70,15 @@ def _port_causes(
         if is_consequence:
             confirmed |= ends
         from_own_host = hop.source is hop.target and len(evidence.members) > 1
-        if cause and not (is_consequence or from_own_host):
+        if cause and not (is_consequence or from_own_host):  # only failures from other hosts count
             causes.append(cause)
         elif not cause and path_rules.is_blocked(hop):
             blocked.append(hop)
-    misplaced = {cause.node for cause in causes if cause.topic in (side.advertise, side.listen)}
+    with_wrong_url = {cause.node for cause in causes if cause.topic in (side.advertise, side.listen)}
     remaining = [
         _with_peers(evidence, replace(cause, basis=Basis.SEEN) if cause.node in confirmed else cause)
         for cause in certificates
-        if cause.node not in {*settled, *misplaced}
+        if cause.node not in {*settled, *with_wrong_url}
     ]
     return [*causes, *firewall_causes(blocked, side), *remaining]
 
@@ -97,7 +97,7 @@ def _hops(evidence: ConnectionEvidence, side: Port, settled: Collection[str]) ->
     from_others = [attempt for attempt in attempts if attempt.path.source != attempt.path.target] or attempts
     reached = {(attempt.path.target, attempt.path.url) for attempt in from_others if attempt.works}
     linked = {(attempt.path.source, attempt.path.target) for attempt in attempts if attempt.works}
-    for attempt in sorted(attempts, key=lambda attempt: attempt not in from_others):
+    for attempt in sorted(attempts, key=lambda attempt: attempt not in from_others):  # other hosts first
         path = attempt.path
         if path.target in settled:
             continue

@@ -1,4 +1,4 @@
-"""The certificates that members serve: a new TLS connection to each port, from the member's own host.
+"""Connect to a member's ports from its own host, to see its certificates and which peers it is connected to.
 
 Files on disk say what will be served; only a connection says what is served now. Any certificate is accepted
 at first and judged afterwards, so that an expired or wrong one can be named.
@@ -98,7 +98,7 @@ def request_port(
     *,
     plain: bool = False,
 ) -> tuple[Served, str]:
-    """Connect to a port from `host` with `own`; return its certificate and its response to a GET.
+    """Connect to a port from `host`, presenting `own`. Return the port's certificate and its response to a GET.
 
     In TLS 1.3 the server's certificate comes first, so it is seen even if the server refuses `own` or gets
     none. In TLS 1.2 only the refusal is seen.

@@ -55,7 +55,6 @@ def _closed_ports(evidence: ConnectionEvidence) -> Coded:
 
 
 def _describe_fix(evidence: ConnectionEvidence, group: Sequence[ConnectionCause], wording: Wording) -> str:
-    """Say what to change, and which task makes etcd notice it."""
     first = group[0]
     members = [evidence.members[cause.node] for cause in group if cause.node in evidence.members]
     is_managed = any(member.setup.from_inventory for member in members)
@@ -72,7 +71,7 @@ def _describe_fix(evidence: ConnectionEvidence, group: Sequence[ConnectionCause]
 
 
 def without_cause(evidence: ConnectionEvidence, nodes: Collection[str], verb: str = "found") -> Coded:
-    """Say that no cause was found, what was tested, and what was not. `status` adds the evidence on each node."""
+    """Say that no cause was found, what was tested, and what was not. `verb` completes "no cause was …"."""
     lines = [f"no cause was {verb} for {join_words(nodes)}. Tested: {_describe_tested(evidence)}"]
     if gaps := list(_describe_untested(evidence)):
         lines.append(f"Not tested: {'; '.join(gaps)}")

@@ -1,7 +1,7 @@
 """The copies of a cluster's data, and which of them is the best. Pure.
 
-Copies are ranked only within one history. Members are compared as raft compares them, by the ends of their logs. A
-backup has no log, so it wins only if its revision is above any that the best member can have.
+A *history* is one line of writes; a restore or a split begins another. Copies are ranked only within one. Members are
+compared by the ends of their logs, as in raft. A backup has no log, so it wins only with a provably higher revision.
 
 Revisions cannot rank members, because they miss changes of users and leases. Equal IDs do not prove a common history,
 so copies that contradict each other are kept apart.
@@ -18,7 +18,7 @@ from math import inf
 AFTER_LOSS = "anew"
 """The label of members that serve although they have lost the cluster's history, and of backups taken from them."""
 ENDED = "ended"
-"""The label of copies from before a fall of the revision that the operator has accepted."""
+"""The label of copies whose newest writes the operator gave up, by going on with the cluster at a lower revision."""
 _CLOCK_TOLERANCE = timedelta(minutes=5)
 _NO_LOG = (0, 0)
 
@@ -119,7 +119,7 @@ def rank(copies: Sequence[DataCopy], last_id: int = 0) -> CopyRanking:
 
     An earlier history with another ID is no candidate: a restore has ended it on purpose.
     """
-    histories = [CopyHistory(_best_first(group)) for group in _group(_with_ended_sides(copies))]
+    histories = [CopyHistory(_best_first(group)) for group in _group(_mark_ended(copies))]
     usable = [history for history in histories if history.best and history.best.history_label != ENDED]
     current_ids = _current_ids(usable, last_id)
     candidates = [history for history in usable if history.cluster_id in current_ids] or usable
@@ -141,11 +141,11 @@ def _current_ids(histories: Sequence[CopyHistory], last_id: int) -> set[int]:
     too. The ID of a moved-aside folder does not: the undo of a restore may have moved that folder aside on purpose.
     """
     with_members = [history for history in histories if history.usable_members]
-    members_ended = max(map(_last_written, with_members), default=inf)
+    members_last_written = max(map(_last_written, with_members), default=inf)
     backups = (
         copy for history in histories for copy in history.copies if copy.kind is not CopyKind.MOVED_ASIDE
     )
-    later_ids = (copy.cluster_id for copy in backups if written_at(copy) > members_ended)
+    later_ids = (copy.cluster_id for copy in backups if written_at(copy) > members_last_written)
     return {last_id, *(history.cluster_id for history in with_members), *later_ids}
 
 
@@ -157,7 +157,7 @@ def is_provably_newer(copy: DataCopy, other: DataCopy) -> bool:
     return has_more_entries or (other.revision is not None and copy.proven_revision > other.revision)
 
 
-def _with_ended_sides(copies: Sequence[DataCopy]) -> Iterator[DataCopy]:
+def _mark_ended(copies: Sequence[DataCopy]) -> Iterator[DataCopy]:
     """Mark a copy as `ENDED` if a later backup with a quorum has a lower revision: the operator accepted that loss."""
     stored = (copy for copy in copies if copy.kind is CopyKind.BACKUP and copy.usable and copy.revision)
     with_quorum = [copy for copy in stored if not copy.unconfirmed and copy.history_label != AFTER_LOSS]
@@ -191,6 +191,7 @@ def _are_apart(one: DataCopy, other: DataCopy) -> bool:
 
 
 def _best_first(copies: Sequence[DataCopy]) -> tuple[DataCopy, ...]:
+    """Sort by revision, but put the best first: the copy whose log ends last, unless one without a log is newer."""
     by_revision = sorted(copies, key=_revision_order, reverse=True)
     best = max((copy for copy in by_revision if copy.usable), key=_log_order, default=None)
     for copy in by_revision:

@@ -2,7 +2,7 @@
 
 A member is recognised by a record in its log, because votes and acknowledged writes go there first. etcd creates its
 database, then the head of its log, then records. So an interrupted first start has no record, and neither has a member
-that lost its log. The marker on the host distinguishes the two.
+that lost its log. Only the second has a *marker*, the file that is written on a host once its member has started.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from ..state import Data
 def read_contents(lines: Sequence[str]) -> tuple[Data, Data]:
     """Return what the data directory and the log directory hold. If there is no log directory, the second is `ABSENT`.
 
-    `scripts/lib/holds.sh` prints one word for each directory, then facts: `unread ERROR`, `db BYTES`, and `log ID`.
+    `scripts/lib/holds.sh` prints a value of `Data` for each directory, then facts: `unread ERROR`, `db BYTES`, `log ID`.
     """
     directories = [_word(line) for line in lines if " " not in line]
     has_log_dir = len(directories) > 1
@@ -35,7 +35,7 @@ def read_contents(lines: Sequence[str]) -> tuple[Data, Data]:
         log_dir = Data.MEMBER
         if "db" in facts or not has_log_dir:
             data = Data.MEMBER
-    elif facts.get("db", "0") != "0":
+    elif facts.get("db", "0") != "0":  # a database without a log
         data = Data.NO_LOG
     return data, (log_dir if has_log_dir else Data.ABSENT)
 

@@ -8,17 +8,16 @@ from dataclasses import dataclass
 
 from ...etcd_api.gateway import MemberApi
 
-FIRST_PAGE = 16
-PAGE = 100
-"""Keys in the first answer, and the most in later ones. A key with its value may be as large as etcd's largest request."""
+FIRST_PAGE = 16  # keys in the first answer; few, as each may be as large as etcd's largest request
+PAGE = 100  # the most keys in a later answer
 PAGE_BYTES = 4 << 20
 """The size that pages aim at. A member builds a whole page in memory before it sends anything."""
-NAMES_PAGE = 10_000
-LARGEST_ANSWER = 256 << 20
+NAMES_PAGE = 10_000  # keys in an answer without values
+LARGEST_ANSWER = 256 << 20  # bytes; the limit for connections that read values
 
 Range = tuple[bytes, bytes]
 """The first key of a range, and the first key behind it."""
-_NO_END = b"\0"
+_NO_END = b"\0"  # as the end of a range, it tells etcd that the range has none
 
 
 @dataclass(frozen=True)
@@ -119,6 +118,5 @@ def to_base64(data: bytes) -> str:
 
 
 def _range_end(prefix: bytes) -> bytes:
-    """Return the end of a prefix's range. For etcd, a zero byte means that the range has no end."""
     stem = prefix.rstrip(b"\xff")
     return stem[:-1] + bytes([stem[-1] + 1]) if stem else _NO_END

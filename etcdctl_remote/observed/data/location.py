@@ -1,7 +1,7 @@
 """Find a member's data when its unit points etcd to another directory. Pure.
 
-An edited unit or a drop-in may name a directory that this member never used. The data is then still where we put it,
-which the inventory and the unit's guard show. It must not be reported as lost.
+An edited unit or a drop-in may name a directory that this member never used. The data is then still where we put it, and
+must not be reported as lost. So the host also reports the directories in the inventory and in the unit's check for data.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ class DataLocation:
 
     data: str
     wal: str
-    holds: tuple[Data, Data]
+    holds: tuple[Data, Data]  # what the data directory holds, and what the log directory holds
     ids: tuple[int, int] | None
     """The cluster id and member id in the log."""
 
@@ -55,7 +55,7 @@ def find_real_data(
     if not locations or locations[0].holds_member(marked):
         return None, None
     in_unit, *others = locations
-    place = next((other for other in others if other.holds_member(marked) and _usable(other)), None)
+    place = next((other for other in others if other.holds_member(marked) and _has_valid_paths(other)), None)
     if place is None:
         return None, None
     wrong_paths = " and ".join(untrusted.clean(path) for path in (in_unit.data, in_unit.wal) if path)
@@ -69,7 +69,7 @@ def former_directories(locations: Sequence[DataLocation], marked: tuple[int, int
     in_unit, *others = locations
     paths: list[str] = []
     for other in others:
-        if other.ids and other.ids == in_unit.ids and other.holds_member(marked) and _usable(other):
+        if other.ids and other.ids == in_unit.ids and other.holds_member(marked) and _has_valid_paths(other):
             paths += (other.data, other.wal)
     return tuple(path for path in dict.fromkeys(paths) if path not in ("", in_unit.data, in_unit.wal))
 
@@ -96,7 +96,7 @@ def other_data_dir(host: HostState) -> str:
     return in_use if host.installed and in_use and in_use != host.installed.data else ""
 
 
-def _usable(place: DataLocation) -> bool:
+def _has_valid_paths(place: DataLocation) -> bool:
     try:
         return all(value_checks.check_remote_path(path) == path for path in (place.data, place.wal) if path)
     except ValueError:

@@ -10,7 +10,7 @@ from ...desired.host.identity import Identity
 from ...desired.inventory.model import ClusterSpec
 from ...remote.host import Command, Host
 
-DATE = re.compile(r"2[0-9]{7}T[0-9]{6}")
+DATE = re.compile(r"2[0-9]{7}T[0-9]{6}")  # such as 20250131T235959
 
 
 def read_moved(cluster: ClusterSpec, host: Host) -> dict[str, Identity]:

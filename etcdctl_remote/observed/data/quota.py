@@ -1,4 +1,4 @@
-"""How full a member's database is. etcd counts the file, free pages in it included."""
+"""How full a member's database is. etcd's quota counts the whole file, including its free pages."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def running_quota(node: NodeSpec, host: HostState) -> int | None:
 
 
 def with_reported_quota(host: HostState, page: str) -> HostState:
-    """Replace the quota in a member's flags by the one that its metrics report."""
+    """Replace the quota in a member's flags by the one that its metrics report. `page` is the text of /metrics."""
     in_force = int(metrics.total(page, "etcd_server_quota_backend_bytes"))
     if not in_force:
         return host

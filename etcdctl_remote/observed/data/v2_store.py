@@ -70,7 +70,7 @@ def leaving_v2(cluster: ClusterSpec, state: ClusterState) -> list[str]:
 
 
 def read_files(host: Host, data: str, log: str, tries: int = 3) -> V2Files:
-    """Read the directories of a member's data and log. It may keep running, so a snapshot may be half written."""
+    """Read the v2 keys from a member's files. It may keep running, so a half-written snapshot is read again."""
     about = "look for data of the v2 API"
     command = Command(scripts.load("releases/read_v2"), (data, log), about=about, writes=False, timeout=300)
     answer = sections(host.run(command).text)
@@ -131,7 +131,7 @@ class V2Api:
 
     def writes(self) -> int:
         """Count the successful writes so far, through any member."""
-        counters = [f"{kind}Success" for kind in _WRITES]
+        counters = [f"{kind}Success" for kind in _WRITES]  # as /v2/stats/store names them
         return int(self.ask("GET", "/v2/stats/store", lambda answer: sum(answer[name] for name in counters)))
 
     def ask(self, method: str, path: str, read: Callable[[Any], Any]) -> Any:

@@ -24,7 +24,7 @@ _USUAL_SIZE = 3  # members
 
 @dataclass(frozen=True)
 class DataDoubt:
-    """What `status` adds about the data."""
+    """What `status` reports if the members' data is in doubt: which copies exist, and who must not simply start."""
 
     state: ClusterState
     copies: CopyRanking | None = None
@@ -65,7 +65,7 @@ def start_is_enough(cluster: ClusterSpec, state: ClusterState, ranking: CopyRank
     members = ranking.candidates[0].usable_members
     sound = [copy for copy in members if not copy.damaged and copy.name in data_loss.voters_with_data(state)]
     needed = quorum(cluster_size(cluster, state, ranking))
-    # A member votes for any log that is not behind its own. So the worst `needed` members could elect `sound[-needed]`.
+    # Best first. A member votes for any log that is not behind its own, so the worst majority could elect `sound[-needed]`.
     return len(sound) >= needed and not is_provably_newer(best, sound[-needed])
 
 
@@ -73,19 +73,19 @@ def cluster_size(cluster: ClusterSpec, state: ClusterState, ranking: CopyRanking
     """Count the voters. Without a member list, the members' data knows better than the inventory."""
     in_data = [history.usable_members[0].members for history in ranking.candidates if history.usable_members]
     voters = data_loss.voter_count(cluster, state)
-    return voters if state.last_members else max(in_data, default=0) or voters
+    return voters if state.last_members else (max(in_data, default=0) or voters)
 
 
 def advise_rebuild(ranking: CopyRanking) -> str:
     """Name the task that rebuilds the cluster from its best copy, or the choices; empty if no copy is usable."""
     bests = [history.best for history in ranking.candidates if history.best]
-    lost = [copy for copy in bests if copy.history_label != AFTER_LOSS]
-    if len(lost) > 1:
-        choices = ", or ".join(f"{command_for(copy)} for {describe(copy)}" for copy in lost)
-        return f"choose among copies of different histories: run {choices}"
-    if not lost:
+    choices = [copy for copy in bests if copy.history_label != AFTER_LOSS]  # not what began after the loss
+    if len(choices) > 1:
+        commands = ", or ".join(f"{command_for(copy)} for {describe(copy)}" for copy in choices)
+        return f"choose among copies of different histories: run {commands}"
+    if not choices:
         return ""
-    (best,) = lost
+    (best,) = choices
     if best is not ranking.best:
         return f"run {command_for(best)}, which brings back {describe(best)}"
     if not best.is_member:

@@ -17,7 +17,7 @@ from ..state import ClusterState, HostState
 def without_copies(cluster: ClusterSpec, state: ClusterState) -> ClusterState:
     """Drop the answers of copies, and give the members whose data was copied their own names back."""
     node_names = {node.name for node in cluster.nodes}
-    owners = {
+    owners = {  # the node of each member id: by its peer URL if it is unreachable, or else by its marker file
         member.id: node.name
         for node in cluster.nodes
         if node.name in state.unreachable

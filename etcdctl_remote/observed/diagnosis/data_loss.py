@@ -1,4 +1,8 @@
-"""Find members that lost their data, and advise how to bring back members that do not respond. Pure."""
+"""Find members that lost their data, and advise how to bring back members that do not respond. Pure.
+
+A *marker* is a file outside the data that shows that a member has started on its host. `state.formed`: the cluster
+once had a leader. `state.denied`: etcd's auth refuses us, so a quorum may exist that we cannot see.
+"""
 
 from __future__ import annotations
 
@@ -113,8 +117,8 @@ def describe_loss(cluster: ClusterSpec, state: ClusterState, row: StatusRow) -> 
     # An attached host keeps no marker when its data is lost. So once that cluster has run, each of its nodes counts as a
     # member. An ID in the inventory shows that it has run, and so does a database that is larger than an empty one.
     has_run = cluster.cluster_id is not None or state.formed or host.db_file_bytes > EMPTY_DATABASE
-    never_blank = has_run and not allows(cluster, "deploy") and row.role != "unstarted"
-    was_member = marked or listed or never_blank
+    counts_as_member = has_run and not allows(cluster, "deploy") and row.role != "unstarted"
+    was_member = marked or listed or counts_as_member
     proven = runs_without_data(cluster, host) if host.unit.running else was_member
     return describe_missing(cluster, host) if proven else ""
 
@@ -144,8 +148,8 @@ def quorum_may_be_unasked(cluster: ClusterSpec, state: ClusterState) -> bool:
     """Whether running members may have a quorum that we cannot see, for lack of a program or certificate to ask them."""
     if not has_store(cluster):  # etcd may reject the certificates that we borrow on its host
         return any(name not in state.endpoints for name in state.uncertain)
-    lacking = sum(bool(state.hosts[name].missing) for name in state.uncertain)
-    return lacking >= quorum(state.size(len(cluster.nodes)))
+    lacking_files = sum(bool(state.hosts[name].missing) for name in state.uncertain)  # they run, unasked
+    return lacking_files >= quorum(state.size(len(cluster.nodes)))
 
 
 def describe_damage(host: HostState) -> str:
@@ -218,7 +222,6 @@ def _last_voters(state: ClusterState) -> set[int]:
 
 
 def _able_to_vote(cluster: ClusterSpec, state: ClusterState) -> list[HostState]:
-    """List the hosts that have a voter's sound data, or whose member still runs without its data."""
     sound = voters_with_data(state)
     return [
         host
@@ -279,7 +282,6 @@ def advise_start(cluster: ClusterSpec, state: ClusterState, node: str = "") -> s
 
 
 def _advise_readdress(cluster: ClusterSpec, state: ClusterState) -> str:
-    """Advise how to move the members if too few of them are at their addresses in the inventory."""
     if all(state.hosts[name].unit.active == "inactive" for name in readdressed_nodes(cluster, state)):
         return (
             "run `start`, then `readdress` to move the stopped members one by one. If their old addresses no "
@@ -345,7 +347,7 @@ def _advise_unblocking(blocked: Mapping[str, Obstacle]) -> str:
 
 
 def _advise_missing_files(cluster: ClusterSpec, state: ClusterState, missing_paths: list[str]) -> str:
-    """Name the task that writes missing files. `deploy` refuses while a member has lost its data."""
+    """Name the task that writes missing binaries or certificates. `deploy` refuses while a member has lost its data."""
     without_data = " ".join(
         name for name, host in state.hosts.items() if host.marker and describe_missing(cluster, host)
     )

@@ -39,8 +39,8 @@ def examine(
 ) -> HostState:
     """Return the host's state, with the failure in its journal and its own member list. Never raises."""
     observed = state.hosts[host.name]
-    needs_own_list = (  # the peer port needs a certificate from `generation`, the store's content
-        generation
+    needs_own_list = (
+        generation  # the certificate store: the peer port demands a certificate from it
         and observed.unit.running
         and not (state.has_quorum or observed.unit.frozen or describe_split(state))
     )
@@ -62,7 +62,7 @@ def failure_in(observed: HostState, journal: Iterable[str]) -> Failure | None:
     """Find why a member fails, in the end of its journal."""
     unit = observed.unit
     past_startup = unit.running and (unit.active == "active" or (unit.age or 0) >= YOUNG)
-    running_at = observed.clock if past_startup else 0.0
+    running_at = observed.clock if past_startup else 0.0  # 0: earlier starts count too
     failure = find_failure(observed.node, journal, running_at, new_data=command_for_lost_data(observed))
     if failure is None:
         return None

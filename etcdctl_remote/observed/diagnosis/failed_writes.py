@@ -48,7 +48,7 @@ class WriteTimeouts:
     waiting: Collection[str]
     """The nodes whose test write still waited when the observation `during` ended."""
     cut_logs: Mapping[str, str]
-    """For each node without an answer: the path of its `.wal.broken`; empty if it has none."""
+    """For each node whose write got no answer: its `.wal.broken`, which etcd leaves when it cuts a log; or empty."""
 
 
 def explain(cluster: ClusterSpec, timeouts: WriteTimeouts) -> list[WriteFault]:
@@ -77,7 +77,7 @@ def waits_for_own_write(host: HostState) -> bool:
 
 
 def silent_fault(node: str, cut_log: str) -> WriteFault:
-    """Describe a sole member that cannot be asked. A login by password is a write, and so is the start of etcd 3.6."""
+    """Describe a sole member that cannot be asked: skipped writes also block password logins, and etcd 3.6's start."""
     return WriteFault(
         node,
         f"it runs, but does not answer us. {_CUT} {cut_log}. If the trouble began at that file's date, etcd skips new log "
@@ -104,7 +104,6 @@ def _skips_entries(timeouts: WriteTimeouts, name: str) -> bool:
 
 
 def _unanswered_fault(node: str) -> WriteFault:
-    """Describe a test write that timed out without a sign of damage."""
     return WriteFault(
         node,
         f"it answered a read, but not a test write within {WAIT} s",
@@ -113,7 +112,6 @@ def _unanswered_fault(node: str) -> WriteFault:
 
 
 def _describe_skipping(cut_log: str) -> str:
-    """Give the cause. `cut_log` is the path of a `.wal.broken`, or empty."""
     symptom = "it answers reads, but skips new log entries, because its database is ahead of its log"
     if cut_log:
         return f"{symptom}. {_CUT} {cut_log}"

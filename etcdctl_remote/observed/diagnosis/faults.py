@@ -152,7 +152,7 @@ def _membership(cluster: ClusterSpec, state: ClusterState, all_rows: Sequence[St
 def _advise_first_start(cluster: ClusterSpec, state: ClusterState, row: StatusRow) -> str:
     """Name the task that starts a listed member which has never started.
 
-    `deploy` starts one that has data, and a founding member, whose id follows from its URL and the token.
+    `deploy` starts one that has data, or one of the first members: their ids follow from the peer URL and the token.
     """
     host = state.hosts[row.node or ""]
     if host.data_member_id not in (None, row.id):
@@ -182,12 +182,12 @@ def _identity(cluster: ClusterSpec, state: ClusterState, all_rows: Sequence[Stat
 
 
 def _down(cluster: ClusterSpec, state: ClusterState, all_rows: Sequence[StatusRow]) -> _AdviceByRow:
-    replaceable = {vacancy.lost for vacancy in vacancies(cluster, state, all_rows)}
+    replaceable = {vacancy.lost for vacancy in vacancies(cluster, state, all_rows)}  # `_membership` has these
     for row in all_rows:
         if row.role == "unreachable":
             hint = state.hints.get(row.name)
             parts = [f"the state of {row.node} is unknown: {row.error}", hint]
-            # In a cluster that we manage, a hint means that the host answers, so it is not advised to give it up.
+            # On a managed cluster, only a host that answers gets a hint. Do not advise giving up such a host.
             host_answers = hint and allows(cluster, "deploy")
             may_be_given_up = not host_answers and state.has_quorum and row.node not in replaceable
             if may_be_given_up and member_of_row(state, row):
@@ -251,7 +251,8 @@ def _risks(cluster: ClusterSpec, state: ClusterState, all_rows: Sequence[StatusR
         if (host := state.hosts.get(row.node or "")) and host.installed:
             if warning := few_inodes(host):
                 yield row, Coded("few-inodes", warning)
-            for doubt in doubts(host) if host.health.ok else ():
+            possible_obstacles = doubts(host) if host.health.ok else ()
+            for doubt in possible_obstacles:
                 yield row, Coded("needs-repair", f"{host.node} may not start again: {doubt}")
             if host.health.ok and host.unit.enabled == "disabled":
                 message = f"{host.node} would not start after a reboot, because {runner_on(host)} is disabled"

@@ -12,7 +12,7 @@ from ..basis import Basis
 ABOUT_DATA = ("data-lost", "disk-unmounted", "wrong-data", "cloned-host", "first-identity")
 """The codes that say that a member must not start with the data that it has."""
 _SYMPTOMS = ("unhealthy", "needs-repair", "never-started", "told-to-stop", "no-cause-found")
-"""The codes that are only a consequence if systemd cannot run etcd."""
+"""The codes of findings that are dropped as mere consequences if systemd cannot run that node's etcd."""
 
 
 class Layer(IntEnum):
@@ -66,7 +66,7 @@ def select(findings: Sequence[StatusFinding]) -> tuple[StatusFinding, ...]:
 
 
 def _without_unsafe_advice(findings: Sequence[StatusFinding]) -> list[StatusFinding]:
-    """Drop advice that would help a member to start without its data. Our own unit refuses that start on purpose."""
+    """Drop the advice on making systemd run a member that lacks its data: our unit refuses that start on purpose."""
     without_data = _nodes(finding for finding in findings if _concerns_data(finding))
     return [
         finding
@@ -76,7 +76,7 @@ def _without_unsafe_advice(findings: Sequence[StatusFinding]) -> list[StatusFind
 
 
 def _without_consequences(findings: Sequence[StatusFinding]) -> list[StatusFinding]:
-    not_run = _nodes(finding for finding in findings if finding.layer is Layer.SYSTEMD)
+    not_run = _nodes(finding for finding in findings if finding.layer is Layer.SYSTEMD)  # systemd fails there
 
     def is_consequence(finding: StatusFinding) -> bool:
         is_symptom = finding.layer is not Layer.SYSTEMD and finding.advice.code in _SYMPTOMS

@@ -2,8 +2,8 @@
 
 Debian's package starts etcd when it is installed. etcd reads `initial-cluster` only without data, so it stays alone.
 
-Nothing here says that data holds no keys: etcd counts only those of the v3 API. Only `operations/reinstall/contents.py`
-proves that.
+The advice never claims that the data has no keys, because etcd counts only those of the v3 API. Only
+`operations/reinstall/contents.py` can prove that.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ CAUSE = (
 def started_alone(host: HostState) -> bool:
     """Whether the settings of the host's etcd list several members, but its cluster ID derives from its member ID alone.
 
-    A cluster that began with one member may have grown since, so one whose own list has more members does not count.
+    A cluster ID is a hash of its first members' IDs. A cluster of one that has grown since, by its own list, does not count.
     """
     if host.ids_in_log is None or len(host.own_members) > 1:
         return False

@@ -23,7 +23,7 @@ _DECLINED = re.compile(
 )
 """What systemd logs instead of a start."""
 _NOT_RUN = re.compile(r"status=2[0-4][0-9]/[A-Z]|Failed at step|result 'resources'|'exec-condition'")
-"""What systemd logs when a start ends before etcd's program runs."""
+"""What systemd logs when a start ends before etcd's program runs. Its own exit codes are 200 and up: `203/EXEC`."""
 _ROUTINE = re.compile(
     r"^(?:Start|Stopp)(?:ing|ed) |^Failed to start |Scheduled restart|Consumed |restart counter|^/"
 )
@@ -60,8 +60,8 @@ def has_ended(lines: Sequence[Line]) -> bool:
 def could_not_run(lines: Sequence[Line]) -> bool:
     messages = " ".join(line.text for line in lines if line.by_systemd)
     has_logged = any(line.level and not line.by_systemd for line in lines)
-    failed_before = "Control process exited" in messages and not has_logged
-    return bool(_DECLINED.search(messages) or _NOT_RUN.search(messages) or failed_before)
+    pre_start_failed = "Control process exited" in messages and not has_logged  # an ExecStartPre command
+    return bool(_DECLINED.search(messages) or _NOT_RUN.search(messages) or pre_start_failed)
 
 
 def systemd_lines(lines: Iterable[Line]) -> list[Line]:
@@ -75,11 +75,11 @@ def systemd_lines(lines: Iterable[Line]) -> list[Line]:
 
 
 def last_starts(journal: Iterable[str]) -> list[list[Line]]:
-    """Group entries by start of the unit. Return the last start, and then the one before if systemd restarted etcd itself.
+    """Group the entries by start of the unit, and return the one or two starts that may show the cause, newest first.
 
-    A unit in a restart loop may have only just started, so the start before shows the cause. After a start by a person,
-    the cause may be a new one. Lines of a process that exited before journald looked have no id; they are
-    assigned by their position. A start that systemd declines gets no id of its own.
+    Usually that is the last start. But in a restart loop it may have only just begun, so the one before counts too.
+    After a start by a person it does not, because the cause may be a new one.
+    A process that exits at once leaves lines without an id, which stay in their place. A declined start begins a group.
     """
     starts: list[list[Line]] = [[]]
     start = ""
@@ -91,8 +91,8 @@ def last_starts(journal: Iterable[str]) -> list[list[Line]]:
         start = line.start or start
         starts[-1].append(line)
     *before, last = starts
-    is_repeated = bool(before) and any(_RESTARTED in line.text for line in (*before[-1], *last))
-    if not (is_repeated and has_ended(before[-1])) or could_not_run(last):
+    in_restart_loop = bool(before) and any(_RESTARTED in line.text for line in (*before[-1], *last))
+    if not (in_restart_loop and has_ended(before[-1])) or could_not_run(last):
         return [last]
     if not has_ended(last):
         return [last, before[-1]]

@@ -38,7 +38,7 @@ class Topic(Enum):
 class Cause:
     """A known line of a journal. The groups of `pattern`, and `{node}`, are filled into both texts.
 
-    `{new_data}` is the task that gives the member new data. A group such as `path2` fills `{path}`, as names must be unique.
+    `{new_data}` is the task that gives the member new data. A pattern cannot name a group twice, so `path2` fills `{path}`.
     """
 
     pattern: re.Pattern[str]
@@ -52,7 +52,7 @@ def _cause(pattern: str, means: str, fix: str, kind: Topic = Topic.OWN) -> Cause
     return Cause(re.compile(pattern), means, fix, kind)
 
 
-_DAMAGE = {
+_DAMAGE = {  # each kind of damage, with the pattern of its log lines
     "a .snap file in member/snap is unreadable, or a file of the log is missing": (
         r"wal: (?:file|snapshot) not found|snap: (?:crc|corrupted)"
     ),
@@ -70,7 +70,7 @@ _DAMAGE = {
         r"|'?put'? with (?:an )?unexpected smaller revision|range failed to find revision pair"
     ),
 }
-_NOT_DAMAGE = (
+_NOT_DAMAGE = (  # a line with one of these has another cause, even if it matches `_DAMAGE`
     "permission denied|read-only file system|already locked|too many open files|cannot allocate memory"
 )
 DAMAGED = f"(?:{'|'.join(_DAMAGE.values())})"

@@ -108,8 +108,9 @@ def complaints(journal: Iterable[str], now: float, *, runs: bool) -> tuple[LogCo
 
     For a member that `runs`, the errors of earlier starts do not count.
     """
-    starts = last_starts(journal)[: 1 if runs else None]
-    return frequent_complaints((line for start in reversed(starts) for line in start), now)
+    starts = last_starts(journal)  # the newest first
+    relevant = starts[:1] if runs else starts
+    return frequent_complaints((line for start in reversed(relevant) for line in start), now)
 
 
 def frequent_complaints(journal: Iterable[Line], now: float) -> tuple[LogComplaint, ...]:
@@ -124,11 +125,10 @@ def frequent_complaints(journal: Iterable[Line], now: float) -> tuple[LogComplai
 
 
 def without_numbers(text: str) -> str:
-    return re.sub(r"\b[0-9a-f]*[0-9][0-9a-z.]*", "#", text)
+    return re.sub(r"\b[0-9a-f]*[0-9][0-9a-z.]*", "#", text)  # also hex ids, and values such as `1.5s`
 
 
 def _error_lines(lines: Sequence[Line]) -> list[Line]:
-    """Select etcd's own errors, or else what Go and systemd logged when it died."""
     errors = [
         line
         for line in lines
@@ -139,13 +139,12 @@ def _error_lines(lines: Sequence[Line]) -> list[Line]:
 
 def _decisive(lines: Sequence[Line]) -> list[Line]:
     """Keep the lines that can show the cause. Beside a fatal line, etcd's warnings are about something else."""
-    # The empty level is that of plain text, such as systemd's lines.
+    # Plain text, such as systemd's lines, has the empty level. A rejection "on client endpoint" is a client's trouble.
     levels = ("", *FATAL) if any(line.level in FATAL for line in lines) else ("", "warn", "error")
     return [line for line in lines if line.level in levels and "on client endpoint" not in line.summary]
 
 
 def _recognise(lines: Sequence[Line]) -> tuple[Cause, list[Line]] | None:
-    """Find the most specific known cause and the distinct lines that show it."""
     for cause in KNOWN_CAUSES:
         if hits := _distinct(line for line in lines if cause.pattern.search(line.summary)):
             return cause, hits

@@ -86,7 +86,7 @@ def describe_unhealthy(cluster: ClusterSpec, state: ClusterState, name: str) -> 
     if unit.active == "activating" and unit.crashes > EARLY_EXITS and (unit.age or 0) < YOUNG:
         return f"keeps exiting and restarting ({unit.crashes} times so far): `logs --node {name}` shows why"
     why = host.endpoint_error or host.members_error or f"etcd does not respond ({unit.active})"
-    quorum_is_safe = state.has_quorum and (state.tolerates or 0) >= 0
+    quorum_is_safe = state.has_quorum and (state.tolerates or 0) >= 0  # -1: writes have stopped
     quorum_note = (
         "the others keep the quorum"
         if quorum_is_safe
@@ -112,16 +112,16 @@ def nodes_with_own_cause(cluster: ClusterSpec, state: ClusterState) -> set[str]:
     Two cases are left to that test, because it can say where a setting is written. One is an error in an attached member's
     log. The other is a member with another cluster's data, if no cluster had formed yet when the hosts were attached.
     """
-    in_first_start = not allows(cluster, "deploy") and cluster.cluster_id is None
+    attached_before_forming = not allows(cluster, "deploy") and cluster.cluster_id is None
 
     def has_own_cause(host: HostState) -> bool:
         in_the_way = obstacles(host) or host.missing or host.unit.frozen or data_loss.describe_damage(host)
-        other_data = not in_first_start and describe_other_data(state, host)
-        elsewhere = describe_clone(state, host.node) or other_data or serves_alone(host)
+        other_data = not attached_before_forming and describe_other_data(state, host)
+        in_wrong_cluster = describe_clone(state, host.node) or other_data or serves_alone(host)
         managed_cause = allows(cluster, "deploy") and (
             find_cause(cluster, state, host.node) or lost_address(host)
         )
-        return bool(in_the_way or elsewhere or managed_cause)
+        return bool(in_the_way or in_wrong_cluster or managed_cause)
 
     moved = data_loss.readdressed_nodes(cluster, state)
     return {name for name, host in state.hosts.items() if name in moved or has_own_cause(host)}
