@@ -29,7 +29,7 @@ END = "\n@@end\n"
 
 @dataclass(frozen=True)
 class Question:
-    """What to ask one host. The paths are those of its desired state."""
+    """What to ask one host. `paths` are the files and directories whose state it reports."""
 
     node: NodeSpec
     paths: tuple[str, ...]
@@ -40,8 +40,8 @@ class Question:
 def command(cluster: ClusterSpec, question: Question, *, packed: bool = False) -> Command:
     node = question.node
     endpoint = cluster.endpoint(node.address or "127.0.0.1")
-    ask = ("yes" if question.etcdctl else "no") + (",gzip" if packed else "")
-    values = (*cluster.paths.arguments, ask, cluster.user, endpoint, f"{ETCDCTL_TIMEOUT:g}s")
+    mode = ("yes" if question.etcdctl else "no") + (",gzip" if packed else "")  # run etcdctl? compress?
+    values = (*cluster.paths.arguments, mode, cluster.user, endpoint, f"{ETCDCTL_TIMEOUT:g}s")
     return Command(
         scripts.load("observe/host"), (*values, *question.paths), about="observe", writes=False, timeout=30
     )
@@ -49,8 +49,8 @@ def command(cluster: ClusterSpec, question: Question, *, packed: bool = False) -
 
 def observe(cluster: ClusterSpec, question: Question, host: Host) -> HostState:
     """Ask one host for everything we need to know; raises Failed if the output is incomplete."""
-    before = time.time()
-    result = host.run(command(cluster, question, packed=True))  # the texts of files are most of an answer
+    sent_at = time.time()
+    result = host.run(command(cluster, question, packed=True))  # the files' texts compress well
     text = untrusted.unpack_text(result.stdout)
     if not text.endswith(END):
         raise Failed(
@@ -59,7 +59,7 @@ def observe(cluster: ClusterSpec, question: Question, host: Host) -> HostState:
         )
     output = text + "\n" + result.stderr.decode("utf-8", "replace")
     observed = replace(
-        parse(question.node.name, output), asked_at=(before + time.time()) / 2, read_at=clock()
+        parse(question.node.name, output), asked_at=(sent_at + time.time()) / 2, read_at=clock()
     )
     sources = read_sources(sections(output).get("sources", []))
     return replace(observed, overrides=find_overrides(cluster, observed, sources))

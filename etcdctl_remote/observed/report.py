@@ -86,16 +86,16 @@ def status(
 ) -> Status:
     """Compute the whole report.
 
-    `cert_days` is by node; None or absent means not seen. The last three arguments go to `advise`, which documents them.
+    `cert_days` is by node; None or absent means not seen. `advise` documents the rest, `served` as `store_record`.
     """
     members = rows(cluster, state, cert_days)
     return Status(
         cluster=cluster.name,
         cluster_id=state.inventory_cluster_id or next(iter(state.cluster_ids), None),
-        version=_lowest(state),
+        version=_lowest_version(state),
         leader=_leader(state),
         split=bool(describe_split(state)),
-        tolerates=None if _unseen_quorum(cluster, state) else state.tolerates,
+        tolerates=None if _may_have_unseen_quorum(cluster, state) else state.tolerates,
         members=members,
         findings=advise(
             cluster, state, rows=members, store_record=served, pending=pending, explained=explained
@@ -131,7 +131,7 @@ def _does_not_start(state: ClusterState, row: StatusRow) -> bool:
 
 
 def _is_ejected(state: ClusterState, row: StatusRow) -> bool:
-    """Whether the member list lacks a node whose marker, or another member's `--initial-cluster`, shows it as a member."""
+    """Whether a node was once a member, by its marker or a member's `--initial-cluster`, but is no longer listed."""
     if not (row.node and state.members) or member_of_row(state, row):
         return False
     host = state.hosts.get(row.node)
@@ -141,14 +141,14 @@ def _is_ejected(state: ClusterState, row: StatusRow) -> bool:
     return bool(marked) or any(entry.startswith(f"{row.node}=") for entry in entries)  # NAME=URL
 
 
-def _unseen_quorum(cluster: ClusterSpec, state: ClusterState) -> bool:
+def _may_have_unseen_quorum(cluster: ClusterSpec, state: ClusterState) -> bool:
     """Whether the members that we cannot ask could have a quorum on their own."""
     unasked = [
         name
         for name in state.uncertain
         if not state.hosts[name].unit.frozen and not state.hosts[name].endpoint
     ]
-    # A host that keeps its first identity is listed as unreachable, but is known to be a cluster of its own.
+    # An etcd that once started alone, and has stayed a cluster of one, is listed as unreachable. It adds no vote.
     unseen = [name for name in state.unreachable if not keeps_first_identity(state, name)]
     return not state.has_quorum and len(unseen) + len(unasked) >= quorum(state.size(len(cluster.nodes)))
 
@@ -162,6 +162,6 @@ def _leader(state: ClusterState) -> str | None:
     return next((by_id.get(id) or f"{id:x}" for id in sorted(ids)), None)
 
 
-def _lowest(state: ClusterState) -> str | None:
+def _lowest_version(state: ClusterState) -> str | None:
     versions = {endpoint.version for endpoint in state.endpoints.values() if endpoint.version}
     return min(versions, key=version_key, default=None)

@@ -23,7 +23,7 @@ def rows(
     alarms = alarms_by_member(state)
     node_rows = [_row(cluster, node, state, alarms, cert_days.get(node.name)) for node in cluster.nodes]
     shown = {row.id for row in node_rows}
-    if not state.members:  # without a quorum, a node whose host tells no id is known by its address
+    if not state.members:  # no quorum, so rows may lack ids: match the last known members by peer URL
         at_nodes = (member_at_url(state.last_members, peer_url(cluster, node)) for node in cluster.nodes)
         shown |= {member.id for member in at_nodes if member}
     nodeless_rows = [_nodeless_row(member, alarms) for member in state.last_members if member.id not in shown]
@@ -51,8 +51,9 @@ def _why_no_status(node: str, state: ClusterState) -> Coded:
         return Coded("masked", f"{runner_on(host)} is masked")
     if not host.unit.running:
         result = host.unit.result if host.unit.result not in ("", "success") else host.unit.sub
-        restarts = "restarting" if host.unit.result == "success" else "crashing"  # for a pending restart
-        activity = restarts if host.unit.sub == "auto-restart" else host.unit.active
+        activity = host.unit.active
+        if host.unit.sub == "auto-restart":
+            activity = "restarting" if host.unit.result == "success" else "crashing"
         return Coded("not-running", f"etcd is {activity} ({result})")
     if host.denied:
         return Coded("auth-denied", denial(node, host))
@@ -71,9 +72,9 @@ def _row(
     host = state.hosts.get(node.name)
     endpoint = host.endpoint if host else None
     member = member_of(cluster, state, node)
-    role = _role(host, member, listed=bool(state.members))
+    role = _role(host, member, has_member_list=bool(state.members))
     if keeps_first_identity(state, node.name):
-        role = "outside"
+        role = "outside"  # it once started alone, and has stayed a cluster of one
     url = member.client_urls[0] if member and member.client_urls else None
     if endpoint is None:
         marker = host.marker if host else None
@@ -108,11 +109,11 @@ def _row(
     )
 
 
-def _role(host: HostState | None, member: Member | None, *, listed: bool) -> Role:
+def _role(host: HostState | None, member: Member | None, *, has_member_list: bool) -> Role:
     if host is None:
         return "unreachable"
     endpoint = host.endpoint
-    if listed and member is None:
+    if has_member_list and member is None:
         return "not a member"
     if member and not member.started and endpoint is None:
         return "unstarted"

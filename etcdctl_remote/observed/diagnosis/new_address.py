@@ -15,13 +15,13 @@ from ..state import ClusterState, HostState
 def lost_address(host: HostState) -> str:
     """Name the address that etcd still listens on, although its host has lost it; empty if there is none.
 
-    `lib/listens.sh` reports etcd's last client URL as the endpoint only if the host has lost the address of the first.
+    etcd's first client URL is normally the endpoint. If the host has lost that address, `lib/listens.sh` reports the last.
     """
     flags = dict(untrusted.name_and_value(flag) for flag in host.unit.flags or ())
     first, *others = flags.get("--listen-client-urls", "").split(",")
     if not (host.installed and others and others[-1] == host.installed.endpoint):
         return ""
-    return min(addresses_in([first]) - addresses_in([others[-1]]), default="")
+    return min(addresses_in([first]) - addresses_in([others[-1]]), default="")  # the set has at most one
 
 
 def describe_lost_address(node: NodeSpec, host: HostState) -> Coded | None:
@@ -29,17 +29,17 @@ def describe_lost_address(node: NodeSpec, host: HostState) -> Coded | None:
     lost = lost_address(host)
     if not (lost and host.health.ok):
         return None
-    first = f"write the new one into `nodes.{node.name}`, then " if lost == node.address else ""
+    edit_first = f"write the new one into `nodes.{node.name}`, then " if lost == node.address else ""
     message = f"{node.name} does not have the address {lost}, so clients cannot reach its etcd there"
-    return Coded("new-address", f"{message}: {first}run `readdress`")
+    return Coded("new-address", f"{message}: {edit_first}run `readdress`")
 
 
 def outdated_peer_urls(cluster: ClusterSpec, state: ClusterState) -> Iterator[Coded]:
-    """Find the serving members that are listed at another address, as they are after an edit of their unit."""
+    """Find the serving members whose peer URL in the member list has another address than the inventory gives."""
     for node in cluster.nodes:
         member = member_of(cluster, state, node)
         if not member or node.name not in state.serving or other_port(cluster, node, member):
             continue
-        if peer_url(cluster, node) not in ("", *member.peer_urls):
+        if peer_url(cluster, node) not in ("", *member.peer_urls):  # "": the node's address is unknown
             message = f"{node.name}: the member list still has its peer URL {','.join(member.peer_urls)}"
             yield Coded("new-address", f"{message}: {advise_peer_url(cluster, node, member)}")

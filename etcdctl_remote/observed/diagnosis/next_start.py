@@ -10,15 +10,15 @@ from posixpath import basename
 from ...values import untrusted
 from ..basis import UNCONFIRMED, Basis
 
-_OWNER = re.compile(r"(?P<user_id>[0-9]{1,10}) (?P<group_id>[0-9]{1,10}) (?P<user>\S+) (?P<group>\S+)")
+_DATA_OWNER = re.compile(r"(?P<user_id>[0-9]{1,10}) (?P<group_id>[0-9]{1,10}) (?P<user>\S+) (?P<group>\S+)")
 _LIMIT = re.compile(r"(?P<file>/.+)\|(MemoryMax|MemoryLimit|LimitNOFILE|TasksMax)\s*=\s*(.*)")
-_AMOUNT = re.compile(r"([0-9]{1,18}(?:\.[0-9]{1,9})?) ?([KMGT]?)")
+_AMOUNT = re.compile(r"([0-9]{1,18}(?:\.[0-9]{1,9})?) ?([KMGT]?)")  # such as 512M or 1.5G
 _FACTORS = {"": 1, "K": 1 << 10, "M": 1 << 20, "G": 1 << 30, "T": 1 << 40}
 
 
 @dataclass(frozen=True)
 class Obstacle:
-    """One thing in the way of a member."""
+    """One thing that keeps a member from starting or running, and how to remove it."""
 
     symptom: str
     fix: str
@@ -82,10 +82,10 @@ def read_next_start(lines: Sequence[str]) -> NextStart:
     """Read the script's `KEY=value` lines. What is not understood is left at its default."""
     pairs = [(key, untrusted.clean(value)) for key, _, value in (line.partition("=") for line in lines)]
     facts = dict(pairs)
-    owner = _OWNER.fullmatch(facts.get("owner", ""))
-    changed = dict(untrusted.name_and_value(value, "|") for key, value in pairs if key == "changed")
+    owner = _DATA_OWNER.fullmatch(facts.get("owner", ""))
+    change_times = dict(untrusted.name_and_value(value, "|") for key, value in pairs if key == "changed")
 
-    def account(kind: str) -> SystemAccount:
+    def account(kind: str) -> SystemAccount:  # `kind` is "user" or "group"
         # `stat` prints UNKNOWN for an id that no account has.
         former = int(owner[f"{kind}_id"]) if owner and owner[kind] == "UNKNOWN" else None
         name = untrusted.matching(untrusted.MEMBER, facts.get(kind))
@@ -99,7 +99,7 @@ def read_next_start(lines: Sequence[str]) -> NextStart:
         denied_path=facts.get("denied") or facts.get("denied-data", ""),
         denied_in_data="denied-data" in facts,
         read_only_mount=facts.get("read-only", ""),
-        limits=_limits((value for key, value in pairs if key == "limit"), changed),
+        limits=_limits((value for key, value in pairs if key == "limit"), change_times),
         missing_requirements=tuple(
             untrusted.name_and_value(value, "|") for key, value in pairs if key == "needs"
         ),
@@ -108,12 +108,13 @@ def read_next_start(lines: Sequence[str]) -> NextStart:
     )
 
 
-def _limits(lines: Iterable[str], changed: Mapping[str, str]) -> dict[str, Limit]:
+def _limits(lines: Iterable[str], change_times: Mapping[str, str]) -> dict[str, Limit]:
     """Read the limits in force from lines of `FILE|NAME=VALUE`. The last line for each counts; a percentage is left out."""
     matches = [match for line in lines if (match := _LIMIT.fullmatch(line))]
     # systemd reads the unit first, then the drop-ins in the order of their names.
     matches.sort(key=lambda match: (match["file"].endswith(".conf"), basename(match["file"])))
     settings = (match.groups() for match in matches)
+    # MemoryLimit is the old name of MemoryMax, so either overrides the other.
     last = {key.replace("MemoryLimit", "MemoryMax"): (file, key, value) for file, key, value in settings}
     limits = {}
     for name, (file, key, value) in last.items():
@@ -121,5 +122,5 @@ def _limits(lines: Iterable[str], changed: Mapping[str, str]) -> dict[str, Limit
         if amount := _AMOUNT.fullmatch(hard_limit):
             number, suffix = amount.groups()
             size = int(float(number) * _FACTORS[suffix])
-            limits[name] = Limit(file, f"{key}={value}", size, untrusted.seconds(changed.get(file, "")))
+            limits[name] = Limit(file, f"{key}={value}", size, untrusted.seconds(change_times.get(file, "")))
     return limits

@@ -1,4 +1,4 @@
-"""When several clusters respond: find the inventory's, and advise what to do with the others. Pure."""
+"""Find the inventory's cluster among several, and advise on hosts with another cluster's or member's data. Pure."""
 
 from __future__ import annotations
 
@@ -13,9 +13,9 @@ from .remedies import Remedy, wording_on
 def inventory_cluster_id(state: ClusterState, nodes: int) -> int | None:
     """Return the id of the inventory's cluster. None if that cannot be decided, or only one cluster responds.
 
-    A cluster is a candidate if one of its hosts still responds for the cluster in its marker, or if it is healthy on a
-    majority of the inventory's `nodes`. Two candidates are the same cluster before and after a recovery, and only their
-    keys show which one is in use.
+    A cluster is a candidate if it is healthy on a majority of the inventory's `nodes`, or if one of its hosts has its id in
+    the marker, the file that says which member a host became. Two candidates mean one cluster from before a recovery and
+    one from after it. Only their keys show which is in use, so neither is chosen.
     """
     if len(state.cluster_ids) < 2:
         return None
@@ -47,10 +47,10 @@ def advise_other_clusters(state: ClusterState) -> dict[str, str]:
             for id, names in state.cluster_ids.items()
             for name in names
         }
-    ours_serves = any(host.cluster_id == state.inventory_cluster_id for host in state.serving.values())
+    ours_is_up = any(host.cluster_id == state.inventory_cluster_id for host in state.serving.values())
     fix = (
         "`replace-node --name {}` to move its data aside and add it to the cluster"
-        if ours_serves
+        if ours_is_up
         else "`status` for the next step"
     )
     return {
@@ -64,7 +64,7 @@ def advise_other_clusters(state: ClusterState) -> dict[str, str]:
 
 
 def describe_clone(state: ClusterState, name: str) -> str:
-    """Say that a host is a clone of another member's host, and how to blank it; empty if it is none.
+    """Say that a host is a clone of another member's host, and how to remove etcd from it; empty for any other host.
 
     This is said only if the original is healthy and has its data: otherwise the copy may be all that is left.
     """
@@ -76,11 +76,11 @@ def describe_clone(state: ClusterState, name: str) -> str:
     original = state.serving.get(marker.name)
     if not (original and original.marker == marker and original.data is Data.MEMBER):
         return ""
-    if host.unit.pid == original.unit.pid:  # two nodes lead to one machine
+    if host.unit.pid == original.unit.pid:  # no clone: both nodes of the inventory are the same machine
         return ""
     config = host.installed
-    places = {config.data: "member"} | ({config.wal: "wal"} if config.wal else {})
-    move_aside = [f"mv -T {path}/{contents} {path}/moved-aside.copy" for path, contents in places.items()]
+    subfolders = {config.data: "member"} | ({config.wal: "wal"} if config.wal else {})
+    move_aside = [f"mv -T {path}/{folder} {path}/moved-aside.copy" for path, folder in subfolders.items()]
     member_files = f"{Layout.UNIT} {config.paths.pki} {config.paths.identity} {config.paths.marker}"
     blank_command = " && ".join(
         ("systemctl disable --now etcd", *move_aside, f"rm -r {member_files}", "systemctl daemon-reload")
@@ -97,7 +97,7 @@ def describe_other_data(state: ClusterState, host: HostState) -> str:
     if host.copy_of:
         return describe_copy(state, host)
     serving_ids = {other.cluster_id for other in state.serving.values()}
-    # With the data of another cluster, etcd waits for a quorum and does not respond, even if it runs.
+    # Only a silent member is suspect: with another cluster's data, etcd waits for a quorum and never responds.
     if host.endpoint or host.installed is None or host.data is not Data.MEMBER or host.ids_in_log is None:
         return ""
     cluster_id, member_id = host.ids_in_log
@@ -124,7 +124,7 @@ def describe_other_data(state: ClusterState, host: HostState) -> str:
 
 
 def _owner(state: ClusterState, host: HostState, id: int) -> str:
-    """Name the other host whose member has this id. Its data or its disk was copied."""
+    """Name the other host whose member has this id: `host` then has a copy of that host's data. Empty if there is none."""
     if host.marker and host.marker.member_id == id:
         return ""
     for other in state.hosts.values():

@@ -46,7 +46,7 @@ FOUNDING_FLAGS = dict.fromkeys(
 )
 """The flags that etcd reads only if it has no data."""
 _OFF = ("", "0", "f", "false", "off", "existing", "not-yet", "write-only")
-"""The values with which any of the flags above does nothing."""
+"""The values with which a flag above does no harm, as in `--proxy=off` or `--v2-deprecation=not-yet`."""
 _RELOAD = "sudo systemctl daemon-reload"
 _MOVED_BY_ADOPTION = tuple(
     f"{place}/etcd.service.d/"
@@ -74,12 +74,12 @@ def find_overrides(
     cluster: ClusterSpec, host: HostState, sources: Sequence[StartSource]
 ) -> tuple[Obstacle, ...]:
     """Judge a start from the files on disk, and from what systemd has loaded. Return one obstacle for each source."""
-    if host.old_unit or (host.unit.running and not host.installed):
+    if host.old_unit or (host.unit.running and not host.installed):  # another installation still runs etcd
         sources = [source for source in sources if not source.file.startswith(_MOVED_BY_ADOPTION)]
     expected = _expected_flags(cluster, host, in_order(sources, SourceKind.UNIT))
     on_disk = launch(in_order(sources, SourceKind.UNIT, SourceKind.DROP_IN), sources)
     changes = [*_changes(host, on_disk, expected), *_replacements(cluster, sources)]
-    if units := in_order(sources, SourceKind.LOADED):
+    if units := in_order(sources, SourceKind.LOADED):  # then systemd's environment in memory counts
         loaded = launch(units, [source for source in sources if source.kind is not SourceKind.DEFAULTS])
         changed_on_disk = {change.setting for change in changes}
         changes += [
@@ -87,7 +87,7 @@ def find_overrides(
         ]
     by_source: dict[StartSource, Obstacle] = {}
     for change in changes:
-        by_source.setdefault(change.origin.source, _override(host, change, expected))
+        by_source.setdefault(change.origin.source, _to_obstacle(host, change, expected))
     return tuple(by_source.values())
 
 
@@ -102,18 +102,18 @@ def _expected_flags(cluster: ClusterSpec, host: HostState, unit: Sequence[StartS
         return by_inventory
     in_unit = launch(unit, sources=()).flags
     expected = {name: flag.value for name, flag in in_unit.items() if name not in FORBIDDEN_FLAGS}
-    for name, value in _as_written(host, unit).items():
+    for name, value in _flags_before_edits(host, unit).items():
         # A value in the unit that differs from the inventory's may be an edit by hand.
         if expected.get(name) != by_inventory.get(name):
             expected[name] = value
     return expected
 
 
-def _as_written(host: HostState, unit: Sequence[StartSource]) -> dict[str, str]:
+def _flags_before_edits(host: HostState, unit: Sequence[StartSource]) -> dict[str, str]:
     """Return flags as the unit had them when we wrote it.
 
-    They come from the running process if it has the unit's digest. Otherwise the unit's guard gives the data directory.
-    The marker gives the name.
+    A process whose digest is in the unit was started from that unit, so its flags count. Otherwise we only learn the data
+    directory, from the unit's line `AssertPathExistsGlob=|DATA/member/wal/*.wal`. The host's marker gives the name.
     """
     if host.unit.flags and host.unit.digest and host.unit.digest in unit[0].text:
         running = dict(untrusted.name_and_value(flag.lstrip("-")) for flag in host.unit.flags)
@@ -124,7 +124,7 @@ def _as_written(host: HostState, unit: Sequence[StartSource]) -> dict[str, str]:
         logs = [line.value for line in option(unit, "AssertPathExistsGlob") if "/member/wal/" in line.value]
         written = {}
         if logs:
-            pattern = logs[0][1:]  # our unit has a `|` before the path
+            pattern = logs[0][1:]  # without the `|`
             written = {"data-dir": pattern.partition("/member/wal/")[0], "wal-dir": ""}
     if host.marker and host.marker.name:
         written["name"] = host.marker.name
@@ -132,7 +132,7 @@ def _as_written(host: HostState, unit: Sequence[StartSource]) -> dict[str, str]:
 
 
 def _changes(host: HostState, start: Launch, expected: Mapping[str, str]) -> Iterator[_Change]:
-    """Yield what a start would change, the worst first. A path that leads to no data is left to `HostState.wrong_dir`."""
+    """Yield what a start would change, the worst first. Directories are skipped if `host.wrong_dir` reports them."""
     if start.command and not start.runs_etcd:
         description = "starts another program than etcd, so the member's settings cannot be checked"
         yield _Change("ExecStart", SourcedValue("", start.command), description)
@@ -149,7 +149,7 @@ def _changes(host: HostState, start: Launch, expected: Mapping[str, str]) -> Ite
         elif start.command and _effective_entries(expected_value) and not actual:
             yield _Change(name, SourcedValue("", start.command), f"leaves out --{name}, which {effect}")
     for name, actual in start.variables.items():  # etcd refuses a setting as both variable and flag
-        if name in (start.flags or expected):
+        if name in (start.flags or expected):  # without a command line yet, our flags will apply
             yield _Change(
                 name, actual, f"sets {actual.variable}, which makes etcd exit, as it also has --{name}"
             )
@@ -168,13 +168,13 @@ def _replacements(cluster: ClusterSpec, sources: Sequence[StartSource]) -> Itera
         for line in option(in_order(sources, SourceKind.DROP_IN), key):
             for mount in line.value.split():  # [-]SOURCE:TARGET[:OPTIONS], or PATH[:OPTIONS] for a tmpfs
                 paths = [path.rstrip("/") for path in mount.lstrip("-").split(":") if path.startswith("/")]
-                # A bind onto itself is harmless.
+                # A bind needs two different paths: onto itself it is harmless. A tmpfs has one path.
                 replaces = len(set(paths)) == (2 if key == "BindPaths" else 1)
                 if replaces and paths[-1].removesuffix("/member") in cluster.paths.directories:
                     yield _Change(key, line, f"sets {key} for {paths[-1]}, which {FIXED_FLAGS['data-dir']}")
 
 
-def _override(host: HostState, change: _Change, expected: Mapping[str, str]) -> Obstacle:
+def _to_obstacle(host: HostState, change: _Change, expected: Mapping[str, str]) -> Obstacle:
     """Name the source, and the command that takes the setting out of it."""
     source = change.origin.source
     variable = shlex.quote(change.origin.variable)
@@ -194,9 +194,9 @@ def _override(host: HostState, change: _Change, expected: Mapping[str, str]) -> 
         case SourceKind.LOADED:
             files = [Layout.UNIT, *(untrusted.line(line.value) for line in option([source], "DropInPaths"))]
             symptom = f"what systemd loaded earlier from {' '.join(files)} {change.effect}"
-            # A deploy also ends a start that is under way.
-            down = host.unit.needs_reload and host.unit.active != "active"
-            fix = "run `deploy` to load the files" if down else f"run `{_RELOAD}` on {node}"
+            # For a member that is down, advise `deploy`: it reloads, and also ends a start that is under way.
+            is_down = host.unit.needs_reload and host.unit.active != "active"
+            fix = "run `deploy` to load the files" if is_down else f"run `{_RELOAD}` on {node}"
         case SourceKind.MANAGER:
             symptom = f"systemd's environment for all services {change.effect}"
             fix = f"run `sudo systemctl unset-environment {variable} && {_RELOAD}` on {node}"

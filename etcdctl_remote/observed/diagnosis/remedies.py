@@ -1,6 +1,6 @@
 """The remedies that advice names, each worded for our installation and for an attached cluster. Pure.
 
-A wording names only the tasks that can run on its kind of cluster.
+An attached cluster is one that another tool has installed. Fewer tasks run on it, and its wording names only those.
 """
 
 from __future__ import annotations
@@ -16,12 +16,12 @@ OWNER = "the tool that installed the cluster"
 ERASES = "Bitnami's start script can erase the data"
 RESTORE = "`restore --from latest`"
 RESTORE_BEST = f"{RESTORE} (if `status` lists a better copy, use that)"
-"""For advice that is given without a ranking of the copies."""
+"""For advice from code that has not compared the backups and the members' data to find the best copy."""
 
 
 @unique
 class Remedy(Enum):
-    """Something that helps, with its words for our installation and for an attached one. `say` fills in the braces."""
+    """Something that helps, as a pair: (words for our installation, for an attached one). `say` fills in the braces."""
 
     START = "run `start`", "{start}"
     REPAIR_OR_START = "run `deploy` or `start`", "{start}"
@@ -97,6 +97,7 @@ class AttachedWording(Wording):
     def say(self, remedy: Remedy, node: str = "", **values: object) -> str:
         hosts = [host for host in self.hosts if node in ("", host.node)]
         down = [host for host in hosts if not host.unit.running and host.data in (Data.MEMBER, Data.UNKNOWN)]
+        # The words for {start}, {restart} and {replace}: our tasks, unless a special case below overrides them.
         tasks = {"start": "run `start`", "replace": OURS.say(Remedy.REPLACE, node)}
         tasks["restart"] = f"run `restart --node {node}`" if node else "run `restart`"
         if any(map(is_started_by_hand, self.hosts)):
@@ -124,7 +125,7 @@ def wording_of(cluster: ClusterSpec, state: ClusterState | None = None) -> Wordi
 
 def wording_on(*hosts: HostState) -> Wording:
     """Return the wording that fits the installation on these hosts. This is for code that has no inventory."""
-    attached = any(host.installed and host.installed.connect for host in hosts)
+    attached = any(host.installed and host.installed.connect for host in hosts)  # ours have no `connect`
     return AttachedWording(hosts) if attached else OURS
 
 
@@ -133,7 +134,7 @@ def command_for_lost_data(host: HostState) -> str:
     if host.members is None:  # it gave no member list, so count the members in its unit
         size = len(host.installed.initial_cluster) if host.installed else 0
         return command_for_lost_member(host.node, size, wording_on(host))
-    if sum(not member.learner for member in host.members) == 1 and not host.health.learning:
+    if sum(not member.learner for member in host.members) == 1 and not host.health.learning:  # sole voter
         return RESTORE_BEST
     return wording_on(host).say(Remedy.REPLACE, host.node)
 
@@ -160,7 +161,7 @@ def is_started_by_hand(host: HostState) -> bool:
 
 
 def can_rejoin(host: HostState) -> bool:
-    """Whether `replace-node` works for this member. That task's temporary etcd cannot stand in for a container."""
+    """Whether `replace-node` works for this member: our tasks control it, and it runs in a unit or a static pod."""
     return isinstance(runner_on(host), Unit | StaticPod) and not is_started_by_hand(host)
 
 

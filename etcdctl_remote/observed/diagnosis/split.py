@@ -2,7 +2,8 @@
 
 A plain `etcdutl snapshot restore` gives every host a cluster of one, all with the same IDs. `--force-new-cluster` keeps the
 IDs too. kubeadm's first member lists only itself, so without its data it starts again as an empty cluster of one. After
-our restore of an attached cluster, the old and the new ID both count as the cluster's.
+our restore of an attached cluster, the old and the new ID both count as the cluster's. So we compare member lists instead.
+A *side* is one part of a split cluster. A split is recorded in `endpoint_error`, in place of the member's answer.
 """
 
 from __future__ import annotations
@@ -14,8 +15,8 @@ from ...values import untrusted
 from ...values.codes import Coded, code_of
 from ..state import ClusterState, HostState
 
-_CODE = "several-clusters"
-_ALONE = "serves-alone"
+_SPLIT = "several-clusters"
+_ALONE_CODE = "serves-alone"
 
 
 def several_serve_alone(state: ClusterState) -> bool:
@@ -23,12 +24,12 @@ def several_serve_alone(state: ClusterState) -> bool:
     if any(host.cluster_id == state.inventory_cluster_id for host in state.serving.values()):
         return False
     alone = [host for host in state.serving.values() if len(host.members or ()) == 1]
-    # Two nodes with one marker lead to one machine.
+    # Two nodes with equal markers are the same machine, listed twice in the inventory.
     return any(one.marker != other.marker for one, other in combinations(alone, 2))
 
 
 def _is_split(state: ClusterState) -> bool:
-    """Whether the members of an attached cluster are split. No guard keeps them from starting empty, as a new cluster."""
+    """Whether the members of an attached cluster are split. Unlike ours, they can start without data, as a new cluster."""
     node_count = len(state.hosts) + len(state.unreachable)
     # A member that lists fewer than half of the nodes shows a split, even if the other side does not answer.
     minority_serves = any(2 * len(host.members) < node_count for host in state.hosts.values() if host.members)
@@ -39,7 +40,7 @@ def _is_split(state: ClusterState) -> bool:
 def without_answers(state: ClusterState) -> ClusterState:
     """Replace each answer by a description of its side. We cannot know which is right, so no task may act on any."""
     hosts = {
-        name: _without_answer(host, Coded(_CODE, _describe_side(host))) for name, host in state.hosts.items()
+        name: _without_answer(host, Coded(_SPLIT, _describe_side(host))) for name, host in state.hosts.items()
     }
     return replace(state, hosts=hosts)
 
@@ -53,7 +54,7 @@ def _without_answer(host: HostState, why: Coded) -> HostState:
 def describe_split(state: ClusterState) -> str:
     """Name the sides that `without_answers` has described, and say what to do; empty if there is no split."""
     errors = (host.endpoint_error for host in state.hosts.values())
-    sides = [error for error in errors if code_of(error) == _CODE]
+    sides = [error for error in errors if code_of(error) == _SPLIT]
     if not sides:
         return ""
     return (
@@ -86,7 +87,7 @@ def _has_left(host: HostState, other: HostState) -> bool:
 
 
 def lists_only_itself(host: HostState) -> bool:
-    """Whether a member's settings create a cluster of one only if it has no data. --force-new-cluster always does."""
+    """Whether --initial-cluster has one name. False with --force-new-cluster, which isolates even a member with data."""
     flags = dict(untrusted.name_and_value(flag) for flag in host.unit.flags or ())
     names = {entry.partition("=")[0] for entry in flags.get("--initial-cluster", "").split(",")}
     return bool(flags) and len(names) == 1 and flags.get("--force-new-cluster") != "true"
@@ -94,10 +95,10 @@ def lists_only_itself(host: HostState) -> bool:
 
 def serves_alone(host: HostState) -> bool:
     """Whether `without_split` has dropped this host's answers, in favour of a majority's."""
-    return code_of(host.endpoint_error) == _ALONE
+    return code_of(host.endpoint_error) == _ALONE_CODE
 
 
-def _unless_founded_again(state: ClusterState, host: HostState) -> HostState:
+def _drop_answer_if_started_empty(state: ClusterState, host: HostState) -> HostState:
     """Drop the answers of a member that has started empty, as a cluster of its own.
 
     A member that is ahead of the others did not start empty: it may be the side that clients have used.
@@ -112,7 +113,7 @@ def _unless_founded_again(state: ClusterState, host: HostState) -> HostState:
         f"it runs as a cluster of its own at revision {host.endpoint.revision}, "
         f"and the majority is at {majority_revision}"
     )
-    return _without_answer(host, Coded(_ALONE, error))
+    return _without_answer(host, Coded(_ALONE_CODE, error))
 
 
 def without_split(state: ClusterState) -> ClusterState:
@@ -120,9 +121,8 @@ def without_split(state: ClusterState) -> ClusterState:
 
     If a majority serves, and the only split is a member that has started empty, only that member's answers are dropped.
     """
-    without_loners = replace(
-        state, hosts={name: _unless_founded_again(state, host) for name, host in state.hosts.items()}
-    )
+    hosts = {name: _drop_answer_if_started_empty(state, host) for name, host in state.hosts.items()}
+    without_loners = replace(state, hosts=hosts)
     majority_serves = 2 * len(without_loners.serving) > len(state.hosts) + len(state.unreachable)
     if majority_serves and not _is_split(without_loners):
         return without_loners

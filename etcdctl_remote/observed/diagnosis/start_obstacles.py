@@ -1,8 +1,8 @@
 """What would keep a host's etcd from starting, whether or not it runs now. Pure.
 
 This is the one list of obstacles. `status` and `check` show them, they explain a failed start, and no task stops a
-member that has one. A member with `overrides` is not started either.
-Lost data is in `data_loss`, because its fix depends on the other members.
+member that has one. Tasks still try to start it, except with `overrides`: settings that would change its identity or data.
+Lost data is handled in `data_loss.py`, because its fix depends on the other members.
 """
 
 from __future__ import annotations
@@ -44,7 +44,7 @@ NEEDS = {
 """The need for each limit of the unit. An empty etcd takes 30 to 60 MiB, much of it its program, and reserves 150 files."""
 
 STARTUP_SECONDS = 5.0
-"""Seconds after which a new process has got past the data that its predecessor could not read."""
+"""A process that has run this long has opened its data, so an earlier failure to read that data no longer counts."""
 
 KUBELET_BACK_OFF = 300.0
 """The most seconds that kubelet waits before it tries a pod again."""
@@ -66,9 +66,9 @@ def doubts(host: HostState) -> tuple[Obstacle, ...]:
 
 
 def obstacles_to_stop(host: HostState) -> tuple[Obstacle, ...]:
-    """List the obstacles that forbid a stop: all of a healthy member, and those that `deploy` mends of a silent one.
+    """List the obstacles that forbid a stop. For a healthy member, every obstacle does.
 
-    A member whose files are missing cannot be asked, but may still serve clients.
+    For one that runs but does not answer us, only those that `deploy` mends: we may just lack the files to ask it.
     """
     health = host.health
     return tuple(
@@ -92,8 +92,8 @@ def current_obstacle(host: HostState) -> Obstacle | None:
     if host.missing:
         return missing_files(host)
     failure = host.failure
-    limit = host.next_start.limits.get("MemoryMax")
-    # Only an exit with a known fix counts. Trouble with the peers is no obstacle on this host.
+    memory_limit = host.next_start.limits.get("MemoryMax")
+    # From the journal, only an exit with a known fix counts. Trouble with the peers is no obstacle on this host.
     if not (failure and failure.ended and failure.fix) or failure.kind is Topic.PEERS:
         return None
     if failure.kind is Topic.DATA and not just_failed(host):
@@ -102,9 +102,9 @@ def current_obstacle(host: HostState) -> Obstacle | None:
     if host.unit.needs_reload:
         fix = "its unit or a drop-in has changed since: run `deploy` to load it"
         return Obstacle(failure.symptom, fix, Basis.SEEN, fixed_by_deploy=True)
-    if failure.kind is Topic.MEMORY and limit:
-        symptom = f"{limit.file} sets {limit.setting}, and {failure.symptom}"
-        return Obstacle(symptom, _advise_raising_limit(host, limit), Basis.SEEN)
+    if failure.kind is Topic.MEMORY and memory_limit:
+        symptom = f"{memory_limit.file} sets {memory_limit.setting}, and {failure.symptom}"
+        return Obstacle(symptom, _advise_raising_limit(host, memory_limit), Basis.SEEN)
     if failure.kind is Topic.SETTINGS:
         return Obstacle(failure.symptom, say(Remedy.FIX_SETTING, fix=failure.fix), Basis.SEEN)
     return Obstacle(failure.symptom, failure.fix, Basis.SEEN)
@@ -151,6 +151,7 @@ def _unit(host: HostState) -> Iterator[Obstacle]:
             fixed_by_deploy=True,
         )
     elif host.installed and not host.installed.connect and host.unit.load in ("bad-setting", "error"):
+        # Without `connect`, the member is ours and not attached.
         fix = f"`systemctl status etcd` on {host.node} names the line. Correct it if it is in a drop-in, and run `deploy`"
         yield Obstacle("systemd rejects a setting of etcd.service", fix, Basis.CERTAIN, fixed_by_deploy=True)
     for path, drop_in in host.next_start.missing_requirements:
@@ -166,7 +167,7 @@ def _unit(host: HostState) -> Iterator[Obstacle]:
 
 
 def _flags(host: HostState) -> Iterator[Obstacle]:
-    """Find flags in the unit that no etcd version has. An upgrade writes the next version's flags before the restart."""
+    """Find flags in the unit that no etcd version has. Any version counts: an upgrade writes its flags before a restart."""
     if not (host.health.ok and host.unit.flags):
         return
     valid_flags = {flag.partition("=")[0].lstrip("-") for flag in host.unit.flags} | settings.flags().keys()
@@ -254,7 +255,7 @@ def _permissions(host: HostState) -> Iterator[Obstacle]:
 
 
 def _access_command(user: str, denied: str, paths: Layout) -> str:
-    """Return the command that gives etcd's files to its user, or only the directory that holds them."""
+    """Return the command that restores access: to all of etcd's files if one is `denied`, or else to that directory."""
     if denied.endswith(("/member", "/member/snap", "/snap/db", "/wal", ".wal")):
         return chown_command(user, paths)
     place = shlex.quote(denied)
@@ -290,7 +291,7 @@ def _limits(host: HostState) -> Iterator[Obstacle]:
 
 
 def _has_started_with(host: HostState, limit: Limit) -> bool:
-    """Whether the member serves, and has started after the limit was set. Swap, or a host that ignores it, allows that."""
+    """Whether the member serves, and has started after the limit was set. With swap, even a low limit may be enough."""
     if not host.health.ok or host.unit.needs_reload or limit.changed is None or host.unit.age is None:
         return False
     return limit.changed + 1 <= host.clock - host.unit.age  # the file's time is cut to whole seconds
@@ -303,7 +304,7 @@ def _advise_raising_limit(host: HostState, limit: Limit) -> str:
 
 
 def _advise_disabling(host: HostState, drop_in: str) -> str:
-    """Advise how to disable a drop-in. We never edit the operator's drop-ins ourselves."""
+    """Only advise it: we never edit the operator's drop-ins ourselves."""
     file = shlex.quote(drop_in)
     return f"disable it with `sudo mv {file} {file}.off` on {host.node}, then run `deploy`"
 

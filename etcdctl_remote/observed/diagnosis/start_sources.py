@@ -17,7 +17,8 @@ from posixpath import basename
 from ...values import untrusted
 
 _ASSIGNMENT = re.compile(r"""^[ \t]*(\w+)[ \t]*=[ \t]*(?:"([^"]*)"|'([^']*)'|(.*))""", re.M)
-_VARIABLE = re.compile(r"\$+\{?(\w+)\}?")
+"""A line of an environment file: NAME="value", NAME='value' or NAME=value. Only one of the three value groups is filled."""
+_VARIABLE = re.compile(r"\$+\{?(\w+)\}?")  # $NAME, ${NAME} or $$NAME
 
 
 class SourceKind(StrEnum):
@@ -44,7 +45,7 @@ class StartSource:
 
     @cached_property
     def options(self) -> list[tuple[str, str]]:
-        """Its lines as keys and values."""
+        """Its `KEY=value` lines as pairs. A line that ends in a backslash continues on the next."""
         pairs = (line.partition("=") for line in re.sub(r"\\\r?\n", " ", self.text).split("\n"))
         return [(key.strip(), value.strip()) for key, equals, value in pairs if equals]
 
@@ -59,7 +60,7 @@ class SourcedValue:
 
 @dataclass(frozen=True)
 class Launch:
-    """What one start would give etcd. Both maps are by the name of the flag."""
+    """What one start would give etcd. `flags` and `variables` are keyed by flag: ETCD_DATA_DIR is under `data-dir`."""
 
     command: StartSource | None
     """The source that sets the command line; None if no source sets one yet."""
@@ -72,21 +73,21 @@ class Launch:
 
 
 def read_sources(lines: Sequence[str]) -> tuple[StartSource, ...]:
-    """Read the sources. Each is a line `KIND=[NAMED|]FILE`, then its own lines behind a `|`. Unknown kinds are left out."""
+    """Read the sources. Each is a line `KIND=[PATH_IN_UNIT|]FILE`, then its own lines, each with a `|` in front."""
     sources = []
     for block in re.split(r"\n(?!\|)", "\n".join(lines)):
         head, *text = block.split("\n|")
         kind, _, name = head.partition("=")
-        named, _, file = name.rpartition("|")
+        in_unit, _, file = name.rpartition("|")
         if kind in set(SourceKind):
-            sources.append(StartSource(SourceKind(kind), untrusted.clean(file), "\n".join(text), named))
+            sources.append(StartSource(SourceKind(kind), untrusted.clean(file), "\n".join(text), in_unit))
     return tuple(sources)
 
 
 def in_order(sources: Sequence[StartSource], *kinds: SourceKind) -> list[StartSource]:
     """Select files in the order in which systemd applies them: drop-ins last and by name, each name once."""
-    named = {basename(source.file): source for source in reversed(sources) if source.kind in kinds}
-    return sorted(named.values(), key=lambda source: (".d/" in source.file, basename(source.file)))
+    first_by_name = {basename(source.file): source for source in reversed(sources) if source.kind in kinds}
+    return sorted(first_by_name.values(), key=lambda source: (".d/" in source.file, basename(source.file)))
 
 
 def option(files: Iterable[StartSource], *keys: str) -> list[SourcedValue]:
@@ -146,7 +147,7 @@ def _environment(units: Sequence[StartSource], sources: Sequence[StartSource]) -
     return {
         name: variable
         for name, variable in environment.items()
-        if not unset & {name, f"{name}={variable.value}"}
+        if name not in unset and f"{name}={variable.value}" not in unset
     }
 
 
@@ -168,7 +169,8 @@ def _expand_command(command: SourcedValue, environment: Mapping[str, SourcedValu
     for word in command_line.split():
         used = _VARIABLE.search(word)
         origin = environment.get(used[1], command) if used else command
-        for part in re.sub(r"""["']|;(?![\w/])""", "", _VARIABLE.sub(value, word)).split():
+        unquoted = re.sub(r"""["']|;(?![\w/])""", "", _VARIABLE.sub(value, word))  # also drops a final `;`
+        for part in unquoted.split():  # a variable may hold several words
             yield SourcedValue(part, origin.source, origin.variable)
 
 

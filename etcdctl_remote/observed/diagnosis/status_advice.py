@@ -41,15 +41,15 @@ def advise(
 ) -> tuple[StatusFinding, ...]:
     """Return the findings about the members; none for a healthy cluster.
 
-    `served` is what this computer remembers of the cluster when no host does. Members with expired certificates look
-    dead but are not: they keep working over their open connections until they are restarted.
+    `store_record` describes the cluster as the certificate store remembers it. It is only given if no host remembers it.
     `pending` are the nodes of an unfinished removal or replacement. Any other task for them could undo that change.
     `explained` are the nodes whose connections fail for a cause that the caller names. They get no advice for being down.
     """
     if split := describe_split(state):
         return tuple(seen_findings(Layer.MEMBER, [Coded("several-clusters", split)]))
-    members_answer = state.has_quorum or state.denied
+    members_answer = state.has_quorum or state.denied  # a denial by etcd's auth is an answer too
     faults = [diagnosis for diagnosis in diagnose(cluster, state) if diagnosis.row.node not in pending]
+    # A member with an expired certificate looks dead, but works over its open connections until it is restarted.
     expired = [row for row in rows if row.cert_days is not None and row.cert_days < 0]
     renewable = rows if has_store(cluster) else ()  # the caller advises on an attached cluster's certificates
     overdue = [row for row in renewable if row in expired and row.node not in explained]
@@ -77,7 +77,7 @@ def advise(
 def _advise_down_members(
     state: ClusterState, faults: Sequence[Diagnosis], cut_off: set[str]
 ) -> Iterable[Coded]:
-    """Leave out the `cut_off` members. If they have cost the quorum, leave out all that are silent as a consequence."""
+    """Advise on down members, except the `cut_off` ones. If the quorum is lost with those, skip all that only wait."""
     have_cost_quorum = cut_off and not (state.has_quorum or state.denied)
     excused = set(state.stalled if have_cost_quorum else cut_off)
     excused -= {name for name, host in state.hosts.items() if obstacles(host)}  # obstacles are always shown
@@ -87,13 +87,12 @@ def _advise_down_members(
 def _to_finding(advice: Coded, faults: Iterable[Diagnosis]) -> StatusFinding:
     origins = [diagnosis for diagnosis in faults if diagnosis.advice == advice]
     nodes = tuple(origin.row.node for origin in origins if origin.row.node)
-    is_doubt = advice.code == "needs-repair" and any(origin.fault is Fault.RISK for origin in origins)
-    return StatusFinding(advice, Layer.MEMBER, Basis.INFERRED if is_doubt else Basis.SEEN, nodes)
+    is_inferred = advice.code == "needs-repair" and any(origin.fault is Fault.RISK for origin in origins)
+    return StatusFinding(advice, Layer.MEMBER, Basis.INFERRED if is_inferred else Basis.SEEN, nodes)
 
 
 def _advice_for(faults: Sequence[Diagnosis], fault: Fault) -> Iterable[Coded]:
-    """Return the advice for one kind of fault. Advice that covers two members appears once."""
-    return dict.fromkeys(diagnosis.advice for diagnosis in faults if diagnosis.fault is fault)
+    return dict.fromkeys(diagnosis.advice for diagnosis in faults if diagnosis.fault is fault)  # each once
 
 
 def _advice_needing_quorum(
@@ -208,7 +207,7 @@ def _advise_mixed_versions(cluster: ClusterSpec, state: ClusterState) -> Iterato
 
 
 def advise_one_version(running: Collection[Version], desired: Version) -> str:
-    """Name both commands that bring all members to one version: we cannot see which of them was interrupted."""
+    """Name both `upgrade` and `downgrade`: we cannot see which of the two was interrupted and left the versions mixed."""
     low = min(running)
     high = max(running)
     downgrade_target = low if low.minor_version == high.minor_version else low.minor_version
@@ -219,14 +218,14 @@ def downgrade_notes(state: ClusterState) -> Iterator[str]:
     """Report a downgrade in progress. An upgrade to 3.7 also starts one to 3.5, to make members write a snapshot."""
     endpoints = state.endpoints.values()
     for target in sorted({endpoint.downgrade for endpoint in endpoints} - {""}):
-        line = target.rpartition(".")[0]  # 3.5 of 3.5.0
+        minor = target.rpartition(".")[0]  # 3.5 of 3.5.0
         newest = max((endpoint.version for endpoint in endpoints), key=version_key)
-        begun = any(endpoint.version.startswith(f"{line}.") for endpoint in endpoints)
-        may_be_upgrade = line == "3.5" and not begun
+        begun = any(endpoint.version.startswith(f"{minor}.") for endpoint in endpoints)
+        may_be_upgrade = minor == "3.5" and not begun
         other_origin = ", or was left over by an interrupted upgrade to 3.7" if may_be_upgrade else ""
         yield (
-            f"a downgrade to {line} is in progress{other_origin}: run `upgrade --to {newest}` to cancel it, or "
-            f"`downgrade --to {line}` to continue it"
+            f"a downgrade to {minor} is in progress{other_origin}: run `upgrade --to {newest}` to cancel it, or "
+            f"`downgrade --to {minor}` to continue it"
         )
 
 

@@ -1,7 +1,7 @@
 """Recognise from its log that something keeps telling etcd to stop, and say where to look for the sender. Pure.
 
 People and our own tasks stop etcd too. So a stop through systemd, kubelet or a container engine counts only after our
-last task on that host, and only as part of a loop. No task signals a unit's process directly.
+last task on that host, and only if it repeats (a *loop*). A signal straight to a unit's process is never from our tasks.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ _ENDED_BY_SIGNAL = ("status=143", "status=15/TERM", "status=130", "status=2/INT"
 
 @dataclass(frozen=True)
 class Kubelet:
-    """What `diagnose/kubelet.sh` saw. An unknown cgroup driver is empty."""
+    """How often kubelet has restarted etcd, and the cgroup drivers of kubelet and containerd; empty if unknown."""
 
     restarts: int = 0
     driver: str = ""
@@ -73,7 +73,7 @@ def _by_signal(evidence: StopEvidence) -> ToldToStop | None:
     One is enough if it explains why etcd is down: with `Restart=on-failure`, systemd does not start etcd again.
     """
     stops = list(_direct_signals(evidence.log))
-    if not stops or _ended_otherwise(evidence.log, stops[-1]):
+    if not stops or _crashed_or_stopped_since(evidence.log, stops[-1]):
         return None
     if evidence.host.unit.running and not _stops_continue(evidence.host, stops):
         return None
@@ -120,10 +120,7 @@ def _by_engine(evidence: StopEvidence, container: Runner) -> ToldToStop | None:
 
 
 def _by_kubelet(evidence: StopEvidence, pod: StaticPod) -> ToldToStop | None:
-    """Find stops by kubelet.
-
-    kubelet deletes all but the last logs. So a loop shows as a short run that a signal ended, after other restarts.
-    """
+    """kubelet deletes all but the last logs. So a loop shows as a short run that a signal ended, after other restarts."""
     stops = evidence.times(*SIGNALS)
     restarts = evidence.kubelet.restarts
     if pod.stopped or not stops or restarts < 2:
@@ -168,18 +165,18 @@ def _advise_journal(at: float) -> str:
 
 
 def _direct_signals(log: Log) -> Iterator[float]:
-    """Yield the times of the signals that no stop of the unit has announced."""
+    """Yield the time of each signal for which systemd has logged no "Stopping" since the previous signal."""
     announced = [event.at for event in log.of(EventKind.STOPPING)]
     for previous, at in pairwise((-math.inf, *(event.at for event in log.of(*SIGNALS)))):
-        earliest = min(previous + SAME_STOP, at - SAME_STOP)
+        earliest = min(previous + SAME_STOP, at - SAME_STOP)  # skip the previous signal's own "Stopping"
         if not any(earliest < announcement <= at + SAME_STOP for announcement in announced):
             yield at
 
 
-def _ended_otherwise(log: Log, after: float) -> bool:
-    """Whether etcd has since crashed, or was stopped through systemd."""
+def _crashed_or_stopped_since(log: Log, after: float) -> bool:
     later = (event for event in log.of(EventKind.EXITED, EventKind.STOPPING) if event.at > after)
-    return any(not any(status in event.text for status in _ENDED_BY_SIGNAL) for event in later)
+    by_signal = (any(status in event.text for status in _ENDED_BY_SIGNAL) for event in later)
+    return not all(by_signal)
 
 
 def _is_loop(stops: Sequence[float]) -> bool:

@@ -41,7 +41,7 @@ class Vacancy:
 def vacancies(
     cluster: ClusterSpec, state: ClusterState, status_rows: Sequence[StatusRow] = ()
 ) -> tuple[Vacancy, ...]:
-    """Find the pairs, in the inventory's order; none without a member list."""
+    """Pair the first lost voter with the first blank node, and so on. Without a member list there are no pairs."""
     if not (state.members and allows(cluster, "add-node")):
         return ()
     all_rows = status_rows or rows(cluster, state, cert_days={})
@@ -56,7 +56,8 @@ def vacancies(
     new = [
         row.node for row in all_rows if row.role == "not a member" and row.node and _blank(state, row.node)
     ]
-    return tuple(Vacancy(name, named, new_node) for (name, named), new_node in zip(lost, new, strict=False))
+    pairs = zip(lost, new, strict=False)
+    return tuple(Vacancy(name, in_inventory, new_node) for (name, in_inventory), new_node in pairs)
 
 
 def _blank(state: ClusterState, node: str) -> bool:

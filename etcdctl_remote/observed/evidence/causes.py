@@ -1,4 +1,4 @@
-"""The causes that the evidence alone proves. They take priority over faults in a member's settings. Pure."""
+"""Find why a member is down from its unit and log alone. Each rule gives (symptom, fix), and the first match wins. Pure."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ _NEVER_READY = ("forking", "dbus", "oneshot")
 
 
 def cause_in(member: HostEvidence) -> Obstacle | None:
-    rules = (_other_process, _not_run, _wrong_type, _closed_path, _own_network)
+    rules = (_other_process, _systemd_cannot_run_etcd, _wrong_type, _closed_path, _own_network)
     cause = next(filter(None, (rule(member) for rule in rules)), None)
     if cause is None:
         return None
@@ -40,16 +40,16 @@ def _other_process(member: HostEvidence) -> tuple[str, str] | None:
     runner = runner_on(member.observed)
     if not isinstance(runner, Unit) or member.observed.unit.active == "active":
         return None
-    for pid, group in member.holders.items():
-        if group and runner.name not in group.split("/"):
+    for pid, cgroup in member.holders.items():  # the processes that have the database open
+        if cgroup and runner.name not in cgroup.split("/"):
             return (
-                f"an etcd that {runner} has not started uses its data: process {pid} in {posixpath.basename(group)}",
+                f"an etcd that {runner} has not started uses its data: process {pid} in {posixpath.basename(cgroup)}",
                 f"it may be serving clients, so find out who has started it. If {runner} is to take over, stop that process",
             )
     return None
 
 
-def _not_run(member: HostEvidence) -> tuple[str, str] | None:
+def _systemd_cannot_run_etcd(member: HostEvidence) -> tuple[str, str] | None:
     if not member.log.could_not_run:
         return None
     options = concerned_options(member)
@@ -79,12 +79,12 @@ def _own_network(member: HostEvidence) -> tuple[str, str] | None:
 def _closed_path(member: HostEvidence) -> tuple[str, str] | None:
     if not fails_to_start(member.observed):
         return None
-    for state in member.paths:
-        option = None if state.read_only_mount else restricting_option(member, state.path)
+    for logged in member.paths:  # the paths that the log names
+        option = None if logged.read_only_mount else restricting_option(member, logged.path)
         if option:
-            return _describe_restriction(member, state.path, option)
-        if state.is_closed and "permission denied" in " ".join(member.log.etcd):
-            return f"etcd's user cannot enter {state.entry}", "give that user access to this folder"
+            return _describe_restriction(member, logged.path, option)
+        if logged.is_closed and "permission denied" in " ".join(member.log.etcd):
+            return f"etcd's user cannot enter {logged.entry}", "give that user access to this folder"
     return None
 
 

@@ -18,20 +18,21 @@ from .unit_options import UnitOption
 MAX_LINES = 3
 """The most lines of one kind. More would push the others off the screen."""
 _ONLY_AT_FIRST_START = ("initial-cluster", "initial-cluster-state", "initial-cluster-token")
-_OF_OUR_GUARD = ("Environment", "EnvironmentFile", "ExecStartPre", "ExecStartPost")
+_GUARD_OPTIONS = ("Environment", "EnvironmentFile", "ExecStartPre", "ExecStartPost")
+"""The options with which our unit protects a member's data and its first start."""
 _DENIED = "permission denied"
 
 
 def clues(member: HostEvidence, working: Sequence[HostEvidence]) -> tuple[Clue, ...]:
-    """List the evidence. `working` are the members that serve."""
-    unusual_names = list(unit_options.differing_names(member.options, [each.options for each in working]))
+    """List the evidence on a failing member. An option is *odd* if all `working` members agree on it, and this one not."""
+    odd_names = list(unit_options.differing_names(member.options, [each.options for each in working]))
     if is_deployed(member):
         everyone = (member, *working)
-        unusual_names = [name for name in unusual_names if not _is_only_in_our_units(name, everyone)]
-    unusual = [option for option in member.options if option.name in unusual_names]
-    notable = [each for each in _notable_options(member, compared=bool(working)) if each not in unusual]
+        odd_names = [name for name in odd_names if not _is_only_in_our_units(name, everyone)]
+    odd = [option for option in member.options if option.name in odd_names]
+    notable = [each for each in _notable_options(member, compared=bool(working)) if each not in odd]
     differing = (
-        *(_describe_option(member, working, name) for name in unusual_names),
+        *(_describe_option(member, working, name) for name in odd_names),
         *_settings(member, working),
     )
     changed = [f"{', '.join(member.changed)}, since it last served"] if member.changed else []
@@ -70,8 +71,8 @@ def _describe_path(member: HostEvidence, state: NamedPath) -> str:
         description += f", and {state.read_only_mount} is mounted read-only"
     if state.is_closed:
         return f"{description}: etcd's user cannot enter it"
-    is_missed = state.entry != state.path and "no such file" in _all_messages(member)
-    return f"{state.path} does not exist" if is_missed else description
+    is_reported_absent = state.entry != state.path and "no such file" in _all_messages(member)
+    return f"{state.path} does not exist" if is_reported_absent else description
 
 
 def _all_messages(member: HostEvidence) -> str:
@@ -93,7 +94,7 @@ def restricting_option(member: HostEvidence, path: str) -> UnitOption | None:
 
 def concerned_options(member: HostEvidence) -> list[UnitOption]:
     """Select the options that systemd's messages are about, except the checks by which our unit guards the data."""
-    guards = unit_options.with_names(member.options, ("Assert*", *_OF_OUR_GUARD))
+    guards = unit_options.with_names(member.options, ("Assert*", *_GUARD_OPTIONS))
     others = [option for option in member.options if not (option in guards and is_ours(member, option))]
     return unit_options.in_messages(others, (*member.log.systemd, *member.complaints))
 
@@ -112,7 +113,7 @@ def _notable_options(member: HostEvidence, *, compared: bool) -> list[UnitOption
 
 def is_deployed(member: HostEvidence) -> bool:
     config = member.observed.installed
-    return not (config and config.connect)
+    return not (config and config.connect)  # only an attached member has `connect`
 
 
 def is_ours(member: HostEvidence, option: UnitOption) -> bool:
@@ -123,7 +124,7 @@ def is_ours(member: HostEvidence, option: UnitOption) -> bool:
 def _is_only_in_our_units(name: str, members: Iterable[HostEvidence]) -> bool:
     """Whether only `deploy` has set this option, to guard the first start. Members that joined later lack it."""
     lines = ((member, option) for member in members for option in member.options if option.name == name)
-    return name in _OF_OUR_GUARD and all(is_ours(*line) for line in lines)
+    return name in _GUARD_OPTIONS and all(is_ours(*line) for line in lines)
 
 
 def _describe_option(member: HostEvidence, working: Sequence[HostEvidence], name: str) -> str:
@@ -131,11 +132,11 @@ def _describe_option(member: HostEvidence, working: Sequence[HostEvidence], name
     usual = unit_options.values_of(working[0].options, name)
     own = [option for option in member.options if option.name == name]
     own_values = unit_options.values_of(own, name)
-    lacking = sorted(usual - own_values)
+    only_there = sorted(usual - own_values)
     if added := [option for option in own if option.value in own_values - usual]:
-        there = f"{' '.join(lacking)} on {others}" if lacking else f"not on {others}"
+        there = f"{' '.join(only_there)} on {others}" if only_there else f"not on {others}"
         return f"{join_words(map(str, added))}   ({added[0].place}; {there})"
-    return f"no {name}={' '.join(lacking)}   (set on {others})"
+    return f"no {name}={' '.join(only_there)}   (set on {others})"
 
 
 def _settings(member: HostEvidence, working: Sequence[HostEvidence]) -> Iterator[str]:

@@ -37,18 +37,18 @@ class Excerpt:
 
 def excerpt(journal: Sequence[str], host: HostState) -> Excerpt:
     """Select the messages of the running start, or of the last failed one if no later start has got further."""
-    starts = last_starts(journal)
+    starts = last_starts(journal)  # the lines of each start, the newest first
     has_failed = fails_to_start(host)
     newest = starts[0]
     lines = next(filter(has_ended, starts), newest) if has_failed else newest
     of_systemd = {format_line(line) for start in starts for line in start if line.by_systemd}
-    decisive = []
+    decisive = []  # etcd's lines from which the diagnosis has recognised the failure
     if host.failure and (has_failed or not host.failure.ended):  # a past exit counts only if starts fail
         decisive = [text for text in host.failure.lines if text not in of_systemd]
-    is_stopped = host.unit.result == "success" and host.unit.stopped and not has_failed
+    stopped_cleanly = host.unit.result == "success" and host.unit.stopped and not has_failed
     return Excerpt(
         systemd=tuple(map(format_line, systemd_lines(lines)[: SHOWN + 1])),
-        etcd=() if is_stopped else tuple(_words_of_etcd(lines, decisive, host.clock)),
+        etcd=() if stopped_cleanly else tuple(_words_of_etcd(lines, decisive, host.clock)),
         could_not_run=has_failed and could_not_run(lines),
     )
 
@@ -60,8 +60,8 @@ def _words_of_etcd(start: Sequence[Line], decisive: list[str], now: float) -> li
         return decisive or [format_line(fatal[-1])]
     complaints = frequent_complaints(own, start[-1].at if has_ended(start) else now)
     frequent = [each for each in complaints if not _START_WARNINGS.search(each.text)][:SHOWN]
-    patterns = {without_numbers(each.text) for each in frequent}
-    messages = [text for text in decisive[-1:] if without_numbers(text) not in patterns]
+    already_shown = {without_numbers(each.text) for each in frequent}
+    messages = [text for text in decisive[-1:] if without_numbers(text) not in already_shown]
     messages += (str(each) if each.count > 1 else each.text for each in frequent)
-    last_words = [format_line(line) for line in own if not line.level][-1:] if has_ended(start) else []
-    return messages[:SHOWN] or last_words
+    unstructured = [format_line(line) for line in own if not line.level] if has_ended(start) else []
+    return messages[:SHOWN] or unstructured[-1:]

@@ -1,4 +1,4 @@
-"""Read the evidence on a member's host. Only reads."""
+"""Read what may explain why a member does not serve: its log, its unit, and the paths that the log names. Only reads."""
 
 from __future__ import annotations
 
@@ -23,9 +23,9 @@ from .unit_options import SHOWN, UnitOption, in_force
 
 MAX_PATHS = 2
 """How many of the paths in a log are looked at."""
-_SHOWN = "|".join(SHOWN).replace("*", "[A-Za-z]*")
+_SHOWN = "|".join(SHOWN).replace("*", "[A-Za-z]*")  # the globs, as one regular expression for the script
 _OPTION = re.compile(r"(/[^:]+):([0-9]{1,9}):([A-Za-z]+)=(.*)")  # FILE:LINE:NAME=VALUE
-_PATH = re.compile(r"""(?<![\w/.:])/[\w.@+-]+(?:/[\w.@+-]+)*""", re.ASCII)
+_PATH = re.compile(r"""(?<![\w/.:])/[\w.@+-]+(?:/[\w.@+-]+)*""", re.ASCII)  # an absolute path, but no URL's
 # VERDICT|OWNER:GROUP|MODE|READ-ONLY MOUNT|ENTRY|PATH; see `NamedPath`.
 _PATH_STATE = re.compile(r"(open|closed)\|([\w.:@-]+)\|([0-7]{1,4})\|([^|]*)\|([^|]+)\|([^|]+)")
 _READY = "ready to serve client requests"
@@ -39,7 +39,7 @@ class NamedPath:
 
     path: str
     entry: str
-    """The path itself, a folder on the way that is closed to etcd's user, or the last one that exists."""
+    """What `owner` and `mode` describe: the first folder that is closed to etcd's user, or else as much as exists."""
     owner: str
     mode: str
     is_closed: bool = False
@@ -64,7 +64,7 @@ class HostEvidence:
     holders: Mapping[int, str] = field(default_factory=dict)
     """The control group of each process that has its database open."""
     flags: tuple[str, ...] = ()
-    """The flags in the file of our own unit. A member that is down has no others."""
+    """The flags in the file of our own unit. If the member is down, there is no process to read them from."""
 
     @property
     def node(self) -> str:
@@ -85,8 +85,8 @@ def read_failing(host: Host, observed: HostState, setup: MemberSetup | None) -> 
     paths = list(dict.fromkeys(path.rstrip(".") for path in named))[:MAX_PATHS]
     data = observed.installed.data if observed.installed else "/"
     answer = _ask(host, observed, data, paths, files=_loaded_files(setup))
-    ready = max((line.at for line in map(parse_line, journal) if line and _READY in line.text), default=0.0)
-    return parse(HostEvidence(observed, setup, log=log), answer.text, ready)
+    ready_times = (line.at for line in map(parse_line, journal) if line and _READY in line.text)
+    return parse(HostEvidence(observed, setup, log=log), answer.text, max(ready_times, default=0.0))
 
 
 def _ask(
@@ -129,7 +129,7 @@ def _text(text: str) -> str:
 
 def _options(lines: Sequence[str]) -> Iterator[UnitOption]:
     for match in filter(None, map(_OPTION.fullmatch, lines)):
-        file, line, name, value = match.groups()
+        file, line, name, value = match.groups()  # the script ends a value with `...` where it hides the rest
         yield UnitOption(name, _text(re.sub(r"\.\.\.$", HIDDEN, value)), _text(file), int(line))
 
 
@@ -139,11 +139,11 @@ def _paths(lines: Sequence[str]) -> Iterator[NamedPath]:
         yield NamedPath(path, entry, owner, mode, is_closed=verdict == "closed", read_only_mount=mount)
 
 
-def _changed_files(sections: Mapping[str, Sequence[str]], ready: float) -> Iterator[str]:
-    ready = untrusted.seconds("".join(sections.get("ready", ()))) or ready
-    if not ready:
+def _changed_files(sections: Mapping[str, Sequence[str]], ready_by_log: float) -> Iterator[str]:
+    ready_at = untrusted.seconds("".join(sections.get("ready", ()))) or ready_by_log
+    if not ready_at:
         return
     for line in sections.get("changed", ()):
-        changed, path = untrusted.name_and_value(line, " ")  # CTIME PATH
-        if (untrusted.seconds(changed) or 0) > ready:
+        changed_at, path = untrusted.name_and_value(line, " ")  # CTIME PATH
+        if (untrusted.seconds(changed_at) or 0) > ready_at:
             yield _text(path)

@@ -22,7 +22,7 @@ SHOWN = (
 _NOT_COMPARED = ("Description", "Documentation", "ExecStart", "WantedBy", "Alias")
 """Options that are not compared between units. For `ExecStart`, etcd's settings are compared instead."""
 _LIST_OPTION = re.compile("^(Exec|Environment|Condition|Assert|SystemCall|IPAddress)|(Paths|Groups)$")
-_CONCERNED = {
+_OPTIONS_BY_MESSAGE = {
     "/CHDIR": "WorkingDirectory",
     "/CHROOT": "Root*",
     r"Main process exited, \S+ \S+/EXEC\b": "ExecStart *ExecPaths Root*",
@@ -45,7 +45,7 @@ _CONCERNED = {
     "[Ww]atchdog": "WatchdogSec",
     "OOM killer|oom-kill": "Memory*",
 }
-"""The options that may cause each message of systemd. A slash marks a step, as in `200/CHDIR`; see systemd.exec(5)."""
+"""For a regex of systemd's message, globs of the options that may cause it. `/CHDIR` is from exit status `200/CHDIR`."""
 
 
 @dataclass(frozen=True)
@@ -83,12 +83,10 @@ def in_force(options: Iterable[UnitOption]) -> tuple[UnitOption, ...]:
 
 
 def in_messages(options: Iterable[UnitOption], messages: Iterable[str]) -> list[UnitOption]:
-    """Select the options that systemd's messages are about. A path in them singles out the options that have it."""
+    """Select the options that systemd's messages are about. If they name a path, prefer the options with that path."""
     text = " ".join(messages)
-    patterns = [
-        name for words, names in _CONCERNED.items() if re.search(words, text) for name in names.split()
-    ]
-    candidates = with_names(options, patterns)
+    globs = " ".join(names for regex, names in _OPTIONS_BY_MESSAGE.items() if re.search(regex, text))
+    candidates = with_names(options, globs.split())
     with_path = [option for option in candidates if any(path in text for path in paths_of(option))]
     return with_path or candidates
 

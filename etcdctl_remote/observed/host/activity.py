@@ -16,7 +16,7 @@ from ...values import untrusted
 TICKS = 100
 """Ticks a second in /proc/PID/stat (USER_HZ). The same on every machine that etcd is built for."""
 _MICROSECONDS = 1_000_000
-_ENDINGS = re.compile(r"\b((?:soft-)?reboot|halt|poweroff|kexec|shutdown)\.target\b")
+_SHUTDOWN_TARGET = re.compile(r"\b((?:soft-)?reboot|halt|poweroff|kexec|shutdown)\.target\b")
 
 
 @dataclass(frozen=True)
@@ -39,7 +39,7 @@ def read_activity(lines: Iterable[str]) -> HostActivity:
         facts.setdefault(key, []).append(value)
     halting = untrusted.line(_describe_shutdown(facts))
     packaging = untrusted.line("; ".join(_holders(facts)))
-    release = re.match(r"[0-9]{1,4}", _first(facts, "Version"))
+    release = re.match(r"[0-9]{1,4}", _first(facts, "Version"))  # systemd's major version
     up = _seconds(_first(facts, "uptime"))
     systemd = int(release[0]) if release else 0
     return HostActivity(_boot_age(facts), halting, packaging, up, systemd, selinux="selinux" in facts)
@@ -56,14 +56,14 @@ def since(lines: Iterable[str], start: str) -> float | None:
 def _boot_age(facts: Mapping[str, Sequence[str]]) -> float | None:
     """Return the seconds since the latest start of the kernel, PID 1 or userspace.
 
-    PID 1 starts with a container, userspace with a soft reboot. A container may show its own uptime, but count start times
-    from the machine's boot. Such a start seems to lie in the future, and is ignored.
+    A container's start shows in PID 1, and a soft reboot in userspace. A container may report its own uptime, yet count
+    start times from the machine's boot. A start then seems later than the uptime, and is ignored.
     """
     up = _seconds(_first(facts, "uptime"))
     fields = _first(facts, "stat").split()  # /proc/1/stat after the name; index 19 is the start time
-    began = _seconds(fields[19], per_second=TICKS) if len(fields) > 19 else None
+    pid_1 = _seconds(fields[19], per_second=TICKS) if len(fields) > 19 else None
     userspace = _seconds(_first(facts, "UserspaceTimestampMonotonic"), per_second=_MICROSECONDS)
-    starts = [start for start in (began, userspace) if start is not None]
+    starts = [start for start in (pid_1, userspace) if start is not None]
     if up is None or not starts:
         return None
     return min([up, *(up - start for start in starts if start <= up)])
@@ -79,7 +79,7 @@ def _seconds(text: str, per_second: int = 1) -> float | None:
 
 def _describe_shutdown(facts: Mapping[str, Sequence[str]]) -> str:
     """Describe a pending or running shutdown of the host."""
-    jobs = (_ENDINGS.search(job) for job in facts.get("job", ()))
+    jobs = (_SHUTDOWN_TARGET.search(job) for job in facts.get("job", ()))
     signs = [f"a job for {job[0]} is queued" for job in jobs if job]
     if _first(facts, "SystemState") == "stopping":
         signs.append("systemd is shutting down")

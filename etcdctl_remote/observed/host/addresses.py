@@ -40,7 +40,7 @@ class HostNetwork:
 
     interfaces: tuple[IPv4Interface | IPv6Interface, ...] = ()
     binds_any: bool = False
-    """Whether programs may listen on an address that it lacks, as they do on keepalived's."""
+    """Whether programs may listen on an address that the host lacks (`ip_nonlocal_bind`), as for keepalived."""
 
 
 @dataclass(frozen=True)
@@ -74,14 +74,14 @@ class Addresses:
     def doubtful(self, known_by: Iterable[str]) -> set[str]:
         """Find the member's peer addresses that the host does not have, and that are unlikely to be addresses of a NAT.
 
-        If the host has every peer address that the settings advertise, all absent addresses in `known_by` count.
-        Otherwise only the absent addresses in one of the host's own subnets count.
+        `known_by` are addresses under which others know the member. If the host has all that its settings advertise to
+        peers, it uses no NAT, so every absent address counts. Otherwise only those in one of the host's own subnets do.
         """
         advertised = self.in_settings(PEER_URLS)
         absent = self.absent({*known_by, *advertised})
         if advertised and not self.absent(advertised):
             return absent
-        return {address for address in absent if self._in_subnet_of(address)}
+        return {address for address in absent if self._own_in_subnet_of(address)}
 
     def successor(self, former: str) -> str:
         """Name the host's only address that can replace `former`; empty if there is none, or several.
@@ -94,13 +94,13 @@ class Addresses:
             for interface in self.network.interfaces
             if interface.version == old.version and interface.ip.is_private == old.is_private
         )
-        candidates = self._in_subnet_of(former) or alike
+        candidates = self._own_in_subnet_of(former) or alike
         return candidates.pop() if len(candidates) == 1 else ""
 
     def missing_from_certificate(self, flag: str, names: Collection[str]) -> tuple[str, ...]:
-        """List the host's addresses in the https URLs of `flag`, if a certificate with these `names` is for another address.
+        """List the host's addresses in the https URLs of `flag` that an outdated certificate with these `names` lacks.
 
-        The certificate is for another address if it names one that the host lacks, and fits no URL but the loopback's.
+        Outdated means that it names an address which the host does not have, and fits no URL but the loopback's.
         """
         urls = [url for url in self.urls(flag) if urlsplit(url).scheme == "https"]
         hosts = {urlsplit(url).hostname for url in urls} - {"localhost", "127.0.0.1", "::1"}
@@ -110,7 +110,7 @@ class Addresses:
             return ()
         return tuple(sorted(advertised - self.absent(advertised)))
 
-    def _in_subnet_of(self, address: str) -> set[str]:
+    def _own_in_subnet_of(self, address: str) -> set[str]:
         return {
             str(interface.ip)
             for interface in self.network.interfaces

@@ -1,6 +1,6 @@
 """Read what `scripts/observe/host.sh` prints into a `HostState`. Pure.
 
-The output is untrusted, so it is checked here. What cannot be read is unknown.
+The output is untrusted, so it is checked here. `answer` is always that output as a map from a section's name to its lines.
 """
 
 from __future__ import annotations
@@ -38,10 +38,11 @@ def parse(node: str, output: str) -> HostState:
     Never raises: what is missing or cannot be read is unknown, which is not the same as absent.
     """
     answer = sections(output)
-    state = replace(basics(node, answer), **vars(read_activity(answer.get("around", []))))
-    for add in (_with_installation, _with_surroundings, with_answers):
-        state = add(state, answer)
-    return state
+    activity = read_activity(answer.get("around", []))  # its fields have the names of `HostState`'s
+    state = replace(basics(node, answer), **vars(activity))
+    state = _with_installation(state, answer)
+    state = _with_surroundings(state, answer)
+    return with_answers(state, answer)
 
 
 def _with_installation(state: HostState, answer: Mapping[str, list[str]]) -> HostState:
@@ -51,15 +52,15 @@ def _with_installation(state: HostState, answer: Mapping[str, list[str]]) -> Hos
     locations = places(answer)
     # `by=` names the drop-in that sets the data directory, if one does.
     drop_in = next((line.removeprefix("by=") for line in unit if line.startswith("by=")), "")
-    marked = (marker.cluster_id, marker.member_id) if marker and marker.cluster else None
-    real_location, wrong_dir = find_real_data(locations, marked, drop_in)
+    marked_ids = (marker.cluster_id, marker.member_id) if marker and marker.cluster else None
+    real_location, wrong_dir = find_real_data(locations, marked_ids, drop_in)
     if real_location:
         data, wal = real_location.holds
         state = replace(state, data=data, wal=wal, ids_in_log=real_location.ids, log_id="")
     dropin_sums = answer.get("dropins", [])  # HASH  PATH
     missing = [untrusted.clean(path) for path in answer.get("missing", [])]
     if wrong_dir:
-        missing.append(str(wrong_dir))
+        missing.append(str(wrong_dir))  # reads "the right --data-dir or --wal-dir in FILE"
     return replace(
         state,
         installed=_unit_config(unit, real_location),
@@ -70,7 +71,7 @@ def _with_installation(state: HostState, answer: Mapping[str, list[str]]) -> Hos
         missing=tuple(missing),
         wrong_dir=wrong_dir,
         has_backup_timer="scheduled" in answer,
-        former_directories=former_directories(locations, marked),
+        former_directories=former_directories(locations, marked_ids),
     )
 
 
@@ -131,7 +132,7 @@ _MACHINE = re.compile(r"[a-z0-9_]{1,32}")
 
 
 def _arch(machine: str) -> str:
-    """Return the name that release archives use. It is checked because it becomes part of a local file name."""
+    """Name the CPU as release archives do. An unknown name is checked, because it becomes part of a local file name."""
     return arch_of(machine) or untrusted.matching(_MACHINE, machine)
 
 
@@ -166,19 +167,18 @@ def _frozen(freezer: str, state: list[str]) -> str:
 
 
 def _fields(lines: Iterable[str]) -> dict[str, str]:
-    """Read lines of `KEY=value`, each a short word or a path."""
     pairs = (line.partition("=") for line in lines)
     return {key: untrusted.clean(value) for key, equals, value in pairs if equals}
 
 
-def _flags(line: list[str]) -> tuple[str, ...] | None:
+def _flags(words: list[str]) -> tuple[str, ...] | None:
     """Return etcd's flags from a command line, without the binary and any emulator that runs it.
 
     With an emulator, the line starts with its path, then the binary's once or twice (`binfmt_misc`'s flag `P`).
-    A process can overwrite its command line, so control characters are replaced: we never pass any.
+    A process can overwrite its command line, so control characters are replaced. Our own flags have none.
     """
-    start = next((i for i, word in enumerate(line) if word.startswith("/") and word.endswith("/etcd")), 0)
-    arguments = dropwhile(lambda word: word.startswith("/"), line[start + 1 :])
+    start = next((i for i, word in enumerate(words) if word.startswith("/") and word.endswith("/etcd")), 0)
+    arguments = dropwhile(lambda word: word.startswith("/"), words[start + 1 :])
     return tuple(untrusted.CONTROL.sub("?", word) for word in arguments) or None
 
 
@@ -248,7 +248,7 @@ def _paths(answer: Mapping[str, list[str]]) -> dict[str, PathState]:
     sums = {path: digest for digest, _, path in (line.partition("  ") for line in answer.get("sums", []))}
     texts = _pairs(answer.get("texts", []))
     links = _pairs(answer.get("links", []))
-    lists = _pairs(answer.get("lists", []))  # revocation lists
+    revocation_lists = _pairs(answer.get("lists", []))
     others = _pairs(answer.get("others", []))  # for a directory, one entry that is neither ours nor etcd's
     paths: dict[str, PathState] = {}
     for line in answer.get("stat", []):
@@ -264,7 +264,7 @@ def _paths(answer: Mapping[str, list[str]]) -> dict[str, PathState]:
             sha256=untrusted.matching(untrusted.SHA256, sums.get(path)) or None,
             text=_text(texts.get(path)),
             target=untrusted.clean(links[path]) if path in links else None,
-            content=untrusted.from_base64(lists.get(path)),
+            content=untrusted.from_base64(revocation_lists.get(path)),
             foreign_entries=(untrusted.clean(others[path]),) if path in others else (),
         )
     return paths
@@ -295,8 +295,8 @@ def with_answers(state: HostState, answer: Mapping[str, list[str]]) -> HostState
     if not members:
         return state
     if _lists_from_memory(state):
-        read, error = _read(etcdctl.healthy, answer.get("read") or [""])
-        if not read:
+        has_quorum, error = _read(etcdctl.healthy, answer.get("read") or [""])
+        if not has_quorum:
             return replace(state, members_error=error)
     listed, error = _read(etcdctl.members, members)
     source, _ = _read(etcdctl.listed_by, members)

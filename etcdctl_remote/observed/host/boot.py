@@ -10,22 +10,22 @@ from ...remote.host import Command, Host
 
 @dataclass(frozen=True)
 class Boot:
-    """What `reboot/look.sh` says."""
+    """One boot of a host. `data_in_memory`: etcd's data is on a tmpfs or ramfs, and a reboot would lose it."""
 
     id: str
     needs_reboot: bool = False
     data_in_memory: bool = False
     booting: bool = False
-    """Whether etcd still waits for its turn to start."""
+    """Whether systemd has queued the start of etcd, but not yet begun it."""
     cannot_tell: bool = False
     """Whether the host lacks the tool that says if a reboot is needed."""
 
 
 def read_boot(host: Host, directories: tuple[str, ...] = ()) -> Boot:
-    """Ask a host about its boot. Without data `directories` this is quick, but only `id` and `booting` are complete."""
+    """Ask a host about its boot. Without etcd's data `directories` it is quick, but trust only `id` and `booting`."""
     command = Command(scripts.load("reboot/look"), directories, "read the boot id", writes=False)
     first, *lines = host.run(command).text.split("\n")
-    in_memory = not {"filesystem tmpfs", "filesystem ramfs"}.isdisjoint(lines)
+    in_memory = "filesystem tmpfs" in lines or "filesystem ramfs" in lines
     return Boot(
         id=first.removeprefix("boot "),
         needs_reboot="needed" in lines,

@@ -48,7 +48,7 @@ class Entry:
 
 @dataclass(frozen=True)
 class StoreState:
-    """A state of the certificate store: see `pki/history.py`."""
+    """A numbered state of the certificate store. `parts` has a digest of each part, such as its CAs (`pki/history.py`)."""
 
     number: Number
     parts: Mapping[Word, Entry]
@@ -66,7 +66,7 @@ class StoreState:
 
 @dataclass(frozen=True)
 class SharedCopy:
-    """A file at `pki.shared.at`."""
+    """An encrypted copy of the certificate store, at the location that the team shares (`pki.shared.at`)."""
 
     name: Word
     sha256: Word
@@ -91,7 +91,7 @@ class Record:
     shared: SharedCopy | None = None
     format: Literal[1] = 1
     exposed: tuple[Word, ...] = ()
-    """The hashes of the CAs that the store had when a recipient was last removed."""
+    """Hashes of the CAs that the store had when a reader of the shared copy was last removed. That person has them."""
 
     @property
     def recipients(self) -> set[str]:
@@ -143,8 +143,9 @@ def read(cluster: ClusterSpec, host: Host, seconds: float) -> HostRecord:
     command = Command(scripts.load("record/read"), paths, about=about, writes=False, timeout=seconds)
     answer = sections(host.run(command).text)
     directory = "".join(answer.get("certificates", ()))
-    before, *text = answer.get("record") or [""]  # `before`: the certificates in use when it was written
+    directory_then, *text = answer.get("record") or [""]  # the certificates in use when it was written
     record = decode("".join(text), cluster.name)
-    if record and record.store and directory not in ("", before, record.store.directories.get(host.name)):
+    has_changed = directory not in ("", directory_then)
+    if record and record.store and has_changed and directory != record.store.directories.get(host.name):
         record = replace(record, store=None)
     return HostRecord(directory, record, " ".join(answer.get("note", ())))

@@ -50,8 +50,8 @@ def mounts(lines: Sequence[str]) -> tuple[Mount, ...]:
 
 
 def hidden_data(host: HostState) -> str:
-    """Give the advice for a member whose disk is not mounted, or whose adopted log has lost its link; otherwise empty."""
-    if host.unlinked_log and host.installed:
+    """Give the advice for a member whose data exists where etcd cannot see it; empty for any other member."""
+    if host.unlinked_log and host.installed:  # after `adopt`, etcd reaches its log through a symlink
         return (
             f"the link to its log in {host.installed.wal} is gone. Run `sudo ln -sT . {host.installed.paths.wal_dir}` on "
             f"{host.node}, then `start`"
@@ -72,9 +72,9 @@ def full(host: HostState) -> bool:
 
 
 def few_inodes(host: HostState) -> str:
-    """Warn before the inodes run out; empty if there are enough, or it is too late for a warning."""
+    """Warn if under 5 % of the inodes are free. Below `FEWEST_INODES` it is empty again: that is a start obstacle."""
     usage = host.inodes
-    if usage is None or not FEWEST_INODES <= usage.free < usage.size // 20:  # warn below 5 %
+    if usage is None or not FEWEST_INODES <= usage.free < usage.size // 20:
         return ""
     return (
         f"the disk {usage.mount} on {host.node} has only {usage.free} of {usage.size} inodes left "

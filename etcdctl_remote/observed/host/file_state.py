@@ -41,9 +41,9 @@ class PathState:
 
     def holds_files_for(self, user: str) -> bool:
         """Whether only root can change this directory, and a user with a group of the same name can enter it."""
-        may_enter = self.mode & (0o010 if self.group == user else 0o001)
-        writable = self.mode & (0o002 if self.group == "root" else 0o022)
-        return self.owner == "root" and not writable and bool(may_enter)
+        may_enter = self.mode & (0o010 if self.group == user else 0o001)  # x for the group, or for others
+        others_may_write = self.mode & (0o002 if self.group == "root" else 0o022)  # root's group is trusted
+        return self.owner == "root" and not others_may_write and bool(may_enter)
 
 
 @dataclass(frozen=True)
@@ -58,7 +58,7 @@ class Marker:
 
 @dataclass(frozen=True)
 class Disk:
-    """The file system under a member's data, or its log: its bytes, or its inodes."""
+    """The file system that holds a member's data or log. `size` and `free` both count either bytes or inodes."""
 
     mount: str
     size: int

@@ -17,7 +17,7 @@ class Grade(StrEnum):
 
 @dataclass(frozen=True)
 class Finding:
-    """One check on one node. `message` is the value seen or, if it is not good, the fix."""
+    """One check on one node. `message` is the value seen if the check has passed, and otherwise the fix."""
 
     node: str
     check: str

@@ -35,7 +35,7 @@ class Foreign:
     unit: str = ""
     """The unit, or the manifest of a static pod, that runs it; empty if none does."""
     program: str = ""
-    contained: bool = False
+    contained: bool = False  # whether it runs in a container
     elsewhere: bool = False
     """Whether its data is in the container's own file system, with no path on the host."""
     pod: bool = False
@@ -60,12 +60,13 @@ class Foreign:
     def in_the_way(self, cluster: ClusterSpec) -> bool:
         """Whether our etcd would need the unit, the data directory or one of the ports of this foreign etcd."""
         our_ports = {cluster.ports.client, cluster.ports.peer}
-        within = any(f"{self.data}/".startswith(f"{path}/") for path in cluster.paths.directories)
-        return self.unit == UNIT or (within and not self.elsewhere) or not our_ports.isdisjoint(self.ports)
+        in_our_dirs = any(f"{self.data}/".startswith(f"{path}/") for path in cluster.paths.directories)
+        shares_port = bool(our_ports & self.ports)
+        return self.unit == UNIT or (in_our_dirs and not self.elsewhere) or shares_port
 
 
 def foreign(lines: Sequence[str]) -> tuple[Foreign, ...]:
-    """Read the section `foreign` of the script's output. If several records have one data directory, the first counts."""
+    """Read the `KEY=value` lines of `scripts/observe/host.sh`, a record for each etcd. The first for a directory counts."""
     by_directory: dict[str, Foreign] = {}
     for record in _records(lines):
         data = next(iter(record.get("data") or record.get("idle") or ()), "")
@@ -90,7 +91,7 @@ def _from_record(data: str, record: dict[str, list[str]]) -> Foreign:
     first = {key: values[0] for key, values in record.items()}
     ports = frozenset(int(port) for port in record.get("port", ()) if re.fullmatch(r"[0-9]{1,5}", port))
     size_text = first.get("size", "")
-    may_listen = first.get("unit") or "process" in record
+    may_listen = first.get("unit") or "process" in record  # it runs, or a unit could start it
     return Foreign(
         data,
         runs="process" in record,

@@ -12,7 +12,7 @@ from ...remote.host import Command, Host
 from ...values import untrusted
 
 UNREACHABLE = "/proc/0/"
-"""The prefix of a file inside a stopped container, which the host cannot read."""
+"""The prefix for a path inside a stopped container. No process has the id 0, so such a file reads as missing."""
 _GROUP = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._@-]{0,254}")
 
 
@@ -25,7 +25,7 @@ class Reader:
     groups: tuple[str, ...] = ()
     """The groups that etcd's unit adds to those of that user."""
     pid: int = 0
-    """etcd's process, if it runs. Its unit may show it other files than the host has, or let it read all."""
+    """etcd's process, if it runs. Its unit may mount other files at a path, or give it the right to read any file."""
 
     @property
     def account(self) -> str:
@@ -49,7 +49,7 @@ def read_files(
     *,
     secret: bool = False,
 ) -> dict[str, bytes]:
-    """Read files by their absolute paths. Those that are missing or closed to the reader are left out."""
+    """Read files by absolute path: whole, only their PEM certificates, or just `yes` if they exist. Skip unreadable ones."""
     values = (*reader.arguments, part, *paths)
     command = Command(scripts.load("attach/read"), values, "read etcd's files", writes=False, secret=secret)
     contents = map(untrusted.from_base64, host.run(command).text.split("\n") if paths else ())

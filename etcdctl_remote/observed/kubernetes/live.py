@@ -11,12 +11,12 @@ from .objects import KubeObject, Objects, read_object
 from .places import ROOTS, KubePlace, place_of
 
 SINGLE_KEYS = 16
-"""Each key costs a round trip. If more keys than this are needed from one folder, the whole folder is read."""
+"""Each key costs a round trip. If more are needed from one folder (`RESOURCE/NAMESPACE/`), all of it is read."""
 
 
 @dataclass(frozen=True)
 class LiveObjects:
-    """The present objects, read from a member's keys."""
+    """The present Kubernetes objects. `read` gets keys with their values from a member, and `names` only the keys."""
 
     read: Callable[[Selection], Iterator[KeyValue]]
     names: Callable[[Selection], Iterator[bytes]]
@@ -36,7 +36,7 @@ class LiveObjects:
         return {key: each for key, each in self.get(keys).items() if not each.deleting}
 
     def like(self, examples: Iterable[KubeObject]) -> Iterator[KubeObject]:
-        """List the objects of all namespaces that have the resource of one of the examples."""
+        """List all objects of the same resources as the examples, in any namespace: given one Service, all Services."""
         folders = {each.place._replace(namespace=b"").folder for each in examples}
         return self._objects(Selection(tuple(sorted(folders))))
 

@@ -1,6 +1,6 @@
 """What a restore needs to know of an object: its metadata, and a few fields of six built-in kinds. Pure.
 
-The numbers are those of `generated.proto` in k8s.io/api and k8s.io/apimachinery. Names stay bytes, as in a key.
+A pair such as `(5, "uid")` is a field's protobuf number (k8s.io's `generated.proto`) and its JSON name. Texts stay bytes.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ class KubeObject:
 
     key: bytes
     place: KubePlace
-    digest: bytes
+    digest: bytes  # of its stored value
     created: int
     """The revision at which its key was created; only known from a member."""
     encryption_key: bytes
@@ -68,7 +68,7 @@ class KubeObject:
     def is_named_by(self, owner: OwnerReference) -> bool:
         """Whether a reference with this object's name refers to it. Without a UID, the resource must fit the kind."""
         if self.opaque:
-            # The kind `NetworkPolicy` has the resource `networkpolicies`.
+            # Drop a final y, because the kind `NetworkPolicy` has the resource `networkpolicies`.
             return self.place.plural.startswith(owner.kind.lower().removesuffix(b"y"))
         return self.uid == owner.uid
 
@@ -87,7 +87,7 @@ class OwnerIndex:
         return [match for owner in dependent.owners for match in self.find(dependent, owner)]
 
     def find(self, dependent: KubeObject, owner: OwnerReference) -> list[KubeObject]:
-        namespaces = dict.fromkeys((dependent.place.namespace, b""))
+        namespaces = dict.fromkeys((dependent.place.namespace, b""))  # its own, then cluster-wide
         named = (each for namespace in namespaces for each in self._by_name.get((namespace, owner.name), ()))
         return [each for each in named if each.is_named_by(owner)]
 
@@ -122,7 +122,8 @@ def read_object(entry: KeyValue) -> KubeObject | None:
 
 
 def _owner(reference: Fields) -> OwnerReference:
-    return OwnerReference(*map(reference.text, ((1, "kind"), (3, "name"), (4, "uid"))))
+    kind, name, uid = map(reference.text, ((1, "kind"), (3, "name"), (4, "uid")))
+    return OwnerReference(kind, name, uid)
 
 
 def _service(service: KubeObject, body: Fields) -> KubeObject:
@@ -148,7 +149,7 @@ def _volume(volume: KubeObject, body: Fields) -> KubeObject:
 
 def _job(job: KubeObject, body: Fields) -> KubeObject:
     conditions = _true_conditions(body.at(_STATUS, (1, "conditions")))
-    return replace(job, unfinished=conditions.keys().isdisjoint((b"Complete", b"Failed")))
+    return replace(job, unfinished=b"Complete" not in conditions and b"Failed" not in conditions)
 
 
 def _namespace(namespace: KubeObject, body: Fields) -> KubeObject:

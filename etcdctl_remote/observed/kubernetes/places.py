@@ -1,6 +1,6 @@
 """Where Kubernetes stores an object: `ROOT/RESOURCE/NAMESPACE/NAME`, without the namespace if it has none. Pure.
 
-The resource has two parts if the first is an API group, which always has a dot, or is `services`. Only the position
+RESOURCE is one word (`pods`), or two after `services` or a dotted API group (`example.com/widgets`). Only the position
 tells a namespace from a name: `/registry/clusterroles/shop` is not in the namespace `shop`.
 """
 
@@ -28,9 +28,9 @@ _API_SERVICES = b"apiregistration.k8s.io/apiservices"
 NAMESPACE_FOLDERS = tuple(root + NAMESPACES + b"/" for root in (REGISTRY, OPENSHIFT))
 NAMESPACE_NAME = re.compile("[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?")
 _KEY = re.compile(
-    b"(%s)" % b"|".join(map(re.escape, ROOTS))
-    + rb"((?:services|[^/.]*\.[^/]*)/[^/]+|[^/]+)/"
-    + rb"(?:([^/]+)/)?([^/]+)"
+    b"(%s)" % b"|".join(map(re.escape, ROOTS))  # ROOT/
+    + rb"((?:services|[^/.]*\.[^/]*)/[^/]+|[^/]+)/"  # RESOURCE/, of two words or one
+    + rb"(?:([^/]+)/)?([^/]+)"  # [NAMESPACE/]NAME
 )
 
 
@@ -91,7 +91,7 @@ class NamespaceKeys:
     name: bytes
 
     def __contains__(self, key: object) -> bool:
-        # The first test is the cheap one: a backup has millions of keys.
+        # Look for the name as a substring before parsing the key: a backup has millions of keys.
         place = place_of(key) if isinstance(key, bytes) and self.name in key else None
         if place is None:
             return False

@@ -23,7 +23,7 @@ _ENCRYPTED = re.compile(rb"k8s:enc:([^:]+:[^:]+:[^:]+):")
 class Fields:
     """One message of a value, or one of its plain fields."""
 
-    content: object = None
+    content: object = None  # bytes of protobuf, parsed JSON, or a plain value
 
     def at(self, *path: Field) -> list[Fields]:
         """Return all fields at a path. A repeated field gives several."""
@@ -54,7 +54,7 @@ class Fields:
 
 
 def decode(value: bytes) -> tuple[Fields, Fields]:
-    """Return the message with the API version and the kind, and the object. Both are empty if they cannot be read."""
+    """Return (TypeMeta, the object), empty if unreadable. In JSON, one document has the fields of both."""
     if value.startswith(_PROTOBUF):
         envelope = Fields(value[len(_PROTOBUF) :])
         return Fields(envelope.text((1, "typeMeta"))), Fields(envelope.text((2, "raw")))

@@ -38,7 +38,7 @@ class Alarm:
 
 
 def active_alarms(state: ClusterState, rows: Sequence[StatusRow]) -> Iterator[Alarm]:
-    """List the alarms: first those of the rows, then those that name no member, then those of removed members."""
+    """List the alarms: of the members in `rows`, then those that name no member, then those of removed members."""
     for row in rows:
         for kind in row.alarms:
             fix = _FIX.get(kind, _UNKNOWN)
@@ -50,7 +50,7 @@ def active_alarms(state: ClusterState, rows: Sequence[StatusRow]) -> Iterator[Al
             "compare them and see what to do"
         )
         yield Alarm(kind, NO_ID, None, "the cluster", fix if kind == CORRUPT else _FIX.get(kind, _UNKNOWN))
-    if not state.members:
+    if not state.members:  # without a member list, we cannot tell who was removed
         return
     removed_ids = by_member.keys() - {member.id for member in state.members}
     for id in sorted(removed_ids):

@@ -1,9 +1,9 @@
 """Ask members for their status and the member list, without starting `etcdctl`.
 
 Starting `etcdctl` twice costs a host more than the rest of an observation. So we ask through the open SSH connection:
-etcd's JSON gateway, or gRPC where that refuses us. Where sshd does not forward, the host's bash relays each request: on a
-slow host `etcdctl` needs more than the one second that it can be given. If there are no certificates here, or the answer
-is unusual, there is no result and the caller falls back to `etcdctl`.
+etcd's JSON gateway, or gRPC where the gateway refuses us. Where sshd forwards no ports, bash on the host relays each
+request, because on a slow host `etcdctl` would miss its time limit of one second. If this computer has no certificates, or
+the answer is unusual, there is no result and the caller falls back to `etcdctl`.
 """
 
 from __future__ import annotations
@@ -63,7 +63,7 @@ class Answers:
     endpoint: Endpoint
     members: tuple[Member, ...] | None = None
     """None for a learner, which serves no reads."""
-    listed_by: tuple[int, int] | None = None
+    listed_by: tuple[int, int] | None = None  # the ids of the cluster and the member that gave the list
 
     def of(self, host: HostState) -> HostState:
         """Add the answers to the observation of the member's host."""
@@ -87,7 +87,7 @@ class MemberConnections:
         self._for_metrics = Pool[Gateway]()
         self._opening: dict[str, Future[bool]] = {}
         self._tokens: dict[Login, Token] = {}
-        self._refused: Denied | None = None
+        self._refused: Denied | None = None  # once one gateway has refused us, all members get gRPC
         self.given_up: set[str] = set()
         """Hosts where the last request failed. `etcdctl` is used there until one succeeds."""
 
@@ -105,7 +105,7 @@ class MemberConnections:
     def needs_etcdctl(self, node: str) -> bool:
         """Whether to ask by `etcdctl` too, because our last request to this node has failed.
 
-        That is never done with a login: each call would make etcd hash a password, and a learner refuses a login.
+        If we need a password, the answer is no: each call would make etcd hash it, and a learner refuses a login.
         """
         return node in self.given_up and self._login() is None
 
@@ -180,7 +180,7 @@ class MemberConnections:
         )
 
     def lacks_leader(self, host: Host, address: str, port: int) -> bool:
-        """Whether a member's metrics say that it has no leader. Its status cannot, because a login needs a quorum."""
+        """Whether a member's metrics say that it has no leader. Only with a login: then its status needs a quorum."""
         return self.logs_in and _NO_LEADER_METRIC in (self.metrics(host, address, port) or "").splitlines()
 
 

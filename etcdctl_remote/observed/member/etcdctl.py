@@ -1,4 +1,4 @@
-"""etcdctl's JSON, typed. Ids are bare uint64 there, and zero values are left out.
+"""Parse etcdctl's JSON and its error messages. In that JSON, ids are decimal numbers, and fields that are 0 are left out.
 
 Everything a member reports enters here, from etcdctl or the JSON gateway. Its names and addresses end up in the units
 of other hosts, so anything that is not a valid name or address is dropped.
@@ -31,7 +31,7 @@ def endpoint(text: str) -> Endpoint | None:
 
     ValueError on anything that is not etcdctl's.
     """
-    with _strict("endpoint status"):
+    with _parsing_output_of("endpoint status"):
         entries = json.loads(text) or []
         return status(entries[0]["Status"]) if entries else None
 
@@ -63,7 +63,7 @@ def _downgrade(info: dict[str, Any]) -> str:
 
 def members(text: str) -> tuple[Member, ...]:
     """Read `member list -w json`, ordered by id. ValueError on anything that is not etcdctl's."""
-    with _strict("member list"):
+    with _parsing_output_of("member list"):
         return members_in(json.loads(text))
 
 
@@ -81,7 +81,7 @@ def members_in(answer: dict[str, Any]) -> tuple[Member, ...]:
 
 def listed_by(text: str) -> tuple[int, int]:
     """Read from `member list -w json` which cluster and member answered. ValueError on anything else."""
-    with _strict("member list"):
+    with _parsing_output_of("member list"):
         return source(json.loads(text))
 
 
@@ -113,7 +113,7 @@ def health(text: str) -> tuple[bool, float | None, str]:
 
     ValueError on anything that is not etcdctl's.
     """
-    with _strict("endpoint health"):
+    with _parsing_output_of("endpoint health"):
         entry = json.loads(text)[0]
         took = milliseconds(str(entry.get("took", "")))
         return entry["health"] is True, took, untrusted.clean(entry.get("error", ""))
@@ -121,7 +121,7 @@ def health(text: str) -> tuple[bool, float | None, str]:
 
 def asked_endpoint(text: str) -> str:
     """Read from `endpoint health -w json` which endpoint was asked; empty if that is no address."""
-    with _strict("endpoint health"):
+    with _parsing_output_of("endpoint health"):
         return untrusted.url(json.loads(text)[0].get("endpoint"))
 
 
@@ -133,7 +133,7 @@ def healthy(text: str) -> bool:
 
 def revision_of(answer: dict[str, Any]) -> int:
     """Read the revision from the answer to a read. ValueError on anything else."""
-    with _strict("get"):
+    with _parsing_output_of("get"):
         return _number(answer["header"], "revision", most=MAX_INT64)
 
 
@@ -142,13 +142,13 @@ def hashkv(text: str) -> tuple[int, int, int]:
 
     ValueError on anything that is not etcdctl's.
     """
-    with _strict("endpoint hashkv"):
+    with _parsing_output_of("endpoint hashkv"):
         (entry,) = json.loads(text)
         return hash_of(entry["HashKV"])
 
 
 def hash_of(answer: dict[str, Any]) -> tuple[int, int, int]:
-    """Read one member's answer. If it was never compacted, it reports -1 (in gRPC, unsigned), which becomes 0."""
+    """Return (revision, compacted revision, hash). "Never compacted" is -1, or in gRPC the largest uint64, and gives 0."""
     never_compacted = answer.get("compact_revision") in (-1, untrusted.MAX_UINT64)
     compacted = 0 if never_compacted else _number(answer, "compact_revision", default=0, most=MAX_INT64)
     revision = _number(answer["header"], "revision", default=0, most=MAX_INT64)
@@ -156,8 +156,8 @@ def hash_of(answer: dict[str, Any]) -> tuple[int, int, int]:
 
 
 @contextmanager
-def _strict(command: str) -> Iterator[None]:
-    """Raise one kind of error for any bad answer, truncated or of another shape."""
+def _parsing_output_of(command: str) -> Iterator[None]:
+    """Turn any error of parsing an answer, truncated or of another shape, into a ValueError."""
     try:
         yield
     except (ValueError, LookupError, TypeError, AttributeError, RecursionError) as error:
@@ -171,12 +171,12 @@ def _number(
     return untrusted.number(fields[key] if default is None else fields.get(key, default), most)
 
 
-_PART = re.compile(r"([0-9]{1,18}(?:\.[0-9]{1,18})?)(h|ms|m|s|µs|us|ns)")
+_DURATION_PART = re.compile(r"([0-9]{1,18}(?:\.[0-9]{1,18})?)(h|ms|m|s|µs|us|ns)")
 
 
 def milliseconds(took: str) -> float | None:
     """Read a Go duration such as `1m2.5s` or `812.4µs`; None if it is not one."""
-    parts = _PART.findall(took[:64])
+    parts = _DURATION_PART.findall(took[:64])
     return round(sum(float(number) * _UNITS[unit] for number, unit in parts), 6) if parts else None
 
 
@@ -187,11 +187,10 @@ _WRAPPING = re.compile(
     r"^(?:rpc error: code = \w+ desc = |latest balancer error: |connection error: desc = |\"|transport: |"
     r"Error while dialing:? )"
 )
-"""What gRPC and etcd's client put around a cause, one inside the other."""
-
+"""The prefixes that gRPC and etcd's client put before a cause. One message may have several."""
 
 _PLAINLY = {"all SubConns are in TransientFailure": "no connection to etcd could be made"}
-"""Plain words for the only message that 3.4 has for a refused connection or handshake, except in `endpoint status`."""
+"""Plain words for gRPC's jargon. In 3.4, all commands but `endpoint status` say this for any failed connection."""
 
 
 def error_line(stderr: str) -> str:

@@ -1,8 +1,8 @@
 """Check the links that members report in their metrics, by new connections from their hosts.
 
-`etcd_network_active_peers` can be wrong in both directions, and the gate relies on it:
+The gate, our safety check before a member is disturbed, relies on `etcd_network_active_peers`. That can err both ways:
 
-- It stays 0 for a link that works, if a message from before a short cut fails after both have reconnected.
+- It stays 0 for a working link after a brief outage, if an old message fails once both ends have reconnected.
   Such a link counts once the peer accepts a TLS connection with the member's certificate.
 - It stays 1 for a minute and longer after a firewall begins to drop packets. Such a link stops counting once
   a plain connection fails, also as etcd's user. Certificates are not tried here: `trials/peer_links` does that
@@ -55,7 +55,7 @@ class PeerLink:
 
 @dataclass(frozen=True)
 class LinkTrial:
-    """Whether a link was up, and when it was tried, by `clock`."""
+    """Whether a link was up, and when it was tried, in the seconds of `clock()`."""
 
     at: float
     up: bool
@@ -83,7 +83,7 @@ class LinkProbe:
     trials: dict[PeerLink, LinkTrial] = field(default_factory=dict)
 
     def correct_links(self, generation: Generation | None, state: ClusterState) -> ClusterState:
-        """Return the observation with its links corrected by new connections."""
+        """Return the observation with its links corrected by new connections. `generation` has our certificates."""
         links = [link for link in links_to_try(state) if self._can_try(link, generation)]
         due = {f"{link.node} to {link.id:x}": link for link in links if self._is_due(link)}
         answers = self.fleet.spread(due, lambda link: _is_up(self.fleet.hosts[link.node], link, generation))
@@ -110,7 +110,8 @@ class LinkProbe:
 
 def _is_up(host: Host, link: PeerLink, generation: Generation | None) -> bool:
     if link.reported:
-        return not link.urls or not all(_is_blocked(host, link.pid, url) for url in link.urls)
+        all_blocked = bool(link.urls) and all(_is_blocked(host, link.pid, url) for url in link.urls)
+        return not all_blocked
     return generation is not None and any(_peer_accepts(host, url, generation) for url in link.urls)
 
 
@@ -128,7 +129,7 @@ def _is_blocked(host: Host, pid: int, url: str) -> bool:
 
     A blocked connection is repeated as etcd's user. So neither a busy host nor a lost packet looks like a firewall.
     """
-    as_etcd = Reader("nobody", pid=pid)
+    as_etcd = Reader("nobody", pid=pid)  # the script takes the real user from this process
     return _try(host, url) in BLOCKED and not opens_for_etcd(host, as_etcd, _destination(url))
 
 

@@ -15,7 +15,7 @@ _LETTERS = {"D": "debug", "W": "warn", "E": "error", "C": "fatal"}
 _CRASH = re.compile(
     r"panic: |fatal error: |Failed to start |.{0,80}: (Failed with result|Main process exited)"
 )
-"""What Go and systemd say without a level."""
+"""How Go and systemd report a crash. These lines have no level, and count as errors."""
 
 
 @dataclass(frozen=True)
@@ -30,8 +30,9 @@ class LogEntry:
         with suppress(ValueError, KeyError, TypeError, AttributeError, RecursionError):
             fields = json.loads(message)
             return cls(str(fields.pop("level")), str(fields.pop("msg")), fields)
-        if old := _CAPNSLOG.fullmatch(message):
-            return cls(_LETTERS.get(old[1], "info"), old[2])
+        if match := _CAPNSLOG.fullmatch(message):
+            letter, text = match.groups()
+            return cls(_LETTERS.get(letter, "info"), text)
         return cls("error" if _CRASH.match(message) else "info", message)
 
     def reaches(self, level: str) -> bool:

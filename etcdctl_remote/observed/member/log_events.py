@@ -1,4 +1,4 @@
-"""What a member's journal says of elections, restarts, slow work and rejected clients. The host filters it."""
+"""What a member's journal says of elections, restarts, slow work and rejected clients. A script on the host greps it."""
 
 from __future__ import annotations
 
@@ -128,7 +128,7 @@ def read(host: Host, since: int, runner: Runner = OUR_UNIT) -> Log:
 def parse(text: str) -> Log:
     """Read the output of `diagnose/log.sh`; lines that are no event are skipped."""
     events = filter(None, map(_event, reversed(text.split("\n"))))
-    cut = re.search(r"^incomplete before ?(.*)$", text, re.M)
+    cut = re.search(r"^incomplete before ?(.*)$", text, re.M)  # the script has left out older lines
     complete_since = (untrusted.seconds(cut[1]) or math.inf) if cut else 0.0
     return Log(tuple(sorted(events, key=lambda event: event.at)), complete_since)
 
@@ -142,14 +142,14 @@ def _event(line: str) -> LogEvent | None:
 
 
 def _event_at(at: float, text: str, *, systemd: bool) -> LogEvent | None:
-    """Recognise an event by its message alone, because the fields may hold a client's keys."""
+    """Recognise an event by its message alone: a client's key in the other fields could contain any of our texts."""
     entry = plain_log.to_structured(LogEntry.read(text))
     if _PLAIN_SIGNAL.fullmatch(entry.text):
         return LogEvent(at, EventKind.PLAIN_SIGNAL)
     if EventKind.GATEWAY_FAILED.value in entry.text:
         return LogEvent(at, EventKind.GATEWAY_FAILED)
     for kind in EventKind:
-        has_right_author = systemd if kind in _OF_SYSTEMD else bool(entry.fields)  # etcd logs fields
+        has_right_author = systemd if kind in _OF_SYSTEMD else bool(entry.fields)  # only etcd logs fields
         if kind.value in entry.text and has_right_author:
             event = LogEvent(at, kind, untrusted.line(entry.text, 200), entry.fields)
             return None if _is_left_out(event) else event

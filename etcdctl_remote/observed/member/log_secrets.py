@@ -19,16 +19,16 @@ _MAY_HAVE_SECRET = re.compile(
 _VARIABLE = re.compile(
     r"(?:(?<![\w,])(?=ETCD_\w+=|[A-Z]+_[A-Z0-9_]+=|[A-Z]*PASS)|(?<=assignment ')(?:export )?)([^\s=]{1,99})="
 )
-"""What looks like a variable, or is called one by systemd."""
+"""`NAME=` for a name like ETCD_NAME, MY_VAR or DBPASS, or for any name after systemd's `assignment '`."""
 _PLACE = re.compile(r"': /\S+$")
-"""How systemd ends its complaint about a line in a file of variables."""
+"""The `': /etc/default/etcd` with which systemd ends its complaint about a line of that file. It stays visible."""
 _UNIT_LINE = re.compile(r"""^(/\S+:[0-9]+: .*?(?:: |specifiers in | ['"][\w-]*(?![\w'"-])))(?!$).+""")
-"""systemd's complaint about a line of a unit. The group ends where it begins to quote more than a name."""
-_FLAG = re.compile(r"""(?<![\w-])(?:--?([a-z][\w-]{0,99})[= ]|(password):)""")
+"""systemd's complaint `FILE:LINE: words: quoted text` about a unit. The group is the safe part, before the quoted text."""
+_FLAG = re.compile(r"""(?<![\w-])(?:--?([a-z][\w-]{0,99})[= ]|(password):)""")  # --NAME=, -NAME or password:
 _REJECTED_VALUE = re.compile(r'(?<=invalid value ").{0,300}(?=" for (?:flag )?-?([\w-]+))')
 _URL_PATH = re.compile(r"""(https?://[^/\s"']+/)[^\s"']+""")
 _WITH_TOKEN = ("path", "key", "memberKey", "clusterSizeKey", "membersKeyPrefix")
-"""The fields in which a discovery logs its token."""
+"""The fields of the log in which etcd's cluster discovery repeats its token."""
 _SECRET_WORDS = re.compile("password|secret|token")
 
 
@@ -83,14 +83,15 @@ def _in_text(text: str, *, of_discovery: bool) -> str:
     if of_discovery:
         text = _URL_PATH.sub(rf"\1{HIDDEN}", text)
     text = _UNIT_LINE.sub(rf"\1{HIDDEN}", redact(text))
-    text = _REJECTED_VALUE.sub(lambda value: HIDDEN if _is_secret(_flag_of(value[1])) else value[0], text)
-    starts = [match.end() for match in _VARIABLE.finditer(text) if not is_shown(_flag_of(match[1]))]
-    starts += [
+    # In `invalid value "VALUE" for flag -NAME`, the whole match is VALUE, and group 1 is NAME.
+    text = _REJECTED_VALUE.sub(lambda match: HIDDEN if _is_secret(_flag_of(match[1])) else match[0], text)
+    secret_starts = [match.end() for match in _VARIABLE.finditer(text) if not is_shown(_flag_of(match[1]))]
+    secret_starts += [
         match.end()
         for match in _FLAG.finditer(text)
         if match[1] == "user" or _is_secret(match[1] or match[2])
     ]
-    if not starts:
+    if not secret_starts:
         return text
     place = _PLACE.search(text)
-    return f"{text[: min(starts)]}{HIDDEN}{place[0] if place else ''}"
+    return f"{text[: min(secret_starts)]}{HIDDEN}{place[0] if place else ''}"

@@ -1,6 +1,6 @@
 """Match members to nodes, and advise how to fix a wrong name or address. Pure.
 
-A member is matched by the id that its host reports or is marked with, or else by its whole peer URL. A part of an
+A member is matched by the id that its host reports or has in its marker file, or else by its whole peer URL. A part of an
 address never counts, and the name counts only as a last resort.
 """
 
@@ -40,7 +40,7 @@ def case_matched(cluster: ClusterSpec, state: ClusterState) -> ClusterState:
         return tuple(replace(member, peer_urls=tuple(map(respell, member.peer_urls))) for member in members)
 
     def respell_host(host: HostState) -> HostState:
-        members = host.members and respell_all(host.members)
+        members = host.members and respell_all(host.members)  # None stays None
         host = replace(host, members=members, own_members=respell_all(host.own_members))
         if host.installed:
             pairs = (pair.partition("=") for pair in host.installed.initial_cluster)  # NAME=URL
@@ -69,7 +69,7 @@ def member_of(cluster: ClusterSpec, state: ClusterState, node: NodeSpec) -> Memb
         return listed[marker.member_id]
     if at_url := member_at_url(state.members, own_peer_url(cluster, state, node)):
         return at_url
-    return None if marker else _by_name(cluster, state, node)
+    return None if marker else _by_name(cluster, state, node)  # with a marker, a namesake is another member
 
 
 def _by_name(cluster: ClusterSpec, state: ClusterState, node: NodeSpec) -> Member | None:
@@ -111,8 +111,8 @@ def advise_peer_url(cluster: ClusterSpec, node: NodeSpec, member: Member) -> str
         if member.learner:
             advice += f", but run `promote --name {node.name}` first"
         return advice
-    first = f"`promote --name {node.name}`, then " if member.learner else ""
-    return f"run {first}`readdress` to move the members to their addresses in the inventory"
+    promote_first = f"`promote --name {node.name}`, then " if member.learner else ""
+    return f"run {promote_first}`readdress` to move the members to their addresses in the inventory"
 
 
 def advise_name(cluster: ClusterSpec, node: str, name: str) -> str:

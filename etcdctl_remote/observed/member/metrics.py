@@ -14,7 +14,7 @@ _VALUE = r"([0-9]{1,20}(?:\.[0-9]{1,30})?(?:e[+-]?[0-9]{1,2})?)"
 
 def total(text: str, name: str, label: str = "") -> float:
     """Return the sum of a metric over its labels, or over the series with one `label`; 0 if it is missing."""
-    series = re.findall(rf"\n{name}(\{{[^\n]*\}})? {_VALUE}(?=\n)", text)
+    series = re.findall(rf"\n{name}(\{{[^\n]*\}})? {_VALUE}(?=\n)", text)  # NAME[{LABELS}] VALUE
     return sum(float(value) for labels, value in series if label in labels)
 
 
@@ -28,16 +28,18 @@ def buckets(text: str, name: str) -> Buckets:
 
 
 def percentile(share: float, later: Buckets, earlier: Buckets) -> float | None:
-    """Estimate a percentile of the samples between two readings, as Prometheus does; None if there are no samples."""
+    """Estimate a percentile of the samples between two readings, linearly as Prometheus does; None without samples."""
     counts = {bound: count - earlier.get(bound, 0) for bound, count in sorted(later.items())}
     rank = share * counts.get(math.inf, 0)
     if rank <= 0:
         return None
-    low = 0.0
-    below = 0.0
+    lower_bound = 0.0
+    count_below = 0.0
     for bound, count in counts.items():
         if count >= rank:
-            return low if bound == math.inf else low + (bound - low) * (rank - below) / (count - below)
-        low = bound
-        below = count
+            if bound == math.inf:
+                return lower_bound
+            return lower_bound + (bound - lower_bound) * (rank - count_below) / (count - count_below)
+        lower_bound = bound
+        count_below = count
     return None

@@ -14,5 +14,5 @@ LIMITS = TimeLimits(dial=1.0)
 
 
 def ask_own_list(host: Host, url: Url, address: str, peer: Credential | None) -> tuple[Member, ...]:
-    """Return the list; empty if the member does not answer."""
+    """Connect to `address` as a peer of `url` would, with the certificate `peer`. Return the list; empty if none comes."""
     return etcdctl.listed_by_peer_port(connect(host, Port.PEER, url, address, peer, limits=LIMITS).body)

@@ -7,9 +7,9 @@ import re
 from .log_entry import LogEntry
 
 _PACKAGE = re.compile(r"\A(embed|etcdserver|rafthttp|wal): ")
-"""Missing where etcd writes to the journal itself."""
+"""The Go package's name before a message. etcd leaves it out when it writes to the journal itself."""
 _RAFT = re.compile(r"raft[0-9/]{10} [0-9:]{8} INFO: (.*)")
-_QUOTED = r'(?:[^"\\]|\\.)*'
+_QUOTED = r'(?:[^"\\]|\\.)*'  # the text between two quotes, with backslash escapes
 _MESSAGES = {
     "slow fdatasync": r"sync duration of (?P<took>\S+), expected less than \S+",
     "leader failed to send out heartbeat on time": (
@@ -19,7 +19,7 @@ _MESSAGES = {
         rf'(?:read-only \w+ )?request "(?P<request>{_QUOTED})" with result "(?P<response>{_QUOTED})" '
         r"took too long \((?P<took>\S+)\) to execute"
     ),
-    # The line that calls a peer inactive follows this one, and has no error.
+    # 3.4 also logs "became inactive", but without the error. So we take the line before it, which has the error.
     "peer became inactive": r"failed to read (?P<peer_id>\w+) on stream [\w ]+ \((?P<error>.*)\)",
     "peer became active": r"peer (?P<peer_id>\w+) became active",
     "rejected connection": (
@@ -40,7 +40,7 @@ TEXTS = (
     " became active",
     "invalid authentication request",
 )
-"""The texts by which `diagnose/log.sh` finds these messages, where the text of later versions does not match."""
+"""What `diagnose/log.sh` searches for to find the messages that 3.4 words differently. `A&B` needs both texts."""
 
 
 def to_structured(entry: LogEntry) -> LogEntry:

@@ -11,14 +11,14 @@ from ...values import untrusted
 from ..state import ClusterState, Data, HostState
 
 _PORT = re.compile(r":([0-9]{1,5})$")
-_PEERS = "--listen-peer-urls="
-_ADVERTISED = "--initial-advertise-peer-urls="
+_LISTEN_PEER_URLS = "--listen-peer-urls="
+_ADVERTISE_PEER_URLS = "--initial-advertise-peer-urls="
 
 
 def ports_in_use(host: HostState) -> dict[str, int]:
     """Return a member's client and peer port. A port that is not known is left out."""
     client = host.installed.endpoint if host.installed else ""
-    matches = {"client": _PORT.search(client), "peer": _PORT.search(_first_url(host, _PEERS))}
+    matches = {"client": _PORT.search(client), "peer": _PORT.search(_first_url(host, _LISTEN_PEER_URLS))}
     return {kind: int(port[1]) for kind, port in matches.items() if port}
 
 
@@ -30,12 +30,12 @@ def ports_of(host: HostState, desired: PortsSpec) -> PortsSpec:
 
 def as_running(cluster: ClusterSpec, host: HostState) -> ClusterSpec:
     """Return the cluster with the current address, ports and schemes of this host's member, as far as they are known."""
-    bound = _address(host, _PEERS)
-    dialled = _address(host, _ADVERTISED)
+    bound = _address(host, _LISTEN_PEER_URLS)
+    advertised = _address(host, _ADVERTISE_PEER_URLS)
     current = replace(cluster, ports=ports_of(host, cluster.ports), tls=host.unit.tls or cluster.tls)
     if not bound:
         return current
-    advertise = dialled if dialled not in ("", bound) else None  # only set if it differs
+    advertise = advertised if advertised not in ("", bound) else None  # only set if it differs
 
     def as_bound(node: NodeSpec) -> NodeSpec:
         same = advertise == (node.advertise or "").lower()  # then keep the inventory's upper and lower case
@@ -55,7 +55,7 @@ def outdated_binds(cluster: ClusterSpec, state: ClusterState) -> dict[str, str]:
         host = state.hosts.get(node.name)
         if not (node.address and host and host.installed and host.data is Data.MEMBER):
             continue
-        bound = _address(host, _PEERS) or urlsplit(host.installed.endpoint).hostname
+        bound = _address(host, _LISTEN_PEER_URLS) or urlsplit(host.installed.endpoint).hostname
         if bound and bound != node.address:
             addresses[node.name] = bound
     return addresses
@@ -68,9 +68,6 @@ def _address(host: HostState, flag: str) -> str:
 
 
 def _first_url(host: HostState, flag: str) -> str:
-    """Return a flag's first URL.
-
-    Only the first entry of `listen` is certain to have the node's address and the cluster's port.
-    """
+    """Return a flag's first URL. Only that one is certain to have the node's address and the cluster's port."""
     argument = next((word for word in host.unit.flags or () if word.startswith(flag)), "")
     return untrusted.url(argument.removeprefix(flag).partition(",")[0])

@@ -58,7 +58,7 @@ class RejectedClient:
 
     @property
     def count(self) -> int:
-        """The number of rejections. Every member logs a denied write, which has no address: count one member's."""
+        """The number of rejections. All members log the same denied write, so without an address we count on one."""
         by_node = Counter(rejection.node for rejection in self.rejections)
         return by_node.total() if self.last.address else max(by_node.values())
 
@@ -104,14 +104,14 @@ def _connections(cluster: ClusterSpec, node: str, log: Log) -> Iterator[Rejectio
     own_address = cluster.node(node).address or node
     gateway_fails = bool(log.of(EventKind.GATEWAY_FAILED))
     for event in log.of(EventKind.REJECTED):
-        address = as_address(event.get("remote-addr").rpartition(":")[0].strip("[]"))
-        names_port = "client endpoint" in event.text  # later versions say which port it was
-        may_be_peer = address in peers and not names_port
+        address = as_address(event.get("remote-addr").rpartition(":")[0].strip("[]"))  # IP:PORT or [IP]:PORT
+        surely_client = "client endpoint" in event.text  # only versions after 3.4 say which port it was
+        may_be_peer = address in peers and not surely_client
         if not address or event.get("server-name") == PROBE_NAME or may_be_peer:
             continue
-        who = f"{'the client' if names_port else 'a client or peer'} at {address}"
+        who = f"{'the client' if surely_client else 'a client or peer'} at {address}"
         is_own_host = address.is_loopback or address == as_address(own_address)
-        is_own_gateway = _may_be_gateway(event) and (gateway_fails or not names_port)
+        is_own_gateway = _may_be_gateway(event) and (gateway_fails or not surely_client)
         if not is_own_host:
             yield Rejection(node, event.at, _reason(event), who, str(address))
         elif not is_own_gateway:
@@ -121,7 +121,7 @@ def _connections(cluster: ClusterSpec, node: str, log: Log) -> Iterator[Rejectio
 def _may_be_gateway(event: LogEvent) -> bool:
     """Whether etcd may have rejected its own JSON gateway, whose server certificate need not be valid for a client.
 
-    etcd 3.4 does not always log that its gateway has failed.
+    The caller also wants a logged failure of the gateway, except from etcd 3.4, which does not always log one.
     """
     return bool(_CERTIFICATE_REASON.search(event.get("error"))) and "expired" not in event.get("error")
 

@@ -29,13 +29,13 @@ from ..certificates.restore import signing_key_file, staging_store, swap_in
 from .read_hosts import RunningMembers, refuse_unadoptable
 from .running_etcd import RunningEtcd, read_files
 
-_EMPTY_STORE_MARKER = ("-",)
+_EMPTY_STORE_MARKER = ("-",)  # the `change_marker` of an empty store; saving refuses if the store differs
 
 
 def build_generation(
     session: Session, state: ClusterState, running: RunningMembers, imports: Imports
 ) -> Generation:
-    """Build the store in memory. Once all hosts have our files, those are its source, so any computer can continue."""
+    """Build the store in memory: from our own files once all hosts have them, and until then from the old installation."""
     cluster = session.cluster
     current = session.certs.load()
     now = datetime.now(UTC)
@@ -48,7 +48,7 @@ def build_generation(
             "`adopt` again",
         )
     imported, _ = read_imports(cluster, imports, now)
-    all_have_our_files = all(host.token for host in state.hosts.values())
+    all_have_our_files = all(host.token for host in state.hosts.values())  # only our unit has a token
     if not all_have_our_files:
         stored = current.authorities.by_port if current else {}
         return _build_from_installations(session, running, {**stored, **imported}, imported)
@@ -75,11 +75,11 @@ def _build_from_installations(
 ) -> Generation:
     """Build the store from the certificates of the old installations.
 
-    `local_cas` may have their keys on this computer: the CAs of an earlier run, and those `imported` with --import.
+    `local_cas` are the CAs whose keys this computer may have: those of an earlier run, and those `imported` with --import.
     """
     cluster = session.cluster
     now = datetime.now(UTC)
-    trusted = next(iter(running.values())).certificates.trusted
+    trusted = next(iter(running.values())).certificates.trusted  # CA bundles by TLS port; equal on all hosts
     with refuse_unadoptable(
         "issue new certificates with the tool that installed the cluster, then run the task again"
     ):
@@ -106,7 +106,7 @@ def _build_from_installations(
                 cas[port] = _add_key(
                     port, from_nodes.authority_of(signed_leaves, trusted[port]), local_cas, imported
                 )
-            else:
+            else:  # a port without TLS
                 name = f"{cluster.name} etcd peer CA" if port == "peer" else f"{cluster.name} etcd CA"
                 cas[port] = imported.get(port) or Authority.create(
                     name, cluster.pki.key, cluster.pki.ca_days, now

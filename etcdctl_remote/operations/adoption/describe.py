@@ -87,10 +87,7 @@ def _urls(etcd: RunningEtcd, kind: str) -> list[SplitResult]:
 
 
 def _address(etcd: RunningEtcd, advertised: str) -> str:
-    """Return the address that the member binds. If it binds no specific address but the loopback, return the advertised one.
-
-    If the member advertises `localhost`, the result is always 127.0.0.1.
-    """
+    """Return the address that the member binds; the advertised one if it only binds the loopback or all addresses."""
     bound = [url.hostname or "" for kind in ("peer", "client") for url in _urls(etcd, kind)]
     specific = [host for host in bound if host not in (*LOCAL, *_EVERYWHERE)]
     if advertised == "localhost":
@@ -105,12 +102,12 @@ def _listen(etcd: RunningEtcd, address: str, client: SplitResult, peer: SplitRes
         "client": {value_checks.OWN_ADDRESS} | ({local} - {address}),
         "peer": {value_checks.OWN_ADDRESS},
     }
-    main_entries = (value_checks.OWN_ADDRESS, *value_checks.EVERYWHERE)
+    main_entries = (value_checks.OWN_ADDRESS, *value_checks.EVERYWHERE)  # they cover the node's address
     section = {"metrics": [_entry(url, address, main=None) for url in _urls(etcd, "metrics")]}
     for kind, main in (("client", client), ("peer", peer)):
         entries = sorted(
             {_entry(url, address, main) for url in _urls(etcd, kind)},
-            key=lambda entry: (entry not in main_entries, entry),
+            key=lambda entry: (entry not in main_entries, entry),  # a main entry first
         )
         has_second_scheme = any(f"{scheme}://{entries[0]}" in entries for scheme in ("http", "https"))
         if entries[0] not in main_entries or has_second_scheme:
@@ -144,7 +141,8 @@ def _pki(etcd: RunningEtcd) -> Data:
     shared = {"peer_ca": "same"} if trusted.get("client", b"") == trusted.get("peer") else {}
     default_key = default_key_type([etcd.flags])
     key = server.leaf.key_type if server and server.leaf.key_type in get_args(KeyType) else default_key
-    return shared | ({} if key == default_key == PkiSpec().key else {"key": key})
+    is_default = key == default_key == PkiSpec().key
+    return shared if is_default else shared | {"key": key}
 
 
 def _service(etcd: RunningEtcd) -> Data:
@@ -160,19 +158,19 @@ def _service(etcd: RunningEtcd) -> Data:
 
 
 def _settings(etcd: RunningEtcd) -> Data:
-    """Keep every setting of the member, and switch off each of our defaults that the member does not have."""
+    """Keep every setting of the member, and switch off each of our defaults that it lacks, by setting it to null."""
     # `OWNED` are the flags that we derive from other keys of the inventory.
     member_settings: Data = {name: value for name, value in sorted(etcd.flags.items()) if name not in OWNED}
     for port, prefix in (("client", ""), ("peer", "peer-")):
         demands_certificate = member_settings.pop(f"{prefix}client-cert-auth", "") == "true"
         if not demands_certificate and port in etcd.certificates.trusted:
             member_settings[f"{prefix}client-cert-auth"] = "false"
-    unset = dict.fromkeys(name for name in settings.defaults(etcd.version) if name not in member_settings)
+    nulls = dict.fromkeys(name for name in settings.defaults(etcd.version) if name not in member_settings)
     if settings.GATES in member_settings:
         our_gates = settings.split_gates(settings.resolve(etcd.version, member_settings)[settings.GATES])
         its_gates = settings.split_gates(member_settings[settings.GATES])
         member_settings[settings.GATES] = dict.fromkeys(our_gates, "false") | its_gates
-    return unset | {name: _plain(value) for name, value in member_settings.items()}
+    return nulls | {name: _plain(value) for name, value in member_settings.items()}
 
 
 def _plain(value: Any) -> Any:
@@ -185,8 +183,8 @@ def _plain(value: Any) -> Any:
 
 
 def differences(inventories: Mapping[str, Data]) -> Iterator[str]:
-    """Compare the inventories of single members, by host, in the keys that a common inventory has only once."""
-    values: dict[str, dict[str, str]] = {}
+    """Name the keys in which the members' own inventories differ. `nodes` and `settings` may: they can be set per node."""
+    values: dict[str, dict[str, str]] = {}  # such as {"ports.client": {HOST: "4001"}}
     for host, data in inventories.items():
         for key in data.keys() - {"nodes", "settings"}:
             section = data[key] if isinstance(data[key], dict) else {"": data[key]}
@@ -201,10 +199,10 @@ def differences(inventories: Mapping[str, Data]) -> Iterator[str]:
 def merge_members(members: Mapping[SshTarget, RunningEtcd]) -> Data:
     """Merge the members, given by SSH host, into one inventory. The caller has checked that they have no `differences`."""
     inventories = {host: describe(etcd) for host, etcd in members.items()}
-    common = next(iter(inventories.values()))
-    shared_settings = {
+    first = next(iter(inventories.values()))
+    shared_settings = {  # `...` stands for a missing setting, because None is a value
         name: value
-        for name, value in common.get("settings", {}).items()
+        for name, value in first.get("settings", {}).items()
         if all(data.get("settings", {}).get(name, ...) == value for data in inventories.values())
     }
     names = _extra_names(members, inventories)
@@ -221,9 +219,9 @@ def merge_members(members: Mapping[SshTarget, RunningEtcd]) -> Data:
             "settings": own_settings,
         }
         nodes[name] = node | {key: value for key, value in optional.items() if value}
-    pki = common.get("pki", {}) | ({"names": shared_names} if shared_names else {})
+    pki = first.get("pki", {}) | ({"names": shared_names} if shared_names else {})
     short_nodes = {name: node if len(node) > 1 else node["address"] for name, node in nodes.items()}
-    inventory = {**common, "nodes": short_nodes, "pki": pki, "settings": shared_settings}
+    inventory = {**first, "nodes": short_nodes, "pki": pki, "settings": shared_settings}
     return {key: value for key, value in inventory.items() if value}
 
 

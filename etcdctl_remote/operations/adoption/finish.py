@@ -33,11 +33,11 @@ def finish(session: Session, consent: Consent) -> Plan:
         verb = "does" if len(not_adopted) == 1 else "do"
         message = f"{', '.join(not_adopted)} {verb} not run from our unit; nothing was changed"
         raise Refused(Coded("adoption-unfinished", message), "run `adopt` first")
-    recorded = [name for name, host in state.hosts.items() if old_unit(host)]
-    files = session.fleet.each(
-        lambda host: observe_old_files(host, state.hosts[host.name]).unowned, recorded, doing="list old files"
+    undoable = [name for name, host in state.hosts.items() if old_unit(host)]  # they keep an undo record
+    files = session.fleet.each(  # `unowned`: by any package
+        lambda host: observe_old_files(host, state.hosts[host.name]).unowned, undoable, doing="list old files"
     )
-    obsolete = {name: (*files[name], Layout.ADOPTION) for name in recorded}
+    obsolete = {name: (*files[name], Layout.ADOPTION) for name in undoable}
     steps = tuple(Remove(name, f"remove {', '.join(paths)}", paths) for name, paths in obsolete.items())
     plan = Plan(f"finish the adoption of {cluster.name}")
     if steps:

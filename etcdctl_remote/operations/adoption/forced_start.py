@@ -30,12 +30,13 @@ def find_forced_start(host: Host, unit: str, files: Iterable[str]) -> str:
 
 
 def refuse_forced_start(fleet: Fleet, state: ClusterState, running: RunningMembers) -> None:
-    """Search the files of each old installation: those in use, or else those in its record."""
+    """Search the files of each old installation: those in use while it runs, or else those kept for `adopt --undo`."""
 
     def search(host: Host) -> str:
         if old := running.get(host.name):
             return find_forced_start(host, old.unit, old.files())
         host_state = state.hosts[host.name]
+        # The saved old units, and the files that only the old unit needs, which `OBSOLETE` lists.
         files = (f"{Layout.ADOPTION}/units", *file_text(host_state, Layout.OBSOLETE).split())
         unit = old_unit(host_state)
         return find_forced_start(host, unit, files) if unit else ""

@@ -60,7 +60,7 @@ def file_text(host: HostState, path: str) -> str:
 
 
 def old_unit(host: HostState) -> str:
-    """Return the name of the old unit from the host's record; empty if the host has no record."""
+    """Return the name of the old unit, which `adopt` notes on the host for an undo; empty if there is no such note."""
     return untrusted.matching(untrusted.SERVICE, file_text(host, Layout.OLD_UNIT_NAME).strip())
 
 
@@ -71,13 +71,13 @@ def unit_digest(host: HostState, path: str) -> str:
 
 
 def log_linked(host: HostState, paths: Layout) -> bool:
-    """Whether the old `wal-dir` has the link to itself (`.`) through which our unit finds the write-ahead log there."""
+    """Whether `WAL/wal` is a symlink to `.`. Our unit expects the log in `WAL/wal`, and the old one kept it in `WAL`."""
     return paths.wal_dir in host.paths and host.paths[paths.wal_dir].target == "."
 
 
 def taken_over(host: HostState) -> bool:
     """Whether our unit is in place, so that the old one no longer manages the member."""
-    return host.installed is not None and not host.old_unit
+    return host.installed is not None and not host.old_unit  # this field is only set while the old unit runs
 
 
 @dataclass(frozen=True)
@@ -88,7 +88,7 @@ class OldFiles:
     unowned: tuple[str, ...]
     """The files that exist, and that no package owns."""
     version: str
-    """The version of the old etcd program; empty if the record lacks that program, or it reports no version."""
+    """The version of the old etcd program; empty if it is not among these files, or reports no version."""
 
 
 def observe_old_files(host: Host, host_state: HostState) -> OldFiles:

@@ -1,4 +1,4 @@
-"""Find all that prevents an adoption, and refuse with the whole list. Both steps of `adopt` use this."""
+"""Refuse with a list of all that prevents an adoption, both when `adopt` writes the inventory and when it takes over."""
 
 from __future__ import annotations
 
@@ -71,26 +71,26 @@ def refuse(
         return lines
 
     lines_by_host = fleet.each(on_host, tuple(survey.running), doing="look for obstacles")
-    hosts = {
+    by_host = {
         **survey.unfit,
         **{name: "\n    ".join(lines) for name, lines in lines_by_host.items() if lines},
     }
     common = [*other_obstacles, *obstacles_between_members(survey.running)]
-    if common or hosts:
+    if common or by_host:
         message = "\n  ".join((f"{cluster.name} cannot be adopted as it is; nothing was changed", *common))
         hint = "fix that, on one member at a time, then run the task again"
         if _is_broken_without_keys(survey):
             hint = advise_both_ways(cluster)
         log_directories = [member.wal for member in survey.running.values() if member.wal]
-        if any(path in line for path in log_directories for line in (*common, *hosts.values())):
+        if any(path in line for path in log_directories for line in (*common, *by_host.values())):
             hint += ". Never remove `wal-dir`. To change it, stop the member and move the log's files first"
-        refusal = Refused(Coded("not-adoptable", message), hint, hosts)
-        refusal.code = next(filter(None, map(code_of, common)), refusal.code)
+        refusal = Refused(Coded("not-adoptable", message), hint, by_host)
+        refusal.code = next(filter(None, map(code_of, common)), refusal.code)  # prefer an obstacle's own code
         raise refusal
 
 
 def _is_broken_without_keys(survey: HostSurvey) -> bool:
-    """Whether this looks like a first installation that has failed: members are down or apart, and none shows keys."""
+    """Whether this looks like a first installation that has failed: it is down or split, and no member reports any key."""
     members = [etcd.member for etcd in survey.running.values() if not etcd.why_unasked]
     all_serve = not survey.unfit and all(member.health.ok for member in members)
     is_one_cluster = len({member.cluster_id for member in members}) <= 1
@@ -153,13 +153,13 @@ def member_obstacles(cluster: ClusterSpec, etcd: RunningEtcd) -> Iterator[str]:
         return
     try:
         yield from _url_obstacles(etcd)
-        alone = reader.parse(inventory_text(cluster.name, describe(etcd), SshFlags()), cluster.source)
+        own_inventory = reader.parse(inventory_text(cluster.name, describe(etcd), SshFlags()), cluster.source)
     except ValueError as error:
         yield str(error)
     except BadInventory as error:
         yield from (f"an inventory cannot describe it: {line}" for line in error.mistakes)
     else:
-        yield from dict.fromkeys(lacking_addresses(alone, alone.nodes[0].name, etcd))
+        yield from dict.fromkeys(lacking_addresses(own_inventory, own_inventory.nodes[0].name, etcd))
 
 
 def _url_obstacles(etcd: RunningEtcd) -> Iterator[str]:
@@ -236,7 +236,7 @@ def _host_obstacles(cluster: ClusterSpec, host: Host, etcd: RunningEtcd) -> Iter
 def _release_obstacles(etcd: RunningEtcd, host_state: HostState) -> Iterator[str]:
     """Find obstacles in the directory of our releases.
 
-    The plan makes root its owner. It does not open a closed directory, because the old installation may keep keys there.
+    The adoption makes root its owner, but never lets other users in, because the old installation may keep keys there.
     """
     place = Layout.RELEASES
     directory = host_state.paths.get(Layout.RELEASES)
@@ -250,5 +250,5 @@ def _release_obstacles(etcd: RunningEtcd, host_state: HostState) -> Iterator[str
     for release in etcd.releases:
         if release == Layout.release(etcd.version) and not old_unit(host_state):
             yield f"{release} exists, and `adopt --undo` would remove it: {rename}"
-        elif not directory.holds_files_for(user=""):
+        elif not directory.holds_files_for(user=""):  # not root's alone; "" stands for any user
             yield f"root would run the programs in {release}, which others can have written: {rename}"
