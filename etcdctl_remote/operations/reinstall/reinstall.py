@@ -1,10 +1,10 @@
-"""Stop an installation that was never used, move it aside, and deploy.
+"""Stop an etcd that another tool has installed but nobody has used, move it aside, and deploy ours.
 
 Dangers, and what is done about them:
 
 - It has data, or belongs to a cluster that has. The database and the log on every host must show that it is unused.
 - A client writes between that check and the stop. So the check is repeated, and the units start again if it fails.
-- The deploy is refused once the old installation is gone. So its plan is made beforehand, and the hosts are checked
+- The deploy could be refused after the old installation is gone. So its plan is made beforehand, and the hosts are checked
   as far as the old installation allows.
 - The run is killed. Each host keeps its old unit until its data is moved, so the next run finds what is left to do.
 - Nothing is deleted: every file and directory gets the date appended to its name.
@@ -58,18 +58,18 @@ def reinstall(session: Session, consent: Consent) -> Plan:
 
     stopping = clearing.stop_plan(state, others)
     moving = clearing.move_plan(cluster, state, examined, f"{datetime.now(UTC):%Y%m%dT%H%M%S}")
-    cleared = clearing.state_after(cluster, state, moving)
+    cleared = clearing.state_after(cluster, state, moving)  # a forecast of the hosts after the move
     apply.refuse(desired, cleared)
     desired = apply.with_archives(session, desired, cleared, dry_run=consent.dry_run)
     package_notes = package_warnings(cluster, session.fleet)
     deploying = deploy.with_notes(planner.plan(desired, cleared), session, desired, cleared, package_notes)
     plan = Plan(deploying.title).with_dangers([_danger(others)]).then(stopping).then(moving).then(deploying)
     if not consent.dry_run:
-        scope = checks.Scope(network=False, ignored=dict.fromkeys(moving.hosts, IN_THE_WAY))
-        checks.refuse_failing(cluster, desired.generation, session.fleet, scope)
+        host_checks = checks.Scope(network=False, ignored=dict.fromkeys(moving.hosts, IN_THE_WAY))
+        checks.refuse_failing(cluster, desired.generation, session.fleet, host_checks)
 
     def clear_and_deploy(session: ConfirmedSession) -> None:
-        signed = apply.sign_certificates(session, desired)
+        signed = apply.sign_certificates(session, desired)  # `desired` with its final certificates
         _stop_unless_used(session, stopping, others)
         session.execute(moving)
         _deploy(session, signed)

@@ -28,10 +28,10 @@ def check_clients(session: Session, target: Version) -> Plan:
 
 
 def refuse_status_denied(session: Session, state: ClusterState, stops: Collection[Version]) -> None:
-    """Refuse a version among `stops` that would deny us the status: a member that runs it could not be observed."""
-    hiding = [version for version in stops if advisories.hides_status(version)]
+    """Refuse if a version on the way (`stops`) would deny us the status: a member that runs it could not be observed."""
+    root_only = [version for version in stops if advisories.hides_status(version)]  # only root sees it
     configs = state.installed
-    if not hiding or not configs:
+    if not root_only or not configs:
         return
     errors = session.fleet.each(
         lambda host: _find_denial(host, configs[host.name]),
@@ -39,12 +39,12 @@ def refuse_status_denied(session: Session, state: ClusterState, stops: Collectio
         doing="checking permissions in etcd",
     )
     if denied := {name: why for name, why in sorted(errors.items()) if why}:
-        newest_patch = versions.newest(hiding[0].minor_version)
+        newest_patch = versions.newest(root_only[0].minor_version)
         alternative = ""
         if not advisories.hides_status(newest_patch):
             alternative = f"; or choose etcd {newest_patch}, which does not have this problem"
         raise Refused(
-            f"etcd's authentication is enabled, and etcd {hiding[0]} denies `endpoint status` to users without the root "
+            f"etcd's authentication is enabled, and etcd {root_only[0]} denies `endpoint status` to users without the root "
             f"role ({advisory_table.HIDDEN_STATUS_BUG}), so the health of its members could not be checked; "
             "nothing was changed",
             f"{auth.advise_users(denied, session.cluster.paths.etcdctl)}{alternative}",

@@ -1,7 +1,7 @@
-"""Make every member write a snapshot of its log, before the first one runs 3.7.0 to 3.7.3.
+"""A *checkpoint*: make every member write a snapshot of its log, before the first one runs 3.7.0 to 3.7.3.
 
 These versions read the log from the last snapshot on, and crash on entries of 3.5 ("unmarshal should never fail":
-seen with 3.7.1). Later patches skip such entries but leave them in the log, so the way back from there needs the
+seen with 3.7.1). Later patches skip such entries but leave them in the log, so a downgrade from a later patch needs the
 snapshot too. A quiet cluster writes no snapshot for 10,000 entries, but etcd writes one when a downgrade starts. So a
 downgrade is started and cancelled at once.
 """
@@ -40,16 +40,16 @@ def check_if_needed(release: Version, running: Collection[Version]) -> bool:
 
 def plan(change: ReleaseChange, state: ClusterState, running: Version) -> Plan:
     """Plan to start a downgrade from the `running` version, wait for the snapshots, and cancel the downgrade."""
-    previous_line = f"{running.major}.{running.minor - 1}"
+    lower_minor = f"{running.major}.{running.minor - 1}"
     cluster = change.cluster
     nodes = change.nodes
     node, etcdctl = require_newest_etcdctl(cluster, state)
-    title = f"start a downgrade to {previous_line}, only to make every member write a snapshot"
-    begin = EnableDowngrade(node, previous_line, etcdctl, title)
+    title = f"start a downgrade to {lower_minor}, only to make every member write a snapshot"
+    begin = EnableDowngrade(node, lower_minor, etcdctl, title)
     wait = tuple(AwaitSnapshot(name, cluster.paths.data, state.commit_index) for name in nodes)
     end = CancelDowngrade(node, etcdctl, "cancel the downgrade: no member is downgraded")
     stages = (
-        Stage("Start a checkpoint", (begin,), until=agreed_on(previous_line, nodes), probed_nodes=nodes),
+        Stage("Start a checkpoint", (begin,), until=agreed_on(lower_minor, nodes), probed_nodes=nodes),
         Stage("Wait for the snapshots", wait),
         Stage(
             "Finish the checkpoint", (end,), until=agreed_on(running.minor_version, nodes), probed_nodes=nodes
@@ -71,8 +71,8 @@ def write_snapshots(session: ConfirmedSession, checkpoint: Plan) -> None:
         try:
             session.execute(Plan("cancel the downgrade", (replace(checkpoint.stages[-1], until=None),)))
         except Problem as cancel_problem:
-            kind = Unreachable if isinstance(problem, Unreachable) else Failed
-            raise kind(
+            error_class = Unreachable if isinstance(problem, Unreachable) else Failed
+            raise error_class(
                 f"{problem.message}; the downgrade, started only to make the members write snapshots, "
                 f"could not be cancelled: {cancel_problem.message}",
                 f"{RERUN}, and cancels the downgrade first. `status` shows whether the downgrade is still in progress",

@@ -44,7 +44,7 @@ from .upgrade import UpgradeRequest, upgrade
 
 
 def downgrade(session: Session, consent: Consent, newest: Version, *, exact: bool = False) -> Plan:
-    """Downgrade to the minor version of `newest`: with `exact` to that patch, else preferably to the one that ran before."""
+    """Downgrade to `newest`. Unless `exact`, prefer the patch of that minor version which the members ran before."""
     cluster = require_addresses(session.cluster)
     change = ReleaseChange(cluster, release_change.require_current_certificates(session))
     desired = change.desired(newest)
@@ -52,15 +52,15 @@ def downgrade(session: Session, consent: Consent, newest: Version, *, exact: boo
 
     release_change.refuse_unsafe_change(desired, state)
     refuse_lost_revocations(desired, state)
-    if fallback := find_stranded(session, change, state, newest):
+    if fallback := find_stranded(session, change, state, newest):  # a killed run left a member down
         resume = partial(downgrade, session, consent, newest, exact=exact)
         return put_back_stranded(session, consent, change, fallback, resume)
     running = release_change.require_running_releases(cluster, state)
     if exact and max(running.values()).minor_version == newest.minor_version:  # only the patch changes
         return upgrade(session, consent, UpgradeRequest(newest, older_patch=True))
-    former = {"inventory": cluster.version} if is_installed(cluster.version, state) else {}
-    target = newest if exact else upgrade_path.downgrade_patch(former | running, newest)
-    if not upgrade_path.check_downgrade(running, newest):
+    ran_before = {"inventory": cluster.version} if is_installed(cluster.version, state) else {}
+    target = newest if exact else upgrade_path.downgrade_patch(ran_before | running, newest)
+    if not upgrade_path.check_downgrade(running, newest):  # no member is left to downgrade
         # A run may have been killed after the last restart, before it wrote the inventory.
         if cluster.version.minor_version != target.minor_version and not consent.dry_run:
             record_version(session, target)
@@ -119,20 +119,19 @@ def _preparation(change: ReleaseChange, target: Version, state: ClusterState) ->
     """
     preparation = release_change.plan_preparation(change, state, datetime.now(UTC))
     running = release_change.require_running_releases(change.cluster, state)
-    # `no_downgrade` is a gate: it returns None if no downgrade is in progress.
     if (
         min(running.values()).minor_version == target.minor_version
-        and version_conditions.no_downgrade(state) is None
+        and version_conditions.no_downgrade(state) is None  # None: no downgrade is in progress
     ):
         return preparation
-    newer = [name for name, version in running.items() if version.minor_version != target.minor_version]
+    newer_nodes = [name for name, version in running.items() if version.minor_version != target.minor_version]
     node, etcdctl = release_change.require_newest_etcdctl(change.cluster, state)
     convert = Stage(
         f"Convert the data to the format of {target.minor_version}",
         (EnableDowngrade(node, target.minor_version, etcdctl),),
         until=conditions.all_gates(
             version_conditions.agreed_on(target.minor_version, change.nodes),
-            version_conditions.stored_as(target.minor_version, newer),
+            version_conditions.stored_as(target.minor_version, newer_nodes),
         ),
         probed_nodes=change.nodes,
     )

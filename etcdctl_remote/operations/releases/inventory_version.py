@@ -15,7 +15,7 @@ ENABLE_V2 = "enable-v2"
 
 
 def refuse_unfit_inventory(path: Path, stops: Sequence[Version]) -> None:
-    """Refuse an inventory that is invalid for one of these versions, or whose `version` cannot be written."""
+    """Refuse an inventory that is invalid for a version on the way (`stops`), or whose `version` cannot be written."""
     if mistakes := reader.mistakes_at(path, stops, without=ENABLE_V2):
         via = " → ".join(map(str, stops))
         raise UsageError(
@@ -23,7 +23,7 @@ def refuse_unfit_inventory(path: Path, stops: Sequence[Version]) -> None:
         )
     try:
         for version in stops:
-            editing.set_version(path, version, without=_obsolete_setting(version), trial=True)
+            editing.set_version(path, version, without=_obsolete_setting(version), trial=True)  # only a test
     except Failed as problem:
         raise UsageError(
             f"{problem.message}; nothing was changed on any host",
@@ -50,7 +50,7 @@ def record_version(session: Session, version: Version) -> None:
 def record_v2_off(session: Session) -> None:
     """Remove `enable-v2` from the inventory, so that no task turns the v2 API on again if the upgrade is interrupted."""
     path = session.cluster.source
-    if editing.set_version(path, reader.load(path).version, without=ENABLE_V2):
+    if editing.set_version(path, reader.load(path).version, without=ENABLE_V2):  # keeps the present version
         session.ui.tell(f"{path} no longer has `{ENABLE_V2}`")
 
 

@@ -3,7 +3,7 @@
 etcd 3.6 exits if its last raft snapshot has a v2 key, or if any later entry of the log is a v2 request, even a read. So
 the keys are removed, the API is turned off on all members, and only then each writes a snapshot. 3.5 cannot be asked for
 a snapshot, so the members run with a low `snapshot-count` until they restart with 3.6. The keys that are saved are read
-from such a snapshot too, because the API does not list all of them.
+from such a snapshot too, because the API does not list all of them. They are removed through the API, so it must be on.
 """
 
 from __future__ import annotations
@@ -33,14 +33,14 @@ def plan(change: ReleaseChange, usage: V2Usage, state: ClusterState, running: Ve
     """Plan every step that may be needed. The run skips the removal and its restarts if the first snapshot has no key."""
 
     def restarts(*, enabled: bool) -> Iterator[Stage]:
-        nonlocal state
+        nonlocal state  # each round of restarts is planned from the forecast of the round before
         desired = _with_v2(change, enabled=enabled).desired(running)
         for stage in plan_rolling(desired, state).stages:
             yield replace(stage, title=f"v2 API {'on' if enabled else 'off'}: {stage.title}")
         state = as_deployed(desired, state)
 
-    stages = [*restarts(enabled=usage.enabled), *_snapshot_stages(change, state)]
-    stages += (*restarts(enabled=True), _removal_stage(usage, keys=()))
+    stages = [*restarts(enabled=usage.enabled), *_snapshot_stages(change, state)]  # find the keys
+    stages += (*restarts(enabled=True), _removal_stage(usage, keys=()))  # the keys are known only in the run
     stages += (*restarts(enabled=False), *_snapshot_stages(change, state), _check_stage(change, running))
     danger = Coded("v2-keys", f"all keys of the v2 API are removed; only {usage.keys_file} will have them")
     notes = [
@@ -85,7 +85,7 @@ def _remove_keys_and_turn_off(
     if keys := restart_and_read_keys([usage.api.node], enabled=usage.enabled):
         restart_members(session, _with_v2(change, enabled=True), running)
         if usage.enabled:
-            refuse_written(usage.keys, usage.api.listed())
+            refuse_written(usage.keys, usage.api.listed())  # if a client has written since the plan
         session.execute(Plan("remove the v2 keys", (_removal_stage(usage, keys),)))
         session.ui.tell(f"{usage.keys_file} has the removed keys: {format_keys(keys)}")
     record_v2_off(session)
@@ -98,7 +98,7 @@ def _remove_keys_and_turn_off(
 
 
 def _with_v2(change: ReleaseChange, *, enabled: bool) -> ReleaseChange:
-    """Return the change with the temporary settings. It never pauses, so that the low `snapshot-count` does not stay."""
+    """Return the change with the temporary settings, and without `--pause`: the low `snapshot-count` must not stay."""
     temporary = {"enable-v2": "true" if enabled else "false", "snapshot-count": str(SNAPSHOT_COUNT)}
     return replace(change, temporary_settings=temporary, pause=False)
 

@@ -1,8 +1,8 @@
 """Roll a member back to its previous version when it does not start with the new one.
 
-The run that restarted the member tries the rollback, once. If that run was killed, `replace-node` fixes the member. A later
-run rolls the member back only if `replace-node` cannot help: without a quorum, during a downgrade, and for the last
-member on the old minor version. It also rolls back a host that has booted with the new binaries but the old unit.
+The run that restarted the member tries the rollback, once. If that run was killed, the member is *stranded*, and
+`replace-node` fixes it. A later run rolls it back only without a quorum, during a downgrade, or if it is the last
+member on the old minor version. It also rolls back a *half-written* host, which booted with new binaries but the old unit.
 
 The previous version can start only until the cluster version changes. A member that runs but reaches no peer is
 left as it is, because another version would not open its ports. So is a member whose host is shutting down.
@@ -99,8 +99,7 @@ def find_stranded(
 
 
 def _is_half_written(state: ClusterState, way_back: Fallback) -> bool:
-    """Whether a host has the symlinks to the new version's binaries, but still the unit of the old version."""
-    unit = state.hosts[way_back.node].paths.get(Layout.UNIT)
+    unit = state.hosts[way_back.node].paths.get(Layout.UNIT)  # a unit's text has the digest of its settings
     return unit is not None and way_back.spec.digest in (unit.text or "")
 
 
@@ -113,9 +112,9 @@ def _find_failing_member(change: ReleaseChange, state: ClusterState, target: Ver
     old = change.cluster.version
     for node, version in installed_versions(change.cluster, state).items():
         host = state.hosts[node]
-        stopped = (host.unit.active, host.unit.result) == ("inactive", "success")
-        failed = not (host.unit.running or stopped)
-        downgrading = target <= version or version_conditions.downgrade_target(state)
+        stopped_cleanly = (host.unit.active, host.unit.result) == ("inactive", "success")
+        failed = not (host.unit.running or stopped_cleanly)
+        downgrading = target <= version or version_conditions.downgrade_target(state)  # this run, or etcd
         if failed and old != version and str(old) in host.releases:
             way_back = Fallback(version, old, change.spec(old, state, node))
             if old < version or downgrading or _is_half_written(state, way_back):
@@ -153,10 +152,10 @@ def put_back_stranded(
 def plan(change: ReleaseChange, way_back: Fallback, state: ClusterState) -> Plan:
     """Plan to write a member's former files and to restart it."""
     node = way_back.node
-    stayed = data_unchanged(change.desired(way_back.old), state, [node])
+    data_stayed = data_unchanged(change.desired(way_back.old), state, [node])
     restarted = conditions.has_restarted(node, lambda unit: unit.digest != way_back.spec.digest)
     file_steps = files(way_back.spec, state.hosts[node], ["the former version of etcd"])
-    stages = restart_stages(node, state, file_steps, stayed, restarted)
+    stages = restart_stages(node, state, file_steps, data_stayed, restarted)
     return Plan(f"roll {node} back to etcd {way_back.old}", tuple(stage for stage in stages if stage.steps))
 
 
@@ -178,11 +177,11 @@ def _start_old(
         raise
     except Problem as rollback_problem:
         recovered = not replaceable(change.cluster, state) and _start_new(session, change, way_back)
-        serves = f"; it is now healthy on {new}" if recovered else ""
+        if_recovered = f"; it is now healthy on {new}" if recovered else ""
         raise Failed(
             f"{node} did not come back with etcd {new}: {problem.message}; the rollback to {old} failed too: "
-            f"{rollback_problem.message}{serves}",
-            RERUN if serves else _advice(change, state, node),
+            f"{rollback_problem.message}{if_recovered}",
+            RERUN if if_recovered else _advice(change, state, node),
             rerun=True,
         ) from problem
 
@@ -225,7 +224,6 @@ def _observe(session: Session, change: ReleaseChange, way_back: Fallback) -> Clu
 
 
 def _advice(change: ReleaseChange, state: ClusterState, node: str) -> str:
-    """Say what to do about a member that stays down."""
     alternative = (
         f"run `replace-node --name {node}`" if replaceable(change.cluster, state) else "fix the inventory"
     )
@@ -234,8 +232,8 @@ def _advice(change: ReleaseChange, state: ClusterState, node: str) -> str:
 
 def _was_started(host: HostState, new: Version, spec: HostSpec) -> bool:
     """Whether a start with the new version was tried on this host: that version runs, or no process is left."""
-    ended = host.unit.program is None or host.unit.digest is None
-    return ended or f"/v{new}/" in (host.unit.program or "") or not runs_outdated(spec, host.unit)
+    no_process = host.unit.program is None or host.unit.digest is None
+    return no_process or f"/v{new}/" in (host.unit.program or "") or not runs_outdated(spec, host.unit)
 
 
 def _why_too_late(state: ClusterState, way_back: Fallback) -> str:
@@ -250,8 +248,8 @@ def _why_too_late(state: ClusterState, way_back: Fallback) -> str:
     if not any(cluster_versions):
         return "the other members do not report the cluster version"
     highest = max(Version.parse(version) for version in cluster_versions if version)
-    raised = highest.minor_version != way_back.old.minor_version and highest > way_back.old
-    return f"the cluster version is already {highest}" if raised else ""
+    has_risen = highest.minor_version != way_back.old.minor_version and highest > way_back.old
+    return f"the cluster version is already {highest}" if has_risen else ""
 
 
 def _files_in_use(spec: HostSpec, host: HostState, version: Version) -> HostSpec | None:
@@ -284,7 +282,7 @@ def _files_in_use(spec: HostSpec, host: HostState, version: Version) -> HostSpec
         digest and unit and digest in (unit.text or "") and _has_flags_of(unit.text or "", host.unit)
     )
     links_to_version = f"{Layout.release(version)}/etcd" in [link.target for link in links]
-    read_completely = all(file.sha256 == observed[file.path].sha256 for file in files)
+    read_completely = all(file.sha256 == observed[file.path].sha256 for file in files)  # no text was cut
     if not (digest and started_from_unit and links_to_version and read_completely):
         return None
     return HostSpec(spec.node, tuple(dirs), tuple(files), tuple(links), digest)

@@ -43,7 +43,7 @@ class ReleaseChange:
     """One upgrade or downgrade of a cluster."""
 
     cluster: ClusterSpec
-    generation: Generation
+    generation: Generation  # the certificates in our store
     releases: tuple[Version, ...] = ()
     """The releases that all members run one after the other, the target last."""
     archives: Mapping[tuple[str, Version], Source] = field(default_factory=dict)
@@ -51,7 +51,7 @@ class ReleaseChange:
     accepted_risks: tuple[Risk, ...] = ()
     """The risks that the operator saw in the plan and accepted."""
     pause: bool = False
-    """Whether the run ends after one restart."""
+    """Whether the run ends after one member's restart, as `--pause` asks."""
     temporary_settings: Mapping[str, str] = field(default_factory=dict)
     """Settings that take the place of the inventory's."""
 
@@ -187,8 +187,8 @@ def plan_preparation(
         Stage("Install etcd on all hosts", tuple(_installs(change, state))),
         Stage("Test the new binaries while the old ones keep running", (*trials, *checks)),
     ]
-    if earlier := _earlier_snapshot(change.cluster, running, now):
-        note = f"version change in progress: keeping the snapshot taken at its start ({earlier}); no new one is saved"
+    if old_snapshot := _earlier_snapshot(change.cluster, running, now):
+        note = f"version change in progress: keeping the snapshot taken at its start ({old_snapshot}); no new one is saved"
     else:
         _refuse_alarmed(state)
         stages.append(Stage("Save a snapshot", (plan_snapshot(change.cluster, state, now),)))
@@ -206,7 +206,7 @@ def _installs(change: ReleaseChange, state: ClusterState) -> Iterator[Step]:
 
 
 def v2_checks(change: ReleaseChange, running: Mapping[str, Version]) -> Iterator[Step]:
-    """Look for v2 data in members that are upgraded to 3.6."""
+    """Look for v2 data in members that are upgraded to 3.6. 3.4 has no etcdutl, so use that of the 3.5 on the way."""
     if not any(release.minor_version == "3.6" for release in change.releases):
         return
     cluster = change.cluster
@@ -238,8 +238,8 @@ def _earlier_snapshot(cluster: ClusterSpec, running: Mapping[str, Version], now:
     newest = max(snapshot_folder(cluster).glob("[0-9]*Z-etcd-*.db"), default=None)
     if len(releases) == 1 or newest is None:
         return None
-    stamp, _, release = newest.stem.partition("-etcd-")
-    recent = f"{now - RECENT:{STAMP}}" < stamp <= f"{now:{STAMP}}"
+    stamp, _, release = newest.stem.partition("-etcd-")  # as in 20250102T030405Z-etcd-3.5.21
+    recent = f"{now - RECENT:{STAMP}}" < stamp <= f"{now:{STAMP}}"  # such stamps sort by time
     return newest if recent and release in releases else None
 
 

@@ -36,7 +36,7 @@ def restart_members(session: ConfirmedSession, change: ReleaseChange, version: V
 
     Each restart is planned from a new observation. A member that does not come back is rolled back, and the run ends.
     """
-    previous: Plan | None = None
+    previous: Plan | None = None  # the restart that has just run
     while True:
         state = observe_serving(session, change, version)
         plan = _next_restart(change, version, state)
@@ -46,7 +46,7 @@ def restart_members(session: ConfirmedSession, change: ReleaseChange, version: V
             session.ui.tell(f"paused after {_restarted_node(previous)}")
             return False
         _refuse_repeated(plan, previous)
-        way_back = fallback(change, version, state, _restarted_node(plan))
+        way_back = fallback(change, version, state, _restarted_node(plan))  # its present files
         try:
             session.execute(plan, state)
         except Interrupted:
@@ -76,7 +76,7 @@ def await_cluster_version(session: Session, change: ReleaseChange, version: Vers
         version_conditions.agreed_on(version.minor_version, change.nodes), version_conditions.no_downgrade
     )
     state = look_again(lambda: session.observe(dials=change.nodes), gate, session.ui.tell, AGREEMENT)
-    if reason := gate(state):
+    if reason := gate(state):  # a gate returns its objection, or None
         raise TimedOut(
             f"all members run {version}, but after {AGREEMENT:g} s: {reason}",
             "check with `health` that the members can reach each other, then run the task again to continue",
@@ -113,20 +113,20 @@ def add_versions_to_errors(session: Session, cluster: ClusterSpec, before: Clust
             state = session.observe({node.name: (cluster.paths.etcd,) for node in cluster.nodes})
         except Problem:
             raise problem from None
-        old = _releases(cluster, before)
-        new = _releases(cluster, state)
+        releases_before = _releases(cluster, before)
+        releases_now = _releases(cluster, state)
         downgrade_target = version_conditions.downgrade_target(state)
-        same_releases = all(old[name] == new[name] for name in new)
+        same_releases = all(releases_before[name] == releases_now[name] for name in releases_now)
         if same_releases and downgrade_target == version_conditions.downgrade_target(before):
             raise
-        kind = Unreachable if isinstance(problem, Unreachable) else Failed
+        error_class = Unreachable if isinstance(problem, Unreachable) else Failed
         # A refusal says that nothing was changed. That is true only of the refused step, so those words are dropped.
         refused = isinstance(problem, Refused | UsageError)
         message = f"a later step was refused ({problem.what})" if refused else problem.what
         message += f"; current state: {_by_release(installed_versions(cluster, state), state.unreachable)}"
         if downgrade_target:
             message += f", and a downgrade to {downgrade_target} is in progress"
-        raise kind(message, problem.with_rerun(RERUN), problem.hosts, rerun=True) from problem
+        raise error_class(message, problem.with_rerun(RERUN), problem.hosts, rerun=True) from problem
 
 
 def _releases(cluster: ClusterSpec, state: ClusterState) -> dict[str, tuple[Version | None, str | None]]:

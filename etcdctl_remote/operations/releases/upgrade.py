@@ -71,7 +71,7 @@ def upgrade(session: Session, consent: Consent, request: UpgradeRequest) -> Plan
 
     release_change.refuse_unsafe_change(desired, state)
     refuse_lost_revocations(desired, state)
-    if fallback := find_stranded(session, change, state, target):
+    if fallback := find_stranded(session, change, state, target):  # a killed run left a member down
         return put_back_stranded(
             session, consent, change, fallback, lambda: upgrade(session, consent, request)
         )
@@ -91,7 +91,7 @@ def upgrade(session: Session, consent: Consent, request: UpgradeRequest) -> Plan
     if whole_plan:
         whole_plan = whole_plan.then(check_clients(session, target))
     change = replace(change, accepted_risks=risks(whole_plan))
-    finished = True
+    finished = True  # becomes False if `--pause` ends the run early
 
     def upgrade_members(session: ConfirmedSession) -> None:
         nonlocal finished
@@ -123,8 +123,8 @@ def _find_v2_usage(session: Session, change: ReleaseChange, state: ClusterState)
     if max(running).minor >= 6 or not any(release.minor_version == "3.6" for release in change.releases):
         return None
     file_name = f"{datetime.now(UTC):{release_change.STAMP}}{v2_usage.SUFFIX}"
-    into = release_change.snapshot_folder(change.cluster) / file_name
-    usage = v2_usage.find_usage(session, state, into)
+    keys_file = release_change.snapshot_folder(change.cluster) / file_name
+    usage = v2_usage.find_usage(session, state, keys_file)
     if usage and len(running) > 1 and change.releases[0].minor_version == "3.6":
         raise Refused(
             "to leave the v2 API, all members must run the same version; nothing was changed",
@@ -160,9 +160,9 @@ def plan(change: ReleaseChange, preparation: Plan, state: ClusterState, usage: V
         return replace(preparation, title=f"upgrade {name}")
     running = sorted(set(release_change.require_running_releases(change.cluster, state).values()))
     stages = [*preparation.stages]
-    expected = release_change.as_installed(state, releases)
+    expected = release_change.as_installed(state, releases)  # the forecast before each release
     running_before = running
-    v2_plan = Plan("no v2 API")
+    v2_plan = Plan("no v2 API")  # empty, unless the v2 API is left
     for release in releases:
         desired = change.desired(release)
         if _enters_3_6(release, running_before):
@@ -211,13 +211,13 @@ def _notes(change: ReleaseChange, state: ClusterState) -> Iterator[str]:
         yield f"etcd {target} is newer than etcdctl-remote knows ({newest_known}), so its known issues cannot be listed"
     yield from filter(None, (advisories.why_avoid(target), *advisories.known_issues(target)))
     yield "the leader restarts last; the order changes if another member becomes the leader"
-    edited = [
+    outdated_nodes = [
         name
         for name, version in running.items()
         if runs_outdated(change.spec(version, state, name), state.hosts[name].unit)
     ]
-    if edited and not leaving_v2(change.cluster, state):
-        yield f"these restarts also apply the inventory changes made since the last `deploy` ({', '.join(edited)})"
+    if outdated_nodes and not leaving_v2(change.cluster, state):
+        yield f"these restarts also apply the inventory changes made since the last `deploy` ({', '.join(outdated_nodes)})"
 
 
 def _prepare_minor_version(
@@ -244,7 +244,6 @@ def _enters_3_6(release: Version, running: Collection[Version]) -> bool:
 
 
 def _rewrite_members(state: ClusterState) -> Plan:
-    """Plan to make the 3.5 members write their member list where 3.6 reads it."""
     step = RewriteMembers(*membership.choose_voter(state))
     return Plan("rewrite the member list", (Stage("Rewrite the member list for etcd 3.6", (step,)),))
 

@@ -64,11 +64,11 @@ class V2Usage:
 
 
 def find_usage(session: Session, state: ClusterState, into: Path) -> V2Usage | None:
-    """Find the keys of the v2 API. Return None if that API is off, and none of its data is left."""
-    serving = [name for name, host in state.hosts.items() if serves_v2(host)]
-    node = min(serving or state.hosts)
+    """Find the v2 keys, to be saved `into` that file later. Return None if that API is off, and none of its data is left."""
+    v2_nodes = [name for name, host in state.hosts.items() if serves_v2(host)]
+    node = min(v2_nodes or state.hosts)
     api = V2Api(node, partial(admin.connect_http_as_node, session, node))
-    if serving:
+    if v2_nodes:
         session.ui.tell(f"watching the v2 API for {WATCH_SECONDS} s")
         return V2Usage(api, into, enabled=True, keys=_read_unused_keys(api))
     files = read_v2_files(session, state.hosts)
@@ -86,7 +86,7 @@ def read_v2_files(session: Session, nodes: Iterable[str]) -> list[V2Files]:
 
 
 def _read_unused_keys(api: V2Api) -> tuple[V2Key, ...]:
-    """List the keys. Refused, even with `--confirm`, while a client writes: Patroni would demote its primary."""
+    """List the keys. Refused, even with `--confirm`, if a client writes meanwhile: Patroni would demote its primary."""
     before = api.listed()
     writes_before = api.writes()
     time.sleep(WATCH_SECONDS)
@@ -120,8 +120,8 @@ def format_keys(keys: Collection[V2Key]) -> str:
     parents = {key.key.rpartition("/")[0] for key in keys}
     names = sorted(untrusted.line(key.key, 100).replace("`", "'") for key in keys if key.key not in parents)
     if len(names) > MAX_KEYS_SHOWN:
-        tops = Counter(name.lstrip("/").partition("/")[0] for name in names)
-        names = [f"/{top} ({counted(count, 'key')})" for top, count in tops.items()]
+        top_folders = Counter(name.lstrip("/").partition("/")[0] for name in names)
+        names = [f"/{top} ({counted(count, 'key')})" for top, count in top_folders.items()]
     return ", ".join(names[:MAX_KEYS_SHOWN]) + (
         f" and {len(names) - MAX_KEYS_SHOWN} more" if len(names) > MAX_KEYS_SHOWN else ""
     )

@@ -15,7 +15,7 @@ class Alarms:
     cluster: str
     active: tuple[Alarm, ...]
     known: bool
-    """Whether any member answers: without one nothing is known."""
+    """Whether any member answers. If none does, an empty `active` does not mean that there is no alarm."""
 
 
 def alarms(session: Session) -> Alarms:

@@ -1,4 +1,4 @@
-"""`check` on an attached cluster: the test of its connections, as findings. It changes nothing, and listens on no port."""
+"""`check` on an attached cluster: test and grade its members and connections. It changes nothing, and opens no port."""
 
 from __future__ import annotations
 
@@ -18,11 +18,11 @@ from ...observed.state import AllLinks, ClusterState
 
 def check_attached(session: Session) -> tuple[Finding, ...]:
     session.require_a_host()
-    links = AllLinks(session.fleet.hosts)
+    links = AllLinks(session.fleet.hosts)  # observe the connections between all members
     state = session.observer.examine(observe_stable(session, dials=links, within=SHORT_SETTLE))
     test = follow_connections(session, state, nodes_with_own_cause(session.cluster, state))
     findings = [_finding(test, cause) for cause in test.causes]
-    explained = {node for cause in test.causes for node in cause.victims}
+    explained = {node for cause in test.causes for node in cause.victims}  # unhealthy for a known cause
     findings += _member_findings(session, state, test, explained)
     return (*findings, *_connection_findings(test, explained | {cause.node for cause in test.causes}))
 

@@ -1,4 +1,4 @@
-"""What `status` asks etcd about auth, and what it says if this folder cannot ask."""
+"""What `status` asks etcd about auth, and what it says if the operator's folder lacks the certificates to ask."""
 
 from __future__ import annotations
 
@@ -25,9 +25,9 @@ class AuthFindings:
 def ask_about_auth(session: Session) -> AuthFindings:
     """Report if auth is off although the inventory turns it on. Otherwise report the old passwords that still work."""
     cluster = session.cluster
-    lacks_store = has_store(cluster) and session.certs.readable() is None
+    lacks_store = has_store(cluster) and session.certs.readable() is None  # managed, but without its store
     is_on = ask_first_member(session, auth_is_on) if cluster.auth or lacks_store else None
-    if is_on is None:
+    if is_on is None:  # no member was asked, or none answered
         return AuthFindings(lacks_certificates=lacks_store)
     if cluster.auth and not is_on:
         return AuthFindings([Coded("auth-off", f"{AUTH_OFF}: run `deploy`")])

@@ -1,4 +1,7 @@
-"""What the connection test adds to `status`: its causes, and the nodes whose trouble they explain. Only observes."""
+"""What the connection test adds to `status`: its causes, and the nodes whose trouble they explain. Only observes.
+
+A cause's `node` is where to fix it; its `victims` are unhealthy because of it. It is *decisive* if seen, not just inferred.
+"""
 
 from __future__ import annotations
 
@@ -30,7 +33,7 @@ def find_connection_causes(session: Session, state: ClusterState, prior: PriorFi
         node for node in state.hosts if _may_have_lost_data(session.cluster, test.evidence, test.causes, node)
     }
     causes = [cause for cause in test.causes if not _would_mislead(cause, prior, lost_data)]
-    unreported = [cause for cause in causes if not _is_reported(cause, prior)]
+    unreported = [cause for cause in causes if not _has_other_advice(cause, prior)]
     victims = {node for cause in causes for node in cause.victims if _is_unhealthy(state, node)}
     if victims and not state.has_quorum:
         victims.update(state.stalled)  # they wait for a quorum
@@ -39,11 +42,11 @@ def find_connection_causes(session: Session, state: ClusterState, prior: PriorFi
     has_proven_cause = any(cause.basis.is_decisive and cause.victims & victims for cause in causes)
     explained_victims = victims if has_proven_cause else set()
     explained = {*explained_victims, *advised_elsewhere, *prior.expired, *prior.readdressed}
-    leftovers = _without_cause(session.cluster, state, test, explained)
+    unexplained = _without_cause(session.cluster, state, test, explained)
     return ConnectionFaults(
         findings=(
             *test.findings(urgent, Layer.CONNECTION),
-            *leftovers,
+            *unexplained,
             *test.findings(warnings, Layer.WARNING),
         ),
         explained=frozenset(explained_victims - advised_elsewhere - lost_data),
@@ -59,14 +62,14 @@ def _would_mislead(cause: ConnectionCause, prior: PriorFindings, lost_data: Coll
     return exits_without_data or (prior.restoring and cause.topic in (IDENTITY, DATA_DIR))
 
 
-def _is_reported(cause: ConnectionCause, prior: PriorFindings) -> bool:
-    """Whether other advice already covers this cause, with the command that renews a certificate or replaces an address."""
+def _has_other_advice(cause: ConnectionCause, prior: PriorFindings) -> bool:
     if cause.symptom.code == "certificate-expired":
         return cause.node in prior.expired
     return cause.node in prior.readdressed and cause.symptom.code != "needs-repair"
 
 
 def _is_urgent(cause: ConnectionCause, state: ClusterState, victims: set[str]) -> bool:
+    """Whether a cause does harm now. One that is only inferred is not urgent on a host where etcd fails to start."""
     does_harm = cause.side is Port.PEER or cause.blocks_clients or cause.victims & victims
     if not does_harm:
         return False
@@ -87,7 +90,7 @@ def _may_have_lost_data(
     if member is None or member.has_data or has_data_dir_cause:
         return False
     entry = member.entry_in(evidence.usual_member_list)
-    return entry.started if entry else cluster.cluster_id is not None
+    return entry.started if entry else cluster.cluster_id is not None  # unlisted: if the cluster has formed
 
 
 def _without_cause(
@@ -98,9 +101,9 @@ def _without_cause(
         return []
     verb = "confirmed" if any(cause.side is Port.PEER for cause in test.causes) else "found"
     running = sum(host.unit.running for host in state.hosts.values())
-    enough = state.has_quorum or running >= quorum(state.size(len(cluster.nodes)))
+    enough_run = state.has_quorum or running >= quorum(state.size(len(cluster.nodes)))
     stalled = [name for name in state.stalled if not state.hosts[name].may_serve_unasked]
-    if stalled and enough:
+    if stalled and enough_run:
         return seen_findings(Layer.WARNING, [without_cause(test.evidence, stalled, verb)], *stalled)
     if cut := fault_tolerance.broken_links(state):
         ends = sorted({name for link in cut for name in (link.first, link.second)})
@@ -114,7 +117,7 @@ def _links(test: Connectivity) -> dict[tuple[str, str], str]:
     to_peers = [attempt for attempt in test.evidence.attempts if attempt.path.side is Port.PEER]
     links = {
         (attempt.path.source, attempt.path.target): _outcome_for_etcd(test, attempt)
-        for attempt in sorted(to_peers, key=lambda attempt: attempt.works)
+        for attempt in sorted(to_peers, key=lambda attempt: attempt.works)  # the last one wins
     }
     return {} if set(links.values()) <= {Reach.OK, Reach.UNTRIED} else dict(links)
 

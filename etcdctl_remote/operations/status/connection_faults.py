@@ -29,11 +29,11 @@ def connection_faults(
     session: Session, state: ClusterState, on_disk: Mapping[str, NodeCertificates], prior: PriorFindings
 ) -> ConnectionFaults:
     survey = Survey(session.cluster, session.certs.readable(), on_disk, unreachable={}, now=datetime.now(UTC))
-    if any(host.copy_of for host in state.hosts.values()):
+    if any(host.copy_of for host in state.hosts.values()):  # a host runs a copy of another node's data
         return ConnectionFaults()  # the copy and its original disturb each other
     if has_store(session.cluster):  # a managed cluster; the rest is for attached ones
         wrong = dict(uncertified_addresses(session.cluster, state, on_disk)) if survey.generation else {}
-        wrong |= certificate_causes(survey)
+        wrong |= certificate_causes(survey)  # by node: what is wrong with its certificate
         tested = _test_if_in_doubt(
             session, state, replace(prior, explained_nodes={*prior.explained_nodes, *wrong})
         )
@@ -44,9 +44,9 @@ def connection_faults(
             for line in dict.fromkeys(wrong.values())
         )
         return replace(tested, findings=(*findings, *tested.findings), wrong_certificates=tuple(wrong))
-    former = address_faults(session, state, on_disk)
+    former = address_faults(session, state, on_disk)  # uses of an address that a host no longer has
     tested = _test_if_in_doubt(session, state, replace(prior, readdressed={fault.node for fault in former}))
-    blamed = {node for node, _ in tested.blamed_topics}
+    blamed = {node for node, _ in tested.blamed_topics}  # for these, the test's own advice wins
     former = [
         fault for fault in former if not (fault.node in blamed and fault.advice.code == "wrong-certificate")
     ]
@@ -63,7 +63,7 @@ def connection_faults(
 
 def _test_if_in_doubt(session: Session, state: ClusterState, prior: PriorFindings) -> ConnectionFaults:
     if describe_split(state):
-        return ConnectionFaults()  # the members serve, but their answers are left out
+        return ConnectionFaults()  # a split explains the failures: its members do serve
     unhealthy = any(host.installed and not host.health.ok for host in state.hosts.values())
     broken = unhealthy or state.foreign_hosts or fault_tolerance.broken_links(state) or prior.revision_fell
     if not (broken or doubts_client_urls(state, prior.working_urls)):

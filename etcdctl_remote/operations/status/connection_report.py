@@ -11,7 +11,7 @@ from ...observed.diagnosis.finding import StatusFinding
 
 @dataclass(frozen=True)
 class ConnectionFaults:
-    """The advice, and what it means for the rest of the report."""
+    """The result of the test: its advice, and what that means for the rest of the report."""
 
     findings: tuple[StatusFinding, ...] = ()
     """The causes, the tests that found no cause, and the warnings about clients."""
@@ -22,7 +22,7 @@ class ConnectionFaults:
     unusable: tuple[str, ...] = ()
     """The nodes that clients cannot use, even if their members answer our own requests."""
     blamed_topics: frozenset[tuple[str, str]] = frozenset()
-    """The nodes and topics, such as the path of a file, that the test has blamed."""
+    """Pairs of a node and the setting, file or port on it that the test has found to be wrong."""
     links: Mapping[tuple[str, str], str] = field(default_factory=dict)
     """The outcome of a connection between peers, by source and target node; empty if all get through."""
 
@@ -31,13 +31,13 @@ class ConnectionFaults:
 class PriorFindings:
     """What `status` has found before the connection test."""
 
-    working_urls: WorkingUrls
+    working_urls: WorkingUrls  # the result of one connection to each client URL
     explained_nodes: Collection[str] = ()
     """The nodes with a known cause, or in the middle of a change."""
     expired: Collection[str] = ()
     """The nodes for which `status` already advises renewing a certificate."""
     readdressed: Collection[str] = ()
     """The nodes for which `status` already advises correcting a former address."""
-    revision_fell: bool = False
+    revision_fell: bool = False  # whether the revision is lower than this computer has seen before
     restoring: bool = False
     """Whether a restore is unfinished. The members then have different data on purpose."""

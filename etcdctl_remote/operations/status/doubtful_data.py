@@ -20,7 +20,7 @@ from ..deploy.empty_members import advise_empty, describe_empty, find_empty_besi
 
 
 def judge_data(session: Session, state: ClusterState, *, revision_fell: bool) -> DataDoubt:
-    state, ranking = rank_if_in_doubt(session, state)
+    state, ranking = rank_if_in_doubt(session, state)  # all copies of the data, the best first; or None
     choice = DataChoice(session, state, newer_members(session, state))
     advice = [choice.advice()] if choice.ahead else []  # `ahead`: members with data that the others lack
     if not state.has_quorum:
@@ -29,14 +29,12 @@ def judge_data(session: Session, state: ClusterState, *, revision_fell: bool) ->
     return DataDoubt(state, copies, choice.ahead, advice, dict(_replacements(session, state, choice.records)))
 
 
-def _replacements(
-    session: Session, state: ClusterState, records: NewerMembers
-) -> Iterator[tuple[str, Coded]]:
+def _replacements(session: Session, state: ClusterState, newer: NewerMembers) -> Iterator[tuple[str, Coded]]:
     cluster = session.cluster
-    for name, record in records.items():
-        if name in state.hosts and record.decision is DataDecision.GIVEN_UP:
+    for name, record in newer.items():
+        if name in state.hosts and record.decision is DataDecision.GIVEN_UP:  # the operator chose the others
             yield name, _with_fix(describe_given_up(name), advise_replacement(cluster, state, name))
-    others = [name for name, host in state.hosts.items() if name not in records and not _has_lost_data(host)]
+    others = [name for name, host in state.hosts.items() if name not in newer and not _has_lost_data(host)]
     for name in find_empty_beside_restored(session, state, others):
         yield name, _with_fix(describe_empty(name), advise_empty(cluster, state, name))
 
@@ -61,7 +59,7 @@ def _has_lost_data(host: HostState) -> bool:
 
 
 def _never_had_keys(session: Session, ranking: CopyRanking | None) -> bool:
-    """Whether the members have only the files of a failed first start, so that no copy is better than another."""
+    """Whether an attached cluster has only the files of a failed first start, so that no copy is better than another."""
     never_formed = not allows(session.cluster, "deploy") and session.cluster.cluster_id is None
     copies = ranking.copies if ranking else ()
     return never_formed and not any((copy.revision or 0) > 1 for copy in copies)  # the first write makes it 2

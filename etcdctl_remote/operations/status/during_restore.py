@@ -28,13 +28,13 @@ def advise_during_restore(
     That run explains stopped members, and missing or mixed data. The `usual` advice for those would start members with the
     wrong data, so it applies only once the members serve as one cluster. Until then, only the hosts are judged.
     """
-    cluster_ids = mixed_cluster_ids(cluster, state)
+    cluster_ids = mixed_cluster_ids(cluster, state)  # by host; empty if all have the same
     if state.has_quorum and not cluster_ids:
-        # Every rebuilt member is listed before its first start, so that is no failed join.
+        # A rebuild lists every member before its first start, so "never-started" does not mean a failed join here.
         relevant = (finding for finding in usual if finding.advice.code != "never-started")
         return [replace(finding, advice=_postpone(finding.advice)) for finding in relevant]
-    in_use = {cluster_ids.get(name) for name in state.serving}
-    outside = [name for name, id in cluster_ids.items() if state.has_quorum and id not in in_use]
+    serving_ids = {cluster_ids.get(name) for name in state.serving}
+    outside = [name for name, id in cluster_ids.items() if state.has_quorum and id not in serving_ids]
     other_data = (Coded("wrong-data", f"{name} has other data than the running cluster") for name in outside)
     return seen_findings(Layer.MEMBER, (*other_data, *_host_faults(cluster, state)))
 
@@ -51,6 +51,6 @@ def _host_faults(cluster: ClusterSpec, state: ClusterState) -> Iterator[Coded]:
     for name, host in state.hosts.items():
         if fix := hidden_data(host):
             yield Coded("disk-unmounted", f"{name}: {fix}")
-        elif in_the_way := obstacles(host):
-            advice = Coded("needs-repair", f"{name} would not start: {in_the_way[0]}")
-            yield _postpone(advice) if in_the_way[0].fixed_by_deploy else advice
+        elif blockers := obstacles(host):
+            advice = Coded("needs-repair", f"{name} would not start: {blockers[0]}")
+            yield _postpone(advice) if blockers[0].fixed_by_deploy else advice

@@ -22,7 +22,7 @@ GATED = {
     "member update": "readdress",
     "move-leader": "move-leader",
 }
-"""etcdctl commands that disturb a member or change voters or leader, each with the task that asks the gate first."""
+"""etcdctl commands that disturb a member or change voters or leader, each with the task that does so with a safety check."""
 
 SWITCHES = (
     "-h", "--help", "--debug", "--hex",
@@ -47,7 +47,7 @@ def run_etcdctl(
     """
     host = session.fleet.hosts[choose(session, node)]
     program, *our_flags = argv(session.cluster, session.cluster.node(host.name))
-    options = itertools.takewhile(lambda word: word != "--", words)
+    options = itertools.takewhile(lambda word: word != "--", words)  # after `--`, no word is a flag
     typed_flags = {word.split("=", 1)[0] for word in options if word.startswith("--")}
     default_flags = tuple(flag for flag in our_flags if flag.split("=", 1)[0] not in typed_flags)
     # Keep the command out of errors: its words may hold a password (--user root:…), or etcdctl may ask for one.
@@ -55,16 +55,16 @@ def run_etcdctl(
     # With "own", the script uses the running member's endpoint in place of the inventory's.
     args = ("typed" if "--endpoints" in typed_flags else "own", program, *default_flags, *words)
     command = Command(scripts.load("etcdctl/run"), args, about="etcdctl", secret=secret)
-    refused = False
+    was_refused = False
 
     def forward_stderr(data: bytes) -> None:
-        nonlocal refused
-        refused = refused or b"connection refused" in data
+        nonlocal was_refused
+        was_refused = was_refused or b"connection refused" in data
         err(data)
 
     code = host.stream(command, stdin, out, forward_stderr)
     other_nodes = [name for name in session.fleet.hosts if name != host.name]
-    if code and refused and other_nodes and not typed_flags & {"--endpoints", "--cluster"}:
+    if code and was_refused and other_nodes and not typed_flags & {"--endpoints", "--cluster"}:
         err(
             f"etcd on {host.name} does not respond (connection refused); try --node {' or '.join(other_nodes)}\n".encode()
         )
@@ -94,10 +94,10 @@ def split(arguments: str) -> tuple[str, ...]:
 
 def _gated_command(words: Iterable[str]) -> str:
     """Return the `GATED` command that the words mean, if any. etcdctl also accepts prefixes: `mem rem`."""
-    plain = tuple(itertools.islice(_positional_words(words), 2))
+    typed = tuple(itertools.islice(_positional_words(words), 2))
     for command in GATED:
         verbs = command.split()
-        if len(verbs) <= len(plain) and all(map(str.startswith, verbs, plain)):
+        if len(verbs) <= len(typed) and all(map(str.startswith, verbs, typed)):  # each word begins its verb
             return command
     return ""
 
@@ -112,7 +112,7 @@ def _positional_words(words: Iterable[str]) -> Iterator[str]:
             if word:
                 yield word
         elif "=" not in word and word not in SWITCHES and (word.startswith("--") or len(word) == 2):
-            next(remaining, None)  # skip the flag's value
+            next(remaining, None)  # `--flag VALUE` or `-w VALUE`: skip the value
 
 
 def verb(arguments: str) -> str:

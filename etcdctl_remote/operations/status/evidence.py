@@ -1,4 +1,4 @@
-"""Give `status` the evidence on each member that does not serve. Only observes."""
+"""Give `status` the evidence (what systemd, etcd's log and the settings say) on members that do not serve. Only observes."""
 
 from __future__ import annotations
 
@@ -30,19 +30,19 @@ class StatusEvidence:
     def added_to(self, findings: Sequence[StatusFinding]) -> tuple[StatusFinding, ...]:
         """Put each member's evidence into the first finding about it.
 
-        A member that only waits for the others has no finding. The first such member is shown with what keeps it waiting.
+        A member that only waits for the others has no finding. The first one's evidence goes to the finding on why it waits.
         """
         named = {node for finding in findings for node in finding.nodes}
         waiting = [node for node in self.not_serving if node not in named]
-        unplaced = dict(self.clues)
+        unused_clues = dict(self.clues)
         completed = []
         for finding in findings:
-            nodes = [node for node in finding.nodes if node in unplaced]
+            nodes = [node for node in finding.nodes if node in unused_clues]
             if not nodes and _keeps_others_waiting(finding):
-                nodes = [node for node in waiting if node in unplaced]
-            evidence = [unplaced.pop(node) for node in nodes]
-            is_unclear = nodes and not finding.advice.startswith((f"{nodes[0]} ", f"{nodes[0]}:"))
-            where = (Clue("seen on", nodes[0]),) if is_unclear else ()
+                nodes = [node for node in waiting if node in unused_clues]
+            evidence = [unused_clues.pop(node) for node in nodes]
+            omits_node = nodes and not finding.advice.startswith((f"{nodes[0]} ", f"{nodes[0]}:"))
+            where = (Clue("seen on", nodes[0]),) if omits_node else ()
             completed.append(replace(finding, evidence=(*where, *evidence[0])) if nodes else finding)
         return tuple(completed)
 
@@ -60,10 +60,10 @@ def read_evidence(session: Session, state: ClusterState, suspects: Collection[st
         setup = session.observer.member_setup(observed.node, observed)
         read_member = gather.read_failing if observed.node in suspects else gather.read_working
         member = read_member(host, observed, setup)
-        if not any(member.flags):
+        if not any(member.flags):  # the flags in our unit's file; if there are any, they count
             return member
-        as_written = replace(observed, unit=replace(observed.unit, flags=member.flags))
-        return replace(member, setup=session.observer.member_setup(observed.node, as_written))
+        with_unit_flags = replace(observed, unit=replace(observed.unit, flags=member.flags))
+        return replace(member, setup=session.observer.member_setup(observed.node, with_unit_flags))
 
     installed = {name: host for name, host in state.hosts.items() if host.installed}
     members, _ = split_answers(session.fleet.spread(installed, read), "read the evidence")
@@ -82,7 +82,7 @@ def _causes(session: Session, members: Sequence[HostEvidence]) -> Iterator[Statu
         host = member.observed
         has_own_rule = obstacles(host) or (member.log.could_not_run and host.failure and host.failure.kind)
         is_left_to_rule = has_own_rule and allows(session.cluster, "deploy") and not doubts_account(member)
-        if host.overrides or describe_damage(host) or is_left_to_rule:
+        if host.overrides or describe_damage(host) or is_left_to_rule:  # overrides: unsafe settings
             continue
         if cause := cause_in(member):
             advice = Coded("unhealthy", f"{member.node}: {cause.symptom}").with_fix(cause.fix)

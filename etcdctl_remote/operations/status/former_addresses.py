@@ -1,4 +1,4 @@
-"""What `status` and `health` say of a host's former address, in a cluster that we do not manage."""
+"""Find where an attached cluster still uses an address that its host no longer has, for `status` and `health`."""
 
 from __future__ import annotations
 
@@ -22,4 +22,4 @@ def address_faults(
     if session.cluster.cluster_id is None:
         return []  # the members have never had a cluster, and so no former address
     faults = session.observer.address_faults(state, certificates)
-    return [] if faults and read_restores(session).unfinished else faults
+    return [] if faults and read_restores(session).unfinished else faults  # read the record only if needed

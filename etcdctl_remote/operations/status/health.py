@@ -33,17 +33,17 @@ def health(session: Session) -> HealthReport:
     """Check every member of the inventory; an unreachable node is unhealthy, never left out."""
     session.require_a_host()
     # Read these first: after a backup that ends meanwhile, the members' revisions would seem to have fallen.
-    baselines = local_baselines(session.cluster)
-    by_etcdctl = has_programs(session.cluster)
+    baselines = local_baselines(session.cluster)  # revisions that this computer saw earlier
+    by_etcdctl = has_programs(session.cluster)  # an attached cluster has no etcdctl of ours
     ask = _ask if by_etcdctl else _ask_directly
-    replies, silent = split_answers(
+    replies, failed_hosts = split_answers(
         session.fleet.spread(session.fleet.hosts, partial(ask, session)), "health"
     )
-    unasked = {**session.unreachable, **silent}
+    unasked = {**session.unreachable, **failed_hosts}
     if not replies:
         problem = none_reached(unasked)
         raise Unreachable("the health check could not run on any host", problem.hint, problem.hosts)
-    statuses = {name: status for name, (_, status) in replies.items() if status}
+    statuses = {name: status for name, (_, status) in replies.items() if status}  # a reply: (read, status)
     writes_proven = by_etcdctl and all(_proves_writes(*answer) for answer in replies.values())
     split = _describe_clusters(statuses)
     if writes_proven and not _has_newer_record(session, statuses):
@@ -51,7 +51,7 @@ def health(session: Session) -> HealthReport:
     else:
         from .health_faults import find_faults  # noqa: PLC0415 (needed only if the answers prove too little)
 
-        observed = find_faults(session.without(silent), replies)
+        observed = find_faults(session.without(failed_hosts), replies)
         replies = observed.answers
         split = split or observed.split
         faults = observed.by_node
@@ -68,8 +68,8 @@ def health(session: Session) -> HealthReport:
         for endpoint in endpoints
         if endpoint.healthy and endpoint.node in statuses
     }
-    if fall := reported_fall(baselines, serving.values()):
-        remember_fall(session.without(silent), "health", baselines, fall)
+    if fall := reported_fall(baselines, serving.values()):  # the revision is below a baseline
+        remember_fall(session.without(failed_hosts), "health", baselines, fall)
         has_newer_copy = any(fault.code == "newer-data" for fault in faults.values())
         faults |= dict.fromkeys(
             serving, fall.advice(session.cluster.name, "see `status`" if has_newer_copy else "")
@@ -182,7 +182,7 @@ def _parse_health(session: Session, node: NodeSpec, answer: str, stderr: str) ->
     except ValueError:
         why = Coded("unhealthy", etcdctl.error_line(stderr) or "no answer")
         return EndpointHealth(node.name, endpoint, healthy=False, error=why)
-    if not healthy and error in etcdctl.VAGUE:
+    if not healthy and error in etcdctl.VAGUE:  # stderr may say more
         error = etcdctl.error_line(f"{stderr}\n{error}")
     if asked_url not in ("", session.cluster.endpoint(node.bind_address)):
         endpoint = asked_url

@@ -42,14 +42,14 @@ def find_faults(session: Session, answers: dict[str, HealthAnswer]) -> HealthFau
     split = ""
     if trying_urls:
         split = describe_split(state)
-        former = address_faults(session, state, session.observer.certificates())
-        answers = _with_former_addresses(session, former, answers)
+        old_addresses = address_faults(session, state, session.observer.certificates())
+        answers = _with_former_addresses(session, old_addresses, answers)
         if doubts_client_urls(state, trying_urls.result()):
-            answers = _with_client_faults(session, state, answers, [fault.node for fault in former])
-    no_writes = write_faults(session, state)
+            answers = _with_client_faults(session, state, answers, [fault.node for fault in old_addresses])
+    no_writes = write_faults(session, state)  # members that serve reads, but take no writes
     faults = {fault.node: fault.advice for fault in no_writes}
-    if gap := comparing.result():
-        skipping = {fault.node for fault in no_writes if fault.skips_entries}
+    if gap := comparing.result():  # the members stay at different revisions
+        skipping = {fault.node for fault in no_writes if fault.skips_entries}  # that fault explains their gap
         faults |= {name: gap.advice for name in gap.minority if name not in skipping}
     all_serve = state.serving.keys() == state.hosts.keys()
     if state.has_quorum and (not all_serve or newer_records(session.cluster, state)):
@@ -67,7 +67,7 @@ def _with_former_addresses(
 ) -> dict[str, HealthAnswer]:
     """Correct the answers of an attached cluster whose clients use a host's former address.
 
-    We ask a member on its loopback and check no name, so we succeed where clients fail.
+    We ask a member on its loopback address, and do not check its certificate's names. So we succeed where clients fail.
     """
     corrected = dict(answers)
     for fault in former:

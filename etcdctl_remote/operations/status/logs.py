@@ -22,7 +22,7 @@ Entry = tuple[int, str, str]
 MAX_TIMESTAMP = 10**16 - 1
 """The latest accepted time, in the year 2286. Larger values may not fit a date."""
 SEARCHED_LINES = 20_000
-"""Lines of each journal in which `level` and `since` look."""
+"""How many of a journal's last lines are searched for those of the wanted `level`."""
 
 
 @dataclass(frozen=True)
@@ -30,14 +30,14 @@ class LogFilter:
     lines: int = 100
     """How many of the last matching lines are shown."""
     follow: bool = False
-    level: str = ""
+    level: str = ""  # the least severity that is shown; empty for all
     since: int = 0
     """How many seconds to look back; 0 for no limit."""
 
 
 def streams(session: Session, log_filter: LogFilter, node: str = "") -> Mapping[str, Iterator[Entry]]:
     """Open the journal of one node, or of all that can be reached."""
-    first = choose(session, node)
+    first = choose(session, node)  # also raises if no host can be reached
     names = [first] if node else list(session.fleet.hosts)
     return {
         name: entries(session.fleet.hosts[name], log_filter, session.observer.placement(name).runner)
@@ -65,7 +65,7 @@ def entries(host: Host, log_filter: LogFilter, runner: Runner = OUR_UNIT) -> Ite
                 for at, node, text in matching
                 if LogEntry.read(text).reaches(log_filter.level)
             )
-        yield from deque(matching, maxlen=log_filter.lines) if searching else matching
+        yield from deque(matching, maxlen=log_filter.lines) if searching else matching  # only the last ones
 
 
 def _entry(node: str, line: str) -> Entry | None:

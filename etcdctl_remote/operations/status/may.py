@@ -1,4 +1,4 @@
-"""Ask the gate whether something may be done to a member now. Only observes."""
+"""Ask the gate (the safety check before a step) whether members may be stopped, restarted or the like now. Only observes."""
 
 from __future__ import annotations
 
@@ -53,8 +53,8 @@ def may(session: Session, act: str, nodes: Sequence[str]) -> GateAnswer:
     """
     session.require_a_host()
     everyone = tuple(session.fleet.hosts)
-    state = observe_stable(session, dials=everyone)
-    state = session.observer.with_unusable(state)
+    state = observe_stable(session, dials=everyone)  # `dials`: whose links to peers are tested
+    state = session.observer.with_unusable(state)  # adds the certificate files that etcd could not load
     action = Act(act)
     view = quorum_view(state)
     _refuse_unknown(session, view, nodes)
@@ -62,7 +62,7 @@ def may(session: Session, act: str, nodes: Sequence[str]) -> GateAnswer:
     start_obstacles = (
         conditions.would_start(node)(state) for node in nodes if action in (Act.STOP, Act.RESTART)
     )
-    needs_repair = coded("needs-repair", filter(None, start_obstacles))
+    needs_repair = coded("needs-repair", filter(None, start_obstacles))  # None: that member would start
     verdict = replace(verdict, refusals=(*verdict.refusals, *needs_repair))
     return GateAnswer(action, tuple(nodes), view.members, verdict)
 

@@ -50,10 +50,10 @@ class Members:
 def members(session: Session) -> Members:
     """Ask all nodes, and compare."""
     session.require_a_host()
-    paths = dict.fromkeys(session.fleet.hosts, (Layout.PENDING_CHANGE,))
+    paths = dict.fromkeys(session.fleet.hosts, (Layout.PENDING_CHANGE,))  # the note of an unfinished change
     state = session.observer.examine(observe_stable(session, paths, within=SHORT_SETTLE))
-    list_rows = _rows_with_pending_advice if state.members else _unconfirmed_rows
-    member_rows = tuple(list_rows(session.cluster, state))
+    make_rows = _rows_with_pending_advice if state.members else _unconfirmed_rows
+    member_rows = tuple(make_rows(session.cluster, state))
     unreachable = tuple(sorted(state.unreachable))
     return Members(session.cluster.name, member_rows, known=bool(state.members), unreachable=unreachable)
 
@@ -66,7 +66,7 @@ def _unconfirmed_rows(cluster: ClusterSpec, state: ClusterState) -> Iterator[Mem
     nodes = {peer_url(cluster, node): node.name for node in cluster.nodes}
     for member in state.last_members:
         node = next((nodes[url] for url in member.peer_urls if url in nodes), None)
-        role = _role(StatusRow(node, member.id, "unknown"), member)
+        role = _role(StatusRow(node, member.id, "unknown"), member)  # "unknown": no leader is shown
         yield _row_of(member, role, node)
 
 

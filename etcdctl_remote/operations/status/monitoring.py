@@ -11,14 +11,14 @@ from ...desired.monitoring.files import CONFIG, files, header
 from ...errors import Refused, UsageError
 
 CERTIFICATE = TlsFiles("ca.crt", "prometheus.crt", "prometheus.key")
-"""What `certs.issue --kind prometheus` writes. Prometheus looks for them beside its configuration."""
+"""The files that `certs.issue --kind prometheus` writes. Prometheus looks for them beside its configuration."""
 
 
 @dataclass(frozen=True)
 class MonitoringFiles:
     folder: Path
     names: tuple[str, ...]
-    lacks_certificate: bool
+    lacks_certificate: bool  # whether the metrics need TLS, and the folder has no key for that yet
 
 
 def write(cluster: ClusterSpec, folder: Path) -> MonitoringFiles:
@@ -30,10 +30,10 @@ def write(cluster: ClusterSpec, folder: Path) -> MonitoringFiles:
         )
         for node in cluster.nodes
     }
-    texts = files(cluster, endpoints, CERTIFICATE)
+    texts = files(cluster, endpoints, CERTIFICATE)  # by file name
     try:
         present = [name for name in texts if (folder / name).exists()]
-        own_header = header(cluster).encode()
+        own_header = header(cluster).encode()  # how our configuration for this cluster begins
         for_this_cluster = CONFIG in present and (folder / CONFIG).read_bytes().startswith(own_header)
         if present and not for_this_cluster:
             raise Refused(

@@ -1,4 +1,4 @@
-"""One line of facts for each of many clusters. Only observes."""
+"""Find the inventories in a folder, and sum up each cluster's status and backups, for a table of all. Only observes."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from ...observed.report import Status
 from ..backups.list import Listings, read_listings
 from .status import status
 
-_KEYS = re.compile(rb"^[\"']?(cluster|nodes)[\"']? *:", re.M)
+_KEYS = re.compile(rb"^[\"']?(cluster|nodes)[\"']? *:", re.M)  # a top-level key, quoted or not
 
 
 @dataclass(frozen=True)
@@ -53,7 +53,7 @@ def inventories(folder: Path) -> Iterator[Path]:
         try:
             if not example_host(load(path)):
                 yield path
-        except UsageError:
+        except UsageError:  # an inventory with mistakes, or some other YAML file
             with suppress(OSError), path.open("rb") as file:
                 if len(set(_KEYS.findall(file.read(1 << 20)))) == 2:  # it has both `cluster:` and `nodes:`
                     yield path

@@ -24,7 +24,7 @@ from ..team import inventory_check, store_check
 
 
 def not_ours(session: Session, state: ClusterState) -> list[Coded]:
-    """Name the hosts of another installation. The usual advice is then dropped: a deploy would replace their etcd."""
+    """Name another installation's hosts, unless our cluster has formed. This replaces the usual advice to deploy."""
     theirs = [str(problem) for problem in session.unreachable.values() if isinstance(problem, NotOurs)]
     return [] if state.formed else [Coded("not-ours", " ".join(line.split())) for line in theirs]
 
@@ -34,20 +34,20 @@ def with_own_advice(
 ) -> list[StatusFinding]:
     """Add what concerns our installation, our store and our unfinished tasks."""
     ca_reminders = coded("ca-replacement-unfinished", _rotation_reminders(generation))
-    first = tuple(_first_advice(session, state))
-    if any(line.code == "destroyed" for line in first):  # that line also says what `deploy` would do
+    urgent = tuple(_first_advice(session, state))
+    if any(line.code == "destroyed" for line in urgent):  # that line also says what `deploy` would do
         findings = [finding for finding in findings if finding.advice.code != "not-installed"]
-    last = (*_schedule_advice(session, state), *_without_tls(session.cluster), *_folder_advice(session))
+    warnings = (*_schedule_advice(session, state), *_without_tls(session.cluster), *_folder_advice(session))
     return [
-        *seen_findings(Layer.INSTALLATION, first),
+        *seen_findings(Layer.INSTALLATION, urgent),
         *findings,
-        *seen_findings(Layer.WARNING, (*ca_reminders, *last)),
+        *seen_findings(Layer.WARNING, (*ca_reminders, *warnings)),
     ]
 
 
 def _folder_advice(session: Session) -> Iterator[Coded]:
     """Say where this folder, or the shared store, is behind the hosts."""
-    last = session.records.last
+    last = session.records.last  # the hosts' record of the last change
     if session.access.outdated_parts:
         yield Coded(
             "store-outdated", f"{store_check.describe(session)}. To catch up, {store_check.advise(session)}"
@@ -99,7 +99,7 @@ def _first_advice(session: Session, state: ClusterState) -> Iterator[Coded]:
     yield from (
         Coded("wrong-name", f"{name} {problem}")
         for name, problem in wrong_names
-        if not describe_clone(state, name)
+        if not describe_clone(state, name)  # a cloned host gets other advice
     )
     yield from (
         Coded("start-unguarded", f"{name}: {problem}") for name, problem in unguarded_starts(state).items()
@@ -111,10 +111,10 @@ def _first_advice(session: Session, state: ClusterState) -> Iterator[Coded]:
     if state.has_quorum and lost_certificates.ca_key_is_lost(session):
         message = "the CA keys are lost, or were never imported, so no certificate can be issued"
         adopted = session.cluster.paths.config == Layout.ADOPTED_CONFIG
-        keep = (
+        how_to_keep = (
             ". To keep the present CA instead, give its key to `adopt --import CERT,KEY`" if adopted else ""
         )
-        yield Coded("ca-keys-lost", f"{message}: {lost_certificates.NEW_KEYS}{keep}")
+        yield Coded("ca-keys-lost", f"{message}: {lost_certificates.NEW_KEYS}{how_to_keep}")
     all_blank = state.hosts and len(never_deployed(state)) == len(state.hosts)
     if all_blank and (destroyed := destroyed_note(session, state)):
         yield Coded("destroyed", destroyed)

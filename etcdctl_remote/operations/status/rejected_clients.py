@@ -14,27 +14,27 @@ from .stop_signals import TASK_DELAY, last_task
 
 
 def rejected_clients(session: Session, state: ClusterState, logs: Mapping[str, Log]) -> list[Coded]:
-    clients = still_rejected(session, state, logs)[:SHOWN]
+    clients = still_rejected(session, state, logs)[:SHOWN]  # `SHOWN` is the most that are reported
     return [describe_rejected(client, state).with_fix(client.fix) for client in clients]
 
 
 def still_rejected(session: Session, state: ClusterState, logs: Mapping[str, Log]) -> list[RejectedClient]:
     """List the clients that are still rejected, the most frequent first.
 
-    Rejections from before our last task ended are left out: that task may have caused or mended them. The hosts are
+    Rejections up to `TASK_DELAY` after our last task are left out: that task may have caused or mended them. The hosts are
     asked for the time of that task only if some client is still rejected.
     """
     logged = (entry for node, log in logs.items() for entry in rejections(session.cluster, node, log))
-    suspects = [entry for client in _lasting_clients(logged, state) for entry in client.rejections]
-    if not suspects:
+    recurring = [entry for client in _still_trying(logged, state) for entry in client.rejections]
+    if not recurring:
         return []
-    hosts = {entry.node: session.fleet.hosts[entry.node] for entry in suspects}
+    hosts = {entry.node: session.fleet.hosts[entry.node] for entry in recurring}
     last_tasks, _ = split_answers(session.fleet.spread(hosts, last_task), "read when a task last ran")
-    since_task = (entry for entry in suspects if entry.at > last_tasks.get(entry.node, 0.0) + TASK_DELAY)
-    return _lasting_clients(since_task, state)
+    since_task = (entry for entry in recurring if entry.at > last_tasks.get(entry.node, 0.0) + TASK_DELAY)
+    return _still_trying(since_task, state)
 
 
-def _lasting_clients(rejected: Iterable[Rejection], state: ClusterState) -> list[RejectedClient]:
+def _still_trying(rejected: Iterable[Rejection], state: ClusterState) -> list[RejectedClient]:
     return [
         client for client in group_by_client(rejected) if client.goes_on(state.hosts[client.last.node].clock)
     ]

@@ -17,12 +17,12 @@ def schedule_faults(session: Session, state: ClusterState) -> Iterator[Coded]:
     answers = session.fleet.spread(
         session.fleet.hosts, lambda host: read_node_schedule(session.cluster, host)
     )
-    on_nodes = {name: node for name, node in answers.items() if isinstance(node, OnNode)}
+    on_nodes = {name: node for name, node in answers.items() if isinstance(node, OnNode)}  # drops errors
     serving = [
         on_nodes[name] for name, host in state.hosts.items() if name in on_nodes and host.health.serves_reads
     ]
-    if idle := [node.node for node in serving if not (node.schedule and node.timer_is_on)]:
-        message = f"the backup schedule does not run on {', '.join(idle)}"
+    if unscheduled := [node.node for node in serving if not (node.schedule and node.timer_is_on)]:
+        message = f"the backup schedule does not run on {', '.join(unscheduled)}"
         yield Coded("schedule-incomplete", f"{message}: run `backup.schedule`")
     failed = [node for node in serving if node.failed]
     for node in failed:
@@ -30,7 +30,7 @@ def schedule_faults(session: Session, state: ClusterState) -> Iterator[Coded]:
         yield Coded("schedule-failed", f"{message}. Once the cause is gone, run `backup.schedule`")
     schedule = most_common_schedule(on_nodes)
     all_answered = len(on_nodes) == len(session.cluster.nodes)
-    should_have_backup = serving and all_answered and not failed
+    should_have_backup = serving and all_answered and not failed  # else the lack is explained, or unproven
     if schedule and should_have_backup and is_late(on_nodes, schedule, datetime.now(UTC)):
         message = f"no node has a scheduled backup from the last {LATE_AFTER_INTERVALS} intervals"
         yield Coded("schedule-failed", f"{message}: `backup.schedule` takes one, or shows why it cannot")

@@ -62,7 +62,7 @@ class _StatusFacts:
     """All that `status` has read and tested."""
 
     generation: Generation | None
-    doubt: DataDoubt
+    doubt: DataDoubt  # members whose data may be newer than the others', or must be replaced
     network: ConnectionFaults
     cert_days: Mapping[str, int | None]
     unfinished: Sequence[Coded]
@@ -96,7 +96,7 @@ def status(session: Session) -> Status:
     _mention_slow_work(session, state, facts.logs)
     told_to_stop = find_told_to_stop(session, state, facts.logs)
     no_writes = [fault.node for fault in facts.write_faults]
-    findings = select(
+    findings = select(  # drops advice that is dangerous, or only about a consequence
         [
             *_about_data(session.cluster, facts),
             *_about_writes(facts.write_faults, told_to_stop),
@@ -121,7 +121,7 @@ def _gather_facts(session: Session) -> _StatusFacts:
     cluster = session.cluster
     paths = dict.fromkeys(session.fleet.hosts, trace_paths(cluster))
     generation = session.certs.readable()
-    # `access.ignored` means that the store is outdated, or that the cluster is attached.
+    # `dials`: the nodes whose links are tested. `ignores_store`: the store is outdated, or the cluster is attached.
     dials = tuple(session.fleet.hosts) if generation or session.access.ignores_store else ()
     reading_certificates = start_in_background(session.observer.certificates)
     reading_pause = start_in_background(has_our_pause, session)
@@ -194,7 +194,7 @@ def _about_members(
     findings = _with_open_changes(cluster, facts, _with_quorum_explained(cluster, facts, on_members))
     if has_store(cluster):
         learners = (change for change in facts.unfinished if change.code == "learner")
-        findings = seen_findings(Layer.MEMBER, not_ours(session, state)) or findings
+        findings = seen_findings(Layer.MEMBER, not_ours(session, state)) or findings  # it replaces the others
         findings += seen_findings(Layer.MEMBER, learners)
     changing = pending_change.advice(cluster, state)
     causes = facts.evidence.causes if facts.evidence and not restoring else ()
@@ -223,8 +223,8 @@ def _with_quorum_explained(
     is_explained = facts.network.explained or (stopped_cannot_start and quorum_has_data(cluster, state))
 
     def after_causes(finding: StatusFinding) -> StatusFinding:
-        waiting = Coded("no-quorum", "there is no quorum until that is corrected")
-        return replace(finding, layer=Layer.WARNING, advice=waiting if is_explained else finding.advice)
+        without_fix = Coded("no-quorum", "there is no quorum until that is corrected")
+        return replace(finding, layer=Layer.WARNING, advice=without_fix if is_explained else finding.advice)
 
     is_consequence = is_explained or (stopped_cannot_start and not state.formed)
     return [
@@ -242,7 +242,7 @@ def _with_open_changes(
     if _is_restoring(facts.unfinished):
         findings = advise_during_restore(cluster, state, findings)
     if not (state.has_quorum or state.denied) or has_left_inventory_version(cluster, state):
-        # Otherwise the members that answer show mixed versions themselves.
+        # In any other case, the members' own answers have already produced a finding on mixed versions.
         mixed_versions = (change for change in facts.unfinished if change.code == "mixed-versions")
         findings += seen_findings(Layer.MEMBER, mixed_versions)
     return findings
@@ -255,9 +255,9 @@ def _about_data(cluster: ClusterSpec, facts: _StatusFacts) -> Iterator[StatusFin
         rebuild = advise_rebuild(doubt.copies or CopyRanking())
         yield from seen_findings(Layer.DATA, [facts.fall.advice(cluster.name, rebuild)])
     if facts.gap:
-        skipping = {fault.node for fault in facts.write_faults if fault.skips_entries}
-        follows_skipping = skipping and skipping.issuperset(facts.gap.minority)
-        yield from seen_findings(Layer.MEMBER if follows_skipping else Layer.DATA, [facts.gap.advice])
+        skipping = {fault.node for fault in facts.write_faults if fault.skips_entries}  # log entries
+        is_explained = skipping and skipping.issuperset(facts.gap.minority)
+        yield from seen_findings(Layer.MEMBER if is_explained else Layer.DATA, [facts.gap.advice])
     for name, advice in doubt.replacements.items():
         yield from seen_findings(Layer.DATA, [advice], name)
 
@@ -285,7 +285,7 @@ def _with_connection_faults(result: Status, state: ClusterState, network: Connec
     """Count broken links in the fault tolerance, and mark the nodes that fail."""
     unusable = tuple(dict.fromkeys((*network.unusable, *result.unhealthy)))
     result = replace(result, unhealthy=unusable, links=network.links)
-    if result.tolerates is None:
+    if result.tolerates is None:  # it is unknown how many members may fail
         return result
     unhealthy = tuple(
         dict.fromkeys((*result.unhealthy, *_ends_of_broken_links(state), *network.wrong_certificates))

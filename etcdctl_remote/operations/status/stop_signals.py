@@ -1,4 +1,4 @@
-"""Find the members that something keeps stopping, for `status` and `diagnose`. Only observes."""
+"""Find the members that something (such as kubelet) keeps stopping, though no task or boot did. Only observes."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ TASK_DELAY = 5.0
 
 
 def read_recent_logs(session: Session, state: ClusterState) -> dict[str, Log]:
-    """Read each member's last minutes, or more if it has stopped lately."""
+    """Read the last `RECENT_LOG` seconds of each member's log; `WINDOW` seconds if it has stopped within that time."""
 
     def read(observed: HostState) -> Log:
         seconds = WINDOW if _stopped_lately(observed) else RECENT_LOG
@@ -59,9 +59,9 @@ def _examine(session: Session, observed: HostState, log: Log) -> ToldToStop | No
     evidence = StopEvidence(observed, runner, log)
     if isinstance(runner, StaticPod) and evidence.times(*log_events.SIGNALS):
         evidence = replace(evidence, kubelet=_read_kubelet(host))
-    if told_to_stop(evidence) is None:
+    if told_to_stop(evidence) is None:  # a cheap first test, before the host is asked for its last task
         return None
-    booted_at = 0.0 if observed.booted is None else observed.clock - observed.booted
+    booted_at = 0.0 if observed.booted is None else observed.clock - observed.booted  # `booted` is an age
     return told_to_stop(replace(evidence, excused_until=max(booted_at, last_task(host) + TASK_DELAY)))
 
 

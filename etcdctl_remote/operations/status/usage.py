@@ -28,8 +28,8 @@ CREATE TABLE keys AS
 SELECT key, max(rowid), number, NOT deleted AS alive, size * (NOT deleted) AS live, sum(size) AS whole, count(*) AS writes
 FROM revisions GROUP BY key ORDER BY key
 """
-"""In a query with `max`, SQLite takes the plain columns from the row with the maximum: the key's last revision."""
-_SELECT = "SELECT key, alive, live, whole - live, writes, number FROM keys"
+"""Sum up each key. `max(rowid)` makes SQLite take the plain columns from the key's last revision. `whole`: all revisions."""
+_SELECT = "SELECT key, alive, live, whole - live, writes, number FROM keys"  # the fields of `Share`
 
 
 class Share(NamedTuple):
@@ -40,11 +40,11 @@ class Share(NamedTuple):
 
     name: bytes
     keys: int
-    """The number of keys that exist now."""
+    """The number of keys that exist now. `live` is the size of their present values, `history` that of all others."""
     live: int
     history: int
     writes: int
-    """The revisions that are kept."""
+    """The number of revisions that are kept."""
     last: int = 0
     """For a single key, the revision of its last write or its deletion."""
     below: tuple[Share, ...] = ()  # the largest prefixes on the next level
@@ -78,7 +78,7 @@ class Usage:
 def usage(path: Path, prefix: bytes = b"", depth: int = 2) -> Usage:
     """Measure a snapshot, with a tree of `depth` levels below `prefix`."""
     try:
-        with closing(sqlite3.connect("")) as table:
+        with closing(sqlite3.connect("")) as table:  # "": a temporary file
             return _measure(table, path, prefix, depth)
     except sqlite3.OperationalError as error:
         hint = "free some space in the temporary folder, or set TMPDIR to another"
@@ -115,23 +115,23 @@ def tree(prefix: bytes, keys: Iterable[Share], depth: int) -> Share:
     live = 0
     history = 0
     writes = 0
-    largest: list[tuple[int, bytes, Share]] = []
+    largest: list[tuple[int, bytes, Share]] = []  # a heap of at most `BRANCHES`, the smallest on top
     groups = groupby(keys, lambda key: _next_level(prefix, key.name)) if depth else [(None, keys)]
-    for name, group in groups:
-        parts = group if name is None else [tree(name, group, depth - 1)]
+    for sub_prefix, group in groups:  # None for keys that have no further level
+        parts = group if sub_prefix is None else [tree(sub_prefix, group, depth - 1)]
         for part in parts:
             count += part.keys
             live += part.live
             history += part.history
             writes += part.writes
-            if name is not None:
+            if sub_prefix is not None:
                 keep = heapq.heappush if len(largest) < BRANCHES else heapq.heappushpop
-                keep(largest, (part.size, name, part))
+                keep(largest, (part.size, sub_prefix, part))
     below = tuple(share for _, _, share in sorted(largest, reverse=True)) if largest else ()
     return Share(name=prefix, keys=count, live=live, history=history, writes=writes, last=0, below=below)
 
 
 def _next_level(prefix: bytes, key: bytes) -> bytes | None:
-    """Return the key up to its next slash; None if it has no more. A leading slash is no level."""
+    """Return the key up to its next slash (/a/b/ for /a/b/c below /a/); None if it has none. A leading slash is no level."""
     end = key.find(b"/", max(len(prefix), 1))
     return None if end < 0 else key[: end + 1]

@@ -39,7 +39,7 @@ class Versions:
     nodes: tuple[NodeVersion, ...]
     newest: tuple[Version, ...]
     """The newest patch of each minor version, oldest first."""
-    hits: tuple[Hit, ...]
+    hits: tuple[Hit, ...]  # the advisories (known bugs) that affect these versions
     advice: tuple[Coded, ...]
     """What to do, one line each. Empty if there is nothing to do, or if no version could be seen."""
     unlisted: tuple[Version, ...]
@@ -65,9 +65,9 @@ def look_up_versions(session: Session) -> Versions:
     nodes = _node_versions(cluster, state, offers)
     running = {node.name: node.runs for node in nodes if node.runs}
     unreleased = {node.name: node.unreleased for node in nodes if node.unreleased}
-    concerned = running or dict.fromkeys(state.hosts.keys() - unreleased.keys(), cluster.version)
+    to_check = running or dict.fromkeys(state.hosts.keys() - unreleased.keys(), cluster.version)
     newest = tuple(versions.newest(line) for line in versions.minor_versions())
-    hits = advisories.find_hits(concerned)
+    hits = advisories.find_hits(to_check)
     if unreleased:
         advice = tuple(
             Coded("unknown-version", f"{name} {unreleased_advice(link, text)}")
@@ -119,7 +119,7 @@ def _offers(session: Session, state: ClusterState) -> dict[str, Offer]:
 
 def _from_distribution(running: dict[str, Version], offers: dict[str, Offer]) -> Iterator[Coded]:
     """Advise only what the package mirrors offer. Our advisories are not used: they miss a distribution's own fixes."""
-    offered = {offer.version for offer in offers.values()}
+    offered = {offer.version for offer in offers.values()}  # a version is empty if a host has no offer
     if running and len(offered) == 1 and all(offered):
         target = Version.parse(min(offered))
         if target > min(running.values()):
@@ -149,7 +149,7 @@ def _advice(running: dict[str, Version], state: ClusterState, cluster: ClusterSp
 
 def _for_owner(running: dict[str, Version]) -> Iterator[Coded]:
     """Advise on an attached cluster. Its version is its owner's choice, so only known bugs are a reason for advice."""
-    if running and (clean := _next_clean(min(running.values()), max(running.values()))):
+    if running and (clean := _next_bug_free(min(running.values()), max(running.values()))):
         yield Coded(
             "known-bugs",
             f"etcd {clean} fixes all advisories in the built-in list: upgrade with the cluster's own tool",
@@ -170,21 +170,21 @@ def _upgrade_advice(running: dict[str, Version], desired: Version) -> Iterator[C
         return
     oldest_patch = min(version for version in in_use if version.minor_version == highest.minor_version)
     newest_patch = versions.newest(highest.minor_version)
-    maintained = highest.minor_version in versions.FIRST_SAFE_PATCH
+    maintained = highest.minor_version in versions.FIRST_SAFE_PATCH  # it still gets security fixes
     if maintained and oldest_patch < newest_patch:
         yield Coded("newer-patch", f"to get the newest patch: {_command_for(running, newest_patch)}")
     if not maintained or oldest_patch < Version.parse(versions.FIRST_SAFE_PATCH[highest.minor_version]):
         fix = _command_for(running, newest_patch if maintained else versions.newest("3.5"))
         yield Coded("security-holes", f"to fix known security holes: {fix}")
-    if clean := _next_clean(min(in_use), highest):
+    if clean := _next_bug_free(min(in_use), highest):
         yield Coded(
             "known-bugs", f"to fix all advisories in the built-in list: {_command_for(running, clean)}"
         )
 
 
-def _next_clean(low: Version, high: Version) -> Version | None:
+def _next_bug_free(low: Version, high: Version) -> Version | None:
     """Return the next version without advisories; None if it already runs, or if there is none."""
-    if low == high and not advisories.find_hits({"": low}):
+    if low == high and not advisories.find_hits({"": low}):  # `find_hits` wants a node's name; none is needed
         return None
     newest = (versions.newest(line) for line in versions.minor_versions())
     return min(

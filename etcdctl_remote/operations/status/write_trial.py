@@ -23,7 +23,7 @@ from ...remote.host import Command, Host
 from ...values import untrusted
 
 QUICK = 1.0
-"""Seconds to wait for the test write over an open connection. Then a second one is sent from the host, with `WAIT`."""
+"""Seconds to wait for the test write over our open connection. Then the host sends another, and waits `WAIT` seconds."""
 LOOK_AFTER = 2.0
 """Seconds without an answer, after which the members are observed to find the cause."""
 _CUT_LOG = re.compile(r"[0-9a-f]{16}-[0-9a-f]{16}\.wal\.broken")  # etcd's copy of a log file that it has cut
@@ -35,16 +35,16 @@ def write_faults(session: Session, state: ClusterState) -> list[WriteFault]:
         return _faults_of_only_member(session, state)
     names = [name for name in session.fleet.hosts if name in state.serving and name in state.installed]
     trials = {name: start_in_background(_times_out, session, state, name) for name in names}
-    if not wait(trials.values(), LOOK_AFTER).not_done:
+    if not wait(trials.values(), LOOK_AFTER).not_done:  # all have ended before a timeout was possible
         return []
-    during = session.observe()
+    state_during = session.observe()
     waiting = {name for name, trial in trials.items() if not trial.done()}
     cut_logs = {name: _cut_log_of(session, name) for name, trial in trials.items() if trial.result()}
-    return failed_writes.explain(session.cluster, WriteTimeouts(state, during, waiting, cut_logs))
+    return failed_writes.explain(session.cluster, WriteTimeouts(state, state_during, waiting, cut_logs))
 
 
 def _faults_of_only_member(session: Session, state: ClusterState) -> list[WriteFault]:
-    """Look for a cut log if a cluster's only member is silent. Among several members, silence may be a lost quorum."""
+    """If a cluster's only member is silent, see if etcd has cut its log. Among several, silence may be a lost quorum."""
     if len(state.stalled) != 1 or state.size(len(session.cluster.nodes)) != 1:
         return []
     (name,) = state.stalled
@@ -78,7 +78,7 @@ def _times_out(session: Session, state: ClusterState, name: str) -> bool:
         member_on(host, state.installed[name].client, "test a write").pass_through_log(WAIT)
     except Problem as problem:
         late = isinstance(problem, CommandFailed) and time.monotonic() - began >= WAIT
-        return late and not result_within(0, direct)
+        return late and not result_within(0, direct)  # unless the first write was answered meanwhile
     return False
 
 

@@ -1,4 +1,7 @@
-"""Compare the certificate store with a host's public files, for a host that has no record of the last change."""
+"""Compare the certificate store with a host's public files, for a host that has no record of the last change.
+
+A `Generation` is one state of the store. A host keeps its certificates in a directory that is named by a hash of them.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +25,7 @@ from ...remote.host import Command, Host
 from ...values import untrusted
 
 Files = Mapping[str, bytes]
-_NAMES = {
+_NAMES = {  # the public files of each part of the store
     AUTHORITIES: BUNDLES,
     NODES: tuple(f"{kind.stem}.crt" for kind in Kind),
     REVOCATIONS: crl.FILES.values(),
@@ -49,7 +52,6 @@ def own_directories(store: Store, stored: Generation, node: str) -> Iterator[str
 
 
 def read_public_files(cluster: ClusterSpec, host: Host) -> Files:
-    """Read a host's certificates and revocation lists."""
     values = (cluster.paths.certificates, *(name for names in _NAMES.values() for name in names))
     command = Command(scripts.load("observe/read_files"), values, about="read certificates", writes=False)
     # Each line is NAME|BASE64.
@@ -96,8 +98,7 @@ def lost_revocations(stored: Generation, files: Files) -> set[str]:
     return lost
 
 
-def _leaves(stored: Generation, node: str, files: Files) -> Iterator[tuple[Leaf, Leaf]]:
-    """Pair the store's certificates of a node with those on its host."""
+def _leaves(stored: Generation, node: str, files: Files) -> Iterator[tuple[Leaf, Leaf]]:  # (store's, host's)
     for kind in Kind:
         with suppress(KeyError, ValueError):
             yield stored.leaves[node, kind], read_leaf(files[f"{kind.stem}.crt"])

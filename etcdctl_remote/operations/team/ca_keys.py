@@ -1,4 +1,4 @@
-"""Check who has the CA keys: this folder must not have the only copy, and a removed recipient must have none in use."""
+"""Check that the CA keys are shared, and that no colleague (*recipient*) who has left `pki.shared` has one in use."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def has_new_key(session: Session, policy: TaskPolicy, generation: Generation, re
     files_by_host, _ = split_answers(answers, "read certificates")
     bundles = b"".join(files.get(name, b"") for files in files_by_host.values() for name in BUNDLES)
     used_before = record.shared or (generation.formed and not policy.adopts)
-    if used_before and not bundles:
+    if used_before and not bundles:  # no host has any CA, as after a destroy
         return False
     return any(ca.key is not None and ca.root_pem not in bundles for ca in trusted_cas(generation))
 
@@ -50,8 +50,8 @@ def pending_lockout(session: Session) -> list[Coded]:
 
 
 def exposed_by_replacement(before: Generation | None, after: Generation | None, record: Record) -> Plan:
-    """Report a run that has finished a CA replacement with a CA that a removed recipient has."""
-    if before is None or before.rotation is None or after is None or after.rotation:
+    """Report a run that has finished a CA replacement, if the members still trust a CA whose key a removed recipient has."""
+    if before is None or before.rotation is None or after is None or after.rotation:  # none ended here
         return Plan("")
     if not trusts_exposed_ca(after, record):
         return Plan("")

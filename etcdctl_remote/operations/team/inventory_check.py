@@ -1,4 +1,4 @@
-"""Find the changes that another folder has applied, and that this folder's inventory would revert.
+"""Find the changes that another operator's folder has applied, and that this folder's inventory would revert.
 
 A differing value is a deliberate rollback if this folder once had the applied value. Otherwise the inventory is an old
 copy. The journal decides: it has the ids of this folder's runs, and of other runs whose values this inventory has matched.
@@ -27,7 +27,7 @@ FETCH = "get the inventory of the folder that made that change"
 
 @dataclass(frozen=True)
 class Revert:
-    """A key whose applied value this folder never had."""
+    """An inventory key, such as `tls.peers`, whose applied value this folder never had. An empty value means no such key."""
 
     key: str
     our_value: str
@@ -60,7 +60,7 @@ class Revert:
         order = get_args(ClientTls)  # off, both, preferred, on
         if section == "tls":
             stricter = order[order.index(self.our_value) + 1 :]
-            return self.applied in stricter
+            return self.applied in stricter  # the revert would loosen it
         if section == "clients":  # the value has a hash for each right of the client, separated by spaces
             lost_rights = set(self.applied.split()) - set(self.our_value.split())
             return not self.applied or bool(lost_rights)  # no applied value: the client was removed
@@ -74,9 +74,9 @@ def applies(policy: TaskPolicy, key: str) -> bool:
         return policy.sets_recipients
     if section in ("auth", "clients"):
         return policy.sets_auth
-    if policy.clients and key == f"nodes.{policy.clients.leaving}":
+    if policy.clients and key == f"nodes.{policy.clients.leaving}":  # the node that this task removes
         return True
-    return policy.installs if section == "pki" else policy.writes_units
+    return policy.installs if section == "pki" else policy.writes_units  # `installs`: certificates
 
 
 def unseen_changes(session: Session) -> list[Revert]:
@@ -110,7 +110,7 @@ def unseen_keys(session: Session) -> list[Revert]:
             reverts.append(Revert(key, our_values.get(key, ""), entry.value, entry.by))
     if not reverts:
         return []
-    known_runs = set[str]()
+    known_runs = set[str]()  # this folder's runs, and those whose values it has matched
     for past in session.past_entries():
         known_runs |= {past["run"], *map(str, past.get("runs") or ())}
     return [revert for revert in reverts if revert.by.run not in known_runs or revert.readmits_recipient]
@@ -137,14 +137,14 @@ def warn_or_refuse(session: Session, policy: TaskPolicy, reverts: Sequence[Rever
 
     A task that always needs the cluster's name is refused without `--outdated`, if a revert changes access.
     """
-    severe = [revert for revert in reverts if revert.changes_access]
-    if severe and policy.outdated is False:  # None means that the task has no `--outdated`
-        message = f"{session.cluster.source.name} is an old copy: {'; '.join(map(str, severe))}"
+    access_changes = [revert for revert in reverts if revert.changes_access]
+    if access_changes and policy.outdated is False:  # None means that the task has no `--outdated`
+        message = f"{session.cluster.source.name} is an old copy: {'; '.join(map(str, access_changes))}"
         fix = f"{FETCH}. To go on with this one, add `--outdated`"
         raise mark_unchanged(Refused(Coded("inventory-outdated", message), fix))
     texts = {revert: f"this plan REVERTS another folder's change: {revert}" for revert in reverts}
-    plan = Plan("").with_notes(text for revert, text in texts.items() if revert not in severe)
-    plan = plan.with_dangers(coded("inventory-outdated", (texts[revert] for revert in severe)))
+    plan = Plan("").with_notes(text for revert, text in texts.items() if revert not in access_changes)
+    plan = plan.with_dangers(coded("inventory-outdated", (texts[revert] for revert in access_changes)))
     return plan.with_notes([f"unless you mean to revert that, {FETCH} first"] if reverts else [])
 
 

@@ -1,4 +1,4 @@
-"""List what comes back if the operator goes on with an outdated certificate store."""
+"""List the old keys, CAs and certificates that become valid again if the operator goes on with an outdated store."""
 
 from __future__ import annotations
 
@@ -39,16 +39,16 @@ def _details(session: Session) -> Iterator[str]:
     fleet = session.fleet
     answers = fleet.spread(fleet.hosts, lambda host: by_certificates.read_public_files(session.cluster, host))
     files_by_host, _ = split_answers(answers, "read certificates")
-    names = {
+    holders = {
         certificate.leaf.serial: certificate.name for certificate in read_register(session.certs.store().root)
     }
-    serials: set[str] = set()
+    unrevoked: set[str] = set()
     for files in files_by_host.values():
-        serials |= by_certificates.lost_revocations(generation, files)
-    for serial in sorted(serials):
-        holder = f" of {names[serial]}" if serial in names else ""
+        unrevoked |= by_certificates.lost_revocations(generation, files)
+    for serial in sorted(unrevoked):
+        holder = f" of {holders[serial]}" if serial in holders else ""
         yield f"the revoked certificate{holder} works again, until you run `certs.revoke --serial {serial}`"
     host_bundles = b"".join(files.get(name, b"") for files in files_by_host.values() for name in BUNDLES)
     for ca in dict.fromkeys(chain.load(generation.ca_bundle + generation.peer_ca_bundle)):
-        if host_bundles and chain.pem([ca]).strip() not in host_bundles:
+        if host_bundles and chain.pem([ca]).strip() not in host_bundles:  # in the store, but on no host
             yield f"the dropped CA {plain_name(ca.subject)!r} is trusted again"

@@ -1,7 +1,7 @@
-"""Leave the record of a change on the hosts: before its first step, and again whenever the store has changed.
+"""Record on the hosts who changed what, for other folders: before the first step, and whenever the store has changed.
 
 The store's history is written first, then the shared location, then the hosts. So after a kill at any point, this
-folder knows the hosts' state, and the hosts name no file that is missing.
+folder knows the hosts' state, and the hosts name no missing file. A store has *parts*, such as its CAs, each with a digest.
 
 The record precedes the steps, because a killed run that has changed one host would otherwise leave none. A failure to
 write it is only a warning, because a full disk must not hold up its own repair.
@@ -33,7 +33,7 @@ from . import by_certificates, ca_keys, inventory_check
 from .shared_store import content_of, is_shared, not_shared, publish
 from .store_check import token_of
 
-SECONDS = 15.0
+SECONDS = 15.0  # the timeout for writing the record on a host
 MAX_STATE_NUMBER = 10**9
 """A higher state number counts as forged. One near the record's limit would make the next record invalid."""
 
@@ -50,11 +50,11 @@ class Recorder:
         self._record = _starting_record(session, self._blank_record)
         self._written: dict[str, Record] = {}
         self._failed_hosts: set[str] = set()
-        self._shares = session.cluster.pki.shared is not None and policy.installs
+        self._shares = session.cluster.pki.shared is not None and policy.installs  # `installs`: certificates
         self._share_failure = ""
-        self._checked_cas: tuple[str, ...] = ()
+        self._checked_cas: tuple[str, ...] = ()  # the CAs that are known to have no new, unshared key
         self._started = False  # whether a confirmed plan has begun
-        self._summary = summary(session.cluster)
+        self._summary = summary(session.cluster)  # the inventory's values, by key
         self._unseen_keys = {revert.key for revert in inventory_check.unseen_keys(session)}
         generation = session.certs.readable()
         root = session.certs.store().root
@@ -73,7 +73,7 @@ class Recorder:
 
     def before_new_ca(self) -> None:
         """Refuse unless the shared location takes a file now, so that a refusal leaves no new CA in the store."""
-        if self._shares and not self._policy.unshared:
+        if self._shares and not self._policy.unshared:  # no `--unshared` was given
             self._update(again=True)
             if self._share_failure:
                 raise mark_unchanged(ca_keys.unshared_refusal(self._policy, self._share_failure))
@@ -89,20 +89,20 @@ class Recorder:
 
     def finish(self) -> None:
         """Record the task's last changes. A task that had nothing to do only adds what the record lacks."""
-        last = self._session.records.last
+        last_record = self._session.records.last
         before = self._record
         if self._started:
             self._follow_own_edits()
-        may_complete_record = self._policy.installs and (last or self._shares)
+        may_complete_record = self._policy.installs and (last_record or self._shares)
         if self._started or may_complete_record:
             self._update()
         if self._started or self._record != before:
             self._write(self._session.fleet.hosts)
-        if self._started or last:
+        if self._started or last_record:
             runs = inventory_check.matched_runs(self._summary, self._record.inventory)
             self._journal.record_included_runs(runs)
         generation = self._session.certs.readable()
-        newly_exposed = last is not None and last.exposed != self._record.exposed
+        newly_exposed = last_record is not None and last_record.exposed != self._record.exposed
         if newly_exposed and generation and exposed_cas.trusts_exposed_ca(generation, self._record):
             self._session.ui.warn(ca_keys.NOT_LOCKED_OUT)
         for part in (

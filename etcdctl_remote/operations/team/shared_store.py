@@ -1,4 +1,4 @@
-"""Keep the certificate store, encrypted, at `pki.shared.at`, and take a newer one from there.
+"""Share the certificate store between operators' folders: keep it, encrypted, at `pki.shared.at`, and take a newer one.
 
 Dangers, and what is done about them:
 
@@ -46,7 +46,7 @@ from .store_check import read_records, token_of
 
 
 def publish(session: Session, record: Record, number: int, *, again: bool = False) -> SharedCopy | None:
-    """Write the store as a new file, unless the record's file has it already. Return the file for the record.
+    """Write the store, in its state `number`, as a new file, unless the record's file has it. Return the file to record.
 
     With `again`, a new file is written even then, to prove that the location accepts files.
     """
@@ -84,7 +84,6 @@ def is_shared(session: Session, record: Record) -> bool:
 
 
 def not_shared(reason: str) -> Plan:
-    """Report a change that only this folder has."""
     note = (
         f"the certificate store was NOT SHARED, so only this folder has its last change: {reason}. "
         "Keep this folder, and run `deploy` from it when that is fixed"
@@ -123,7 +122,7 @@ def catch_up(session: Session, policy: TaskPolicy, records: Records) -> None:
     copy = _trusted_copy(policy, records)
     root = session.certs.store().root
     try:
-        if copy and _is_needed(session, records, copy) and not _only_here(session, records):
+        if copy and _is_needed(session, records, copy) and not _has_unshared_state(session, records):
             session.ui.tell(f"took the newer certificate store {copy.name}: {_take(session, records, copy)}")
     except Problem as problem:
         hint = f"; {problem.hint}" if problem.hint else ""
@@ -139,7 +138,7 @@ def restore_from_shared(session: Session, policy: TaskPolicy) -> str:
     copy = _trusted_copy(policy, records)
     if copy is None:
         raise _unvouched_refusal(session, records)
-    if _only_here(session, records):
+    if _has_unshared_state(session, records):
         raise mark_unchanged(
             Refused("this folder's certificate store is newer than the shared one", "run `deploy`")
         )
@@ -160,13 +159,13 @@ def _is_needed(session: Session, records: Records, copy: SharedCopy) -> bool:
     if copy.name not in history.read(session.certs.store().root).copies:
         return True
     generation = session.certs.readable()
-    if generation is None or generation.leaves or records.last is None:  # a destroy drops the leaves
+    if generation is None or generation.leaves or records.last is None:  # a destroy drops the nodes' leaves
         return False
     installed = any(host.directory for host in records.hosts.values())
     return installed and records.last.token != token_of(generation)
 
 
-def _only_here(session: Session, records: Records) -> bool:
+def _has_unshared_state(session: Session, records: Records) -> bool:
     """Whether this store has the state that the hosts have recorded, and the shared location lacks that state."""
     last = records.last
     generation = session.certs.readable()
@@ -190,6 +189,7 @@ def _unvouched_refusal(session: Session, records: Records) -> Refused:
 
 
 def _take(session: Session, records: Records, copy: SharedCopy, *, replacing: bool = False) -> str:
+    """Put the shared store in place of ours. Unless `replacing`, refuse if ours has something that it lacks."""
     store = session.certs.store()
     fetched = _fetch(session, copy)
     with staging_store(store) as newer:
@@ -227,7 +227,6 @@ def _fetch(session: Session, copy: SharedCopy) -> archive.StoreArchive:
 
 
 def _missing_from_newer(store: Store, newer: Store) -> Iterator[str]:
-    """Name what this store has, and the newer one never had."""
     generation = store.load()
     newer_generation = newer.load()
     if generation is None:

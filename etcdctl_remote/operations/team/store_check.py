@@ -1,4 +1,4 @@
-"""Judge whether this folder's certificate store is behind the hosts'.
+"""Judge whether this folder's certificate store is behind the one from which a colleague has last changed the hosts.
 
 Dangers, and what is done about them:
 
@@ -28,7 +28,7 @@ from . import by_certificates
 
 Behind = Mapping[str, Author | None]
 """The parts of the store that another folder has changed, each with its author if that is known."""
-SECONDS = {"read": 10.0, "command": 10.0, "change": 60.0}
+SECONDS = {"read": 10.0, "command": 10.0, "change": 60.0}  # the timeout for a record, by the task's mode
 
 
 def read_records(session: Session, policy: TaskPolicy) -> Records:
@@ -114,12 +114,12 @@ def _records_of_cluster(session: Session, policy: TaskPolicy, generation: Genera
     """
     records = session.records
     store_history = history.read(session.certs.store().root)
-    revives = policy.outdated is not None and generation.formed is not None
+    keeps_later = policy.outdated is not None and generation.formed is not None  # None: it has no such flag
 
     def belongs_here(record: Record | None) -> bool:
         if record and record.store:
             is_later = record.store.number > store_history.number
-            if record.store.stamp in store_history.states or (revives and is_later):
+            if record.store.stamp in store_history.states or (keeps_later and is_later):
                 return True
         return record is not None and record.token in ("", token_of(generation))
 
@@ -132,13 +132,13 @@ def _records_of_cluster(session: Session, policy: TaskPolicy, generation: Genera
 
 
 def _find_outdated_parts(session: Session, generation: Generation, records: Records) -> Behind:
-    """Find the outdated parts of the store. Each host votes by its record, or else by its certificates."""
+    """Find the store's outdated parts. Each host votes with those it has newer, by its record or else its certificates."""
     store = session.certs.store()
     voters = records.voters
     parts = history.parts(store.root, generation)
-    known_states = history.read(store.root).states
+    known_states = history.read(store.root).states  # all that this store ever was
     states = {name: host.record.store for name, host in voters.items() if host.record and host.record.store}
-    votes = {
+    behind_by_host = {
         name: _changes(parts, state) for name, state in states.items() if state.stamp not in known_states
     }
     without_state = voters.keys() - states.keys()
@@ -153,12 +153,12 @@ def _find_outdated_parts(session: Session, generation: Generation, records: Reco
         with_unknown_files, lambda host: by_certificates.read_public_files(session.cluster, host)
     )
     files, failed = split_answers(answers, "read certificates")
-    votes |= {
+    behind_by_host |= {
         name: dict.fromkeys(by_certificates.newer_parts(generation, name, host_files))
         for name, host_files in files.items()
     }
-    votes |= {name: {history.NODES: None} for name in failed}  # an unread host votes for "outdated"
-    objecting = {name: vote for name, vote in votes.items() if vote}
+    behind_by_host |= {name: {history.NODES: None} for name in failed}  # an unread host votes for "outdated"
+    objecting = {name: vote for name, vote in behind_by_host.items() if vote}
     renewal_proven = any(
         by_certificates.proves_renewal(generation, name, host_files) for name, host_files in files.items()
     )

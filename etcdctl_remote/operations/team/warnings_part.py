@@ -14,7 +14,7 @@ from .inventory_check import Revert
 
 
 class WarningsPart(Part):
-    """Notes and dangers without steps. The constructor refuses a revert that needs `--outdated`."""
+    """Adds warnings to the task's plan, and no steps. The constructor refuses a revert that needs `--outdated`."""
 
     def __init__(self, session: Session, policy: TaskPolicy, reverts: Sequence[Revert]) -> None:
         self._session = session
@@ -28,5 +28,5 @@ class WarningsPart(Part):
 
     def finish(self, change: ChangeRun, plan: Plan) -> Plan:
         if self._warnings.dangers and self._policy.sets_recipients:
-            change.confirm(self, plan).guards.record_change()  # a change of the recipients has no step
+            change.confirm(self, plan).guards.record_change()  # no step would record new recipients
         return change.forecast(self, plan)

@@ -1,4 +1,7 @@
-"""Look for unfinished changes when a session ends, whether its task has succeeded or not."""
+"""Look for unfinished changes when a session ends, whether its task has succeeded or not.
+
+The full search asks every host. So it runs only after a failed change, or a *trace*: a cheap sign, such as a learner.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +24,7 @@ ETCD_SECONDS = 1.0
 def report_unfinished_after(session: Session) -> Iterator[None]:
     """After the block, report the unfinished changes to `session.ui`. After Ctrl-C, report nothing and ask no host."""
     report = session.ui.unfinished
-    if report is None:
+    if report is None:  # the caller wants no such report
         yield
         return
     trace_in_etcd = start_in_background(has_trace_in_etcd, session)

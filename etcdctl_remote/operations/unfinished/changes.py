@@ -32,7 +32,7 @@ from .traces import has_left_inventory_version, other_versions_at_next_start, ve
 
 
 def unfinished_changes(session: Session, state: ClusterState) -> list[Coded]:
-    """List the unfinished changes, the most urgent first. `state` needs `trace_paths` observed."""
+    """List the unfinished changes, the most urgent first. `state` must include the files that `trace_paths` names."""
     return [
         *_restore(session, state),
         *(still_paused(session) if state.has_quorum and not state.denied else ()),
@@ -70,7 +70,7 @@ def _leftovers(state: ClusterState, returned_hosts: Collection[str]) -> Iterator
 def _advise_ending(session: Session, note: RestoreNote) -> str:
     """Name the commands that end a run. An outdated folder can start the members, but cannot do the last steps."""
     advice = restore_state.advice(note)
-    catching_up = advise_catching_up(session)
+    catching_up = advise_catching_up(session)  # empty if this folder is up to date
     if not catching_up:
         return advice
     if note.serving:
@@ -82,7 +82,7 @@ def _advise_ending(session: Session, note: RestoreNote) -> str:
 
 def _adoption(state: ClusterState) -> Iterator[Coded]:
     if adoption := describe_adoption(state.hosts):
-        # A host that the adoption has not reached yet is left out as foreign, however healthy its member is.
+        # A host that is not adopted yet counts as unreachable, because it is foreign. That is no reason to wait.
         unreachable = {
             name: why for name, why in state.unreachable.items() if name not in state.foreign_hosts
         }
@@ -94,10 +94,10 @@ def _member_changes(session: Session, state: ClusterState) -> Iterator[Coded]:
     """List the open member changes. A task leaves a note, and an addition by hand leaves only a learner."""
     cluster = session.cluster
     yield from pending_change.unfinished_advice(cluster, state, session.records.removed_nodes)
-    noted = {note.joining for note in pending_change.read(state) if note.is_open(state)}
+    noted_joins = {note.joining for note in pending_change.read(state) if note.is_open(state)}
     for node in cluster.nodes:
         member = member_of(cluster, state, node)
-        if member and member.learner and node.name not in noted:
+        if member and member.learner and node.name not in noted_joins:
             advice = wording_of(cluster, state).say(Remedy.PROMOTE, node.name)
             yield Coded("learner", f"{node.name} is still joining: {advice}")
 
@@ -127,7 +127,7 @@ def _version_change(session: Session, state: ClusterState) -> Iterator[Coded]:
 
 
 def _inventory_lags(session: Session, state: ClusterState) -> bool:
-    """Whether a change of the version has only the inventory left to write. This run may have written it: read it again."""
+    """Whether only the inventory lacks the members' new version. Read it again, because this run may have edited it."""
     if not has_left_inventory_version(session.cluster, state) or version_was_changed_elsewhere(session):
         return False
     return reader.load(session.cluster.source).version == session.cluster.version

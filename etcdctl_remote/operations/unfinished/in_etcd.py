@@ -1,4 +1,4 @@
-"""The signs of an unfinished change that only etcd has: a pause of Patroni, a learner, a client with two users."""
+"""The traces of an unfinished change that only etcd has: a pause of Patroni, a learner, a client with two users."""
 
 from __future__ import annotations
 
@@ -30,8 +30,8 @@ def has_trace_in_etcd(session: Session) -> bool:
 def _has_pause_record(etcd: MemberApi) -> bool:
     request = {
         "key": to_base64(f"{PAUSE_RECORD}/"),
-        "range_end": to_base64(f"{PAUSE_RECORD}0"),  # "0" follows "/" in ASCII
-        "serializable": True,
+        "range_end": to_base64(f"{PAUSE_RECORD}0"),  # "0" follows "/", so this selects the prefix
+        "serializable": True,  # answered even without a quorum
     }
     return bool(etcd.ask("/v3/kv/range", request).get("kvs"))
 

@@ -1,4 +1,4 @@
-"""The one unfinished change that the certificate store records, so that a task knows it without any host."""
+"""Report an unfinished CA replacement. The certificate store records it, so no host has to be asked."""
 
 from __future__ import annotations
 
@@ -22,10 +22,10 @@ def ca_replacement(generation: Generation | None) -> Iterator[Coded]:
             "client has a certificate from the new CA, run `rotate-certs --ca`",
         )
     else:
-        yield from coded("ca-replacement-unfinished", unfinished_ca_notes(generation))
+        yield from coded("ca-replacement-unfinished", unfinished_ca_notes(generation))  # any other stage
 
 
 def report_from_store(cluster: ClusterSpec, ui: UserInterface) -> None:
-    if ui.unfinished:
+    if ui.unfinished:  # the callback that shows them; None if no report is wanted
         with suppress(Problem):
             ui.unfinished(list(ca_replacement(Store.beside(cluster).load())))

@@ -1,4 +1,4 @@
-"""A change of the clients' passwords that has not finished. It needs no record: etcd's users show it."""
+"""Find unfinished changes of the clients' passwords. Such a change adds a second etcd user, and deletes the first last."""
 
 from __future__ import annotations
 
@@ -24,14 +24,15 @@ def password_changes(session: Session) -> list[Coded]:
 
     def read_waiting(etcd: MemberApi) -> list[str]:
         users = user_names(etcd)
-        waiting = []
+        unfinished = []
         for client in cluster.clients:
             in_etcd = [user for user in users if client_of(user) == client.name]
-            newest = stored_users.get(client.name)
-            etcd_lacks_newest = bool(in_etcd) and newest is not None and newest not in in_etcd
+            stored_user = stored_users.get(client.name)
+            etcd_lacks_newest = bool(in_etcd) and stored_user is not None and stored_user not in in_etcd
+            # `is_ours` asks etcd whether a task has made that user, so it is called only if there are several.
             if etcd_lacks_newest or (len(in_etcd) > 1 and sum(is_ours(etcd, user) for user in in_etcd) > 1):
-                waiting.append(client.name)
-        return waiting
+                unfinished.append(client.name)
+        return unfinished
 
     return [
         Coded(

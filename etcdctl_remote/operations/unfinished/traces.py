@@ -1,4 +1,4 @@
-"""What a change leaves on the hosts until it has finished. Pure.
+"""*Traces*: what a change leaves on the hosts until it has finished, such as a note or mixed versions. Pure.
 
 A task looks for unfinished changes only after it has seen such a trace, so the common case costs no round trip.
 """
@@ -19,13 +19,13 @@ def trace_paths(cluster: ClusterSpec) -> tuple[str, ...]:
 
 
 def versions_on_hosts(cluster: ClusterSpec, state: ClusterState) -> dict[str, Version]:
-    """Return the version of each member, also of one that has lost its data."""
+    """Return the version of each member, also of one that has lost its data: its marker file shows that it was a member."""
     members = (host for host in state.hosts.values() if host.marker or host.data is Data.MEMBER)
     return {host.node: version for host in members if (version := version_of(cluster.paths.etcd, host))}
 
 
 def other_versions_at_next_start(cluster: ClusterSpec, state: ClusterState) -> dict[str, str]:
-    """Return the release that each member's link points to, if the member still runs another of our releases."""
+    """Return the release that each member's `etcd` symlink points to, if the member still runs another of our releases."""
     linked = {}
     for name, host in state.hosts.items():
         link = host.paths.get(cluster.paths.etcd)

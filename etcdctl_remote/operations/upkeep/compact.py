@@ -61,11 +61,11 @@ def compact(session: Session, consent: Consent, request: CompactRequest) -> Plan
 
 
 def _choose_revision(session: Session, state: ClusterState, request: CompactRequest) -> tuple[int, int, str]:
-    """Record the current revision for later runs. Return that revision, the target, and the source of the target."""
+    """Return the current revision, the target, and words on the target's origin. Record the current one for later runs."""
     current, cluster_id = require_revision(state)
     if request.older_than is not None:
         refuse_wrong_clock(state, "this clock decides which history is old enough; nothing was discarded")
-    if not disagreeing_clocks(state):
+    if not disagreeing_clocks(state):  # a record with a wrong time would mislead later runs
         session.announce(AtRevision(cluster_id, current))
     if request.older_than is not None:
         marks = revision_times.read_marks(session.cluster, cluster_id, session.past_entries(), current)
@@ -132,8 +132,8 @@ def find_apiserver(session: Session, state: ClusterState) -> tuple[Coded, ...]:
 
 
 def is_compacted(session: Session, state: ClusterState, revision: int) -> bool:
-    """Whether the history before a revision is gone, which makes a read at the previous revision fail."""
-    if revision == 1:
+    """Whether the history before a revision is gone. A read of any key at the previous revision then fails."""
+    if revision == 1:  # the first revision has no history before it
         return True
     try:
         _requests_to_voter(session, state, COMPACTION_KEY).count(COMPACTION_KEY, revision=revision - 1)

@@ -2,7 +2,7 @@
 
 The alarm stays until all members agree, because disarming it would serve wrong data. The alarm may be false, or belong
 to a removed member. If it names no member (always before 3.6), we raise another alarm for the member that differs, so that
-the gate allows its replacement.
+the gate (the safety check) knows which member is bad, and allows its replacement.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ from ..compare.refusals import refusal
 def refuse_different(session: Session, consent: Consent, state: ClusterState) -> str:
     """Compare the members' data; raises Refused if it differs. Return a warning about members not compared."""
     replace_command = partial(wording_of(session.cluster, state).say, Remedy.REPLACE)
-    silent = {
+    silent = {  # the id of each member that does not serve, by name
         membership.gate_name(state, member): member.id
         for member in state.members
         if not any(host.member_id == member.id for host in state.serving.values())
@@ -43,7 +43,7 @@ def refuse_different(session: Session, consent: Consent, state: ClusterState) ->
     comparison = compare_hashes(session, state) if consent.dry_run else compare_serving(session, state)
     if comparison.differs:
         _report_and_refuse(session, consent, state, comparison)
-    if not comparison.serving.isdisjoint(comparison.skipped):
+    if not comparison.serving.isdisjoint(comparison.skipped):  # a serving member was skipped
         raise Refused(
             "not all members could be compared; no alarm was disarmed", "see `compare`", comparison.skipped
         )
@@ -79,9 +79,9 @@ def plan_named_alarm(session: Session, state: ClusterState, name: str) -> Plan:
     """Plan an alarm for a member that has none, if an active alarm names no member. Another member gets the request."""
     id = state.hosts[name].member_id or NO_ID
     alarms = alarms_by_member(state)
-    via, _ = membership.choose_voter(state, but=[name])
-    step = RaiseCorruptAlarm(via, name, id, partial(connect, session, via))
-    needed = NO_ID in alarms and CORRUPT not in alarms.get(id, ())
+    other_node, _ = membership.choose_voter(state, but=[name])
+    step = RaiseCorruptAlarm(other_node, name, id, partial(connect, session, other_node))
+    needed = NO_ID in alarms and CORRUPT not in alarms.get(id, ())  # `alarms` is by member id
     stages = (Stage("Report the member with the wrong data to etcd", (step,)),) if needed else ()
     return Plan(f"resolve {CORRUPT} of {session.cluster.name}", stages)
 

@@ -49,13 +49,13 @@ class Thresholds:
             return False
         file_bytes = host.endpoint.db_size
         free_bytes = file_bytes - host.endpoint.db_in_use
-        return file_bytes >= self.size << 20 and 100 * free_bytes >= self.free * file_bytes
+        return file_bytes >= self.size * 2**20 and 100 * free_bytes >= self.free * file_bytes
 
 
 def defrag(
     session: Session, consent: Consent, thresholds: Thresholds, budget: float, nodes: Collection[str] = ()
 ) -> Plan:
-    """Defragment the members that reach the thresholds, among all or those named; return what was planned."""
+    """Defragment those `nodes` (default: all) that reach the thresholds, each within `budget` seconds. Return the plan."""
     state = observe_members(session)
     selected = nodes or [node.name for node in session.cluster.nodes]
     databases = defrag_steps.observe_databases(session, state, selected, DefragLimits.of(session, budget))
@@ -87,7 +87,7 @@ def plan(
     estimates = (
         defrag_time.estimate(name, used=0, measurements=databases.limits.measurements) for name in due
     )
-    bases = dict.fromkeys(estimate.basis for estimate in estimates)  # they do not depend on the size
+    bases = dict.fromkeys(estimate.basis for estimate in estimates)  # `used` does not affect a basis
     unavailable = {name: why for name in selected if (why := _why_unavailable(databases.state, name))}
     not_worth = [name for name in selected if name not in (*due, *unavailable)]
     return Plan(

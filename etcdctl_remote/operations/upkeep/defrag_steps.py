@@ -1,7 +1,7 @@
 """Defragment members one at a time, the leader last and after a leadership transfer. Shared by several tasks.
 
-The plan that is shown has a turn for each member. Each turn is planned again when it comes, with the current leader
-and the time that the earlier turns took.
+A *turn* is the stages for one member. The plan shows all turns, but each is planned again when it comes, with the current
+leader and the time that the earlier turns took. A *copy* is the new database file that etcd writes beside the old one.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ from ...values.quantities import seconds, size
 from . import defrag_time
 from .defrag_time import Measurement
 
-CATCH_UP_SECONDS = 120.0
+CATCH_UP_SECONDS = 120.0  # how long a member may take to catch up afterwards
 
 
 @dataclass(frozen=True)
@@ -128,10 +128,10 @@ def plan_step(host: HostState, limits: DefragLimits) -> Defragment:
         raise Failed(f"{host.node} does not report the size of its database", "see `status`")
     size = host.endpoint.db_size
     used = host.endpoint.db_in_use
-    stall = defrag_time.estimate(host.node, used, limits.measurements).seconds
+    downtime = defrag_time.estimate(host.node, used, limits.measurements).seconds
     version = host.endpoint.version
     # A crash can undo the rename of the new file in these versions, so the directory is synced.
-    sync = not version or advisories.has_problem(
+    needs_sync = not version or advisories.has_problem(
         advisory_table.UNSYNCED_DEFRAG_BUG, Version.parse_leading(version)
     )
     return Defragment(
@@ -140,8 +140,8 @@ def plan_step(host: HostState, limits: DefragLimits) -> Defragment:
         data=host.installed.data,
         size=size,
         used=used,
-        stall=stall,
-        sync=sync,
+        stall=downtime,
+        sync=needs_sync,
     )
 
 
@@ -243,11 +243,11 @@ def run_turns(
 
 def _run_turn(session: ConfirmedSession, plan: Plan, state: ClusterState, name: str) -> Measurement:
     """Run one turn, report the space that it freed, and record its time for later runs."""
-    step_seconds: list[float] = []
+    durations: list[float] = []  # of each step; the last one is the defragmentation
 
     def measure(event: Event) -> None:
         if isinstance(event, StepDone):
-            step_seconds.append(event.seconds)
+            durations.append(event.seconds)
 
     ui = replace(session.ui, listen=broadcast(session.ui.listen, measure))
     state_after = replace(session, ui=ui).execute(plan, state) or observe_stable(session)
@@ -255,8 +255,8 @@ def _run_turn(session: ConfirmedSession, plan: Plan, state: ClusterState, name: 
     after = state_after.hosts[name].endpoint
     if before is None or after is None:
         raise Failed(f"{name} was defragmented, but does not report its new size", "see `status`")
-    session.announce(Defragmented(name, before.db_size, after.db_size, round(step_seconds[-1], 3)))
+    session.announce(Defragmented(name, before.db_size, after.db_size, round(durations[-1], 3)))
     session.ui.tell(
-        f"{name}: {size(before.db_size)} → {size(after.db_size)}; unavailable for {seconds(step_seconds[-1])}"
+        f"{name}: {size(before.db_size)} → {size(after.db_size)}; unavailable for {seconds(durations[-1])}"
     )
-    return Measurement(name, after.db_size, step_seconds[-1])
+    return Measurement(name, after.db_size, durations[-1])

@@ -1,6 +1,6 @@
 """Estimate how long a member is unavailable while it is defragmented, from the size of the copy. Pure.
 
-etcd serves no reads or writes during the copy. The size is known, but the speed depends on the processor, the disk,
+etcd copies the `used` bytes to a new file, and serves nothing meanwhile. The speed depends on the processor, the disk,
 and how small the keys are. So the estimate is cautious until a defragmentation of this cluster has been measured.
 The journal keeps those measurements.
 """
@@ -33,7 +33,7 @@ class Measurement:
     """One measured defragmentation, from the request to the answer."""
 
     node: str
-    copied: int
+    copied: int  # bytes: the size of the new file
     seconds: float
 
     @property
@@ -47,16 +47,16 @@ class Estimate:
     """How long one member may be unavailable, and what that is based on."""
 
     seconds: float
-    basis: str
+    basis: str  # words for the operator
 
 
 def estimate(node: str, used: int, measurements: Sequence[Measurement]) -> Estimate:
     """Use this node's last measurement, or else the slowest of the others' last ones, or else `MIN_BYTES_PER_SECOND`."""
-    last = {sample.node: sample for sample in measurements if sample.copied >= MIN_SAMPLE_BYTES}
-    if not last:
+    last_by_node = {sample.node: sample for sample in measurements if sample.copied >= MIN_SAMPLE_BYTES}
+    if not last_by_node:
         basis = f"{MIN_BYTES_PER_SECOND / 1e6:.0f} MB a second, a little below the slowest speed seen"
         return Estimate(FIXED_SECONDS + used / MIN_BYTES_PER_SECOND, basis)
-    measurement = last.get(node) or min(last.values(), key=lambda other: other.speed)
+    measurement = last_by_node.get(node) or min(last_by_node.values(), key=lambda other: other.speed)
     took = f"{seconds(measurement.seconds)} for {size(measurement.copied)}"
     basis = f"the last run on {measurement.node} ({took}), times {MARGIN:g}"
     return Estimate(FIXED_SECONDS + MARGIN * used / measurement.speed, basis)

@@ -40,7 +40,7 @@ from ...plan.steps.node import StartEtcd
 from ...plan.steps.reboot import Reboot, RunCommand, StopForReboot, stay_stopped
 from ..deploy.restart import refuse_too_few, refuse_unfit
 
-_AFTERWARDS = (
+_WHAT_FOLLOWS = (
     "a member that was stopped starts by itself, once your command or the reboot has ended. A new run takes every host "
     "again, unless you name the others with `--node`"
 )
@@ -68,12 +68,12 @@ def reboot(session: Session, consent: Consent, request: RebootRequest) -> Plan:
         try:
             session.execute(reboot_plan, state)
         except Problem as problem:
-            afterwards = _keep_stopped(session) or _AFTERWARDS
+            afterwards = _keep_stopped(session) or _WHAT_FOLLOWS
             problem.hint = "; ".join(filter(None, (problem.hint, afterwards)))
             problem.rerun = True
             raise
         except KeyboardInterrupt as interrupt:
-            raise KeyboardInterrupt(_AFTERWARDS) from interrupt
+            raise KeyboardInterrupt(_WHAT_FOLLOWS) from interrupt
 
     if reboot_plan:
         reboot_plan = reboot_plan.with_notes(tokens.restart_notes(session))
@@ -101,7 +101,7 @@ def plan(
     """Plan the turn of each host. With `if_needed` and no command, skip the hosts that ask for no reboot."""
     names = [node.name for node in desired.cluster.nodes if not request.nodes or node.name in request.nodes]
     unreachable = [name for name in names if name not in state.hosts]
-    reboot_all = request.command or not request.if_needed
+    reboot_all = request.command or not request.if_needed  # a command may create the need
     due = order(
         (name for name in names if name not in unreachable and (reboot_all or boots[name].needs_reboot)),
         state,
@@ -133,21 +133,21 @@ def _plan_turn(
     due: Sequence[str],
 ) -> Iterator[Stage]:
     """Plan a restart in two halves, with the operator's command and the reboot between the stop and the start."""
-    stayed = data_unchanged(desired, state, [name])
+    data_stayed = data_unchanged(desired, state, [name])
     _, restart = restart_stages(
-        name, state, prepare=(), stayed=stayed, back=conditions.caught_up([name]), repaired=due
+        name, state, prepare=(), stayed=data_stayed, back=conditions.caught_up([name]), repaired=due
     )
-    # All steps but the last transfer leadership.
+    # The last step of `restart` is the restart itself, which a stop replaces. Any steps before it transfer leadership.
     yield Stage(f"Stop {name}", (*restart.steps[:-1], StopForReboot(name)), gate=restart.gate)
     if request.command:
         yield Stage(f"Patch {name}", (RunCommand(name, PlainLines(request.command), session.ui.tell),))
     host = session.fleet.hosts[name]
     directories = desired.cluster.paths.directories
-    needs_reboot = cache(lambda: read_boot(host, directories).needs_reboot)
+    needs_reboot = cache(lambda: read_boot(host, directories).needs_reboot)  # asked after the command
     only_if = needs_reboot if request.if_needed and request.command else None
     step = Reboot(name, request.within, session.fleet.reconnect, session.guards.lock_again, only_if)
-    # With one or two voters, the stop itself ends the quorum.
-    precondition = conditions.all_gates(stayed, _has_quorum) if len(state.voters) > 2 else stayed
+    # With one or two voters, the stop itself ends the quorum, so the reboot cannot require one.
+    precondition = conditions.all_gates(data_stayed, _has_quorum) if len(state.voters) > 2 else data_stayed
     gate = planned_permit(Intent(Act.RESTART, name), state=state, repaired=due, also=precondition)
     yield replace(restart, title=f"Reboot {name}", steps=(step, StartEtcd(name)), gate=gate)
 
@@ -193,7 +193,7 @@ def own_boot() -> str:
 
 
 def _client_notes(desired: DesiredState, due: Sequence[str]) -> Iterator[str]:
-    rebooted = {desired.cluster.node(name).host: name for name in due}
+    rebooted = {desired.cluster.node(name).host: name for name in due}  # node by SSH address
     for client in desired.cluster.clients:
         if shared := [rebooted[host.host] for host in client.hosts if host.host in rebooted]:
             yield f"the client {client.name} also runs on {', '.join(shared)}; the task waits only for etcd to return"
