@@ -35,7 +35,6 @@ def patroni(endpoints: Sequence[str], files: TlsFiles, login: Login | None = Non
 
 
 def kubeadm(endpoints: Sequence[str], files: TlsFiles) -> str:
-    """Return kubeadm's section for an external etcd."""
     external = {
         "endpoints": list(endpoints),
         "caFile": files.ca,
@@ -79,13 +78,13 @@ def metrics_url(cluster: ClusterSpec, endpoint: str) -> str:
     default = [f"{OWN_ADDRESS}:{port}"] if port else []
     for entry in cluster.listen.metrics or default:  # each is [SCHEME://]HOST[:PORT]
         parts = urlsplit(entry if "://" in entry else f"//{entry}")
-        if not is_local(parts.hostname or ""):
-            anywhere = parts.hostname in (OWN_ADDRESS, "0.0.0.0", "::")  # noqa: S104
-            host = client_url.netloc.rpartition(":")[0].strip("[]") if anywhere else parts.hostname
+        if not is_local(parts.hostname or ""):  # skip listeners that only the host itself reaches
+            uses_client_host = parts.hostname in (OWN_ADDRESS, "0.0.0.0", "::")  # noqa: S104
+            client_host = client_url.netloc.rpartition(":")[0].strip("[]")
+            host = client_host if uses_client_host else parts.hostname
             return url(host or "", parts.port or 0, plain=(parts.scheme or client_url.scheme) == "http")
     return endpoint
 
 
 def as_yaml(content: object) -> str:
-    """Write data as YAML in block style, with the keys in the order given."""
     return yaml.safe_dump(content, sort_keys=False, default_flow_style=False, width=1000).rstrip()

@@ -1,4 +1,4 @@
-"""The files that one client should have. Each set of files is a directory, and the link `current` selects one. Pure."""
+"""The files that one client should have, in `client.to/HASH/`. The link `current` selects one such set of files. Pure."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ SOURCE = "source"
 class ClientSecrets:
     """A client's credentials, and the CAs that it trusts."""
 
-    bundle: bytes
+    bundle: bytes  # the CA certificates
     certificate: bytes
     key: Secret
     login: Login | None = None
@@ -44,7 +44,6 @@ class ClientFiles:
 
 
 def source(cluster: ClusterSpec, client: ClientSpec) -> str:
-    """Return the text of the file `SOURCE`."""
     return f"etcdctl-remote {cluster.name} {client.name}"
 
 
@@ -89,7 +88,7 @@ def _config(
             "kubeadm.yaml": client_config.kubeadm(endpoints, files),
             "kube-apiserver.env": client_config.apiserver(endpoints, files),
         }
-    if client.kind == "prometheus":
+    if client.kind == "prometheus":  # gets the job, its targets, alert rules and a dashboard
         return monitoring.files(cluster, members, files, f"{directory}/")
     settings = {
         "ENDPOINTS": ",".join(endpoints),

@@ -11,7 +11,7 @@ from ..terminal.tables import Cell, Table
 
 def table(comparison: Comparison) -> Table:
     """Show one row for each member, then the verdict."""
-    details = {**comparison.evidence, **comparison.skipped}
+    details = {**comparison.evidence, **comparison.skipped}  # by node: what it was judged by, or why not
     rows = tuple((name, _verdict(comparison, name), details[name]) for name in sorted(details))
     return Table(("NODE", "DATA", "SEEN"), rows, after=tuple(_conclusion(comparison)))
 
@@ -19,7 +19,7 @@ def table(comparison: Comparison) -> Table:
 def _verdict(comparison: Comparison, name: str) -> Cell:
     if name in comparison.skipped or len(comparison.compared) < 2:
         return Cell("not compared", "yellow")
-    if name in comparison.majority or not comparison.differs:
+    if name in comparison.majority or not comparison.differs:  # `differs`: any members disagree
         return Cell("agrees", "green")
     return Cell("differs" if comparison.majority else "disputed", "red")
 
@@ -29,7 +29,7 @@ def _conclusion(comparison: Comparison) -> Iterator[Cell]:
         yield Cell(comparison.summary, "green")
     else:
         yield Cell(comparison.summary, "red" if comparison.differs else "yellow")
-    for name, keys in comparison.keys.items():
+    for name, keys in comparison.keys.items():  # one node of each group that differs from the largest
         pair = f"{_reference_member(comparison)} and {name}"
         if keys:
             yield Cell(f"the first keys that differ between {pair}:")

@@ -1,7 +1,8 @@
 """The copies of a cluster's data: their table and their JSON.
 
-A *history* is a set of copies that descend from each other. The `candidates` are those that may be the cluster's last one.
-A copy of the side `AFTER_LOSS` is never marked as the best: it comes from members that serve although they lost the data.
+A *copy* is a member's data or a backup. A *history* is a set of copies that descend from each other. `ranking.candidates`
+are the histories that may be the cluster's last one; if there are several, `ranking.best` is None and the operator chooses.
+A copy labelled `AFTER_LOSS` is never marked as the best: it comes from members that serve although they lost the data.
 """
 
 from __future__ import annotations
@@ -34,15 +35,15 @@ def copies_table(ranking: CopyRanking) -> Table:
 
 
 def _listed_copies(history: CopyHistory) -> Iterator[DataCopy]:
-    newest = [copy for copy in history.copies if not copy.is_member][:MAX_BACKUPS_PER_HISTORY]
-    return (copy for copy in history.copies if copy.is_member or copy in newest)
+    newest_backups = [copy for copy in history.copies if not copy.is_member][:MAX_BACKUPS_PER_HISTORY]
+    return (copy for copy in history.copies if copy.is_member or copy in newest_backups)
 
 
 def _row(ranking: CopyRanking, history: CopyHistory, copy: DataCopy, number: int) -> tuple[Cell | str, ...]:
     letter = ascii_uppercase[number % len(ascii_uppercase)] if len(ranking.histories) > 1 else ""
     mark = ""
     if copy is history.best and history in ranking.candidates and copy.history_label != AFTER_LOSS:
-        mark = "best" if ranking.best else f"best of {letter}"  # without a best copy, the operator chooses
+        mark = "best" if ranking.best else f"best of {letter}"
     return (
         copy.name,
         letter,

@@ -26,7 +26,7 @@ class DiagnosisView:
     def text(self, paint: Paint, width: int | None = None) -> str:
         evidence = self.findings.evidence
         moments = self.findings.timeline
-        span = evidence.now - evidence.since
+        span = evidence.now - evidence.since  # the examined period; all times are in seconds
         time_format = "%H:%M:%S" if span < DAY_SECONDS else "%m-%d %H:%M:%S"
         rows = tuple(
             (f"{_time(moment.at):{time_format}}", moment.node, moment.what)
@@ -43,7 +43,7 @@ class DiagnosisView:
     def _causes(self, paint: Paint) -> Iterator[str]:
         evidence = self.findings.evidence
         for cause in self.findings.causes:
-            sign = cause.sign  # the measurement that shows the cause; its `at` is None while the cause lasts
+            sign = cause.sign  # the measurement that shows the cause; `ended_at` is None while it lasts
             when = "now" if sign.ended_at is None else f"until {_span(evidence.now - sign.ended_at)} ago"
             head = paint(
                 f"{cause.node}: {cause.rule.title}, {when}", "red" if sign.ended_at is None else "yellow"
@@ -59,8 +59,8 @@ class DiagnosisView:
             )
 
 
-def _span(count: float) -> str:
-    return seconds(max(0.0, count)) if count < 120 else age(timedelta(seconds=round(count)))
+def _span(length: float) -> str:
+    return seconds(max(0.0, length)) if length < 120 else age(timedelta(seconds=round(length)))
 
 
 def _time(at: float) -> datetime:

@@ -14,9 +14,9 @@ from ..terminal.lines import cell_width, wrap_line
 from ..terminal.style import Paint
 from . import fix_steps
 
-TEXT_COLUMN = 16
-"""The column in which the texts of a block begin."""
+TEXT_COLUMN = 16  # the column in which the texts of a block begin
 _DISTINCTIVE_LABELS = ("etcd says", "unit sets", "differs")
+"""Findings share a block only if their evidence with these labels is the same. Other evidence may differ."""
 
 
 @dataclass(frozen=True)
@@ -28,7 +28,7 @@ class Block:
     problem: str
     evidence: tuple[Clue, ...]
     fixes: tuple[str, ...]
-    """A single fix, or one for each node if the fix names its node."""
+    """The fix of each node. There is only one if they are equal, that is, if the fix does not name its node."""
 
 
 @dataclass(frozen=True)
@@ -40,7 +40,7 @@ class Blocks:
     """Adds `-i` to the commands before their lines are wrapped."""
 
     def text(self, paint: Paint, width: int | None = None) -> str:
-        advised: set[str] = set()
+        advised: set[str] = set()  # the commands shown so far
         blocks = (self._with_inventory(block) for block in self.blocks)
         return "\n".join(line for block in blocks for line in _lines(block, advised, paint, width))
 
@@ -54,7 +54,7 @@ def blocks_of(findings: Iterable[StatusFinding]) -> Blocks:
     merged: dict[tuple[str, ...], Block] = {}
     for block in map(_block, findings):
         key = _merge_key(block)
-        # Two findings of one node stay apart.
+        # A block merges across nodes only: a second finding of the same node gets a key of its own.
         if key in merged and not set(block.nodes).isdisjoint(merged[key].nodes):
             key += (block.problem,)
         first = merged.setdefault(key, block)
@@ -90,6 +90,7 @@ def _block(finding: StatusFinding) -> Block:
     if finding.evidence:
         problem = QUOTATION.sub("", problem)
     fixes = (one_line(fix),) if fix else ()
+    # Leave out a "differs" clue that the problem already states.
     evidence = tuple(clue for clue in finding.evidence if clue.label != "differs" or clue.text not in problem)
     return Block(finding, finding.nodes, one_line(problem), evidence, fixes)
 
@@ -121,7 +122,7 @@ def _lines(block: Block, advised: set[str], paint: Paint, width: int | None) -> 
 
 
 def labelled_lines(rows: Iterable[tuple[str, str]], paint: Paint, width: int | None) -> Iterator[str]:
-    """Put each text behind its label. A repeated label is left out."""
+    """Put each text behind its label. A label that repeats the previous one is left out, except before a command."""
     previous_label = ""
     for label, text in rows:
         first, *rest = _wrap_outside_commands(text, width and width - TEXT_COLUMN, indent=0)
@@ -131,7 +132,8 @@ def labelled_lines(rows: Iterable[tuple[str, str]], paint: Paint, width: int | N
                 yield f"  {paint(shown_label, 'dim')}"
             yield f"    {first}"
         else:
-            yield f"  {paint(shown_label, 'dim')}{' ' * (TEXT_COLUMN - 2 - len(shown_label))}{first}"
+            padding = " " * (TEXT_COLUMN - 2 - len(shown_label))
+            yield f"  {paint(shown_label, 'dim')}{padding}{first}"
         yield from (" " * TEXT_COLUMN + line for line in rest)
         previous_label = label
 

@@ -19,8 +19,10 @@ _INVENTORY_KEYS = (
     "address|advertise|attach|auth|clients|names|nodes|paths|pki|ports|service|settings|ssh|tls|version"
 )
 _COMMAND = re.compile(rf"(`(?!(?:{_INVENTORY_KEYS})[.`])[a-z][a-z.-]*(?: [^`]*)?`)")
+"""A command in backticks, such as `start --node n1`; but not a key of the inventory, such as `ports.peer`."""
 _QUOTED_OR_BRACKETED = r'`[^`]*`|"[^"]*"|\([^()]*\)'
 _LABEL_AT_END = re.compile(r"(?:^|\s)(?P<label>(?:(?:then|or|and) )?(?:run|see|check)|then|or|and)$", re.I)
+# Where a command's row ends: after the last command at ", then" or the like; between two also at any comma, "or" or "(".
 _BREAK_AFTER_LAST_COMMAND = re.compile(", (?=then|and|or|if)")
 _BREAK_BETWEEN_COMMANDS = re.compile(r", (?=then)|(?<=,) | (?=(?:or|and|then)\b|\()")
 _ANY_COMMAND_BUT_LOGS = re.compile("`(?!logs )")
@@ -33,7 +35,7 @@ class Row(NamedTuple):
 
 
 def problem_and_fix(advice: Coded) -> tuple[str, str]:
-    """Split advice in two. If `advice.fix` is not set, the fix begins at the first later clause with a command."""
+    """Split advice in two. Without `advice.fix`, the problem is the first clause, and any more before one with a command."""
     if advice.fix:
         fix_length = len(advice.fix)  # the advice ends with its fix
         return advice[:-fix_length].rstrip(_PUNCTUATION), advice[-fix_length:]
@@ -49,7 +51,7 @@ def sentences(text: str) -> list[str]:
 
 
 def _split(text: str, boundary: str) -> list[str]:
-    """Cut a text after each boundary that is not inside quotes or brackets."""
+    """Cut a text after each match of the pattern `boundary` that is not inside quotes or brackets."""
     matches = re.finditer(f"{_QUOTED_OR_BRACKETED}|(?P<boundary>{boundary})", text)
     ends = [match.end() for match in matches if match["boundary"]]
     return [text[start:end] for start, end in zip((0, *ends), (*ends, None), strict=True)]
@@ -58,7 +60,7 @@ def _split(text: str, boundary: str) -> list[str]:
 def rows(fixes: Sequence[str], advised: set[str]) -> Iterator[Row]:
     """Lay out the fixes of one finding. `advised` collects the commands shown so far, which are not repeated.
 
-    The fixes differ only in their node, so each fix after the first adds only the commands for its node.
+    The fixes differ only in their node, so each fix after the first adds only the commands for its node, without `logs`.
     """
     if not fixes:
         return
@@ -86,6 +88,7 @@ def _abbreviate_repeat(text: str, advised: set[str]) -> str:
 def _fix_rows(fix: str) -> Iterator[Row]:
     """Split a fix into rows. The words after a command stay in its row, up to the end of their clause."""
     for sentence in _split(fix, "[.;] "):
+        # `split` gives text, command, text, command, …, text. `unplaced` is the text that is in no row yet.
         unplaced, *commands_and_texts = _COMMAND.split(sentence.rstrip(". ;"))
         commands = commands_and_texts[::2]
         texts_after = commands_and_texts[1::2]

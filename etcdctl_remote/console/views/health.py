@@ -17,7 +17,7 @@ _DESPITE_ANSWER = (
     "client-url-fails",
     "connection-limit",
 )
-"""The codes of the faults that a member may have although it commits our test write (etcdctl's "proposal")."""
+"""The codes of the faults that a member may have although it answers. Their line must not say "failed to commit"."""
 
 
 def health_table(health: HealthReport) -> Table:

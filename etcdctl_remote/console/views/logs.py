@@ -21,17 +21,17 @@ from ..terminal.style import Paint, node_colours, plain
 WINDOW = 0.3
 """Seconds for which followed entries are collected before they are sorted; longer would feel like lag."""
 WINDOWS_PER_TICK = 16
-"""`--follow` writes its counts of repeated messages after this many periods of `WINDOW`: about five seconds."""
+"""A *tick* is this many periods of `WINDOW`: about five seconds. At each, `--follow` writes its counts of repeats."""
 REPEAT_AFTER_MESSAGES = 100
 REPEAT_AFTER_MINUTES = 10
 """A message is shown in full again after so many other messages, or so many minutes."""
 _VARYING = re.compile(r"\b[0-9.]+(?=[µnm]?s\b)|(remote-addr=\S+:)\d+")
-"""What may differ between repeats: durations, and the port that a client calls from."""
+"""What may differ between repeats: the 1.5 of "1.5ms", and a client's port. The group keeps the text before that port."""
 MAX_INFO_FIELDS = 3
 MAX_FIELD_LENGTH = 80
 _MEMBER_ID = re.compile(r"\b[0-9a-f]{12,16}\b")
 _LEVEL_STYLES = {"debug": "dim", "info": "", "warn": "yellow"}
-_NOISE = (
+_NOISE = (  # fields of an entry that are neither shown nor compared
     "ts",
     "caller",
     "logger",
@@ -56,8 +56,8 @@ class LogLine:
         """Render `2026-11-21T05:12:33.123456Z n1 | message`; more lines are indented below."""
         when = datetime.fromtimestamp(self.at / 1e6, UTC).isoformat(timespec="microseconds")
         head = f"{when.removesuffix('+00:00')}Z {paint(self.node.ljust(name_width), colour)} | "
-        # Puts the bar under that of the first line, in which "Z" replaces the six characters of "+00:00".
-        below = " " * (len(when) - 5 + max(name_width, len(self.node)) + 2) + "| "
+        uncoloured_head = f"{when.removesuffix('+00:00')}Z {self.node.ljust(name_width)} "
+        below = " " * len(uncoloured_head) + "| "
         return head + f"\n{below}".join(clean(self.message).splitlines())
 
 
@@ -110,7 +110,6 @@ def _read_into_queue(node: str, stream: Iterable[LogLine], arrived: queue.Queue[
 
 
 def show(output: Output, entries: Iterable[LogLine], nodes: tuple[str, ...]) -> None:
-    """Write entries as they come, each node in its colour."""
     colours = node_colours(nodes)
     name_width = max((len(node) for node in nodes), default=0)
     paint = output.paint
@@ -130,7 +129,7 @@ class _Message:
 
 
 class ReadableLog:
-    """Writes time, node, level, message and the fields that matter. Repeats on any node are counted."""
+    """Writes time, node, level, message and the fields that matter. A repeat, on any node, is only counted."""
 
     def __init__(self, output: Output, nodes: tuple[str, ...]) -> None:
         self._output = output
@@ -142,7 +141,7 @@ class ReadableLog:
         self._node_by_id: dict[str, str] = {}  # filled when a member logs its own id
 
     def show(self, lines: Iterable[LogLine]) -> None:
-        """Write a new message at once. Counts come before it, so that the log stays in time order."""
+        """Write each new message at once, after the counts of earlier repeats, so that the log stays in time order."""
         try:
             for line in lines:
                 self._add(line)
@@ -197,7 +196,7 @@ def _time(when: datetime) -> str:
 
 
 def _repeat_key(entry: LogEntry) -> tuple[str, ...]:
-    """Return the key under which repeats of a message are equal. It has the full fields, which the screen shortens."""
+    """Return a key that all repeats of a message share. It has the fields in full, not shortened as on the screen."""
     fields = (f"{name}={value}" for name, value in entry.fields.items() if name not in _NOISE)
     return entry.level, entry.text, *(_VARYING.sub(r"\1", text) for text in fields)
 

@@ -22,13 +22,13 @@ _BLOCK = re.compile(
     rf"|^(?P<margin>{_BULLET}| *)(?P<prose>\S.*(?:\n(?!{_BULLET}| *```|[|#]) *\S.*)*)",
     re.M,
 )
-"""Prose goes on until an empty line, a bullet or another kind of block."""
-_SPAN = re.compile(r"`[^`]+`")
+"""One block of Markdown. Prose, with its bullet or indentation as `margin`, ends at an empty line or the next block."""
+_SPAN = re.compile(r"`[^`]+`")  # `code`
 _MARKUP = re.compile(r"`[^`]+`|!?\[(?P<label>[^\]]*)\]\((?P<target>[^)]+)\)|\*+\b(?P<stressed>[^*]+)\*+")
+"""`code`, which is matched only to leave it alone; or [label](target); or *stressed*."""
 
 
 def show(text: str, topic: str) -> None:
-    """Show Markdown from the page `topic`."""
     if not is_terminal(sys.stdout, os.environ):
         print(text, end="")
         return
@@ -51,17 +51,18 @@ def render_markdown(text: str, topic: str, paint: Paint, width: int) -> str:
             body = _fill_paragraph(_plain_text(match["prose"], topic), match["margin"], width)
         return _SPAN.sub(lambda span: paint(span[0], "cyan"), body)
 
-    return _BLOCK.sub(render_block, re.sub(r"(?ms)^<!--.*?-->\n", "", text))
+    without_comments = re.sub(r"(?ms)^<!--.*?-->\n", "", text)
+    return _BLOCK.sub(render_block, without_comments)
 
 
 def _plain_text(text: str, topic: str) -> str:
-    """Join the lines, drop the stars of emphasis, and turn a link to a page into its `help` command."""
+    """Join the lines, drop the stars of emphasis, and turn a link to `backups.md#restore` into `help backups restore`."""
 
     def replace_markup(match: re.Match[str]) -> str:
         if not match["target"]:
             return match["stressed"] or match[0]
         link = re.fullmatch(r"(?:(?P<page>[\w-]+)\.md)?(?:#-*(?P<anchor>.+))?", match["target"])
-        if not link:
+        if not link:  # an external link
             return f"{match['label']} ({match['target']})"
         words = f"{link['page'] or topic} {link['anchor'] or ''}".strip()
         return f"{match['label']} (`help {words}`)"
@@ -78,9 +79,9 @@ def _fill_paragraph(text: str, margin: str, width: int) -> str:
 
 def _table(text: str, topic: str, width: int) -> Iterator[str]:
     """Align a table that fits. In a wider one, each row becomes its first cell, with the others listed below it."""
-    head, _, *rows = (  # the second line has only dashes
+    head, _dashes, *rows = (
         [_plain_text(cell.replace(r"\|", "|"), topic) for cell in re.split(r"(?<!\\)\|", line)[1:-1]]
-        for line in text.splitlines()
+        for line in text.splitlines()  # the cells lie between bars; `\|` is a bar within a cell
     )
     widths = [max(map(len, column)) for column in zip(head, *rows, strict=False)]
     if sum(widths) + 2 * (len(widths) - 1) <= width:

@@ -1,4 +1,4 @@
-"""`may`: the answer of the safety check, as text and as a document."""
+"""`may`: whether the safety check (the *gate*) allows an action, such as restarting a node; as text and as a document."""
 
 from __future__ import annotations
 
@@ -27,8 +27,8 @@ def verdict_table(gate: GateAnswer) -> Table:
 
 
 def _why_not_counted(member: MemberView) -> str:
-    cut = f"no link to {', '.join(sorted(member.cut))}" if member.cut else ""
-    return "; ".join(filter(None, (member.why, cut)))
+    missing_links = f"no link to {', '.join(sorted(member.cut))}" if member.cut else ""
+    return "; ".join(filter(None, (member.why, missing_links)))
 
 
 def _answer(gate: GateAnswer) -> list[Cell]:
@@ -36,7 +36,7 @@ def _answer(gate: GateAnswer) -> list[Cell]:
     if gate.verdict.refusals:
         return [Cell(f"no: {action}", "red"), *(Cell(f"→ {line}", "red") for line in gate.verdict.refusals)]
     risks = [Cell(f"→ {risk.value}", "yellow") for risk in gate.verdict.risks]
-    if gate.verdict.severe:
+    if gate.verdict.severe:  # a risk for which the operator must type the cluster's name
         return [Cell(f"only if you accept the risk: {action}", "yellow"), *risks]
     return [Cell(f"yes: {action}", "green"), *risks]
 

@@ -24,6 +24,7 @@ def members_table(members: Members) -> Table:
     if not members.known:
         caveat = "this list may be out of date" if members.rows else "the member list is unknown"
         after.append(Cell(f"{caveat}: no member responds to a linearizable read; see `status`", "red"))
+    # A narrow terminal may leave out the names in etcd if they only repeat the nodes' names.
     optional = ("NAME",) if all(row.name in ("", row.node) for row in members.rows) else ()
     return Table(HEADINGS, tuple(_row(row) for row in members.rows), after=tuple(after), optional=optional)
 
@@ -45,7 +46,7 @@ def members_document(members: Members) -> dict[str, object]:
     """Return the JSON shape of `members`; ids are hex strings."""
     return {
         "cluster": members.cluster,
-        "told": members.known,
+        "told": members.known,  # whether a member answered a linearizable read
         "unreachable": list(members.unreachable),
         "members": [
             {

@@ -18,14 +18,14 @@ from .reports import STATE_COLOURS, days_cell, quota_cell, status_document
 HEADINGS = ("INVENTORY", "STATE   ", "MEMBERS", "VERSION", "QUOTA", "CERT DAYS", "BACKUP")
 """Each heading sets the width of its column, because a row is printed before the later rows are known."""
 FIGURES_WIDTH = 56
-"""Cells for all columns after the first, with the longest age of a backup."""
+"""The width on the screen of all columns after the first, if the backup's age has its longest form."""
 
 
 @dataclass(frozen=True)
 class OverviewRow:
     """A cluster's row; without a `summary`, the headings."""
 
-    inventories: Sequence[Path]
+    inventories: Sequence[Path]  # of all rows: the longest sets the first column's width
     summary: Summary | None = None
 
     def text(self, paint: Paint, width: int | None = None) -> str:
@@ -53,7 +53,7 @@ def _cells(summary: Summary) -> list[Cell]:
     name = Cell(str(summary.inventory))
     status = summary.status
     if status is None:
-        return [name, Cell("unknown", "red"), *[Cell("-")] * 5]
+        return [name, Cell("unknown", "red"), *[Cell("-")] * 5]  # a dash in each further column
     backups = summary.backups
     members = sum(row.role != "not a member" for row in status.members)
     if backups and backups.age is not None:
@@ -63,7 +63,7 @@ def _cells(summary: Summary) -> list[Cell]:
     return [
         name,
         Cell(status.state, STATE_COLOURS[status.state]),
-        Cell(f"{max(0, members - len(status.unhealthy))} of {members}"),
+        Cell(f"{max(0, members - len(status.unhealthy))} of {members}"),  # the healthy ones
         Cell(status.version or "-"),
         quota_cell(_quota_used(status)),
         days_cell(_certificate_days(status)),

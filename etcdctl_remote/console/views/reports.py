@@ -40,7 +40,7 @@ HEADINGS = (
 _ROLE_STYLES = {"leader": "green", "unstarted": "yellow", "not a member": "yellow", "unknown": "yellow"}
 STATE_COLOURS = {"healthy": "green", "degraded": "yellow", "down": "red", "unknown": "yellow"}
 MAX_HOST_HEADINGS_WIDTH = 60  # in the grid of checks
-_NO_QUORUM = -1  # as `Status.tolerates`
+_NO_QUORUM = -1  # the value of `Status.tolerates` if there is no quorum
 _MARKS = {Grade.PASS: "✓", Grade.WARN: "warn", Grade.FAIL: "FAIL"}
 _GRADE_STYLES = {Grade.PASS: "green", Grade.WARN: "yellow", Grade.FAIL: "red"}
 
@@ -51,6 +51,7 @@ def status_table(status: Status, *, terminal: bool = False, commands: Commands |
     endpoints = [Cell(f"endpoints: {','.join(urls)}")] if urls and terminal else []
     last_change = [Cell(f"last change: by {status.last_change.by}")] if status.last_change else []
     blocks = replace(blocks_of(status.findings), commands=commands or Commands())
+    # Below the table, each only if there is any: the failed connections, the copies of the data, the findings.
     below: Renderable | None = blocks if blocks.blocks else None
     if status.copies:
         below = replace(copies_table(status.copies), followed_by=below)
@@ -140,14 +141,12 @@ def _status_row(row: StatusRow) -> tuple[Cell | str, ...]:
 
 
 def days_cell(days: int | None) -> Cell:
-    """Show the days that a certificate has left."""
     if days is None:
         return Cell("-")
     return Cell(str(days), "red" if days < 30 else "")
 
 
 def quota_cell(used: float | None) -> Cell:
-    """Show the share of the quota that a database takes."""
     if used is None:
         return Cell("-")
     return Cell(f"{used:.0%}", "red" if used >= NEARLY_FULL_SHARE else "")

@@ -1,4 +1,4 @@
-"""The result of `salvage`."""
+"""The result of `salvage`, which makes a snapshot from a damaged member's files. `proof` is that snapshot's test restore."""
 
 from __future__ import annotations
 

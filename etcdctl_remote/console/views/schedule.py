@@ -29,7 +29,7 @@ def schedule_table(report: ScheduleReport) -> Table:
 
 
 def _ignored_manifests(report: ScheduleReport) -> Iterator[Cell]:
-    """Name the newest ignored manifests on each node."""
+    """Name the newest ignored manifests on each node. Each text begins with a file name, which sorts by date."""
     for node in report.reports.values():
         for manifest in sorted(node.skipped_manifests)[-MAX_NAMED_MANIFESTS:]:
             yield Cell(f"{node.node}: ignored: {manifest}", "yellow")
@@ -118,6 +118,6 @@ def _node_document(node: OnNode) -> dict[str, object]:
             }
             for backup in node.backups
         ],
-        "strange": node.invalid,
+        "strange": node.invalid,  # how many manifests are invalid
         "passed_over": list(node.skipped_manifests),
     }

@@ -1,4 +1,7 @@
-"""`usage`: the parts of a database with their fixes, a tree of prefixes, and single keys."""
+"""`usage`: the parts of a database with their fixes, a tree of prefixes, and single keys.
+
+A `Share` is the space of one key or one prefix: `live` bytes for the current values, and `history` for older revisions.
+"""
 
 from __future__ import annotations
 
@@ -15,8 +18,7 @@ from ..terminal.style import Paint
 from ..terminal.tables import Cell, Table
 
 BAR_WIDTH = 12
-ADVICE_SHARE = 0.25
-"""A part gets advice if it takes at least this share of the file."""
+ADVICE_SHARE = 0.25  # a part gets advice if it takes at least this share of the file
 MAX_SHOWN_NAME_BYTES = 44
 
 
@@ -59,7 +61,7 @@ def _part_rows(usage: Usage) -> Iterator[tuple[Cell | str, ...]]:
 
 
 def _canary_note(usage: Usage) -> str:
-    """Explain the canary's keys if a table shows this program's prefix. They make up most of a new database."""
+    """Explain our own test keys (the canary's) if a table shows their prefix. They make up most of a new database."""
     shown_shares = (usage.tree, *usage.tree.below, *usage.largest, *usage.rewritten)
     our_prefix = PREFIX.removesuffix("canary/").encode()
     if not any(share.size and share.name.startswith(our_prefix) for share in shown_shares):
@@ -88,7 +90,7 @@ def _prefix_table(tree: Share) -> Table:
 
 
 def _tree_rows(share: Share, root: Share, level: int, above: bytes = b"") -> Iterator[tuple[Cell | str, ...]]:
-    """Yield the row of a prefix, the rows of the prefixes below it, and one row for its remaining keys."""
+    """Yield the row of a prefix, those of the prefixes below it, and one for its other keys. `above` is its parent."""
     name = untrusted.key(share.name.removeprefix(above), MAX_SHOWN_NAME_BYTES) or "all"
     yield _row("· " * level + name, share.keys, share.live, share.history, root)
     for child in share.below:
@@ -105,9 +107,9 @@ def _row(name: str, keys: int, live: int, history: int, root: Share) -> tuple[Ce
 
 
 def _bar(live: int, history: int, whole: int) -> Cell:
-    full = round(BAR_WIDTH * live / max(whole, 1))
-    both = round(BAR_WIDTH * (live + history) / max(whole, 1))
-    return Cell("█" * full + "░" * (both - full), "cyan")
+    live_cells = round(BAR_WIDTH * live / max(whole, 1))
+    all_cells = round(BAR_WIDTH * (live + history) / max(whole, 1))
+    return Cell("█" * live_cells + "░" * (all_cells - live_cells), "cyan")
 
 
 def _key_table(heading: str, keys: Iterable[Share]) -> Table:

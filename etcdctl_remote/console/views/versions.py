@@ -1,4 +1,4 @@
-"""`versions`: its text and its document."""
+"""`versions`: its text and its document. `report` rests on our built-in list of releases; `site` on the download site."""
 
 from __future__ import annotations
 
@@ -15,15 +15,10 @@ def versions_table(report: Versions, site: PublishedPatches) -> Table:
     newest = ", ".join(map(str, report.newest))
     rows: list[tuple[Cell | str, ...]] = []
     for node in report.nodes:
-        runs_wanted = node.runs == report.wanted
-        rows.append(
-            (
-                node.name,
-                Cell(str(node.runs or node.unreleased or "-"), "" if runs_wanted else "yellow"),
-                str(report.wanted),
-                Cell(node.error, "red"),
-            )
-        )
+        running = str(node.runs or node.unreleased or "-")  # `unreleased`: such as a release candidate
+        style = "" if node.runs == report.wanted else "yellow"
+        rows.append((node.name, Cell(running, style), str(report.wanted), Cell(node.error, "red")))
+    # A node has an `offer`, what its package mirror has, if etcd comes from the distribution and not from the site.
     offers = [Cell(f"the distribution of {node.name} {node.offer}") for node in report.nodes if node.offer]
     return Table(
         ("NODE", "RUNNING", "INVENTORY", "ERROR"),
@@ -60,11 +55,8 @@ def _advisory_lines(report: Versions) -> list[Cell]:
 
 def _newer_patch_lines(site: PublishedPatches) -> Iterator[Cell]:
     for version in site.newer:
-        needs = (
-            ""
-            if version.minor_version in versions.minor_versions()
-            else ", and it needs a newer etcdctl-remote"
-        )
+        is_supported = version.minor_version in versions.minor_versions()
+        needs = "" if is_supported else ", and it needs a newer etcdctl-remote"
         yield Cell(
             f"{site.url} has etcd {version}: it may fix problems that the built-in list lacks{needs}",
             "yellow",

@@ -26,8 +26,7 @@ FRAME_SECONDS = 0.5
 """Seconds between two frames. A member that is silent for two seconds is then shown within three."""
 MIN_GRAPH_POINTS = 5
 BARS = "▁▂▃▄▅▆▇█"
-SLOW_FSYNC = 0.01
-"""The longest fsync that etcd recommends, in seconds."""
+SLOW_FSYNC = 0.01  # the longest fsync that etcd recommends, in seconds
 _STDIN = 0
 _ENTER_SECOND_SCREEN = "\x1b[?1049h\x1b[?25l"  # also hides the cursor
 _LEAVE_SECOND_SCREEN = "\x1b[0m\x1b[?25h\x1b[?1049l"
@@ -39,7 +38,7 @@ _ERASE_BELOW = "\x1b[J"
 def show(out: Output, watch: Watch) -> None:
     """Run until `q` or Ctrl-C."""
     with suppress(KeyboardInterrupt):
-        if out.width is None:
+        if out.width is None:  # not a terminal
             _print_changes(out, watch)  # never returns
         with SIGN_OF_LIFE.hidden(out.stdout), _whole_screen(out):
             while True:
@@ -65,6 +64,7 @@ def frame(watch: Watch, paint: Paint, width: int) -> list[str]:
     state = "cannot be checked" if current.state == "unknown" else f"is {current.state}"
     alarms = f": the alarm {' and '.join(current.alarms)} stops all writes" if current.alarms else ""
     advice = "" if current.state == "healthy" else "; `status` says what helps"
+    # Measure the table with the shortest graphs, then lengthen them to fill the screen.
     narrowest_table = _table(current.members, MIN_GRAPH_POINTS).text(plain)
     spare = width - 1 - max(map(len, narrowest_table.splitlines()), default=0)
     points = min(GRAPH_POINTS, MIN_GRAPH_POINTS + max(0, spare // 2))  # two graphs share the spare width
@@ -112,7 +112,7 @@ def _table(members: Sequence[MemberNow], points: int) -> Table:
 
 def _row(member: MemberNow, points: int) -> tuple[Cell | str, ...]:
     colour = {"leader": "green", "learner": "yellow", "voter": ""}.get(member.role, "red")
-    if member.status is None:
+    if member.status is None:  # no answer: dashes, and no graphs
         return (member.name, Cell(member.role, colour), "-", "-", "", "-", "", "-", "-", "-")
     writes = member.writes[-1] if member.writes else None
     fsync = member.fsync[-1] if member.fsync else None

@@ -34,7 +34,7 @@ def diverges_when_killed(version: Version) -> bool:
 
 
 def known_issues(version: Version) -> tuple[str, ...]:
-    """List a version's problems that are no reason to avoid it, each with its fix, security first."""
+    """Describe a version's lesser problems (those not marked `avoid`), each with its fix. Vulnerabilities come first."""
     hits = [advisory for advisory in ADVISORIES if advisory.affects(version) and not advisory.avoid]
     return tuple(
         f"known issue in etcd {version}: {advisory.what} ({advisory.name}{_fixed_in(advisory.nearest_fix(version))})"
@@ -52,8 +52,7 @@ class Hit:
 
     advisory: Advisory
     nodes: tuple[str, ...]
-    nearest_fix: str
-    """The nearest release without the problem; empty if there is none."""
+    nearest_fix: str  # the nearest release without the problem; empty if there is none
 
 
 def find_hits(running: Mapping[str, Version]) -> tuple[Hit, ...]:

@@ -1,8 +1,8 @@
 """Known bugs and vulnerabilities of etcd: the affected versions, the effect, the fix and the source. Pure data.
 
-Lists only what can affect a cluster that this tool runs. For example, its members never get `force-new-cluster`, or
-`listen-client-http-urls`, which makes etcd ignore revocation lists (GHSA-3wh4-j44w-pg92). Numbers with `#` are
-threads in etcd-io/etcd.
+Lists only what can affect a cluster that this tool runs. For example, GHSA-3wh4-j44w-pg92 is left out: it needs the flag
+`listen-client-http-urls`, which our members never get, just like `force-new-cluster`. Numbers with `#` are threads in
+etcd-io/etcd. Each row of `ADVISORIES` has: name, effect, affected ranges, first fixed patches, and optionally a source.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ class Advisory:
         return any(Version.parse(low) <= version <= Version.parse(high) for low, high in self.ranges)
 
     def nearest_fix(self, version: Version) -> str:
-        """Name the nearest release without the problem; empty if there is none."""
+        """Name the next release with the fix, if possible of the same minor version; empty if there is none."""
         later = [Version.parse(text) for text in self.fixed if Version.parse(text) > version]
         same_minor = [fix for fix in later if fix.minor_version == version.minor_version]
         return str(min(same_minor or later)) if later else ""

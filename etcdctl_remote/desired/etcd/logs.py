@@ -22,7 +22,6 @@ def files(flags: Mapping[str, str]) -> tuple[str, ...]:
 
 
 def directories(flags: Mapping[str, str]) -> tuple[str, ...]:
-    """List the directories of etcd's log files, each once."""
     return tuple(dict.fromkeys(posixpath.dirname(path) for path in files(flags)))
 
 
@@ -37,7 +36,7 @@ def complaints(
 ) -> Iterator[Complaint]:
     """List what would prevent etcd from logging, and so from starting.
 
-    `used_paths` are the directories under `paths`; `options` are the unit options under `service`.
+    `used_paths` and `options` are the inventory's sections `paths` (directories by key) and `service` (the unit's options).
     """
     key = _outputs_flag(flags)
     targets = _targets(flags)
@@ -78,7 +77,7 @@ def _check_rotation(flags: Mapping[str, str]) -> Iterator[Complaint]:
 
 
 def _outputs_flag(flags: Mapping[str, str]) -> str:
-    """Return the name of the setting in use: 3.4 also accepts the old name."""
+    """Return the name under which the flags list the targets: etcd 3.4 also accepts the old name `log-output`."""
     return "log-output" if "log-output" in flags else "log-outputs"
 
 

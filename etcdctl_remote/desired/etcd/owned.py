@@ -1,4 +1,4 @@
-"""etcd's flags that an inventory must not set, each with advice on what to do instead."""
+"""etcd's flags that an inventory must not set, mostly because this program *owns* them; each with what to do instead."""
 
 from __future__ import annotations
 

@@ -19,7 +19,6 @@ LINE = re.compile(r"([0-9a-fA-F]{64})[ \t]+\*?(\S.*)")  # a line of SHA256SUMS: 
 
 
 def arch_of(machine: str) -> str | None:
-    """Translate `uname -m` into the archive's architecture; None if etcd has no archive for it."""
     return ARCHES.get(machine)
 
 
@@ -36,7 +35,7 @@ def sums_url(release: ReleaseSpec, version: Version) -> str:
 
 
 def local_archive(release: ReleaseSpec, version: Version, arch: str) -> Path:
-    """Fill in the pattern of a local archive, which is for Linux. An archive for another system is beside it."""
+    """Fill in the path `release.archive`, which names the Linux archive. One for macOS is looked for in the same folder."""
     path = Path((release.archive or "").replace("{version}", str(version)).replace("{arch}", arch))
     return path if release.system == "linux" else path.with_name(archive_name(version, arch, release.system))
 

@@ -34,7 +34,7 @@ class Flag:
     """One of etcd's flags, as `flags.json` describes it."""
 
     name: str
-    kind: str  # the type of its value: a key of `KINDS`, or else such as `text`, `list` or `gates`
+    kind: str  # its value's type: a key of `KINDS`, or another such as `text`, `list` or `gates`
     first_patches: Mapping[str, int]  # by minor version, the first patch that has the flag: {"3.4": 10}
     becomes: str | None = None  # the flag that replaces it in later versions
     gate: str | None = None  # the feature gate that replaces it in later versions
@@ -64,7 +64,7 @@ def flags() -> dict[str, Flag]:
         table[name] = Flag(
             name,
             kind=entry["kind"],
-            first_patches=entry["lines"],
+            first_patches=entry["lines"],  # a "line" is a minor version
             becomes=entry.get("becomes"),
             gate=entry.get("gate"),
             choices=tuple(entry.get("choices", ())),
@@ -116,7 +116,7 @@ def resolve(version: Version, *layers: Mapping[str, Value]) -> dict[str, str]:
             if name == GATES:
                 gate_states = {} if value is None else gate_states | split_gates(value)
                 continue
-            for alias in _aliases(name):
+            for alias in _aliases(name):  # its other spellings: flags, or a gate
                 merged.pop(alias, None)
                 gate_states.pop(alias, None)
             merged.pop(name, None)
@@ -139,7 +139,10 @@ def at_release(cluster: ClusterSpec, version: Version) -> ClusterSpec:
 
 
 def translate(written: Mapping[str, Value], version: Version) -> dict[str, Value]:
-    """Translate settings to the names that a version uses. Settings that it lacks stay unchanged."""
+    """Rename settings for a version: a flag to its newer or older flag or to its gate, and a gate to its flag.
+
+    A setting that the version lacks under every name stays unchanged.
+    """
     settings: dict[str, Value] = {}
     as_gates: dict[str, str] = {}
     for name, value in written.items():
@@ -179,7 +182,6 @@ def _is_available(flag: Flag, version: Version) -> bool:
 
 
 def check(settings: Mapping[str, Value], version: Version) -> list[Complaint]:
-    """List everything wrong with the operator's settings for this release."""
     complaints: list[Complaint] = []
     for name, value in settings.items():
         complaints += _check(name, value, version)
@@ -207,10 +209,10 @@ def split_gates(value: Value) -> dict[str, str]:
     return {gate.strip(): state.strip() for gate, _, state in pairs}
 
 
-DURATION = re.compile(
+DURATION = re.compile(  # as Go reads it: 0, 500ms, 1h30m
     r"0|[+-]?(\d+(\.\d*)?|\.\d+)(ns|us|µs|ms|s|m|h)((\d+(\.\d*)?|\.\d+)(ns|us|µs|ms|s|m|h))*"
 )
-KINDS: dict[str, tuple[re.Pattern[str], str]] = {
+KINDS: dict[str, tuple[re.Pattern[str], str]] = {  # by kind: the pattern, and its description
     "bool": (re.compile("true|false"), "true or false"),
     "uint": (re.compile(r"\d{1,20}"), "a whole number, 0 or more"),
     "int": (re.compile(r"-?\d{1,19}"), "a whole number"),
@@ -271,7 +273,7 @@ def _check_value(flag: Flag, value: Value, version: Version) -> Iterator[Complai
 
 
 def _convert_units(name: str, text: str) -> str:
-    """Convert a value with a unit to what etcd reads. A value that etcd reads already keeps its spelling."""
+    """Convert a value with a unit to what etcd reads: `2s` to 2000 (for `election-timeout`), `8GiB` to bytes."""
     count = None
     if name in COUNTED_IN:
         count = read_duration(text, COUNTED_IN[name])
@@ -295,6 +297,7 @@ def _unit_hint(name: str) -> str:
 
 
 def _check_gates(value: Value, version: Version) -> Iterator[Complaint]:
+    # A version without feature gates accepts those that `translate` can turn into one of its flags.
     known_gates = gates(version) or [
         flag.gate for flag in flags().values() if flag.gate and flag.known_to(version)
     ]

@@ -20,8 +20,7 @@ FLOORS: dict[str, tuple[str, str]] = {
     "3.6": ("3.6.11", "etcd's upgrade guide for 3.7 requires it"),
 }
 """The patch that every member must run before an upgrade to the next minor version, and why."""
-MANUAL_DOWNGRADE_GUIDE = "https://etcd.io/docs/v3.5/downgrades/downgrade_3_5/"
-"""etcd's guide from 3.5 to 3.4."""
+MANUAL_DOWNGRADE_GUIDE = "https://etcd.io/docs/v3.5/downgrades/downgrade_3_5/"  # from 3.5 to 3.4
 
 
 def parse_upgrade_target(text: str) -> Version:
@@ -70,10 +69,10 @@ def find_upgrade_path(
     if lowest == highest == target:
         return ()
     minors = versions.minor_versions()
-    between = minors[minors.index(lowest.minor_version) + 1 : minors.index(target.minor_version)]
+    minors_between = minors[minors.index(lowest.minor_version) + 1 : minors.index(target.minor_version)]
     _refuse_too_far_apart(running, lowest, highest)
-    stops = [*_required_patch(lowest, highest, target)]
-    for minor in between:
+    stops = [*_required_patch(lowest, highest, target)]  # the versions to run before the target
+    for minor in minors_between:
         newest_patch = versions.newest(minor)
         # A member may already run a patch that is newer than our table.
         stops.append(max(newest_patch, highest) if minor == highest.minor_version else newest_patch)
@@ -81,7 +80,7 @@ def find_upgrade_path(
 
 
 def intermediates(running: Mapping[str, Version], stops: Sequence[Version]) -> dict[Version, str]:
-    """Map each intermediate version to the reason why it is needed."""
+    """Say why each version of a path from `find_upgrade_path`, except its target, is needed."""
     first_minor = min(running.values()).minor_version
     return {stop: _why_needed(stop, first_minor) for stop in stops[:-1]}
 
@@ -94,7 +93,7 @@ def _why_needed(stop: Version, first_minor: str) -> str:
 
 
 def _required_patch(lowest: Version, highest: Version, target: Version) -> tuple[Version, ...]:
-    """Return the patch to run first, if a member is too old to go to the next minor version."""
+    """Return the patch to run first if the oldest member is below its floor and must change its minor version; else ()."""
     if lowest.minor_version == target.minor_version or not _is_below_floor(lowest):
         return ()
     if highest.minor_version != lowest.minor_version:  # `_refuse_too_far_apart` refuses this mix
@@ -161,9 +160,8 @@ def check_downgrade(running: Mapping[str, Version], target: Version) -> bool:
             f"{_members_on(running, highest)}, and etcd downgrades one minor version at a time; nothing was changed",
             f"run `downgrade --to {minors[minors.index(highest.minor_version) - 1]}` first",
         )
-    if (
-        distance == 1 and lowest.minor_version != target.minor_version
-    ):  # the downgrade has not begun on any member
+    has_begun = lowest.minor_version == target.minor_version  # some member is already downgraded
+    if distance == 1 and not has_begun:
         _refuse_3_4(target)
     # A target below the floor is allowed only if a member already runs it.
     if distance == 1 and _is_below_floor(target) and target not in running.values():
@@ -175,7 +173,7 @@ def check_downgrade(running: Mapping[str, Version], target: Version) -> bool:
 
 
 def downgrade_patch(running: Mapping[str, Version], newest: Version) -> Version:
-    """Return the patch to downgrade to: the one that members still run, or else the newest known."""
+    """Return the patch to downgrade to: the one of `newest`'s minor version that members already run, or else `newest`."""
     return max(
         (version for version in running.values() if version.minor_version == newest.minor_version),
         default=newest,

@@ -1,4 +1,4 @@
-"""The known etcd versions: the minor versions (such as 3.6), their newest patches, and the patches to avoid.
+"""The known etcd versions: the minor versions or *lines* (such as 3.6), their newest patches, and the patches to avoid.
 
 The table of flags (`flags.json`) covers exactly these minor versions. An unknown one may have dropped any
 flag, so it is refused. A newer patch of a known one is accepted: etcd adds and removes flags in minor
@@ -21,7 +21,6 @@ FIRST_SAFE_PATCH: dict[str, str] = {"3.5": "3.5.37", "3.6": "3.6.18", "3.7": "3.
 
 @cache
 def table() -> dict[str, Any]:
-    """Read the table of minor versions, feature gates and flags once."""
     text = Path(__file__).with_name("flags.json").read_text("utf-8")
     return dict(json.loads(text))
 

@@ -1,4 +1,7 @@
-"""Everything that one host should have, computed from the inventory and the node's certificates."""
+"""Everything that one host should have, computed from the inventory and the node's certificates.
+
+The *digest* is a hash of all that etcd reads only at start; a running member with another digest needs a restart.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +25,7 @@ BOOTSTRAP_ONLY = frozenset({"initial-cluster", "initial-cluster-state", "initial
 REVOCATION_LISTS = {"client-crl-file": "ca.crl", "peer-crl-file": "peer-ca.crl"}
 """etcd's flags for revocation lists, each with the name of its file in the directory of certificates."""
 
-_READ_AT_START = ("ca.crt", "peer-ca.crt", Layout.TOKEN_KEY)
+_READ_AT_START = ("ca.crt", "peer-ca.crt", Layout.TOKEN_KEY)  # the files that go into the digest
 
 Pki = Mapping[str, bytes | Secret]
 """File name in `Layout.certificates` → content: ca.crt, server.crt, server.key, peer-ca.crt, …"""
@@ -35,9 +38,8 @@ class Membership:
     token: str  # etcd's `initial-cluster-token`
     state: Literal["new", "existing"]  # etcd's `initial-cluster-state`
     pki: Pki
-    """The node's certificates and keys."""
     identity: bytes | None = None
-    """Content of the identity file (`identity.Identity`). The marker, a link to that file, says that a member has run.
+    """Content of the identity file, which names the member. The *marker*, a link to that file, says that the member has run.
     systemd creates the marker when etcd is first ready, so the spec requires it only in the state `existing`."""
     initial_cluster: str = ""
     """For a joining member: the member list at that time, including itself. Empty: the inventory's nodes."""
@@ -136,10 +138,10 @@ def _tls_flags(node: NodeSpec, *, prefix: str, stem: str, ca: str) -> dict[str, 
 def digest(
     cluster: ClusterSpec, all_flags: Mapping[str, str], pki: Pki, dropins: str, build: str = ""
 ) -> str:
-    """Hash everything that etcd reads only at start. A process with another digest needs a restart.
+    """Compute the digest. `dropins` is a hash of the unit's drop-ins, and `build` the version of a distribution's package.
 
-    CA bundles and the key for tokens are included, because etcd reads them once. Node certificates are not: etcd reads
-    them at every handshake. Flags that only a bootstrap reads are left out too.
+    CA bundles and the key that signs auth tokens are included, because etcd reads them once. Node certificates are not:
+    etcd reads them at every handshake. Flags that only a bootstrap reads are left out too.
     """
     read_at_start = {
         "version": str(cluster.version),
@@ -173,9 +175,9 @@ def root_key(cluster: ClusterSpec, pki: Pki) -> str:
 
     Only the host's root user may read this file.
     """
-    if Layout.LOGIN in pki:
+    if Layout.LOGIN in pki:  # a file with a user and a password
         return Layout.LOGIN
-    # The token key shows that we set up auth. Without a password, etcdctl's certificate has the role.
+    # Only our setup of auth creates `TOKEN_KEY`, which signs auth tokens. Without a password, etcdctl's certificate is root.
     return "etcdctl.key" if Layout.TOKEN_KEY in pki and cluster.auth is not False else ""
 
 

@@ -1,7 +1,7 @@
 """The ids that etcd will give to a cluster and its members at bootstrap.
 
-etcd derives them from the peer URLs and the token alone, so they can be known beforehand. A
-marker on each host, outside the data directory, records them once the member has data; from
+etcd derives them from the peer URLs and the token alone, so they can be known beforehand. An *identity file* on each host,
+outside the data directory, records them. Once the member has data, a link to that file, the *marker*, is created; from
 then on the unit refuses to start without that data. Sources:
 server/etcdserver/api/membership/{member,cluster}.go, `computeMemberID` and `genID` (3.4 – 3.7).
 """
@@ -19,7 +19,7 @@ from ..inventory.value_checks import NAME
 
 @dataclass(frozen=True)
 class Identity:
-    """The identity file, to which the marker links: which member of which cluster a host is. Ids are hex strings."""
+    """The identity file: which member of which cluster a host is. Ids are hex strings."""
 
     cluster: str
     cluster_id: str
@@ -31,16 +31,16 @@ class Identity:
 
     @classmethod
     def decode(cls, content: bytes) -> Identity:
-        """Read the file's content; ValueError if it is not a marker."""
+        """Read the file's content; ValueError if it is not an identity file."""
         try:
-            marker = cls(**json.loads(content))
+            identity = cls(**json.loads(content))
         except (TypeError, ValueError, RecursionError) as error:
             raise ValueError(f"not a member marker: {content[:80]!r}") from error
-        ids = (marker.cluster_id, marker.member_id)
-        names = (marker.cluster, marker.name)
+        ids = (identity.cluster_id, identity.member_id)
+        names = (identity.cluster, identity.name)
         if not (all(matching(HEX, id) for id in ids) and all(matching(NAME, name) for name in names)):
             raise ValueError(f"not a member marker: {content[:80]!r}")
-        return marker
+        return identity
 
 
 def member_id(peer_urls: Iterable[str], token: str) -> int:

@@ -1,7 +1,7 @@
 """The URLs that a member listens on.
 
-An entry of `listen` is `[SCHEME://]HOST[:PORT]`. The host `address` is the node's own. Without a scheme an entry follows
-`tls`, and without a port it follows `ports`.
+An entry of the inventory's `listen` is `[SCHEME://]HOST[:PORT]`. As HOST, the word `address` (`OWN_ADDRESS`) stands for the
+node's own address. A missing scheme is taken from the inventory's `tls`, and a missing port from its `ports`.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ def loopback(node: NodeSpec) -> str:
 
 
 def client_urls(cluster: ClusterSpec, node: NodeSpec) -> tuple[str, ...]:
-    """Return the URLs for clients, by default the node's address and the loopback. Our scripts ask the first."""
+    """Return the URLs for clients, by default the node's address and the loopback. Our scripts connect to the first."""
     entries = cluster.listen.client or (
         OWN_ADDRESS,
         f"[{loopback(node)}]" if ":" in node.bind_address else loopback(node),
@@ -43,8 +43,8 @@ def peer_urls(cluster: ClusterSpec, node: NodeSpec) -> tuple[str, ...]:
 def metrics_urls(cluster: ClusterSpec, node: NodeSpec) -> tuple[str, ...]:
     """Return the URLs for metrics, by default none.
 
-    A plain number in `ports.metrics` means https, because an http port is open to everyone who can reach it.
-    On https, etcd checks that a client's address is among the addresses in the client's certificate, if that has any.
+    A bare number in `ports.metrics` means https if clients use TLS: an http port is open to everyone who can reach it.
+    On https, etcd rejects a client whose certificate lists addresses but not the one that it connects from.
     """
     port = cluster.ports.metrics
     default = (OWN_ADDRESS,) if port else ()

@@ -24,10 +24,10 @@ if TYPE_CHECKING:
 LAST_SYSTEMD_WITH_ASSERTS = 252
 """The last systemd version seen to check `Assert…` when it restarts a service automatically; 257 does not."""
 FOUNDING_ARGUMENTS = "--initial-cluster-state=existing $ETCDCTL_REMOTE_FIRST_START"
-"""The arguments of a member that founds the cluster.
+"""The arguments of a member that founds the cluster. Only its first start may have the state `new`.
 
-Until the host has its marker, the variable repeats the flag with `new`, and etcd takes the last value.
-An empty or unset variable adds no argument, so the member also starts if a drop-in clears its environment.
+Until the host's marker (a link) shows that the member has run, the unit sets the variable to the same flag with `new`, and
+etcd takes the last value. An empty or unset variable adds no argument, so the member also starts if a drop-in clears it.
 """
 
 
@@ -39,19 +39,19 @@ def templates() -> Path:
 
 
 def unit(cluster: ClusterSpec, flags: Mapping[str, str], digest: str, platform: Platform) -> str:
-    """Render `etcd.service` for the member that these flags name."""
+    """Render `etcd.service` for the member that these flags name. `digest` is a hash of all that etcd reads at start."""
     paths = cluster.paths
     service_options = cluster.service
-    merged_with_ours = ("ReadWritePaths", "UnsetEnvironment", "Environment")
+    merged_with_ours = ("ReadWritePaths", "UnsetEnvironment", "Environment")  # passed separately below
     arguments = {name: escape_argument(f"--{name}={value}") for name, value in sorted(flags.items())}
     founding = flags["initial-cluster-state"] == "new"
     if founding:
         arguments["initial-cluster-state"] = FOUNDING_ARGUMENTS
     by_command = guards_by_command(platform.systemd, selinux=platform.selinux)
-    # The template has lines of its own for these options, which the operator's lines must not clear.
-    guards = ("ExecStartPost", "ExecStartPre") if founding or by_command else ("ExecStartPost",)
+    # The template has lines of its own for these options. An empty line from the operator would clear them, so drop it.
+    our_hooks = ("ExecStartPost", "ExecStartPre") if founding or by_command else ("ExecStartPost",)
     options = {
-        key: _after_last_reset(lines) if key in guards else lines for key, lines in service_options.items()
+        key: _after_last_reset(lines) if key in our_hooks else lines for key, lines in service_options.items()
     }
     return _render(
         "etcd.service.j2",
@@ -77,20 +77,17 @@ def unit(cluster: ClusterSpec, flags: Mapping[str, str], digest: str, platform: 
 
 
 def guards_by_command(systemd: int, *, selinux: bool) -> bool:
-    """Whether `ExecStartPre` has to keep a member from starting without its log.
+    """Whether a command in `ExecStartPre`, and not `Assert…` alone, must keep a member from starting without its WAL.
 
     Under SELinux, systemd itself may not follow a link below a directory such as /data, so the unit's `Assert…`
-    would miss a log that is there. A newer systemd skips `Assert…` on automatic restarts. Other hosts rely on the
+    would miss a WAL that is there. A newer systemd skips `Assert…` on automatic restarts. Other hosts rely on the
     assertion alone, so that their units stay as they are.
     """
     return selinux or systemd > LAST_SYSTEMD_WITH_ASSERTS
 
 
 def _after_last_reset(lines: tuple[str, ...]) -> tuple[str, ...]:
-    """Keep an option's lines after the last empty one, as systemd would.
-
-    If the empty line were written to the unit, it would also clear the values that this tool sets.
-    """
+    """Keep an option's lines after the last empty one, as systemd would."""
     resets = [number for number, line in enumerate(lines, 1) if not line.strip()]
     return lines[max(resets, default=0) :]
 

@@ -1,7 +1,7 @@
 """Find paths that the unit's sandbox hides from etcd or makes read-only. Pure.
 
-The rules are systemd's (systemd.exec(5), src/core/namespace.c). Nothing below an inaccessible path is visible.
-A new, empty directory hides everything except what is bound into it. Otherwise the longest path decides.
+The rules are systemd's (systemd.exec(5), src/core/namespace.c). Nothing below an `inaccessible` path is visible. An `empty`
+directory mounted over a path hides all below it, except what is `bound` into it. Of such mounts, the innermost decides.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from typing import Literal
 
 Kind = Literal["inaccessible", "empty", "read-only", "bound"]  # `empty`: a new directory is mounted there
-LISTS: Mapping[str, Kind] = {
+LISTS: Mapping[str, Kind] = {  # the options that list paths, and what each does to them
     "InaccessiblePaths": "inaccessible",
     "TemporaryFileSystem": "empty",
     "ReadOnlyPaths": "read-only",
@@ -51,25 +51,25 @@ def restriction(path: str, options: Mapping[str, Sequence[str]], *, writes: bool
     `writes`: etcd must also write to the path; the unit then has a `ReadWritePaths` line for it.
     """
     enclosing = [rule for rule in _restrictions(options) if _is_within(path, rule.path)]
-    enclosing.sort(key=lambda rule: len(rule.path))
+    enclosing.sort(key=lambda rule: len(rule.path))  # the innermost last
     for rule in enclosing:
         if rule.kind == "inaccessible":
             return rule
     mounts = [rule for rule in enclosing if rule.kind in ("empty", "bound")]
     if mounts and mounts[-1].kind == "empty":
         return mounts[-1]
-    # Of two lines for the same path the stricter one counts, and our `ReadWritePaths` line is for exactly this path.
+    # Our `ReadWritePaths` line for `path` beats a read-only parent. It loses only to a read-only rule for `path` itself.
     return next((rule for rule in enclosing if writes and rule.path == path and rule.is_read_only), None)
 
 
 def hiding_option(path: str, options: Mapping[str, Sequence[str]]) -> str:
-    """Name the option that hides a path; empty if none does, or if it is a bind mount. The unit need not be ours."""
+    """Name the option that hides a path in any unit, even another tool's; empty if none does, or if it is a bind mount."""
     rule = restriction(path, options, writes=False)
     return rule.option if rule and not rule.option.startswith("Bind") else ""
 
 
 def protecting_option(path: str, options: Mapping[str, Sequence[str]]) -> str:
-    """Name the option that makes a path read-only, after a write to it has failed. The unit need not be ours."""
+    """Name the option that makes a path read-only in any unit. Ignores `ReadWritePaths`: a write has already failed."""
     if any(_is_within(path, outer) for outer in _listed_paths(options.get("ReadOnlyPaths", ()))):
         return "ReadOnlyPaths"
     protected = _SYSTEM.get(_last_value(options, "ProtectSystem"), ())

@@ -31,8 +31,9 @@ _PROCESS_OPTIONS = (
     "TimeoutStopSec UMask"
 )
 PROCESS_OPTIONS = frozenset(_PROCESS_OPTIONS.split())
-"""The options of etcd's unit that say how a member's process runs. The other defaults make up its sandbox."""
+"""The options of etcd's unit that say how its process runs. The rest of `service.DEFAULTS` make up its sandbox."""
 
+# Two lines of the installed script: `nodes="n1 n2"` and `every=21600 keep=14 days=30 max_size=10737418240`.
 _NODES = re.compile(r'^nodes="(.*)"$', re.M)
 _COUNT = "([1-9][0-9]{0,18})"
 _SETTINGS = re.compile(f"^every=([0-9]{{1,5}}) keep={_COUNT} days={_COUNT} max_size={_COUNT}$", re.M)
@@ -47,12 +48,10 @@ class Schedule:
     every: timedelta = timedelta(hours=6)
     keep: int = 14  # the most backups on each node
     days: int = 30  # older backups are deleted
-    max_size: int = 10 << 30
-    """The most bytes of all backups on one node."""
+    max_size: int = 10 << 30  # the most bytes of all backups on one node
 
 
 def folder(cluster: ClusterSpec) -> str:
-    """Name the directory of backups on a node."""
     return f"{Layout.BACKUPS}/etcd-{cluster.name}"
 
 
@@ -106,7 +105,7 @@ def files(cluster: ClusterSpec, schedule: Schedule, node: str) -> tuple[FileSpec
 
 
 def _sandbox(cluster: ClusterSpec) -> tuple[tuple[str, tuple[str, ...]], ...]:
-    """Return etcd's sandbox options as the inventory sets them: some hosts do not support all defaults."""
+    """Give the backup's unit the same sandbox as etcd's, with the inventory's changes: some hosts reject a default."""
     options = service.DEFAULTS.keys() - PROCESS_OPTIONS
     return tuple(sorted((key, lines) for key, lines in cluster.service.items() if key in options))
 
@@ -132,7 +131,7 @@ def read(text: str) -> Schedule | None:
 
 
 def calendar(every: timedelta) -> str:
-    """Write an interval as a systemd calendar, so that all nodes fire at the same times, whenever they were installed."""
+    """Write an interval as a systemd calendar, so that all nodes fire at the same times: 6 h is `*-*-* 00/6:00:00 UTC`."""
     if every >= MIN_INTERVAL and not HOUR % every:  # minutes that divide an hour
         times = "*:00" if every == HOUR else f"*:00/{every // timedelta(minutes=1)}"
     elif every >= MIN_INTERVAL and not every % HOUR and not DAY % every:  # whole hours that divide a day

@@ -3,7 +3,7 @@
 Every default can be replaced key by key (`service:` in the inventory); null removes one, a
 list repeats the key. `ReadWritePaths`, `UnsetEnvironment` and `Environment` are added to ours,
 never replaced: without our values etcd could not write, or would not start. `ExecStartPre` and
-`ExecStartPost` are added too, because our own lines mark and guard a member.
+`ExecStartPost` are added too: our own lines record that a member has run, and keep it from starting without its data.
 """
 
 from __future__ import annotations
@@ -20,13 +20,13 @@ DEFAULTS: dict[str, tuple[str, ...]] = {
     # restarted every few seconds forever. A crash is a failure, so it does cause a restart.
     "Restart": ("on-failure",),
     "RestartSec": ("5s",),
-    # READY=1 needs quorum: a first start waits for the other nodes. This tool has its own deadline.
+    # etcd reports that it is ready only with a quorum, so a first start waits for the other nodes. We have our own deadline.
     "TimeoutStartSec": ("infinity",),
     "TimeoutStopSec": ("90s",),
     "LimitNOFILE": ("65536",),  # etcd keeps 150 for itself, every client connection takes one
     "OOMScoreAdjust": ("-900",),  # a killed member costs more than whatever else runs here
     "Nice": ("-10",),
-    "IOSchedulingClass": ("best-effort",),  # realtime would starve the host (the tool autobase uses it)
+    "IOSchedulingClass": ("best-effort",),  # not realtime, as in the tool autobase: that starves the host
     "IOSchedulingPriority": ("2",),
     "UMask": ("0077",),
     "CapabilityBoundingSet": ("",),  # etcd needs none
@@ -105,7 +105,6 @@ def why_hidden(path: str, options: Mapping[str, object], *, writes: bool = False
 
 
 def check(options: Mapping[str, Value]) -> list[Complaint]:
-    """List everything wrong with the operator's options."""
     return [complaint for key, value in options.items() for complaint in _check(key, value)]
 
 
@@ -129,7 +128,7 @@ def _check(key: str, value: Value) -> Iterator[Complaint]:
         if trailing_backslashes % 2:
             text = f"`{key}` ends in a backslash, so systemd would append the next line; remove or double it"
             yield Complaint(key, text)
-        if key == "Environment" and re.search(r"""(^|[\s"'])ETCD(CTL_REMOTE)?_""", line):
+        if key == "Environment" and re.search(r"""(^|[\s"'])ETCD(CTL_REMOTE)?_""", line):  # ETCD_…, or ours
             yield Complaint(key, "ETCD_… variables conflict with flags; put the setting under `settings`")
 
 

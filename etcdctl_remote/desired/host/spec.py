@@ -1,4 +1,4 @@
-"""What one host should look like: directories, files, links, and the digest etcd runs with."""
+"""What one host should look like: directories, files, links, and a *digest* that shows whether etcd needs a restart."""
 
 from __future__ import annotations
 
@@ -14,8 +14,7 @@ class Platform:
     """The observed facts of a host that affect its unit. Hosts of one cluster may differ."""
 
     arch: str = "amd64"
-    systemd: int = 0
-    """systemd's version; 0 if unknown."""
+    systemd: int = 0  # its version; 0 if unknown
     dropins_hash: str = ""
     """A hash over the operator's own drop-ins. If it changes, the member needs a restart."""
     build: str = ""
@@ -40,7 +39,6 @@ class FileSpec:
 
     @property
     def data(self) -> bytes:
-        """The bytes that go on disk."""
         return self.content.reveal if isinstance(self.content, Secret) else self.content
 
     @cached_property
@@ -58,7 +56,7 @@ class DirSpec:
     keeps_permissions: bool = False
     """Whether an existing directory keeps its owner and mode: its creator may want others to read it."""
     shared: bool = False
-    """Whether the directory keeps its owner and mode if it holds files that are not ours."""
+    """Like `keeps_permissions`, but only if the directory holds files that are not ours."""
 
 
 @dataclass(frozen=True)
@@ -78,7 +76,7 @@ class HostSpec:
     files: tuple[FileSpec, ...]
     links: tuple[LinkSpec, ...]
     digest: str
-    """Hex digest of all that etcd reads only at start; the unit's Environment= carries it."""
+    """A hash of all that etcd reads only at start. The unit puts it into the environment, where a task can compare it."""
     flags: frozenset[str] = frozenset()
     """etcd's command line, `--name=value` each, without what only a bootstrap reads."""
     has_default_unit: bool = False

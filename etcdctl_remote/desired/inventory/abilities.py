@@ -1,4 +1,4 @@
-"""Which tasks and features a cluster has, depending on whether its inventory says that it is managed or attached."""
+"""Which tasks and features a cluster has. We installed a *managed* cluster; another tool runs an *attached* one."""
 
 from __future__ import annotations
 
@@ -25,10 +25,10 @@ def has_store(cluster: ClusterSpec) -> bool:
 
 
 def has_start_guard(cluster: ClusterSpec) -> bool:
-    """Whether the members' units list the cluster's members, and start none without its data."""
+    """Whether the members run in our units, which list all members, and refuse to start one that has lost its data."""
     return cluster.managed
 
 
 def has_programs(cluster: ClusterSpec) -> bool:
-    """Whether the cluster's hosts keep a release of ours, with etcdctl and etcdutl."""
+    """Whether we have installed an etcd release on the hosts, so that etcdctl and etcdutl are there."""
     return cluster.managed

@@ -30,7 +30,7 @@ class Group:
 
 
 def refuse(text: str, data: object, path: Path, task: str = "", name: str = "") -> None:
-    """Refuse an Ansible inventory, and say how to convert it. `data` is `text` as YAML has read it.
+    """If the file is an Ansible inventory, raise a UsageError that says how to convert it. `data` is `text` read as YAML.
 
     `task` is `init`, `attach` or `adopt` if the operator has typed that, and `name` the cluster's name if it was given.
     """
@@ -64,7 +64,7 @@ def _as_map(value: object) -> dict[str, Any]:
 def _read_ini(text: str) -> dict[str, Group]:
     """Read the groups; none if a line is not Ansible's."""
     group = Group()
-    kind = None
+    kind = None  # of the current section: "vars", "children", or None for hosts
     groups = {"ungrouped": group}
     for line in map(str.strip, text.splitlines()):
         if not line or line.startswith(("#", ";")):
@@ -86,13 +86,13 @@ def _read_ini(text: str) -> dict[str, Group]:
             if not _HOST.fullmatch(pattern) or pattern.endswith(":"):
                 return {}
             _add_hosts(group, pattern, host_variables)
-    # Without a section, any list of words would pass. So demand Ansible's variables, or DNS names.
+    # A file without any section could be any list of words. Accept it only with Ansible's variables, or only DNS names.
     dotted = all("." in host and value_checks.HOST_NAME.fullmatch(host) for host in group.hosts)
     return groups if len(groups) > 1 or "ansible_" in text or dotted else {}
 
 
 def _add_hosts(group: Group, pattern: str, host_variables: Variables) -> None:
-    """Add the hosts of a pattern such as `etcd[1:3].example.org:2222`."""
+    """Add the hosts of a pattern such as `etcd[1:3].example.org:2222`. A colon outside brackets begins the port."""
     if match := re.fullmatch(r"(?P<hosts>(?:[^:]|\[.*\])+):(?P<port>[0-9]+)", pattern[:_MAX_PATTERN_LENGTH]):
         pattern = match["hosts"]
         host_variables = {"ansible_port": match["port"], **host_variables}
@@ -122,12 +122,13 @@ def _etcd_hosts(groups: dict[str, Group]) -> dict[str, Variables]:
     etcd_hosts = hosts_by_group.get("etcd") or [
         host for name in groups if "etcd" in name.lower() for host in hosts_by_group[name]
     ]
-    # A group's variables override those of the groups that contain it, and a host's own override all.
+    # Later variables win. A group overrides those that contain it, so: `all`, then the groups from large to small.
     order = sorted(
         groups, key=lambda name: (name != "all", -len(hosts_by_group[name]), -len(groups[name].children))
     )
     variables_by_host: dict[str, Variables] = {}
-    for host in list(dict.fromkeys(etcd_hosts or hosts_by_group["all"]))[:51]:  # an inventory has at most 50
+    distinct_hosts = list(dict.fromkeys(etcd_hosts or hosts_by_group["all"]))
+    for host in distinct_hosts[:51]:  # one more than an inventory may have
         layers = [groups[name].variables for name in order if host in hosts_by_group[name]]
         layers += [group.hosts.get(host, {}) for group in groups.values()]
         variables_by_host[host] = {
@@ -165,7 +166,7 @@ def _advice(hosts: dict[str, Variables], task: str, name: str) -> str:
     unused_name, file = _unused_names()
     cluster = name if value_checks.NAME.fullmatch(name) else unused_name
     flags = _init_flags(hosts)
-    login = init.SshFlags(user="".join(flags["user"]), ssh=flags["ssh"])
+    login = init.SshFlags(user="".join(flags["user"]), ssh=flags["ssh"])  # a list of one user, or of none
     try:
         init.new_inventory(cluster, flags["node"], login=login)
     except UsageError:  # the hosts would not give a valid inventory, so show an example
@@ -191,16 +192,16 @@ def _advice(hosts: dict[str, Variables], task: str, name: str) -> str:
 
 def _as_host_flags(flags: dict[str, list[str]]) -> dict[str, list[str]]:
     """Turn the flags of `init` into those of `attach` and `adopt`, which name the hosts as SSH reaches them."""
-    targets = dict(value.split("=", 1) for value in (*flags["node"], *flags.get("ssh", ())))
+    targets = dict(value.split("=", 1) for value in (*flags["node"], *flags.get("ssh", ())))  # `--ssh` wins
     return {"user": flags.get("user", []), "key": flags.get("key", []), "host": list(targets.values())}
 
 
 def _init_flags(hosts: dict[str, Variables]) -> dict[str, list[str]]:
-    """Return the values of the flags of `init`. `ip` and `etcd_member_name` are Kubespray's variables."""
+    """Return the values of each flag of `init`. `ip` and `etcd_member_name` are Kubespray's variables."""
     flags: dict[str, list[str]] = {"node": [], "ssh": []}
     for flag, key in (("user", "ansible_user"), ("key", "ansible_private_key_file")):
         values = {host_variables.get(key, "") for host_variables in hosts.values()}
-        flags[flag] = list(values - {""}) if len(values) == 1 else []
+        flags[flag] = list(values - {""}) if len(values) == 1 else []  # only if all hosts agree
     for number, (host, host_variables) in enumerate(hosts.items(), 1):
         default_name = host if value_checks.is_host_name(host) else f"n{number}"
         name = host_variables.get("etcd_member_name") or default_name

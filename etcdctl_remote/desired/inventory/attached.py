@@ -1,4 +1,4 @@
-"""The keys of an inventory with `managed: false`, and the checks across them."""
+"""The keys of an inventory with `managed: false` (an *attached* cluster, which another tool runs), and their checks."""
 
 from __future__ import annotations
 
@@ -19,7 +19,6 @@ ONLY_MANAGED = ("settings", "service", "paths", "listen", "user", "pki", "auth",
 
 
 def check_endpoint(text: str) -> str:
-    """Check the URL of a client port."""
     url = untrusted.url(text.rstrip("/"))
     if not (url.startswith("http") and urlsplit(url).port):
         raise ValueError(f"{text!r} is not an endpoint; expected a URL such as https://127.0.0.1:2379")
@@ -28,7 +27,7 @@ def check_endpoint(text: str) -> str:
 
 def check_run_by(text: str) -> str:
     is_container = re.fullmatch(f"(docker|podman):{untrusted.MEMBER.pattern}", text)
-    is_manifest = text.startswith("/") and text.isprintable()
+    is_manifest = text.startswith("/") and text.isprintable()  # of a Kubernetes static pod
     if not (is_container or is_manifest or untrusted.SERVICE.fullmatch(text)):
         raise ValueError(
             f"{text!r} is not a unit or a container; expected NAME.service, docker:NAME, podman:NAME, or a manifest's path"
@@ -80,7 +79,7 @@ class Attach(Section):
 def errors(data: object) -> Iterator[InventoryFault]:
     """Find keys that would have no effect, and keys that need another key which is missing."""
     top_level = data if isinstance(data, Mapping) else {}
-    if top_level.get("managed") is not False:
+    if top_level.get("managed") is not False:  # a managed cluster
         for key in top_level.keys() & ONLY_ATTACHED:
             yield InventoryFault(
                 (key,),

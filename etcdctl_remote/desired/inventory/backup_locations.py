@@ -21,7 +21,7 @@ KINDS = {
 """The supported URL schemes, and the form of each."""
 OPTIONS = ("endpoint", "region")
 """The query options of an `s3://` URL, for reaching a store that is not Amazon's."""
-ALL = f"a folder, {', '.join(KINDS.values())}"
+ALL = f"a folder, {', '.join(KINDS.values())}"  # all forms, for messages
 
 _SCHEME = re.compile(r"([A-Za-z][A-Za-z0-9+.-]*)://")
 _AS_SCP = re.compile(r"[A-Za-z0-9._-]+(@[A-Za-z0-9._-]+)?:")  # [user@]host: as scp takes it
@@ -69,7 +69,7 @@ def parse(text: str) -> StoreAddress:
     kind = scheme[1].lower() if scheme else ""
     if kind not in KINDS:
         raise ValueError(f"{kind or 'such'}:// URLs are not supported; expected {ALL}")
-    if re.match(r"[^/?#]*:[^/?#]*@", text[len(kind) + 3 :]):  # user:password@ after SCHEME://
+    if re.match(r"[^/?#]*:[^/?#]*@", text.partition("://")[2]):  # user:password@
         raise ValueError(f"the URL must not contain a password; expected {KINDS[kind]}")
     try:
         parts = urlsplit(text)
@@ -132,14 +132,11 @@ def errors(backup: Mapping[str, object]) -> Iterator[InventoryFault]:
     """List contradictions under `backup`. Values of the wrong type are left to the schema."""
     keep = backup.get("keep")
     defaults = asdict(KeepSpec())
-    if isinstance(keep, Mapping) and not any(
-        value_checks.parse_number(keep.get(period, default)) for period, default in defaults.items()
-    ):
-        yield InventoryFault(
-            ("backup", "keep"),
-            "this would keep no backups; set at least one count above 0, such as `last: 7`",
-            key=True,
-        )
+    if isinstance(keep, Mapping):
+        counts = (keep.get(period, default) for period, default in defaults.items())
+        if not any(map(value_checks.parse_number, counts)):
+            text = "this would keep no backups; set at least one count above 0, such as `last: 7`"
+            yield InventoryFault(("backup", "keep"), text, key=True)
     to = backup.get("to")
     locations = to if isinstance(to, list) else []
     for number, location in enumerate(locations):

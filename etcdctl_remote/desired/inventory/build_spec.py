@@ -35,7 +35,6 @@ from .value_checks import OWN_ADDRESS
 
 
 def cluster_spec(model: schema.Inventory, path: Path, warnings: tuple[str, ...]) -> ClusterSpec:
-    """Build the cluster of the inventory at `path`."""
     version = versions.parse_known(model.version)
     base_dir = path.absolute().parent
     archive = _optional_path(model.release.archive, base_dir)
@@ -67,11 +66,12 @@ def cluster_spec(model: schema.Inventory, path: Path, warnings: tuple[str, ...])
         managed=model.managed,
         cluster_id=int(model.cluster_id, 16) if model.cluster_id else None,
         attach=_attach(model.attach),
-        ssh=_ssh(model.ssh, model.ssh, base_dir),
+        ssh=_ssh(model.ssh, model.ssh, base_dir),  # without a node's overrides
     )
 
 
 def _listen(model: schema.Listen, port: schema.MetricsPort | None) -> ListenSpec:
+    # `ports.metrics` with `tls: false` is short for this entry in `listen.metrics`.
     http_listeners = [f"http://{OWN_ADDRESS}:{port.port}"] if port and not port.tls else []
     return ListenSpec(tuple(model.client), tuple(model.peer), tuple(model.metrics or http_listeners))
 
@@ -81,7 +81,7 @@ def _pki(model: schema.Pki, cluster: str, base_dir: Path, nodes: tuple[NodeSpec,
     identity = _optional_path(key.identity, base_dir)
     ca_key = CaKeySpec(key.protect, key.passphrase, tuple(key.recipients), identity)
     simple_fields = model.model_dump(exclude={"names", "ca_key", "external", "shared"})
-    if "key" not in model.model_fields_set:
+    if "key" not in model.model_fields_set:  # the inventory does not choose a key type
         simple_fields["key"] = default_key_type(node.settings for node in nodes)
     external = _external(model.external, cluster, base_dir) if model.external else None
     shared = _shared_store(model.shared, base_dir) if model.shared else None
@@ -160,7 +160,7 @@ def _client(model: schema.Inventory, name: str, base_dir: Path) -> ClientSpec:
 
 
 def _client_host(model: schema.Inventory, name: str, host: schema.ClientHost, base_dir: Path) -> NodeSpec:
-    # Only a node's name is given: reach it as that node.
+    # An entry with no keys but the name of a node: reach the host as that node.
     if name in model.nodes and not host.model_fields_set:
         return _node(model, name, base_dir)
     node = model.nodes.get(name)

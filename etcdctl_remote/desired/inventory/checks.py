@@ -1,7 +1,8 @@
 """Checks across the keys of an inventory.
 
-They read the plain data, whatever its shape, so that their errors are reported together with the
-schema's. Values of the wrong type are left to the schema.
+They read the plain data, whatever its shape, so that their errors are reported together with the schema's. Values of the
+wrong type are left to the schema: `mapping(data, key)` is then empty, and `_whole_number` is 0. An `InventoryFault` has the
+path of keys to the mistake; with `key=True` it points at the key and not at its value. `Tree` adds line and column.
 """
 
 from __future__ import annotations
@@ -42,7 +43,7 @@ def _errors(data: object) -> Iterator[InventoryFault]:
     for name, node in nodes.items():
         yield from _address_faults(("nodes", name), node)
     yield from _duplicates(nodes)
-    yield from _loopback(nodes)
+    yield from _loopback_faults(nodes)
     yield from _ports(mapping(data, "ports"))
     if "tls" in mapping(mapping(data, "ports"), "metrics") and mapping(data, "listen").get("metrics"):
         yield InventoryFault(
@@ -54,14 +55,14 @@ def _errors(data: object) -> Iterator[InventoryFault]:
     yield from _sandbox_faults(data, as_errors=True)
     yield from _release(data)
     pki = mapping(data, "pki")
-    yield from _lifetimes(pki)
+    yield from _lifetime_faults(pki)
     yield from pki_checks.errors(pki)
     yield from client_checks.errors(data)
     yield from attached.errors(data)
     yield from backup_locations.errors(mapping(data, "backup"))
 
 
-def _lifetimes(pki: Mapping[str, object]) -> Iterator[InventoryFault]:
+def _lifetime_faults(pki: Mapping[str, object]) -> Iterator[InventoryFault]:
     leaf_days = _whole_number(pki.get("leaf_days", 365), "days")
     ca_days = _whole_number(pki.get("ca_days", 3650), "days")
     if leaf_days > ca_days > 0:  # 0 stands for a value that is no number, which the schema reports
@@ -106,6 +107,7 @@ def _duplicates(nodes: Mapping[str, object]) -> Iterator[InventoryFault]:
 
 
 def _unique_values(name: str, node: object) -> Iterator[tuple[str, str, Path]]:
+    """Yield the kind, the value and the path of each thing that no two nodes may share."""
     path: Path = ("nodes", name)
     yield "name", name, path
     parts = node if isinstance(node, Mapping) else {"address": node}
@@ -119,7 +121,7 @@ def _unique_values(name: str, node: object) -> Iterator[tuple[str, str, Path]]:
         yield "host", host + (f" port {port}" if port else ""), (*path, "host")
 
 
-def _loopback(nodes: Mapping[str, object]) -> Iterator[InventoryFault]:
+def _loopback_faults(nodes: Mapping[str, object]) -> Iterator[InventoryFault]:
     for name, node in nodes.items():
         parts = node if isinstance(node, Mapping) else {"address": node}
         address = parts.get("address")
@@ -129,6 +131,7 @@ def _loopback(nodes: Mapping[str, object]) -> Iterator[InventoryFault]:
 
 
 def _ports(ports: Mapping[str, object]) -> Iterator[InventoryFault]:
+    # A port is a number, or for metrics also a map such as `{port: 2381, tls: false}`.
     written = {key: _whole_number(mapping(ports, key).get("port", port)) for key, port in ports.items()}
     in_use = {"client": 2379, "peer": 2380} | {key: port for key, port in written.items() if port}
     for key, port in in_use.items():
@@ -139,12 +142,13 @@ def _ports(ports: Mapping[str, object]) -> Iterator[InventoryFault]:
 
 
 def _paths(data: object) -> Iterator[InventoryFault]:
+    """Find directories under `paths` that are equal or nested. `bin` may lie in another one, or contain one."""
     paths = mapping(data, "paths")
     directories = _directories(data)
     for key, path in directories.items():
         for other, outer in directories.items():
             inside = path.startswith(outer + "/") and "bin" not in (key, other)
-            if (key, other) == ("wal", "data"):  # the log may lie beside etcd's own files
+            if (key, other) == ("wal", "data"):  # the WAL may be in the data directory, but not in `member/`
                 inside = f"{path}/".startswith(f"{outer}/member/")
             is_duplicate = path == outer and key > other  # report each pair only once
             if not (inside or is_duplicate):

@@ -1,4 +1,4 @@
-"""Checks of `clients` and `auth` across their keys. They read the plain data, as `checks` does."""
+"""Checks of `clients` and `auth` across their keys. They read the plain data, and leave wrong types to the schema."""
 
 from __future__ import annotations
 
@@ -7,10 +7,9 @@ from collections.abc import Iterator, Mapping
 from . import value_checks
 from .yamltree import InventoryFault, Path, mapping
 
-PATRONI_PREFIX = "/service/"
-"""Patroni's default `namespace`."""
+PATRONI_PREFIX = "/service/"  # Patroni's default `namespace`
 STATIC_POD = "static-pod"
-"""The `reload` that is built in, for kubeadm's API server."""
+"""A value of `reload` that is no command, but restarts kubeadm's API server in a built-in way."""
 _NEEDS_READY = (
     f"`{STATIC_POD}` could stop all API servers at once; add `ready: curl -sfk https://localhost:6443/readyz`"
 )
@@ -21,7 +20,7 @@ _APISERVER_CANNOT_LOG_IN = (
 
 
 def errors(data: object) -> Iterator[InventoryFault]:
-    """Find what could not be delivered, and clients that `auth` would lock out."""
+    """Find clients whose files could not be delivered, and clients that `auth` would lock out."""
     auth = isinstance(data, Mapping) and data.get("auth") is True
     settings = [
         mapping(data, "settings"),
@@ -81,6 +80,7 @@ def _destination(path: Path, client: Mapping[str, object]) -> Iterator[Inventory
         try:
             value_checks.check_own_path(directory)
         except ValueError as error:
+            # That check was written for etcd's own directories, so reword its message.
             yield InventoryFault((*path, "to"), str(error).replace("only etcd uses", "only this client uses"))
     if not client.get("hosts") and client.get("group"):
         yield InventoryFault(

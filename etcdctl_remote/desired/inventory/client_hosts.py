@@ -1,4 +1,7 @@
-"""Keep a client's host reachable when the node of that name is removed: copy the node's address and login to it."""
+"""Keep a client's host reachable when the node of that name is removed from the inventory.
+
+A client's `hosts` may name a node and say no more. That entry then needs the node's address and SSH login for itself.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +30,7 @@ def standalone_entries(data: Mapping[str, Any], name: str) -> dict[str, object]:
             continue
         own_keys = mapping(hosts, name)
         if not (own_keys.get("host") or own_keys.get("address")):
-            extra_keys = own_keys or login
+            extra_keys = own_keys or login  # a host with keys of its own never used the node's login
             entries[client] = {**extra_keys, "address": address} if extra_keys else address
     return entries
 
@@ -68,5 +71,6 @@ def _host_edits(hosts: Node | None, name: str, as_map: str) -> Iterator[TextEdit
 def _is_named(item: Node, name: str) -> bool:
     if isinstance(item, ScalarNode):
         return bool(item.value == name)
-    named = find_entry(item, "name")
-    return bool(named.value.value == name if named else find_entry(item, name))
+    if name_entry := find_entry(item, "name"):  # `{name: n1, …}`
+        return bool(name_entry.value.value == name)
+    return bool(find_entry(item, name))  # `{n1: …}`

@@ -8,7 +8,7 @@ from ...errors import UsageError
 from ...values.quantities import read_duration
 
 _UNITS = {"w": timedelta(weeks=1), "d": timedelta(days=1), "h": timedelta(hours=1), "m": timedelta(minutes=1)}
-_LONGEST = 99_999 * _UNITS["w"]
+_LONGEST = 99_999 * _UNITS["w"]  # the limit of five digits
 FORMS = "a whole number and a unit: 90m (minutes), 12h (hours), 30d (days), 2w (weeks)"
 
 

@@ -1,7 +1,8 @@
 """Change an inventory file in place, with its comments, order, quotes and layout.
 
 The edited text is parsed again before it is written. It must be a valid inventory that differs from the old one
-only in the intended change. Otherwise the file stays as it is, and the message says which line to change by hand.
+only in the intended change. Otherwise the file stays as it is, and the message says which line to change by hand. So an
+edit that cannot find its place in the text simply has no `text_edits`, and fails that test.
 """
 
 from __future__ import annotations
@@ -41,23 +42,21 @@ class Edit:
 
 @dataclass(frozen=True)
 class Document:
-    """An inventory file as text, as data, and as YAML's nodes with their marks."""
+    """An inventory file as text, as data, and as PyYAML's tree, whose *marks* are positions in the text."""
 
     path: Path
     text: str
     data: Data
     root: MappingNode
-    encoding: Encoding
-    """The file's encoding, which an edit keeps."""
+    encoding: Encoding  # an edit keeps it
 
     def top(self, key: str) -> MapEntry | None:
-        """Find a top-level key."""
         return find_entry(self.root, key)
 
     def node_entry(self, name: str) -> MapEntry | None:
         """Find a node's entry under `nodes`, which may be a map or a list; None if the node is not written there."""
         nodes = self.top("nodes")
-        if nodes is None or _map_of(nodes):
+        if nodes is None or _map_of(nodes):  # `nodes` is missing, or is a map
             return find_entry(_map_of(nodes), name)
         for item in yaml_edits.items(self.text, nodes.value):
             name_entry = find_entry(_map_of(item), "name")  # as in `- {name: n1, ip: …}`
@@ -69,12 +68,12 @@ class Document:
         return None
 
     def node(self, name: str) -> MapEntry | None:
-        """Find a node's entry, or else the key `nodes`."""
+        """Find the place that a message about a node points to: its entry, or else the key `nodes`."""
         return self.node_entry(name) or self.top("nodes")
 
 
 def refuse_uneditable(edit: Callable[..., bool], *args: Any) -> None:
-    """Refuse now if this edit would fail later, after hosts have been changed."""
+    """Run `edit` as a trial, and refuse now if it would fail later, after hosts have been changed."""
     try:
         edit(*args, trial=True)
     except errors.Failed as problem:
@@ -86,7 +85,7 @@ def refuse_uneditable(edit: Callable[..., bool], *args: Any) -> None:
 
 
 def set_version(path: Path, version: Version, *, without: str = "", trial: bool = False) -> bool:
-    """Write `version` and keep its quotes, and remove the setting `without`; return whether the file changed.
+    """Write `version`, keeping its quotes; remove the setting named by `without`. Return whether the file changed.
 
     A `trial` writes nothing, and fails where the edit would.
     """
@@ -124,6 +123,7 @@ def set_cluster_id(path: Path, id: int) -> None:
     """Write the `cluster_id` of an attached cluster. It is missing if the cluster had not formed when it was attached."""
     document = read_document(path)
     edit = _top_level_edit(document, "cluster_id", f"{id:x}")
+    # If the key is missing, insert it after `managed`. `by_hand` is the very line: `cluster_id: "…"`.
     if edit.at is None and (managed := document.top("managed")):
         insertion = yaml_edits.insert_entry(document.text, document.root, managed, edit.by_hand)
         edit = replace(edit, text_edits=[insertion], at=managed)
@@ -183,7 +183,7 @@ def set_address(
 
     def change_data(data: Data) -> None:
         node = data["nodes"].get(name)
-        if not isinstance(node, dict):
+        if not isinstance(node, dict):  # a bare address
             data["nodes"][name] = {"address": address, "names": new_names} if new_names else address
             return
         new_node = {**node, "address": address, "names": new_names}
@@ -207,7 +207,7 @@ def _address_edits(
     """Edit a node that is a bare address or a map. If `names` is None, the names stay as they are."""
     node_map = _map_of(place)
     names_text = yaml_edits.flow_list(names or ())
-    if node_map is None:
+    if node_map is None:  # a bare address
         if not names:
             return _value_edits(place, address)
         as_map = f"{{address: {quote_yaml(address)}, names: {names_text}}}"
@@ -215,7 +215,7 @@ def _address_edits(
     address_entry = find_entry(node_map, "address") or find_entry(node_map, "ip")
     names_entry = find_entry(node_map, "names")
     text_edits = _value_edits(address_entry, address)
-    # A node without `address` takes it from another key. Keep `host` for SSH, and add `address` after it.
+    # With only `host`, that was the address too. Keep it for SSH, and add `address` after it.
     if address_entry is None and find_entry(node_map, "interface") is None:
         address_entry = find_entry(node_map, "host")
         if address_entry:
@@ -255,7 +255,6 @@ def _map_of(entry: MapEntry | None) -> MappingNode | None:
 
 
 def _value_edits(entry: MapEntry | None, text: str) -> list[TextEdit]:
-    """Give a key another value, if it has one plain value."""
     value = entry.value if entry else None
     return [yaml_edits.replace_value(value, text)] if isinstance(value, ScalarNode) else []
 

@@ -16,8 +16,7 @@ _MARKS = (
 )
 
 
-MAX_FILE_BYTES = 16 << 20
-"""Large enough for a revocation list; keys and CA bundles are much smaller."""
+MAX_FILE_BYTES = 16 << 20  # enough for a revocation list; keys and CA bundles are much smaller
 
 
 def read_bounded(path: Path, most: int = MAX_FILE_BYTES) -> bytes:
@@ -37,7 +36,7 @@ class Encoding:
     """How a file was saved."""
 
     name: str = "utf-8"
-    mark: bytes = b""
+    mark: bytes = b""  # the byte order mark
 
     def encode(self, text: str) -> bytes:
         return self.mark + text.encode(self.name)
@@ -52,6 +51,6 @@ def decode_text(content: bytes) -> tuple[str, Encoding]:
 
 
 def as_ascii(content: bytes) -> bytes:
-    """Convert a certificate request, certificates or checksums that Windows saved as UTF-16. Other content is unchanged."""
+    """Convert UTF-16, in which Windows may save a PEM file or a list of checksums, to UTF-8. Other content is unchanged."""
     is_utf16 = content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
     return content.decode("utf-16", "replace").encode() if is_utf16 else content

@@ -7,11 +7,11 @@ import re
 from .model import ClusterSpec
 
 RESERVED = re.compile(r"(?i)(?:.*\.)?example\.?")
-"""Names reserved for examples (RFC 2606). Names below example.com are left out: training labs use them."""
+"""`example` and names that end in `.example` (RFC 2606). Not those below example.com: training labs really use them."""
 
 
 def example_host(cluster: ClusterSpec) -> str:
-    """Return the first SSH host or jump host with a name reserved for examples; empty if there is none."""
+    """Return the first jump host (without user and port) or SSH host whose name is reserved for examples; else empty."""
     hops = (re.sub(r"^.*@|:\d+$", "", hop) for node in cluster.nodes for hop in node.ssh.jump)
     hosts = (*hops, *(node.host for node in cluster.nodes))
     return next((host for host in hosts if RESERVED.fullmatch(host)), "")

@@ -56,7 +56,7 @@ def new_inventory(
     version: str | None = None,
     login: SshFlags = SshFlags(),
 ) -> str:
-    """Write an inventory for nodes given as `name=address`; UsageError lists every mistake."""
+    """Return the text of an inventory for nodes given as `name=address`; UsageError lists every mistake."""
     mistakes: list[str] = []
     release = version or str(versions.newest())
     _check_flag(versions.parse_known, release, "--version", mistakes)
@@ -93,7 +93,7 @@ def _conflicts(pairs: Sequence[tuple[str, str]]) -> list[str]:
     for kind, values in (("name", names), ("address", addresses)):
         mistakes += [f"--node: {kind} {value} is given twice" for value in _duplicates(values)]
     if len(pairs) > 1:
-        # The reader refuses these too, but with a line number and with advice for a cluster that already runs.
+        # Loading the inventory would refuse these too, but with advice that is meant for a running cluster.
         mistakes += [
             f"--node {name}={address}: {value_checks.why_no_loopback(address)}"
             for name, address in pairs
@@ -122,7 +122,6 @@ def _node_lines(pairs: Sequence[tuple[str, str]], ssh: Sequence[str], mistakes: 
 
 
 def _node_map(address: str, target: SshTarget) -> str:
-    """Write a node with its SSH keys, as a YAML map on one line."""
     ssh_keys = []
     if target.user:
         ssh_keys.append(f"user: {quote_yaml(target.user)}")
@@ -140,7 +139,7 @@ def json_schema() -> dict[str, Any]:
     """Describe the inventory for editors (`# yaml-language-server: $schema=…`)."""
     generated = schema.Inventory.model_json_schema()
     flags = {"enum": sorted(set(settings.flags()) - set(OWNED))}
-    for holder in (generated, generated["$defs"]["Node"]):
+    for holder in (generated, generated["$defs"]["Node"]):  # both levels have `settings`
         holder["properties"]["settings"]["propertyNames"] = flags
     return {"$schema": SCHEMA, **generated}
 
@@ -171,6 +170,7 @@ def _duplicates(values: Sequence[str]) -> list[str]:
 
 def quote_yaml(text: str) -> str:
     """Quote a word that YAML 1.1 might read as a number, a boolean or a time."""
-    plain = text[:1].isalpha() or text.count(".") > 1  # with two dots, as in an IPv4 address, it is no number
-    safe = plain and re.fullmatch(r"\w[\w./-]*", text) and isinstance(yaml.safe_load(text), str)
-    return text if safe else json.dumps(text, ensure_ascii=False)
+    cannot_be_number = text[:1].isalpha() or text.count(".") > 1  # two dots, as in an IPv4 address
+    is_word = cannot_be_number and re.fullmatch(r"\w[\w./-]*", text)
+    stays_text = is_word and isinstance(yaml.safe_load(text), str)  # unlike `yes` or `null`
+    return text if stays_text else json.dumps(text, ensure_ascii=False)

@@ -75,9 +75,9 @@ class NodeSpec:
     interface: str | None = None
     advertise: str | None = None
     """The IP address or host name that others connect to, if it differs from `address` (NAT)."""
-    names: tuple[str, ...] = ()
+    names: tuple[str, ...] = ()  # more DNS names or IP addresses for its certificates
     settings: Mapping[str, str] = field(default_factory=dict)
-    """All etcd settings of this node: defaults < cluster < node, checked for the wanted version."""
+    """All etcd settings of this node: the node's own override the cluster's, and those override our defaults."""
     ssh: SshSpec = SshSpec()
     written_settings: tuple[Mapping[str, object], ...] = field(default=(), compare=False, repr=False)
     """The cluster's and the node's settings as written in the inventory, for `settings.at_release`."""
@@ -114,10 +114,10 @@ class ReleaseSpec:
     fetched_by_hosts: bool = False
     """Whether each host downloads the archive from `url` itself."""
     system: str = "linux"
-    """The system that the archive is for. Only this computer can have a system other than Linux."""
+    """The system that the archive is for. It is not Linux only for the binaries that run on this computer."""
 
     def __post_init__(self) -> None:
-        """Separate the login from the URL."""
+        """Move a `user:password@` from `url` to `login`."""
         url, login = split_login(self.url)
         if login:
             object.__setattr__(self, "url", url)
@@ -134,7 +134,7 @@ class PortsSpec:
 
 
 ClientTls = Literal["off", "both", "preferred", "on"]
-"""The steps by which a client port goes from http to https, in their order. `TlsSpec.clients` explains them."""
+"""In this order a deploy moves a client port from http (`off`) to https (`on`). `TlsSpec.clients` explains the others."""
 
 
 @dataclass(frozen=True)
@@ -173,8 +173,7 @@ class CaKeySpec:
     protect: Literal["none", "passphrase", "age"] = "none"
     passphrase: str = "ask"  # noqa: S105 (where it comes from, not what it is)
     """`ask`, `env:NAME` or `fd:NUMBER`."""
-    recipients: tuple[str, ...] = ()
-    """age recipients, and SSH public keys."""
+    recipients: tuple[str, ...] = ()  # age recipients, and SSH public keys
     identity: Path | None = None
     """The file that decrypts what was encrypted for `recipients`."""
 
@@ -194,10 +193,9 @@ class ExternalSpec:
 
 @dataclass(frozen=True)
 class SharedSpec:
-    """Where the certificate store is also kept for other folders, and who can read it there."""
+    """Where a team shares the certificate store, and the age keys that encrypt and decrypt it there."""
 
-    at: str
-    """A location, as in `BackupSpec.to`."""
+    at: str  # a location, as in `BackupSpec.to`
     recipients: tuple[str, ...]
     identity: Path
 
@@ -269,7 +267,7 @@ class ClientSpec:
 
 @dataclass(frozen=True)
 class MemberPlace:
-    """What starts an attached member, and where its files lie on the host."""
+    """What starts a member of an attached cluster (one that another tool runs), and where its data is on the host."""
 
     run_by: str | None = None
     data_dir: str | None = None
@@ -333,7 +331,6 @@ class ClusterSpec:
         return checked and not self.tls.plain_clients
 
     def node(self, name: str) -> NodeSpec:
-        """Find a node by its name; KeyError if there is none."""
         return {node.name: node for node in self.nodes}[name]
 
     def with_addresses(self, addresses: Mapping[str, str]) -> ClusterSpec:

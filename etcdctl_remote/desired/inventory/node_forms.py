@@ -1,4 +1,7 @@
-"""Convert all ways to write `nodes` and a client's `hosts` into one form: a map by name, with the key `address`."""
+"""Convert all ways to write `nodes` and a client's `hosts` into one form: a map by name, with the key `address`.
+
+Beside its data, a `Tree` records by path the line and column of each part, for messages. These *places* move along.
+"""
 
 from __future__ import annotations
 
@@ -6,11 +9,10 @@ from typing import Any
 
 from .yamltree import Path, Tree
 
-_NODE_KEYS = {"name", "ip", "address", "host"}
+_NODE_KEYS = {"name", "ip", "address", "host"}  # a map with only one of these is not the form `- n1: …`
 
 
 def normalise(tree: Tree) -> None:
-    """Rewrite the nodes and hosts in the tree. Every part keeps its line and column."""
     if not isinstance(tree.data, dict):
         return
     _normalise_section(tree, tree.data, ("nodes",))
@@ -49,7 +51,7 @@ def _convert_list(tree: Tree, section: Path, items: list[Any]) -> dict[str, Any]
             name = item
             node = None
         elif isinstance(item, dict) and isinstance(item.get("name"), str | int):
-            name = tree.spellings.get((*path, "name"), str(item.pop("name")))
+            name = tree.spellings.get((*path, "name"), str(item.pop("name")))  # as written: 01, not 1
             place = tree.at((*path, "name"))
         elif isinstance(item, dict) and len(item) == 1 and _NODE_KEYS.isdisjoint(item):
             ((name, node),) = item.items()  # the form `- n1: …`
@@ -76,7 +78,8 @@ def _fill_address(tree: Tree, path: Path, node: dict[str, Any]) -> None:
             tree.mistake((*path, "ip"), "both `address` and `ip` are set; keep only one", key=True)
         )
         del node["ip"]
-    keys = ("ip",) if node.keys() & {"address", "interface"} else ("ip", "advertise", "host")
-    if key := next((key for key in keys if key in node), None):
+    has_address = node.keys() & {"address", "interface"}
+    sources = ("ip",) if has_address else ("ip", "advertise", "host")
+    if key := next((key for key in sources if key in node), None):
         node["address"] = node.pop(key) if key == "ip" else node[key]
         tree.copy_places((*path, key), (*path, "address"))

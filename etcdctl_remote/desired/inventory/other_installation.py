@@ -18,7 +18,7 @@ def advise_both_ways(cluster: ClusterSpec) -> str:
 
 
 def advise_attaching(cluster: ClusterSpec) -> str:
-    if cluster.source.exists() and not allows(cluster, "deploy"):  # the cluster is attached already
+    if cluster.source.exists() and not allows(cluster, "deploy"):  # only an attached cluster forbids `deploy`
         return "run `status`, which names the repair"
     inventory = new_inventory_path(cluster, "attached")
     return (
@@ -28,7 +28,7 @@ def advise_attaching(cluster: ClusterSpec) -> str:
 
 
 def advise_replacing(cluster: ClusterSpec) -> str:
-    """Say, as a sentence, how to start again. `init` comes first, unless there is an inventory that `deploy` can use."""
+    """Say how to discard that etcd and deploy a new one. `init` comes first, unless `deploy` can use this inventory."""
     commands = "`deploy --replace`"
     if not (allows(cluster, "deploy") and cluster.source.exists()):
         inventory = new_inventory_path(cluster, "new")
@@ -43,7 +43,7 @@ def adopt_command(cluster: ClusterSpec, others: Iterable[str] = ()) -> str:
 
 
 def new_inventory_path(cluster: ClusterSpec, suffix: str) -> str:
-    """Choose a path that does not exist yet: the cluster's own inventory, or else its name with `suffix` added."""
+    """Return the first path that is free: the cluster's inventory, `NAME-SUFFIX.yaml`, `NAME-SUFFIX-2.yaml`, and so on."""
     path = cluster.source
     numbers = count(2)
     stem = f"{path.stem}-{suffix}"
@@ -61,6 +61,7 @@ def _login_words(cluster: ClusterSpec) -> list[str]:
 
 
 def _targets(cluster: ClusterSpec) -> list[str]:
+    """Name each node as SSH reaches it. The user is left out where it is that of `--user`, the first node's."""
     usual_user = cluster.nodes[0].ssh.user
     targets = map(SshTarget.of, cluster.nodes)
     return [target.endpoint if target.user == usual_user else str(target) for target in targets]
@@ -72,7 +73,7 @@ def _host_flags(cluster: ClusterSpec, others: Iterable[str] = ()) -> str:
 
 
 def _node_flags(cluster: ClusterSpec) -> str:
-    """Spell the nodes for `init`. Where SSH goes through forwarded ports, only the operator knows the addresses."""
+    """Spell the nodes for `init`. A loopback or shared address means forwarded ports: the operator must fill in ADDRESS."""
     words = _login_words(cluster)
     addresses = [node.address or node.dns_name or node.host for node in cluster.nodes]
     rows = zip(cluster.nodes, addresses, _targets(cluster), strict=True)
