@@ -26,7 +26,7 @@ DEFAULTS: dict[str, tuple[str, ...]] = {
     "LimitNOFILE": ("65536",),  # etcd keeps 150 for itself, every client connection takes one
     "OOMScoreAdjust": ("-900",),  # a killed member costs more than whatever else runs here
     "Nice": ("-10",),
-    "IOSchedulingClass": ("best-effort",),  # not realtime, as in the tool autobase: that starves the host
+    "IOSchedulingClass": ("best-effort",),  # realtime, which the tool autobase uses, would starve the host
     "IOSchedulingPriority": ("2",),
     "UMask": ("0077",),
     "CapabilityBoundingSet": ("",),  # etcd needs none
