@@ -10,11 +10,9 @@ from ...backups.differences import Difference
 from ...observed.diagnosis.remedies import OURS, Remedy, Wording
 from ...observed.state import quorum
 
-Group = tuple[str, ...]
-"""Nodes whose members hold the same data."""
+Group = tuple[str, ...]  # nodes whose members hold the same data
 
-_PLAIN_KEY = re.compile(rb"[\w/][\w/.:@=+,-]{0,199}")
-"""A key that needs no quoting in a command."""
+_PLAIN_KEY = re.compile(rb"[\w/][\w/.:@=+,-]{0,199}")  # a key that needs no quoting in a command
 
 
 @dataclass(frozen=True)
@@ -34,8 +32,8 @@ class Comparison:
     """The members that were not compared, and why."""
     serving: frozenset[str] = frozenset()
     keys: Mapping[str, tuple[Difference, ...]] = field(default_factory=dict)
-    """How each other group differs from the largest, by its first node. Empty unless databases were read."""
-    wording: Wording = OURS
+    """The keys in which each smaller group differs from the largest, by one of its nodes. Empty with hashes alone."""
+    wording: Wording = OURS  # the commands to advise: ours, or those for an attached cluster
     spared_from_hash: frozenset[str] = frozenset()
     """The serving members that were not asked for a hash, so that their writes do not wait."""
     ahead: Group = ()
@@ -122,6 +120,7 @@ def advise_replacement(comparison: Comparison, names: Group) -> str:
 
 
 def _advise_decision(comparison: Comparison) -> str:
+    """Without a majority, the operator must choose a group: advise reading a differing key on one member of each."""
     sides = [group[0] for group in comparison.groups]
     keys = (difference.key for differences in comparison.keys.values() for difference in differences)
     key = next(filter(_PLAIN_KEY.fullmatch, keys), b"KEY").decode()

@@ -1,6 +1,7 @@
 """Compare members by copies of their databases, on this computer.
 
 Unlike a hash, that takes a download from each member. But it delays no write, names the keys, and works if etcd is stopped.
+A `History` is one downloaded database, with its revisions. `hashed` is the result of the comparison by hashes.
 """
 
 from __future__ import annotations
@@ -20,8 +21,7 @@ from ...observed.state import ClusterState, quorum
 from ...plan.steps import snapshot
 from .comparison import Comparison
 
-MAX_DIFFERENCES = 10
-"""How many differences are looked for."""
+MAX_DIFFERENCES = 10  # listed for each group that differs from the largest
 
 
 @dataclass
@@ -44,7 +44,7 @@ class Databases:
     def complete(self, hashed: Comparison, stopped: Iterable[str]) -> Comparison:
         """Add the members that gave no hash, and the keys that differ. The groups that the hashes gave are kept."""
         for group in hashed.groups:
-            history = next(self._read(self._in_order(group)), None)
+            history = next(self._read(self._in_order(group)), None)  # one database stands for its group
             if history is None:
                 return replace(hashed, evidence={**hashed.evidence, **self._damaged})
             self._groups[history] = list(group)
@@ -63,7 +63,7 @@ class Databases:
         )
 
     def _still_needed(self, hashed: Comparison) -> Iterator[str]:
-        """Yield the serving members without a hash. Each is chosen after the one before has been added."""
+        """Yield the serving members without a hash. Lazy on purpose: each added database may complete a majority."""
         for name in self._in_order(hashed.serving.difference(hashed.compared)):
             has_majority = any(len(group) >= quorum(hashed.voter_count) for group in self._groups.values())
             if has_majority and name in self.optional:
@@ -111,13 +111,13 @@ class Databases:
             self._skipped[history.node] = (
                 "its database does not cover the revisions in which the others differ"
             )
-        if history.node not in self.saved:
+        if history.node not in self.saved:  # only the first database of a group is needed again
             history.path.unlink()
 
     def _differences(self, first: History, second: History) -> Iterator[Difference]:
         """List what differs between two databases.
 
-        A snapshot follows a linearizable read, so it must have every revision that the other member had before.
+        If both members serve, each snapshot followed a linearizable read. So it must have `reached` both observed revisions.
         """
         pair = (first.node, second.node)
         statuses = self.state.endpoints

@@ -3,8 +3,8 @@
 A member applies no write while it hashes, so its clients wait. Members are therefore asked one at a time, and only if
 that wait is short (see `stall.py`).
 
-Hashes come before snapshots, which cost a download from every member. We never ask for the hash at the revision of a
-compaction: etcd would answer with the one that it saved then, and hide later damage.
+Hashes are tried before snapshots, which cost a download from every member. The first member hashes at its current
+revision, and the others are asked for the hash at that same revision.
 """
 
 from __future__ import annotations
@@ -20,8 +20,7 @@ from ...remote.host import Host
 from .comparison import Comparison
 from .stall import prepare_hash
 
-CURRENT_REVISION = 0
-"""The revision number that asks a member for the hash at its current revision."""
+CURRENT_REVISION = 0  # the revision number that asks a member for the hash at its current revision
 ROUNDS = 3
 """How often the members are asked. A compaction between two answers spoils a round."""
 LONGEST_HASH_SECONDS = 5.0
@@ -49,7 +48,7 @@ def group_by_hashes(session: Session, state: ClusterState, comparison: Compariso
     for _ in range(ROUNDS):
         hashes, failed, not_asked = _ask_each(session, state, names)
         obstacles |= not_asked
-        if not_asked or not failed or clock() > deadline:
+        if not_asked or not failed or clock() > deadline:  # too slow, complete, or out of time
             break
     groups: dict[Hash, list[str]] = {}
     for name in sorted(hashes):
@@ -80,7 +79,7 @@ def _ask_each(
     for name in names:
         began = clock()
         first = next(iter(hashes.values()), None)
-        # For the revision of a compaction, etcd repeats the hash that it saved then, and would hide later damage.
+        # Never name the revision of a compaction: etcd would repeat the hash that it saved then, and hide later damage.
         revision = first.revision if first and first.revision > first.compacted else CURRENT_REVISION
         try:
             answer = ask_for_hash(session.fleet.hosts[name], state.installed[name], revision)

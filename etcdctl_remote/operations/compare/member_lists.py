@@ -22,9 +22,9 @@ def refuse_list_mismatch(cluster: ClusterSpec, state: ClusterState) -> None:
     counts = Counter(lists.values())
     if len(counts) < 2:
         return
-    ((common, count),) = counts.most_common(1)
+    commonest_list, count = counts.most_common(1)[0]
     if 2 * count > len(lists):
-        differing = (name for name in lists if lists[name] != common)
+        differing = (name for name in lists if lists[name] != commonest_list)
         commands = ", then ".join(wording_of(cluster, state).say(Remedy.REPLACE, name) for name in differing)
         fix = f"run {commands} to copy the data from the other members"
     else:

@@ -18,13 +18,13 @@ class RevisionsPart(Part):
     """Compare the members' revisions after a plan has run. It has no steps."""
 
     is_repair: bool
-    """Whether the task is one of several that repair different data. It then fails only for a member that it has started,
-    and warns of the others."""
+    """Whether the task repairs differing data, which may take several runs, such as one `replace-node` for each member.
+    It then fails only if a member that it has started differs, and warns of the others."""
 
     def finish(self, change: ChangeRun, plan: Plan) -> Plan:
         session = change.session
         last_revisions = {status.revision for status in session.observer.last_seen.endpoints.values()}
-        if not plan or len(last_revisions) < 2:
+        if not plan or len(last_revisions) < 2:  # nothing has run, or all members had the same revision
             return Plan("")
         # Observe again, because the last answer from a host may be that of a member which the plan has removed.
         if gap := observed_gap(session.fleet, session.observe()):

@@ -16,7 +16,8 @@ def refuse_different(
     comparison = compare_hashes(session, state) if dry_run else compare_serving(session, state)
     # A new member copies the leader's data. So the leader must agree with the majority, unless only `leaving` differs.
     leader_is_safe = comparison.leader in comparison.majority or comparison.differing == (leaving,)
-    if comparison.differs and not (leaving in comparison.differing and leader_is_safe):
+    removes_wrong_data = leaving in comparison.differing and leader_is_safe
+    if comparison.differs and not removes_wrong_data:
         raise refusal(comparison)
     not_compared = {
         name: why
@@ -34,8 +35,8 @@ def refuse_different(
 
 
 def refusal(comparison: Comparison) -> Refused:
-    shown = "`compare` shows the keys that differ"
-    hint = f"{shown}, and how to decide which data is right"
+    see_compare = "`compare` shows the keys that differ"
+    hint = f"{see_compare}, and how to decide which data is right"
     if comparison.majority:
-        hint = f"{advise(comparison)}; {shown}"
+        hint = f"{advise(comparison)}; {see_compare}"
     return mark_unchanged(Refused(comparison.summary, hint, comparison.evidence))

@@ -1,8 +1,8 @@
 """Find members with different data by their revisions, whatever the cause. Only reads, and hashes nothing.
 
-In a sound cluster, a linearizable read never shows a lower revision than any member had reported before it began. So
-neither writes nor a slow member raise a false alarm. But writes can hide a small difference, and different values at
-the same revision do not show.
+If one member has reported revision 100, a later linearizable read on any sound member shows at least 100. So members
+that reported less get such a read, and neither writes nor a slow member raise a false alarm. But writes can hide a small
+difference, and different values at the same revision do not show.
 """
 
 from __future__ import annotations
@@ -57,7 +57,7 @@ def find_gap(
 ) -> RevisionGap | None:
     """Ask again the members that reported a lower revision than another. One that is still lower has different data.
 
-    Only voters in `clients` are compared. One whose read fails, as when etcd's auth denies it, is left out.
+    `clients` says how to reach each member; only voters in it are compared. One whose read fails is left out.
     """
     voters = {name: status for name, status in statuses.items() if name in clients and not status.learner}
     if len({status.cluster_id for status in voters.values()}) != 1:

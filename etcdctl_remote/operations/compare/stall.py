@@ -18,9 +18,9 @@ from ...values import untrusted
 from ...values.quantities import size
 
 LONGEST_STALL = 2.0
-"""Seconds that a hash may delay writes. They time out after 5 to 7 s, which leaves room for a slower host."""
+"""Seconds that a hash may delay writes. Writes time out only after 5 to 7 s, so the host may be slower than estimated."""
 SMALL = 16 << 20
-"""Bytes that need no preparation: a disk that takes 0.5 ms for each page reads them within `LONGEST_STALL`."""
+"""A database of so many bytes needs no preparation: even at 0.5 ms for each page, it is read within `LONGEST_STALL`."""
 SECONDS_PER_BYTE = 0.5 / (1 << 30)
 SECONDS_PER_KEY = 1.4e-6
 """The cost of a hash on one core, with the file in memory. Measured with etcd 3.6: 99 MB in 48,000 keys took 0.06 s,
@@ -28,7 +28,7 @@ and 150,000 small keys took 0.22 s."""
 USABLE_MEMORY = 0.8
 """The part of the available memory that the file may fill. The kernel keeps other files there too."""
 SLOWEST_DISK = 20e6
-"""Bytes a second below which the host gives up reading the file."""
+"""The slowest disk that is waited for, in bytes a second. It sets the timeout for reading the file."""
 
 
 @dataclass(frozen=True)
@@ -78,10 +78,10 @@ def _read_resources(host: Host, pid: int) -> Resources:
     about = "read the limits of memory and CPU"
     text = host.run(Command(scripts.load("observe/resources"), (str(pid),), about, writes=False)).text
     try:
-        memory, percent = map(untrusted.digits, text.split())
+        memory, cpu_percent = map(untrusted.digits, text.split())
     except ValueError as error:
         raise Failed(f"{host.name}: {about}: unexpected output: {untrusted.line(text, 200)}") from error
-    return Resources(memory, cores=min(max(percent, 1), 100) / 100)
+    return Resources(memory, cores=min(max(cpu_percent, 1), 100) / 100)
 
 
 def _cache_database(host: Host, data: str, file_size: int) -> None:

@@ -22,7 +22,7 @@ from ...pki.store import Store
 from ...values import untrusted
 from ...values.quantities import counted
 
-SECONDS = 5.0
+SECONDS = 5.0  # the timeout for git
 _DATA_REMEDY = "change the secrets that your applications keep in etcd"
 
 
@@ -31,15 +31,14 @@ class SecretFolder:
     """A folder on this computer that our tasks write secrets to."""
 
     path: Path
-    patterns: Sequence[str]
-    """Patterns for what we put there."""
+    patterns: Sequence[str]  # for .gitignore: all that we put there
     secrets: Sequence[str]
     """Patterns for our files that are not encrypted, at any depth."""
-    remedy: str
+    remedy: str  # what to do if those files have leaked
 
 
 def guard(cluster: ClusterSpec, ui: UserInterface) -> None:
-    """Add the .gitignore that the folders of an older release lack. Warn if git tracks secret files already."""
+    """Add a .gitignore where an older release has written none. Warn if git tracks secret files already."""
     for folder in _folders(cluster):
         gitignore.ignore(folder.path, folder.patterns)
         if files := _tracked_secrets(folder):
@@ -64,7 +63,7 @@ def _folders(cluster: ClusterSpec) -> Iterator[SecretFolder]:
     snapshots = inventory_folder / "snapshots" / cluster.name
     yield SecretFolder(snapshots, gitignore.EVERYTHING, secrets=("*.db",), remedy=_DATA_REMEDY)
     for place in cluster.backup.to:
-        if not is_address(place):
+        if not is_address(place):  # a folder, not a URL; a plain backup's name ends in its UTC time and .db
             yield SecretFolder(inventory_folder / place, gitignore.BACKUPS, ("*Z.db",), _DATA_REMEDY)
     for client in cluster.clients:
         if client.hosts:  # its files are not on this computer
@@ -78,6 +77,7 @@ def _folders(cluster: ClusterSpec) -> Iterator[SecretFolder]:
 
 
 def _application_folders(root: Path) -> Iterator[SecretFolder]:
+    """Yield the folders into which `certs.issue` or `certs.export` has written a key that is still there."""
     deliveries = delivery.deliveries(root)
     register = read_register(root) if deliveries else ()
     with_key = {entry.leaf.serial: entry for entry in register if entry.key_pem}

@@ -38,7 +38,7 @@ def find_duplicates(cluster: ClusterSpec, reported: Mapping[str, str]) -> dict[s
     problems: dict[str, Problem] = {}
     for name, address in reported.items():
         owners = [
-            node.name for node in cluster.nodes if node.name != name and _dialled_address(node) == address
+            node.name for node in cluster.nodes if node.name != name and _address_for_peers(node) == address
         ]
         if owners:
             problems[name] = Failed(
@@ -48,14 +48,14 @@ def find_duplicates(cluster: ClusterSpec, reported: Mapping[str, str]) -> dict[s
     return problems
 
 
-def _dialled_address(node: NodeSpec) -> str | None:
-    return node.address if node.dns_name else node.advertise or node.address
+def _address_for_peers(node: NodeSpec) -> str | None:
+    return node.address if node.dns_name else (node.advertise or node.address)
 
 
 def candidates(output: str) -> list[str]:
     """Return the addresses that a member can use, in the kernel's order. IPv4 is preferred to IPv6.
 
-    An address without a network prefix is dropped if another has one: it is a floating virtual address.
+    `output` is that of `ip -o addr`. A /32 or /128 is dropped if there is another address: it is a floating virtual one.
     """
     by_family: dict[str, list[tuple[str, bool]]] = {"inet": [], "inet6": []}
     for line in output.split("\n"):

@@ -1,4 +1,4 @@
-"""Find the address of a node that has only a DNS name: etcd binds the resolved address that its host has.
+"""Find the address of a node that has only a DNS name: of the name's addresses, the one that its host has.
 
 Debian maps a host's own name to 127.0.1.1, where no peer could connect. Then the address is taken from DNS, or else
 from what the other hosts resolve.
@@ -28,9 +28,10 @@ def certified_addresses(session: Session) -> dict[str, str]:
         leaf = generation.leaves.get((node.name, Kind.PEER)) if generation else None
         _, configured_addresses = split_names((node.advertised, *node.names, *session.cluster.pki.names))
         in_certificate = addresses(leaf.names if leaf else ())
+        # The certificate also has the extra addresses of the inventory. Ignore those, unless nothing else is left.
         addresses_of_node = (in_certificate - set(configured_addresses)) or in_certificate
         if len(addresses_of_node) == 1:
-            by_node[node.name] = str(*addresses_of_node)
+            by_node[node.name] = str(next(iter(addresses_of_node)))
     return by_node
 
 
@@ -47,7 +48,7 @@ def _find_address(session: Session, former: Mapping[str, str], host: Host) -> st
     command = Command(
         scripts.load("observe/name_addresses"), (name,), about=f"resolve {name}", writes=False, root=False
     )
-    lines = host.run(command).text.splitlines()
+    lines = host.run(command).text.splitlines()  # `own ADDRESS` for the host's, then those of the name
     on_host = _parse_addresses(line.removeprefix("own ") for line in lines if line.startswith("own "))
     resolved = _parse_addresses(lines)
     if resolved and all(map(value_checks.is_loopback, resolved)):
@@ -76,7 +77,6 @@ def _resolved_by_others(session: Session, host: Host, name: str) -> set[str]:
 
 
 def _parse_addresses(lines: Iterable[str]) -> set[str]:
-    """Read the address at the start of each line."""
     return set(map(str, addresses(line.partition(" ")[0] for line in lines)))
 
 

@@ -1,4 +1,8 @@
-"""Observe the hosts if the quick check of their token fails, and refuse those of another cluster or installation."""
+"""Refuse the *foreign* hosts, if the quick check in `ownership_checks.py` has failed.
+
+A host is foreign if its unit has another cluster's token, or if it has *another installation*: an etcd that we did not
+install. `adopt` takes such an installation over, so during an adoption the hosts are a mix of both.
+"""
 
 from __future__ import annotations
 
@@ -44,7 +48,7 @@ def keep_own_hosts(session: Session, policy: TaskPolicy, token: str | None, *, t
     cluster = session.cluster
     generation = session.certs.readable()
     hosts = _observe_hosts(session, timeout)
-    if has_traces(cluster, ClusterState(hosts)):
+    if has_traces(cluster, ClusterState(hosts)):  # of an unfinished task, such as a restore
         session = replace(session, found_unfinished=True)
     expects_other_installation = policy.adopts or policy.replaces_other
     other_installations = {
@@ -94,8 +98,7 @@ def keep_own_hosts(session: Session, policy: TaskPolicy, token: str | None, *, t
 def _refuse_open_adoption(
     cluster: ClusterSpec, policy: TaskPolicy, hosts: Mapping[str, HostState], *, has_other_installation: bool
 ) -> None:
-    """Refuse a task that cannot run at this stage of an unfinished adoption."""
-    # A half-prepared host without its data looks blank, but a rebuild would leave its old unit enabled beside ours.
+    # Half prepared: `adopt` has noted the old unit, but not installed ours. A rebuild would leave both units enabled.
     half_prepared = any(Layout.OLD_UNIT_NAME in host.paths and not host.installed for host in hosts.values())
     if policy.during_adoption and (has_other_installation or half_prepared):
         refuse_early_repair(cluster, hosts)
@@ -122,7 +125,6 @@ def _advise(
 
 
 def _observe_hosts(session: Session, timeout: float) -> Mapping[str, HostState]:
-    """Look at every host that answers in time."""
 
     def observe(host: Host) -> HostState:
         paths = (session.cluster.paths.identity, Layout.OLD_UNIT_NAME, *trace_paths(session.cluster))

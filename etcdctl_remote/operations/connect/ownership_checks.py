@@ -23,7 +23,7 @@ def refuse_foreign_hosts(session: Session, policy: TaskPolicy) -> Session:
 
     If the task does not need all hosts, and some belong to this cluster, the foreign ones are only left out.
     """
-    # Such tasks may have no store, or another cluster's, so the cluster's name decides.
+    # Our store has the token that our units have. A task that adopts or replaces the store can only compare the name.
     by_name = policy.adopts or policy.store is StoreUse.REPLACES
     generation = session.certs.readable()
     token = generation.token if generation and not by_name else None
@@ -37,7 +37,7 @@ def refuse_foreign_hosts(session: Session, policy: TaskPolicy) -> Session:
 def _all_ours(session: Session, token: str) -> bool:
     """Whether the hosts that answer in time have our token and our name, and nothing unfinished.
 
-    This common case needs no whole observation.
+    This common case needs no whole observation. The script prints nothing if a member change, restore or upgrade is open.
     """
     cluster = session.cluster
     traces = (Layout.PENDING_CHANGE, cluster.paths.restore_note, Layout.release(cluster.version))
@@ -54,7 +54,7 @@ def _all_ours(session: Session, token: str) -> bool:
 
 
 def shows_owner(output: str, cluster: str, token: str) -> bool:
-    """Whether the marker names this `cluster`, and the unit has this `token`. Of several tokens, etcd uses the last."""
+    """Whether the marker (the identity file) names `cluster`, and the unit's last token, which etcd uses, is `token`."""
     answer = scripts.sections(output)
     marker = "\n".join(answer.get("marker", []))
     try:

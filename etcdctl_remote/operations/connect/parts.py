@@ -1,4 +1,7 @@
-"""Choose the parts that follow a task's own operation, such as the clients, the backup schedule and Patroni."""
+"""Choose the *parts*: work that follows a task's own operation, such as updating the clients or the backup schedule.
+
+A *rebuild* replaces all members' data, as a restore does. If one is unfinished, a task with `ends_rebuild` finishes it.
+"""
 
 from __future__ import annotations
 
@@ -31,12 +34,13 @@ from .takeover import with_ending
 def run_with_parts(session: Session, consent: Consent, policy: TaskPolicy, operation: Operation) -> Plan:
     """Run an operation, and the parts that its policy asks for. Return the plan that ran, or would in a dry run."""
     cluster = session.cluster
-    managed = cluster.managed
+    managed = cluster.managed  # False for an attached cluster, which another tool has installed
     note = installation_of(session).note_at_login()  # the hosts' note of the last rebuild
     refuse_task(cluster, note, policy)
     policy = with_ending(session, policy, note)
     unfinished = note if note and not note.done and policy.ends_rebuild else None
     is_rebuild = policy.rebuilds or unfinished is not None
+    # The changes from another operator's folder that this task would revert, because our inventory lacks them.
     reverts = inventory_check.reverted_by_task(policy, inventory_check.unseen_changes(session))
 
     def parts() -> Iterator[Part]:

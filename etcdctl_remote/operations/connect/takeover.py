@@ -1,4 +1,4 @@
-"""A task that ends another task's rebuild (a restore, a recovery or an undo) takes over the work that is left."""
+"""A task that ends another task's rebuild (a restore, a recovery or an undo) also updates clients and schedule."""
 
 from __future__ import annotations
 
@@ -11,16 +11,16 @@ from ..team import inventory_check
 
 
 def with_ending(session: Session, policy: TaskPolicy, note: RestoreNote | None) -> TaskPolicy:
-    """Add to the policy what is left of an unfinished rebuild, if this folder's store and inventory are current.
+    """Add the clients' files and users, and the backup schedule, to the policy if `note` shows an unfinished rebuild.
 
-    An outdated folder would revert a colleague's changes. `start` then only starts the members, and says so.
+    With an outdated store that would revert a colleague's changes. `start` then only starts the members, and says so.
     """
-    # A task with `sets_auth` does that work anyway.
+    # A task with `sets_auth`, such as `deploy`, updates all that anyway.
     if note is None or note.done or not policy.ends_rebuild or policy.sets_auth:
         return policy
     if session.access.outdated_parts or session.certs.readable() is None:
         return policy
-    keeps_users = note.task == "readdress" and not note.is_undo
+    keeps_users = note.task == "readdress" and not note.is_undo  # it has put no older data in place
     taken_over = replace(
         policy,
         clients=ClientUpdate() if keeps_users else REBUILT,
@@ -28,4 +28,5 @@ def with_ending(session: Session, policy: TaskPolicy, note: RestoreNote | None) 
         store=StoreUse.INSTALLS,
     )
     reverts = inventory_check.reverted_by_task(taken_over, inventory_check.unseen_changes(session))
+    # An outdated inventory would revert changes too. That stops only a task that would not touch the clients otherwise.
     return policy if reverts and not policy.clients else taken_over

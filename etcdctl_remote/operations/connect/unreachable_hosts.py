@@ -34,9 +34,9 @@ def _no_answer(error: Problem) -> bool:
 
 def _hints(session: Session, state: ClusterState, silent: list[str]) -> Iterator[str]:
     cluster = session.cluster
-    # Without the CA keys a new node gets no certificates, and creating new CAs needs all hosts.
-    places = () if lost_certificates.ca_key_is_lost(session) else vacancies(cluster, state)
-    replacements = {place.lost: place.command for place in places}
+    # A vacancy pairs a lost member with a new node. Without the CA keys there is none: the node would get no certificates.
+    vacant = () if lost_certificates.ca_key_is_lost(session) else vacancies(cluster, state)
+    replacements = {vacancy.lost: vacancy.command for vacancy in vacant}
     for name in silent:
         if name in replacements:
             yield f"if {name} is lost permanently, run {replacements[name]}"

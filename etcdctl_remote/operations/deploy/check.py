@@ -25,8 +25,7 @@ from ...preflight.release import LAPTOP
 from ...remote.lock import beside
 from ..clients.check_findings import findings as client_findings
 
-PARTS = 4
-"""The slow parts of a check: the hosts, the unit, the connections and the disks."""
+PARTS = 4  # the slow parts of a check: the hosts, the unit, the connections and the disks
 
 
 def check(session: Session) -> tuple[Finding, ...]:
@@ -48,10 +47,10 @@ def _check_nodes(session: Session) -> tuple[Finding, ...]:
     """Check the nodes whose address is known: their hosts, their certificates, and the members that are installed."""
     addressed = tuple(node for node in session.cluster.nodes if node.address)
     narrowed = replace(session, cluster=replace(session.cluster, nodes=addressed))
-    fleet = beside(narrowed.fleet, f"a check by {operator()}")
-    part = partial(StageReporter(session, PARTS).stage, where="hosts", things=True)
+    fleet = beside(narrowed.fleet, f"a check by {operator()}")  # no lock, but no tests during another run
+    stage = partial(StageReporter(session, PARTS).stage, where="hosts", things=True)  # items, not bytes
     scope = checks.Scope(
-        disk=True, units=tuple(fleet.hosts), cache=cache_dir(), part=lambda what, size: part(what, size=size)
+        disk=True, units=tuple(fleet.hosts), cache=cache_dir(), part=lambda what, size: stage(what, size=size)
     )
     findings = checks.run(narrowed.cluster, narrowed.certs.prepare(), fleet, scope)
     on_disk = narrowed.observer.certificates()
@@ -61,7 +60,7 @@ def _check_nodes(session: Session) -> tuple[Finding, ...]:
         Finding(name, "member", Grade.FAIL, why) for name, why in certificate_causes(survey).items()
     ]
     examined = narrowed.observer.examine(observe_stable(narrowed, within=SHORT_SETTLE))
-    state = narrowed.observer.with_unusable(examined, on_disk)
+    state = narrowed.observer.with_unusable(examined, on_disk)  # certificates that etcd could not load
     if certificate_faults or session.access.outdated_parts:  # either one explains the failed TLS handshakes
         findings = tuple(finding for finding in findings if not finding.tls)
     return (*certificate_faults, *findings, *_member_findings(narrowed.cluster, state))

@@ -39,12 +39,12 @@ def deploy(session: Session, consent: Consent) -> Plan:
     Returns the plan that ran, or would in a dry run.
     """
     desired = make_ca_and_requests(session)
-    packages = start_in_background(package_warnings, desired.cluster, session.fleet)
+    package_check = start_in_background(package_warnings, desired.cluster, session.fleet)
     state = apply.observe(session, desired)
     if enable_tls.moves_peers(desired, state):
-        return _deploy_with_move_to_tls(session, consent, desired, state, packages.result())
+        return _deploy_with_move_to_tls(session, consent, desired, state, package_check.result())
     desired = _fetch_binaries(session, consent, desired, state)
-    plan = with_notes(planner.plan(desired, state), session, desired, state, packages.result())
+    plan = with_notes(planner.plan(desired, state), session, desired, state, package_check.result())
     procedure = partial(ship_start_and_check_health, desired=desired, state=state, plan=plan)
     return _check_and_confirm(session, consent, desired, state, plan, procedure)
 
@@ -94,7 +94,7 @@ def _check_and_confirm(
         return plan
     with naming_other_units(session, state):
         apply.check(session, desired, state, plan)
-    if not consent.confirm:  # the watch takes seconds, and only serves the question
+    if not consent.confirm:  # watching for clients on http takes seconds, and `--confirm` accepts them
         plan = enable_tls.with_plain_clients(plan, session, desired, state)
     confirm_and_execute(session, consent, plan, state, procedure)
     return plan
@@ -118,7 +118,7 @@ def _deploy_with_move_to_tls(
 
 
 def _former_cluster_note(session: Session, desired: DesiredState, state: ClusterState) -> str:
-    """Say how to bring back the data of an earlier cluster. If the CAs are new, no cluster can have been destroyed."""
+    """Say how to bring back an earlier cluster's data. `destroy` keeps the CAs, so with new CAs look only for backups."""
     destroyed = "" if desired.generation.new_authorities else destroyed_note(session, state)
     return destroyed or backups_note(desired.cluster)
 

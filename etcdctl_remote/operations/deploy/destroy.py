@@ -48,7 +48,8 @@ def destroy(session: Session, consent: Consent, *, delete_data: bool, outdated: 
     generation = require_certificates(session)
 
     def plan_for(state: ClusterState) -> Plan:
-        dates = dict.fromkeys(state.hosts, f"{datetime.now(UTC):%Y%m%dT%H%M%S}") | half_moved(session, state)
+        now = f"{datetime.now(UTC):%Y%m%dT%H%M%S}"
+        dates = dict.fromkeys(state.hosts, now) | half_moved(session, state)  # or an earlier run's date
         return plan(cluster, state, dates, token=generation.token, delete_data=delete_data)
 
     state = session.observe(installed_paths(cluster))
@@ -73,10 +74,7 @@ def destroy(session: Session, consent: Consent, *, delete_data: bool, outdated: 
 
 
 def _with_dangers(cluster: ClusterSpec, destroy_plan: Plan, *, delete_data: bool) -> Plan:
-    """Add the dangers that make the plan ask for the cluster's name.
-
-    The warning that data is deleted comes last, so that it is shown just above the question.
-    """
+    """Add the dangers that make the plan ask for the cluster's name. The deletion comes last, just above the question."""
     dangers = [Coded("destroys", f"this permanently stops {cluster.name} and removes it from all its hosts")]
     if delete_data and destroy_plan.stages:
         dangers.append(Coded("destroys", DATA_DELETED))

@@ -1,7 +1,7 @@
 """Find the empty members that must not start under their old IDs, because the others may have been restored.
 
-A restore by hand gives a member the log that an empty member writes at its first start: one entry for each member. So the
-leader sees no difference, and sends no snapshot. The empty member then serves only what is written later.
+After a restore by hand, the keys are only in the database. The log looks like that of an empty member at its first start:
+one entry for each member. So the leader sends an empty member no snapshot, and it serves only what is written later.
 """
 
 from __future__ import annotations
@@ -46,7 +46,7 @@ def advise_empty(cluster: ClusterSpec, state: ClusterState, name: str) -> str:
 
 
 def _may_be_unstarted_founder(cluster: ClusterSpec, state: ClusterState, host: HostState) -> bool:
-    """Whether this may be an original member that never started, judged without its log. Added ones have no name yet."""
+    """Whether this may be a founding member that never started. Unlike a member added later, it is listed with a name."""
     if host.health.ok or host.denied:
         return False
     if state.has_quorum:
@@ -57,6 +57,6 @@ def _may_be_unstarted_founder(cluster: ClusterSpec, state: ClusterState, host: H
 
 
 def _is_empty(host: HostState, log: Survivor | None) -> bool:
-    if log:
+    if log:  # it has no data if it has neither followed a leader nor been restored
         return not (log.had_leader or log.may_be_restored)
     return host.data.blank or host.data is Data.NO_LOG

@@ -34,7 +34,7 @@ def moves_peers(desired: DesiredState, state: ClusterState) -> bool:
 
 
 def with_peers_on_http(desired: DesiredState) -> DesiredState:
-    """Return the state after the first restart: the peers have their certificates, and still use http."""
+    """Return the state after the first restart, `tls.peers: ready`: the peers have certificates, but still use http."""
     return replace(desired, cluster=replace(desired.cluster, tls=replace(desired.cluster.tls, peers="ready")))
 
 
@@ -64,7 +64,7 @@ def members_ending_http(desired: DesiredState, state: ClusterState) -> list[str]
 
 
 def with_notes(plan: Plan, desired: DesiredState, state: ClusterState) -> Plan:
-    """Say what changes for clients. A step back from TLS needs the cluster's name: the inventory may be an old copy."""
+    """Say what changes for clients. Less TLS must be confirmed with the cluster's name: the inventory may be an old copy."""
     order = get_args(ClientTls)  # off, both, preferred, on
     new_mode = desired.cluster.tls.clients
     running_modes = [tls.clients for host in state.hosts.values() if (tls := host.unit.tls)]
@@ -91,7 +91,7 @@ def with_plain_clients(plan: Plan, session: Session, desired: DesiredState, stat
         observed = state.hosts[host.name]
         port = ports_of(observed, cluster.ports).client
         urls = client_urls(cluster, cluster.node(host.name))
-        still_http = {
+        still_http = {  # the addresses that keep serving http, so their clients are not affected
             urlsplit(url.replace("localhost", "127.0.0.1")).hostname or ""
             for url in urls
             if url.startswith("http:")

@@ -1,4 +1,7 @@
-"""How `start` ends the switch of an unfinished restore, recovery or undo: it keeps the data that is in place."""
+"""How `start` ends an interrupted restore, recovery or undo: it keeps the data that is in place.
+
+Such a *run* leaves a `note` on the hosts, and then *switches*: each host moves its old data aside, and gets the new data.
+"""
 
 from __future__ import annotations
 
@@ -53,13 +56,13 @@ def with_restore_ended(installation: Installation, state: ClusterState, start: P
     original_run = note.without_undo()
     swapped = installation.moved_aside(note, state)
     ids_in_use = {host.marker.cluster_id for host in (state.serving or state.hosts).values() if host.marker}
-    # `note.undone` is the ID of the cluster that an undo puts in place.
+    # Old data has the cluster ID of what was moved aside, or the ID that an undo has given it.
     ids_of_old_data = {note.undo_cluster_id, *(old.cluster_id for old in swapped.values())}
-    if swapped and ids_in_use.isdisjoint(ids_of_old_data):
+    if swapped and ids_in_use.isdisjoint(ids_of_old_data):  # the new data is in place
         end = installation.mark_serving(original_run)
         origin = f"the data on {', '.join(swapped)} is from {original_run}"
     else:
-        # Data that an undo has put back may have older users than the clients have, so the last steps are still due.
+        # After an undo, etcd may have older users than the clients. So that note is not ended: the clients need an update.
         title = f"Give up {original_run}"
         end = installation.mark_serving(note) if note.is_undo else installation.end_note(note, title)
         origin = f"the data is from before {original_run}"

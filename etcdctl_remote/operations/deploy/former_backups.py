@@ -12,13 +12,13 @@ from ...errors import Problem
 def backups_note(cluster: ClusterSpec) -> str:
     """Mention backups on this computer of a cluster that no host has; empty if there are none."""
     for place in cluster.backup.to:
-        if is_address(place):
+        if is_address(place):  # a URL, not a folder on this computer
             continue
         try:
             manifests = list_backups(open_backup_store(place, cluster.source), cluster.name).manifests
         except Problem:
             continue
-        if manifests:
+        if manifests:  # the newest first; `latest` chooses only among tested backups, which count
             name = "latest" if any(manifest.counts for manifest in manifests) else manifests[0].name
             return (
                 f"{place} has backups of {cluster.name}, the newest from {manifests[0].taken_at:%Y-%m-%d %H:%M} UTC: "

@@ -18,7 +18,7 @@ def init(path: str, *, cluster: str, nodes: Sequence[str], version: str, login: 
     reader.refuse_ansible(target, "init", cluster)
     text = new_inventory(cluster, nodes, version or None, with_absolute_paths(login, target))
     try:
-        reader.parse(text, target)
+        reader.parse(text, target)  # only to check it
     except UsageError as error:
         raise UsageError(
             error.message, "nothing was written: correct the flags, and run the task again"
@@ -28,14 +28,14 @@ def init(path: str, *, cluster: str, nodes: Sequence[str], version: str, login: 
 
 
 def with_absolute_paths(login: SshFlags, target: Path) -> SshFlags:
-    """Make the SSH paths absolute if the inventory is in another folder, because its paths are relative to that folder."""
+    """Make the SSH paths absolute if `target` is not in the current folder: an inventory's paths start at its own folder."""
 
-    def path(text: str) -> str:
+    def absolute(text: str) -> str:
         if not text or text.startswith("~") or target.parent == Path():
             return text
         return str(Path(text).absolute())
 
-    return replace(login, key=path(login.key), known_hosts=path(login.known_hosts))
+    return replace(login, key=absolute(login.key), known_hosts=absolute(login.known_hosts))
 
 
 def refuse_existing(target: Path) -> None:

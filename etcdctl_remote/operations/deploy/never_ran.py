@@ -1,4 +1,4 @@
-"""Find the attached members that have no data because their first start has failed. Only observes.
+"""In a cluster that another tool installed, find the members that have no data because their first start has failed.
 
 Every other member without data has lost it, and is never started.
 """
@@ -13,10 +13,13 @@ from ..backups.surviving_logs import read_logs
 
 
 def never_ran(session: Session, state: ClusterState) -> frozenset[str]:
-    """Name the members without a log for which the member list, or all other logs, show no earlier start."""
+    """Name the members without a log that have never run.
+
+    With a quorum, etcd lists them as unstarted while systemd keeps trying. Without one, no log may show a leader.
+    """
     cluster = session.cluster
     without_log = frozenset(name for name, host in state.hosts.items() if _has_no_log(cluster, host))
-    if has_start_guard(cluster) or not without_log:  # only our own units have that guard
+    if has_start_guard(cluster) or not without_log:  # our units never start a member without data
         return frozenset()
     if state.has_quorum:
         unstarted = {member.name for member in state.voters if not member.started}

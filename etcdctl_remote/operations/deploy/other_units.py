@@ -26,13 +26,12 @@ class OtherEtcd:
 
     node: str
     etcd: FoundEtcd
-    is_started: bool
-    """Whether it runs, or systemd keeps trying to start it."""
-    addresses: frozenset[str] = frozenset()
-    """The IP addresses of its host."""
+    is_started: bool  # whether it runs, or systemd keeps trying to start it
+    addresses: frozenset[str] = frozenset()  # the IP addresses of its host
 
     def in_the_way(self, cluster: ClusterSpec) -> bool:
-        urls = urls_in(*(self.etcd.flags.get(side.listen, DEFAULT_URLS[side.listen]) for side in Port))
+        listen_flags = [port.listen for port in Port]  # listen-client-urls and listen-peer-urls
+        urls = urls_in(*(self.etcd.flags.get(flag, DEFAULT_URLS[flag]) for flag in listen_flags))
         ports = frozenset(url.port for url in urls)
         return Foreign(self.etcd.data, unit=self.etcd.runner.service, ports=ports).in_the_way(cluster)
 
@@ -69,7 +68,7 @@ def naming_other_units(session: Session, state: ClusterState) -> Iterator[None]:
             refused_hosts = refusal.hosts.keys() & state.hosts.keys()
             if not state.formed and (others := find_others(session, refused_hosts)):
                 nodes = join_words(other.node for other in others)
-                both_ways = advise_both_ways(session.cluster)
+                both_ways = advise_both_ways(session.cluster)  # attach to it and mend it, or replace it
                 refusal.hint = (
                     f"there is another installation on {nodes}: {both_ways}. Otherwise, {refusal.hint}"
                 )

@@ -1,4 +1,4 @@
-"""What earlier destroys have left on the hosts."""
+"""Find what earlier runs of `destroy` have left: each moved the members' data aside, under a name with its date."""
 
 from __future__ import annotations
 
@@ -61,8 +61,8 @@ def destroys(cluster: ClusterSpec, state: ClusterState, moved: Moved) -> Iterato
     """List the destroys that have left data for a quorum, newest first.
 
     Data that lies aside may also be that of a replaced member. So it counts only if a majority of the hosts has data of
-    that date, or if the host's marker names that member. The marker is needed after an interrupted run, because data in
-    place has no date.
+    that date, or if the host's marker (its identity file) names that member. The marker is needed after an interrupted
+    run, because data in place has no date.
     """
     markers = {name: host.marker for name, host in state.hosts.items() if host.marker}
     majority = quorum(len(cluster.nodes))

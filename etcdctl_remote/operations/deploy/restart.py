@@ -68,8 +68,8 @@ def plan(installation: Installation, state: ClusterState, nodes: Sequence[str]) 
     refuse_too_few(cluster, state, starting=retrying)
     due = order(reachable, state)
     together = len(due) > 1 and not (state.has_quorum or state.denied)  # auth may hide a quorum from us
-    restarts = _together if together else _one_by_one
-    stages = (*installation.trial_stages(due), *restarts(installation, state, due))
+    plan_restarts = _together if together else _one_by_one
+    stages = (*installation.trial_stages(due), *plan_restarts(installation, state, due))
     unreachable = [name for name in selected if name not in state.hosts]
     return Plan(
         f"restart {', '.join(due) or 'no member'} of {cluster.name}",
@@ -86,15 +86,14 @@ def _one_by_one(installation: Installation, state: ClusterState, due: Sequence[s
             name,
             state,
             prepare=(),
-            stayed=data_unchanged(None, state, [name]),
-            back=_restart_gate(state.hosts[name]),
+            stayed=data_unchanged(None, state, [name]),  # checked before the restart
+            back=_restart_gate(state.hosts[name]),  # awaited after it
             repaired=due,
             step=installation.restart_step(state, name),
         )
 
 
 def _together(installation: Installation, state: ClusterState, due: Sequence[str]) -> Iterator[Stage]:
-    """Restart the members of a cluster in which none serves, and then wait for all of them."""
     _refuse_unasked(state)
     intents = [Intent(Act.RESTART, name) for name in due]
     verdict = may(intents, state)
@@ -121,7 +120,7 @@ def _refuse_unasked(state: ClusterState) -> None:
 
 
 def _unasked_members(state: ClusterState) -> dict[str, str]:
-    """Say why each member that may serve could not be asked. A member that rejects us still has its open connections."""
+    """Say why each member that may serve could not be asked. One that rejects our certificate may serve old connections."""
     rejecting = {name for name, host in state.hosts.items() if host.wire and host.wire.client.refused}
     return {
         name: host.endpoint_error or "it rejects our certificate"
@@ -130,7 +129,7 @@ def _unasked_members(state: ClusterState) -> dict[str, str]:
     }
 
 
-def _none_serves(state: ClusterState) -> str | None:
+def _none_serves(state: ClusterState) -> str | None:  # a gate: None lets the stage run, a text says why not
     if unasked := _unasked_members(state):
         return f"{', '.join(unasked)} may serve, and could not be asked"
     return conditions.no_quorum(state) if state.has_quorum else None
@@ -186,7 +185,6 @@ def _why_unfit(cluster: ClusterSpec, host: HostState, *, may_be_stopped: bool) -
 
 
 def _verify(plan: Plan, before: ClusterState, after: ClusterState) -> None:
-    """Fail unless every member of the plan has a new process and is healthy."""
     all_restarted = conditions.all_gates(*(_restart_gate(before.hosts[name]) for name in plan.hosts))
     if reason := all_restarted(after):
         raise Failed(f"the restarts ran, but {reason}", "check `health` and `logs`, then run the task again")

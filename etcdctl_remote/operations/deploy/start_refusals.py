@@ -1,6 +1,6 @@
-"""What `start`, `restart` and `deploy` refuse, because the members would overwrite newer data, or serve different data.
+"""Keep `start`, `restart` and `deploy` from starting members that would overwrite newer data, or serve different data.
 
-`recovery/newer_data_part.py` adds, for every task, the members that are ahead of a serving majority.
+A member with newer data than a majority that already serves is refused elsewhere, in `recovery/newer_data_part.py`.
 """
 
 from __future__ import annotations
@@ -19,9 +19,9 @@ from .empty_members import advise_empty, describe_empty, find_empty_beside_resto
 
 
 def refuse_diverging_start(session: Session, state: ClusterState, plan: Plan) -> None:
-    if started := hosts_to_start(plan.steps):
+    if to_start := hosts_to_start(plan.steps):
         refuse_outvoting(session, state)
-        refuse_empty(session, state, find_empty_beside_restored(session, state, started))
+        refuse_empty(session, state, find_empty_beside_restored(session, state, to_start))
 
 
 def refuse_empty(session: Session, state: ClusterState, empty: list[str]) -> None:
@@ -40,7 +40,7 @@ def refuse_outvoting(session: Session, state: ClusterState) -> None:
         return
     from ..backups.copy_survey import rank_if_in_doubt  # noqa: PLC0415 (loads salvage and all backup stores)
 
-    with_advice, _ = rank_if_in_doubt(session, state)
-    if advice := with_advice.rebuild_advice:
+    ranked_state, _ = rank_if_in_doubt(session, state)  # adds advice on which copy to rebuild from
+    if advice := ranked_state.rebuild_advice:
         message = f"the data of {' and '.join(outvoted)} has writes that a majority lacks, and a start could overwrite them"
         raise mark_unchanged(Refused(Coded("newer-data", message), advice))

@@ -60,10 +60,10 @@ def start(session: Session, consent: Consent) -> Plan:
     installation = installation_of(session)
     state, generation = _observe(session, settle=True)
     refuse_half_swapped(installation, state)
-    new = never_ran(session, state)
+    new = never_ran(session, state)  # the only members that may start without data
     refuse_outvoting(session, state)
     if not (new or data_loss.quorum_has_data(session.cluster, state)):
-        state, _ = rank_if_in_doubt(session, state)  # for the advice of the refusal
+        state, _ = rank_if_in_doubt(session, state)  # `plan_start` will refuse, and advise a copy
     to_start = hosts_to_start(plan_start(session.cluster, state, generation, new).steps)
     held_back = _hold_back(session, state, to_start)
     start_plan = plan_whole_start(installation, state, generation, new, held_back)
@@ -75,7 +75,7 @@ def start(session: Session, consent: Consent) -> Plan:
 
 
 def _hold_back(session: Session, state: ClusterState, to_start: set[str]) -> dict[str, str]:
-    """Return the members in `to_start` whose data differs from the others', and why. The others start without them.
+    """Return the members in `to_start` that have newer data than the others, or none, and why they are left out.
 
     If no other member is left, the task is refused: here for an empty member, and by `NewerDataPart` for newer data.
     """
@@ -173,10 +173,10 @@ def plan_start(
     if not down:  # there is nothing to start, so say why a running member does not serve
         unhealthy = [why for name, why in unhealthy_notes(cluster, state).items() if name in startable]
     # A host that is merely unreachable does not make the start incomplete: its member may be running.
-    blocked = any(
+    is_blocked = any(
         name in unsafe or name in state.foreign_hosts or _is_busy(left_out[name]) for name in absent
     )
-    incomplete = bool(unhealthy) or blocked
+    incomplete = bool(unhealthy) or is_blocked
     title = f"start {cluster.name}"
     stages = (stage,) if down else ()
     dangers = (NEW_CLUSTER,) if new and not (state.has_quorum or held_back) else ()
@@ -184,7 +184,7 @@ def plan_start(
 
 
 def _needs_start(host: HostState) -> bool:
-    """Whether etcd is down, or is about to crash again with a unit that has since been edited."""
+    """Whether etcd is down, or keeps crashing while its unit has edits that only our start makes systemd load."""
     keeps_crashing = host.unit.crashes > 0 and not host.health.ok
     return not host.unit.running or (keeps_crashing and runner_on(host).reloads)
 
@@ -195,7 +195,6 @@ def _still_votes(cluster: ClusterSpec, host: HostState, token: str | None) -> bo
 
 
 def _refuse_too_few(cluster: ClusterSpec, state: ClusterState, count: int, left_out: dict[str, str]) -> None:
-    """Refuse if the `count` members that could run are no quorum."""
     size = state.size(len(cluster.nodes))
     hint = "follow the advice for each host above"
     if not count:
@@ -217,7 +216,6 @@ def _refuse_too_few(cluster: ClusterSpec, state: ClusterState, count: int, left_
 
 
 def _refuse_old_addresses(cluster: ClusterSpec, state: ClusterState) -> None:
-    """Refuse if members run without a quorum at addresses that are no longer in the inventory."""
     moved = {name: state.hosts[name] for name in data_loss.readdressed_nodes(cluster, state)}
     all_up = all(host.unit.active in UP_STATES for host in moved.values())
     if data_loss.majority_readdressed(cluster, state) and all_up:
@@ -237,7 +235,6 @@ def _is_busy(why: str) -> bool:
 
 
 def _left_out_note(name: str, why: str, state: ClusterState, *, runs: bool) -> str:
-    """Say why a node is not started, and what to do."""
     if runs:
         return f"{name} is running, but {why}; it will not come back after a restart"
     if _is_busy(why):

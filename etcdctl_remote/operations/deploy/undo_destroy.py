@@ -1,9 +1,9 @@
-"""Bring a destroyed cluster back: its state of the certificate store, its data, and then what `deploy` installs.
+"""Bring a destroyed cluster back: the certificates that it had, its data, and then what `deploy` installs.
 
 Dangers, and what is done about them:
 
 - A host may also have older data, of a member that was replaced. Data counts only if a majority has its date, or if
-  the host's marker names its member.
+  the host's *marker* (a link to its identity file) names its member.
 - Another cluster may have been deployed since. Any data in place that is not this cluster's is refused.
 - A member without its data must never start. It is left out, and replaced afterwards.
 - The run may be killed. All markers are written before any data moves back, so the next run knows what is in place.
@@ -50,7 +50,7 @@ def undo_destroy(session: Session, consent: Consent, date: str = "") -> Plan:
     chosen = _choose_destroy(cluster, state, candidates, date)
     if not chosen.aside:  # an interrupted undo has moved all data back already
         return _with_lost(cluster, chosen, _deploy(session, consent, chosen.nodes))
-    former = session.certs.store().before_destroy(generation, chosen.cluster_id)
+    former = session.certs.store().before_destroy(generation, chosen.cluster_id)  # its certificates
     notes = (*_store_notes(generation, former), *_other_cluster_notes(candidates, chosen))
     undo_plan = _with_lost(cluster, chosen, plan(cluster, state, chosen).with_notes(notes))
     undo_plan = undo_plan.then(_check_old_keys(session, candidates, chosen))
@@ -64,6 +64,7 @@ def undo_destroy(session: Session, consent: Consent, date: str = "") -> Plan:
         session.begin()
         session.certs.save(former)
         session.execute(undo_plan)
+        # The operator's yes covers the deploy too, so its plan is shown only if it has dangers.
         agreed = replace(consent, yes=True, show=show_if_dangerous, extend=lambda plan: plan)
         _deploy(session, agreed, chosen.nodes)
 
@@ -126,14 +127,14 @@ def plan(cluster: ClusterSpec, state: ClusterState, destroyed: PastDestroy) -> P
 
 
 def _check_old_keys(session: Session, candidates: list[PastDestroy], chosen: PastDestroy) -> Plan:
-    """Say which locks and leaders come back. Refuse if Patroni has chosen another primary in a later cluster."""
+    """Say which locks and leader keys come back. Refuse if Patroni has chosen another primary in a later cluster."""
     data = session.cluster.paths.data
     old = old_keys.newest(session, _directories(data, chosen))
     warnings = Plan("").with_notes(old.notes(with_patroni=True))
     later_clusters = [
         other for other in candidates if other.date > chosen.date and other.cluster_id != chosen.cluster_id
     ]
-    if not (later_clusters and old.scopes):
+    if not (later_clusters and old.scopes):  # a scope is one Patroni cluster
         return warnings.with_notes(stale_leaders(old))
     later_keys = (old_keys.newest(session, _directories(data, other)) for other in later_clusters)
     if harm := "; ".join(line for keys in later_keys for line in changed_leaders(old, keys)):
@@ -145,7 +146,7 @@ def _check_old_keys(session: Session, candidates: list[PastDestroy], chosen: Pas
 
 
 def _name_copy(session: Session, destroyed: PastDestroy) -> str:
-    """Name the last written folder of a destroy, as `--from` takes it."""
+    """Of the folders that this destroy moved aside, name the newest, as `restore --from` takes it."""
     paths = session.cluster.paths
     folders = (
         folder

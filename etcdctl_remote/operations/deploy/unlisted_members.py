@@ -15,7 +15,7 @@ from ...values.codes import Coded
 
 
 def unlisted_members(cluster: ClusterSpec, state: ClusterState) -> dict[str, str]:
-    """Return the peer URL of each member that the inventory lacks. Without a member list, use the members in the units."""
+    """Return the peer URL of each member that the inventory lacks. Without a member list, read `initial-cluster`."""
     peer_urls = _in_member_list(state) if state.last_members else _in_units(state)
     addresses = {_address(peer_url(cluster, node)) for node in cluster.nodes}
     return {
@@ -35,9 +35,8 @@ def _in_member_list(state: ClusterState) -> dict[str, str]:
 
 def _in_units(state: ClusterState) -> dict[str, str]:
     """List the members that a unit names, except those whose own unit was seen."""
-    entries = (
-        entry.partition("=") for unit in state.installed.values() for entry in unit.initial_cluster
-    )  # NAME=URL
+    # Each entry of `initial-cluster` is NAME=URL.
+    entries = (entry.partition("=") for unit in state.installed.values() for entry in unit.initial_cluster)
     return {name: url for name, _, url in entries if name not in state.installed}
 
 

@@ -1,4 +1,4 @@
-"""Gather the evidence from all hosts at once, and apply the rules. Only observes."""
+"""Find why a cluster is slow or down: read each host's counters twice, and its log, and apply `rules.py` to that."""
 
 from __future__ import annotations
 
@@ -34,8 +34,7 @@ from .timeline import Moment, timeline
 
 T = TypeVar("T")
 
-SAMPLE_SECONDS = 4
-"""Seconds between the two samples."""
+SAMPLE_SECONDS = 4  # seconds between the two samples
 DEADLINE = 10.0
 """Seconds for all answers. What comes later is reported as not seen."""
 SKEW = 2.0
@@ -73,10 +72,11 @@ def diagnose(session: Session, since: int) -> Findings:
     deadline = time.monotonic() + DEADLINE
     gaps = [f"{name}: {message_without_host(name, problem)}" for name, problem in session.unreachable.items()]
 
-    def start(subject: str, read: Callable[[Host], T]) -> dict[str, tuple[str, Future[T]]]:
+    def read_all(subject: str, read: Callable[[Host], T]) -> dict[str, tuple[str, Future[T]]]:
         return {name: (f"{name}: {subject}", start_in_background(read, host)) for name, host in hosts.items()}
 
     def await_result(subject: str, future: Future[T], otherwise: T) -> T:
+        """Wait until the deadline. A failure is noted in `gaps`; `subject` is like `node1: etcd's log`."""
         try:
             return future.result(max(0.0, deadline - time.monotonic()))
         except ERRORS as error:
@@ -88,10 +88,10 @@ def diagnose(session: Session, since: int) -> Findings:
     )
     session.ui.tell(f"measuring for {SAMPLE_SECONDS} s")
     placement = session.observer.placement
-    counters = start("the host's counters", lambda host: _sample_hosts(session, host))
-    metric_samples = start("etcd's metrics", lambda host: _sample_metrics(session, host))
-    logs = start("etcd's log", lambda host: log_events.read(host, since, placement(host.name).runner))
-    wals = start("the size of its write-ahead log", lambda host: measure(placement(host.name).wal, host))
+    counters = read_all("the host's counters", lambda host: _sample_hosts(session, host))
+    metric_samples = read_all("etcd's metrics", lambda host: _sample_metrics(session, host))
+    logs = read_all("etcd's log", lambda host: log_events.read(host, since, placement(host.name).runner))
+    wals = read_all("the size of its write-ahead log", lambda host: measure(placement(host.name).wal, host))
 
     state = await_result("the members' state", observing, otherwise=None) or _last_seen(session)
     finding_signals = start_in_background(
@@ -103,7 +103,7 @@ def diagnose(session: Session, since: int) -> Findings:
             state.hosts.get(name, HostState(name)),
             await_result(*counters[name], Samples()),
             Samples() if name in down else await_result(*metric_samples[name], Samples()),
-            await_result(*logs[name], Log(complete_since=math.inf)),
+            await_result(*logs[name], Log(complete_since=math.inf)),  # no part of it was read
             WalSize() if name in down else await_result(*wals[name], WalSize()),
         )
         for name in hosts
@@ -124,10 +124,9 @@ def _failed_writes(session: Session, state: ClusterState) -> Iterator[FoundCause
 
 def _sample_hosts(session: Session, host: Host) -> Samples:
     ports = session.cluster.ports
-    words = tuple(
-        map(str, (SAMPLE_SECONDS, ports.peer, ports.client, session.observer.placement(host.name).pid))
-    )
-    command = Command(scripts.load("diagnose/sample"), words, "read counters", writes=False, timeout=DEADLINE)
+    pid = session.observer.placement(host.name).pid
+    args = tuple(map(str, (SAMPLE_SECONDS, ports.peer, ports.client, pid)))
+    command = Command(scripts.load("diagnose/sample"), args, "read counters", writes=False, timeout=DEADLINE)
     return Samples.parse(untrusted.unpack_text(host.run(command).stdout))
 
 
@@ -192,9 +191,9 @@ def _gaps(evidence: Evidence, member: MemberEvidence) -> Iterator[str]:
         yield "etcd's log: it is read only from the journal, and `log-outputs` names only files"
     elif member.log.complete_since == math.inf:
         yield "etcd's log: `journalctl` gave no line in time"
-    elif before := member.log.complete_since:  # 0 if the log is complete
-        yield f"etcd's log is long: all of it was read only for the last {evidence.now - before:.0f} s"
-    if host.first and not host["uptime"]:
+    elif read_from := member.log.complete_since:  # 0 if the log is complete
+        yield f"etcd's log is long: all of it was read only for the last {evidence.now - read_from:.0f} s"
+    if host.first and not host["uptime"]:  # `host[...]` reads the second sample
         yield "the host's counters: the second sample is missing"
     elif host["uptime"] and len(evidence.members) > 1 and not any(host.items("peer.rtt")):
         yield "its links: `ss` is missing, or it has no connection to a peer"

@@ -10,6 +10,7 @@ from ...desired.inventory.model import ClusterSpec
 from ...observed.data.wal_size import WalSize
 from ...observed.member.log_events import Log
 
+# One line `NAME NUMBER`, such as `uptime 12.5` or `peer.rtt:10.0.0.1:2380,10.0.0.2:41234 0.3`.
 _COUNTER = re.compile(r"^([-\w.:,\[\]%]{1,200}) ([0-9]{1,20}(?:\.[0-9]{1,9})?)$", re.M | re.A)
 
 
@@ -19,7 +20,7 @@ def _read_counters(sample: str) -> dict[str, float]:
 
 @dataclass(frozen=True)
 class Samples:
-    """Counters by name, read twice. One that is missing counts as 0."""
+    """Counters by name, read twice, some seconds apart. `samples[name]` is the second value, or 0 if it is missing."""
 
     first: Mapping[str, float] = field(default_factory=dict)
     second: Mapping[str, float] = field(default_factory=dict)
@@ -59,10 +60,9 @@ class MemberEvidence:
     """One node. Times are seconds since 1970."""
 
     node: str
-    id: str = ""
-    """The member's id, as logs write it."""
-    host: Samples = field(default_factory=Samples)
-    metrics: Samples = field(default_factory=Samples)
+    id: str = ""  # the member's id, in hex as in the logs
+    host: Samples = field(default_factory=Samples)  # the kernel's counters
+    metrics: Samples = field(default_factory=Samples)  # etcd's own
     log: Log = field(default_factory=Log)
     booted_at: float | None = None
     frozen: bool = False
@@ -88,4 +88,5 @@ class Evidence:
 
 def far_end(ends: str) -> str:
     """Return the remote address in `LOCAL:PORT,REMOTE:PORT`, or in `REMOTE:PORT` alone."""
-    return ends.rpartition(",")[2].rpartition(":")[0].strip("[]").removeprefix("::ffff:")
+    remote = ends.rpartition(",")[2]
+    return remote.rpartition(":")[0].strip("[]").removeprefix("::ffff:")  # IPv4, mapped into IPv6

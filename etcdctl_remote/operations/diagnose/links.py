@@ -8,8 +8,7 @@ from dataclasses import dataclass
 from ...observed.member.log_events import EventKind
 from .evidence import Evidence, MemberEvidence, far_end
 
-READ_TIMEOUT = 5.0
-"""Seconds after which etcd gives up a silent peer."""
+READ_TIMEOUT = 5.0  # seconds after which etcd gives up a silent peer
 
 
 @dataclass(frozen=True)
@@ -39,7 +38,7 @@ class Absence:
 def links(member: MemberEvidence, evidence: Evidence) -> Iterator[MeasuredLink]:
     """List a member's links that carried data between the two samples."""
     for other in evidence.others(member):
-        used = [
+        used = [  # each connection that sent data: its host's counters, and its `LOCAL:PORT,REMOTE:PORT`
             (source.host, ends)
             for source, target in ((member, other), (other, member))
             for ends in source.host.items("peer.rtt")
@@ -47,7 +46,7 @@ def links(member: MemberEvidence, evidence: Evidence) -> Iterator[MeasuredLink]:
             and source.host.rise(f"peer.data_segs_out:{ends}")
         ]
         if used:
-            _, round_trip = max(
+            _, round_trip = max(  # of the connection that sent most
                 (host.rise(f"peer.data_segs_out:{ends}"), host[f"peer.rtt:{ends}"]) for host, ends in used
             )
             yield MeasuredLink(
@@ -94,9 +93,10 @@ def absences(member: MemberEvidence, evidence: Evidence) -> Iterator[Absence]:
             restarted = any(
                 began < event.at < ended + 1 for event in member.log.of(EventKind.STARTING, EventKind.EXITED)
             )
-            # A member that was itself away finds, when it returns, that all its peers have been silent.
+            # Skip losses that end within a second: a witness that was paused itself logs them for all peers when it wakes.
             if not restarted and began > known_from and ended - lost.at > 1:
-                yield Absence(began, ended, other.node, running=has_logged(member, began + 0.5, ended - 1))
+                running = has_logged(member, began + 0.5, ended - 1)  # both times are only approximate
+                yield Absence(began, ended, other.node, running=running)
 
 
 def has_logged(member: MemberEvidence, began: float, ended: float) -> bool:

@@ -28,7 +28,7 @@ ALARM = CauseKind("alarm", "an alarm")
 NO_QUORUM = CauseKind("no-quorum", "a member without a quorum")
 NO_RESPONSE = CauseKind("no-response", "a member that does not respond")
 SYMPTOMS = (NO_QUORUM, NO_RESPONSE)
-"""The findings that any other lasting cause may explain."""
+"""The outages that may only be the effect of another cause, and so are listed after those."""
 
 
 def with_outages(cluster: ClusterSpec, state: ClusterState, slow: Sequence[FoundCause]) -> list[FoundCause]:
@@ -48,7 +48,7 @@ def with_outages(cluster: ClusterSpec, state: ClusterState, slow: Sequence[Found
 def with_stop_signals(
     causes: Sequence[FoundCause], told_to_stop: Mapping[str, ToldToStop]
 ) -> list[FoundCause]:
-    """Put the members that are told to stop first. systemd counts their restarts as it counts those after a crash."""
+    """List first the members that a signal told to stop. Drop `CRASHING` for them: systemd counts both restarts alike."""
     return [
         *(
             FoundCause(TOLD_TO_STOP, node, Sign(f"etcd {finding.symptom}", finding.fix))
@@ -65,8 +65,8 @@ def _outages(cluster: ClusterSpec, state: ClusterState) -> Iterator[FoundCause]:
         joined = member_of_row(state, row) or not state.members or (row.node in state.installed)
         if row.node and joined and (outage := _outage(state, row)):
             cause, description = outage
-            start = wording_of(cluster, state).say(Remedy.START, row.node)
-            advice = f"; if it was only stopped, {start}" if cause is STOPPED else ""
+            how_to_start = wording_of(cluster, state).say(Remedy.START, row.node)
+            advice = f"; if it was only stopped, {how_to_start}" if cause is STOPPED else ""
             yield FoundCause(cause, row.node, Sign(description, f"`status` says why, and what to do{advice}"))
     for alarm in active_alarms(state, members):
         yield FoundCause(ALARM, alarm.who, Sign(f"{alarm.kind} is active", alarm.fix))

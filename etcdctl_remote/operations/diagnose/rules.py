@@ -1,7 +1,8 @@
 """The causes of a slow cluster: one function each, and one table. Pure.
 
 A rule looks at one member, and yields a `Sign` only from numbers that show the cause itself. A symptom is not enough:
-etcd blames the disk for every late heartbeat. The counters in `member.host` come from `scripts/diagnose/sample.sh`.
+etcd blames the disk for every late heartbeat. The counters in `member.host` come from `scripts/diagnose/sample.sh`, and
+are read twice: `host[name]` is the second value, `rise` its growth, `rate` that per second, and `ratio` that of two rises.
 """
 
 from __future__ import annotations
@@ -22,10 +23,9 @@ from ...values.quantities import counted, seconds, size
 from .evidence import Evidence, MemberEvidence, far_end
 from .links import MeasuredLink, absences, blamed_links, has_logged
 
-SAME_TIME = 30.0
-"""Seconds within which two signs on one host may have one cause."""
+SAME_TIME = 30.0  # seconds within which two signs on one host may have one cause
 _MIB = 1 << 20
-_RANGE = re.compile(r'key:"((?:[^"\\]|\\.)*)" +range_end:')
+_RANGE = re.compile(r'key:"((?:[^"\\]|\\.)*)" +range_end:')  # `key:"/pods/" range_end:` in a logged request
 _RESPONSE = re.compile(r"range_response_count:([0-9]{1,12}) size:([0-9]{1,15})")
 
 
@@ -99,8 +99,9 @@ def paused_process(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]
             )
             yield Sign(f"{description}, in which it logged nothing and did not restart", help, absence.ended)
     for late in member.log.of(EventKind.LATE_HEARTBEAT):
-        synced = any(abs(sync.at - late.at) < 1 for sync in member.log.of(EventKind.SLOW_SYNC))
-        if late.seconds >= 2 and not synced and not has_logged(member, late.at - late.seconds, late.at - 0.5):
+        slow_sync = any(abs(sync.at - late.at) < 1 for sync in member.log.of(EventKind.SLOW_SYNC))
+        due_at = late.at - late.seconds
+        if late.seconds >= 2 and not slow_sync and not has_logged(member, due_at, late.at - 0.5):
             yield Sign(f"it sent no heartbeat and logged nothing for {seconds(late.seconds)}", help, late.at)
 
 
@@ -136,7 +137,7 @@ def slow_disk(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
 
 def large_lists(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
     """Find clients that list many keys. etcd logs the range of a request that takes 100 ms, and its client from 300 ms."""
-    by_prefix: dict[str, list[tuple[LogEvent, int, int]]] = defaultdict(list)
+    by_prefix: dict[str, list[tuple[LogEvent, int, int]]] = defaultdict(list)  # event, keys, bytes
     clients: dict[str, set[str]] = defaultdict(set)
     for event in member.log.of(EventKind.SLOW_APPLY, EventKind.SLOW_REQUEST):
         if request := _RANGE.match(event.get("request") or event.get("request content")):
@@ -146,11 +147,11 @@ def large_lists(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
                 keys, response_bytes = map(int, response.groups())
                 if keys >= 1000 or response_bytes >= 4 * _MIB:
                     by_prefix[prefix].append((event, keys, response_bytes))
-    ends, rate = member.host.fastest("client.bytes_acked")
+    ends, rate = member.host.fastest("client.bytes_acked")  # the connection that receives most
     for prefix, lists in by_prefix.items():
         event, keys, response_bytes = lists[-1]
         if len(lists) >= 3:
-            lasts = evidence.now - event.at < 10
+            lasts = evidence.now - event.at < 10  # the client is still at it
             client_names = ", ".join(sorted(clients[prefix])[:5]) or "a client whose address etcd did not log"
             busiest = f"; {far_end(ends)} receives {size(rate)} a second" if lasts and rate >= _MIB else ""
             description = (
@@ -244,6 +245,7 @@ def bad_link(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
         yield Sign(description, help, absence.ended if absence.ended < evidence.now else None)
 
 
+# For each fault of a link, its test and its description.
 _LINK_FAULTS: tuple[tuple[Callable[[MeasuredLink], bool], Callable[[MeasuredLink], str]], ...] = (
     (
         lambda link: link.resent >= max(3, 0.02 * link.sent),
@@ -305,7 +307,7 @@ class FoundCause:
 
 
 def causes(evidence: Evidence) -> list[FoundCause]:
-    """Apply every rule to every member. Causes that last come first, then the most recent."""
+    """Apply every rule to every member, and keep its latest sign that no earlier rule explains. The latest come first."""
 
     def when(sign: Sign) -> float:
         return evidence.now if sign.ended_at is None else sign.ended_at

@@ -11,8 +11,7 @@ from ...observed.member.log_events import SLOW, EventKind, LogEvent
 from ...values.quantities import counted, seconds
 from .evidence import Evidence, MemberEvidence
 
-GAP = 30.0
-"""Seconds without slow work that end a slow period."""
+GAP = 30.0  # seconds without slow work that end a slow period
 _LEADER = re.compile(r" ([0-9a-f]{1,16}) at term ([0-9]{1,20})$")  # as in `elected leader ID at term 5`
 _VERBS = {EventKind.STARTING: "starts", EventKind.STOPPING: "is stopped", EventKind.EXITED: "exits"}
 _NOUNS = {
@@ -41,17 +40,17 @@ def timeline(evidence: Evidence) -> list[Moment]:
 
 
 def _elections(evidence: Evidence) -> Iterator[Moment]:
-    """Name each term once, when a member first learned of its leader."""
+    """Yield one moment for each raft term: when the first member logged that term's leader."""
     events = [event for member in evidence.members for event in member.log.events]
-    transfers = [event.at for event in events if event.kind is EventKind.TRANSFERRED]
-    terms: dict[tuple[str, str], float] = {}
+    transfer_times = [event.at for event in events if event.kind is EventKind.TRANSFERRED]
+    first_logged: dict[tuple[str, str], float] = {}  # by the leader's id and the term
     for event in sorted(events, key=lambda event: event.at):
         names_leader = event.kind in (EventKind.ELECTED, EventKind.LEADER_CHANGED)
         if names_leader and (match := _LEADER.search(event.text)):
             id, term = match.groups()
-            terms.setdefault((id, term), event.at)
-    for (id, term), at in terms.items():
-        transferred = any(abs(at - transfer) < 2 for transfer in transfers)
+            first_logged.setdefault((id, term), event.at)
+    for (id, term), at in first_logged.items():
+        transferred = any(abs(at - transfer) < 2 for transfer in transfer_times)
         how = "was handed leadership" if transferred else "is elected leader"
         yield Moment(at, evidence.name(id), f"{how} (term {term})")
 
@@ -72,7 +71,7 @@ def _slow_periods(member: MemberEvidence) -> Iterator[Moment]:
         if not periods or event.at - periods[-1][-1].at > GAP:
             periods.append([])
         periods[-1].append(event)
-    for events in periods:
+    for events in periods:  # an event is logged when its slow work ends, and `seconds` is how long that took
         longest = max(event.seconds for event in events)
         if len(events) >= 3 or longest >= 1:
             began = min(event.at - event.seconds for event in events)

@@ -6,8 +6,8 @@ Dangers, and what is done about them:
   once it has caught up.
 - A new member copies the leader's data, which may be wrong. No node is added while the members' data differs.
 - The data directory may hold something. It must be proven empty, or hold only this node's interrupted start.
-- The run may be killed. The next one finds the learner in the member list, and continues with it. A note on the host
-  shows that the clients or the backup schedule may still lack a promoted member.
+- The run may be killed. The next one finds the learner in the member list, and continues with it. A *note* on the host
+  records the addition, until the clients and the backup schedule have the new member too.
 - A restart of the members would disturb clients. The new member list is written into their units, without a restart.
 """
 
@@ -112,7 +112,7 @@ def _is_missing(desired: DesiredState, state: ClusterState, node: NodeSpec) -> b
 
 
 def _refuse_while_voter_lost(desired: DesiredState, state: ClusterState, names: Sequence[str]) -> None:
-    """Refuse while a lost voter keeps etcd from adding a member, and name the replacement that works."""
+    """Refuse while a lost voter keeps etcd from adding a member. Advise the `replace-node` that fills its vacancy."""
     new_nodes = [
         name for name in names if member_of(desired.cluster, state, desired.cluster.node(name)) is None
     ]

@@ -1,4 +1,4 @@
-"""Mistakes in the arguments that the inventory alone reveals. All are reported at once, before any connection."""
+"""Check the flags of the member tasks against the inventory, before any connection. A function is named for its task."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ def _move_mistakes(cluster: ClusterSpec, name: str, address: str) -> Iterator[Us
 
 
 def _unchangeable_address(cluster: ClusterSpec, node: NodeSpec) -> UsageError:
-    """Say how to move a node that has `interface` or `advertise`."""
+    """Say how to move a node that has `interface`, a DNS name or `advertise`: `--address` sets only `address`."""
     if node.interface:
         key = "`interface`"
         hint = f"give it an `address` instead of {key} in {cluster.source.name}, run `deploy`, then run the task again"
@@ -65,7 +65,6 @@ def remove_node(path: Path, name: str) -> None:
 
 
 def _only_node(cluster: ClusterSpec, name: str) -> Iterator[UsageError]:
-    """Yield a mistake if `name` is the only node: a cluster needs at least one member."""
     if [node.name for node in cluster.nodes] == [name]:
         yield UsageError(
             f"{name} is the only node of {cluster.source.name}; nothing was changed",
@@ -74,7 +73,7 @@ def _only_node(cluster: ClusterSpec, name: str) -> Iterator[UsageError]:
 
 
 def replace_node(path: Path, name: str, by: str) -> None:
-    """Refuse a missing name or an unknown new node. With --with, the old member need not be in the inventory."""
+    """Refuse a missing name or an unknown new node. If `by` (--with) is given, `name` need not be in the inventory."""
     cluster = reader.load(path)
     mistakes = [*_missing_name(name), *_unknown_names(cluster, [by or name])]
     if name and by == name:

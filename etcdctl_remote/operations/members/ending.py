@@ -1,4 +1,4 @@
-"""The last part of a member change: delete its note, once the clients and the backup schedule know the new members."""
+"""Delete the note by which the hosts record an unfinished member change. Clients and schedule are updated first."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def close_notes(session: Session) -> None:
     finished = [note for note in pending_change.read(state) if note.has_result(cluster, state)]
     pending_change.delete(session, state, finished)
     absent = [node.name for node in cluster.nodes if node.name in state.unreachable]
-    if absent and has_store(cluster):
+    if absent and has_store(cluster):  # an attached cluster has no store, and no `deploy`
         session.ui.warn(
             f"the files on {', '.join(absent)} may still list the former members: run `deploy` once every host is reachable"
         )

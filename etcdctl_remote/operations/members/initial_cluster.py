@@ -17,6 +17,7 @@ from ...observed.state import ClusterState, HostState
 from ...plan.reconcile import unit_step
 from ...plan.step import Stage, Step
 
+# The flag's line in a unit, quoted or not. Group 2 is the backslash that continues the command.
 _FLAG = re.compile(r"^(  --initial-cluster=|  \"--initial-cluster=).*?( \\)?$", re.M)
 
 
@@ -49,7 +50,7 @@ def update_stage(
     hosts = {name: host for name, host in state.hosts.items() if name in staying and host.installed}
     steps: list[Step] = []
     for name, host in sorted({**hosts, **joined}.items()):
-        unit = None if host.old_unit else host.paths.get(Layout.UNIT)
+        unit = None if host.old_unit else host.paths.get(Layout.UNIT)  # `old_unit`: not adopted yet
         if not (unit and unit.text):
             continue
         text = in_unit(unit.text, flag_value)
@@ -59,6 +60,6 @@ def update_stage(
 
 
 def in_unit(unit: str, flag_value: str) -> str:
-    """Return the unit with another `initial-cluster`. The flag has a line of its own, whose final backslash is kept."""
+    """Return the unit's text with another value for `--initial-cluster`."""
     line = escape_argument(f"--initial-cluster={flag_value}")
     return _FLAG.sub(lambda match: f"  {line}{match[2] or ''}", unit)

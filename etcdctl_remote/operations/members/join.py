@@ -2,6 +2,7 @@
 
 etcd starts a member of an `existing` cluster only if it is in the member list, so it is added first. That is
 safe for a learner, which never counts for the quorum, whether it starts or not. No other member is restarted.
+A *gate* is a function of a fresh observation. It returns why a stage must still wait, or None.
 """
 
 from __future__ import annotations
@@ -106,13 +107,13 @@ def catch_up_stage(start: StartEtcd, gate: Gate) -> Stage:
 
 
 def _record_ids(joiner: Joiner) -> Iterator[Stage]:
-    """Plan to write a missing identity file, from the ids in the log. A reboot may have started the learner early."""
+    """Plan to write the identity file from the ids in the log, if a reboot started the learner before that file existed."""
     cluster = joiner.desired.cluster
     name = joiner.node.name
     path = cluster.paths.identity
     if path in joiner.host.paths or not joiner.host.ids_in_log:
         return
-    cluster_id, member_id = joiner.host.ids_in_log  # from the write-ahead log
+    cluster_id, member_id = joiner.host.ids_in_log
     if joiner.member and joiner.member.id == member_id:
         file = FileSpec(path, Identity(cluster.name, f"{cluster_id:x}", f"{member_id:x}", name).encode())
         yield Stage(f"Record the ids of {name}", (WriteFiles(name, f"write {path}", (file,)),))
@@ -173,7 +174,6 @@ def _no_log_gate(name: str) -> Gate:
 
 
 def _blank_gate(name: str) -> Gate:
-    """Require that no etcd runs on the host, and that its data directory holds no log."""
 
     def gate(state: ClusterState) -> str | None:
         host = state.hosts.get(name)
@@ -189,7 +189,6 @@ def _blank_gate(name: str) -> Gate:
 
 
 def _addable_gate(joiner: Joiner) -> Gate:
-    """Require that etcd would accept the node as a new member."""
     advice = ": fix that, or replace a lost voter with `replace-node --name NODE`, which removes it first"
     return lambda state: why_not_addable(joiner.desired.cluster, joiner.node, state, advice)
 
@@ -240,8 +239,8 @@ def _why_too_few(state: ClusterState) -> str | None:
     """
     voters = state.voters
     unhealthy = membership.silent_voters(state)
-    strict = any(_needs_all_voters(host.endpoint.version) for host in state.hosts.values() if host.endpoint)
-    needed = len(voters) if strict or len(voters) == 1 else quorum(len(voters) + 1)
+    is_old = any(_needs_all_voters(host.endpoint.version) for host in state.hosts.values() if host.endpoint)
+    needed = len(voters) if is_old or len(voters) == 1 else quorum(len(voters) + 1)
     if len(voters) - len(unhealthy) >= needed:
         return None
     return f"etcd adds a member only if {needed} of {len(voters)} voters are healthy (unhealthy: {', '.join(unhealthy)})"
@@ -254,7 +253,7 @@ def _needs_all_voters(version: str) -> bool:
     except ValueError:
         return True
     fixed_in = {"3.5": Version(3, 5, 30), "3.6": Version(3, 6, 11)}.get(running.minor_version)
-    return running < fixed_in if fixed_in else running.minor_version == "3.4"
+    return (running < fixed_in) if fixed_in else (running.minor_version == "3.4")  # 3.4 has no fix
 
 
 def _listed_gate(joiner: Joiner) -> Gate:
@@ -278,7 +277,7 @@ class CatchUp:
 
     node: str
     first: dict[str, tuple[float, int]] = field(default_factory=dict)
-    """The time and the count of the first observation, for bytes and for entries."""
+    """Under "bytes" and "entries": the time and the count of the first observation, from which the speed is computed."""
 
     def __call__(self, state: ClusterState) -> str | None:
         host = state.hosts.get(self.node)
@@ -296,7 +295,6 @@ class CatchUp:
         return f"{self.node} has applied {applied} of {furthest} entries{pace}"
 
     def _describe_download(self, state: ClusterState, received: int) -> str:
-        """Say how much of the database has arrived; empty while none has."""
         total = state.largest_database
         if not received:
             return ""

@@ -73,7 +73,8 @@ def removal_stages(leaver: Leaver, state: ClusterState, gate: Permit) -> Iterato
     if node in state.hosts and not member.learner:
         yield from hand_over_stages(node, state, "is removed")
     voter, _ = membership.choose_voter(state, but=[node])
-    extra_gates = filter(None, (gate.also, None if member.learner else conditions.up_long_enough))
+    uptime_gate = None if member.learner else conditions.up_long_enough
+    extra_gates = filter(None, (gate.also, uptime_gate))
     yield Stage(
         f"Remove {target.name} from the member list",
         (RemoveMember(voter, target.name, member.id, state.installed[voter].client),),
@@ -92,7 +93,7 @@ def uninstall_stages(leaver: Leaver, state: ClusterState) -> Iterator[Stage]:
         steps = uninstall_steps(cluster, host, leaver.stamp, delete_data=False)
         yield from stop_then_run(leaver, host, f"Uninstall {cluster.name} from {host.node}", steps)
     elif host and Layout.PENDING_CHANGE in host.paths and identity_of(cluster, host) is None:
-        # An addition writes its note before any file that makes the host ours.
+        # An interrupted `add-node` has left only its note: it writes that before any file that makes the host ours.
         yield Stage(f"Give up the addition of {host.node}", (pending_change.delete_step(host.node),))
 
 
@@ -130,7 +131,7 @@ def _unlisted_gate(member: Member | None, node: str) -> Gate:
 def remove_from_inventory(session: Session, state: ClusterState, node: NodeSpec) -> None:
     """Remove a node from the certificate store, so that its certificates can be revoked, and from the inventory.
 
-    Failed unless a majority confirms that no member could be this node.
+    Raise `Failed` unless a majority confirms that no member could be this node.
     """
     name = node.name
     source = session.cluster.source
@@ -156,7 +157,7 @@ def remove_from_inventory(session: Session, state: ClusterState, node: NodeSpec)
 def listed_as(
     cluster: ClusterSpec, state: ClusterState, node: NodeSpec, members: Sequence[Member]
 ) -> str | None:
-    """Name the member of a list that may be this node: by its name, its address, or what its host claims."""
+    """Say which of `members` may be this node, by its name, its peer URL, or an ID on its host; None if none may be."""
     url = peer_url(cluster, node)
     claimed = membership.claimed_ids(state.hosts.get(node.name))
     for member in members:

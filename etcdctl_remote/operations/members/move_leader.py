@@ -1,4 +1,8 @@
-"""Transfer leadership to another member. That takes one election, well below a second, and loses no write."""
+"""Transfer leadership to another member. That takes one election, well below a second, and loses no write.
+
+The successor must *count for the quorum*: it responds, is not behind, and its host is not shutting down. A host that has
+just booted does not count yet, but the gate (the safety check) waits for it. `without_recent_boots` predicts that state.
+"""
 
 from __future__ import annotations
 
@@ -113,7 +117,7 @@ def _choose_successor(state: ClusterState, leader: str) -> Member:
 
 
 def _fit_to_lead(member: Member) -> Gate:
-    """Require that the member counts for the quorum: it responds, is not behind, and its host is not shutting down."""
+    """Require that the member counts for the quorum. A recent boot is only a `Transient` reason, which is waited out."""
 
     def gate(state: ClusterState) -> str | None:
         reason = _why_not_counted(member, state)

@@ -71,7 +71,7 @@ def _prepare_desired(session: Session, names: Sequence[str]) -> DesiredState:
     It leaves out nodes whose address is unknown: a dead host cannot report the address of its interface. It also leaves
     out new nodes that are not named, and so have no certificates.
     """
-    generation = session.certs.prepare(Due(timedelta(0), only=names or None))
+    generation = session.certs.prepare(Due(timedelta(0), only=names or None))  # only missing or expired
     certified = {name for name, _ in generation.credentials}
     with_address = (node for node in session.cluster.nodes if node.address or node.advertise)
     nodes = tuple(node for node in with_address if node.name in certified)
@@ -93,7 +93,6 @@ def refuse_unfit_nodes(desired: DesiredState, state: ClusterState, names: Sequen
 
 
 def _refuse_address(desired: DesiredState, state: ClusterState, node: NodeSpec) -> None:
-    """Refuse a node that is a member at another address, and an address that another member has."""
     peer = desired.cluster.peer_url(node)
     host = state.hosts.get(node.name)
     holder = member_at_url(state.members, peer)
@@ -130,7 +129,7 @@ def run_preflight(
     A replacement also tolerates healthy members whose data is not in the inventory's directories: such members are moved
     by replacing them in turn.
     """
-    # During an adoption, a member under its old unit would look like a foreign process on our ports.
+    # Skip members that an unfinished adoption has left under their old unit: they look foreign on our ports.
     checked = {name for name, host in state.hosts.items() if not host.old_unit}
     fleet = session.among(checked & {node.name for node in desired.cluster.nodes}).fleet
     down = state.hosts.keys() - state.serving.keys()
@@ -141,7 +140,7 @@ def run_preflight(
     download_sizes = {
         step.host: state.largest_database for step in plan.steps if isinstance(step, JoinAsLearner)
     }
-    # A host with an old unit has been a member until now, so it needs no checks to join again.
+    # If a joining host was skipped above, it has been a member until now, and needs no checks to join again.
     if fleet.hosts.keys() >= set(turnover.joining):
         checks.refuse_failing(
             cluster,

@@ -38,11 +38,11 @@ def promote(session: Session, consent: Consent, name: str = "") -> Plan:
 
 
 def plan(cluster: ClusterSpec, state: ClusterState, name: str) -> Plan:
-    """Promote only learners. For a node that is already a voter, only the units' member lists may need an update."""
+    """Plan to promote the learner `name`, or all learners, and then to update `initial-cluster` in the members' units."""
     membership.refuse_no_quorum(cluster, state)
     nodes = [cluster.node(name)] if name else list(cluster.nodes)
     title = f"promote in {cluster.name}"
-    notes = list[str]()
+    notes: list[str] = []
     stages: list[Stage] = []
     for node in nodes:
         member = member_of(cluster, state, node)
@@ -67,8 +67,7 @@ def plan(cluster: ClusterSpec, state: ClusterState, name: str) -> Plan:
     return Plan(title, with_steps, tuple(notes), left_out=tuple(unreachable), incomplete=bool(unreachable))
 
 
-def _votes(name: str) -> Gate:
-    """Require that the member itself reports that it is no longer a learner."""
+def _reports_voter(name: str) -> Gate:
 
     def gate(state: ClusterState) -> str | None:
         host = state.hosts.get(name)
@@ -96,7 +95,7 @@ def promote_stages(state: ClusterState, name: str, url: str) -> Iterator[Stage]:
         gate=planned_permit(Intent(Act.PROMOTE, name), state=state),
         until=conditions.all_gates(
             membership.voter_at(url, name),
-            _votes(name),
+            _reports_voter(name),
             conditions.caught_up([name]),
             conditions.has_all_links(name),
         ),

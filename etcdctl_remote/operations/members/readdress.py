@@ -47,7 +47,7 @@ def follow_inventory(session: Session, consent: Consent, folder: Path, name: str
     desired = DesiredState(cluster, session.certs.prepare())
     state = apply.observe(session, desired)
     rebuild_note = unfinished_note(cluster, state)
-    rebuild_unfinished = (
+    rebuild_unfinished = (  # an earlier `readdress` was interrupted while it replaced the members' data
         rebuild_note is not None and rebuild_note.switching and rebuild_note.task == READDRESS_TASK
     )
     session = session.among(_members(cluster, state))
@@ -55,11 +55,12 @@ def follow_inventory(session: Session, consent: Consent, folder: Path, name: str
         return readdress_rebuild(session, consent, folder)
     is_stuck_on_old_binds = not state.has_quorum and outdated_binds(cluster, state)
     if is_stuck_on_old_binds and not (name or readdressed_nodes(cluster, state)):
-        return deploy(session, consent)  # the member list has names, and stays as it is
+        return deploy(session, consent)  # peer URLs are DNS names, so only the units must change
     membership.refuse_no_quorum(cluster, state)
     refuse_unreachable(state)
     refuse_wiped(desired, state)
-    moving = frozenset(node for node in misplaced_members(session.cluster, state) if name in ("", node))
+    misplaced = misplaced_members(session.cluster, state)
+    moving = frozenset(misplaced & {name} if name else misplaced)
     if not moving and readdressed_nodes(cluster, state):
         return deploy(session, consent)  # an interrupted rebuild has moved the member, but not its unit
     if not moving:
@@ -76,7 +77,7 @@ def _refuse_outdated(session: Session, state: ClusterState, name: str) -> None:
     unhealthy = [
         node
         for node in session.cluster.nodes
-        if name in ("", node.name)
+        if not name or name == node.name
         if lost_address(state.hosts[node.name]) or not state.hosts[node.name].health.ok
     ]
     lost = {

@@ -35,8 +35,7 @@ from ..recovery.lost_quorum import refuse_quorum
 from ..recovery.rebuild import Rebuild
 from ..recovery.release import refuse_newer_data
 
-READDRESS_TASK = "readdress"
-"""The task's name in the note that a rebuild writes on the hosts."""
+READDRESS_TASK = "readdress"  # the task's name in the note that a rebuild writes on the hosts
 NOTHING_LOST = (
     "a majority of the members still have their data, so no acknowledged write of the v3 API is lost and revisions "
     "continue; the members get new ids"
@@ -46,10 +45,11 @@ NOTHING_LOST = (
 def readdress_rebuild(session: Session, consent: Consent, folder: Path) -> Plan:
     installation, in_place = installation_of(session).for_rebuild()
     cluster = installation.cluster
-    if in_place.has_quorum and (note := installation.unfinished(in_place)):
+    if in_place.has_quorum and (note := installation.unfinished(in_place)):  # an earlier run is nearly done
         if readdressed_nodes(cluster, in_place) and not mixed_cluster_ids(cluster, in_place):
             return _finish_with_units(session, consent, installation.mark_serving(note), in_place)
         return resume.finish(session, consent, note)
+    # `in_place` shows the data that the hosts use now. After an interrupted run, `state` may show what it moved aside.
     earlier, state = resume.find_data_to_recover(installation, in_place)
 
     refuse_quorum(cluster, state)
@@ -72,7 +72,7 @@ def readdress_rebuild(session: Session, consent: Consent, folder: Path) -> Plan:
     )
     task_plan = plan(job, choice, NOTHING_LOST)
     recreated = Coded("rebuilds", "the members are recreated at their new addresses")
-    _loss_of_writes, *other_dangers = task_plan.dangers
+    _loss_of_writes, *other_dangers = task_plan.dangers  # a recovery's first danger does not apply
     task_plan = replace(task_plan, dangers=(recreated, *other_dangers))
     confirm_and_execute(
         session,
@@ -122,9 +122,9 @@ def _refuse_minority(survey: CopySurvey, best: DataCopy) -> None:
         (len(host.installed.initial_cluster) for host in with_data if host.installed), default=0
     )
     size = longest_list or len(cluster.nodes)
-    whole = sum(copy.is_member and copy.usable and copy.complete for copy in survey.ranking.history_of(best))
-    if whole < quorum(size):
+    intact = sum(copy.is_member and copy.usable and copy.complete for copy in survey.ranking.history_of(best))
+    if intact < quorum(size):
         raise Refused(
-            f"only {whole} of {size} members of {cluster.name} have their data; nothing was changed",
+            f"only {intact} of {size} members of {cluster.name} have their data; nothing was changed",
             f"run {command_for(best)}: {best.name} has the newest data that is left, and later writes may be lost",
         )

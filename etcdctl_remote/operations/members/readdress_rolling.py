@@ -66,7 +66,7 @@ def prepare_move(session: Session, state: ClusterState, moving: frozenset[str]) 
     for other in sorted(misplaced_members(cluster, state) - moving):
         cluster = keep_running_address(cluster, state, other, generation)
     refuse_taken(cluster, state, moving)
-    sources = read_source_addresses(session, cluster)
+    sources = read_source_addresses(session, cluster)  # old addresses that hosts still connect from
     after = _with_names(cluster, sources)
     during = _with_names(after, {name: _former_addresses(after, state, name, generation) for name in moving})
     return Move(moving, after, during, frozenset(sources), tuple(_source_notes(after, sources)))
@@ -76,7 +76,7 @@ def move_one_by_one(session: Session, consent: Consent, move: Move) -> Plan:
     """Update each member's peer URL and restart it there; the cluster keeps its quorum all the time."""
     nodes = [move.after.node(name) for name in sorted(move.edited)]
     edits = [(move.after.source, node.name, node.bind_address, node.names) for node in nodes]
-    for edit in edits:
+    for edit in edits:  # the arguments of `set_address`, which edits the inventory
         editing.refuse_uneditable(editing.set_address, *edit)
     moving_session = replace(session, cluster=move.during)
     desired = DesiredState(move.during, moving_session.certs.prepare(), moving=move.moving)
@@ -160,9 +160,9 @@ def misplaced_members(cluster: ClusterSpec, state: ClusterState) -> set[str]:
 
 
 def read_source_addresses(session: Session, cluster: ClusterSpec) -> Mapping[str, tuple[str, ...]]:
-    """Return the addresses from which each host connects to its peers, if its new certificates would no longer name them.
+    """Return each host's source addresses towards its peers that its present certificate names, and its new one would not.
 
-    A host's answer is not trusted: an address that its present certificate does not name never enters a new one.
+    Other addresses are dropped: a host's answer is not trusted, and must not bring a new address into a certificate.
     """
     nodes = [node for node in cluster.nodes if not node.interface]
     generation = session.certs.load()
@@ -221,7 +221,6 @@ def _with_names(cluster: ClusterSpec, extra_names: Mapping[str, tuple[str, ...]]
 
 
 def _source_notes(cluster: ClusterSpec, sources: Mapping[str, tuple[str, ...]]) -> Iterator[str]:
-    """Say how to get rid of an old source address."""
     for name, old_addresses in sources.items():
         yield (
             f"{name} still connects to its peers from {', '.join(old_addresses)}, so that address stays in its "

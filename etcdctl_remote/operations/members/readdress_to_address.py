@@ -51,7 +51,7 @@ def readdress_to_address(session: Session, consent: Consent, name: str, address:
 
 
 def with_address(cluster: ClusterSpec, name: str, address: str) -> ClusterSpec:
-    """Return the cluster with a node at another address, which is dropped from its `names`."""
+    """Return the cluster with the node `name` at `address`. If that was among its extra `names`, it is dropped there."""
 
     def at_new_address(node: NodeSpec) -> NodeSpec:
         other_names = tuple(extra for extra in node.names if extra != address)

@@ -11,7 +11,7 @@ Dangers, and what is done about them:
   until a majority of the others has confirmed the removal.
 - A removed member that starts again finds no cluster. Its unit is removed; its data is moved aside, never
   deleted.
-- After a killed run the node looks like one that is to be added. A note on a voter records the removal.
+- After a killed run, the node is in the inventory but no member, as if it were new. A note on a voter records the removal.
 """
 
 from __future__ import annotations
@@ -62,13 +62,13 @@ def remove_node(session: Session, consent: Consent, name: str) -> Plan:
     task_plan = membership.with_risks(plan(leaver, state))
     if (member := leaver.target.member) and member.started and not member.learner:
         refuse_different(session, state, name, dry_run=consent.dry_run)
-    agreed = (
+    agreed = (  # without steps, the operator is still asked about the edit of the inventory
         confirm_and_execute(session, consent, task_plan, state) if task_plan else consent.obtain(task_plan)
     )
     if not agreed:
         return task_plan
 
-    if node := leaver.target.node:
+    if node := leaver.target.node:  # plan again from a new observation: no step may be left
         state = observe_members(session, generation)
         remains = replace(leaver, target=Target(name, node, member_of(cluster, state, node)))
         membership.verify_done(plan(remains, state), "the member is not completely removed")

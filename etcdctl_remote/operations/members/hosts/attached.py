@@ -1,7 +1,8 @@
-"""What `replace-node` does on a host of an attached cluster. The member's unit or manifest is never edited.
+"""What `replace-node` does on a host of an attached cluster. The *owner* is the tool that installed it.
 
-etcd reads `initial-cluster` and `initial-cluster-state` only while it has no data. So a temporary etcd makes the learner's
-first start, beside the old data, and the owner's etcd then starts with the result.
+etcd reads `initial-cluster` and `initial-cluster-state` only while it has no data. The owner's unit or manifest is
+never edited. So a temporary etcd makes the learner's first start, beside the old data, and the owner's etcd then starts
+with the result. That new member is the *successor*.
 
 A reboot may start the owner's etcd at any time, and does no harm. Before the data is swapped, that etcd is either the
 removed member, which the others reject, or the learner. If the learner loses its data, the next run replaces it.
@@ -198,7 +199,7 @@ class AttachedHost(MemberHosts):
     def complete_plan(self, session: Session, state: ClusterState, change: Replacement, plan: Plan) -> Plan:
         if self._has_wal_dir and not self._successor(state, change):
             refuse_unfinishable(session, plan, state)
-            plan = plan.then(NewerDataPart(session).forecast(plan))  # no part sees a plan that is refused
+            plan = plan.then(NewerDataPart(session).forecast(plan))  # its dangers belong in the refusal
             raise self._refusal_with_commands(state, change, permit.dangers(plan))
         return plan.with_notes(stop_checks.bound_units(self.node, self.surroundings))
 
@@ -237,7 +238,7 @@ class AttachedHost(MemberHosts):
         )
         etcd = member.etcd.program if member.etcd.program.startswith("/") else "etcd"  # a pod has an image
         urls = self._peer_urls(state, change)
-        _, *flags = self._command(change.old.remaining_members(state.members), urls)
+        _program, *flags = self._command(change.old.remaining_members(state.members), urls)
         return RejoinByHand(
             member,
             old=change.member_to_remove,
@@ -248,7 +249,7 @@ class AttachedHost(MemberHosts):
         )
 
     def _source(self, state: ClusterState) -> str:
-        """Choose the node whose database is copied. `refuse_different` has approved the leader, or else all other members.
+        """Choose the node whose database is copied: the leader, or else any other. `refuse_different` has checked them.
 
         That node must lead during the join: on 3.4, a follower's database may look older than the leader's snapshot.
         """
@@ -281,7 +282,7 @@ class AttachedHost(MemberHosts):
             lack = f"{disk.mount} has {size(disk.free)} free, but the new data needs {size(needed)} beside the old"
             yield f"{lack}: free up {size(needed - disk.free)} there, or enlarge the disk"
         # Root does no file work in another user's directory, so the temporary etcd runs as that user.
-        owner = self.surroundings.get("owner")
+        owner = self.surroundings.get("owner")  # of the data directory
         if owner and owner != self.surroundings.get("user") and (key := etcd.flags.get("peer-key-file")):
             host = self.installation.session.fleet.hosts[self.node]
             if not read_files(host, Reader(owner), "whole", [key], secret=True):
@@ -293,7 +294,7 @@ class AttachedHost(MemberHosts):
         return None if change.member_to_remove else member_of(self.cluster, state, change.new)
 
     def _stops_api_server(self, state: ClusterState, change: Replacement) -> bool:
-        """Whether the host's API server may have cached an empty cluster, which this etcd would form without its data."""
+        """Whether the host's API server may have cached an empty cluster, which this etcd forms when it lacks its data."""
         if self._successor(state, change) or not self.surroundings.get("api_server"):
             return False
         return lists_only_itself(state.hosts[self.node])

@@ -1,4 +1,4 @@
-"""What `replace-node` may ask about the hosts of the old and the new member."""
+"""The parts of `replace-node` that differ between hosts that we manage (`ours.py`) and attached ones (`attached.py`)."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ class MemberHosts(ABC):
 
     @abstractmethod
     def with_release(self, session: Session, state: ClusterState, *, dry_run: bool) -> Self:
-        """Get the archives that `join_stages` uploads to the observed hosts."""
+        """Return a copy that has fetched the archives of etcd's release, which `join_stages` uploads."""
 
     def trial_stages(self, state: ClusterState, change: Replacement) -> Iterable[Stage]:
         """Plan what is tried before the old member is removed."""
@@ -45,7 +45,7 @@ class MemberHosts(ABC):
 
     @abstractmethod
     def clearing_stages(self, state: ClusterState, change: Replacement) -> Iterable[Stage]:
-        """Plan what follows the removal on the old member's host."""
+        """Plan to clear the old member's host, once that member has left the member list."""
 
     @abstractmethod
     def join_stages(

@@ -61,8 +61,8 @@ class OurHosts(MemberHosts):
         host = state.hosts.get(node.name)
         if host and membership.lost_data(member, host):
             return False
-        # A member has no name until its first start. A founding member is left to `deploy`.
-        return member.learner or not (member.name or member.id == self.desired.bootstrap_member_id(node))
+        # An added member has no name until its first start. A founding member, with the bootstrap ID, is left to `deploy`.
+        return member.learner or (not member.name and member.id != self.desired.bootstrap_member_id(node))
 
     def refuse_unfit(self, state: ClusterState, change: Replacement) -> None:
         _refuse_intact(change, state)
@@ -116,7 +116,6 @@ class OurHosts(MemberHosts):
 
 
 def _refuse_intact(change: Replacement, state: ClusterState) -> None:
-    """Refuse a reinstalled host that has kept its member's data: it only needs etcd."""
     host = state.hosts.get(change.new.name)
     if not (change.same_host and host and has_data_only(host)):
         return
@@ -135,7 +134,7 @@ def _clear_host(change: Replacement, state: ClusterState) -> Iterator[Stage]:
     host = state.hosts[change.new.name]
     cluster = change.old.cluster
     marks = (cluster.paths.marker, cluster.paths.identity, cluster.paths.restore_note)
-    # The marker goes last: after an interruption the next run must still know that the host is ours.
+    # The marker and identity files go last: after an interruption, the next run must still see that the host is ours.
     steps: list[Step] = [
         *(move_aside(cluster, host, path, change.old.stamp) for path in _data_to_move(cluster, host)),
         ForgetUnit(host.node),
@@ -146,7 +145,6 @@ def _clear_host(change: Replacement, state: ClusterState) -> Iterator[Stage]:
 
 
 def _data_to_move(cluster: ClusterSpec, host: HostState) -> tuple[str, ...]:
-    """Name the directories on a host that hold data of its member."""
     return (*(path for path, data in data_paths(cluster, host) if data in OUR_DATA), *host.former_directories)
 
 
@@ -156,7 +154,7 @@ def _has_remains(change: Replacement, state: ClusterState) -> bool:
     cluster = change.old.cluster
     if not change.same_host or host is None or not change.old.owns(host):
         return False
-    if change.member_to_remove:
+    if change.member_to_remove:  # the old member is still in the member list
         return True
     claimed_id = host.marker.member_id if host.marker else host.member_id
     if successor := member_of(cluster, state, change.new):  # the new member's files are not remains
