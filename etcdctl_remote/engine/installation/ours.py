@@ -1,4 +1,4 @@
-"""Our own installation: the inventory says what every host must have."""
+"""Our own installation: the inventory says what every host must have. `Installation` documents the methods."""
 
 from __future__ import annotations
 
@@ -34,10 +34,10 @@ _HARMLESS_STEPS = (CreateUser, InstallRelease, UnpackPackage)
 
 @dataclass(frozen=True)
 class OurInstallation(Installation):
-    """The installation of a cluster that we manage. A rebuild also installs etcd, so the hosts may be blank."""
+    """The installation of a cluster that we manage. A rebuild (a restore, say) installs etcd, so hosts may be blank."""
 
     prepared: DesiredState | None = None
-    """The desired state, which only a rebuild and a restart need. `start` works without the certificate store."""
+    """The desired state, set by `for_rebuild` or `for_restart`. It needs the certificate store, which `start` may lack."""
 
     @property
     def desired(self) -> DesiredState:
@@ -52,6 +52,7 @@ class OurInstallation(Installation):
     def member(self, state: ClusterState, node: str) -> MemberSettings:
         cluster = self.cluster
         host = state.hosts[node]
+        installed = host.installed
         return MemberSettings(
             name=node,
             peer_urls=(cluster.peer_url(cluster.node(node)),),
@@ -59,16 +60,14 @@ class OurInstallation(Installation):
             data=cluster.paths.data,
             wal=cluster.paths.wal or "",
             config=cluster.paths.config,
-            initial_cluster=host.installed.initial_cluster
-            if host.installed and host.data is Data.MEMBER
-            else (),
+            initial_cluster=installed.initial_cluster if installed and host.data is Data.MEMBER else (),
         )
 
     def with_release(self, state: ClusterState, *, dry_run: bool) -> Self:
         return replace(self, prepared=apply.with_archives(self.session, self.desired, state, dry_run=dry_run))
 
     def tool_steps(self, state: ClusterState, node: str) -> Iterator[Step]:
-        steps = self._install_steps(state, node, identity=b"")
+        steps = self._install_steps(state, node, identity=b"")  # none of the steps kept writes the identity
         yield from (step for step in steps if isinstance(step, _HARMLESS_STEPS))
         if any(isinstance(step, InstallUnit) for step in steps):
             # The old members are about to stop, so the trial of the new unit does not connect to them.
@@ -105,7 +104,7 @@ class OurInstallation(Installation):
     def rebuild_notes(self, *, auth: bool | None) -> Iterator[str]:
         yield from tokens.rebuild_notes(self.session, in_backup=auth)
         yield from _certificate_notes(self.session, self.desired)
-        yield from with_unsigned(Plan(""), self.desired).notes
+        yield from with_unsigned(Plan(""), self.desired).notes  # an empty plan, only to collect the notes
 
     def read_note(self, state: ClusterState) -> RestoreNote | None:
         return restore_state.read_note(self.cluster, state)
@@ -158,7 +157,7 @@ def _certificate_notes(session: Session, desired: DesiredState) -> Iterator[str]
     try:
         if stored and not session.access.proven_by_host:
             refuse_other_nodes(stored, desired.cluster)
-    except Refused:
+    except Refused:  # the stored certificates are for other hosts
         yield LossNote(
             f"none of these hosts was in {name} before: keep the old members off for good, or you will have two live "
             "clusters"

@@ -50,7 +50,7 @@ def observe(
         }
     if leaving in paths:
         paths[leaving] = tuple(dict.fromkeys((*paths[leaving], *installed_paths(desired.cluster)[leaving])))
-    dials = AllLinks(session.fleet.hosts) if links else ()
+    dials = AllLinks(session.fleet.hosts) if links else ()  # the nodes whose peer links are tested
     return session.observer.examine(observe_stable(session, paths, dials))
 
 
@@ -83,7 +83,7 @@ def check_leaves(session: Session, desired: DesiredState, state: ClusterState, p
 
 
 def sign_certificates(session: Session, desired: DesiredState) -> DesiredState:
-    """Sign the stand-in certificates. Call it after consent, so that a declined plan decrypts no key."""
+    """Replace the placeholders with signed certificates. Call it after the yes: a declined plan must decrypt no key."""
     return replace(desired, generation=session.certs.sign(desired.generation))
 
 
@@ -91,7 +91,7 @@ def save_and_execute(
     session: ConfirmedSession, desired: DesiredState, state: ClusterState, plan: Plan
 ) -> None:
     """Run the plan behind its gates. The certificates are saved first, so no host gets what the store lacks."""
-    session.begin()
+    session.begin()  # starts the canary, which measures what clients see
     session.certs.record_formed(desired.generation, state)
     session.certs.save(desired.generation)
     if plan:
@@ -117,12 +117,12 @@ def _refuse_unready(session: Session, desired: DesiredState, state: ClusterState
     with_new_unit = {step.host for step in plan.steps if isinstance(step, InstallUnit)}
     members_move = bool(moving_voters(desired, state))
     scope = checks.Scope(
-        network=not state.formed or members_move,
+        network=not state.formed or members_move,  # formed: it has had a leader
         moving=members_move,
         units=unit.customised_nodes(desired.cluster, with_new_unit),
     )
     checks.refuse_failing(desired.cluster, desired.generation, session.fleet, scope)
-    refuse_recorded(session.fleet, plan)
+    refuse_recorded(session.fleet, plan)  # if sudo would record a private key that we upload
     if state.formed:
         refuse_partitioned(session, state)
         started = {step.host for step in plan.steps if isinstance(step, StartEtcd | RestartEtcd)}
@@ -173,7 +173,7 @@ def acquire_archives(
     """Get the release archive for the architecture of each host that lacks it, or ask the hosts for their packages."""
     release = session.cluster.release
     if release.from_distribution:
-        builds = {  # None if the host lacks the version
+        builds = {  # the version of each host's package; None if it lacks this etcd version
             name: host.builds.get(str(version), "") if str(version) in host.releases else None
             for name, host in state.hosts.items()
         }
@@ -181,8 +181,8 @@ def acquire_archives(
         return {host.arch: packages for host in state.hosts.values()}
     lacking = {host.arch for host in state.hosts.values() if str(version) not in host.releases}
     if dry_run:
-        unpublished = (_availability_error(session, version, arch) for arch in sorted(lacking))
-        refuse_mistakes(filter(None, unpublished))
+        missing_releases = (_availability_error(session, version, arch) for arch in sorted(lacking))
+        refuse_mistakes(filter(None, missing_releases))
         return {arch: placeholder_archive(release, version, arch) for arch in lacking}
     by_arch: dict[str, Archive] = {}
     errors: list[UsageError] = []

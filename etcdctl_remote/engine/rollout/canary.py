@@ -33,22 +33,18 @@ from ...plan.steps.reboot import Reboot
 from ..session.session import Session
 
 PREFIX = "/etcdctl-remote/canary/"
-PAUSE = 0.05
-"""Seconds between two writes."""
-READ_PAUSE = 0.2
-"""Seconds between two reads."""
+PAUSE = 0.05  # seconds between two writes
+READ_PAUSE = 0.2  # seconds between two reads
 STATUS_PAUSE = 0.05
 """Seconds between two status requests, over all members together."""
 SLOW_DOWN_AT_WRITES = 20_000
-"""Writes slow down around this count, so that a task of several hours does not fill the database."""
+"""Near this count, the pause between writes starts to grow with the elapsed time, so the database does not fill up."""
 TTL = 300
 """Seconds by which the lease outlives a run that was killed."""
 START_SECONDS = 2.0
 """Seconds to wait for the first write and each member's first answer. Nothing before that is measured."""
-FINISH_SECONDS = 5.0
-"""Seconds for reading back and cleaning up."""
-PAGE = 1000
-"""Keys read back at once."""
+FINISH_SECONDS = 5.0  # for reading back and cleaning up
+PAGE = 1000  # keys read back at once
 LEASE_EXISTS = "lease already exists"
 LEASE_NOT_FOUND = "requested lease not found"
 """etcd's errors for a repeated grant and revoke. We repeat a request if its first answer is late."""
@@ -83,7 +79,7 @@ class MemberClient:
             return gateway.ask(path, body)
         except ERRORS as error:
             self.record_error(error)
-            self._open.pop(role, gateway).close()
+            self._open.pop(role, gateway).close()  # `record_error` may have removed it already
             raise
 
     def record_error(self, error: Exception) -> None:
@@ -108,14 +104,14 @@ class Canary:
         self._session = session
         self._members = [MemberClient(node.name, partial(connect, session, node.name)) for node in nodes]
         self._tally = Tally([member.name for member in self._members], time.monotonic)
-        self._member_index: dict[Role, int] = {"write": 0, "read": 0}
+        self._member_index: dict[Role, int] = {"write": 0, "read": 0}  # the member that each role asks first
         self._prefix = f"{PREFIX}{session.journal.run if session.journal else time.time_ns()}/"
         self._plan_ended = threading.Event()
         self._stopped = threading.Event()
         self._lease = str(secrets.randbits(62) | 1)  # the lease's ID, which must not be 0
-        self._lease_renewed_at = 0.0
-        self._lost_writes: int | None = None
-        self._why_unchecked = ""
+        self._lease_renewed_at = 0.0  # 0 until the lease is granted
+        self._lost_writes: int | None = None  # None until the keys are read back
+        self._why_unchecked = ""  # why the keys cannot be read back
         self._lease_expired = False
         self._writer: threading.Thread | None = None
         self.report: CanaryReport | None = None
@@ -158,6 +154,7 @@ class Canary:
         if not self._tally.acknowledged:
             why = self.trouble or "no write was acknowledged"
         report = self._tally.report(self._lost_writes, self._session.cluster.election_timeout, why)
+        # An expired lease has deleted the keys, so reads that missed them were not stale.
         self.report = replace(report, stale=0) if self._lease_expired else report
 
     # -- threads -------------------------------------------------------------------------------
@@ -168,14 +165,14 @@ class Canary:
         began = time.monotonic()
         while not self._plan_ended.is_set():
             if any(member.is_connected("write") for member in self._members):
-                self._tally.start_clock()
+                self._tally.start_clock()  # outages count from the first connection
             try:
                 if not self._lease_renewed_at:
                     self._ask_once("/v3/lease/grant", {"ID": self._lease, "TTL": TTL}, LEASE_EXISTS)
                     self._lease_renewed_at = clock()
                 self._ask_any_member("write", "/v3/kv/put", self._entry(written + 1))
             except ERRORS as error:
-                if isinstance(error, PermissionError) and not written:
+                if isinstance(error, PermissionError) and not written:  # etcd's auth denies us
                     self._why_unchecked = describe_error(error)
                     break
                 if LEASE_NOT_FOUND in str(error):
@@ -245,7 +242,7 @@ class Canary:
         raise last_error
 
     def _ask_once(self, path: str, body: Mapping[str, object], repeat_error: str) -> None:
-        """Send a request that etcd executes only once. `repeat_error` counts as success."""
+        """Send a request that fails if it is repeated. That error, `repeat_error`, shows that an earlier try has worked."""
         try:
             self._ask_any_member("write", path, body)
         except ConnectionError as error:

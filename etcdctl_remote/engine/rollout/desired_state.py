@@ -35,7 +35,7 @@ class DesiredState:
     """Whether TLS may be turned on for the members. Only `deploy` has the steps for that."""
 
     def spec(self, node: NodeSpec, host: HostState, *, formed: bool) -> HostSpec:
-        """Return the host's desired state. It differs before and after the first start of its member."""
+        """Return the host's desired state. Pass `formed=False` for a founding member that has never started."""
         is_founding = not formed or self._keeps_founding_unit(host)
         membership = self.membership(node, "new" if is_founding else "existing")
         return self.spec_as(node, host, replace(membership, identity=self._marker(node, host)))
@@ -62,11 +62,11 @@ class DesiredState:
         """
         unit = host.paths.get(Layout.UNIT)
         marker = host.paths.get(self.cluster.paths.marker)
-        marked = marker is not None and marker.target == "identity"
+        marked = marker is not None and marker.target == "identity"  # the marker is a link to that file
         return marked and unit is not None and FOUNDING_ARGUMENTS in (unit.text or "")
 
     def _marker(self, node: NodeSpec, host: HostState) -> bytes:
-        """Return the marker with the member's ids: those it reports, or those that bootstrap will give it."""
+        """Return the identity file's content, with the IDs that the member reports, has had, or will get as a founder."""
         if host.cluster_id is not None and host.member_id is not None:
             ids = host.cluster_id, host.member_id
         elif host.marker:

@@ -2,7 +2,7 @@
 
 All members start together: etcd is ready only once it has a quorum, so starting them one by one would hang.
 
-An unfinished first start has no record in the log, and no marker. Such a member acknowledged no write and gave no vote,
+An unfinished first start has no record in its WAL, and no marker. Such a member acknowledged no write and gave no vote,
 so its files are moved aside and it starts again. systemd restarts a failing unit every few seconds, so the unit is
 stopped first. `SetAside` checks once more on the host that the log has no record, and that no etcd is about to run.
 """
@@ -37,7 +37,7 @@ def bootstrap(desired: DesiredState, state: ClusterState) -> Plan:
     makes the stage wait for that member.
     """
     stopping = started_without_log(state)
-    observed = state
+    observed = state  # the gates compare with this; the steps are planned as if `stopping` had stopped
     state = as_stopped(state, stopping)
     hosts = state.hosts
     specs = {node.name: desired.spec(node, hosts[node.name], formed=False) for node in desired.cluster.nodes}
@@ -83,7 +83,7 @@ def _start_gate(desired: DesiredState, state: ClusterState, start: Iterable[Step
     def gate(later: ClusterState) -> str | None:
         if changed := same_data(later):
             return changed
-        if not later.formed:
+        if not later.formed:  # no leader yet, so no start is late
             return None
         if late := [step.host for step in start if not _is_harmless_start(desired, step, later)]:
             return f"the members have elected a leader since the plan was made, and are not waiting for {' '.join(late)}"
@@ -124,7 +124,7 @@ def still_awaited(desired: DesiredState, nodes: Collection[str]) -> Gate:
 
 
 def started_without_log(state: ClusterState) -> tuple[str, ...]:
-    """Name the hosts where etcd is started but has nothing in its log. For a cluster that never formed."""
+    """Name the hosts where our unit is started but the WAL has no record. Use it only if the cluster never had a leader."""
     return tuple(
         name
         for name, host in state.hosts.items()

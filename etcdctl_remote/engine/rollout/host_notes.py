@@ -1,4 +1,4 @@
-"""One host's note of a rebuild: a timestamp and a list of words. `restore_state.py` says what they mean. Pure."""
+"""One host's note of a rebuild, such as a restore: the run's start time (its stamp) and a list of words. Pure."""
 
 from __future__ import annotations
 
@@ -16,22 +16,22 @@ _ENDED = "ended"
 class RunPhase(IntEnum):
     """How far a run, or its undo, has come. A later phase compares as greater."""
 
-    SWITCHING = auto()
-    SERVING = auto()
-    DONE = auto()
-    ENDED = auto()
+    SWITCHING = auto()  # the members' data is being replaced
+    SERVING = auto()  # the data is in place, and only the final steps remain
+    DONE = auto()  # finished, and can be undone
+    ENDED = auto()  # undone or given up: nothing is left to finish or to undo
 
 
 @dataclass(frozen=True)
 class HostNote:
-    """The content of one host's file: `STAMP WORD...`, or `ended STAMP done`."""
+    """The content of one host's file: `STAMP WORD...`, or `ended STAMP done`. `restore_state.py` explains the words."""
 
     stamp: str
     words: tuple[str, ...]
 
     @classmethod
     def ended(cls, stamp: str) -> HostNote:
-        """Return the note of an ended run. Every release's `scripts/observe/owner.sh` needs `done` for its fast path."""
+        """Return the note of an ended run. It also says `done`, the word that `scripts/observe/owner.sh` looks for."""
         return cls(stamp, (_ENDED, "done"))
 
     @classmethod
@@ -51,7 +51,7 @@ class HostNote:
         return max((phases[word] for word in self.words if word in phases), default=RunPhase.SWITCHING)
 
     def encode(self) -> bytes:
-        """An ended note does not begin with its stamp. So releases before 0.7.0 ignore it, and do not undo it again."""
+        """An ended note does not begin with its stamp. So our releases before 0.7.0 ignore it, and undo nothing."""
         words = (_ENDED, self.stamp, "done") if self.phase is RunPhase.ENDED else (self.stamp, *self.words)
         return f"{' '.join(words)}\n".encode()
 
@@ -59,8 +59,8 @@ class HostNote:
 def newest_notes(texts: Mapping[str, str], members: Collection[str], nodes: int) -> dict[str, HostNote]:
     """Return the notes that have the newest stamp, by host. `texts` has the files that exist.
 
-    Releases before 0.7.0 ended a run by deleting its notes. So if a majority of the `nodes` are `members` without a
-    note, a note that is still switching has ended.
+    Our releases before 0.7.0 ended a run by deleting its notes. So a note that is still switching counts as ended if
+    the `members` without a note are a majority of the inventory, which has `nodes` entries.
     """
     notes = {name: note for name, text in texts.items() if (note := HostNote.parse(text))}
     stamp = max((note.stamp for note in notes.values()), default="")

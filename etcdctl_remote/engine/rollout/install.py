@@ -25,6 +25,7 @@ def install_steps(desired: DesiredState, spec: HostSpec, host: HostState) -> lis
 
 
 def _new_at_start(desired: DesiredState, host: HostState) -> Iterator[str]:
+    """Name what is new for the member at its next start, besides the text of its unit."""
     version = str(desired.cluster.version)
     if release_steps(desired, host) or (host.endpoint and str(host.endpoint.version) != version):
         yield f"etcd {version}"
@@ -35,7 +36,7 @@ def _new_at_start(desired: DesiredState, host: HostState) -> Iterator[str]:
 def release_steps(desired: DesiredState, host: HostState) -> list[Step]:
     """Return the step that gives a host the wanted version, or a newer build of it; none if it has that."""
     version = str(desired.cluster.version)
-    build = desired.package(host)
+    build = desired.package(host)  # the version of the distribution's package; empty for an archive
     if build and (version not in host.releases or build != host.builds.get(version)):
         return [UnpackPackage(host.node, version, build)]
     if version not in host.releases and isinstance(archive := desired.archives[host.arch], Archive):

@@ -70,15 +70,15 @@ def store_is_lost(session: Session) -> bool:
 
 def was_deployed(cluster: ClusterSpec) -> bool:
     """Whether this inventory's journal has steps on hosts after the last successful `destroy`."""
-    tasks: dict[str, object] = {}
+    task_of_run: dict[str, object] = {}
     has_steps = False
     for entry in entries(read_lines(beside(cluster.source))):
         run = str(entry.get("run"))
         event = entry.get("event")
         if event == "start":
-            tasks[run] = entry.get("task")
+            task_of_run[run] = entry.get("task")
         has_steps = has_steps or event == "step"
-        if event == "end" and entry.get("exit") == 0 and tasks.get(run) == "destroy":
+        if event == "end" and entry.get("exit") == 0 and task_of_run.get(run) == "destroy":
             has_steps = False
     return has_steps
 
@@ -118,9 +118,9 @@ def refuse_lost(desired: DesiredState, state: ClusterState) -> None:
 
 
 def _restore_command(cluster: ClusterSpec) -> str:
-    """Return the command that restores the newest copy from `certs.backup` or `backup --with-pki`."""
+    """Return the command that restores the newest local copy from `certs.backup` or `backup --with-pki`; empty if none."""
     folder = cluster.source.absolute().parent / "certs"
-    if archives := sorted(folder.glob(f"{cluster.name}-*T*Z.tar.age")):
+    if archives := sorted(folder.glob(f"{cluster.name}-*T*Z.tar.age")):  # NAME-TIMESTAMP: the newest is last
         return f"`certs.restore --from {shlex.quote(str(archives[-1]))}`"
     with suppress(Problem):
         stores = [

@@ -1,4 +1,4 @@
-"""Shared by all changes of the member list: facts about members, and gates that a majority confirms."""
+"""Helpers for changes of the member list. A gate is a function of the state: it says why to wait, or returns None."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def claimed_ids(host: HostState | None) -> set[int]:
 
 
 def lost_data(member: Member, host: HostState) -> bool:
-    """Whether a member had data, and its host now has none. The leader still assumes that it has that data."""
+    """Whether a member had data, and its host now has none. The leader still assumes that the member has it."""
     return host.data is not Data.MEMBER and (member.started or member.id in claimed_ids(host))
 
 
@@ -46,12 +46,12 @@ def nodes_by_id(cluster: ClusterSpec, state: ClusterState) -> dict[int, NodeSpec
 
 
 def gate_name(state: ClusterState, member: Member) -> str:
-    """Name a member as the gate does."""
+    """Name a member as the quorum's safety check (`plan/quorum_gate.py`) does."""
     return views_by_id(state)[member.id].name
 
 
 def views_by_id(state: ClusterState) -> dict[int, MemberView]:
-    """Map the id of each member to the gate's view of it."""
+    """Map the id of each member to what the quorum's safety check knows of it."""
     ids = [member.id for member in state.members]
     return dict(zip(ids, quorum_view(state).members, strict=True))
 
@@ -144,7 +144,7 @@ def choose_voter(state: ClusterState, but: Collection[str] = ()) -> tuple[str, t
     candidates = [name for name, host in sorted(state.serving.items()) if host.installed and name not in but]
     # Hosts with all their files come first, because etcdctl needs them. Among those, the leader.
     candidates.sort(key=lambda name: (bool(state.hosts[name].missing), name != state.leader))
-    config = state.hosts[candidates[0]].installed if candidates else None
+    config = state.hosts[candidates[0]].installed if candidates else None  # its installed etcd
     if config is None:
         message = "no other member responds, so the request cannot be sent; nothing was changed"
         raise Refused(message, "see `status`")

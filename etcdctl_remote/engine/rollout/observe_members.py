@@ -20,8 +20,8 @@ def observe_members(session: Session, generation: Generation | None = None) -> C
     store's).
     """
     cluster = session.cluster
-    dials = tuple(session.fleet.hosts)
-    if has_store(cluster):
+    dials = tuple(session.fleet.hosts)  # the nodes whose ports are tested with new connections
+    if has_store(cluster):  # an attached cluster has no certificate store
         generation = generation or require_certificates(session)
     state = session.observer.examine(observe_stable(session, installed_paths(cluster), dials))
     if generation:

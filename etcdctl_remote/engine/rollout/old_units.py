@@ -1,4 +1,4 @@
-"""During an unfinished adoption, a member that gets new data is taken over while it is stopped. Pure."""
+"""If a member gets new data during an unfinished adoption, replace its old unit with ours while it is stopped. Pure."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from ...plan.steps.adoption import ReplaceOldUnit
 
 
 def replace_old_unit(host: HostState) -> Iterator[ReplaceOldUnit]:
-    """Plan this before the data moves: the old unit would start an empty member at the next boot."""
+    """Yield the step if the host has an old unit. Run it before the data moves, or a boot would start an empty member."""
     if host.old_unit:
         yield ReplaceOldUnit(host.node, host.old_unit)
 

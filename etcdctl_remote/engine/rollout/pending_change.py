@@ -86,11 +86,11 @@ class PendingChange:
         if self.task is Task.REMOVE and _is_listed_anew(state, self.name, self.member_id):
             return False
         voter = _started_voter(state, self.name)
-        if voter is None:
+        if voter is None:  # the change is half-way
             return bool(state.voters)  # without a member list, nothing is known
-        if self.leaving:
+        if self.leaving:  # the old node still votes: a removal has not begun, but a replacement is open
             return bool(self.joining) and voter.id == self.member_id
-        return voter.id != self.member_id  # the node's new member already votes
+        return voter.id != self.member_id  # replaced in place: begun if the voter is a new member
 
     def has_result(self, cluster: ClusterSpec, state: ClusterState) -> bool:
         """Whether the member list and the inventory are as the change wants them."""
@@ -117,7 +117,7 @@ def read(state: ClusterState) -> Iterator[PendingChange]:
         file = host.paths.get(Layout.PENDING_CHANGE)
         lines = (file.text or "").splitlines(keepends=True) if file else []
         parsed = [match.groups() for match in map(_NOTE_LINE.fullmatch, lines) if match]
-        if len(parsed) == len(lines):
+        if len(parsed) == len(lines):  # every line is valid
             for task, name, member_id in parsed:
                 yield PendingChange(node, Task(task), name, int(member_id, 16))
 
@@ -125,7 +125,7 @@ def read(state: ClusterState) -> Iterator[PendingChange]:
 def record_stage(change: PendingChange, state: ClusterState) -> Stage:
     """Plan to write the note, and to delete those that it overrules: their advice would undo this change.
 
-    The host that leaves may be broken, so its notes are deleted only when that host is cleared.
+    The host that leaves may be broken, so its notes are left until etcd is uninstalled there.
     """
     overruled = [note for note in read(state) if change.overrules(note)]
     other_hosts = sorted({note.host for note in overruled} - {change.host, change.name})
@@ -184,7 +184,8 @@ def unfinished_advice(
 ) -> list[Coded]:
     """Name the command of every open change, even if all of its nodes are voters or gone.
 
-    The note of a removal is on a voter that stays. If that voter missed the task's end, `removed_nodes` overrules it.
+    The note of a removal is on a voter that stays. If that voter missed the task's end, the note is stale: `removed_nodes`
+    names the nodes whose removal is known to have ended.
     """
     by_node = advice(cluster, state)
     notes = (note for note in read(state) if note.is_open(state) and note.names.isdisjoint(by_node))

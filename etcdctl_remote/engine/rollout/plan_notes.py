@@ -72,8 +72,8 @@ def open_metrics(desired: DesiredState, state: ClusterState) -> Iterator[str]:
 def with_stalled(desired: DesiredState, plan: Plan, state: ClusterState) -> Plan:
     """Add a note for each unhealthy member that the plan does not restart, because it needs other help.
 
-    A member that only lacks files gets no note, because the plan puts them back. A member with an obstacle that a
-    deploy cannot remove always gets one.
+    A member that only lacks files gets no note, because the plan puts them back. Any member, even a healthy or restarted
+    one, gets a note if it has a problem that a deploy cannot fix.
     """
     repaired = {
         step.host
@@ -91,7 +91,7 @@ def with_stalled(desired: DesiredState, plan: Plan, state: ClusterState) -> Plan
         if cause and not cause.fixed_by_deploy:
             blocked.append(f"{name} {describe_cause(desired.cluster, state, name)}")
     all_notes = (*plan.notes, *unhealthy.values(), *blocked)
-    return replace(plan, notes=all_notes, incomplete=bool(unhealthy) and not plan)
+    return replace(plan, notes=all_notes, incomplete=bool(unhealthy) and not plan.steps)
 
 
 def with_unsigned(plan: Plan, desired: DesiredState, *later: Generation) -> Plan:
@@ -113,6 +113,6 @@ def with_unsigned(plan: Plan, desired: DesiredState, *later: Generation) -> Plan
         lines.append(f"to be signed externally, {how}: {', '.join(signed_externally)}")
         if external_ca.folder and later:
             lines.append("the task then stops with exit code 4; when they are signed, run the task again")
-    if len(signed_externally) < len(pending):
+    if len(signed_externally) < len(pending):  # the others wait for our own CA's encrypted key
         lines.append(ENCRYPTED_KEY_NOTE)
     return plan.with_notes(lines)

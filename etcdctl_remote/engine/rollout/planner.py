@@ -5,7 +5,7 @@ The first deploy is in `first_start`, and a change to a working cluster in `plan
 - A data directory that is not this cluster's: refused, never touched.
 - A member whose data is gone: refused, and must be replaced. Under its old id, it would have forgotten its votes and
   the writes that it acknowledged.
-- An interrupted first start (no record in the log, no marker): moved aside, never deleted, and started again.
+- An interrupted first start (no record in the WAL, no marker): moved aside, never deleted, and started again.
 - An empty host in a cluster that has elected a leader: "new" only if the cluster still waits for that host's first start.
 """
 
@@ -32,11 +32,11 @@ from .rolling import plan_rolling
 def plan(desired: DesiredState, state: ClusterState) -> Plan:
     """Compute the steps of a deploy, or refuse and say what was seen.
 
-    A downgrade in progress only adds a note. Members restart with the version they run, and no other task
-    fixes a member that is down because of its unit.
+    A downgrade in progress only adds a note, and is no reason to refuse: members restart with the version that they run,
+    and only a deploy can fix a member that is down because of its unit.
     """
     refuse_unsafe(desired, state)
-    if not state.formed:
+    if not state.formed:  # the cluster has never had a leader
         return bootstrap(desired, state)
     task_plan = plan_rolling(desired, state) if state.has_quorum else repair_without_quorum(desired, state)
     postponed = postponed_replacements(desired, state)
@@ -49,10 +49,10 @@ def repair_without_quorum(desired: DesiredState, state: ClusterState) -> Plan:
     Without a quorum there is no service to protect. Data directories stay untouched. If no file
     needs fixing, refuse and name the task that helps.
     """
-    if majority_readdressed(desired.cluster, state):
+    if majority_readdressed(desired.cluster, state):  # too many members have new addresses
         raise lost_quorum(desired, state)
-    stopping = retrying_elsewhere(state)
-    observed = state
+    stopping = retrying_elsewhere(state)  # members that systemd keeps starting in a wrong directory
+    observed = state  # as it is; `state` is as it will be after the first stage
     state = as_stopped(state, stopping)
     hosts = state.hosts
     specs = {node.name: desired.spec(node, hosts[node.name], formed=True) for node in desired.cluster.nodes}

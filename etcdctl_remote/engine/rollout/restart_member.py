@@ -34,7 +34,7 @@ RESTART_DEADLINE = 300.0
 
 
 def order(nodes: Iterable[str], state: ClusterState) -> list[str]:
-    """Sort nodes for a rolling change: unhealthy ones first, because that costs nothing, and the leader last."""
+    """Sort nodes for a rolling change: unhealthy ones first, because that costs no vote, and the leader last."""
     return sorted(nodes, key=lambda name: (name in state.serving, name == state.leader, name))
 
 
@@ -50,7 +50,7 @@ def require_runner(host: HostState) -> Stoppable:
 def start_steps(
     cluster: ClusterSpec, state: ClusterState, nodes: Collection[str], generation: Generation | None = None
 ) -> tuple[StartEtcd, ...]:
-    """Return the steps that start members with data, each waiting until the earlier ones respond.
+    """Return the steps that start members that have their data. Each waits until the earlier ones respond.
 
     A host connects to the earlier members with its peer certificate from `generation`.
     """
@@ -78,9 +78,9 @@ def restart_stages(
 ) -> list[Stage]:
     """Prepare one member, then ask the gate again, transfer leadership and restart it.
 
-    Preparing takes time, so the member itself checks whether it is the leader right before it restarts.
-    `stayed` checks that the member can come back, and `back` that it has. `repaired` are the nodes that will be
-    healthy by then. A `step` replaces the plain restart.
+    Preparing takes time, so the member itself checks whether it is the leader right before it restarts. The gate `stayed`
+    must pass before each stage (it checks that the data is unchanged, say), and `back` after the restart. `repaired` are
+    the nodes that will be healthy by then. A `step` replaces the plain restart.
     Raises Refused if the member has an obstacle that `prepare` does not remove.
     """
     prepare = tuple(prepare)
@@ -122,6 +122,7 @@ def refuse_obstacles(
             reasons[name] = "; ".join(map(str, remaining))
     if reasons:
         hint = ". ".join(filter(None, ("follow the advice for each host above", anyway)))
+        # `overrides` are settings outside our unit with which a start is forbidden, although it may work.
         verb = "must" if any(state.hosts[name].overrides for name in reasons) else "would"
         message = Coded("needs-repair", f"{', '.join(reasons)} {verb} not start again after a stop")
         raise mark_unchanged(Refused(message, hint, reasons))
@@ -132,7 +133,7 @@ def stop_all_stages(
 ) -> Iterator[Stage]:
     """Stop all members, the leader last. Otherwise it waits seconds to transfer leadership to a stopping member.
 
-    If their data is `replaced` next, all stop at once.
+    Pass `replaced` if their data is replaced next: then all stop at once. `up` are the nodes whose members run.
     """
     follower_urls = [cluster.peer_url(cluster.node(name)) for name in up if name != state.leader]
     waits_for = {state.leader: tuple(follower_urls)} if not replaced else {}
@@ -181,7 +182,7 @@ def once_handed_over(name: str, state: ClusterState) -> ClusterState:
 
 
 def hand_over_stages(name: str, state: ClusterState, happens: str) -> Iterator[Stage]:
-    """Transfer leadership before a member leaves or moves. `happens` completes the stage's title."""
+    """Transfer leadership before a member leaves or moves. `happens` is a verb for the title, such as "moves"."""
     if name in state.serving and (transfer := move_leader_steps(name, state, stops=False)):
         yield Stage(
             f"Transfer leadership before {name} {happens}",

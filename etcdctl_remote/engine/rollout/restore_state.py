@@ -1,4 +1,4 @@
-"""The note that a restore or recovery leaves on every host: the stamp of the old data, and how far the run has come.
+"""The note that a restore or recovery leaves on every host: the run's start time (its stamp), and how far it has come.
 
 1. *Switching.* The note is written before any member stops. The hosts may now hold data of two clusters, so every task
    that changes hosts is refused, except the one that wrote the note and those with `TaskPolicy.during_restore`.
@@ -14,7 +14,7 @@ The note is written only once the new data is prepared, so the previous restore 
 fails. Until then a run only marks the previous note, so that an undo knows which of the two the operator means.
 
 *Serving* and *Done* are separate. Without *Done*, a killed run could leave auth off unnoticed. Without *Serving*, a client's
-dead host would block the repair of a member. A task that ends another task's rebuild also runs that rebuild's parts.
+dead host would block the repair of a member. A task that finishes another task's run also does that run's ending.
 Whether a rerun continues depends on whether the new data has had a leader, and never on a clock.
 """
 
@@ -64,7 +64,7 @@ class RestoreNote:
     hosts: tuple[str, ...]
     """The hosts that have it: all, unless the run or its undo was interrupted."""
     done: bool
-    """Whether the run has ended with all its parts."""
+    """Whether the run has finished, including its ending (the clients, Patroni and so on)."""
     task: str = "restore"
     """The task that wrote it, a key of `TASKS`."""
     undo_cluster_id: int = 0
@@ -144,8 +144,8 @@ def describe_run(note: RestoreNote, now: datetime) -> str:
 def is_back(note: RestoreNote, state: ClusterState) -> bool:
     """Whether the old data is back on all hosts that had any.
 
-    A host is marked just before its data is put back. A marked host without data was interrupted at that point,
-    unless the cluster has had a quorum since.
+    An undo writes a host's marker (its cluster ID) just before it puts the data back. So a marked host without data was
+    interrupted at that point, unless the cluster has had a quorum since.
     """
     all_have_data = all(
         host.data is Data.MEMBER for host in state.hosts.values() if host.marker or host.installed
@@ -180,9 +180,9 @@ def _merge_notes(notes: Mapping[str, HostNote]) -> RestoreNote | None:
         return None
     furthest = [note for note in notes.values() if note.phase is phase]
     words = [word for note in furthest for word in note.words]
-    origin = next(filter(None, map(_FROM.fullmatch, words)), None)
+    from_word = next(filter(None, map(_FROM.fullmatch, words)), None)
     undone_ids = [int(match[1], 16) for match in map(_UNDONE.fullmatch, words) if match]
-    backup = next(filter(None, map(_BACKUP.fullmatch, words)), None)
+    backup_word = next(filter(None, map(_BACKUP.fullmatch, words)), None)
     return RestoreNote(
         furthest[0].stamp,
         tuple(notes),
@@ -190,10 +190,10 @@ def _merge_notes(notes: Mapping[str, HostNote]) -> RestoreNote | None:
         renaming_back="renaming-back" in words,
         task=next((word for word in words if word in TASKS), "restore"),
         undo_cluster_id=max(undone_ids, default=0),
-        source=origin["source"] if origin else "",
-        cluster_id=int(origin["id"], 16) if origin else 0,
+        source=from_word["source"] if from_word else "",
+        cluster_id=int(from_word["id"], 16) if from_word else 0,
         serving=phase is RunPhase.SERVING,
-        backup=untrusted.line(unquote(backup[1]), most=100) if backup else "",
+        backup=untrusted.line(unquote(backup_word[1]), most=100) if backup_word else "",
         next_run_began=_NEXT_RUN in words,
     )
 
@@ -268,7 +268,7 @@ def refuse_unfinished(cluster: ClusterSpec, note: RestoreNote | None) -> None:
     if note is None or not note.switching:
         return
     message = f"{note} has not finished; nothing was changed"
-    if not has_store(cluster):  # for attached clusters, scripts already rely on this code
+    if not has_store(cluster):  # an attached cluster; users' scripts rely on this JSON code
         raise Refused(Coded("restore-unfinished", message), advice(note))
     path = cluster.paths.restore_note
     raise Refused(

@@ -34,20 +34,20 @@ def plan_rolling(desired: DesiredState, state: ClusterState) -> Plan:
     """
     cluster = desired.cluster
     hosts = {node.name: state.hosts[node.name] for node in desired.cluster.nodes}
-    waiting = [name for name in hosts if awaits_first_start(desired, state, name)]
+    awaited = [name for name in hosts if awaits_first_start(desired, state, name)]  # founders, never started
     specs = {
-        name: desired.spec(cluster.node(name), hosts[name], formed=name not in waiting) for name in hosts
+        name: desired.spec(cluster.node(name), hosts[name], formed=name not in awaited) for name in hosts
     }
-    stopping = failing_first_starts(state, waiting)
+    stopping = failing_first_starts(state, awaited)  # they are stopped, cleared and started again
     down = [name for name in hosts if not hosts[name].unit.running]
     restart = [
-        name for name in hosts if name not in down + waiting and runs_outdated(specs[name], hosts[name].unit)
+        name for name in hosts if name not in down + awaited and runs_outdated(specs[name], hosts[name].unit)
     ]
     if restart and state.denied:  # etcd's auth denies our health checks
         raise auth_refusal(desired, state)
     not_restarting = [specs[name] for name in hosts if name not in restart]
     writes, switches = _without_restart(desired, state, not_restarting)
-    rewritten = [step.host for step in writes if step.host not in state.serving]
+    rewritten = [step.host for step in writes if step.host not in state.serving]  # may recover by that
     stages = (
         *set_aside_stages(cluster, state, stopping, still_awaited(desired, stopping)),
         Stage("Write files", tuple(writes)),
@@ -69,7 +69,7 @@ def plan_rolling(desired: DesiredState, state: ClusterState) -> Plan:
 def _without_restart(
     desired: DesiredState, state: ClusterState, specs: Iterable[HostSpec]
 ) -> tuple[list[Step], list[Stage]]:
-    """Return the writes for all hosts at once, and a stage for each serving member that gets other certificates."""
+    """Return the writes for all hosts at once, and a switch (a stage) for each serving member with new certificates."""
     writes = []
     switches = []
     for spec in specs:
@@ -77,7 +77,7 @@ def _without_restart(
         node = desired.cluster.node(spec.node)
         if host.health.serves_reads and (steps := switch_certificates.write_steps(desired, spec, host)):
             switches.append(switch_certificates.switch(desired, node, steps, list(state.serving)))
-            _, spec = switch_certificates.split_off_pki(desired, spec)
+            _, spec = switch_certificates.split_off_pki(desired, spec)  # the switch writes the certificates
         writes += install_steps(desired, spec, host)
     return writes, switches
 
@@ -94,21 +94,21 @@ def _rolling_restart_stages(
     `fixed_earlier` are the members that earlier stages start, or give the files that they lack.
     """
     movers = moving_voters(desired, state)
-    repaired = [*fixed_earlier, *restart_order, *movers]
+    repaired = [*fixed_earlier, *restart_order, *movers]  # the gates may expect these to be healthy
     for number, name in enumerate(restart_order, 1):
-        spec, as_user = _defer_ownership(desired, specs[name], state.hosts[name])
+        spec, chown_restart = _defer_ownership(desired, specs[name], state.hosts[name])
         writes = install_steps(desired, spec, state.hosts[name])
         stayed = data_unchanged(desired, state, [name])
         back = conditions.has_restarted(name, partial(runs_outdated, spec))
-        prepare, restarting = restart_stages(
-            name, state, writes, stayed=stayed, back=back, repaired=repaired, step=as_user
+        prepare_stage, restart_stage = restart_stages(
+            name, state, writes, stayed=stayed, back=back, repaired=repaired, step=chown_restart
         )
-        yield prepare
+        yield prepare_stage
         if name in movers:
             restarted = restart_order[:number]  # including this member
             step = _move_step(desired, state, movers[name], restarted)
             yield from _update_peer_url(step, state, movers, already_moved=restarted, repaired=repaired)
-        yield restarting
+        yield restart_stage
 
 
 def _defer_ownership(

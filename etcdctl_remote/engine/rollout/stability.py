@@ -34,8 +34,8 @@ def look_again(
 ) -> T:
     """Return the first answer without a `doubt`, or the last one after `within` seconds (default: `SETTLE`).
 
-    A doubtful answer always gets a second look, even if it took all that time. If the doubt remains, a wait begins, and
-    the operator is told its reason.
+    A doubtful answer always gets a second look, even if it took all that time. If the doubt remains after that,
+    the operator is told why we wait. `doubt` returns that reason, or nothing.
     """
     seconds = SETTLE if within is None else within
     end = time.monotonic() + seconds
@@ -72,16 +72,16 @@ def observe_stable(
 def _why_unstable(state: ClusterState, node_count: int) -> str:
     """Say why the state may change at any moment, as during a start or an election; empty if it is stable.
 
-    A member that lacks files, or has another cluster's data, is not waited for. Right after the others fail, the last
-    member may still report its old leader.
+    A member that lacks files, or has another cluster's data, is not waited for. Without a quorum, an `uncertain` member
+    is: it was ready once, and right after the others fail it may still report its old leader.
     """
     if changing := [name for name, host in state.hosts.items() if _starts_or_stops(host, state)]:
         return f"etcd is starting or stopping on {', '.join(changing)}"
-    running = sum(host.unit.running and not host.missing for host in state.hosts.values())
+    running_count = sum(host.unit.running and not host.missing for host in state.hosts.values())
     # A stalled member is a voter that runs, but serves no reads.
     awaited = [name for name in state.stalled if not state.hosts[name].missing]
     if not state.has_quorum:
-        if running >= quorum(node_count):
+        if running_count >= quorum(node_count):
             return "enough members run, but they have no quorum yet"
         awaited = [name for name in awaited if name in state.uncertain and state.hosts[name].marker]
     awaited = [name for name in awaited if not describe_other_data(state, state.hosts[name])]

@@ -1,7 +1,7 @@
 """Change the leaf certificates of running members: no restart, one member at a time. Pure.
 
 etcd reads certificate and key at every handshake, so switching one symbolic link is enough. Only a new connection shows
-that the switch has worked.
+that the switch has worked. "The store" is the folder of certificates on this computer.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from .desired_state import DesiredState
 DEADLINE = 60.0
 """Seconds to wait for a member to serve the certificates on its disk. It does so at the next connection."""
 
-BUNDLES = ("ca.crt", "peer-ca.crt")
+BUNDLES = ("ca.crt", "peer-ca.crt")  # the files with the trusted CAs, which etcd reads only at its start
 
 
 def split_off_pki(desired: DesiredState, spec: HostSpec) -> tuple[HostSpec, HostSpec]:
@@ -147,8 +147,8 @@ def with_deployed_auth(desired: DesiredState, state: ClusterState) -> DesiredSta
     """
     path = f"{desired.cluster.paths.certificates}/etcdctl.key"
     modes = {host.paths[path].mode for host in state.hosts.values() if path in host.paths}
-    if modes not in ({0o600}, {0o640}):  # the key is 0600 with auth and 0640 without; hosts may disagree
-        return desired
+    if modes not in ({0o600}, {0o640}):  # the key is 0600 with auth, and 0640 without
+        return desired  # the hosts disagree, or have no such key
     return replace(desired, cluster=replace(desired.cluster, auth=modes == {0o600}))
 
 
@@ -166,7 +166,7 @@ def has_other_bundle(desired: DesiredState, node: str, host: HostState) -> bool:
 def running_with_other_cas(desired: DesiredState, state: ClusterState) -> tuple[str, ...]:
     """Name the members that would have to restart to load the desired CA bundles.
 
-    During a CA replacement, that is every member whose digest differs from the desired one.
+    The digest is a hash of all that etcd read at its start. During a CA replacement, any other digest counts.
     """
     return tuple(
         name
@@ -225,9 +225,9 @@ def refuse_other_secrets(desired: DesiredState, state: ClusterState) -> None:
 
 
 def other_secrets(cluster: ClusterSpec, generation: Generation, state: ClusterState) -> dict[str, str]:
-    """Name the members that have a shared secret which the store lacks. A single damaged copy does not count."""
+    """Name the members with a shared secret that the store lacks. If one host's copy matches, the others are damaged."""
     present_and_former = (*generation.auth_secrets.items(), *generation.former_auth_secrets)
-    sums_in_store = {FileSpec("", content).sha256 for _, content in present_and_former}
+    sums_in_store = {FileSpec("", content).sha256 for _, content in present_and_former}  # only to hash
     for name, title in shared_secrets.TITLES.items():
         copies = {
             node: host.paths.get(f"{cluster.paths.certificates}/{name}") for node, host in state.hosts.items()
@@ -306,7 +306,7 @@ def _title(desired: DesiredState, spec: HostSpec, host: HostState) -> str:
     faults = list(file_faults(desired, spec, host))
     certificates, _ = split_off_pki(desired, spec)
     if faults and not any(file.path in host.paths for file in certificates.files):
-        # The files may just not have been observed: a plan with several sets of certificates looks only at the first.
+        # They may exist unseen: if a plan installs several sets of certificates in turn, only the first was observed.
         return f"install the certificates pki/{target} if they are missing"
     if faults:
         return f"fix the certificates: {', '.join(faults)}"

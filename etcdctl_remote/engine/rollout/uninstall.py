@@ -45,7 +45,7 @@ def uninstall_steps(
 ) -> list[Step]:
     """Return the steps that clear one host. The data goes first and the unit last, so a killed run can continue.
 
-    With `for_undo`, the record of the last change stays on the host. An undo needs it to refuse an outdated folder.
+    With `for_undo`, the host keeps its record of the last change: an undo needs it to refuse an operator's outdated folder.
     """
     steps: list[Step] = [*unschedule_steps(cluster, host)]
     for path, data in data_paths(cluster, host):
@@ -62,11 +62,11 @@ def uninstall_steps(
     )
     if files or releases:
         removed = (*releases, *files)
-        pki = cluster.paths.pki
+        pki = cluster.paths.pki  # the title names this directory, and not the link in it
         title = f"remove {', '.join(pki if path == cluster.paths.certificates else path for path in removed)}"
         if not for_undo:
             removed += (Layout.LAST_CHANGE,)
-        parents = (pki, cluster.paths.config, Layout.RELEASES, Layout.OWN)
+        parents = (pki, cluster.paths.config, Layout.RELEASES, Layout.OWN)  # removed if they are empty
         steps.append(Remove(host.node, title, removed, parents, certificates=pki))
     if Layout.UNIT in host.paths:
         steps.append(ForgetUnit(host.node))
@@ -74,7 +74,7 @@ def uninstall_steps(
 
 
 def move_aside(cluster: ClusterSpec, host: HostState, path: str, stamp: str) -> MoveAside:
-    within = is_link(host, path) or has_other_files(host, path)
+    within = is_link(host, path) or has_other_files(host, path)  # then only etcd's files move
     return MoveAside(
         host.node,
         path,
@@ -98,7 +98,7 @@ def _holds(cluster: ClusterSpec, host: HostState, path: str) -> Holds:
 
 
 def _directories(cluster: ClusterSpec) -> Iterator[str]:
-    return (name for path in cluster.paths.directories for name in (path, f"{path}/."))
+    return (name for path in cluster.paths.directories for name in (path, f"{path}/."))  # `/.` follows a link
 
 
 def unschedule_steps(cluster: ClusterSpec, host: HostState) -> Iterator[ForgetTimer]:

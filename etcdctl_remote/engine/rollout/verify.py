@@ -21,9 +21,10 @@ from .switch_certificates import bundle_paths, list_path
 
 def paths_to_observe(desired: DesiredState) -> dict[str, tuple[str, ...]]:
     """Name, by node, the paths that a plan depends on, including the notes that interrupted tasks leave."""
+    # A blank `HostState` is enough here: only the paths of each spec are used.
     specs = [desired.spec(node, HostState(node.name), formed=True) for node in desired.cluster.nodes]
     on_every_node = (
-        *(f"{path}/." for path in desired.cluster.paths.directories),
+        *(f"{path}/." for path in desired.cluster.paths.directories),  # `/.` follows a link
         *(list_path(desired, name) for name in REVOCATION_LISTS.values()),
         *bundle_paths(desired),
         desired.cluster.paths.restore_note,
@@ -42,7 +43,7 @@ def verify_converged(desired: DesiredState, session: Session) -> ClusterState:
     Events during the run may leave work behind, for example if someone stopped a member. Nobody has confirmed that
     work, so it is left to the next run.
     """
-    desired = replace(desired, generation=session.certs.prepare())
+    desired = replace(desired, generation=session.certs.prepare())  # as the run has saved them
     state, remaining = look_again(lambda: _observe_and_plan(desired, session), _what_differs, session.ui.tell)
     if remaining:
         raise Failed(

@@ -15,7 +15,7 @@ def cache_dir() -> Path:
 
 
 def spool_dir() -> Path:
-    """Return the folder on this laptop for snapshots that are being worked on."""
+    """Return the folder for snapshots that are being worked on: `spool`, beside the folder of releases."""
     return cache_dir().with_name("spool")
 
 

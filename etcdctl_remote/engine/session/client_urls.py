@@ -21,11 +21,11 @@ def try_client_urls(session: Session) -> WorkingUrls:
 def doubts_client_urls(state: ClusterState, working: WorkingUrls) -> bool:
     """Whether a member that serves advertises a URL that is not known to work.
 
-    A member with `listed_as` is skipped: a copy of it on another node has written its entry in the member list.
+    A member with `listed_as` is skipped. Another node has run a copy of its data, and has overwritten its listed URLs.
     """
     return any(
         (node, url) not in working
         for member in state.members
         if (node := state.node_of(member)) in state.serving and not member.listed_as
-        for url in public(urls_in(*member.client_urls))
+        for url in public(urls_in(*member.client_urls))  # without the loopback, unless there is no other
     )

@@ -24,7 +24,7 @@ class Connectivity:
 
     evidence: ConnectionEvidence = field(default_factory=lambda: ConnectionEvidence({}))
     causes: tuple[ConnectionCause, ...] = ()
-    wording: Wording = OURS
+    wording: Wording = OURS  # how advice is phrased for this kind of installation; not the module
 
     @property
     def summary(self) -> str:
@@ -55,15 +55,15 @@ def follow_connections(
     explained: Collection[str] = (),
     sides: Collection[Port] = tuple(Port),
     *,
-    revision_fell: bool = False,
+    revision_fell: bool = False,  # whether the cluster's revision is lower than it once was
 ) -> Connectivity:
-    """Run the whole test. `explained` are the nodes whose trouble has a known cause."""
+    """Test the client and peer ports (`sides`). `explained` are the nodes whose trouble has a known cause."""
     observer = session.observer
     untested = {name: state.why_unseen(name) for name in state.unreachable}
     subjects = []
     for name, observed in sorted(state.hosts.items()):
         if setup := observer.member_setup(name, observed):
-            # With a stored certificate and no quorum, `examine` has already asked the member for its member list.
+            # With a stored certificate and no quorum, `Observer.examine` has already asked for its member list.
             was_asked = setup.peer_credential_in_store is not None and not state.has_quorum
             subjects.append(Subject(session.fleet.hosts[name], setup, observed, was_asked))
         else:

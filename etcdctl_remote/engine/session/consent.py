@@ -43,7 +43,7 @@ class Consent:
     dry_run: bool = False
     cluster: str = ""
     inventory: Path = Path()
-    """The file that holds the cluster."""
+    """The inventory's path, for messages."""
     confirm: str = ""
     """What was given as --confirm."""
     refuse_edited_inventory: Callable[[], None] = lambda: None
@@ -53,7 +53,7 @@ class Consent:
     """Adds what will follow the plan in the same run, so that one question covers both."""
 
     def obtain(self, plan: Plan) -> bool:
-        """Whether to carry the plan out: never in a dry run. Declined if the answer is no.
+        """Show the plan and ask. Return True after a yes, and False in a dry run. Raise Declined after a no.
 
         A plan with dangers requires the cluster's name; --yes is never enough. For any other plan, the name
         counts as a yes too.
@@ -72,7 +72,7 @@ class Consent:
         return True
 
     def uphold_objection(self, plan: Plan) -> None:
-        """If the plan has an objection and no operator can overrule it, show the plan and raise the objection."""
+        """Show the plan and raise its objection (a reason to do something else), unless an operator can overrule it."""
         objection = plan.objection
         if objection is None or self.confirm or self.asker.present:
             return
@@ -100,10 +100,10 @@ class Consent:
                 f"if you meant the cluster {self.confirm}, give its inventory with -i",
             )
 
-    def _ask(self, answer: Callable[[], bool]) -> None:
+    def _ask(self, says_yes: Callable[[], bool]) -> None:
         """Ask. Refuse a yes if the inventory was edited meanwhile, or if the plan has gone stale."""
         asked_at = self.clock()
-        if not answer():
+        if not says_yes():
             raise Declined("not confirmed; nothing was changed")
         self.refuse_edited_inventory()
         if self.clock() - asked_at > STALE:

@@ -1,4 +1,4 @@
-"""What a session and its observers share."""
+"""What a session and its observers share. The class is frozen, but observers update its dictionaries in place."""
 
 from __future__ import annotations
 

@@ -12,9 +12,9 @@ from .session import Session
 
 
 def trusted_cas(generation: Generation) -> list[Authority]:
-    """List the CAs that hosts trust with these certificates."""
+    """List the CAs that hosts trust if they have this set of certificates."""
     authorities = [*generation.authorities.distinct.values()]
-    if generation.rotation:
+    if generation.rotation:  # a CA replacement has old and new CAs
         authorities += generation.rotation.other.distinct.values()
     return [ca for ca in authorities if ca.root_pem in generation.ca_bundle + generation.peer_ca_bundle]
 

@@ -21,7 +21,7 @@ CERTIFICATES = "this clock decides which certificates have expired and dates new
 
 
 def refuse_wrong_clock(state: ClusterState, why: str = CERTIFICATES) -> None:
-    """Refuse if most nodes' clocks differ from this one by more than new certificates are backdated."""
+    """Refuse if most nodes' clocks are off by more than new certificates are backdated. `why` says why that matters."""
     if offsets := disagreeing_clocks(state):
         raise _clock_refusal(offsets, why)
 
@@ -35,7 +35,7 @@ def disagreeing_clocks(state: ClusterState) -> Mapping[str, timedelta]:
 def refuse_undated(generation: Generation, hosts: Mapping[str, HostState]) -> None:
     """Refuse certificates that most nodes would see as not yet valid or expired, because of this clock.
 
-    Certificates that have expired by this clock too are ignored: perhaps only others were renewed.
+    A certificate that has expired by this clock too is no sign of a wrong clock: the task may have renewed only others.
     """
     now = datetime.now(UTC)
     ahead = _clock_offsets(hosts)
@@ -66,7 +66,7 @@ def _clock_refusal(offsets: Mapping[str, timedelta], why: str) -> Refused:
 def _clock_offsets(hosts: Mapping[str, HostState]) -> Mapping[str, timedelta]:
     """Return how far each node's clock is ahead of this computer's, for nodes that reported their time."""
     return {
-        name: timedelta(seconds=host.clock - host.asked_at)
+        name: timedelta(seconds=host.clock - host.asked_at)  # `asked_at` is our time at that moment
         for name, host in hosts.items()
         if host.clock and host.asked_at
     }

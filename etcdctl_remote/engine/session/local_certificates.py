@@ -1,4 +1,4 @@
-"""The certificates of a cluster on this computer, as one task may use them."""
+"""The certificates of a cluster on this computer (the store). A `Generation` is one complete set of them, with keys."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ class StoreAccess:
     proven_by_host: bool = False
     """Whether a host proved that it belongs to the cluster of these certificates. Then no address has to match."""
     outdated_parts: Mapping[str, Author | None] = field(default_factory=dict)
-    """The outdated parts of this store, each with the run from another folder that changed it: see `team/store_check.py`."""
+    """The outdated parts of this store, each with the run elsewhere that changed it: see `team/store_check.py`."""
     ignores_store: bool = False
     """Whether to act as a computer that has no store, because this one is outdated or the cluster is attached."""
     still_connects: bool = False
@@ -59,7 +59,7 @@ class LocalCertificates:
     def prepare(self, due: Due | None = None, *, replacing: bool = False, moving: bool = False) -> Generation:
         """Work out the certificates in memory: what exists, and what would be issued.
 
-        Without `due`, only certificates that are missing, expired or do not fit the inventory are issued. If
+        `due` selects what to renew; by default only what is missing, expired or does not fit the inventory. If
         signing needs an encrypted key or an external CA, the new ones are placeholders until `sign` replaces them.
         `replacing` allows other CAs in the inventory than those in use; `moving` allows other hosts.
         """
@@ -74,7 +74,7 @@ class LocalCertificates:
         )
 
     def sign(self, generation: Generation) -> Generation:
-        """Replace placeholders with signed certificates. Raise Refused while requests wait in a folder."""
+        """Replace placeholders with signed certificates. Refused until an external CA has answered in its folder."""
         self._refuse_undated(generation)
         return self.store().sign_pending(generation, self.cluster, datetime.now(UTC))
 
@@ -126,7 +126,7 @@ class LocalCertificates:
         return generation
 
     def record_formed(self, generation: Generation, state: ClusterState) -> None:
-        """Record on the laptop, once, that this cluster has formed, so it is never mistaken for a new one."""
+        """Record on the laptop, once, that this cluster has had a quorum, so it is never mistaken for a new one."""
         if generation.formed is None and state.has_quorum and len(state.cluster_ids) == 1:
             formed = Formed(next(iter(state.cluster_ids)), datetime.now(UTC))
             self.store().record_formed(generation.token, formed)

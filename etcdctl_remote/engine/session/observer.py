@@ -95,12 +95,12 @@ class Observer:
             self.contact.last_seen[host.name] = host_state
             return host_state
 
-        def ask(host: Host) -> HostState:
+        def observe_and_dial(host: Host) -> HostState:
             if generation is None or host.name not in dials:
                 return observe_host(host)
             # With `AllLinks`, only the nodes in `shown` are asked for their certificates too.
             with_certificates = dials.shown if isinstance(dials, AllLinks) else dials
-            dial = probe_ports if host.name in with_certificates else links
+            dial = probe_ports if host.name in with_certificates else links  # or only its peer links
             running = self.running(host.name)
             wire = start_in_background(dial, running, generation, host)
             host_state = observe_host(host)
@@ -108,7 +108,7 @@ class Observer:
                 return replace(host_state, wire=dial(self.running(host.name), generation, host))
             return replace(host_state, wire=wire.result())
 
-        hosts, failed = split_answers(self.fleet.spread(self.fleet.hosts, ask), "observe")
+        hosts, failed = split_answers(self.fleet.spread(self.fleet.hosts, observe_and_dial), "observe")
         state = self._with_markers(case_matched(self.cluster, self._cluster_state(hosts, failed, began)))
         return state if generation is None else self._test_links(generation, state)
 
@@ -264,7 +264,7 @@ class Observer:
         if connections is None:
             return observe(self.cluster, question, host)
         running = self.running(host.name)
-        by_etcdctl = connections.needs_etcdctl(host.name)
+        by_etcdctl = connections.needs_etcdctl(host.name)  # the API has failed for it before
         address = running.node(host.name).bind_address
         answers = start_in_background(connections.ask, host, address, running.ports.client)
         host_state = observe(self.cluster, replace(question, etcdctl=by_etcdctl), host)
@@ -274,7 +274,8 @@ class Observer:
         at_expected_endpoint = installed is not None and installed.endpoint == running.endpoint(address)
         lacks_certificates = any(Layout.CURRENT in path for path in host_state.missing)
         usable = at_expected_endpoint and not lacks_certificates
-        if usable and (answer := result_within(0 if by_etcdctl else SECONDS, answers)):
+        patience = 0 if by_etcdctl else SECONDS  # if etcdctl has asked already, do not wait for the API
+        if usable and (answer := result_within(patience, answers)):
             connections.given_up.discard(host.name)
             return answer.of(host_state)
         if by_etcdctl:
@@ -286,7 +287,7 @@ class Observer:
         if asked_right_listener:  # otherwise its address or its use of TLS has just changed
             connections.given_up.add(host.name)  # from now on, ask it with etcdctl
         lacks_leader = start_in_background(connections.lacks_leader, host, address, running.ports.client)
-        host_state = observe(self.cluster, question, host)
+        host_state = observe(self.cluster, question, host)  # this time with etcdctl
         if at_expected_endpoint and host_state.endpoint is None and result_within(SECONDS, lacks_leader):
             return replace(host_state, endpoint_error=NO_LEADER)
         return host_state
@@ -296,12 +297,12 @@ class Observer:
 
         A host is asked only if its observation is no longer fresh, or if its member was unhealthy.
         """
-        due = {
+        to_ask = {
             name: host
             for name, host in earlier.hosts.items()
             if not host.health.ok or clock() - min(earlier.taken_at, host.read_at) > MAX_ANSWER_AGE
         }
-        results = self.fleet.spread(due, lambda host: same_activity(host, self.fleet.hosts[host.node]))
+        results = self.fleet.spread(to_ask, lambda host: same_activity(host, self.fleet.hosts[host.node]))
         same, silent = split_answers(results, "observe")
         return not silent and all(same.values())
 
@@ -319,7 +320,8 @@ class Observer:
         answers = start_in_background(connections.ask, *place)
         if not host_state.health.ok:
             answer = result_within(SECONDS, answers)
-            return None if answer and answer.of(host_state).health.ok else host_state
+            has_recovered = answer and answer.of(host_state).health.ok
+            return None if has_recovered else host_state
         if host_state.wire:
             metrics = result_within(LINK_SECONDS, start_in_background(connections.metrics, *place))
             peers = active_peers(metrics or "")

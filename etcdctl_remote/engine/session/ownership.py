@@ -2,7 +2,7 @@
 
 The same host may be in two inventories, or run an etcd that was set up by hand. The evidence is the cluster token in
 its unit, the names and ids in its identity file, the marker that links to that file once etcd was ready, and the ids
-in its log. A function named `…_reason` says why the host is not ours, or returns an empty string.
+in its WAL. A function named `…_reason` says why the host is not ours, or returns an empty string.
 """
 
 from __future__ import annotations
@@ -104,7 +104,7 @@ def foreign_process_reason(cluster: ClusterSpec, host: HostState, token: str) ->
     """Describe an etcd on the host that etcdctl-remote did not install."""
     unit = host.unit
     reason = other_installation_reason(cluster, host)
-    if not reason and unit.running and unit.digest is None and host.token != token:
+    if not reason and unit.running and unit.digest is None and host.token != token:  # our unit sets a digest
         reason = (
             f"etcd runs from a unit that etcdctl-remote did not install ({unit.fragment}, {unit.program})"
         )
@@ -189,8 +189,8 @@ def wrong_identity_reason(
 def _cluster_id_confirmed(generation: Generation, state: ClusterState, name: str) -> bool:
     """Whether other evidence shows that the host's cluster is ours. The deploy then corrects the host's marker.
 
-    The evidence is the id in the certificate store, or in all other markers. It is needed only if this host's cluster
-    id is the only one that the members report.
+    The evidence is the id in the certificate store, or in all other markers. If the host reports no id, or the members
+    report several, the result is True as well: there is no single id to confirm.
     """
     cluster_id = state.hosts[name].cluster_id
     formed = generation.formed
@@ -215,15 +215,15 @@ def with_lost_markers(
         logs = [host.ids_in_log for host in state.hosts.values() if host.token == generation.token]
         our_cluster_ids.add(generation.formed.cluster_id)
         our_cluster_ids.update(cluster_id for cluster_id, _ in filter(None, logs))
-    peers = {member.id: member.peer_urls for member in state.members}
+    peer_urls = {member.id: member.peer_urls for member in state.members}
     hosts = dict(state.hosts)
     for name, host in state.hosts.items():
         starting = host.unit.running and host.unit.active != "active" and not host.missing
-        marked = host.marker and host.marker.cluster
+        marked = host.marker and host.marker.cluster  # `cluster` is empty if the identity file is lost
         if marked or starting or host.data is not Data.MEMBER or host.ids_in_log is None:
             continue
         log_cluster_id, log_member_id = host.ids_in_log
-        listed = not peers or cluster.peer_url(cluster.node(name)) in peers.get(log_member_id, ())
+        listed = not peer_urls or cluster.peer_url(cluster.node(name)) in peer_urls.get(log_member_id, ())
         ours = log_cluster_id in our_cluster_ids or (log_cluster_id in state.cluster_ids and not host.marker)
         if ours and listed and log_member_id not in _other_member_ids(cluster, state, name, generation):
             hosts[name] = replace(host, marker=Marker(cluster.name, log_cluster_id, log_member_id, name))

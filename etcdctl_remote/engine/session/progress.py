@@ -21,8 +21,8 @@ class StageReporter:
     """Reports a fixed number of stages to the display, the journal and tests, as a plan would."""
 
     session: Session
-    total: int
-    number: int = field(default=0, init=False)
+    total: int  # the number of stages
+    number: int = field(default=0, init=False)  # of the current stage, from 1
 
     @contextmanager
     def stage(
@@ -35,6 +35,7 @@ class StageReporter:
         """
         self.number += 1
         tell = self.session.announce
+        # `adding_up` sums the pieces. `size` is only an estimate, so the total shown grows once the sum exceeds it.
         report = adding_up(lambda done, total: tell(Transferred(where, done, max(total, done), things)), size)
         tell(StageStarted(self.number, self.total, f"{what[0].upper()}{what[1:]}", (where,)))
         tell(StepStarted(where, what))

@@ -13,8 +13,7 @@ from ...errors import UsageError
 from ...local import durable
 
 PREFIX = "etcdctl_remote"
-MODE = 0o644
-"""The file is readable by everyone, because the collector runs as another user."""
+MODE = 0o644  # readable by everyone, because the collector runs as another user
 
 Sample = tuple[str, Mapping[str, str], float]
 """The name without its prefix, the labels, the value."""
@@ -44,9 +43,9 @@ def _unwritable(path: Path, why: str) -> UsageError:
 
 
 def render(helps: Mapping[str, str], cluster: str, samples: Iterable[Sample]) -> str:
-    """Render every metric with its help and its type. Of samples with the same name and labels, the lowest is kept."""
+    """Render each metric that `helps` has a help text for. Of samples with the same name and labels, the lowest is kept."""
     lines: list[str] = []
-    metrics = {name: dict[str, float]() for name in helps}
+    metrics = {name: dict[str, float]() for name in helps}  # for each name, the value by its rendered labels
     for name, labels, value in samples:
         key = _labels({"cluster": cluster, **labels})
         metrics[name][key] = min(value, metrics[name].get(key, value))

@@ -1,4 +1,4 @@
-"""What the hosts together say about the last change. Each host has one vote. Pure."""
+"""Each host stores a record of the last change. They may disagree, so each has one vote (unrelated to raft). Pure."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ class Records:
     """The records of the last change, by host."""
 
     hosts: Mapping[str, HostRecord] = field(default_factory=dict)
-    unasked_hosts: int = 0
+    unasked_hosts: int = 0  # how many hosts could not be asked
     backup: Mapping[str, HostRecord] = field(default_factory=dict)
     """The record in a backup's manifest, by the backup's name. It gets a vote if most hosts are blank."""
 
@@ -37,11 +37,11 @@ class Records:
 
     @property
     def shared(self) -> SharedCopy | None:
-        """The copy of the shared file that a majority of the voters has recorded.
+        """The copy of the shared certificate store (`pki.shared`) that a majority of the voters has recorded.
 
         Among several hosts, at least two must have it: the record of a single one could be forged.
         """
-        voters = (host for name, host in self.voters.items() if name in self.hosts)
+        voters = (host for name, host in self.voters.items() if name in self.hosts)  # not the backup
         copies = [host.record.shared for host in voters if host.record and host.record.shared]
         credible = (copy for copy in copies if copies.count(copy) > 1 or len(self.hosts) == 1)
         return next((copy for copy in credible if self.majority(copies.count(copy))), None)
@@ -50,7 +50,7 @@ class Records:
     def removed_nodes(self) -> set[str]:
         """The nodes whose removal from the inventory is recorded. `remove-node` records that last."""
         entries = self.last.inventory.items() if self.last else ()
-        # A removed key stays, with no value.
+        # The record holds the inventory as flat keys, such as `nodes.n1`. A removed key stays, with no value.
         removed_keys = (key for key, entry in entries if not entry.value)
         return {key.removeprefix("nodes.") for key in removed_keys if key.startswith("nodes.")}
 

@@ -27,19 +27,19 @@ if TYPE_CHECKING:
     from .observer import Observer
 
 
-def _our_observer(*parts: Any) -> Observer:
+def _our_observer(*arguments: Any) -> Observer:
     from .observer import Observer  # noqa: PLC0415 (`health` observes no host while all members are healthy)
 
-    return Observer(*parts)
+    return Observer(*arguments)
 
 
 def _no_client_hosts() -> tuple[Fleet, Mapping[str, Problem]]:
-    return Fleet({}), {}
+    return Fleet({}), {}  # no host is connected, and none is unreachable
 
 
 @dataclass(frozen=True)
 class Guards:
-    """What a change must pass before it reaches a host."""
+    """The hooks that a change must pass before it reaches a host. By default each does nothing."""
 
     require_lock: Callable[[], None] = lambda: None
     """Raises when the lock on some host was lost."""
@@ -49,9 +49,9 @@ class Guards:
     """Called before each stage and its gate. It may wait, or stop the run."""
     refuse_edited_inventory: Callable[[], None] = lambda: None
     record_change: Callable[[], None] = lambda: None
-    """Leaves the record of this run on the hosts. Raises if they would get a CA whose key is not shared."""
+    """Leaves the record of this run on the hosts. Raises if they would get a CA whose key `pki.shared` lacks."""
     before_new_ca: Callable[[], None] = lambda: None
-    """Raises if the key of a new CA could not be shared."""
+    """Raises if the key of a new CA could not be stored in `pki.shared`, for the other operators."""
 
 
 @dataclass(frozen=True)
@@ -135,12 +135,12 @@ class ConfirmedSession(Session):
 
     confirmed: ConfirmedPlan
     begin: Callable[[], object]
-    """Called before each change. The first call starts the canary."""
+    """Called before each change. The first call starts the canary, a client that writes test keys during the plan."""
 
     def execute(self, plan: Plan, planned_from: ClusterState | None = None) -> ClusterState | None:
         """Run all or part of the confirmed plan, with journal, progress and gates (see `Executor`).
 
-        `planned_from` is the observation behind the plan. If it is recent and has all links, it may open the first gate.
+        `planned_from` is the observation behind the plan. If it is recent and has all links, the first gate uses it.
         """
         from ...plan.execute import Executor  # noqa: PLC0415 (only a change needs the steps and the gate)
 

@@ -1,4 +1,4 @@
-"""The description of a task, which says which shared checks and additions apply to it.
+"""The description of a task: which shared checks apply to it, and what follows its plan, such as updating the clients.
 
 `checked_session.py` makes the checks at login, and `connect/parts.py` adds to the plan. Each default is the safe
 choice: a task that says nothing gets every check.
@@ -89,11 +89,11 @@ class TaskPolicy:
     changes_members: bool = False
     """Whether the task brings the units' member lists up to date too, so that it can end any member change."""
     repairs_data: bool = False
-    """Whether the task is a step in the repair of members with different data, so that others may differ after it."""
+    """Whether the task repairs one of several members with different data, so that the others may still differ after it."""
     sets_recipients: bool = False
     """Whether the task may revert another folder's change of `pki.shared.recipients`."""
     needs_users: bool = True
-    """Whether the nodes' users in etcd must exist before it plans."""
+    """Whether the etcd users that the nodes' certificates log in as must exist before the task plans."""
     during_restore: bool = False
     """Whether the task may run while a restore is unfinished: it finishes the restore, undoes it, or only stops members."""
     ends_rebuild: bool = False
@@ -105,7 +105,7 @@ class TaskPolicy:
     replaces_other: bool = False
     """Whether the task itself judges the etcd of another installation, and moves it aside."""
     outdated: bool | None = None
-    """Whether `--outdated` lets the task run although another folder has newer changes; None if it has no such flag."""
+    """Whether `--outdated` lets the task run despite another operator's newer changes; None without such a flag."""
     unshared: bool | None = None
     """Whether hosts may get a CA that `pki.shared` lacks; None if the task has no `--unshared`."""
     backup: BackupRecord | None = None

@@ -13,7 +13,7 @@ from ..desired_state import DesiredState
 def data_unchanged(
     desired: DesiredState | None, state: ClusterState, nodes: Collection[str], also: Gate | None = None
 ) -> Gate:
-    """Require that no data of `nodes` has appeared or disappeared since the plan was made, and that `also` holds.
+    """Require that no data of `nodes` has appeared or disappeared since the plan was made, and that the gate `also` passes.
 
     The operator may take minutes to confirm, so the data is checked again right before the step. `desired` is needed only
     to recognise the data that a first start creates. It may be None if all of `nodes` have their data.
@@ -46,11 +46,12 @@ def _describe_change(
             return (
                 f"{name}: its first start was interrupted again; the next run moves the leftover files aside"
             )
+        # Only our own first start may change a directory: from blank (nothing of etcd's), through NO_LOG, to MEMBER.
         was_unused = old.blank or old is Data.NO_LOG
         fits_first_start = new.blank or new is Data.NO_LOG or (new is Data.MEMBER and started_by_our_unit)
-        # A log directory inside the data directory also shows as other files.
+        # OTHER means files that are not etcd's, but a WAL directory inside the data directory also shows as OTHER.
         got_foreign_files = new is Data.OTHER and old in (Data.ABSENT, Data.EMPTY) and not wal_in_data_dir
         harmless = was_unused and fits_first_start and not got_foreign_files
-        if not (old is new or harmless):
+        if old is not new and not harmless:
             return f'{name}: the state of its data directory changed from "{old}" to "{new}"'
     return None

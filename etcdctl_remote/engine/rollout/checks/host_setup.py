@@ -1,6 +1,6 @@
 """Find what an operator has set up on a host that keeps etcd from running safely. Pure.
 
-Each check returns a sentence for every host that fails it.
+Each check returns a sentence for every host that fails it. A drop-in clears a key of our unit with an empty `Key=` line.
 """
 
 from __future__ import annotations
@@ -35,19 +35,18 @@ def unfit_data_directory(desired: DesiredState, state: ClusterState) -> dict[str
 def data_directory_faults(cluster: ClusterSpec, host: HostState) -> Iterator[str]:
     """Say why a directory cannot be given to etcd's user.
 
-    A directory that belongs to another user and holds other files is refused if its path lacks "etcd": it may be mainly
-    for those files. It is also refused if neither user is root, because all files of that user would get a new owner.
+    A directory of another user that also holds other files is refused in two cases. Its path lacks "etcd": it may be
+    mainly for those files. Or neither user is root: all files of the present owner would get a new one.
     The missing target of a link is never created: its disk may just not be mounted.
     """
     user = cluster.user
     for path in cluster.paths.directories:
         folder = host.paths.get(f"{path}/.")  # the directory itself, even if `path` is a link to it
         if not is_link(host, path):
+            if folder is None or folder.owner == user or folder.has_deleted_owner:
+                continue
             # `foreign_entries` are files that no task creates.
-            shared = (
-                folder and folder.foreign_entries and folder.owner != user and not folder.has_deleted_owner
-            )
-            if folder and shared and ("etcd" not in path or "root" not in (folder.owner, user)):
+            if folder.foreign_entries and ("etcd" not in path or "root" not in (folder.owner, user)):
                 yield (
                     f"{path} belongs to {folder.owner} and also holds {folder.foreign_entries[0]}, so it is not "
                     f"given to {user}: move all that is not etcd's elsewhere"
@@ -119,7 +118,8 @@ def first_start_cleared(desired: DesiredState, state: ClusterState) -> dict[str,
 
 
 def _checks_marker(key: str, host: HostState) -> bool:
-    if key == "ExecStartPre":
+    """Whether this key of our unit keeps a member that has run before from starting without its data."""
+    if key == "ExecStartPre":  # only on some hosts; the others rely on the `Assert…` keys
         return guards_by_command(host.systemd, selinux=host.selinux)
     return key not in FIRST_START_KEYS
 
@@ -182,7 +182,7 @@ def shared_directory_unfit(desired: DesiredState, state: ClusterState) -> dict[s
     token = desired.generation.token
     reasons = {}
     for name, host in state.hosts.items():
-        if may_change(desired.cluster, host, token):
+        if may_change(desired.cluster, host, token):  # the host is ours already
             continue
         for path in (Layout.RELEASES, config, desired.cluster.paths.pki):
             folder = host.paths.get(path)

@@ -1,6 +1,7 @@
 """Find hosts whose etcd or data is not the member that the inventory names. Pure.
 
-Each check returns a sentence for every host that fails it. `ownership` decides whether a host is ours.
+Each check returns a sentence for every host that fails it, and `@reports` gives these a code for JSON. `ownership` decides
+whether a host is ours. A host has an `old_unit` while an adoption has not yet taken over its member.
 """
 
 from __future__ import annotations
@@ -104,8 +105,9 @@ def foreign_to_restore(desired: DesiredState, state: ClusterState) -> dict[str, 
     note = read_note(cluster, state)
     reasons = {}
     for name, host in state.hosts.items():
-        restoring = note and name in note.hosts and Data.UNKNOWN not in (host.data, host.wal)
-        data_reason = "" if host.token == token or restoring else _describe_foreign_data(desired, state, name)
+        is_being_restored = note and name in note.hosts and Data.UNKNOWN not in (host.data, host.wal)
+        is_ours = host.token == token or is_being_restored
+        data_reason = "" if is_ours else _describe_foreign_data(desired, state, name)
         reasons[name] = ownership.other_cluster_reason(cluster, host, token) or data_reason
     return reasons
 
@@ -119,7 +121,7 @@ def _describe_foreign_data(desired: DesiredState, state: ClusterState, name: str
     if not (listed and has_only_data):
         return ownership.foreign_data_reason(desired.cluster, host, desired.generation.token)
     paths = desired.cluster.paths
-    old_files = {paths.data: "member"}
+    old_files = {paths.data: "member"}  # for each directory, a shell pattern of etcd's files
     if paths.wal:
         old_files[paths.wal] = "*wal"
     move_command = " && ".join(
@@ -184,12 +186,12 @@ def wiped_members(desired: DesiredState, state: ClusterState) -> dict[str, str]:
         member_id = _former_id(desired.cluster, state, name)
         if lost and data_loss.runs_without_data(desired.cluster, host):
             reasons[name] = data_loss.runs_without_data_advice(desired.cluster, state, host)
-        elif lost and (fix := hidden_data(host)):
+        elif lost and (fix := hidden_data(host)):  # such as on a disk that is not mounted
             reasons[name] = f"was a member, but {fix}"
         elif lost and member_id is not None:
             contents = " and ".join(f"{path} {data_loss.HOLDS[data]}" for path, data in lost)
             fix = data_loss.advise_replacement(desired.cluster, state, name)
-            if state.uncertain:
+            if state.uncertain:  # some members may have a quorum that we cannot see
                 fix = f"replace it with {command_for_lost_data(host)}"
             reasons[name] = f"was member {member_id:x}, but {contents}. {data_loss.NEVER_START} {fix}"
     return reasons

@@ -16,10 +16,10 @@ from ....values.codes import Coded
 
 
 def refuse_unlinked_log(plan: Plan, state: ClusterState) -> None:
-    """Refuse to move or delete data whose adopted log has lost its link: the log would be left behind."""
+    """Refuse to move or delete data if the symlink to its WAL directory, made by `adopt`, is gone: the WAL would stay."""
     moving = {step.host for step in plan.steps if isinstance(step, DeleteData | MoveAside | SwapData)}
     unlinked = {
-        name: hidden_data(host)
+        name: hidden_data(host)  # the advice on how to put the link back
         for name, host in state.hosts.items()
         if name in moving and host.installed and host.unlinked_log
     }

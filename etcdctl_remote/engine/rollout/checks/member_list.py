@@ -35,7 +35,7 @@ def unexplained_differences(desired: DesiredState, state: ClusterState) -> dict[
 
 
 def undeployable(desired: DesiredState, state: ClusterState) -> dict[str, str]:
-    """Return the differences that a deploy does not resolve. If some are wrong addresses, return only those."""
+    """Return the differences that a deploy does not resolve. If voters are at wrong addresses, return only those."""
     movers = moving_voters(desired, state)
     unresolved = {name: reason for name, reason in differences(desired, state).items() if name not in movers}
     misplaced = misplaced_voters(desired.cluster, state)
@@ -43,7 +43,7 @@ def undeployable(desired: DesiredState, state: ClusterState) -> dict[str, str]:
 
 
 def moving_voters(desired: DesiredState, state: ClusterState) -> dict[str, Member]:
-    """Find the voters that get a new peer URL: those in `desired.moving`, and all whose port changes."""
+    """Find the voters whose peer URL a deploy changes: those in `desired.moving`, and all whose port changes."""
     return {
         name: member
         for name, member in misplaced_voters(desired.cluster, state).items()
@@ -58,7 +58,7 @@ def misplaced_voters(cluster: ClusterSpec, state: ClusterState) -> dict[str, Mem
         member = member_of(cluster, state, node)
         if member is None or not member.started or member.learner:
             continue
-        if peer_url(cluster, node) not in ("", *member.peer_urls):
+        if peer_url(cluster, node) not in ("", *member.peer_urls):  # empty if the address is unknown
             misplaced[node.name] = member
     return misplaced
 
@@ -90,13 +90,13 @@ def differences(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     if not state.members:
         return {}
     cluster = desired.cluster
-    displaced = _displaced_members(desired, state)
-    undisplaced = [member for member in state.members if member not in displaced.values()]
+    displaced = _displaced_members(desired, state)  # listed at another peer URL than their node has
+    other_members = [member for member in state.members if member not in displaced.values()]
     reasons: dict[str, str] = {}
     for node in cluster.nodes:
         name = node.name
         peer = cluster.peer_url(node)
-        listed = member_at_url(undisplaced, peer)
+        listed = member_at_url(other_members, peer)
         if listed and (reason := _why_undeployable(desired, state, node, listed)):
             reasons[name] = reason
         elif displaced_member := displaced.get(name):
@@ -108,7 +108,7 @@ def differences(desired: DesiredState, state: ClusterState) -> dict[str, str]:
             task = _task_to_add(state, name)
             reasons[name] = f"{peer} is not in the member list: run `{task} --name {name}`"
     inventory_urls = {cluster.peer_url(node) for node in cluster.nodes}
-    for member in undisplaced:
+    for member in other_members:
         name = member.name or f"{member.id:x}"
         if peer := next((url for url in member.peer_urls if url not in inventory_urls), ""):
             reasons[name] = (

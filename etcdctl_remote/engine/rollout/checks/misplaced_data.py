@@ -30,7 +30,7 @@ def misplaced_data(desired: DesiredState, state: ClusterState) -> dict[str, str]
 
 
 def postponed_replacements(desired: DesiredState, state: ClusterState) -> dict[str, str]:
-    """Return the replacements to postpone while other members are down: etcd adds no member meanwhile."""
+    """Return the advice for members that need `replace-node`, if that must wait: etcd adds none while others are down."""
     if not desired.defer_replacements:
         return {}
     replacements = {
@@ -53,7 +53,7 @@ def retrying_elsewhere(state: ClusterState) -> tuple[str, ...]:
     return tuple(
         name
         for name, host in state.hosts.items()
-        if not host.unit.stopped and host.unit.active != "active"
+        if not host.unit.stopped and host.unit.active != "active"  # starting, or about to retry
         if host.wrong_dir or host.unit.needs_reload or other_data_dir(host)
     )
 
@@ -85,7 +85,7 @@ def _advise_replacement(cluster: ClusterSpec, state: ClusterState, host: HostSta
     if host.health.serves_reads and (place := other_data_dir(host)):
         return _advise_outdated_data(host, place)
     if in_place(cluster, host) or not _some_in_place(cluster, state):
-        return ""
+        return ""  # if no healthy member matches the inventory, the inventory may be what is wrong
     return f"{_advise_outdated_data(host, host.installed.data if host.installed else '')}. Or {REVERT_ADVICE}"
 
 
@@ -129,7 +129,7 @@ def describe_changed_paths(cluster: ClusterSpec, host: HostState, *, links: bool
         ("paths.config", installed.config, paths.config),
         ("user", _effective_user(cluster, host, installed.data), cluster.user),
     ]
-    if links:
+    if links:  # `paths.bin` holds the symlinks to etcd's binaries
         compared.append(("paths.bin", installed.paths.bin, paths.bin))
     differences = [
         f"{key} is {on_host or 'not set'} on the host"

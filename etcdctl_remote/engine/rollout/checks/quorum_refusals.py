@@ -49,7 +49,7 @@ def lost_quorum(desired: DesiredState, state: ClusterState) -> Refused:
             "see `health` and `logs`. A client certificate or a permission may be missing, or the members may need "
             "more time"
         )
-        if state.denied:
+        if state.denied:  # etcd's auth denies our checks on these members
             hint = (
                 "run `start` to start the members that are down. To get access: "
                 f"{auth.advise_users(state.denied, desired.cluster.paths.etcdctl)}"
@@ -57,12 +57,12 @@ def lost_quorum(desired: DesiredState, state: ClusterState) -> Refused:
         message = f"{desired.cluster.name}: cannot determine whether there is a quorum"
         return Refused(Coded("quorum-unknown", f"{message}; nothing was changed"), hint, reasons)
     message = Coded("no-quorum", f"{desired.cluster.name} has lost its quorum; nothing was changed")
-    if majority_readdressed(desired.cluster, state):
+    if majority_readdressed(desired.cluster, state):  # the addresses of too many members have changed
         return Refused(message, advise_start(desired.cluster, state), reasons)
     majority_has_data = len(with_data(state)) >= quorum(state.size(len(desired.cluster.nodes)))
     hint = "run `start`" if majority_has_data else advise_recovery(state)
     needs_install = any(host.data is Data.MEMBER and host.installed is None for host in state.hosts.values())
-    if majority_has_data and needs_install:
+    if majority_has_data and needs_install:  # `start` cannot help a host that has data but no unit
         names = sorted(name for name, host in state.hosts.items() if host.data is not Data.MEMBER)
         without_data = " ".join(names)
         hint = (

@@ -16,8 +16,8 @@ def quota_too_small(desired: DesiredState, state: ClusterState) -> dict[str, str
     reasons = {}
     for node in desired.cluster.nodes:
         host = state.hosts.get(node.name)
-        new_quota = parse_quota(node.settings.get(FLAG, "0"))
-        if host is None or host.endpoint is None or new_quota is None:
+        new_quota = parse_quota(node.settings.get(FLAG, "0"))  # 0 means etcd's default
+        if host is None or host.endpoint is None or new_quota is None:  # `endpoint`: etcd's status answer
             continue
         current_quota = running_quota(node, host)
         would_be_full = host.endpoint.db_size + MAX_WRITE_BYTES >= new_quota
@@ -31,7 +31,7 @@ def quota_too_small(desired: DesiredState, state: ClusterState) -> dict[str, str
 
 
 def refuse_beyond_quota(cluster: ClusterSpec, source: str, database: int) -> None:
-    """Refuse to create members from a database that fills their quota: they would start, but reject writes."""
+    """Refuse to create members from a database that fills their quota: they would reject writes. Sizes are in bytes."""
     quotas = {node.name: parse_quota(node.settings.get(FLAG, "0")) for node in cluster.nodes}
     too_small = {
         name: limit for name, limit in quotas.items() if limit and database + MAX_WRITE_BYTES >= limit

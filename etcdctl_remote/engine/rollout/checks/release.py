@@ -54,23 +54,23 @@ def unknown_release(desired: DesiredState, state: ClusterState) -> dict[str, str
 
 @reports("other-version")
 def other_minor(names: Collection[str], desired: DesiredState, state: ClusterState) -> dict[str, str]:
-    """Check that new members get a version that another member runs, and that it has the oldest minor version in use.
+    """Check that new members get a version that another member runs, from the oldest minor version in use.
 
     That holds even during an upgrade: the oldest minor version is the cluster's version, and etcd rejects members below it.
     """
     versions_in_use = _versions_of_others(desired.cluster, state, names)
-    oldest_minor = _accepted_versions(desired.cluster, state, names)
-    if not oldest_minor or desired.cluster.version in oldest_minor:
+    accepted = _accepted_versions(desired.cluster, state, names)
+    if not accepted or desired.cluster.version in accepted:
         return {}
     reason = (
         f"members run etcd {' and '.join(map(str, versions_in_use))}, but the inventory asks for {desired.cluster.version}. "
-        f"Set version {oldest_minor[-1]} in the inventory so that the node can join, then run the task again"
+        f"Set version {accepted[-1]} in the inventory so that the node can join, then run the task again"
     )
     return dict.fromkeys(names, reason)
 
 
 def version_to_join(cluster: ClusterSpec, state: ClusterState, names: Collection[str]) -> Version:
-    """Return the version for new members: the inventory's, unless an unfinished change has made it outdated."""
+    """Return the version for new members: the inventory's, unless an unfinished change has moved the members to others."""
     accepted = _accepted_versions(cluster, state, names)
     if not accepted or cluster.version in accepted or not is_installed(cluster.version, state):
         return cluster.version
@@ -85,10 +85,8 @@ def _accepted_versions(cluster: ClusterSpec, state: ClusterState, names: Collect
     """List the other members' versions within the oldest minor version; none during a downgrade, when no member can join."""
     if version_conditions.downgrade_target(state):
         return []
-    in_use = _versions_of_others(cluster, state, names)
-    return [
-        version for version in in_use if version.minor_version == in_use[0].minor_version
-    ]  # sorted, the oldest first
+    in_use = _versions_of_others(cluster, state, names)  # sorted, the oldest first
+    return [version for version in in_use if version.minor_version == in_use[0].minor_version]
 
 
 def _versions_of_others(cluster: ClusterSpec, state: ClusterState, names: Collection[str]) -> list[Version]:
@@ -102,7 +100,7 @@ def during_downgrade(names: Collection[str], desired: DesiredState, state: Clust
 
     etcd would reject it, also with the older version, but only after a replacement has removed the old member.
     """
-    line = version_conditions.line_of(version_conditions.downgrade_target(state))
+    line = version_conditions.line_of(version_conditions.downgrade_target(state))  # a minor version
     if not line:
         return {}
     version = desired.cluster.version
@@ -134,7 +132,7 @@ def unreleased_versions(desired: DesiredState, state: ClusterState) -> dict[str,
 
 def unreleased_advice(link: str, release: str) -> str:
     """Advise what to do about a member that runs an unreleased version."""
-    line = ".".join(release.split(".")[:2])
+    line = ".".join(release.split(".")[:2])  # the minor version: 3.6 for 3.6.0-rc.1
     best = (
         f"etcd {versions.newest(line)}"
         if line in versions.minor_versions()
@@ -164,7 +162,8 @@ def version_of(link: str, host: HostState) -> Version | None:
 def release_of(link: str, host: HostState) -> str | None:
     """Name a member's version; None if unknown, empty if the binary is not one of our links.
 
-    The member's own answer comes first: a path does not prove what was copied there, and an emulator hides it.
+    The member's own answer comes first: a path does not prove what was copied there, and under an emulator the
+    process has the emulator's path. `link` is our symlink to etcd.
     """
     if host.endpoint and host.endpoint.version:
         return host.endpoint.version

@@ -40,7 +40,7 @@ Check = Callable[[DesiredState, ClusterState], Mapping[str, str]]
 def refuse_unsafe(desired: DesiredState, state: ClusterState, *, any_release: bool = False) -> None:
     """Refuse foreign data, another cluster, wiped members, version and membership differences.
 
-    A task that changes versions passes `any_release`. It then cannot move a member to another port.
+    A task that changes versions passes `any_release`. Unlike a deploy, it then also refuses a member with a new port.
     """
     refuse_unreachable(state)
     refuse_adoption(state.hosts)
@@ -136,7 +136,7 @@ def _refuse_failing(
         hosts: dict[str, str] = {}
         for host, lines in sorted(reasons.items()):
             clone = Coded("cloned-host", describe_clone(state, host))  # empty unless it is one
-            hosts[host] = clone or with_code_of(lines[0], "; ".join(lines))
+            hosts[host] = clone or with_code_of(lines[0], "; ".join(lines))  # the first reason's JSON code
         raise mark_unchanged(Refused(message, "follow the advice for each host", hosts))
 
 
@@ -150,8 +150,8 @@ def refuse_unreachable(state: ClusterState) -> None:
 
 def refuse_vanished(desired: DesiredState, state: ClusterState) -> None:
     """Refuse if the cluster once ran, but no host has a trace of it. Its data is lost or not mounted."""
-    formed = desired.generation.formed
-    if formed is None or state.formed:
+    formed = desired.generation.formed  # the certificate store's record that the cluster has run
+    if formed is None or state.formed:  # or a host shows that it has
         return
     marker = desired.cluster.paths.marker
     raise Refused(

@@ -34,7 +34,7 @@ def tls_differs_everywhere(desired: DesiredState, state: ClusterState) -> dict[s
 def _difference(desired: DesiredState, state: ClusterState, host: HostState) -> str:
     desired_tls = desired.cluster.tls
     running = host.unit.tls
-    listed = host.installed.initial_cluster if host.installed else ()
+    listed = host.installed.initial_cluster if host.installed else ()  # entries of NAME=PEER_URL
     if not state.has_quorum and desired_tls.peers == "on" and any("=http://" in entry for entry in listed):
         return "its peers do not use TLS, and turning it on needs a quorum: set `tls.peers: off`, then run `start`"
     if running is None:
@@ -52,19 +52,22 @@ def _difference(desired: DesiredState, state: ClusterState, host: HostState) -> 
 
 @reports("tls-differs")
 def new_without_tls(desired: DesiredState, state: ClusterState) -> dict[str, str]:
-    plain = not state.formed and desired.cluster.tls != TlsSpec()
+    plain = not state.formed and desired.cluster.tls != TlsSpec()  # the default `TlsSpec()` is all TLS
     reason = "a new cluster always has TLS: remove `tls` from the inventory. For a running etcd, use `adopt`"
     return dict.fromkeys(state.hosts if plain else (), reason)
 
 
 @reports("tls-differs")
 def loses_tls(desired: DesiredState, state: ClusterState) -> dict[str, str]:
-    """Find members that would lose TLS in a rebuild, which writes all units anew from a possibly old inventory."""
+    """Find members that would lose TLS in a rebuild, which writes all units anew from a possibly old inventory.
+
+    Nothing is reported if fewer than half of the installed members would.
+    """
     desired_tls = desired.cluster.tls
     order = get_args(ClientTls)  # from no TLS to only TLS: off, both, preferred, on
     reasons = {}
     for name, config in state.installed.items():
-        present = state.hosts[name].unit.tls or TlsSpec(
+        present = state.hosts[name].unit.tls or TlsSpec(  # without a process, judge by its unit's URLs
             clients="both" if config.endpoint.startswith("https:") else "off",
             peers="on" if any("=https:" in entry for entry in config.initial_cluster) else "off",
         )
@@ -83,9 +86,8 @@ def loses_tls(desired: DesiredState, state: ClusterState) -> dict[str, str]:
 def two_schemes(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     version = desired.cluster.version
     clients = desired.cluster.tls.clients
-    broken = clients in ("both", "preferred") and version < FIRST_WITH_TWO_SCHEMES.get(
-        version.minor_version, version
-    )
+    first_reliable = FIRST_WITH_TWO_SCHEMES.get(version.minor_version, version)  # later minors all are
+    broken = clients in ("both", "preferred") and version < first_reliable  # these serve http and https
     reason = (
         f"etcd {version} can fail to start with http and https on one port: set `tls.clients: off` again, run "
         f"`upgrade --to {versions.newest(version.minor_version)}`, then set `tls.clients: {clients}`"

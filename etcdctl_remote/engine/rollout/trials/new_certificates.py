@@ -37,7 +37,7 @@ def refuse_rejected_leaves(
 ) -> None:
     """Refuse new certificates of `nodes` that would not work. One error lists all of them.
 
-    A node in `restarting` may restart only to trust other CAs, so it is tested only if its certificates change.
+    A node in `restarting` may keep its certificates, so it is tested only if it does not serve the desired ones yet.
     """
     all_nodes = (*nodes, *restarting)
     refuse_invalid_leaves(desired, state, all_nodes)
@@ -126,12 +126,12 @@ def _try_certificates(
         if served.accepted:
             continue
         if not served.refused:  # the connection failed without a rejection of the certificate
-            if kind is Kind.CLIENT:
+            if kind is Kind.CLIENT:  # the connection to its own client port
                 faults.append(f"cannot check which certificate it serves: {served.error}")
             continue
         new = desired.generation.credential(host.name, kind)
         old = stored.credentials.get((host.name, kind)) if stored else None
-        if old not in (None, new) and not _connect(host, address, port, old).accepted:
+        if old is not None and old != new and not _connect(host, address, port, old).accepted:
             continue  # the present certificate is rejected too
         faults.append(f"{receiver} rejects the new {kind.value} certificate: {served.error}")
     return faults
@@ -173,7 +173,7 @@ def _connections(
             address = node.bind_address
             if lost_address(host):  # it still listens on the loopback
                 address = urlsplit(state.installed[name].endpoint).hostname or address
-            yield address, ports.client, Kind.SERVER, "its own gateway"
+            yield address, ports.client, Kind.SERVER, "its own gateway"  # the JSON gateway presents this one
             yield address, ports.client, Kind.CLIENT, "its own client port"
         elif other != name and not running.tls.plain_peers:
             yield node.advertised, ports.peer, Kind.PEER, other

@@ -92,22 +92,19 @@ def _trial_step(desired: DesiredState, state: ClusterState, spec: HostSpec, plac
     node = cluster.node(spec.node)
     flags = build_host_spec.flags(cluster, node, desired.membership(node))
     installed_pki = cluster.paths.certificates
-    pki = PKI if place.certificates else installed_pki
+    pki = PKI if place.certificates else installed_pki  # PKI: the trial's own copy of the missing ones
     on_own_host = spec.node == trial_node.name
-    dirs = cluster.paths.directories
+    dirs = cluster.paths.directories  # for data and WAL
     given_to_user = dirs_to_chown(spec, state.hosts[trial_node.name])
     missing_dirs: Collection[str] | None = None  # on another node's host, any may be missing
     if place.first:
         missing_dirs = ()
     elif on_own_host:
         missing_dirs = (cluster.paths.config, *dirs, *logs.directories(flags))
-    writable_dirs = [f"{path}/." for path in dirs if path not in given_to_user]
+    writable_dirs = [f"{path}/." for path in dirs if path not in given_to_user]  # `/.` follows a link
     # Members would reject unsigned placeholder certificates.
-    peers = (
-        ()
-        if desired.generation.pending_requests
-        else tuple(_healthy_peer_urls(desired, state, trial_node.name))
-    )
+    has_placeholders = bool(desired.generation.pending_requests)
+    peers = () if has_placeholders else tuple(_healthy_peer_urls(desired, state, trial_node.name))
     return TrialStart(
         trial_node.name,
         str(cluster.version),
@@ -140,7 +137,7 @@ def dirs_to_chown(spec: HostSpec, host: HostState) -> set[str]:
 
 
 def _unit_with_optional(spec: HostSpec, missing: Collection[str] | None) -> str:
-    """Return the unit's text with the `missing` directories made optional. None means all of them."""
+    """Return the unit's text with systemd's `-` (may be absent) before the `missing` directories. None means all."""
 
     def may_be_missing(path: str) -> bool:
         return path.startswith("/") and (missing is None or path in missing)
@@ -181,12 +178,12 @@ def _single_member_flags(version: Version, flags: Mapping[str, str]) -> tuple[st
 
 
 def _missing_certificates(desired: DesiredState, name: str, host: HostState) -> tuple[FileSpec, ...]:
-    """Return the desired certificates that a host lacks. Unsigned stand-ins get a bundle that trusts them."""
+    """Return the desired certificates that a host lacks. If they are placeholders, the CA files trust these too."""
     files = desired.generation.node_files(name)
     current = desired.cluster.paths.certificates
     link = host.paths.get(current)
     gone = any(path.startswith(f"{current}/") for path in host.missing)
-    if link and link.target == build_host_spec.generation(files) and not gone:
+    if link and link.target == build_host_spec.generation(files) and not gone:  # the link has their hash
         return ()
     return tuple(
         FileSpec(f"{PKI}/{file}", _add_trust(desired, file, content), mode=0o640, group=desired.cluster.user)

@@ -29,7 +29,7 @@ def refuse_partitioned(session: Session, state: ClusterState) -> None:
 
     `state` must be stable, so that a member that has just restarted is healthy again.
     """
-    if not state.stalled:
+    if not state.stalled:  # voters that run, but serve no reads
         return
     reasons = broken_connections(session, state, state.stalled, tls=False)
     refusal = closed_port_refusal(state, reasons, session.observe()) if reasons else None
@@ -57,7 +57,7 @@ def refuse_unreachable_peers(
     for name in sorted(restarting):
         for doubt in doubts(serving[name]):
             session.ui.warn(f"{name} may not start again: {doubt}")
-    if len(serving) == 1:
+    if len(serving) == 1:  # it has no peers to reconnect to
         return
     written = (path for step in plan.steps if isinstance(step, WriteFiles) for path in _written_paths(step))
     keeps_certificates = not any(path.startswith(session.cluster.paths.pki) for path in written)
@@ -82,17 +82,17 @@ def broken_connections(
 
     test = follow_connections(session, state, sides=[Port.PEER])
     # `victims` are the nodes that a cause makes unhealthy.
-    in_network = [
+    network_causes = [
         cause
         for cause in test.causes
         if not (cause.about_certificates or cause.needs_restart) and cause.victims & set(nodes)
     ]
-    in_files = [
+    certificate_causes = [
         cause
         for cause in test.causes
         if tls and cause.about_certificates and not (cause.restart_may_help and cause.node in nodes)
     ]
-    causes = [*in_network, *in_files]
+    causes = [*network_causes, *certificate_causes]
     for warning in test.advice([cause for cause in causes if not cause.basis.is_decisive]):
         session.ui.warn(warning)
     reasons = test.by_node([cause for cause in causes if cause.basis.is_decisive])
@@ -113,7 +113,7 @@ def closed_port_refusal(
     A port also closes when its process exits. So a member counts only if the same process ran in both observations
     and is still unhealthy.
     """
-    same_processes = _stalled_pids(before).items() & _stalled_pids(after).items()
+    same_processes = _stalled_pids(before).items() & _stalled_pids(after).items()  # (node, pid) pairs
     names = sorted(name for name, _ in same_processes)
     if not names:
         return None
