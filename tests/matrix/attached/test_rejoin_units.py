@@ -1,4 +1,8 @@
-"""A member of a hand-made cluster joins again, although its settings say `initial-cluster-state=new`."""
+"""A member of a hand-made cluster joins again, although its settings say `initial-cluster-state=new`.
+
+`installed` sets a cluster up as another tool would, and writes the key `precious` with the value "kept". `kill_after` runs
+a task, and kills it once all hosts have done the step with the given title.
+"""
 
 from __future__ import annotations
 
@@ -16,6 +20,7 @@ from tests.waiting import until
 pytestmark = pytest.mark.cluster
 
 REJOIN = "replace-node --name n3"
+# Both scripts take the unit as $1 and a data directory as $2. One overwrites the database, and one deletes the directory.
 DAMAGE = (
     'systemctl stop "$1"; yes damaged | head -c 65536 >"$2/member/snap/db"; systemctl start --no-block "$1"'
 )
@@ -24,7 +29,7 @@ EMPTY = 'systemctl stop "$1"; rm -r "$2"; systemctl start --no-block "$1"'
 
 @contextmanager
 def attached_cluster(lab, name, folder):
-    """Attach to a cluster.
+    """Install a cluster of three as the tool `name` would, attach to it, and yield its installer.
 
     After the block, n3 must be healthy and have the data, and the owner's files must be unchanged.
     """
@@ -62,8 +67,8 @@ def test_a_member_that_was_removed_by_hand(lab3, tmp_path):
     with attached_cluster(lab3, "kubespray", tmp_path) as installer:
         member_id = attached.status(lab3)["members"][2]["id"]
         execute(lab3.nodes[2], "systemctl stop etcd")
-        await_quorum = ("get", "precious", "--command-timeout=20s")
-        installers.etcdctl(lab3.nodes[0], installer, *await_quorum)
+        # n3 may have been the leader. This read returns once the other two have a leader.
+        installers.etcdctl(lab3.nodes[0], installer, "get", "precious", "--command-timeout=20s")
         installers.etcdctl(lab3.nodes[0], installer, "member", "remove", member_id)
         await_advice(lab3)
         attached.run(lab3, f"{REJOIN} -y")
@@ -72,6 +77,7 @@ def test_a_member_that_was_removed_by_hand(lab3, tmp_path):
 def test_killed_runs_are_finished_although_the_unit_starts_in_between(lab3, tmp_path):
     command = f"{REJOIN} --confirm {lab3.name}"
     with attached_cluster(lab3, "percona", tmp_path):
+        # n3 is healthy, so `-y` is not enough to replace it.
         assert "is a healthy voter" in attached.run(lab3, f"{REJOIN} -y", code=exit_codes.USAGE).err
         for step in ("run a temporary etcd*", "move * aside*"):
             attached.kill_after(lab3, step, command)

@@ -1,4 +1,8 @@
-"""`restart` and `start` of kubeadm's members."""
+"""`restart` and `start` of kubeadm's members.
+
+The fixture `k8s` is an attached cluster of three under real kubelets. Such a member is stopped by moving its manifest out
+of the kubelet's folder. `kill_after` runs a task, and kills it once all hosts have done the step with the given title.
+"""
 
 from __future__ import annotations
 
@@ -16,6 +20,7 @@ pytestmark = pytest.mark.cluster
 
 
 def manifests(lab):
+    """Return the checksums and paths of each host's manifests, including any that were moved away."""
     return each(
         lab.nodes, lambda node: execute(node, "sha256sum $(find /etc/kubernetes -name '*.yaml*' | sort)")
     )
@@ -42,7 +47,7 @@ def test_a_stopped_pod_is_started_only_with_its_data(k8s):
     # Without its data, the pod stays stopped.
     execute(node, "mv /var/lib/etcd/member /root/")
     assert "n3 is not started" in str(run(k8s, "start -y", code=exit_codes.FAILED))
-    # The manifest is still away. The same script gives the data back.
+    # `ls` prints nothing, because the manifest was not put back. Then `mv` returns the data.
     assert not execute(node, "ls /etc/kubernetes/manifests; mv /root/member /var/lib/etcd/")
 
     run(k8s, "start -y")

@@ -1,4 +1,9 @@
-"""`restart`, `start` and the trial of the next start under other tools' units."""
+"""`restart` and `start` of members that run under the units of other tools, such as kubespray.
+
+Before a task stops a member, it makes a *trial*: it checks that etcd would accept the settings of its next start. The
+output calls this "check that etcd accepts", and says "not tried" if it was skipped. In the scripts here, $1 is the file to
+change.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +21,9 @@ from tests.cluster.installers import INSTALLERS, installed
 pytestmark = pytest.mark.cluster
 
 UNIT = "/etc/systemd/system/etcd.service"
-LEFT_BEHIND = "ls -d /run/etcdctl-remote.trial /run/systemd/system/*trial* 2>/dev/null; :"
+# Lists the temporary files of a trial.
+LIST_TRIAL_FILES = "ls -d /run/etcdctl-remote.trial /run/systemd/system/*trial* 2>/dev/null; :"
+# Signs the certificate $1 again with a lifetime of 0 days, so that it has expired a second later.
 EXPIRE = """cd /etc/ssl/etcd/ssl
 openssl x509 -x509toreq -in "$1" -signkey peer-key.pem -out /root/request
 openssl x509 -req -in /root/request -CA ca.pem -CAkey ca-key.pem -set_serial 7 -days 0 -out "$1"; sleep 1"""
@@ -35,7 +42,7 @@ def attached_cluster(lab, name, folder):
         before = attached.owners_files(lab)
         yield lab.nodes[-1]
         assert attached.owners_files(lab) == before
-        assert not execute(lab.nodes[-1], LEFT_BEHIND)
+        assert not execute(lab.nodes[-1], LIST_TRIAL_FILES)
         attached.await_healthy(lab)
 
 
@@ -51,6 +58,7 @@ def edited_file(node, path, script):
 
 @contextmanager
 def extra_environment_file(node):
+    """Make the unit depend on a second, empty environment file: /srv/more.env."""
     drop_in = f"{UNIT}.d/variables.conf"
     text = "[Service]\nEnvironmentFile=/srv/more.env"
     execute(node, 'touch /srv/more.env; echo "$2" >$1; systemctl daemon-reload', drop_in, text)
@@ -59,6 +67,7 @@ def extra_environment_file(node):
 
 
 def restart_refusal(lab):
+    """Assert that `restart` is refused and stops no member. Return its message on one line."""
     before = attached.processes(lab)
     done = run(lab, f"restart --confirm {lab.name}", code=exit_codes.REFUSED)
     assert attached.processes(lab) == before
@@ -82,6 +91,7 @@ def test_three_members_restart_and_start(lab3, tmp_path):
             assert "force-new-cluster" in str(run(lab3, "start -y", code=exit_codes.FAILED))
         execute(node, "mv /var/lib/etcd/member /root/")
         assert "n3 is not started" in str(run(lab3, "start -y", code=exit_codes.FAILED))
+        # `ls` prints nothing, because no new data was created. Then `mv` returns the old data.
         assert not execute(node, "ls /var/lib/etcd; mv /root/member /var/lib/etcd/")
         run(lab3, "start -y")
 
@@ -109,7 +119,7 @@ def test_what_would_not_start_is_not_stopped(lab1, tmp_path):
                 assert path in output
                 assert words in output
 
-        # In these cases `may` refuses too, with the same words.
+        # In these cases the task `may`, which only says whether an act is safe, refuses with the same words.
         for path, script, words in (
             ("/etc/etcd.env", "echo ETCD_FORCE_NEW_CLUSTER=1 >>$1", "/etc/etcd.env sets force-new-cluster"),
             ("/etc/etcd.env", "echo ETCD_DATA_DIR=/srv >>$1", "another data-dir"),
@@ -132,14 +142,15 @@ def test_an_edited_config_file_and_an_unloaded_unit(lab1, tmp_path):
         execute(node, "rm -r /data")
 
         # A restart loads a unit that was edited without a `daemon-reload`.
-        with edited_file(node, UNIT, ":"):
+        with edited_file(node, UNIT, ":"):  # edits nothing, but puts the original back afterwards
             execute(node, f"sed -i '/^ExecStart=/i Environment=EDITED=yes' {UNIT}")
             run(lab1, f"restart --confirm {lab1.name}")
             assert "EDITED=yes" in execute(node, "systemctl show -p Environment etcd")
 
 
 def test_the_trial_needs_no_data_directory(lab3, tmp_path):
-    """The other members keep the quorum: a cluster that is down is restored without a trial."""
+    """Only one of three members is stopped, because a cluster without a quorum would be restored without a trial."""
+    # With these lines, systemd cannot start the unit unless the data directory exists.
     needs_data = (
         r"sed -i '1a WorkingDirectory=/var/lib/etcd\nReadWritePaths=/var/lib/etcd\nProtectSystem=strict' $1"
     )
@@ -152,6 +163,7 @@ def test_the_trial_needs_no_data_directory(lab3, tmp_path):
 
 
 def test_the_trial_needs_no_room_on_the_data_disk(lab3, tmp_path):
+    # Covers the directory $1 with a file system of 4 KiB, and fills that.
     fill = "mount -t tmpfs -o size=4k,uid=$(id -u etcd) full $1; head -c 4096 /dev/zero >$1/filler"
     with attached_cluster(lab3, "percona", tmp_path) as node:
         run(lab3, "backup")
@@ -163,4 +175,5 @@ def test_the_trial_needs_no_room_on_the_data_disk(lab3, tmp_path):
             execute(node, "umount /var/lib/etcd; systemctl start etcd")
         assert f"{node.name} | check that etcd accepts" in output
         assert "not tried" not in output
+        # The full disk is refused only after the trial has run.
         assert "has 0 KiB free" in output.partition("check that etcd accepts")[2]

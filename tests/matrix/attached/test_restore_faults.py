@@ -1,4 +1,8 @@
-"""Restores under a hand-written unit that fail half-way, or must not begin."""
+"""Restores under a hand-written unit that fail half-way, or must not begin.
+
+A restore swaps a host's data with two renames: the old `member` goes into `moved-aside.*`, and the new one comes out of
+`etcdctl-remote.restored`. `kill_after` runs a task, and kills it once all hosts have done the step with the given title.
+"""
 
 from __future__ import annotations
 
@@ -55,21 +59,22 @@ def test_a_setting_that_etcd_would_reject_stops_no_member(lab3, etcdctl, restore
     each(lab3.nodes, lambda node: execute(node, "echo ETCD_HEARTBEAT_INTERVAL=abc >>/etc/etcd.env"))
     assert "ETCD_HEARTBEAT_INTERVAL" in run(lab3, restore, code=exit_codes.REFUSED).err
     assert attached.processes(lab3) == before
-    each(lab3.nodes, lambda node: execute(node, "sed -i '$d' /etc/etcd.env"))
+    each(lab3.nodes, lambda node: execute(node, "sed -i '$d' /etc/etcd.env"))  # drops that line again
 
 
 def test_a_second_restore_that_has_changed_nothing_leaves_the_first_to_undo(lab3, etcdctl, restore, undo):
     run(lab3, restore)
     attached.kill_after(lab3, "restore the snapshot *", restore)
+    # The first undo only ends the killed restore. The second undoes the finished one.
     assert "this run has replaced no data" in run(lab3, undo).out
     assert etcdctl("get", "precious") == "kept"
     run(lab3, undo)
     assert etcdctl("get", "precious") == "later"
 
 
-@pytest.mark.parametrize("finished", [True, False], ids=["rerun", "undo"])
-def test_a_host_boots_between_the_two_renames(lab3, etcdctl, restore, undo, finished):
+@pytest.mark.parametrize("rerun", [pytest.param(True, id="rerun"), pytest.param(False, id="undo")])
+def test_a_host_boots_between_the_two_renames(lab3, etcdctl, restore, undo, rerun):
     attached.kill_after(lab3, "move * aside*", restore)
     execute(lab3.nodes[1], BOOT_BETWEEN_RENAMES)
-    run(lab3, restore if finished else undo)
-    assert etcdctl("get", "precious") == ("kept" if finished else "later")
+    run(lab3, restore if rerun else undo)
+    assert etcdctl("get", "precious") == ("kept" if rerun else "later")

@@ -1,4 +1,8 @@
-"""Restores in place under real kubelets, as the API server's clients see them."""
+"""Restores in place under real kubelets, as the API server's clients see them.
+
+The fixture `k8s` is one attached cluster of three, which all tests share. `kill_after` runs a task, and kills it once all
+hosts have done the step with the given title.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +20,8 @@ from tests.waiting import until
 
 pytestmark = pytest.mark.cluster
 
-MAPS = f"{applications.KUBECTL}/api/v1/namespaces/default/configmaps"
+# A curl command for the ConfigMaps of the API server on the same host.
+CURL_CONFIG_MAPS = f"{applications.KUBECTL}/api/v1/namespaces/default/configmaps"
 # Titles of the steps after which a restore is killed. `*` matches any text.
 STEPS = (
     "write *.unfinished",
@@ -31,19 +36,20 @@ STEPS = (
 
 def create_config_map(lab, name):
     assert "resourceVersion" in execute(
-        lab.nodes[0], f'{MAPS} --json "$1"', json.dumps({"metadata": {"name": name}})
+        lab.nodes[0], f'{CURL_CONFIG_MAPS} --json "$1"', json.dumps({"metadata": {"name": name}})
     )
 
 
 def config_maps(lab):
     """Return the ConfigMaps' names and the revision, once the API server accepts writes."""
     kubelet.await_write(lab.nodes[0])
-    listing = json.loads(execute(lab.nodes[0], MAPS))
+    listing = json.loads(execute(lab.nodes[0], CURL_CONFIG_MAPS))
     names = {item["metadata"]["name"] for item in listing["items"]}
     return names, int(listing["metadata"]["resourceVersion"])
 
 
 def lose_disks(*nodes):
+    """Freeze etcd, delete its data, and kill it. It gets no chance to write anything."""
     each(
         nodes,
         lambda node: execute(
@@ -64,7 +70,7 @@ def restore(k8s):
 def revision_after_delete(k8s, restore):
     """Delete the ConfigMap, and yield the revision. Afterwards the hosts' files must be unchanged."""
     before = attached.owners_files(k8s)
-    execute(k8s.nodes[0], f"{MAPS}/precious -X DELETE; :")
+    execute(k8s.nodes[0], f"{CURL_CONFIG_MAPS}/precious -X DELETE; :")
     names, revision = config_maps(k8s)
     assert "precious" not in names
     yield revision
@@ -77,6 +83,7 @@ def test_a_restore_and_its_undo_raise_the_revision(k8s, restore, revision_after_
     run(k8s, restore)
     names, restored_revision = config_maps(k8s)
     assert names & {"precious", "later"} == {"precious"}
+    # The logs of the former pods were kept.
     assert execute(k8s.nodes[1], "grep -rl 'ready to serve' /var/lib/etcdctl-remote/pod-logs")
 
     run(k8s, f"restore --undo --confirm {k8s.name}")
@@ -87,6 +94,7 @@ def test_a_restore_and_its_undo_raise_the_revision(k8s, restore, revision_after_
 
 def test_a_stray_manifest_is_refused(k8s, restore):
     execute(k8s.nodes[1], "cd /etc/kubernetes/manifests; cp etcd.yaml etcd.yaml.bak")
+    # The refusal advises a shell command that takes the copy out of the folder.
     command = next_command([run(k8s, restore, code=exit_codes.REFUSED).err], k8s)
     execute(k8s.nodes[1], command.text)
     assert execute(k8s.nodes[1], "ls /etc/kubernetes/manifests").split() == ["etcd.yaml"]
@@ -96,23 +104,24 @@ def test_a_stray_manifest_is_refused(k8s, restore):
 def test_with_two_disks_lost_every_write_is_kept(k8s):
     create_config_map(k8s, "acknowledged")
     before, _ = config_maps(k8s)
-    # Their pods stay off, as on broken disks. Otherwise the last member, which lists all, may rejoin by itself.
+    # The pods of n2 and n3 stay off, as on broken disks. Otherwise n3, which lists all members, may rejoin by itself.
     for node in k8s.nodes[1:]:
         execute(node, "cd /etc/kubernetes; mv manifests/etcd.yaml etcd.yaml.stopped")
     lose_disks(*k8s.nodes[1:])
     run(k8s, f"recover --confirm {k8s.name}")
     after, _ = config_maps(k8s)
-    assert after > before  # a superset: no ConfigMap is lost
+    assert after > before  # no ConfigMap is lost, and each call of `config_maps` adds one
 
 
 def test_the_first_member_starts_empty_and_alone(k8s):
     before, _ = config_maps(k8s)
+    # kubeadm's first member lists only itself, so without its data n1 founds a new cluster. Only n3 keeps the data.
     lose_disks(*k8s.nodes[:2])
     until(lambda: "is split" in drive.run(k8s, "status").out, "the empty member", pause=1.0)
     assert "is split" in run(k8s, f"recover --confirm {k8s.name}", code=exit_codes.REFUSED).err
     run(k8s, f"recover --node n3 --confirm {k8s.name}")
     after, _ = config_maps(k8s)
-    assert after > before  # a superset: no ConfigMap is lost
+    assert after > before  # no ConfigMap is lost, and each call of `config_maps` adds one
 
 
 def test_a_killed_restore_is_undone(k8s, restore, revision_after_delete):

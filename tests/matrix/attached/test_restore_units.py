@@ -1,4 +1,9 @@
-"""Restores in place under other tools' units."""
+"""Restores in place under other tools' units.
+
+`changed_after_backup` attaches to a cluster, backs it up with the key `precious` set to "kept", and then sets it to
+"later". So the value shows which data is in use. `kill_after` runs a task, and kills it once all hosts have done the step
+with the given title. The files `*Z.db` are backups, named by their time.
+"""
 
 from __future__ import annotations
 
@@ -22,9 +27,8 @@ chown --reference=. etcdctl-remote.restored"""
 def test_restore_undo_and_recover(lab3, tmp_path, name):
     confirm = f"--confirm {lab3.name}"
     installer = INSTALLERS[name]
-    # The key `precious` is "kept" in the backup, and "later" in the cluster.
     with changed_after_backup(lab3, name, tmp_path) as etcdctl:
-        a_colleagues_copy = lab3.inventory.read_text()
+        inventory_before = lab3.inventory.read_text()
 
         # A unit that requires etcd must be active after the restore.
         execute(
@@ -37,10 +41,10 @@ def test_restore_undo_and_recover(lab3, tmp_path, name):
             execute(lab3.nodes[0], "systemctl is-active client; systemctl stop client; :").strip() == "active"
         )
         assert etcdctl("get", "precious") == "kept"
-        assert lab3.inventory.read_text() != a_colleagues_copy  # the restore wrote the new cluster ID
+        assert lab3.inventory.read_text() != inventory_before  # the restore wrote the new cluster ID
 
         # The undo works with an inventory that still has the old ID.
-        lab3.inventory.write_text(a_colleagues_copy)
+        lab3.inventory.write_text(inventory_before)
         run(lab3, f"restore --undo {confirm}")
         assert etcdctl("get", "precious") == "later"
         assert "undone already" in run(lab3, f"restore --undo {confirm}", code=exit_codes.REFUSED).err
@@ -76,6 +80,7 @@ def test_writes_after_a_killed_restore_are_kept_and_a_killed_undo_is_finished(la
         etcdctl("put", "precious", "meanwhile", "--command-timeout=60s")
         (first_backup,) = lab3.inventory.parent.rglob("*Z.db")
         run(lab3, "backup")
+        # The plan for another backup warns. Running the killed restore again, with its own backup, keeps the new write.
         assert "no undo reaches it any more" in run(lab3, f"{restore} --dry-run").out
         run(lab3, restore.replace("latest", first_backup.name))
         assert etcdctl("get", "precious") == "meanwhile"
@@ -91,6 +96,7 @@ def test_a_member_outside_the_inventory_must_be_off_and_adoption_can_follow(lab3
     with installed(lab3, INSTALLERS["kubespray"], tmp_path):
         adopting.attach(lab3)
         run(lab3, "backup")
+        # Take n3 out of the inventory, while it stays a member.
         adopting.edit(lab3, nodes={node.name: node.address for node in lab3.nodes[:2]})
         assert "keep running as a second" in run(lab3, restore, code=exit_codes.REFUSED).err
         execute(lab3.nodes[2], "systemctl stop etcd")
@@ -124,6 +130,7 @@ def test_an_undo_skips_data_that_was_never_in_use_and_a_run_that_changed_nothing
 
 def test_patroni_gets_no_old_leader_and_its_pause_is_reported(lab3, tmp_path):
     installer = INSTALLERS["percona"]
+    # The keys of a Patroni cluster whose leader is `a`. No Patroni runs, so the task cannot end the pause.
     keys = {
         "config": '{"ttl": 30, "loop_wait": 1, "retry_timeout": 1}',
         "initialize": "7",

@@ -1,4 +1,8 @@
-"""A plain `etcdutl snapshot restore` on each host makes several clusters with equal IDs."""
+"""A plain `etcdutl snapshot restore` on each host makes several clusters with equal IDs.
+
+Each test splits a cluster in this way. `status` must show the split, `recover` must keep one member's data, and the
+commands that it prints must bring back the keys of the other two.
+"""
 
 from __future__ import annotations
 
@@ -33,6 +37,7 @@ def split_by_hand(lab, etcdctl):
 
 def recover_every_key(lab, etcdctl):
     status = drive.run(lab, "status", "-o", "json").json()
+    # Each member has an error that begins like "n1 serves".
     first_words_of_errors = [member["error"].split()[:2] for member in status["members"]]
     assert first_words_of_errors == [[node.name, "serves"] for node in lab.nodes]
     assert status["advice_codes"] == ["several-clusters"]
@@ -43,10 +48,11 @@ def recover_every_key(lab, etcdctl):
     assert "is split" in restart.err, restart
 
     output = drive.must(lab, "recover", "--node", "n1", "--confirm", lab.name).err
-    print(output)
+    print(output)  # shown if the test then fails
     assert "n2 has 2 keys that n1 lacks" in output
     assert "n3 has 3 keys that n1 lacks" in output
     assert "to keep them" not in output
+    # Run the printed commands that bring back the keys of n2 and n3.
     for command in set(re.findall(r"`(restore --from \S+ --prefix [^`]+)`", output)):
         drive.must(lab, *shlex.split(command), "-y")
     # The keys of all three hosts: 1 + 2 + 3.
@@ -62,7 +68,7 @@ def test_every_side_of_an_attached_cluster_is_shown_and_saved(lab3, tmp_path):
     with installed(lab3, installer, tmp_path):
         adopting.attach(lab3)
         split_by_hand(lab3, etcdctl)
-        lab3.inventory.unlink()
+        lab3.inventory.unlink()  # `attach` must also work on a cluster that is already split
         adopting.attach(lab3)
         recover_every_key(lab3, etcdctl)
 

@@ -1,4 +1,7 @@
-"""`attach` and `adopt` on hosts that are forwarded ports of one address."""
+"""`attach` and `adopt` on hosts that are forwarded ports of one address.
+
+A `Relay` forwards a port of 127.0.0.1 to a node's SSH port. `ops` is the lab's SSH user.
+"""
 
 from __future__ import annotations
 
@@ -16,33 +19,35 @@ pytestmark = pytest.mark.cluster
 
 def test_the_inventories_keep_each_hosts_user_and_port(lab3, tmp_path):
     with installed(lab3, INSTALLERS["percona"], tmp_path), ExitStack() as relays:
-        keys = lab3.known_hosts.read_text()
+        host_keys = lab3.known_hosts.read_text()
         known_hosts = tmp_path / "known_hosts"
         flags = ["--cluster", lab3.name, "--key", str(lab3.key), "--known-hosts", str(known_hosts)]
         expected = []
         for node in lab3.nodes:
             relay = Relay(target=22, host=node.address)
             relays.callback(relay.die)
-            keys = keys.replace(node.address, f"[127.0.0.1]:{relay.port}")
+            host_keys = host_keys.replace(node.address, f"[127.0.0.1]:{relay.port}")
             flags += ["--host", f"ops@127.0.0.1:{relay.port}"]
             expected.append(
                 {"address": node.address, "host": "127.0.0.1", "ssh": {"user": "ops", "port": relay.port}}
             )
-        known_hosts.write_text(keys)
+        known_hosts.write_text(host_keys)
 
-        def nodes():
+        def inventory_nodes():
             return list(yaml.safe_load(lab3.inventory.read_text())["nodes"].values())
 
         attached = drive.document(lab3, "attach", *flags)
         assert [member["state"] for member in attached["members"]] == ["serving"] * 3
-        assert nodes() == expected
+        assert inventory_nodes() == expected
         drive.must(lab3, "health")
+        # `adopt` rewrites the attached inventory.
         drive.must(lab3, "adopt")
-        assert nodes() == expected
+        assert inventory_nodes() == expected
 
         lab3.inventory.unlink()
+        # Without an inventory, `adopt` writes the same entries from the flags.
         drive.must(lab3, "adopt", *flags)
-        assert nodes() == expected
+        assert inventory_nodes() == expected
 
         lab3.inventory.unlink()
         relay.die()  # the relay of the last host

@@ -1,4 +1,7 @@
-"""Something keeps sending etcd SIGTERM, and the member is healthy in between."""
+"""Something keeps sending etcd SIGTERM, and the member is healthy in between.
+
+`status` and `diagnose` must report this with the code `told-to-stop`, and not as a crash.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +17,9 @@ from tests.waiting import until
 
 pytestmark = pytest.mark.cluster
 
+# Sends etcd SIGTERM, and waits until it has ended.
 SIGNAL = 'pid=$(pgrep -x etcd); kill "$pid"; while [ -e "/proc/$pid" ]; do sleep 0.1; done'
+# Restarts etcd three times, as somebody's timer would, and waits for the last start.
 RESTART_LOOP = "for _ in 1 2 3; do sleep 10; systemctl restart --no-block etcd; done; systemctl start etcd"
 
 
@@ -42,6 +47,7 @@ def test_signals_are_counted_while_an_attached_member_is_up_and_forgotten_once_t
         assert "n1 was told to stop 3 times" in status["advice"][0]
         assert "was told to stop 3 times" in evidence["told-to-stop"]
         assert "crashing" not in evidence
+        # The advice has one shell command, which shows the stops in etcd's log.
         (command,) = re.findall("`(.+?)`", status["advice"][0])
         assert "shutting down" in execute(node, command)
         attached.await_healthy(lab)
@@ -61,6 +67,7 @@ def test_our_own_restarts_are_no_finding_but_those_of_a_timer_and_a_signal_are(l
     (advice,) = drive.document(lab, "status")["advice"]
     assert re.match("n1 was told to stop 3 times .* through systemd", advice)
 
+    # Our unit does not restart an etcd that ended cleanly, so the member stays down until `start`.
     execute(node, f"sleep 3; {SIGNAL}")
     assert re.search("was told to stop 1 time .* by a signal", evidence_by_code(lab)["told-to-stop"])
     drive.must(lab, "start", "--yes")

@@ -13,6 +13,7 @@ from tests.cluster.installers import INSTALLERS, installed
 
 pytestmark = pytest.mark.cluster
 
+# Writes values of 200 kB until etcd refuses one.
 FILL = "for n in $(seq 40); do head -c 200000 /dev/zero | etcdctl put $n >/dev/null 2>&1 || break; sleep 0.1; done"
 # etcd ignores this variable when it reads a configuration file, so the file's quota is in force.
 RAISE_IN_ENVIRONMENT = "Type=notify\nEnvironment=ETCD_QUOTA_BACKEND_BYTES=8000000000"
@@ -23,9 +24,11 @@ $new -subj /CN=web -x509 -addext basicConstraints=CA:FALSE -out other-ca.pem"""
 
 
 @pytest.mark.parametrize(
-    ("style", "service"),
-    [("file", RAISE_IN_ENVIRONMENT), ("environment", "Type=notify")],
-    ids=["file", "environment"],
+    ("style", "service"),  # where etcd's settings are, and lines for the unit's [Service] section
+    [
+        pytest.param("file", RAISE_IN_ENVIRONMENT, id="file"),
+        pytest.param("environment", "Type=notify", id="environment"),
+    ],
 )
 def test_a_full_database_is_reported_with_the_quota_in_force_and_its_file(
     lab_factory, tmp_path, style, service
@@ -37,7 +40,8 @@ def test_a_full_database_is_reported_with_the_quota_in_force_and_its_file(
     )
     with installed(lab, installer, tmp_path):
         execute(node, FILL)
-        execute(node, 'sed -i s/2097152/4000000000/ "$1"', installer.config)  # and no restart
+        # Raise the quota from 2 MiB to 4 GB in the file, but do not restart etcd.
+        execute(node, 'sed -i s/2097152/4000000000/ "$1"', installer.config)
         adopting.attach(lab)
         error = attached.run(
             lab, f"alarms.resolve --confirm {lab.name} -o json", code=exit_codes.FAILED
@@ -55,7 +59,7 @@ def test_an_expired_client_certificate_beside_the_members_is_listed(lab_factory,
     lab = lab_factory(nodes=1)
     installer = INSTALLERS["kubespray"]
     with installed(lab, installer, tmp_path):
-        execute(lab.nodes[0], ISSUE_CERTIFICATES, installer.leaves)
+        execute(lab.nodes[0], ISSUE_CERTIFICATES, installer.leaves)  # the folder of the certificates
         adopting.attach(lab)
         listing = drive.run(lab, "certs").out
         assert list(drive.lines_with(listing, "calico.pem", "expired"))

@@ -12,6 +12,8 @@ from tests.cluster.installers import INSTALLERS, installed
 
 pytestmark = pytest.mark.cluster
 
+# Only the group `certificates` may enter the folder, and only the group `keys` may read the keys. etcd's user is in
+# neither, but the unit grants both. `afterwards` runs before etcd's first start.
 WITH_GROUPS = replace(
     INSTALLERS["how-to"],
     clients="https://{address}:2379",
@@ -37,6 +39,7 @@ def test_tasks_act_with_the_groups_of_the_unit(lab3, tmp_path):
         attached.run(lab3, "replace-node --name n3 -y")
         attached.await_healthy(lab3)
 
+        # Once no group of the unit may read the key, `status` says so.
         execute(lab3.nodes[0], "chgrp root /etc/etcd/cert/*-key.pem")
         (advice,) = attached.status(lab3)["advice"]
         assert advice.startswith("n1: /etc/etcd/cert/etcd-key.pem ")

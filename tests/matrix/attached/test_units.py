@@ -1,4 +1,8 @@
-"""Clusters under other tools' units are attached, repaired by the printed advice, and then adopted."""
+"""Clusters under other tools' units are attached, repaired by the printed advice, and then adopted.
+
+`installed` sets a cluster up as another tool would, and writes the key `precious` with the value "kept". The key must
+survive the repair and the adoption.
+"""
 
 from __future__ import annotations
 
@@ -20,10 +24,10 @@ DEBIAN = replace(INSTALLERS["debian"], ca_key="/etc/etcd/ca-key.pem", nodes=3)
 
 
 def follow_advice(lab):
-    """Type the first command of each line of `status`, and return them."""
+    """Run the first command of each piece of advice of `status`, and return the commands. Skip those that only read."""
     commands = [command for line in attached.status(lab)["advice"] if (command := next_command([line], lab))]
     for command in commands:
-        if command.words[0] == "sudo":
+        if command.words[0] == "sudo":  # a shell command for a host, not a task
             execute(lab.node(command.host), command.text)
         elif not command.is_read_only:
             attached.run_advised(lab, command.text)
@@ -32,6 +36,7 @@ def follow_advice(lab):
 
 
 def adopt(lab, installer):
+    """Adopt the attached cluster. The first run only prepares the inventory, and the second takes the members over."""
     assert "Next: `adopt" in drive.must(lab, "adopt").out
     drive.must(lab, "adopt", "--confirm", lab.name)
     drive.assert_converged(lab)
@@ -42,6 +47,7 @@ def test_a_full_cluster(lab3, tmp_path):
     installer = replace(DEBIAN, settings={"quota-backend-bytes": 8 << 20})
     with installed(lab3, installer, tmp_path):
         node = lab3.nodes[0]
+        # `fill` takes etcdctl's arguments, and repeats the command with 900 kB of input until etcd refuses it.
         write(
             node,
             "/usr/local/bin/fill",
@@ -67,6 +73,7 @@ def test_a_dead_host(lab3, tmp_path):
 
 
 def test_expired_certificates(lab3, tmp_path):
+    # Signs the member's certificate again, with a lifetime of 0 days.
     expire = """cd /etc/etcd; openssl x509 -x509toreq -in etcd.pem -signkey etcd-key.pem -copy_extensions copy |
         openssl x509 -req -CA ca.pem -CAkey ca-key.pem -copy_extensions copy -days 0 -out new; mv new etcd.pem"""
     with installed(lab3, DEBIAN, tmp_path):
@@ -98,6 +105,7 @@ def test_a_member_that_runs_alone_with_the_same_cluster_id_stops_all_changes(lab
     with installed(lab3, INSTALLERS["kubespray"], tmp_path):
         adopting.attach(lab3)
         execute(lab3.nodes[2], "systemctl stop etcd")
+        # Cut n1 off, and restart it as a cluster of one. It keeps the cluster ID.
         faults.isolate(lab3, lab3.nodes[0])
         execute(lab3.nodes[0], "echo ETCD_FORCE_NEW_CLUSTER=true >>/etc/etcd.env; systemctl restart etcd")
 
@@ -106,6 +114,7 @@ def test_a_member_that_runs_alone_with_the_same_cluster_id_stops_all_changes(lab
         assert "is split" in run(lab3, "health", code=exit_codes.FAILED).out
         assert "is split" in run(lab3, "compact --revision 2 -y", code=exit_codes.REFUSED).err
         assert "does not count as a backup" in run(lab3, "backup", code=exit_codes.FAILED).err
+        # The same holds when n1 is the only member that runs.
         execute(lab3.nodes[1], "systemctl stop etcd")
         assert "does not count as a backup" in run(lab3, "backup", code=exit_codes.FAILED).err
         refused = run(lab3, "recover --node n1 -y", code=exit_codes.REFUSED)
@@ -114,7 +123,7 @@ def test_a_member_that_runs_alone_with_the_same_cluster_id_stops_all_changes(lab
 
 def test_auth_and_another_cluster_id(lab3, tmp_path):
     installer = INSTALLERS["kubespray"]
-    password = {"ROOT": "the password"}
+    password_env = {"ROOT": "the password"}
     with installed(lab3, installer, tmp_path):
         adopting.attach(lab3)
         for words in (("user", "add", "root:the password"), ("auth", "enable")):
@@ -131,7 +140,7 @@ def test_auth_and_another_cluster_id(lab3, tmp_path):
             ["move-leader", "-y"],
             ["restore", "--from", "latest", "--confirm", lab3.name],
         ):
-            done = drive.run(lab3, *words, env=password)
+            done = drive.run(lab3, *words, env=password_env)
             assert done.code == 0, done
 
         # An inventory with another cluster's ID is refused.

@@ -1,4 +1,8 @@
-"""Back up a cluster while clients write, and restore it, on real nodes."""
+"""Back up a cluster while clients write, and restore it, on real nodes.
+
+`saved_cluster.restore` only gives the lab a freshly deployed cluster: it is not the task `restore`. `drive.MAKE_BLANK`
+wipes a node. A *drill* is the test restore that follows a backup.
+"""
 
 from __future__ import annotations
 
@@ -33,8 +37,9 @@ FILL = """for n in $(seq 75); do
   head -c 1000000 /dev/urandom | base64 -w0 | etcdctl.sh put "big/$n" >/dev/null || exit 1; done"""
 """Writes 100 MB."""
 WATCH = "etcdctl.sh watch --prefix '' --rev=\"$1\" 2>&1 | head -n 1"
+"""Watches all keys from the revision $1 on, and prints the first line of the answer."""
 WRITES_IN_LOG = "grep -aoh 'fresh/[0-9]*' /var/lib/etcd/member/wal/*.wal | sort -u | cut -d/ -f2"
-"""Lists the numbers of the client `fresh`'s writes in a member's log, by searching its raw bytes."""
+"""One of the writing clients puts the keys `fresh/NUMBER`. This lists those numbers from the raw bytes of a member's log."""
 
 
 def highest_revision(lab: Lab) -> int:
@@ -103,6 +108,7 @@ def _assert_damaged_copies_are_refused(lab: Lab, name: str, folder: Path) -> Non
     manifest = folder / f"{name}.json"
 
     def refusal_of(content: bytes, **false_fields: object) -> Refused:
+        """Store a backup with this content and these fields in its manifest, and return the refusal to fetch it."""
         path.write_bytes(content)
         manifest.write_text(json.dumps(document | false_fields), "utf-8")
         with (
@@ -170,6 +176,7 @@ def _with_newer_cluster_version(snapshot: bytes) -> bytes:
 def _assert_old_data_cannot_rejoin(lab: Lab) -> None:
     """A member that starts with its data from before the restore is in another cluster, and the others serve without it."""
     last = lab.nodes[-1]
+    # Swap the old data in, wait up to 10 s for etcd to log the mismatch, and swap the new data back.
     execute(
         last,
         """set -e; cd /var/lib/etcd; systemctl stop etcd; mv member new; mv moved-aside.*/member .
@@ -267,6 +274,7 @@ def _back_up_with_drill_on_a_node(lab: Lab, folder: Path) -> dict[str, Any]:
     (drill,) = backup["drills"]
     assert drill["ok"]
     assert drill["where"] in {node.name for node in lab.nodes}
+    # List our files on that node, except the record `last-change`, and any etcd of the drill that still runs.
     leftovers = execute(
         lab.node(drill["where"]), "ls -I last-change /var/lib/etcdctl-remote; pgrep -f '[n]ame=drill' || :"
     )
@@ -294,6 +302,7 @@ def test_restore_works_with_other_releases_and_cluster_sizes(
     # Restore onto blank hosts.
     each(lab.nodes, lambda node: execute(node, drive.MAKE_BLANK))
     done = drive.must(lab, "restore", "--from", "latest", "--confirm", lab.name)
+    # Only with etcd 3.4 does a restore not raise the revision, and the task says so.
     assert ("cannot raise revisions" in done.err) == (version == "3.4.23")
     assert (highest_revision(lab) > old_revision) == (version != "3.4.23")
     early_writes = {
@@ -309,7 +318,7 @@ def test_restore_works_with_other_releases_and_cluster_sizes(
 
     # Recover from a minority.
     if members > 1:
-        survivors = 2 * members // 5 or 1  # two of five or one of three: fewer than a quorum
+        survivors = members // 2  # two of five or one of three: fewer than a quorum
         each(lab.nodes[survivors:], lambda node: execute(node, drive.MAKE_BLANK))
         drive.must(lab, "recover", "--confirm", lab.name)
         assert not clients.lost_writes(lab, early_writes)

@@ -1,4 +1,8 @@
-"""Restore from a backup store that others can write to, on real nodes."""
+"""Restore from a backup store that others can write to, on real nodes.
+
+The key `whose` shows which backup was restored: it is "ours" in the genuine one, and "theirs" in the forged one.
+`saved_cluster.restore` only gives the lab a freshly deployed cluster: it is not the task `restore`.
+"""
 
 from __future__ import annotations
 
@@ -31,6 +35,7 @@ def forge_backup(lab: Lab, folder: Path) -> str:
     del manifest["signature"], manifest["pki_sha256"]
     shutil.copy(scratch / genuine["name"], folder / manifest["name"])
     (folder / f"{manifest['name']}.json").write_text(json.dumps(manifest))
+    # The forged manifest is valid, and claims that the backup passed a test restore.
     assert Manifest.decode(json.dumps(manifest).encode(), "x").drilled
     return str(manifest["name"])
 
@@ -39,7 +44,7 @@ def test_forged_backup_is_restored_only_by_name_and_with_confirmation(lab3: Lab,
     saved_cluster.restore(lab3)
     first, _, third = lab3.nodes
     age_key = pyrage.x25519.Identity.generate()
-    secrets.register_opener(age_key)
+    secrets.register_opener(age_key)  # for the harness's search for leaked keys
     (tmp_path / "identity.txt").write_text(f"{age_key}\n", "utf-8")
     store = tmp_path / "store"
     drive.put(first, "whose", "ours")
@@ -51,7 +56,7 @@ def test_forged_backup_is_restored_only_by_name_and_with_confirmation(lab3: Lab,
 
     drive.put(first, "whose", "theirs")
     forged = forge_backup(lab3, store)
-    drive.edit(lab3, backup=backup_settings)
+    drive.edit(lab3, backup=backup_settings)  # `forge_backup` has changed them
 
     # `latest` is refused, and the genuine backup is restored by its name.
     listing = drive.run(lab3, "backup.list", "--check")

@@ -1,4 +1,9 @@
-"""After a disaster the data lies in several places, and the printed advice brings back the newest."""
+"""After a disaster the data lies in several places, and the printed advice brings back the newest.
+
+A *copy* is a member's data or a backup. Each test writes numbered keys while members stop one by one, so that the number of
+keys tells the copies apart. `saved_cluster.restore` only gives the lab a freshly deployed cluster: it is not the task
+`restore`. The helpers that end in `_attached` are for a cluster that another tool has installed.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +22,7 @@ pytestmark = pytest.mark.cluster
 
 INSTALLER = replace(INSTALLERS["percona"], version="3.6.18", nodes=3)
 RUN_TIMER = "sleep 1; systemctl start etcd-backup; cd /var/backups/etcd-*/ && ls *.db"
-"""Runs the timer's service. It sleeps first, because backups are named by the second."""
+"""Runs the timer's service. It prints the backups' names, and sleeps first, because backups are named by the second."""
 
 
 def write_keys(node, first, last):
@@ -59,7 +64,7 @@ def test_plain_recover_salvages_damaged_members_instead_of_taking_a_stale_one(la
     backup = drive.run(lab3, "backup", "-o", "json").json()["name"]
     write_keys(n2, first=21, last=25)
     for node in (n2, n3):
-        execute(node, f"systemctl stop etcd; {power_damage.ZEROED_ROOT}")
+        execute(node, f"systemctl stop etcd; {power_damage.ZEROED_ROOT}")  # damages the database, not the log
     for node in (n2, n3):
         execute(node, "systemctl start --no-block etcd")
 
@@ -143,6 +148,7 @@ def test_the_log_of_a_restored_member_is_replayed_on_the_timers_backup(lab_facto
     assert (best_copy(status), command) == ("n1", "recover")
     assert run_and_confirm(lab, command).code == 0
     assert count_keys(node) == 10
+    # The damaged data, which `recover` has moved aside, can still be a source for `restore`.
     (folder,) = execute(node, "cd /var/lib/etcd; ls -d moved-aside.* | tail -n 1").split()
     assert f"n1:{folder} has 10 keys" in drive.must(lab, "restore", "--from", f"n1:{folder}", "-n").out
 
@@ -182,6 +188,7 @@ def test_a_salvage_counts_the_members_in_the_log_and_not_in_the_inventory(lab3, 
         write_keys_attached(n2, first=4, last=8)
         for node in (n2, n3):
             execute(node, "systemctl stop etcd")
+        # The inventory now lists only n1, which missed five writes. Its log still names three members.
         adopting.edit(lab3, nodes={"n1": n1.address}, attach=None)
 
         plan = attached.run(lab3, "recover -n")

@@ -26,20 +26,24 @@ from tests.contract.tls_member import ETCDCTL_TIMEOUTS
 from tests.simulation.fake_hosts import LocalHost
 from tests.waiting import PATIENCE, until
 
+# No peer ever connects to a cluster of one, so the port does not matter.
 PEER = "http://127.0.0.1:1"
 RAISE_REVISION = ("--bump-revision=1000000000", "--mark-compacted")
 
 
 class Member:
-    """A cluster of one that is stopped, restored and started again."""
+    """A cluster of one that is stopped, restored and started again.
+
+    `programs` returns the folder with a version's binaries, and `stack` ends the started processes after the test.
+    """
 
     def __init__(self, programs, folder, stack):
         self.programs = programs
         self.folder = folder
         self.stack = stack
         self.data = folder / "data"
-        self.numbers = count()
-        self.login = ()
+        self.numbers = count()  # for unique names of keys and files
+        self.login = ()  # etcdctl's flags while auth is on
 
     def start(self, version, *flags):
         self.release = self.programs(version)
@@ -107,7 +111,9 @@ class Member:
 
 
 def assert_readers_agree(path, answer):
+    """Compare what our readers find in the database at `path` with `answer`, the JSON of `Member.all_keys`."""
     revision = answer["header"]["revision"]
+    # For each key: its value, and whether it has a lease.
     expected = {
         b64decode(entry["key"]): (b64decode(entry.get("value", "")), "lease" in entry)
         for entry in answer.get("kvs", ())
@@ -189,6 +195,7 @@ def test_a_snapshot_whose_passwords_are_lost_gets_our_login(member, version, use
     member.login = ("--user=root:x",)
     edited = tmp_path / "edited.db"
     tool = max(member.release.glob("etcd?tl"))  # etcdutl, or etcdctl on 3.4, which lacks that
+    # The step adds the login `user` with the password "y" to a copy of the snapshot, without knowing any password.
     step = EditSnapshot(
         host="n1",
         title="edit",

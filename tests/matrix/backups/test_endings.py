@@ -1,4 +1,9 @@
-"""Whichever command ends an interrupted restore, the cluster ends as after an undisturbed one."""
+"""Whichever command ends an interrupted restore, the cluster ends as after an undisturbed one.
+
+The key `original` is written after the backup and before the restore, so only the old data has it. The key `since` is
+written into the restored data. `saved_cluster.restore` only gives the lab a freshly deployed cluster: it is not the task
+`restore`.
+"""
 
 from __future__ import annotations
 
@@ -18,6 +23,7 @@ SWAPPED = "write /etc/etcd/identity"
 STARTED = "start etcd*"
 COMPARING = "record * that the data is in place"
 """The members are compared right after this step."""
+# Two clients for the inventory. `app` logs in with a certificate, and `pg` with a password.
 DECLARED = {
     "app": {"hosts": ["n1"], "prefix": "/app/"},
     "pg": {"kind": "gateway", "hosts": ["n1"], "prefix": "/service/", "reload": "true"},
@@ -46,6 +52,7 @@ def common_values(lab, *keys):
 
 
 def assert_finished(lab):
+    """Assert that the restore is over, according to its record on the host, to `status` and to `plan`."""
     assert execute(lab.nodes[0], "cat /etc/etcd/before-restore").split().count("done") == 1
     assert "restore-unfinished" not in drive.document(lab, "status")["advice_codes"]
     drive.assert_converged(lab)
@@ -64,6 +71,7 @@ def test_start_gives_restored_data_the_auth_and_the_passwords_of_today(lab3):
     drive.must(lab3, "start", "-y")
     auth_is_on, _ = clients.auth_state(n1)
     assert auth_is_on
+    # `app` may write only below /app/.
     assert "permission denied" in clients.ask(lab3, n1, "app", "put", "/service/a", "1")
     assert_finished(lab3)
 
@@ -100,6 +108,7 @@ def test_an_undo_of_a_restore_that_was_still_preparing_leaves_the_earlier_one_al
     drive.put(lab3.nodes[0], "original", "yes")
     drive.must(lab3, *restore_command(lab3, backup))
     drive.put(lab3.nodes[0], "since", "yes")
+    # Kill a second restore after it has unpacked the snapshot into `etcdctl-remote.restored`, before any data is swapped.
     kill_after(lab3, "restore *", *restore_command(lab3, backup))
 
     first_undo = undo(lab3)

@@ -1,4 +1,7 @@
-"""Members lose their data while another change is half done. That change never blocks the repair."""
+"""Members lose their data while another change is half done. That change never blocks the repair.
+
+`adopting.managers` tells for each node whose unit runs etcd: "ours", or "theirs" for that of the tool that installed it.
+"""
 
 import re
 import shlex
@@ -31,7 +34,7 @@ def last_line(done):
 
 @pytest.mark.preinstalled
 def test_a_paused_upgrade_and_a_paused_ca_replacement_block_neither_recover_nor_restore(lab_factory, release):
-    release(NEW)
+    release(NEW)  # fetches the archive, or skips the test
     lab = lab_factory(nodes=4, version=OLD)
     confirm = ("--confirm", lab.name)
     drive.deploy(lab)
@@ -52,6 +55,7 @@ def test_a_paused_upgrade_and_a_paused_ca_replacement_block_neither_recover_nor_
     assert "unfinished:" not in recovered.err
     assert set(invariants.running_releases(lab).values()) == {OLD}
     assert drive.get(lab.nodes[0], "during") == "the upgrade"
+    # The two runs from before the loss ended with a reminder of the paused upgrade.
     for done in (paused, health):
         assert last_line(done).startswith("unfinished: a change of etcd's version"), done
 
@@ -77,6 +81,7 @@ def test_a_killed_adoption_blocks_neither_start_nor_replace_node_nor_recover(lab
         assert drive.run(lab3, *kill_point, "adopt", "-y", program=PROGRAM_KILLED_AT).code == KILLED
         drive.must(lab3, "etcdctl", "-c", "put during adoption")
         managers = adopting.managers(lab3, installer)
+        # Two members still run under the old unit. One will lose its data first, and the other keeps it to the end.
         replaced, survivor = (
             node for node, manager in zip(lab3.nodes, managers, strict=True) if manager == "theirs"
         )
@@ -117,6 +122,7 @@ def test_an_adoption_killed_before_all_hosts_have_our_files_leads_to_a_repair(la
         execute(lab3.node("n3"), 'sleep 1; rm -f "$@"', Layout.STAGED_UNIT, paths.identity, paths.marker)
         installers.etcdctl(lab3.node("n2"), installer, "put", "during", "adoption")
         lose_data(lab3.node("n1"), installer.data, installer.unit)
+        # Neither `replace-node` nor `recover` can work on these hosts. Both advise attaching to the cluster.
         assert "attach --cluster" in drive.run(lab3, "replace-node", "--name", "n1", *confirm).err
         lose_data(lab3.node("n3"), installer.data, installer.unit)
 
@@ -127,6 +133,7 @@ def test_an_adoption_killed_before_all_hosts_have_our_files_leads_to_a_repair(la
         *attach, _, file_name = shlex.split(attach_command[1])
         attached_inventory = Path(file_name)
         drive.must(lab3, *attach, inventory=attached_inventory)
+        # Point the new inventory to the lab's release archives.
         with attached_inventory.open("a", encoding="utf-8") as file:
             yaml.safe_dump({"release": {"archive": releases.pattern()}}, file)
 
@@ -139,6 +146,7 @@ def test_an_adoption_killed_before_all_hosts_have_our_files_leads_to_a_repair(la
         # Undo the killed adoption, and adopt again.
         drive.must(lab3, "adopt", "--undo", "-y")
         assert adopting.managers(lab3, installer) == ["theirs"] * 3
+        # The certificate store of the killed adoption is in the way. Move it aside, as the task advises.
         assert f"move certs/{lab3.name} aside" in drive.run(lab3, "adopt", "-y").err
         store = lab3.state / "certs" / lab3.name
         store.rename(store.with_name(f"{lab3.name}.moved-aside.20260101T000000Z"))

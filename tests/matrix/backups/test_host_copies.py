@@ -18,6 +18,7 @@ def test_a_timers_backup_and_each_kind_of_folder_are_restored(lab_factory):
     drive.deploy(lab)
     drive.must(lab, "backup.schedule", "--every", "24h", "-y")
     drive.put(node, "/early", "1")
+    # Run the timer's service, and list the backups. They are named by the second, hence the sleep.
     run_timer = "sleep 1; systemctl start etcd-backup; cd /var/backups/etcd-*; ls *.db"
     timer_backup = "n1:" + execute(node, run_timer).split()[-1]
     drive.put(node, "/late", "2")
@@ -27,6 +28,7 @@ def test_a_timers_backup_and_each_kind_of_folder_are_restored(lab_factory):
     drive.assert_line(done, f"the origin of {timer_backup} is not verified")
     assert (drive.get(node, "/early"), drive.get(node, "/late")) == ("1", "")
 
+    # The error for an unknown name lists the host's copies. One is the data that the restore moved aside, which has /late.
     unknown = drive.run(lab, "usage", "--from", "n1:other")
     assert unknown.code == exit_codes.USAGE, unknown
     assert timer_backup in unknown.err, unknown
@@ -37,6 +39,7 @@ def test_a_timers_backup_and_each_kind_of_folder_are_restored(lab_factory):
     drive.must(lab, "restore", "--from", moved_aside, "--key", "/late", *confirm)
     assert drive.get(node, "/late") == "2"
 
+    # `destroy` keeps the data in a folder that is named by its date, such as /var/lib/etcd.2026….
     drive.put(node, "/last", "3")
     drive.must(lab, "destroy", *confirm)
     destroyed_data = "n1:" + execute(node, "cd /var/lib; ls -d etcd.2*").strip()

@@ -1,4 +1,9 @@
-"""A backup, a restore, an undo or a recovery is interrupted, and a later run finishes it."""
+"""A backup, a restore, an undo or a recovery is interrupted, and a later run finishes it.
+
+Most tests first run the task undisturbed, and read its steps from the journal. They then kill it at each *cut*: a
+`KillPoint`, which names a host and a step. The key `after` is written after the backup, so a restore removes it, and an
+undo brings it back. `saved_cluster.restore` only gives the lab a freshly deployed cluster: it is not the task `restore`.
+"""
 
 from __future__ import annotations
 
@@ -69,7 +74,7 @@ def test_killed_restore_is_finished_by_a_rerun(lab3: Lab) -> None:
             if cut.host != "laptop" and "test restore" not in cut.step
         ]
         drive.must(lab3, "restore", "--undo", "--confirm", lab3.name)
-    # Keep one kill point for each step. The three hosts take turns.
+    # Keep one kill point for each step. The hosts take turns: step 0 on n1, step 1 on n2, step 2 on n3, step 3 on n1, …
     cut_by_step = {cut.step: cut for cut in host_cuts if cut.host == lab3.nodes[cut.number % 3].name}
 
     def check(cut: KillPoint) -> None:
@@ -125,9 +130,9 @@ def _kill_and_rerun_undo(lab: Lab, restore: tuple[str, ...]) -> None:
 
 
 def _end_a_killed_restore_with_start(lab: Lab, restore: tuple[str, ...]) -> None:
-    """Kill a restore after the swap, with all members stopped.
+    """Kill a restore when the new data is in place and all members are still stopped.
 
-    `status` must name both ways to finish, and must not advise deleting the old data.
+    `status` must advise `start`, and must not advise deleting the old data.
     """
     kill_point = ("all", "write /etc/etcd/identity", "after")
     done = drive.run(lab, *kill_point, *restore, program=PROGRAM_KILLED_AT)
@@ -137,6 +142,7 @@ def _end_a_killed_restore_with_start(lab: Lab, restore: tuple[str, ...]) -> None
     assert not any("rm -r" in line for line in advice)
     drive.must(lab, "start", "-y")
     assert {drive.get(node, "after") for node in lab.nodes} == {""}
+    # This file is the host's record of the restore.
     assert execute(lab.nodes[0], "cat /etc/etcd/before-restore").endswith(" done\n")
     drive.must(lab, "restore", "--undo", "--confirm", lab.name)
     assert {drive.get(node, "after") for node in lab.nodes} == {"the backup"}
@@ -156,7 +162,7 @@ def _kill_and_rerun_recover(lab: Lab) -> None:
     for _ in range(2):  # a recovery has one more step if it finds the record of an earlier one
         each(others, lambda node: execute(node, drive.MAKE_BLANK))
         drive.must(lab, *recover)
-    # Keep one kill point for each step. The three hosts take turns.
+    # Keep one kill point for each step. The hosts take turns: step 0 on n1, step 1 on n2, step 2 on n3, step 3 on n1, …
     cut_by_step = {
         cut.step: cut
         for cut in kill_points(last_run(lab), "after")
@@ -188,7 +194,7 @@ def test_half_finished_restore_and_a_reboot_lose_no_write(lab3: Lab) -> None:
     drive.assert_line(done, "n3", f"{DATABASE} is locked", "its data was not touched")
 
     # All hosts start etcd, as after a reboot: n1 and n2 with the new data, and n3 with the old.
-    execute(third, "pkill -g $(cat /run/held); systemctl start --no-block etcd")
+    execute(third, "pkill -g $(cat /run/held); systemctl start --no-block etcd")  # also ends the lock
     each(lab3.nodes[:2], lambda node: execute(node, "systemctl start etcd"))
     status = drive.document(lab3, "status")
     assert "has not finished: run `start` to end it" in status["advice"][0]
@@ -218,6 +224,7 @@ def test_restore_is_finished_by_a_rerun_after_a_node_lost_power(lab3: Lab) -> No
     backup_name = drive.document(lab3, "backup")["name"]
     drive.put(first, "after", "the backup")
     restore = ("restore", "--from", backup_name, "--confirm", lab3.name)
+    # Count the runs in the journal, so that `await_event` looks only at the next one.
     earlier_runs = len(runs(read(beside(lab3.inventory))))
 
     process = drive.start(lab3, *restore)
@@ -227,7 +234,7 @@ def test_restore_is_finished_by_a_rerun_after_a_node_lost_power(lab3: Lab) -> No
     assert done.code in STOPPED_CODES, done  # failed, unreachable or refused
     drive.assert_line(done, "it continues from here", "`restore --undo`")
 
-    third.handle().start()
+    third.handle().start()  # powers the container on
     execute_once_up(third, "systemctl is-active ssh")  # the boot does not finish before there is a quorum
     drive.must(lab3, *restore)
     assert (drive.get(third, "before"), drive.get(third, "after")) == ("kept", "")

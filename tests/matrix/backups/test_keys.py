@@ -32,28 +32,31 @@ def test_deleted_keys_come_back_and_newer_writes_stay(lab3, auth):
     execute(node, "etcdctl.sh put --lease $(etcdctl.sh lease grant 600 | cut -d' ' -f2) /app/lock me")
     drive.must(lab3, "backup")
     execute(node, "etcdctl.sh del --prefix /")
+    # `usage` lists /other as rewritten, and its last revision is that of the deletion.
     (deleted,) = drive.document(lab3, "usage", "--prefix", "/other")["rewritten"]
     revision = str(deleted["last_revision"] - 1)  # the last one before the keys were deleted
     newer = {"/app/changed": "new", "/app/new": "new"}
     for key, value in newer.items():
         drive.put(node, key, value)
     pids = drive.pids(lab3)
-    words = ("restore", "--from", "latest", "--prefix", "/app/")
+    restore_app = ("restore", "--from", "latest", "--prefix", "/app/")
 
     # A dry run, and `--overwrite` without `--confirm`, change nothing.
-    output = drive.must(lab3, *words, "-n").out
+    output = drive.must(lab3, *restore_app, "-n").out
+    # Missing are a, b and c. /app/lock is not counted, because it had a lease.
     assert "missing: 3; with another value: 1; unchanged: 0; only in the cluster, and kept: 1" in output
     assert "+/app/a\n" in output
     assert list(drive.lines_with(output, "lease", "/app/lock"))
     assert all_keys(lab3) == newer
-    assert drive.run(lab3, *words, "--overwrite", "-y").code == exit_codes.USAGE  # not confirmed
+    assert drive.run(lab3, *restore_app, "--overwrite", "-y").code == exit_codes.USAGE  # not confirmed
 
-    forced = (*words, "--overwrite", "--confirm", lab3.name)
+    forced = (*restore_app, "--overwrite", "--confirm", lab3.name)
     # Kill the run after its first step: the missing keys are back, and none is overwritten yet.
     kill_point = ("any", "0", "after")
     assert drive.run(lab3, *kill_point, *forced, program=PROGRAM_KILLED_AT).code == KILLED
     assert all_keys(lab3) == {"/app/a": "old", "/app/b": "old", "/app/c": "old", **newer}
-    assert "nothing to do" in drive.must(lab3, *words).out
+    # Without `--overwrite`, nothing is left to restore.
+    assert "nothing to do" in drive.must(lab3, *restore_app).out
     drive.must(lab3, *forced)
 
     # A key also comes back from the cluster's own history.
@@ -89,6 +92,7 @@ def test_usage_works_during_nospace_and_no_key_is_written(lab3, tmp_path):
     output = drive.must(lab3, "usage", "--from", "latest").out
     assert "gone" in output
     assert "secret" not in output
+    # The full database takes no write, so the key cannot be restored.
     assert drive.run(lab3, "restore", "--from", "latest", "--key", "gone", "-y").code == exit_codes.REFUSED
 
 
@@ -116,7 +120,7 @@ def test_packed_snapshots_are_restored_and_a_large_value_passes_a_slow_line(lab3
     assert execute(node, digest) == expected_digest
 
     execute(node, "etcdctl.sh del /large")
-    with slow_line(lab3, down=600e3, up=320e3):
+    with slow_line(lab3, down=600e3, up=320e3):  # bits a second
         drive.must(
             lab3, "restore", "--from", str(tmp_path / "etcd.gz"), "--prefix", "/", "--confirm", lab3.name
         )

@@ -1,4 +1,8 @@
-"""Where backups are stored and restored: full disks, an encrypted folder, SFTP, S3, and other hosts."""
+"""Where backups are stored and restored: full disks, an encrypted folder, SFTP, S3, and other hosts.
+
+`saved_cluster.restore` only gives the lab a freshly deployed cluster: it is not the task `restore`. `drive.MAKE_BLANK`
+wipes a node. `moto` is a local server that imitates S3.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +31,7 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 def test_full_disks_are_refused_while_the_members_keep_running(
     lab_factory: drive.Factory, tmp_path: Path
 ) -> None:
-    lab = lab_factory(nodes=3, disks={"/var/lib/etcd": 600})
+    lab = lab_factory(nodes=3, disks={"/var/lib/etcd": 600})  # in MiB
     second = lab.nodes[1]
     drive.deploy(lab)
     drive.put(second, "before", "kept")
@@ -55,13 +59,14 @@ def test_full_disks_are_refused_while_the_members_keep_running(
         subprocess.run(["umount", str(small)], check=True)
     assert failed.code == exit_codes.FAILED, failed
     drive.assert_line(failed, "are free", "are needed")
+    # The failed run has left no file beside those of the first backup.
     assert {name for name in backup_files(lab) if not name.startswith(backup["name"])} == set()
 
 
 def test_cluster_is_rebuilt_from_the_store_after_losing_laptop_and_hosts(lab3: Lab, tmp_path: Path) -> None:
     saved_cluster.restore(lab3)
     age_key = pyrage.x25519.Identity.generate()
-    secrets.register_opener(age_key)
+    secrets.register_opener(age_key)  # for the harness's search for leaked keys
     identity = tmp_path / "identity.txt"
     identity.write_text(f"{age_key}\n", "utf-8")
     elsewhere = tmp_path / "elsewhere"
@@ -88,7 +93,8 @@ def test_cluster_is_rebuilt_from_the_store_after_losing_laptop_and_hosts(lab3: L
 def test_backup_goes_to_folder_sftp_and_s3_and_restores_from_there(lab3: Lab, tmp_path: Path) -> None:
     saved_cluster.restore(lab3)
     first = lab3.nodes[0]
-    nas = lab3.nodes[2]
+    nas = lab3.nodes[2]  # also serves as the SFTP server
+    # Put an `ssh` first on the PATH that knows the lab's key and hosts.
     ssh = tmp_path / "ssh"
     ssh.write_text(f'#!/bin/sh\nexec {shutil.which("ssh")} -F {tmp_path}/config "$@"\n')
     ssh.chmod(0o755)
@@ -125,6 +131,7 @@ def test_backup_is_restored_onto_other_hosts(lab_factory: drive.Factory) -> None
     text = lab.inventory.read_text("utf-8")
 
     def list_only(part: Lab) -> None:
+        """Write the original inventory without the lines, such as `  n2: …`, of the nodes outside `part`."""
         node_names = {node.name for node in part.nodes}
         lines = text.splitlines(keepends=True)
         kept_lines = [

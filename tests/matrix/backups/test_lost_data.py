@@ -1,4 +1,8 @@
-"""A cluster serves on after it has lost its data, and cron goes on taking and pruning backups."""
+"""A cluster serves on after it has lost its data, and cron goes on taking and pruning backups.
+
+Pruning must keep the last good backup, even if the inventory asks to keep only the newest. `installed` sets a cluster up as
+another tool would, and writes the key `precious` with the value "kept".
+"""
 
 from __future__ import annotations
 
@@ -35,15 +39,17 @@ def test_an_attached_member_that_starts_empty_is_reported_until_it_is_restored_o
     with installed(lab, installer, tmp_path):
         adopting.attach(lab)
         adopting.edit(lab, backup=KEEP_ONLY_LAST)
-        # Two more operators' folders. Before the revision rises again, one runs only `status`, and the other only `health`.
-        only_attached = folders.copy(lab, tmp_path / "only-attached")
+        # Two more operators have copies of the folder. While the revision is still low, one of them runs only `status`, and
+        # the other only `health`. Each folder must remember the loss from that one run.
+        only_status = folders.copy(lab, tmp_path / "only-attached")
         only_health = folders.copy(lab, tmp_path / "only-health")
         good_backup = drive.document(lab, "backup")["name"]
         execute(node, START_EMPTY)
 
         status = attached.status(lab)
         assert (status["state"], status["advice_codes"]) == ("degraded", ["revision-fell"])
-        assert attached.status(only_attached)["advice_codes"] == ["revision-fell"]
+        assert attached.status(only_status)["advice_codes"] == ["revision-fell"]
+        # The advice has two commands: one restores the good backup, and the other accepts the loss.
         restore, accept = re.findall("`(.+?)`", status["advice"][0])
         health_commands = re.findall("`(.+?)`", attached.run(lab, "health", code=exit_codes.FAILED).out)
         assert health_commands == [restore, "backup.list", accept]
@@ -53,7 +59,7 @@ def test_an_attached_member_that_starts_empty_is_reported_until_it_is_restored_o
             backup = attached.run(lab, "backup -o json", code=exit_codes.FAILED).json()
             assert backup["problem_codes"] == ["revision-fell"]
             installers.etcdctl(node, installer, "put", "new", str(number))
-        for folder in (only_attached, only_health):
+        for folder in (only_status, only_health):
             assert "has since risen" in attached.status(folder)["advice"][0]
         attached.run(lab, "backup.prune --yes")
         assert f"{lab.name} from {good_backup}" in attached.run(lab, "restore --from latest -n").out
@@ -77,19 +83,19 @@ def test_deleted_keys_stay_in_a_backup_here_and_on_the_host(lab_factory, version
     drive.deploy(lab)
     # This leaves 30 keys, one of which was written twice, and one deleted key.
     execute(node, 'for n in 1 $(seq 31); do etcdctl.sh put "/app/$n" value; done; etcdctl.sh del /app/31')
-    full = drive.document(lab, "backup", "--no-drill")["name"]
+    with_keys = drive.document(lab, "backup", "--no-drill")["name"]
     drive.must(lab, "backup.schedule", "--every", "1d", "--keep", "1", "-y")
-    (full_on_host,) = execute(node, RUN_TIMER).split()
+    (with_keys_on_host,) = execute(node, RUN_TIMER).split()
     execute(node, "etcdctl.sh del --prefix /app/")
 
     first, second, third = (drive.document(lab, "backup") for _ in range(3))
     drive.must(lab, "backup.prune", "--yes")
     # `last: 1` keeps only `third`. The backups from just before and after the loss of the keys stay too.
-    assert backup_names(lab) == {full, first["name"], third["name"]}
+    assert backup_names(lab) == {with_keys, first["name"], third["name"]}
     assert (first["warning_codes"], second["warning_codes"]) == (["fewer-keys"], [])
-    assert f"less than half of the 30 in {full}" in drive.must(lab, "backup.list", "--check").out
-    assert f"--from {full}" in drive.must(lab, "restore", "--from", "latest", "-n").out
+    assert f"less than half of the 30 in {with_keys}" in drive.must(lab, "backup.list", "--check").out
+    assert f"--from {with_keys}" in drive.must(lab, "restore", "--from", "latest", "-n").out
     for _ in range(2):
         # The timer keeps one backup, its newest, and also the one that has the keys.
-        assert execute(node, RUN_TIMER).split()[:-1] == [full_on_host]
+        assert execute(node, RUN_TIMER).split()[:-1] == [with_keys_on_host]
     assert drive.document(lab, "status")["advice"] == []

@@ -1,4 +1,8 @@
-"""Without a quorum, `backup` saves what the best member has."""
+"""Without a quorum, `backup` saves what the best member has.
+
+Such a backup is *unconfirmed*: no majority vouches that it has every write. So the task fails, although it saves a file.
+The key `last` is the last write, and each test restores the backup to look for it.
+"""
 
 from __future__ import annotations
 
@@ -45,7 +49,9 @@ def test_stopped_member_with_the_last_write_is_preferred_to_a_running_one(lab3):
 
     backup = take_unconfirmed_backup(lab3)
     assert backup["node"] != "n3"
+    # The backup has left nothing in the member's data.
     assert execute(lab3.node(backup["node"]), "ls /var/lib/etcd/member").split() == ["snap", "wal"]
+    # `latest` still means the confirmed backup, but the plan names the newer one.
     planned = drive.must(lab3, "restore", "--from", "latest", "-n").out
     assert confirmed in planned
     assert f"`restore --from {backup['name']}`" in planned

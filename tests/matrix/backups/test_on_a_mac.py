@@ -1,4 +1,8 @@
-"""The backups of an attached cluster, from a computer that has only the tools of POSIX and etcd's zip for macOS."""
+"""The backups of an attached cluster, from a computer that has only the tools of POSIX and etcd's zip for macOS.
+
+`macos.PROGRAM` is our program, made to believe that it runs on a Mac. `hand_made` sets etcd up without our program, and
+writes the key `precious` (`oracle.KEY`) with the value "kept". `oracle.etcdctl` asks that cluster directly.
+"""
 
 from __future__ import annotations
 
@@ -37,9 +41,10 @@ def test_backup_verify_salvage_and_restore(lab_factory, release, programs, tmp_p
             assert done.code == code, done
             return done
 
-        cluster.create_working(NEWEST, style="variables")
+        cluster.create_working(NEWEST, style="variables")  # its settings are environment variables
         adopting.attach(lab)
         adopting.edit(lab, release={"archive": str(tmp_path / for_linux.name)})
+        # With only the archive for Linux, this computer has no etcd for the test restore.
         assert "for this computer is not available" in run("backup", code=exit_codes.FAILED).err
 
         # With the zip for macOS, backups are tested and restored.
@@ -57,6 +62,7 @@ def test_backup_verify_salvage_and_restore(lab_factory, release, programs, tmp_p
             lab.nodes[0], 'systemctl kill -s KILL etcd; systemctl stop etcd; tar -czC "$1" . | base64', DATA
         )
     (tmp_path / "data.tar.gz").write_bytes(base64.b64decode(data))
+    # The folder into which the earlier tasks have unpacked the zip.
     (unpacked,) = (tmp_path / "cache/etcdctl-remote/releases/programs").iterdir()
     words = ("salvage", "--from", "data.tar.gz", "--out", "salvaged.db", "--etcd", unpacked)
     done = subprocess.run(
@@ -67,7 +73,6 @@ def test_backup_verify_salvage_and_restore(lab_factory, release, programs, tmp_p
         text=True,
         check=False,
     )
-    # The key `precious` and the key `after`.
     assert done.returncode == 0, done
-    assert "2 keys" in done.stdout + done.stderr, done
-    assert macos.refused_calls(tools) == []
+    assert "2 keys" in done.stdout + done.stderr, done  # `precious` and `after`
+    assert macos.refused_calls(tools) == []  # no tool was called with an option that POSIX lacks

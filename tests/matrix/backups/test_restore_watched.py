@@ -1,4 +1,8 @@
-"""A restore, and its undo, under clients that watch every member, as API servers do."""
+"""A restore, and its undo, under clients that watch every member, as API servers do.
+
+A restore raises the revision and marks all earlier ones as compacted. So each watcher gets the error "revision has been
+compacted", which tells it to list all keys again.
+"""
 
 from __future__ import annotations
 
@@ -21,13 +25,14 @@ WATCHERS = 2
 WATCH = """rm -rf /run/watch; mkdir /run/watch; cd /run/watch; n=0; while [ $((n += 1)) -le "$1" ]; do
   setsid etcdctl.sh watch --prefix '' >$n 2>&1 </dev/null & done
 until [ $(grep -l PUT * | wc -l) = "$1" ]; do etcdctl.sh put watched now >/dev/null; done; date +%s"""
-"""Starts watches on separate connections, and waits until each has received an event."""
+"""Starts $1 watches, each with its own output file, and waits until each has received an event. Prints the time."""
 AWAIT_COMPACTED = """cd /run/watch; tries=60
 until [ $(grep -l 'revision has been compacted' * | wc -l) = "$1" ]; do
   [ $((tries -= 1)) -gt 0 ] || { tail -n 3 *; exit 1; }; sleep 1
 done"""
 """Waits until every watcher has been told to list again. A client that lost its member reconnects slowly."""
 COUNT_KILLS = "journalctl -q -u etcd.service --no-pager -o cat --since \"@$1\" | grep -c 'status=9/KILL'"
+"""Counts how often etcd was killed since the time $1."""
 
 
 def run_under_watchers(lab: Lab, *words: str) -> None:
@@ -35,7 +40,7 @@ def run_under_watchers(lab: Lab, *words: str) -> None:
     began = each(lab.nodes, lambda node: execute(node, WATCH, str(WATCHERS)).strip())
     done = drive.must(lab, *words)
     for node, since in zip(lab.nodes, began, strict=True):
-        # Under watchers etcd is slow to stop, so the task must have killed it, exactly once.
+        # Under watchers etcd takes seven seconds to stop, so the task must have killed it, exactly once.
         assert execute(node, COUNT_KILLS, since).strip() == "1", f"{node.name} was given its seven seconds"
         execute(node, AWAIT_COMPACTED, str(WATCHERS))
     invariants.assert_consistent(lab.nodes)
@@ -60,6 +65,7 @@ def test_watchers_see_only_rising_revisions_across_restore_and_undo(
     assert (drive.get(third, "after"), drive.get(third, "since")) == ("the backup", "")
     drive.assert_converged(lab3)
 
+    # A second undo is refused. It names the folder with the data that the first undo moved aside.
     second_undo = drive.run(lab3, "restore", "--undo", "--confirm", lab3.name)
     assert second_undo.code == exit_codes.REFUSED, second_undo
     (copy,) = re.findall(r"`restore --from (\S+-undone)`", second_undo.err)

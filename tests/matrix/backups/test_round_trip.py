@@ -1,4 +1,7 @@
-"""Restore a backup and undo that. Then lose all hosts."""
+"""Restore a backup and undo that. Then lose all hosts.
+
+The key `before` is in the backup, and the key `after` is not. So a restore removes `after`, and an undo brings it back.
+"""
 
 from __future__ import annotations
 
@@ -23,6 +26,7 @@ def test_backup_is_restored_undone_and_restored_onto_blank_hosts(lab3: Lab, tmp_
     assert backup["drilled"]
     drive.put(lab3.nodes[0], "after", "the backup")
 
+    # Restoring a single key leaves the others alone.
     execute(lab3.nodes[0], "etcdctl.sh del before")
     drive.must(lab3, "restore", "--from", "latest", "--key", "before", "-y")
     assert (drive.get(lab3.nodes[1], "before"), drive.get(lab3.nodes[1], "after")) == ("kept", "the backup")
@@ -32,6 +36,7 @@ def test_backup_is_restored_undone_and_restored_onto_blank_hosts(lab3: Lab, tmp_
     assert_values(lab3, before="kept", after="the backup")
     assert not clients.lost_writes(lab3, writes)
 
+    # With all hosts wiped, `recover` has nothing to work with, and advises a restore.
     each(lab3.nodes, lambda node: execute(node, drive.MAKE_BLANK))
     drive.assert_fails(lab3, exit_codes.REFUSED, "restore --from latest", task="recover")
     restore_latest(lab3)

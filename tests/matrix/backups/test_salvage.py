@@ -1,4 +1,8 @@
-"""No member starts, and there is no backup. The printed advice alone brings the data back."""
+"""No member starts, and there is no backup. The printed advice alone brings the data back.
+
+The scripts of `power_damage` damage a member's database or log as a power cut can. `advised_command` waits until `status`
+names the damaged file, and returns the `recover` command that it advises.
+"""
 
 import re
 
@@ -12,6 +16,7 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 
 def write_keys(node, first, last):
+    # CHANGED_LOG searches the log for "of-the-test", and overwrites it.
     execute(
         node,
         'for n in $(seq "$1" "$2"); do etcdctl.sh put "/key/$n" "value-$n-of-the-test"; done',
@@ -34,7 +39,7 @@ def test_an_only_member_gets_all_keys_back_after_each_kind_of_damage(lab_factory
     drive.edit(lab, settings="{snapshot-count: 5}")
     drive.deploy(lab)
     keys = 0
-    for damage_script, file in (
+    for damage_script, damaged_file in (
         (power_damage.EMPTY_DATABASE, "member/snap/db"),
         (power_damage.OLD_DATABASE, "member/snap/db"),
         (power_damage.CHANGED_LOG, "member/wal"),
@@ -46,7 +51,7 @@ def test_an_only_member_gets_all_keys_back_after_each_kind_of_damage(lab_factory
         write_keys(node, first=keys + 1, last=keys + 15)
         keys += 15
         damage(node, damage_script)
-        done = drive.must(lab, *power_damage.advised_command(lab, file))
+        done = drive.must(lab, *power_damage.advised_command(lab, damaged_file))
         assert re.search(
             rf"{keys} keys at revision \d+ can be recovered. No acknowledged write is lost", done.err
         ), done
@@ -71,7 +76,7 @@ def test_an_only_member_gets_all_keys_back_after_each_kind_of_damage(lab_factory
     assert "15 keys at" in partial.err, partial
 
     # With the backup, all keys come back.
-    backups.rename(backups.with_name("partial"))
+    backups.rename(backups.with_name("partial"))  # `backup --partial` has made this folder anew
     hidden.rename(backups)
     assert "60 keys at revision" in drive.must(lab, *command).err
     assert count_keys(node) == 60

@@ -24,7 +24,7 @@ FIRE = "systemctl start etcd-backup.service || true; systemctl show -p Result --
 LAST_LOG_LINE = "journalctl --sync; journalctl -q -t etcd-backup -n 1 -o cat"
 AWAIT_LEADER = "until etcdctl.sh get health >/dev/null 2>&1; do sleep 0.1; done"
 """Waits for a leader, because the stopped member may have been the leader."""
-# The restored etcd uses other ports, and asks for no certificate.
+# Restores the backup $1 into a temporary etcd, and prints the key $2. It has other ports, and asks for no certificate.
 READ_FROM_BACKUP = """set -e; cd /tmp
 tool=/usr/local/bin/etcdutl; [ -x $tool ] || tool=/usr/local/bin/etcdctl
 $tool snapshot restore "$1" --data-dir=/tmp/restored >/dev/null 2>&1
@@ -33,6 +33,7 @@ trap 'kill $!; wait; rm -rf /tmp/restored' EXIT
   --advertise-client-urls=http://127.0.0.1:12379 --listen-peer-urls=http://127.0.0.1:12380 >/dev/null 2>&1 &
 until /usr/local/bin/etcdctl --endpoints=127.0.0.1:12379 get "$2" --print-value-only 2>/dev/null; do sleep 0.1; done"""
 
+# Lists the files and units that belong to the schedule.
 SCHEDULE_FILES = """find /etc /var/lib/systemd /usr/local -name '*etcd-backup*' -o -name backup.sh
 systemctl list-units --all --plain --no-legend 'etcd-backup*'"""
 
@@ -48,7 +49,7 @@ def deployed(lab_for_module: Callable[[Shape, str], Lab]) -> Lab:
 @pytest.fixture
 def lab(deployed: Lab, release: Release) -> Iterator[Lab]:
     """Yield the cluster, and assert that it is healthy after the test."""
-    release(NEWEST)
+    release(NEWEST)  # records that the test covers this version
     yield deployed
     assert drive.document(deployed, "health")["healthy"] is True
 
@@ -158,7 +159,11 @@ END
 chmod 755 /usr/local/bin/etcdctl.lying
 mv -T /usr/local/bin/etcdctl /usr/local/bin/etcdctl.real
 mv -T /usr/local/bin/etcdctl.lying /usr/local/bin/etcdctl"""
-"""This fake etcdctl imitates a member whose `Errors` contain newlines, which etcdctl prints unescaped."""
+"""Installs an etcdctl that imitates a member whose `Errors` contain newlines, which etcdctl prints unescaped.
+
+It runs the real one, and adds two forged members to the answer of `--cluster`. One has sed code as its ID, and the other has
+shell code as its index. If the backup script ran either, the file `owned` would appear in the folder $1.
+"""
 REAL_ETCDCTL = "mv -T /usr/local/bin/etcdctl.real /usr/local/bin/etcdctl"
 
 
@@ -189,7 +194,7 @@ def test_a_full_disk_gets_no_backup(lab: Lab) -> None:
     pids = drive.pids(lab)
     with full_disks(lab):
         outcomes = fire_timers(lab)
-        assert list(backup_files(lab).values()) == [[faults.BALLAST]] * 3
+        assert list(backup_files(lab).values()) == [[faults.BALLAST]] * 3  # only the file that fills the disk
     failed = [log_line for result, log_line in outcomes.values() if result != "success"]
     status = drive.document(lab, "status")
     assert status["advice_codes"] == ["schedule-failed"] * 3
@@ -198,6 +203,7 @@ def test_a_full_disk_gets_no_backup(lab: Lab) -> None:
             rf"^{backup_folder(lab)} has -\d+ bytes free for backups, but \d+ are needed: ", log_line
         )
         assert log_line in advice
+    # `follow` runs the advice of `status` until none is left, and returns the commands.
     assert follow(lab) == ["backup.schedule"]
     assert drive.pids(lab) == pids
 

@@ -7,6 +7,7 @@ from tests.cluster import drive
 
 pytestmark = pytest.mark.cluster
 
+# Writes a key through the v2 API, as an old Patroni does.
 SET_LEADER = """cd /etc/etcd/pki/current; ETCDCTL_API=2 /usr/local/bin/etcdctl --endpoints=https://127.0.0.1:2379 \
 --ca-file=ca.crt --cert-file=etcdctl.crt --key-file=etcdctl.key set /service/pg/leader pg1"""
 

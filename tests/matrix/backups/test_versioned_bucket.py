@@ -1,4 +1,8 @@
-"""Backups in an S3 bucket with versioning or object lock, where a delete only adds a marker. Needs no nodes."""
+"""Backups in an S3 bucket with versioning or object lock, where a delete only adds a marker. Needs no nodes.
+
+`moto` is a local server that imitates S3. It starts with two buckets: `backups` is plain, and `LOCKED` locks every new
+object. Each backup here has 24 bytes: its own name.
+"""
 
 from __future__ import annotations
 
@@ -59,7 +63,7 @@ def fill_bucket(s3, endpoint, tmp_path):
         store = open_backup_store(url, tmp_path)
         for backup in BACKUPS:
             (tmp_path / "content").write_text(backup.name)
-            store.put(backup.name, tmp_path / "content", lambda count: None)
+            store.put(backup.name, tmp_path / "content", lambda count: None)  # ignores the progress
             store_manifest(store, backup)
         return store
 
@@ -141,7 +145,7 @@ def test_latest_warns_of_a_newer_hidden_backup(s3, fill_bucket, file, tmp_path):
 def test_an_emptied_bucket_gives_its_newest_backup_back(s3, fill_bucket):
     """An intruder has deleted everything. Object lock exists for this case."""
     store = fill_bucket(LOCKED)
-    delete(store, "demo")
+    delete(store, "demo")  # every name begins with that of the cluster
     with pytest.raises(Refused, match="behind a delete marker") as caught:
         find_latest([store], "demo", NOW, Provenance())
     run_advised_delete(s3, str(caught.value))

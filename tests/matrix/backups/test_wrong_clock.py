@@ -1,4 +1,8 @@
-"""Faults that accumulate over years, on real nodes: damaged manifests, a damaged journal, dates from a wrong clock."""
+"""Faults that accumulate over years, on real nodes: damaged manifests, a damaged journal, dates from a wrong clock.
+
+`clocks.run` runs a task on a computer whose clock is ahead by the given time, or behind if that is negative. The key `last`
+shows which backup was restored.
+"""
 
 from __future__ import annotations
 
@@ -16,6 +20,7 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 HOUR = timedelta(hours=1)
 YEAR = timedelta(days=365)
+# For the journal: JSON that is no object, an entry with a wrong type, zero bytes, and UTF-16.
 DAMAGED_LINES = (
     b'[1]\nnull\n{"run": 5, "event": "start"}\n' + b"\0" * 5000 + b"\n" + '{"run": "x"}\n'.encode("utf-16")
 )
@@ -68,6 +73,7 @@ def test_newest_backup_is_found_despite_wrong_dates_and_damaged_files(lab3: Lab,
 
     # An undo that would issue certificates with a wrong clock changes nothing.
     pids = drive.pids(lab)
+    # `current` links to the set of certificates that is in use.
     generation = (lab.state / "certs" / lab.name / "current").readlink()
     refused = clocks.run(lab, 3 * YEAR, "restore", "--undo", "--confirm", lab.name)
     assert refused.code == exit_codes.REFUSED, refused
@@ -83,7 +89,7 @@ def test_newest_backup_is_found_despite_wrong_dates_and_damaged_files(lab3: Lab,
 def damage_manifest_and_journal(lab: Lab, store: Path, name: str) -> None:
     """Empty a manifest in one store, and damage the journal. All tasks must still work, and those that read it must warn."""
     (store / f"{name}.json").write_bytes(b"")
-    with beside(lab.inventory).open("ab") as journal:
+    with beside(lab.inventory).open("ab") as journal:  # `beside` returns the journal's path
         journal.write(DAMAGED_LINES)
     drive.must(lab, "members")
     for words in (("defrag", "-n"), ("audit",)):

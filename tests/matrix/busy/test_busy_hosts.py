@@ -1,4 +1,7 @@
-"""Tasks finish on overloaded hosts, and no write is lost."""
+"""Tasks finish on overloaded hosts, and no write is lost.
+
+`faults.busy` gives each node half a core, and runs eight busy loops on it.
+"""
 
 from __future__ import annotations
 
@@ -24,17 +27,16 @@ def finish_on_busy_hosts(lab, *words):
 
 @pytest.mark.preinstalled
 @pytest.mark.parametrize(
-    ("task", "step"),
+    ("task", "step"),  # `step` in the output proves that the task had work to do
     [
-        ("restart", "restart etcd"),
-        ("defrag --size 1 --free 1", "defragment"),
-        ("replace-node --name n2", "promote"),
+        pytest.param("restart", "restart etcd", id="restart"),
+        pytest.param("defrag --size 1 --free 1", "defragment", id="defrag"),
+        pytest.param("replace-node --name n2", "promote", id="replace-node"),
     ],
-    ids=["restart", "defrag", "replace-node"],
 )
 def test_task_finishes_on_busy_hosts(lab3, tmp_path, task, step):
     saved_cluster.restore(lab3)
-    leave_free_pages(lab3)
+    leave_free_pages(lab3)  # so that `defrag` has something to do
     clients.equip(lab3, tmp_path)
     with clients.writing(lab3, tmp_path, retry=True, **CLIENT_PACE) as writes:
         done = finish_on_busy_hosts(lab3, *task.split())
@@ -51,7 +53,7 @@ def test_adopt_finishes_on_busy_hosts(lab3, tmp_path):
             adopting.write_inventory(lab3)
         with adopting.traffic(lab3, installer, tmp_path, **CLIENT_PACE):
             finish_on_busy_hosts(lab3, "adopt")
-        assert adopting.managers(lab3, installer) == ["ours"] * 3
+        assert adopting.managers(lab3, installer) == ["ours"] * 3  # our unit runs every member
         drive.assert_converged(lab3)
 
 

@@ -1,4 +1,8 @@
-"""`certs` on real nodes reports the stored and the served certificates, and diagnoses each fault."""
+"""`certs` on real nodes reports the stored and the served certificates, and diagnoses each fault.
+
+The report has one row for each certificate in each *place*: `laptop` is the store on this computer, `disk` is the node's
+file, and `wire:PORT` is what the member serves. A node's client certificate is the file `etcdctl.crt`.
+"""
 
 from __future__ import annotations
 
@@ -157,6 +161,7 @@ def assert_faults_reported(report: Any) -> None:
         "n2 peer wire:2380": "wrong names",
         "n2 client disk": "expired",
     }, json.dumps(faulty, indent=1)
+    # `do` is a fault's advice, and `seen` its details.
     assert all(fault["do"] and fault["seen"] for row in faulty.values() for fault in row["faults"])
     assert "differs from laptop" in {fault["verdict"] for fault in faulty["n2 peer wire:2380"]["faults"]}
 

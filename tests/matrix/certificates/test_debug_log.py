@@ -18,6 +18,7 @@ VALUE = "the-value-of-a-key"
 TOKEN = re.compile(r"eyJ[\w-]{8,}")
 """The beginning of every JSON web token."""
 WORK_LINE = re.compile(r"^debug: \S+Z (?P<host>\S*) ?\| #\d+ end (?P<work>.*)", re.M)
+"""The line that ends a request, such as `debug: TIME n1 | #7 end script etcdctl/run: exit 2`."""
 
 
 class DebugRecorder:
@@ -25,7 +26,7 @@ class DebugRecorder:
 
     def __init__(self, lab):
         self.lab = lab
-        self.keys = secrets.Keys.below()
+        self.keys = secrets.Keys.below()  # an empty set, to which each run adds
         self.lines = []
 
     def run(self, *words, code=0):
@@ -72,6 +73,7 @@ def test_debug_log_from_deploy_to_destroy_has_no_secret(lab_factory, tmp_path, r
     log = "\n".join(recorder.lines)
     (tmp_path / "debug.log").write_text(log)
     keys = recorder.keys | secrets.Keys.below(tmp_path / "app")
+    # Search for these three words too, as if they were keys.
     keys |= secrets.Keys.of(
         frozenset(word.encode() for word in (TYPED_PASSWORD, RELOAD_PASSWORD, VALUE)), frozenset()
     )
@@ -80,7 +82,7 @@ def test_debug_log_from_deploy_to_destroy_has_no_secret(lab_factory, tmp_path, r
     )
 
     assert not keys.shown_in(log.encode())
-    assert len(set(passwords)) == 2
+    assert len(set(passwords)) == 2  # the rotation has changed the password
     # The same search must find each password once it is added to the log.
     assert all(keys.shown_in(f"{log} {password}".encode()) for password in passwords), "the search is blind"
 
@@ -88,6 +90,7 @@ def test_debug_log_from_deploy_to_destroy_has_no_secret(lab_factory, tmp_path, r
 
 
 def assert_names_all_work(log):
+    """Assert that the log shows requests to both nodes, of every kind, and none without a name."""
     work = WORK_LINE.findall(log)
     hosts = {host for host, text in work if text.startswith(("script", "gRPC", "POST", "TLS"))}
     assert hosts - {"laptop"} == {"n1", "n2"}

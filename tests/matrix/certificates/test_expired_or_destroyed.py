@@ -1,4 +1,7 @@
-"""Certificates that have expired or were destroyed: `rotate-certs` still works over SSH, and brings the cluster back."""
+"""Certificates that have expired or were destroyed: `rotate-certs` still works over SSH, and brings the cluster back.
+
+A *leaf* is a node's certificate, as opposed to a CA's. The *store* is the folder of certificates on this computer.
+"""
 
 from __future__ import annotations
 
@@ -88,6 +91,7 @@ def test_expired_leaves_are_renewed_without_restarting_running_members(lab3: Lab
 
 
 def test_expired_ca_is_replaced_on_busy_hosts_after_confirming_the_cluster_name(lab3: Lab) -> None:
+    # A CA that is valid for one day, of which only CA_TIME_LEFT remains.
     create_backdated_store(lab3, ago=timedelta(days=1) - CA_TIME_LEFT, ca_days=1, leaf_days=1)
     expiry = time.time() + CA_TIME_LEFT.total_seconds()
     drive.edit(lab3, pki="{leaf_days: 300}")
@@ -119,6 +123,7 @@ def test_expired_ca_is_replaced_on_busy_hosts_after_confirming_the_cluster_name(
 def test_missing_or_swapped_certificate_files_are_repaired(lab3: Lab) -> None:
     saved_cluster.restore(lab3)
     n1, n2, n3 = lab3.nodes
+    # n1 loses a key, n2 gets a wrong key and crashes, and n3 gets the certificate of n1.
     execute(n1, f"rm {drive.PKI}/server.key")
     execute(n2, f"cp {drive.PKI}/server.key {drive.PKI}/peer.key; systemctl kill -s KILL etcd.service")
     certificate_of_n1 = execute(n1, f"cat {drive.PKI}/server.crt")
@@ -134,10 +139,9 @@ def test_missing_or_swapped_certificate_files_are_repaired(lab3: Lab) -> None:
     drive.must(lab3, "health")
     after = drive.certificates(lab3)
     # Only n3's wrong certificate was replaced. n1 and n2 lacked only keys.
-    assert drive.changed_paths(
-        {name: str(serial) for name, serial in before.items()},
-        {name: str(serial) for name, serial in after.items()},
-    ) == {"n3/server"}
+    serials_before = {name: str(serial) for name, serial in before.items()}
+    serials_after = {name: str(serial) for name, serial in after.items()}
+    assert drive.changed_paths(serials_before, serials_after) == {"n3/server"}
     for name in ("n1", "n3"):
         assert drive.pids(lab3)[name] == pids[name]
     drive.assert_converged(lab3)

@@ -1,4 +1,8 @@
-"""Certificates signed by an external CA, through a command or a folder, or by a sealed CA key."""
+"""Certificates signed by an external CA, through a command or a folder, or by a sealed CA key.
+
+With a command, the task pipes each request to it. With a folder, the task writes the requests there and stops, until
+somebody has put the certificates beside them. A *sealed* key is our own CA's key, encrypted with age.
+"""
 
 from __future__ import annotations
 
@@ -32,6 +36,7 @@ def peer_authority(tmp_path: Path) -> openssl.CaFiles:
 
 
 def external_pki(authority: openssl.CaFiles, peer_authority: openssl.CaFiles, extra_keys: str = "") -> str:
+    """Return the inventory's `pki` section for these CAs. `extra_keys` is more YAML for `external`, after a comma."""
     root = authority.certificate.with_name("root.crt")
     return f"{{external: {{trust: {root}, peer_trust: {peer_authority.certificate}{extra_keys}}}}}"
 
@@ -74,6 +79,7 @@ def test_cluster_runs_on_certificates_signed_by_an_external_command(
     assert issuers(lab) == ["CN=signer,O=Example", "CN=peer-root,O=Example"]
     address = lab.nodes[0].address
     names = ",".join(sorted(["127.0.0.1", "::1", "localhost", "n1", address]))
+    # Each line has the node, the kind of certificate, its usages and its names.
     assert sorted((tmp_path / "log").read_text().splitlines()) == [
         f"n1 client clientAuth urn:etcdctl-remote:{lab.name}:n1",
         f"n1 peer serverAuth,clientAuth {address},n1",
@@ -178,7 +184,7 @@ def switch_to_own_cas_and_back(lab: Lab, authority: openssl.CaFiles, peer_author
     planned = drive.must(lab, "rotate-certs", "--ca", "-n").out
     assert "to be signed externally, from requests in" in planned
     assert "the task then stops with exit code 4; when they are signed" in planned
-    assert "stand-in" not in planned
+    assert "stand-in" not in planned  # the name of the temporary CA that signs a plan's placeholders
     stopped = drive.run(lab, "rotate-certs", "--ca", "-y", "--confirm", lab.name)
     assert stopped.code == exit_codes.REFUSED, stopped
     drive.assert_line(
@@ -217,7 +223,7 @@ def test_encrypted_ca_keys_are_opened_only_to_sign_and_survive_a_backup(lab1: La
     away = tmp_path / "away.txt"
     age_key = pyrage.x25519.Identity.generate()
     identity.write_text(f"{age_key}\n")
-    secrets.register_opener(age_key)
+    secrets.register_opener(age_key)  # for the harness's search for leaked keys
     sealing = f"{{protect: age, recipients: [{age_key.to_public()}], identity: {identity}}}"
     drive.edit(lab, pki=f"{{ca_key: {sealing}}}")
     drive.deploy(lab)
@@ -232,6 +238,7 @@ def test_encrypted_ca_keys_are_opened_only_to_sign_and_survive_a_backup(lab1: La
     drive.assert_converged(lab)
     before = served_certificates(lab)
     assert "the CA key is encrypted" in drive.must(lab, "rotate-certs", "--force", "-n").out
+    # Without consent, each task asks for this flag before it tries to open the key.
     for consent_flag, *words in (
         ("--yes", "rotate-certs", "--force"),
         ("--confirm", "certs.revoke", "--name", "app"),
@@ -256,7 +263,7 @@ def test_encrypted_ca_keys_are_opened_only_to_sign_and_survive_a_backup(lab1: La
     drive.must(lab, "rotate-certs", "--force", "-y", "--confirm", lab.name)
     assert not serials(served_certificates(lab)) & serials(before)
     authorities.replace_ca(lab, "client")
-    assert len(list(store.glob("ca/*/ca.key.age"))) == 2
+    assert len(list(store.glob("ca/*/ca.key.age"))) == 2  # of the old and the new CA
     assert not list(store.glob("ca/*/*.key"))
 
 

@@ -1,6 +1,7 @@
 """Import the operator's own CA with a sealed key, deploy with it, issue and revoke.
 
-Older copies of the store are refused.
+A *sealed* key is encrypted in the certificate store, here with the passphrase in CA_PHRASE. A copy of the store from before
+a revocation is refused.
 """
 
 from __future__ import annotations
@@ -28,6 +29,7 @@ CONNECTION_FAILED = 0
 
 @pytest.fixture
 def passphrase_env(monkeypatch: pytest.MonkeyPatch) -> pytest.MonkeyPatch:
+    """Put the three passphrases into the environment, and return the means to change it."""
     for name in ("CA_PHRASE", "IMPORT_PHRASE", "BACKUP_PHRASE"):
         monkeypatch.setenv(name, f"the {name} of a test")
     secrets.register_opener("the CA_PHRASE of a test")
@@ -59,7 +61,7 @@ def test_imported_cas_work_for_deploy_issue_and_revoke(
 
     # Back up the store before a revocation makes that copy outdated.
     older = tmp_path / "older.age"
-    app = tmp_path / "patroni"
+    app = tmp_path / "patroni"  # written by `issue_each_kind`
     drive.must(lab3, "certs.backup", "--out", str(older), "--passphrase", "env:BACKUP_PHRASE")
     revoke_former_peer_certificate(lab3, tmp_path)
     assert authorities.etcdctl(programs(NEWEST), lab3, app, "patroni", "put", "k", "after").strip() == "OK"
@@ -143,6 +145,7 @@ def revoke_former_peer_certificate(lab: Lab, folder: Path) -> None:
         "n2": {"peer.crt", "peer.key"}
     }
     assert drive.pids(lab) == pids
+    # With nothing due, `--if-needed` prints nothing.
     quiet = drive.run(lab, "rotate-certs", "--if-needed", "-y")
     assert (quiet.code, quiet.out, quiet.err) == (0, "", "")
     for member in lab.nodes:

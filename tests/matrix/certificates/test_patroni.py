@@ -1,4 +1,8 @@
-"""PostgreSQL under Patroni keeps its primary during a CA replacement, if the operator follows each pause's advice."""
+"""PostgreSQL under Patroni keeps its primary during a CA replacement, if the operator follows each pause's advice.
+
+`rotate-certs --ca` pauses, with the exit code of a refusal, until Patroni has the new CA bundle, and again until it has a
+new certificate. The advised commands write both into the folder that Patroni reads.
+"""
 
 from __future__ import annotations
 
@@ -23,6 +27,7 @@ REPLACE = ("rotate-certs", "--ca", "--yes")
 
 @pytest.fixture
 def base() -> Iterator[Path]:
+    """Yield a folder for PostgreSQL, Patroni and their certificates."""
     with postgres.folder() as folder:
         yield folder
 
@@ -50,6 +55,7 @@ def test_ca_replacement_does_not_restart_or_demote_the_primary(
         for _ in range(2):  # the replacement pauses twice, each time for one command
             stopped = drive.run(lab3, *REPLACE)
             assert stopped.code == exit_codes.REFUSED, stopped
+            # Without the advised command, a second run stops at the same point, and changes nothing.
             before = drive.certificates(lab3), drive.start_counts(lab3)
             again = drive.run(lab3, *REPLACE)
             assert again.code == exit_codes.REFUSED, again

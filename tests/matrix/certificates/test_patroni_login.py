@@ -1,4 +1,7 @@
-"""Patroni's section has a user and password only while etcd's auth is on."""
+"""Patroni's section has a user and password only while etcd's auth is on.
+
+The *section* is the `etcd3:` part of Patroni's configuration, which `certs.issue` and `certs.export` print.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Replace only the peer CA, roll that back, and try a store from before the replacement."""
+"""Replace only the peer CA, roll that back, and try a store from before the replacement.
+
+The *store* is the folder of certificates on this computer. Whether the old CA is trusted shows in the members' answers to
+n2's former peer certificate.
+"""
 
 from __future__ import annotations
 
@@ -13,6 +17,7 @@ from tests.cluster import authorities, drive, saved_cluster
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 Files = tuple[Path, Path]
+"""A certificate and its key."""
 
 
 def test_peer_ca_is_replaced_alone_and_can_be_rolled_back(
@@ -56,7 +61,7 @@ def check_older_store_is_refused(lab: Lab, backup: Path) -> None:
 
 
 def roll_back(lab: Lab, former_files: Files) -> None:
-    """Roll back one phase, which restarts each member once. The task warns that the removed CA is trusted again."""
+    """Undo the last phase of the replacement, which removed the old CA. Each member restarts once, and the task warns."""
     starts = drive.start_counts(lab)
     done = drive.must(lab, "rotate-certs", "--back", "-y")
     drive.assert_line(

@@ -1,4 +1,8 @@
-"""Issue and revoke certificates for applications. Every member refuses a revoked one, and other clients do not notice."""
+"""Issue and revoke certificates for applications. Every member refuses a revoked one, and other clients do not notice.
+
+`members_accept` runs an etcdctl command against each member in turn: {True} means that all accept it, and {False} that all
+refuse it. The variables `operator`, `app` and `other` are such commands, each with that client's files.
+"""
 
 from __future__ import annotations
 
@@ -53,7 +57,7 @@ def version_status(connection: HTTPSConnection) -> int:
 
 
 def create_csr(folder: Path, name: str) -> Path:
-    """Make a key that stays with its owner, and a request for it."""
+    """Write a key and a signing request for it, as an application's owner would. Return the request's path."""
     key = ec.generate_private_key(ec.SECP256R1())
     pem = serialization.Encoding.PEM
     pkcs8 = serialization.PrivateFormat.PKCS8
@@ -141,7 +145,7 @@ def revoke_by_serial(lab3: Lab, release: Path, out: Path, operator: str) -> None
     drive.assert_line(done, "temporary certificate with the same serial")
     assert "verified on n1, n2, n3" in done.err
     assert "also includes the changes of `deploy`" not in done.out + done.err
-    # A certificate of unknown origin is revoked for peers too, and the first list of a CA needs a restart.
+    # A certificate of unknown origin is revoked for peers too, and a CA's first revocation list needs a restart.
     assert all_restarted(lab3, before), "the first list for peers"
     for node in lab3.nodes:
         mode = execute(node, 'stat -Lc "%a %U" "$1"', f"{drive.PKI}/ca.crl").split()
@@ -189,6 +193,7 @@ def test_etcd_3_4_refuses_a_revoked_certificate(
     lab = lab_factory(nodes=1, version="3.4.23")
     drive.deploy(lab)
     drive.must(lab, "certs.issue", "--name", "app", "--out", str(tmp_path))
+    # `members_accept` fills in the endpoint.
     command = f"etcdctl --endpoints= --cacert={tmp_path}/ca.crt --cert={tmp_path}/app.crt --key={tmp_path}/app.key get x"
     release = programs(NEWEST)
     assert members_accept(lab, release, command) == {True}

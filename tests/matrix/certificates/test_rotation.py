@@ -1,4 +1,9 @@
-"""Certificates are renewed and CAs replaced while applications write, and the applications do not notice."""
+"""Certificates are renewed and CAs replaced while applications write, and the applications do not notice.
+
+A *leaf* is a node's certificate, as opposed to a CA's. The fixture `pair` is an etcd version and a Debian release. The
+functions of `rotation_killed` kill a rotation at this pair's share of the steps, and run it again. Each part of the test
+returns a line for the summary of the test run.
+"""
 
 from __future__ import annotations
 
@@ -32,10 +37,10 @@ def deploy_cluster(lab_factory: Factory, pair: Pair) -> Lab:
 
 
 def leave_engine_cgroup(node: LabNode) -> None:
-    """Move a node's processes out of the engine's CPU cgroup, so that nodes do not wait for each other.
+    """Move a node's processes out of Docker's CPU cgroup, so that nodes do not wait for each other.
 
-    In those groups, an etcd with a millisecond of work waited up to 150 ms because the containers had been busy. A
-    process that starts later is in the engine's group again.
+    In that group, an etcd with a millisecond of work waited up to 150 ms because the containers had been busy. A
+    process that starts later is in Docker's group again.
     """
     procs_file = CPU_CGROUP / "docker" / (node.handle().id or "") / "cgroup.procs"
     while procs_file.is_file() and (remaining := procs_file.read_text("ascii").split()):
@@ -107,7 +112,7 @@ def test_a_new_name_renews_only_the_certificates_that_need_it(lab3: Lab) -> None
         assert "etcd.example.org" in names.value.get_values_for_type(x509.DNSName)
     drive.assert_converged(lab3)
 
-    # The way back is open only after the name has left the inventory.
+    # `--back` returns to the former certificates. They lack the new name, so it must first leave the inventory.
     refused = drive.run(lab3, "rotate-certs", "--back", "-y")
     assert refused.code == exit_codes.REFUSED, refused
     drive.assert_line(refused, "n2", "the certificate is not valid for etcd.example.org")

@@ -1,4 +1,8 @@
-"""No task that handles a private key leaks it, starting with a cluster's first deploy."""
+"""No task that handles a private key leaks it, starting with a cluster's first deploy.
+
+The test runs each such task, collects all keys that ever appear in the store, and searches for them in the arguments of all
+processes, in the output and in the node's files. At the end it plants keys, to prove that the search finds them.
+"""
 
 from __future__ import annotations
 
@@ -43,6 +47,7 @@ def lab(lab_factory: drive.Factory, identity: Path) -> Lab:
 def test_no_private_key_appears_in_arguments_output_or_leftover_files(
     lab: Lab, identity: Path, tmp_path: Path, record_property: Callable[[str, object], None]
 ) -> None:
+    # The kernel's audit is the preferred way to record arguments, but not every machine offers it.
     has_audit = not why_no_audit(lab.nodes[0])
     node = lab.nodes[0]
     out = tmp_path / "app"
@@ -92,7 +97,7 @@ def test_no_private_key_appears_in_arguments_output_or_leftover_files(
 
 
 def assert_modes_and_owners(modes: dict[str, str]) -> None:
-    """Check who may read what below etcd's directory on the node."""
+    """Check who may read what below etcd's directory on the node. In a mode, `f` is a file and `d` a directory."""
     by_suffix = {Path(path).suffix or Path(path).name: mode for path, mode in modes.items()}
     assert by_suffix[".key"] == by_suffix[".env"] == "f 640 root:etcd"
     assert by_suffix[".crt"] == by_suffix[".crl"] == by_suffix["identity"] == "f 644 root:root"
@@ -107,6 +112,7 @@ def check_search_finds_planted_keys(lab: Lab, keys: secrets.Keys) -> None:
     sealed = next(secrets.stores(lab).glob("*/ca/*/peer-ca.key.age")).read_bytes()
     ca = pem_to_der(secrets.unseal(sealed))
     pem = (secrets.stores(lab) / lab.name / "current" / "n1" / "server.key").read_bytes()
+    # Plant keys as PEM, as DER, as a stray copy and in systemd's journal, and make one key readable by all.
     write(node, "/var/tmp/left.pem", pem)
     write(node, "/root/left.der", ca)
     execute(
@@ -126,6 +132,7 @@ def check_search_finds_planted_keys(lab: Lab, keys: secrets.Keys) -> None:
         "the systemd journal has a private key",
     ]
 
+    # Remove them again, or the search that follows this test would fail it.
     clean_up = (
         f"chmod 640 {drive.PKI}/peer.key; rm /var/tmp/left.pem /root/left.der {drive.PKI}/server.key.bak"
     )

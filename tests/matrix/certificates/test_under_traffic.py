@@ -1,4 +1,7 @@
-"""Certificates are renewed and the CAs replaced while applications write."""
+"""Certificates are renewed and the CAs replaced while applications write.
+
+A *leaf* is a node's certificate, as opposed to a CA's.
+"""
 
 from __future__ import annotations
 
@@ -16,6 +19,8 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 def test_leaves_and_cas_are_replaced_while_applications_write(lab3: Lab, tmp_path: Path) -> None:
     drive.deploy(lab3)
     renew_leaves(lab3, tmp_path / "leaves")
+    # "ca" and "old" are folders for the clients' certificates. The clients are patient, because other tests load the
+    # machine.
     replace_ca_under_load(lab3, tmp_path / "ca", tmp_path / "old", wait=1.0)
 
 

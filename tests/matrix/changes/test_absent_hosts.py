@@ -1,4 +1,9 @@
-"""A change that has ended stays ended, also when a host was away meanwhile."""
+"""A change that has ended stays ended, also when a host was away meanwhile.
+
+Each host keeps a record of a restore in /etc/etcd/before-restore, so a host that was off comes back with an outdated one.
+The key `original` is written between the backup and the restore, and `since` after the interruption. STOPPED and SWITCHED
+are the titles of the steps that stop etcd and that complete the swap of the data.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +26,7 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled, pytest.mark.timeout
 RESTORE = ("restore", "--from", "latest")
 UNDO = ("restore", "--undo")
 STATUS_SECONDS = 15
-"""The time limit of `status`."""
+"""How long `status` and `start` may take, although one member is stuck."""
 
 
 def kill_after(lab, hosts, step, *words):
@@ -67,6 +72,7 @@ def test_a_host_that_missed_the_end_of_an_undo_is_one_member_to_replace(lab3):
     started, start_seconds = run_timed(lab3, "start", "-y")
     assert "restore-unfinished" not in status.json()["advice_codes"]
     drive.assert_line(started, "n1 is not started", "`replace-node --name n1")
+    # `follow` runs the advice of `status` until none is left, and returns the commands.
     assert follow(lab3) == ["replace-node --name n1"]
     assert common_values(lab3.nodes, "original", "since") == ("yes", "yes")
     # The undo has ended, so a second one is refused.
@@ -92,6 +98,7 @@ def test_a_restore_that_start_gave_up_does_not_return_with_a_host(lab3):
     execute(n3, "until etcdctl.sh get since; do sleep 0.2; done")
     assert advice_codes(lab3) == []
     drive.must(lab3, "start", "-y")
+    # All three hosts now have the same record.
     assert len({execute(node, "cat /etc/etcd/before-restore") for node in (n1, n2, n3)}) == 1
     assert common_values(lab3.nodes, "original", "since") == ("yes", "yes")
     drive.assert_converged(lab3)
@@ -164,6 +171,7 @@ def test_a_restore_that_a_release_left_open_for_a_client_is_not_done_again(lab_f
     assert drive.run(lab, *RESTORE, "--confirm", lab.name, program=program).code == exit_codes.FAILED
     drive.put(n1, "since", "yes")
     assert "restore-unfinished" in advice_codes(lab)
+    # This version ends the open restore without repeating it. It fails only because the client's host is still off.
     assert drive.run(lab, *RESTORE, "--confirm", lab.name).code == exit_codes.FAILED
     assert "restore-unfinished" not in advice_codes(lab)
     assert drive.get(n1, "since") == "yes"

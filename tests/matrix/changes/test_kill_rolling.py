@@ -33,6 +33,7 @@ printf '[Service]\nExecStop=/bin/sleep 2\n' >/etc/systemd/system/etcd.service.d/
 def test_rolling_change_killed_in_any_step_is_finished_by_a_rerun(lab3: Lab) -> None:
     execute(lab3.nodes[0], SLOW_STOP)
     drive.deploy(lab3)
+    # Make one undisturbed rolling change, to read its steps from the journal. A *cut* is a point halfway through a step.
     drive.edit(lab3, settings="{heartbeat-interval: 101}")
     drive.deploy(lab3)
     first_host_cuts = [cut for cut in kill_points(last_run(lab3), "during") if cut.host == lab3.nodes[0].name]
@@ -45,8 +46,8 @@ def test_rolling_change_killed_in_any_step_is_finished_by_a_rerun(lab3: Lab) -> 
         kill_deploy_at(lab3, cut)
         assert_converges(lab3)
         restarts = {name: count - before[name] for name, count in drive.start_counts(lab3).items()}
-        assert restarts == dict.fromkeys(before, 1)
+        assert restarts == dict.fromkeys(before, 1)  # both runs together restart each member once
 
     with traffic(lab3, lab3.nodes[1]) as client:
         check_each(first_host_cuts, check)
-    assert client.acknowledged > 5 * len(first_host_cuts)
+    assert client.acknowledged > 5 * len(first_host_cuts)  # the client has really been writing

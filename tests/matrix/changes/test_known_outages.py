@@ -112,8 +112,9 @@ class Incident:
     refusal: str
     meanwhile: Callable[[Lab], None] = lambda lab: None
     mistake: str = "nothing"
-    """The bug to inject: see `injected_bugs.py`."""
+    """The bug to inject. `one_batch` (row 2) restarts all members at once, and `by_the_way` (row 4) also has no gate."""
     nodes: tuple[str, ...] = ("--node", "n1")
+    """The flags that choose the members to restart. Without any, all are restarted."""
 
     def __str__(self) -> str:
         return self.fault.__name__ if self.mistake == "nothing" else self.mistake
@@ -140,7 +141,7 @@ def deployed(lab_for_module: Callable[[Shape, str], Lab]) -> Lab:
 @pytest.fixture
 def lab(deployed: Lab, release: Release, tmp_path: Path) -> Iterator[Lab]:
     """Yield the cluster, with certificates for the clients. Every member serves before and after a test."""
-    release(NEWEST)
+    release(NEWEST)  # records that the test covers this version
     clients.equip(deployed, tmp_path)
     yield deployed
     await_healthy(deployed)
@@ -148,7 +149,7 @@ def lab(deployed: Lab, release: Release, tmp_path: Path) -> Iterator[Lab]:
 
 def with_bug(gate: str, mistake: str = "nothing") -> tuple[str, ...]:
     """Return the program with an injected bug, `gated` or `ungated`, and with a high priority."""
-    # `[:-2]` drops `-c` and its code, and leaves Python with its priority.
+    # HIGH_PRIORITY is `nice -n -15 python -c CODE`, and `[:-2]` drops `-c CODE`.
     return *drive.HIGH_PRIORITY[:-2], "-m", "tests.cluster.injected_bugs", gate, mistake
 
 
@@ -180,6 +181,7 @@ def test_gate_refuses_a_restart_that_would_stop_writes(
 
 def restart_ungated(lab: Lab, incident: Incident) -> drive.Done:
     """Run the restart without the gate. The incident's `meanwhile` happens once the restart has begun."""
+    # Count the runs in the journal, so that `await_event` looks only at the next one.
     earlier_runs = len(runs(read(beside(lab.inventory))))
     process = drive.start(lab, *RESTART, *incident.nodes, program=with_bug("ungated", incident.mistake))
     drive.await_event(lab, process, "step", "restart etcd", runs=earlier_runs)
@@ -188,6 +190,7 @@ def restart_ungated(lab: Lab, incident: Incident) -> drive.Done:
 
 
 def test_host_is_not_wiped_while_its_member_is_still_listed(lab: Lab) -> None:
+    """Rows 8 to 10: the bug `missed_removal` skips the removal from the member list, and still wipes the host."""
     words = ("remove-node", "--name", "n3", "--no-canary", "-y", "--confirm", lab.name)
     host = lab.node("n3")
     before = drive.pids(lab)
@@ -213,6 +216,7 @@ def test_stopped_learner_is_not_promoted(
     release(NEWEST)
     pair = lab_for_module(Shape(nodes=2), NEWEST)
     alone = replace(pair, nodes=pair.nodes[:1])
+    # Deploy n1 alone. Then add n2 as a learner, and stop it.
     text = pair.inventory.read_text(encoding="utf-8")
     pair.inventory.write_text(re.sub(r"^  n2: .*\n", "", text, flags=re.MULTILINE), encoding="utf-8")
     drive.deploy(alone)

@@ -24,10 +24,10 @@ def test_cluster_recovers_from_lost_quorum_cut_link_and_power_cut(lab3: Lab) -> 
 
 
 def lose_quorum(lab: Lab) -> None:
-    """`deploy` refuses and names `start`."""
+    """With two of three members stopped, `deploy` refuses and advises `start`, which brings them back."""
     each(lab.nodes[1:], lambda node: execute(node, "systemctl stop etcd"))
     with drive.untouched(lab, but="/var/lib/etcd/"):
-        drive.assert_fails(lab, exit_codes.REFUSED, "lost its quorum", "→ run `start`")
+        drive.assert_fails(lab, exit_codes.REFUSED, "lost its quorum", "→ run `start`", task="deploy")
         assert "there is no quorum" in drive.must(lab, "status").out
     drive.must(lab, "start", "-y")
     assert_serves(lab)
@@ -41,7 +41,7 @@ def cut_link(lab: Lab) -> None:
         done = drive.run(lab, "restart", "-y", "--node", node)
         assert done.code == exit_codes.REFUSED, done
     assert drive.pids(lab) == pids
-    faults.rejoin(lab)
+    faults.rejoin(lab)  # opens the port again
     assert_serves(lab)
 
 

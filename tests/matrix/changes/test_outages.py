@@ -1,4 +1,8 @@
-"""Faults on a running cluster. Each is reported correctly, no task makes it worse, and the cluster recovers."""
+"""Faults on a running cluster. Each is reported correctly, no task makes it worse, and the cluster recovers.
+
+`drive.assert_fails` runs `deploy -y`, and asserts its exit code and phrases of its message. `drive.untouched` asserts that
+a block changes no process and no file on the nodes, apart from etcd's data.
+"""
 
 from __future__ import annotations
 
@@ -40,7 +44,7 @@ def deployed(lab_for_module: Callable[[Shape, str], Lab]) -> Lab:
 @pytest.fixture
 def lab(deployed: Lab, release: Release) -> Iterator[Lab]:
     """Yield the cluster. After each test it must serve, and have lost nothing."""
-    release(NEWEST)
+    release(NEWEST)  # records that the test covers this version
     yield deployed
     assert drive.document(deployed, "health")["healthy"] is True
     assert [drive.get(node, "precious") for node in deployed.nodes] == ["kept"] * 3
@@ -193,6 +197,7 @@ def test_powered_off_host_is_reported_and_deploy_changes_nothing(lab: Lab) -> No
         health = drive.run(lab, "health")
         assert health.code == exit_codes.FAILED
         lines = [line.split()[:3] for line in health.out.splitlines()]
+        # The lines begin with "URL is healthy:" or "URL is unhealthy:", in the order of the nodes.
         assert lines[2] == [f"https://{gone.address}:2379", "is", "unhealthy:"], str(health)
         assert [line[2] for line in lines[:2]] == ["healthy:"] * 2, str(health)
         status = drive.document(lab, "status")
@@ -214,6 +219,7 @@ def test_cluster_comes_back_after_all_hosts_reboot_at_once(lab: Lab) -> None:
 
 def test_hanging_member_is_reported_and_restarted_first(lab: Lab) -> None:
     leader = drive.document(lab, "status")["leader"]
+    # Freeze the follower with the last name, which would not be restarted first if it were healthy.
     hung = max((node for node in lab.nodes if node.name != leader), key=lambda node: node.name)
     pid = drive.pids(lab)[hung.name]
     execute(hung, f"kill -STOP {pid}")
@@ -262,11 +268,11 @@ def test_partitioned_member_is_reported_and_changes_are_refused(lab: Lab) -> Non
 
 
 def test_tasks_work_with_etcd_auth_enabled(lab: Lab) -> None:
-    root = lab.nodes[0]
+    n1 = lab.nodes[0]
     for words in ("user add root --new-user-password=secret", "user grant-role root root", "auth enable"):
-        execute(root, f"etcdctl.sh {words}")
+        execute(n1, f"etcdctl.sh {words}")
     try:
-        assert "permission denied" in execute(root, "etcdctl.sh get precious 2>&1 || true")
+        assert "permission denied" in execute(n1, "etcdctl.sh get precious 2>&1 || true")
         assert _health_by_node(lab) == {"n1": True, "n2": True, "n3": True}
         status = drive.document(lab, "status")
         assert (status["tolerates"], status["advice"]) == (1, [])
@@ -274,12 +280,13 @@ def test_tasks_work_with_etcd_auth_enabled(lab: Lab) -> None:
         drive.edit(lab, settings='{snapshot-count: "30000"}')
         assert "every member is healthy" in drive.deploy(lab).out
         drive.assert_converged(lab)
-        assert drive.get(root, "precious") == "kept"
+        assert drive.get(n1, "precious") == "kept"
     finally:
+        # Turn auth off, and remove the users and roles of this test and those that `deploy` has added.
         users = ["root", *(f"etcdctl-{node.name}" for node in lab.nodes)]
         delete_users = [f"user delete {user}" for user in users]
         for words in ("auth disable", *delete_users, "role delete root", "role delete etcdctl-remote"):
-            execute(root, f"etcdctl.sh --user=root:secret {words} || etcdctl.sh {words} || true")
+            execute(n1, f"etcdctl.sh --user=root:secret {words} || etcdctl.sh {words} || true")
 
 
 # -- shared helpers --------------------------------------------------------------------------
