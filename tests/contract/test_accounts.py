@@ -22,10 +22,12 @@ from tests.waiting import PATIENCE
 pytestmark = [pytest.mark.contract, pytest.mark.slow]
 
 LOGIN = Login("app", Secret(b"its password"))
+# `etcdctl-n1` is the name in n1's client certificate, which etcd takes for the user once auth is on.
 ADMINS = [Account("root"), Account("etcdctl-n1")]
 
 
 def app(access, *prefixes):
+    """Return an application's account, whose one role has this access to the prefixes. `MARK` begins our roles' names."""
     permissions = frozenset(Permission.on_prefix(prefix, access) for prefix in prefixes)
     return Account("app", f"{MARK}.app", LOGIN.password, permissions)
 
@@ -34,12 +36,12 @@ def app(access, *prefixes):
 def test_accounts_are_created_narrowed_and_removed(programs, tmp_path, version):
     with running_member(programs(version), tmp_path, version) as etcd:
         session = etcd.session([])
-        own = session.certs.load().credentials["n1", Kind.CLIENT]
+        client_certificate = session.certs.load().credentials["n1", Kind.CLIENT]
         # This certificate names no etcd user, so only a login counts.
-        no_user = session.certs.load().credentials["n1", Kind.SERVER]
+        nameless_certificate = session.certs.load().credentials["n1", Kind.SERVER]
 
         def connect():
-            return admin.connect(session, "n1", admin.Caller(own))
+            return admin.connect(session, "n1", admin.Caller(client_certificate))
 
         def read():
             with closing(connect()) as member:
@@ -51,7 +53,8 @@ def test_accounts_are_created_narrowed_and_removed(programs, tmp_path, version):
                 step.run(LoopbackHost(), lambda done, total: None)
 
         def may_put(key):
-            with closing(admin.connect(session, "n1", admin.Caller(no_user, LOGIN))) as member:
+            """Whether the application, logged in with its password, may write this key."""
+            with closing(admin.connect(session, "n1", admin.Caller(nameless_certificate, LOGIN))) as member:
                 try:
                     member.ask("/v3/kv/put", {"key": to_base64(key)})
                 except Denied:
@@ -60,7 +63,7 @@ def test_accounts_are_created_narrowed_and_removed(programs, tmp_path, version):
 
         with closing(admin.connect_http_as_node(session, "n1")) as gateway:
             assert not accounts.auth_is_on(gateway)
-        assert etcd.etcdctl("user", "add", "theirs:x")
+        assert etcd.etcdctl("user", "add", "theirs:x")  # a user that we did not create
 
         # Create the accounts, and turn auth on.
         desired = [*ADMINS, app(READWRITE, "/a/", "/ü/")]
@@ -77,7 +80,7 @@ def test_accounts_are_created_narrowed_and_removed(programs, tmp_path, version):
         assert list(plan_grants(desired, read())) == []
 
         # Turn auth off, and remove our accounts. The one that we did not create stays.
-        apply([DISABLE, *plan_deletions(read().users, read(), ())])
+        apply([DISABLE, *plan_deletions(read().users, read(), kept_roles=())])
         remaining = read()
         assert remaining.enabled is False
         assert list(remaining.users) == ["theirs"]
@@ -85,7 +88,10 @@ def test_accounts_are_created_narrowed_and_removed(programs, tmp_path, version):
 
 
 def test_token_from_before_a_restore_is_replaced(programs, tmp_path):
-    """etcd waits for the raft index in a simple token, which a restored cluster has not reached."""
+    """etcd waits for the raft index in a simple token, which a restored cluster has not reached.
+
+    The request that times out makes us drop the token, so the next one logs in again.
+    """
     with running_member(programs(FOR_TESTS[0]), tmp_path, FOR_TESTS[0], "--bcrypt-cost=4") as etcd:
         for words in ("user add root:secret", "user grant-role root root", "auth enable"):
             assert etcd.etcdctl(*words.split())

@@ -1,6 +1,9 @@
 """Uploads to an object store are atomic, survive broken connections, and need little memory.
 
 Google's API is close to Amazon's, so the same server answers both. It does not implement Google's preconditions.
+
+The servers are local emulators: moto for `s3` and `gs`, and Azurite for `az`. A `Relay` is a TCP proxy in front of one,
+which breaks the transfer after a given number of bytes. `PART` is the size of one part of a multipart upload.
 """
 
 from __future__ import annotations
@@ -36,7 +39,7 @@ PATIENT = timedelta(seconds=PATIENCE)
 each_kind = pytest.mark.parametrize(
     "kind", ["s3", *(pytest.param(kind, marks=pytest.mark.long) for kind in ("gs", "az"))]
 )
-Open = Callable[..., Bucket]
+OpenBucket = Callable[..., Bucket]
 
 
 def ignore_progress(count: int) -> None:
@@ -88,8 +91,11 @@ def kind() -> str:
 
 
 @pytest.fixture
-def bucket(kind: str, request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Open:
-    """Return a function that opens the test's prefix in a bucket, or one below it, through a given port."""
+def bucket(kind: str, request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> OpenBucket:
+    """Return a function that opens a store through a given port. Each test has a prefix of its own.
+
+    `within` names the bucket, `below` extends the prefix, and `patience` is how long a failing request is retried.
+    """
 
     def open_bucket(
         port: int, below: str = "", within: str = "backups", patience: timedelta = PATIENT
@@ -105,7 +111,7 @@ def bucket(kind: str, request: pytest.FixtureRequest, monkeypatch: pytest.Monkey
 
 @each_kind
 def test_large_small_and_empty_objects_round_trip(
-    server: int, bucket: Open, source: Path, tmp_path: Path
+    server: int, bucket: OpenBucket, source: Path, tmp_path: Path
 ) -> None:
     store = bucket(server)
     assert store.sizes() == {}
@@ -139,24 +145,24 @@ def test_large_small_and_empty_objects_round_trip(
 
 @each_kind
 def test_upload_refuses_to_overwrite_a_different_object(
-    server: int, bucket: Open, source: Path, tmp_path: Path
+    server: int, bucket: OpenBucket, source: Path, tmp_path: Path
 ) -> None:
     store = bucket(server)
     other = tmp_path / "other"
     other.write_bytes(os.urandom(SIZE))
-    for path, another in ((source, other), (other, source)):
+    for path, same_size in ((source, other), (other, source)):
         name = path.name
         store.put(name, path, ignore_progress)
         store.put(name, path, ignore_progress)  # the same content again is no error
         with pytest.raises(Refused, match=f"a different file named {name} already exists"):
-            store.put(name, another, ignore_progress)
+            store.put(name, same_size, ignore_progress)
         store.get(name, tmp_path / f"{name}.back", ignore_progress)
         assert (tmp_path / f"{name}.back").read_bytes() == path.read_bytes()
 
 
 @pytest.mark.parametrize("large", [True, False])
 def test_upload_works_on_a_bucket_with_object_lock(
-    server: int, bucket: Open, source: Path, tmp_path: Path, *, large: bool
+    server: int, bucket: OpenBucket, source: Path, tmp_path: Path, *, large: bool
 ) -> None:
     """With object lock, Amazon demands a checksum for each object and each part. The progress counts each byte once."""
     small = tmp_path / "small"
@@ -175,7 +181,7 @@ def test_upload_works_on_a_bucket_with_object_lock(
 
 @each_kind
 def test_transfers_survive_dropped_connections(
-    server: int, bucket: Open, source: Path, tmp_path: Path
+    server: int, bucket: OpenBucket, source: Path, tmp_path: Path
 ) -> None:
     upload = Relay(server, resets_at=[PART // 2, 2 * PART, 4 * PART])
     bucket(upload.port).put(NAME, source, ignore_progress)
@@ -188,7 +194,7 @@ def test_transfers_survive_dropped_connections(
 @pytest.mark.long
 @each_kind
 def test_store_outage_leaves_no_partial_file_and_a_retry_succeeds(
-    server: int, bucket: Open, source: Path, tmp_path: Path
+    server: int, bucket: OpenBucket, source: Path, tmp_path: Path
 ) -> None:
     upload = Relay(server, dies_at=2 * PART)
     with pytest.raises(Unreachable, match=r"cannot be .*: Connection refused"):
@@ -204,7 +210,7 @@ def test_store_outage_leaves_no_partial_file_and_a_retry_succeeds(
 
 
 def test_upload_corrupted_in_transit_fails_and_leaves_no_object(
-    server: int, bucket: Open, source: Path
+    server: int, bucket: OpenBucket, source: Path
 ) -> None:
     """This server does not verify the upload's signature, so our own comparison must find the damage."""
     store = bucket(Relay(server, corrupts_at=3 * PART).port)
@@ -223,12 +229,12 @@ store.put("large", Path(sys.argv[2]), lambda count: None)
 store.get("large", Path(sys.argv[2] + ".back"), lambda count: None)
 print(next(line.split()[1] for line in open("/proc/self/status") if line.startswith("VmHWM")))
 """
-"""Prints the peak memory use, in KiB."""
+"""A program that uploads a file and downloads it again. It takes the URL and the file, and prints its peak memory in KiB."""
 
 
 @pytest.mark.long
 def test_transfer_of_200_mib_uses_less_than_150_mib_of_memory(
-    server: int, bucket: Open, tmp_path: Path
+    server: int, bucket: OpenBucket, tmp_path: Path
 ) -> None:
     large = tmp_path / "large"
     with large.open("wb") as file:
@@ -240,13 +246,13 @@ def test_transfer_of_200_mib_uses_less_than_150_mib_of_memory(
 
 def test_ctrl_c_interrupts_a_request_to_a_silent_store(source: Path) -> None:
     """The store never answers, and the library would wait for an hour."""
-    patient = "from datetime import timedelta\nfrom etcdctl_remote.backups import cloud\n"
-    patient += "cloud.QUICK_TIMEOUT = timedelta(hours=1)\n"
+    long_timeout = "from datetime import timedelta\nfrom etcdctl_remote.backups import cloud\n"
+    long_timeout += "cloud.QUICK_TIMEOUT = timedelta(hours=1)\n"
     with socket.create_server(("127.0.0.1", 0)) as silent:
         url = f"s3://backups/x?endpoint=http://127.0.0.1:{silent.getsockname()[1]}"
-        words = [sys.executable, "-c", patient + ROUND_TRIP, url, str(source)]
+        words = [sys.executable, "-c", long_timeout + ROUND_TRIP, url, str(source)]
         process = subprocess.Popen(words, stderr=subprocess.PIPE, text=True)
-        silent.accept()
+        silent.accept()  # the program has begun its request
         process.send_signal(signal.SIGINT)
         _, errors = process.communicate(timeout=PATIENCE)
     assert errors.strip().endswith("KeyboardInterrupt")

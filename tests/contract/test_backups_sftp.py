@@ -1,4 +1,8 @@
-"""Uploads to a real SFTP server are atomic, survive broken connections, and check host keys as for nodes."""
+"""Uploads to a real SFTP server are atomic, survive broken connections, and check host keys as for nodes.
+
+`start(name, *lines)` starts an sshd on this machine with these lines in its configuration, and `ssh_config` is the path
+of the SSH client's configuration. An upload is written to `.NAME.part`, and renamed when it is complete.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +20,8 @@ from etcdctl_remote.backups.listing import read_listing
 from etcdctl_remote.backups.sftp import SftpFolder
 from etcdctl_remote.desired.inventory.backup_locations import parse
 from etcdctl_remote.errors import Failed, HostKeyRefused, Refused, Unreachable
-from tests.unit.backups.manifests import NOW, manifest, store
+from tests.unit.backups.manifests import NOW, manifest
+from tests.unit.backups.manifests import store as store_backup
 
 from .connections import Start
 from .jump_hosts import jump_address, share_keys
@@ -109,17 +114,17 @@ def test_upload_refuses_to_overwrite_a_different_file(start: Start, ssh_config: 
 
 
 class SessionKiller:
-    """Kills the server's sessions at the given byte counts."""
+    """A progress callback that kills the server's sessions each time the transfer reaches one of the given byte counts."""
 
-    def __init__(self, server: Sshd, *at: int) -> None:
+    def __init__(self, server: Sshd, *kills_at: int) -> None:
         self.server = server
-        self.at = list(at)
+        self.pending_kills = list(kills_at)
         self.count = 0
 
     def __call__(self, count: int) -> None:
         self.count += count
-        if self.at and self.count >= self.at[0]:
-            self.at.pop(0)
+        if self.pending_kills and self.count >= self.pending_kills[0]:
+            self.pending_kills.pop(0)
             self.server.signal_sessions(signal.SIGKILL)
 
 
@@ -132,7 +137,7 @@ def test_transfers_resume_after_dropped_connections(
     for transfer, path in ((store.put, source), (store.get, tmp_path / "back")):
         killer = SessionKiller(server, 5_000_000, 20_000_000, 35_000_000)
         transfer(NAME, path, killer)
-        assert (killer.at, killer.count) == ([], SIZE)  # all kills happened, and each byte was counted once
+        assert (killer.pending_kills, killer.count) == ([], SIZE)  # each byte was counted once
     assert files_on(server) == [NAME]
     assert (server.folder / "backups" / NAME).read_bytes() == source.read_bytes()
     assert (tmp_path / "back").read_bytes() == source.read_bytes()
@@ -145,12 +150,12 @@ def test_server_outage_leaves_no_final_file_and_a_retry_succeeds(
     configure_ssh(ssh_config, server)
     store = folder_on(server)
 
-    def die(count: int) -> None:
+    def stop_server(count: int) -> None:
         if server.process and server.process.poll() is None:
             server.stop()
 
     with pytest.raises(Unreachable, match=r"127\.0\.0\.1"):
-        store.put(NAME, source, die)
+        store.put(NAME, source, stop_server)
     assert files_on(server) == [f".{NAME}.part"]
 
     server.start()
@@ -158,7 +163,7 @@ def test_server_outage_leaves_no_final_file_and_a_retry_succeeds(
     assert files_on(server) == [NAME]
 
     with pytest.raises(Unreachable):
-        store.get(NAME, tmp_path / "back", die)
+        store.get(NAME, tmp_path / "back", stop_server)
     assert not (tmp_path / "back").exists()
     server.start()  # for the fixture to stop
 
@@ -168,13 +173,16 @@ def test_upload_removes_only_stale_partial_backups(start: Start, ssh_config: Pat
     configure_ssh(ssh_config, server)
     place = server.folder / "backups"
     place.mkdir()
-    for name in (".demo-20261218T101500Z.db.part", ".demo-20261219T101500Z.db.part", "film.part"):
+    stale = ".demo-20261218T101500Z.db.part"
+    recent = ".demo-20261219T101500Z.db.part"
+    not_ours = "film.part"
+    for name in (stale, recent, not_ours):
         (place / name).write_bytes(b"half")
-    for name in (".demo-20261218T101500Z.db.part", "film.part"):
+    for name in (stale, not_ours):
         os.utime(place / name, (0, 0))  # make it old
     (tmp_path / "one").write_bytes(b"one")
     folder_on(server).put(NAME, tmp_path / "one", ignore_progress)
-    assert files_on(server) == sorted([".demo-20261219T101500Z.db.part", "film.part", NAME])
+    assert files_on(server) == sorted([recent, not_ours, NAME])
 
 
 def test_an_unknown_host_key_is_refused(start: Start, ssh_config: Path, tmp_path: Path) -> None:
@@ -221,6 +229,6 @@ def test_all_manifests_are_read_despite_a_low_max_sessions(start: Start, ssh_con
     configure_ssh(ssh_config, server)
     folder = Folder(server.folder / "backups")
     for hours in range(40):
-        store(folder, manifest(NOW - timedelta(hours=hours)))
+        store_backup(folder, manifest(NOW - timedelta(hours=hours)))
     listing = read_listing(folder_on(server), "demo")
     assert (len(listing.manifests), listing.unknown) == (40, {})

@@ -1,4 +1,8 @@
-"""A frozen peer or a broken connection is detected, and distinguished from a failed command."""
+"""A frozen peer or a broken connection is detected, and distinguished from a failed command.
+
+The peer is an sshd on this machine, and a *link* is the SSH connection to it. Its watchdog sends a keepalive to a silent
+peer, and gives the link up if no answer comes. `freeze` stops the sshd's sessions, and has the watchdog give up after 2 s.
+"""
 
 from __future__ import annotations
 
@@ -28,7 +32,7 @@ from .sshd import Sshd
 SLEEP = Command(long_sleep(6), about="a long step", root=False, writes=False, timeout=PATIENCE)
 
 
-NUMBERS = count(10)  # gives each `long_sleep` a number of its own
+NUMBERS = count(10)  # the number in a `long_sleep` tells its process from those of other tests
 
 
 def command_that_triggers(action: Callable[[], object]) -> Command:
@@ -65,21 +69,25 @@ def test_frozen_peer_is_noticed_in_time(server: Sshd, host: SshHost, when: str) 
 def test_default_timeout_detects_a_frozen_peer_before_the_lock_expires() -> None:
     """By default, a frozen peer is detected in about fifteen seconds, long before its lock expires."""
     patience = Timeouts()
+    watchdog_tick = patience.ask_after / 3
     # A host frees the lock after SILENCE seconds. The loss must be noticed at least 10 s earlier.
-    assert patience.lost_after + patience.ask_after / 3 <= SILENCE - 10
+    assert patience.lost_after + watchdog_tick <= SILENCE - 10
 
 
 class FakeClock(threading.Event):
-    """A clock for the watchdog. It stands still while the peer is being asked, and ends after a hundred ticks."""
+    """Replaces the event `_over`, on which the watchdog sleeps for each tick until its link is closed.
 
-    left = 100
+    A tick takes no time, but waits for the answer to a pending keepalive. The hundredth tick ends the watchdog.
+    """
+
+    ticks_left = 100
 
     def wait(self, timeout=None):
         for thread in threading.enumerate():
-            if thread.name == "ssh-ask-watched":
+            if thread.name == "ssh-ask-watched":  # sends the keepalive for the host "watched"
                 thread.join()
-        self.left -= 1
-        return self.left == 0
+        self.ticks_left -= 1
+        return self.ticks_left == 0
 
 
 def test_silent_command_on_a_responsive_peer_completes(host: SshHost, tmp_path) -> None:
@@ -91,7 +99,7 @@ def test_silent_command_on_a_responsive_peer_completes(host: SshHost, tmp_path) 
     # Run a second watchdog on the same link, with the fake clock.
     watched = replace(host.link, host="watched", patience=QUICK, _over=FakeClock())
     watched.watch()
-    assert (watched.lost, watched._over.left) == ("", 0)  # not lost after all 100 ticks
+    assert (watched.lost, watched._over.ticks_left) == ("", 0)  # not lost after all 100 ticks
 
     pipe.write_text("done")
     assert list(stream) == ["done"]
@@ -109,6 +117,7 @@ def open_sftp(host):
         pass
 
 
+# Every way to use a link.
 CALLS = {
     "run": lambda host: host.run(SLEEP),
     "hold": lambda host: host.hold(SLEEP),
@@ -147,8 +156,10 @@ def test_a_cut_link_is_lost_before_paramiko_has_marked_it(host, first, request):
             preempted.set()
             resumed.wait()
 
+    # Close the shells that the link has opened in advance, so that they take no part in the test.
     host.link.spares.give_up()
     channel = host.link.session("cat")
+    # paramiko's thread calls `_unlink` on each channel when the socket ends. It now stops there.
     channel._unlink = preempt
     host.link.counting_socket.sock.shutdown(socket.SHUT_RDWR)
     assert preempted.wait(PATIENCE)
@@ -189,7 +200,7 @@ def test_refused_connection_names_the_port_and_sshd(server: Sshd, connect: Conne
     ) as caught:
         connect(server)
     assert "sshd" in caught.value.hint
-    server.start()
+    server.start()  # for the fixture to stop
 
 
 def test_silent_server_fails_at_the_connect_timeout(server: Sshd, connect: Connect) -> None:
@@ -214,6 +225,7 @@ def test_stalled_handshake_reports_the_stage_reached(
         connections: list[socket.socket] = []
 
         def serve() -> None:
+            """Send the banner and then stay silent. Without a banner, close the connection."""
             while True:
                 try:
                     accepted, _ = listener.accept()
@@ -251,6 +263,7 @@ def test_late_message_for_a_finished_command_keeps_the_connection_open(
     send = transport._send_user_message  # type: ignore[attr-defined]
 
     def send_late(message: object) -> None:
+        """Hold back the test's own message until the command has ended and its channel is closed."""
         while threading.current_thread() is threading.main_thread() and not channel.closed:
             (tmp_path / "end").touch()
             time.sleep(0.01)

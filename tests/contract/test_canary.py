@@ -1,4 +1,9 @@
-"""The canary, which writes test keys during a plan, against a real etcd: what it counts and finds, and its cleanup."""
+"""The canary, which writes test keys during a plan, against a real etcd: what it counts and finds, and its cleanup.
+
+While a plan runs, the canary keeps writing keys, and at the end reads them back. A write is *lost* if etcd acknowledged it
+but no longer has it, and a *gap* is a time without an acknowledged write. `RESTART_PLAN` only gives the canary a reason
+to run: no test executes it. The fixture `long_timeouts` keeps a slow member from counting as hanging.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +18,7 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec, PortsSpec, Version
-from etcdctl_remote.engine.rollout import canary as operation
+from etcdctl_remote.engine.rollout import canary as canary_module
 from etcdctl_remote.engine.rollout.canary import PREFIX, Canary, with_canary
 from etcdctl_remote.engine.session.session import Session
 from etcdctl_remote.engine.session.user_interface import UserInterface
@@ -63,7 +68,7 @@ def final_report(events: list[Event]) -> CanaryReport:
 @pytest.fixture(autouse=True)
 def long_read_back(monkeypatch: pytest.MonkeyPatch) -> None:
     """Give the canary enough time to read its writes back, also on a slow machine."""
-    monkeypatch.setattr(operation, "FINISH_SECONDS", PATIENCE)
+    monkeypatch.setattr(canary_module, "FINISH_SECONDS", PATIENCE)
 
 
 def current_report(canary: Canary) -> CanaryReport:
@@ -89,7 +94,7 @@ def test_healthy_member_loses_no_writes_and_canary_keys_are_removed(etcd: TlsMem
 
 
 def test_writes_are_read_back_across_pages(etcd: TlsMember, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(operation, "PAGE", 3)
+    monkeypatch.setattr(canary_module, "PAGE", 3)
     events: list[Event] = []
     with with_canary(etcd.session(events), RESTART_PLAN) as canary:
         await_writes(canary, count=10)
@@ -113,9 +118,11 @@ def test_paused_member_is_measured_as_a_gap_without_lost_writes(etcd: TlsMember)
     with with_canary(etcd.session(events), RESTART_PLAN) as canary:
         await_writes(canary)
         etcd.process.send_signal(signal.SIGSTOP)
+        # Wait until both the gap and n1's downtime exceed 1.2 s.
         until(lambda: min(current_report(canary).longest_gap, current_report(canary).stops["n1"] or 0) > 1.2)
         etcd.process.send_signal(signal.SIGCONT)
         await_writes(canary)
+        # Wait until the canary has seen n1 answer again, which ends n1's downtime.
         until(lambda: not canary._tally._nodes["n1"].missed)
         took = time.monotonic() - began
 
@@ -129,7 +136,7 @@ def test_paused_member_is_measured_as_a_gap_without_lost_writes(etcd: TlsMember)
 def test_member_paused_until_the_end_leaves_lost_writes_unknown(
     etcd: TlsMember, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(operation, "FINISH_SECONDS", 0.5)
+    monkeypatch.setattr(canary_module, "FINISH_SECONDS", 0.5)
     events: list[Event] = []
     with with_canary(etcd.session(events), RESTART_PLAN) as canary:
         await_writes(canary)
@@ -138,11 +145,16 @@ def test_member_paused_until_the_end_leaves_lost_writes_unknown(
         # Record how long the canary waits for its writer at the end.
         waited = []
         join = canary._writer.join
-        monkeypatch.setattr(canary._writer, "join", lambda seconds: (waited.append(seconds), join(seconds)))
+
+        def record_and_join(seconds: float) -> None:
+            waited.append(seconds)
+            join(seconds)
+
+        monkeypatch.setattr(canary._writer, "join", record_and_join)
     etcd.process.send_signal(signal.SIGCONT)
 
     report = final_report(events)
-    assert waited == [operation.FINISH_SECONDS + 1]
+    assert waited == [canary_module.FINISH_SECONDS + 1]
     assert report.lost is None
     assert "n1: " in report.why
     assert report.longest_gap >= 0.6
@@ -166,6 +178,7 @@ def auth_on(etcd: TlsMember, *users: str) -> Iterator[None]:
 
 def test_canary_reports_that_auth_denies_it_and_writes_nothing(etcd: TlsMember) -> None:
     events: list[Event] = []
+    # etcd has no user for the canary's certificate, whose name is etcdctl-n1.
     with auth_on(etcd), with_canary(etcd.session(events), RESTART_PLAN) as canary:
         until(lambda: "auth" in canary.trouble)
     assert final_report(events).acknowledged == 0
@@ -187,7 +200,8 @@ def test_canary_works_with_auth_on(etcd: TlsMember) -> None:
 def test_canary_does_not_delay_the_shutdown_of_a_member(etcd, monkeypatch):
     """At a shutdown, etcd waits five seconds for connections that have sent no request, so the canary must keep none.
 
-    Here that would be the reader's connection. In a cluster it would be the one to each member that is not in use.
+    So each open connection must have sent a request. The risk here is the connection for reads, which the long `READ_PAUSE`
+    leaves idle. In a cluster it is the connection to each member that the canary is not writing to.
     """
     used = set()
     ask = Gateway.ask
@@ -197,8 +211,8 @@ def test_canary_does_not_delay_the_shutdown_of_a_member(etcd, monkeypatch):
         return ask(connection, path, body)
 
     monkeypatch.setattr(Gateway, "ask", record_use)
-    monkeypatch.setattr(operation, "READ_PAUSE", 600.0)
-    monkeypatch.setattr(operation, "FINISH_SECONDS", 0.5)  # no member is left to read from
+    monkeypatch.setattr(canary_module, "READ_PAUSE", 600.0)
+    monkeypatch.setattr(canary_module, "FINISH_SECONDS", 0.5)  # no member is left to read from
     with with_canary(etcd.session([]), RESTART_PLAN) as canary:
         (member,) = canary._members
         until(lambda: member.is_connected("read"))
@@ -228,9 +242,9 @@ def test_canary_reports_a_refused_connection_without_waiting(
         None,
         UserInterface(listen=events.append, canary=True),
     )
-    monkeypatch.setattr(operation, "START_SECONDS", 0.1)
+    monkeypatch.setattr(canary_module, "START_SECONDS", 0.1)
     began = time.monotonic()
     with with_canary(session, RESTART_PLAN) as canary:
         until(lambda: canary.trouble)
-    assert time.monotonic() - began < operation.FINISH_SECONDS / 2
+    assert time.monotonic() - began < canary_module.FINISH_SECONDS / 2
     assert "refused" in final_report(events).why

@@ -16,6 +16,7 @@ pytestmark = [pytest.mark.contract, pytest.mark.slow]
 
 
 def client_of(member):
+    """Return a client for the member's client port, with the certificate that etcdctl uses on the node."""
     pki = member.place / "pki"
     credential = Credential((pki / "etcdctl.crt").read_bytes(), Secret((pki / "etcdctl.key").read_bytes()))
     return PortClient(
@@ -53,8 +54,10 @@ def test_disabled_gateway_and_enabled_v2_are_detected(tmp_path, programs, versio
 
 @pytest.mark.parametrize("version", ["3.5.37", "3.6.18", "3.7.5"])
 def test_a_gateway_whose_certificate_etcd_rejects_fails(tmp_path, programs, version):
-    server = Certificate("server", Certificate("other CA"))
-    (tmp_path / "server.pem").write_bytes(server.pem() + key_pem(server.key))
+    """etcd's gateway is itself a gRPC client of etcd. `--client-cert-file` gives it a certificate from an unknown CA."""
+    other_ca = Certificate("other CA")
+    untrusted = Certificate("server", other_ca)
+    (tmp_path / "server.pem").write_bytes(untrusted.pem() + key_pem(untrusted.key))
     flags = (f"--client-cert-file={tmp_path}/server.pem", f"--client-key-file={tmp_path}/server.pem")
     with running_member(programs(version), tmp_path, version, *flags) as member:
         assert states(client_of(member)) == [ApiState.ANSWERS, ApiState.FAILS, ApiState.OFF]

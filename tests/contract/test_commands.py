@@ -1,4 +1,9 @@
-"""Commands: exact bytes, true exit codes, the same in any login shell, nothing left running."""
+"""Commands: exact bytes, true exit codes, the same in any login shell, nothing left running.
+
+A host has four ways to run a command: `run` returns its result, `lines` yields its output line by line, `stream` passes
+the output to callbacks, and `hold` leaves it running. The sshd is on this machine, so a test can see the remote process:
+`long_sleep(N)` sleeps for ten minutes, and N tells it from the sleeps of other tests.
+"""
 
 from __future__ import annotations
 
@@ -81,11 +86,12 @@ def test_input_may_be_closed_once_run_returns(host: SshHost) -> None:
             time.sleep(0.01)
             return super().read(size)
 
-    of_other_tests = threading.enumerate()
+    earlier_threads = threading.enumerate()
     with Slow(b"x" * 50_000_000) as stream:
         host.run(command("exit 7"), stream, check=False)
+        # The thread that reads the input has ended, so nothing reads from the closed stream.
         assert "ssh-stdin" not in [
-            thread.name for thread in threading.enumerate() if thread not in of_other_tests
+            thread.name for thread in threading.enumerate() if thread not in earlier_threads
         ]
 
 
@@ -130,15 +136,16 @@ def test_failure_reports_host_command_code_and_message(host: SshHost) -> None:
 def test_timeout_ends_the_remote_process_too(host: SshHost, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(ssh_host, "GRACE", PATIENCE)
     began = time.monotonic()
-    long = long_sleep(1)
+    sleep = long_sleep(1)
     with pytest.raises(TimedOut, match="timed out after 1 s"):
-        host.run(command(long, timeout=1.0))
+        host.run(command(sleep, timeout=1.0))
     assert time.monotonic() - began < PATIENCE
-    until(lambda: not is_sleeping(long))
+    until(lambda: not is_sleeping(sleep))
 
 
 @pytest.mark.parametrize("grace", [0.0, PATIENCE], ids=["seen here", "reported by the host"])
 def test_timeout_shows_only_what_the_command_said(host, monkeypatch, grace):
+    """`GRACE` is how long we wait for the host to report that it has killed the command. With 0, we give up first."""
     monkeypatch.setattr(ssh_host, "GRACE", grace)
     host.run(command("true"))
     with pytest.raises(TimedOut) as caught:
@@ -163,6 +170,7 @@ def test_read_only_refuses_to_write_and_names_the_command(server: Sshd, connect:
     assert not marker.exists()
 
 
+# Waits for a file, which a test makes once it has received the output so far.
 AWAIT_FILE = 'until [ -e "$1" ]; do sleep 0.05; done'
 
 
@@ -208,16 +216,17 @@ def test_stream_delivers_stdout_and_stderr_as_they_arrive(host: SshHost, tmp_pat
 
 @pytest.mark.parametrize("input_kind", ["nothing", "an end", "no end"])
 def test_ctrl_c_during_a_stream_ends_the_remote_command(host: SshHost, input_kind: str) -> None:
+    """The command has no input, an input that ends, or a pipe that stays open."""
     reading, writing = os.pipe()
-    with os.fdopen(reading, "rb", buffering=0) as pipe, os.fdopen(writing, "wb", buffering=0) as end:
+    with os.fdopen(reading, "rb", buffering=0) as pipe, os.fdopen(writing, "wb", buffering=0) as writer:
         stdin = {"nothing": None, "an end": io.BytesIO(b"given"), "no end": pipe}[input_kind]
-        end.write(b"given")
+        writer.write(b"given")
 
-        def leave(data: bytes) -> None:
+        def press_ctrl_c(data: bytes) -> None:
             raise KeyboardInterrupt
 
         with pytest.raises(KeyboardInterrupt):
-            host.stream(command(f"echo going; exec {long_sleep(4)}"), stdin, leave, leave)
+            host.stream(command(f"echo going; exec {long_sleep(4)}"), stdin, press_ctrl_c, press_ctrl_c)
         until(lambda: not is_sleeping(long_sleep(4)))
 
 
@@ -252,19 +261,20 @@ def test_account_without_a_shell_is_a_login_failure(start: Start, connect: Conne
 def test_channel_refused_without_a_reason_is_retried(host: SshHost, monkeypatch: pytest.MonkeyPatch) -> None:
     """If two channels are refused at once, paramiko gives the reason to only one thread."""
     transport = host.link.transport
+    # Spares are shells that the link opens in advance. Stop that, or a new spare would take the refusal.
     for spare in host.link.spares._spares:
         spare.result()
-    host.link.spares.give_up()  # else a new spare would take the refusal
+    host.link.spares.give_up()
     for name in ("open_session", "open_channel"):
         real_open = getattr(transport, name)
         refused = [paramiko.SSHException("Unable to open channel.")]
 
-        def once(*args: object, real_open=real_open, refused=refused, **options: object) -> object:  # type: ignore[no-untyped-def]
+        def refuse_once(*args: object, real_open=real_open, refused=refused, **options: object) -> object:  # type: ignore[no-untyped-def]
             if refused:
                 raise refused.pop()
             return real_open(*args, **options)
 
-        monkeypatch.setattr(transport, name, once)
+        monkeypatch.setattr(transport, name, refuse_once)
         if name == "open_session":
             assert host.run(command("echo here")).text == "here\n"
         else:
@@ -276,12 +286,12 @@ def test_channel_refused_without_a_reason_is_retried(host: SshHost, monkeypatch:
 def test_parallel_commands_share_one_connection(host: SshHost) -> None:
     from concurrent.futures import ThreadPoolExecutor
 
-    def digest(number: int) -> bool:
+    def arrives_intact(number: int) -> bool:
         data = bytes([number]) * 400_000
         return host.run(command("sha256sum"), data).text.split()[0] == hashlib.sha256(data).hexdigest()
 
     with ThreadPoolExecutor(8) as pool:
-        assert all(pool.map(digest, range(32)))
+        assert all(pool.map(arrives_intact, range(32)))
 
 
 def test_unreadable_input_fails_the_command_and_keeps_the_connection(host):

@@ -1,4 +1,8 @@
-"""Compare real databases. Each member is a separate etcd on loopback, so that a test controls what it receives."""
+"""Compare real databases. Each member is a separate etcd on loopback, so that a test controls what it receives.
+
+The three are not one cluster: a test makes them agree by sending each the same commands. `members[0]` is n1. An empty etcd
+is at revision 1, and each put or delete adds one. Members are compared by their hashes, or else by downloaded databases.
+"""
 
 from __future__ import annotations
 
@@ -35,11 +39,11 @@ pytestmark = [pytest.mark.contract, pytest.mark.slow]
 
 @dataclass
 class Member:
-    """A running etcd, which also plays the part of its systemd unit."""
+    """A running etcd. It also stands for the settings in its unit: the code under test reads the fields from `client` on."""
 
     name: str
     process: subprocess.Popen
-    client: tuple[str, ...]
+    client: tuple[str, ...]  # the etcdctl command that reaches it
     data: str
     listed: tuple[str, ...] = ()
     peer_url: str = ""
@@ -91,6 +95,7 @@ def members(programs, version, tmp_path, monkeypatch):
 
 
 def write(members, *commands):
+    """Run these etcdctl commands on each of the members."""
     for member in members:
         for command in commands:
             member.ask(*command.split())
@@ -102,7 +107,7 @@ def observe(members):
 
 
 def logs(**ids):
-    """Return a log for each node, which differs from the others only in its member ID."""
+    """Describe the raft log of each node. The logs differ only in their member IDs: `n1=7` gives n1 the ID 7."""
     tails = {name: Tail(term=2, index=9, state=None, end=0, crc=0, member=id) for name, id in ids.items()}
     return {
         name: Survivor(name, tail, last_file_name="", written=None, database_bytes=0)
@@ -111,6 +116,7 @@ def logs(**ids):
 
 
 def compare_members(members, meanwhile=lambda: None):
+    """Observe the members, call `meanwhile`, and compare them."""
     session, state = observe(members)
     meanwhile()
     return compare(session, state)
@@ -137,18 +143,19 @@ def test_member_that_lost_its_last_write_differs(members):
 
 
 def test_large_databases_are_compared_by_snapshots_of_different_moments(members, monkeypatch):
+    """With both limits at 0, every database counts as too large for a hash, so snapshots are compared."""
     monkeypatch.setattr(stall, "SMALL", 0)
     monkeypatch.setattr(stall, "LONGEST_STALL", 0)
     write(members, "put kept GOOD", "put a 1", "put a 2", "put gone 1", "del gone")
     write(members[1:2], "compact --physical 6")
 
     # n3 is written to and compacted between the observation and the comparison.
-    later = ("put a 3", "compact --physical 7")
-    comparison = compare_members(members, meanwhile=lambda: write(members[2:], *later))
+    put, compact = "put a 3", "compact --physical 7"
+    comparison = compare_members(members, meanwhile=lambda: write(members[2:], put, compact))
     assert (comparison.ok, comparison.evidence["n3"]) == (True, "snapshot at revision 7")
 
     # The others catch up, and n1 is damaged.
-    write(members[:2], later[0])
+    write(members[:2], put)
     members[0].overwrite(b"GOOD", b"EVIL")
     comparison = compare_members(members)
     assert comparison.differing == ("n1",)
@@ -163,9 +170,9 @@ class BackupComparison(NamedTuple):
 
 
 def compare_as_backup_does(members, spared):
-    """Compare with a snapshot of n3.
+    """Compare the members as a backup does that has just saved a snapshot of n3.
 
-    The members in `spared` seem too large to be asked for a hash. n1 counts as the leader.
+    The members in `spared` seem too large to be asked for a hash. n1 counts as the leader, so it is downloaded last.
     """
     session, state = observe(members)
     for name in spared:
@@ -200,6 +207,7 @@ def test_backup_downloads_databases_only_until_a_majority_agrees(members, monkey
     )
 
     members[2].overwrite(b"GOOD", b"EVIL")
+    # The snapshot of n3 is now wrong, so a majority needs both n1 and n2.
     assert compare_as_backup_does(members, spared=["n3"]) == BackupComparison(
         majority=("n1", "n2"), differing=("n3",), downloaded=["n2"]
     )
@@ -227,6 +235,7 @@ def test_key_that_is_missing_below_the_compaction_is_found(members):
 
 @pytest.mark.parametrize(("damaged_value", "differing"), [(b"EARLY", ("n2",)), (b"LATER", ())])
 def test_stopped_member_decides_a_tie_only_if_it_has_the_revision(members, damaged_value, differing):
+    """n2 is damaged, and disagrees with n3. n1 has only the early write, so it cannot say who is right about the later."""
     write(members, "put a EARLY")
     write(members[1:], "put b LATER")
     for member in members:
@@ -239,13 +248,15 @@ def test_stopped_member_decides_a_tie_only_if_it_has_the_revision(members, damag
 def test_database_with_a_damaged_structure_differs(members):
     write(members, "put a 1", "put b 2")
     members[0].stop()
-    members[0].overwrite((3).to_bytes(8) + b"_", (1).to_bytes(8) + b"_")  # turn revision 3 into 1
+    # The database stores a revision as 8 bytes and an underscore. Turn revision 3 into 1.
+    members[0].overwrite((3).to_bytes(8) + b"_", (1).to_bytes(8) + b"_")
     comparison = compare_members(members)
     assert comparison.differing == ("n1",)
     assert comparison.evidence["n1"] == "its database is damaged: a revision is out of order"
 
     assert list(keep_agreeing_logs(*observe(members), logs(n1=1, n2=2, n3=3))) == ["n2", "n3"]
-    with pytest.raises(Refused):  # n2 has a copy of n3's directory
+    # n2 has a copy of n3's directory, and so its ID. The two have one vote together, which is no majority.
+    with pytest.raises(Refused):
         keep_agreeing_logs(*observe(members), logs(n1=1, n2=3, n3=3))
 
 
@@ -265,6 +276,8 @@ def test_database_file_that_changes_while_it_is_read_is_read_again(tmp_path):
     database.write_bytes(bytes(4096))
 
     class WrittenOnce(LocalHost):
+        """Sends `x` in place of each zero at the first read, as if etcd had written to the file meanwhile."""
+
         reads = 0
 
         def stream(self, command, stdin, out, err):
@@ -279,7 +292,7 @@ def test_database_file_that_changes_while_it_is_read_is_read_again(tmp_path):
 
 
 def sides_of(members, **ids):
-    """Stop all members, and describe for each other member what it has that n1 lacks."""
+    """Stop all members, and describe the *sides*: the members whose history differs from n1's, with what n1 lacks."""
     for member in members:
         member.stop()
     session, state = observe(members)
@@ -292,6 +305,6 @@ def test_the_keys_of_another_side_are_counted_and_covered_by_prefixes(members):
     write(members[1:2], "put /app/b 1", "put /app/shared 2", "put it's 1", "put gone 1", "del gone")
     sides = sides_of(members, n1=1, n2=1, n3=1)
     assert sides["n2"].startswith("n2 has 2 keys that n1 lacks or has deleted, and 1 with another value")
-    # The last words of the advised command, which stands in backticks.
-    assert shlex.split(sides["n2"].split("`")[1])[3:] == ["--prefix", "/app/", "--prefix", "it's"]
+    advised_command = sides["n2"].split("`")[1]
+    assert shlex.split(advised_command)[3:] == ["--prefix", "/app/", "--prefix", "it's"]
     assert sides["n3"].startswith("n3 had no v3 key that n1 lacks")

@@ -1,4 +1,8 @@
-"""The debug log records how each login was made and how each request ended, but never a request's content."""
+"""The debug log records how each login was made and how each request ended, but never a request's content.
+
+The log has a line for the start of each piece of work, and one for its end. `ends` lists the latter, without their numbers
+and times: `n1 | script lock/check: exit 0`.
+"""
 
 from __future__ import annotations
 
@@ -54,7 +58,9 @@ def test_a_login_names_each_offered_key_and_the_jump_host(log, start, connect, s
 
 
 def test_the_fallback_to_ssh_shows_both_tries_but_not_the_proxy_command(log, start, connect, ssh_config):
+    # paramiko lacks this cipher, so the login falls back to OpenSSH's client.
     server = start("hardened", "Ciphers chacha20-poly1305@openssh.com")
+    # A relay to the host's port. `:` does nothing, and only puts the secret into the command.
     relay = f"bash -c ': {SECRET}; exec 3<>/dev/tcp/%h/%p 4<&0; cat <&4 >&3 & exec cat <&3'"
     ssh_config.write_text(f"ProxyCommand {relay}\n")
     connect(server)
@@ -76,15 +82,18 @@ def test_every_way_to_run_a_script_logs_only_its_result(host, log):
     with pytest.raises(TimedOut, match=SECRET):
         host.run(Command(f"echo {SECRET} >&2; sleep 9", about=SECRET, root=False, timeout=0.5))
 
+    # LEAKY ran four times. Then came the held command, and the one that timed out.
     results = ["exit 3"] * 4 + ["answered, and is held", "TimedOut"]
     assert ends(log) == [f"n1 | script unnamed: {result}" for result in results]
 
 
 def test_a_script_is_logged_by_its_name_before_it_ends(host, log):
     early_messages = []
+    # `sent` is called while the input is sent, so it sees the log of a script that still runs.
     command = Command(scripts.load("transfer/probe_up"), root=False)
     host.run(command, b"x", check=False, sent=lambda count: early_messages.extend(log.messages))
     assert re.fullmatch(r"n1 \| #\d+ start script transfer/probe_up", early_messages[0])
+    # A script that is prefixed with another is logged by both names.
     assert command.after(scripts.load("lock/under")).log_name == "script lock/under+transfer/probe_up"
 
 

@@ -32,7 +32,7 @@ class Backup:
 
     programs: Path
     snapshot: Path
-    place: Path
+    place: Path  # each drill makes its temporary folder here
 
     def drill(self, compact: int = 0) -> DrillResult:
         return drill_locally(self.programs, self.snapshot, self.place, compact)
@@ -100,18 +100,21 @@ def test_drill_reports_revision_key_count_and_hash(backup: Backup) -> None:
     assert report.content.keys == 3
     assert (report.alarms, report.auth, report.where) == ((), False, "laptop")
 
+    # A drill can compact the restored data first. That changes the hash, which covers the history.
     later = backup.drill(compact=5)
     assert later.content.revision == 6
     assert later.content.compacted == 5
     assert later.content.keys == 3
     assert later.content.hash != report.content.hash
 
+    # The name and the peer URL that `running_etcd` gives its member.
     assert members(backup.snapshot) == {"n1": "http://127.0.0.1:1"}
     assert backup.leftovers() == []
 
 
 def test_snapshot_with_invalid_pages_is_unrestorable(backup: Backup) -> None:
     body = b"\1" * 8192
+    # A snapshot ends with its SHA-256. This one is right, so only the restore finds the damage.
     backup.snapshot.write_bytes(body + hashlib.sha256(body).digest())
     with pytest.raises(Unrestorable, match=r"saved\.db cannot be restored \(this computer\): \S+"):
         backup.drill()
@@ -131,7 +134,7 @@ def test_full_disk_is_reported_as_no_room(
     stubs = tmp_path / "bin"
     monkeypatch.setenv("PATH", str(stubs), prepend=":")
 
-    # `df` shows that the disk is too small.
+    # `df` shows that the disk is too small: a header line, then 1024 KiB in the column of free space.
     write_stub(stubs, "df", "printf '%s\\n' head '/dev/vdb 1 1 1024 1% /'")
     with pytest.raises(NoRoom, match=r"has 1024 KiB free, \d+ KiB are needed to restore saved\.db"):
         backup.drill()
@@ -223,6 +226,7 @@ def test_etcd_ends_with_a_killed_run_and_the_next_drill_removes_its_files(
 
 @only_newest_release
 def test_pid_file_left_by_0_6_0_does_not_get_a_process_killed(backup: Backup) -> None:
+    """The drills of version 0.6.0 left a file with etcd's process ID, which may by now be that of another process."""
     old_folder = backup.place / "drill.abcdef"
     old_folder.mkdir()
     (old_folder / "held").touch()
@@ -233,6 +237,7 @@ def test_pid_file_left_by_0_6_0_does_not_get_a_process_killed(backup: Backup) ->
 
 
 def test_a_drill_needs_only_the_tools_of_posix(backup: Backup, tmp_path: Path, monkeypatch) -> None:
+    """The PATH has only POSIX's tools, as on macOS. `refused_calls` lists the calls that went beyond POSIX."""
     tools = posix_tools(tmp_path / "posix")
     monkeypatch.setenv("PATH", str(tools))
     assert backup.drill(compact=5).content.keys == 3
@@ -241,5 +246,6 @@ def test_a_drill_needs_only_the_tools_of_posix(backup: Backup, tmp_path: Path, m
 
 @only_newest_release
 def test_the_laptop_drill_script_passes_on_this_computer(backup: Backup) -> None:
+    """Both functions make their own checks, and raise if one fails."""
     laptop_drill.restore_snapshot(backup.programs)
     laptop_drill.kill_guarded_run()

@@ -1,4 +1,8 @@
-"""The lock across three hosts: one run proceeds, the others are refused, and a suspended run cannot act any more."""
+"""The lock across three hosts: one run proceeds, the others are refused, and a suspended run cannot act any more.
+
+A *run* is one invocation of a task. It locks a file on every host, in the order of their names. Through `guard_fleet`, each
+writing command first checks on its host that the lock is still this run's. The tests' command creates the file `made`.
+"""
 
 from __future__ import annotations
 
@@ -83,7 +87,7 @@ def test_only_one_of_twenty_concurrent_runs_gets_the_lock(
 ) -> None:
     fleets = [connect() for _ in range(RUNS)]
     together = threading.Barrier(RUNS)
-    ended = threading.Semaphore(0)
+    refusals = threading.Semaphore(0)
     proceeded = list[int]()
     refused = list[Locked]()
 
@@ -93,10 +97,10 @@ def test_only_one_of_twenty_concurrent_runs_gets_the_lock(
             with hold(fleets[number], who=f"run-{number}@laptop", task="deploy", now=SINCE, path=LOCK_FILE):
                 proceeded.append(number)
                 # Keep the lock until all other runs were refused.
-                assert all(ended.acquire(timeout=PATIENCE) for _ in range(RUNS - 1))
+                assert all(refusals.acquire(timeout=PATIENCE) for _ in range(RUNS - 1))
         except Locked as error:
             refused.append(error)
-            ended.release()
+            refusals.release()
 
     with ThreadPoolExecutor(RUNS) as pool:
         for future in [pool.submit(run, number) for number in range(RUNS)]:
@@ -149,18 +153,18 @@ class FirstRun:
         pipe = subprocess.PIPE
         words = [sys.executable, "-c", LOCK_HOLDER, json.dumps(ssh_settings(hosts))]
         self.process = subprocess.Popen(words, stdin=pipe, stdout=pipe, text=True)
-        assert self.hear() == "held"
+        assert self.read_line() == "held"
 
-    def hear(self) -> str:
+    def read_line(self) -> str:
         assert self.process.stdout
         return self.process.stdout.readline().strip()
 
     def act(self, host: str) -> str:
-        """Have it run a command on a host, and return the outcome."""
+        """Have the run create `made` on a host. Return `did it`, or the exit code and the error."""
         assert self.process.stdin
         self.process.stdin.write(f"{host}\n")
         self.process.stdin.flush()
-        return self.hear()
+        return self.read_line()
 
     def kill(self) -> None:
         self.process.kill()
@@ -261,7 +265,7 @@ def test_suspended_run_with_closed_connections_changes_no_host(
 def test_stale_run_is_refused_despite_same_user_task_and_start_time(
     connect: Callable[[], Fleet], hosts: list[Sshd]
 ) -> None:
-    """The same operator starts the same task in the same second, so only the random name tells the two runs apart."""
+    """The same operator starts the same task in the same second, so only a run's random name tells the two apart."""
     fleet = connect()
     touch = Command('touch "$1"', ("@/made",))
     with hold(fleet, who="ann", task="restart", now=SINCE, path=LOCK_FILE) as former:
@@ -278,6 +282,7 @@ def test_stale_run_is_refused_despite_same_user_task_and_start_time(
 def test_command_is_not_run_after_its_safety_check_expired(
     connect: Callable[[], Fleet], hosts: list[Sshd]
 ) -> None:
+    """`StartBy` is the deadline that a safety check gives a command, as the host's uptime in seconds."""
     fleet = connect()
     marker = hosts[0].folder / "made"
     uptime = float(Path("/proc/uptime").read_text(encoding="ascii").split()[0])
@@ -292,6 +297,6 @@ def test_command_is_not_run_after_its_safety_check_expired(
         FencedHost("n1", host, due).run(touch)
         marker.unlink()
 
-        due.by = uptime - 2  # only the first command has the deadline
+        due.by = uptime - 2  # has passed, but binds only the first command that uses `due`
         FencedHost("n1", host, due).run(touch)
         assert marker.exists()

@@ -1,4 +1,8 @@
-"""Files arrive whole or not at all, with their final owner and mode, whatever their names."""
+"""Files arrive whole or not at all, with their final owner and mode, whatever their names.
+
+The host is an sshd on this machine, so the tests see its files directly. `files.write` sends many small files in one
+command, whose standard input is the *payload*. `files.upload` sends one large file.
+"""
 
 from __future__ import annotations
 
@@ -50,7 +54,7 @@ def await_cleaning(folder: Path) -> None:
     until(lambda: not temporary_files(folder), lambda: temporary_files(folder))
 
 
-def digest(path: Path) -> str:
+def sha256_of(path: Path) -> str:
     return hashlib.sha256(path.read_bytes()).hexdigest()
 
 
@@ -169,6 +173,7 @@ def test_interrupted_write_leaves_the_old_file(server: Sshd, host: SshHost, tmp_
     command, payload = files.build_write_command(
         [FileSpec(str(old), b"n" * 5_000_000)], dirs=[], links=[], nonce="77"
     )
+    # Start the script with half of its payload, so that it waits for the rest when the connection is cut.
     held = host.hold(
         Command("echo started; " + command.script, command.args, about=command.about, timeout=PATIENCE),
         payload[: len(payload) // 2],
@@ -186,7 +191,9 @@ def test_truncated_write_is_noticed(host: SshHost, tmp_path: Path) -> None:
     command, payload = files.build_write_command(
         [FileSpec(str(old), b"n" * 5000)], dirs=[], links=[], nonce="78"
     )
-    for wrong in (payload[:4000], payload.replace(b"nnnn", b"mmmm", 1)):
+    truncated = payload[:4000]
+    altered = payload.replace(b"nnnn", b"mmmm", 1)
+    for wrong in (truncated, altered):
         result = host.run(command, wrong, check=False)
         assert result.exit == files.BAD_SUM
     assert old.read_text() == "old"
@@ -199,7 +206,7 @@ def test_upload_is_verified_and_replaces_atomically(host: SshHost, tmp_path: Pat
     local.write_bytes(os.urandom(3_000_001))
     sizes: list[int] = []
     for _ in range(2):
-        files.upload(host, local, str(remote), digest(local), sent=sizes.append)
+        files.upload(host, local, str(remote), sha256_of(local), sent=sizes.append)
     assert remote.read_bytes() == local.read_bytes()
     assert mode(remote) == 0o644
     assert sum(sizes) == 2 * 3_000_001  # two uploads
@@ -250,7 +257,7 @@ def test_full_disk_is_named(host: SshHost, tmp_path: Path) -> None:
         too_big = [FileSpec(f"{small}/file", local.read_bytes())]
         message = rf"{small} has \d+ KiB free, \d+ KiB are needed"
         with pytest.raises(CommandFailed, match=message) as caught:
-            files.upload(host, local, f"{small}/release", digest(local))
+            files.upload(host, local, f"{small}/release", sha256_of(local))
         assert caught.value.exit_status == files.NO_SPACE
         assert "free some space" in caught.value.hint
         with pytest.raises(CommandFailed, match=message):
@@ -260,6 +267,7 @@ def test_full_disk_is_named(host: SshHost, tmp_path: Path) -> None:
         subprocess.run(["umount", str(small)], check=True)
 
 
+# A program that uploads a file, and prints by how many KiB its peak memory has grown meanwhile.
 MEASURE_UPLOAD = """
 import resource, sys
 from pathlib import Path
@@ -289,7 +297,7 @@ def test_memory_is_flat_for_200_megabytes(server: Sshd, tmp_path: Path) -> None:
         server.known_hosts,
         local,
         tmp_path / "remote",
-        digest(local),
+        sha256_of(local),
     )
     words = [str(arg) for arg in args]
     done = subprocess.run([sys.executable, "-c", MEASURE_UPLOAD, *words], capture_output=True, text=True)
@@ -334,6 +342,7 @@ def test_the_parent_of_a_link_is_made_and_an_existing_one_left_alone(host: SshHo
 
 
 def test_a_switch_retires_old_generations(host: SshHost, tmp_path: Path) -> None:
+    """A generation is a directory of certificates, named by 16 hex digits. A switch points `pki/current` at a new one."""
     for digit in "123":
         place = f"{tmp_path}/pki/{digit * 16}"
         files.write(

@@ -1,4 +1,9 @@
-"""Interrupt a first start at every stage. Check how its data directory is classified, and that etcd then starts."""
+"""Interrupt a first start at every stage. Check how its data directory is classified, and that etcd then starts.
+
+A killed first start can leave a database without a raft log, or with a log that has only its *head*: the three records
+that every log begins with. Such data is `Data.NO_LOG`, and the step `SetAside` moves it away so that etcd can start anew.
+`SEGMENT` is the log's first file. `running_etcd` kills its etcd at the end of the block.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +29,7 @@ from tests.unit.observed.bolt import database
 pytestmark = [pytest.mark.contract, pytest.mark.slow]
 
 HEAD_BYTES = 80
-"""The size in bytes of the records that every log begins with."""
+"""The offset from which the script `data/holds` looks for records: the most bytes that a head can have."""
 SHORTEST_RECORD = 16
 """The minimum size in bytes of a record, including its frame."""
 
@@ -39,7 +44,10 @@ def comes_up(programs: Path, data: Path) -> bool:
 
 
 def set_aside_until(end: float, data: Path) -> None:
-    """Keep calling `set_aside`, because a starting etcd truncates its log and then extends it again."""
+    """Call `set_aside` until it raises, or until the time `end`.
+
+    One call may find nothing to move, because a starting etcd truncates its log and then extends it again.
+    """
     while time.monotonic() < end:
         set_aside(data)
 
@@ -51,7 +59,7 @@ def leave_a_bare_log(data: Path) -> None:
     (data / "member/snap/db").write_bytes(database())
 
 
-def head_of(segment: bytes) -> int:
+def end_of_head(segment: bytes) -> int:
     """Return the offset at which a log's first three records end."""
     at = 0
     for _ in range(3):
@@ -102,6 +110,7 @@ def test_killed_first_start_is_recognised_and_etcd_starts_after_cleanup(
     with running_etcd(programs, data):
         wait_for(data / awaited_path)
 
+    # etcd runs on for a moment before the kill, so any of these is possible.
     assert classify(data) in (Data.EMPTY, Data.NO_LOG, Data.MEMBER)
     set_aside(data)
     assert classify(data) in (Data.EMPTY, Data.MEMBER)
@@ -118,6 +127,7 @@ def test_data_directory_in_use_by_etcd_is_not_moved_aside(member: tuple[Path, Pa
     # An etcd has locked the database.
     with running_etcd(programs, data) as (process, _):
         end = time.monotonic() + SECONDS
+        # Wait for that lock: `flock -n` succeeds as long as the file is free.
         while subprocess.run(["flock", "-n", data / "member/snap/db", "true"], check=False).returncode == 0:
             assert time.monotonic() < end
         with pytest.raises(Refused, match=r"n1: .*/member/snap/db is locked: .*nothing was moved") as refused:
@@ -146,7 +156,7 @@ def test_only_a_log_without_a_record_is_set_aside(member: tuple[Path, Path]) -> 
     assert comes_up(programs, data)
     segment = (data / SEGMENT).read_bytes()
     database_before = (data / "member/snap/db").read_bytes()
-    head = head_of(segment)
+    head = end_of_head(segment)
     assert HEAD_BYTES - SHORTEST_RECORD < head <= HEAD_BYTES, "the script looks for records from this byte on"
 
     # One record after the head makes it a member's data, which must stay.

@@ -52,7 +52,9 @@ def test_every_unreachable_host_is_named(server: Sshd) -> None:
 
 
 def test_silent_hosts_are_waited_for_all_at_once(server: Sshd, monkeypatch: pytest.MonkeyPatch) -> None:
+    # Have each failed connection reported at once.
     monkeypatch.setattr(fleets, "QUIET_SECONDS", 0.0)
+    # Thirty listeners that never answer. Each has its own address, because the logins to one server are limited.
     silent = [socket.create_server((f"127.0.1.{number}", 0)) for number in range(1, 31)]
     nodes = tuple(
         NodeSpec(f"d{number}", listener.getsockname()[0], ssh=server.ssh(port=listener.getsockname()[1]))
@@ -83,7 +85,7 @@ def test_silent_hosts_are_waited_for_all_at_once(server: Sshd, monkeypatch: pyte
     fleet.close()
     assert list(fleet.hosts) == ["n1"]
     assert lost.keys() == {node.name for node in nodes}
-    # The first message is about the wait.
+    # The first message is "connecting to 31 hosts".
     assert sorted(messages[1:]) == sorted(f"{node.name} is unreachable" for node in nodes)
 
 
@@ -143,6 +145,9 @@ def test_at_most_ten_hosts_run_at_a_time(server: Sshd, connect: Connect) -> None
     assert most <= 10
 
 
+# Connects to three hosts, prints "going", and does one kind of work on each: see `WORKS`. The "local" work ignores
+# the request to stop, and prints "working" and "stopping" for one host. At a normal end, the program prints the names
+# of the threads that are not daemons.
 PROGRAM = """
 import sys, threading, time
 from pathlib import Path
@@ -179,7 +184,8 @@ print([each.name for each in threading.enumerate() if not each.daemon], flush=Tr
 
 
 WORKS = ("remote", "local", "sending", "streaming", "done")
-"""The kinds of work that `PROGRAM` can do on each host. All but the last take minutes."""
+"""The kinds of work that `PROGRAM` can do on each host: a long command, a wait in Python, a long command with 100 MB of
+input, one whose lines are read, and nothing. All but the last take minutes."""
 
 
 def long_command(work: str) -> str:
@@ -187,7 +193,7 @@ def long_command(work: str) -> str:
     return long_sleep(70 + WORKS.index(work))
 
 
-@pytest.mark.parametrize("work", WORKS[:-1])
+@pytest.mark.parametrize("work", [work for work in WORKS if work != "done"])
 def test_ctrl_c_exits_130_without_waiting_for_running_work(server: Sshd, work: str) -> None:
     """Ctrl-C during any long work ends the program with exit code 130 and no traceback.
 

@@ -1,4 +1,7 @@
-"""An etcd that was started by hand on this machine is detected, as on any host."""
+"""An etcd that was started by hand on this machine is detected, as on any host.
+
+A *foreign* etcd is one of another installation. It is *in the way* if our etcd would need its unit, ports or directory.
+"""
 
 from __future__ import annotations
 
@@ -32,8 +35,8 @@ def find_foreign(data: Path, our_data: Path) -> Foreign | None:
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can ask for the version as `nobody`")
 def test_foreign_etcd_is_detected_while_it_runs(programs: Release, tmp_path: Path) -> None:
     data = tmp_path / "theirs" / "kv"
-    our_data = tmp_path / "theirs"
-    our_data.mkdir()
+    parent = data.parent
+    parent.mkdir()
     with running_etcd(programs(FOR_TESTS[0]), data) as (process, client):
         while not (foreign := find_foreign(data, tmp_path / "elsewhere")):
             assert process.poll() is None
@@ -49,10 +52,11 @@ def test_foreign_etcd_is_detected_while_it_runs(programs: Release, tmp_path: Pat
     same_port = replace(cluster_spec(), ports=PortsSpec(client=port))
     assert foreign.in_the_way(beside) is False
     assert foreign.in_the_way(same_port) is True
-    above = replace(beside, paths=Layout(data=str(our_data)))  # our data directory contains theirs
+    above = replace(beside, paths=Layout(data=str(parent)))  # our data directory contains theirs
     stopped = replace(foreign, runs=False, unit="kv.service")
     assert "is stopped here" in str(stopped)
-    assert [foreign.in_the_way(above) for foreign in (foreign, stopped)] == [True, True]
+    assert [foreign.in_the_way(above), stopped.in_the_way(above)] == [True, True]
     assert not stopped.in_the_way(beside)
 
-    assert find_foreign(data, our_data) is None, "data that nothing starts is only a file of others"
+    # The etcd has ended by now, and no unit would start it. Its files alone do not count, even within our directory.
+    assert find_foreign(data, our_data=parent) is None, "data that nothing starts is only a file of others"

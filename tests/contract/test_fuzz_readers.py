@@ -1,4 +1,8 @@
-"""Mutate real files at random, and read them as a salvage does. FUZZ_SECONDS=600 runs each reader for ten minutes."""
+"""Mutate real files at random, and read them as a salvage does. FUZZ_SECONDS=600 runs each reader for ten minutes.
+
+The files are the database and the raft log of a real member. A reader may report damage, but must not crash, loop, or use
+much memory. Each case is made from its seed alone, and a failure names the seed.
+"""
 
 import os
 import signal
@@ -30,6 +34,7 @@ LOG = "0000000000000000-0000000000000000.wal"
 
 @pytest.fixture(scope="module")
 def data(programs, tmp_path_factory):
+    """Return the data directory of a member that was killed after 20 random writes, with auth on."""
     past = pasts.Past(programs("3.6.18"), tmp_path_factory.mktemp("fuzz"), Random(1))  # noqa: S311
     with past.running():
         past.enable_auth()
@@ -42,9 +47,9 @@ def mutate_bytes(content, random, starts=(0,)):
     content = bytearray(content)
     for _ in range(random.choice((1, 1, 2, 5, 30))):
         anywhere = random.randrange(len(content) + 1)
-        offset = random.choice(
-            (anywhere, *(random.choice(starts) + random.randrange(near) for near in (16, 100)))
-        )
+        in_header = random.choice(starts) + random.randrange(16)
+        near_header = random.choice(starts) + random.randrange(100)
+        offset = random.choice((anywhere, in_header, near_header))
         size = random.choice((1, 1, 1, 2, 4, 8, 512, 4096))
         small_number = random.randrange(40).to_bytes(size, "little")
         fills = (
@@ -55,11 +60,14 @@ def mutate_bytes(content, random, starts=(0,)):
             content[anywhere : anywhere + size],
         )
         content[offset : offset + size] = random.choice(fills)
-    return bytes(content[: random.randrange(len(content) + 1)] if random.random() < 0.05 else content)
+    if random.random() < 0.05:  # also truncate it
+        return bytes(content[: random.randrange(len(content) + 1)])
+    return bytes(content)
 
 
 def database_mutator(data):
-    state = pasts.newest_state(data)
+    """Return a function that makes a mutated copy of the database's used pages, which have 4096 bytes each."""
+    state = pasts.newest_state(data)  # what the newer meta page says
     content = (data / pasts.DATABASE).read_bytes()[: state.pages * 4096]
 
     def mutate(random):
@@ -78,16 +86,22 @@ def log_mutator(data):
 
     def mutate(random):
         """Mutate either the raw file, or its records. Records get new checksums, so that the reader accepts the change."""
-        inside = random.random() < 0.5
+        in_records = random.random() < 0.5
         content = b""
         checksum = 0
         for record in records:
-            source = random.choice(records) if inside and random.random() < 0.03 else record
-            body = mutate_bytes(source.data, random) if inside and random.random() < 0.1 else source.data
+            source = record
+            if in_records and random.random() < 0.03:  # another record takes its place
+                source = random.choice(records)
+            body = source.data
+            if in_records and random.random() < 0.1:
+                body = mutate_bytes(body, random)
             frame, checksum = wal.encode_record(source.kind, body, checksum)
             content += frame
-        content += bytes(1000)
-        return content if inside else mutate_bytes(content, random, [record.offset for record in records])
+        content += bytes(1000)  # etcd's log ends with unused zeros
+        if in_records:
+            return content
+        return mutate_bytes(content, random, [record.offset for record in records])
 
     return mutate
 
@@ -112,7 +126,8 @@ def bounded(seed):
     tracemalloc.start()
     try:
         yield
-        assert tracemalloc.get_traced_memory()[1] < 32 << 20
+        _, peak_bytes = tracemalloc.get_traced_memory()
+        assert peak_bytes < 32 << 20
     except Exception as error:
         error.add_note(f"seed {seed}")
         raise
@@ -142,6 +157,7 @@ def test_no_traceback_no_endless_loop_and_bounded_memory(
         path.write_bytes(mutate(Random(seed)))  # noqa: S311
         with bounded(seed):
             findings = examine(MemberFiles({name: path}), pasts.no_progress)
+            # Reading each result of the examination must not raise either.
             outcomes.add((*describe(findings), findings.minor, findings.rank, len(findings.later_keys())))
             read(path)
     record_property(SUMMARY_LINE, f"fuzzed {name}: {seed} files, {len(outcomes)} different findings")

@@ -1,4 +1,8 @@
-"""A member's gateway gives the same answers as `etcdctl`. If the gateway cannot be used, there is no answer."""
+"""A member's gateway gives the same answers as `etcdctl`. If the gateway cannot be used, there is no answer.
+
+The gateway is etcd's JSON API. `MemberConnections` asks it for a member's status and member list, and keeps the connection
+for the next question. It uses gRPC where the gateway is off or auth is on. `LoopbackHost` connects directly, without SSH.
+"""
 
 from __future__ import annotations
 
@@ -42,7 +46,7 @@ def new_connections(etcd: TlsMember) -> MemberConnections:
     return MemberConnections(etcd.session([]).observer.tls_context)
 
 
-def answers_of(etcd: TlsMember) -> Answers:
+def etcdctl_answers(etcd: TlsMember) -> Answers:
     """Return a member's status and member list according to `etcdctl`."""
     listed = etcd.etcdctl("member", "list", "-w", "json")
     endpoint = etcdctl.endpoint(etcd.etcdctl("endpoint", "status", "-w", "json"))
@@ -60,10 +64,10 @@ def test_gateway_status_matches_etcdctl_and_reuses_the_connection(
         host = CountingHost()
         connections = new_connections(etcd)
         port = etcd.cluster.ports.client
-        assert answers_of(etcd).endpoint.revision == 2  # an empty etcd is at revision 1
+        assert etcdctl_answers(etcd).endpoint.revision == 2  # an empty etcd is at revision 1
 
         def answers_match() -> bool:
-            before = answers_of(etcd)
+            before = etcdctl_answers(etcd)
             return [connections.ask(host, ADDRESS, port) for _ in range(3)] == [before] * 3  # type: ignore[arg-type]
 
         until(answers_match)  # the size changes once the write is on the disk
@@ -75,12 +79,13 @@ def test_gateway_status_matches_etcdctl_and_reuses_the_connection(
         os.waitpid(etcd.process.pid, os.WUNTRACED)
         for _ in range(2):  # on the connection that was kept, and on a new one
             began = time.monotonic()
+            # An observation waits `SECONDS` for the answer, as here, and then does without it.
             assert result_within(SECONDS, start_in_background(connections.ask, host, ADDRESS, port)) is None
             assert SECONDS <= time.monotonic() - began < PATIENCE / 2, (
                 "it waits a moment, and not for the member"
             )
         etcd.process.send_signal(signal.SIGCONT)
-        until(lambda: connections.ask(host, ADDRESS, port) == answers_of(etcd))  # type: ignore[arg-type]
+        until(lambda: connections.ask(host, ADDRESS, port) == etcdctl_answers(etcd))  # type: ignore[arg-type]
 
 
 @pytest.mark.usefixtures("long_timeouts")
@@ -91,14 +96,14 @@ def test_without_the_gateway_grpc_gives_the_same_answers(
     with running_member(programs(version), tmp_path, version, "--enable-grpc-gateway=false") as etcd:
         connections = new_connections(etcd)
         port = etcd.cluster.ports.client
-        until(lambda: connections.ask(LoopbackHost(), ADDRESS, port) == answers_of(etcd))  # type: ignore[arg-type]
+        until(lambda: connections.ask(LoopbackHost(), ADDRESS, port) == etcdctl_answers(etcd))  # type: ignore[arg-type]
         assert not connections.auth_seen
 
 
 @pytest.mark.usefixtures("long_timeouts")
 @pytest.mark.parametrize("version", ["3.4.23"])  # 3.6 gives its status to any certificate
 def test_with_auth_on_the_certificate_names_the_user(version: str, programs: Release, tmp_path: Path) -> None:
-    """If no user has that name, there is no answer."""
+    """The certificate's name is etcdctl-n1. If etcd has no such user, there is no answer."""
     with running_member(programs(version), tmp_path, version) as etcd:
         connections = new_connections(etcd)
         port = etcd.cluster.ports.client
@@ -109,7 +114,7 @@ def test_with_auth_on_the_certificate_names_the_user(version: str, programs: Rel
         ahead = new_connections(etcd)
         host = LoopbackHost()
         ahead.open_ahead(etcd.cluster, {host.name: host})
-        ahead.reaches(host, ADDRESS, port)
+        ahead.reaches(host, ADDRESS, port)  # waits for that connection
         assert ahead.auth_seen
 
         # No user has the certificate's name yet.
@@ -117,7 +122,7 @@ def test_with_auth_on_the_certificate_names_the_user(version: str, programs: Rel
 
         for words in ("add etcdctl-n1 --no-password", "grant-role etcdctl-n1 root"):
             assert etcd.etcdctl("--user=root:x", "user", *words.split())
-        until(lambda: connections.ask(LoopbackHost(), ADDRESS, port) == answers_of(etcd))  # type: ignore[arg-type]
+        until(lambda: connections.ask(LoopbackHost(), ADDRESS, port) == etcdctl_answers(etcd))  # type: ignore[arg-type]
 
 
 @pytest.mark.usefixtures("long_timeouts")
@@ -131,9 +136,9 @@ def test_a_connection_that_was_opened_ahead_serves_the_first_observation(
         connections.open_ahead(etcd.cluster, {host.name: host})
         assert (connections.reaches(host, ADDRESS, port), connections.auth_seen) == (True, False)
         # etcd commits its database just after its start, which changes the size between two readings.
-        until(lambda: answers_of(etcd) == answers_of(etcd), "steady answers")
-        before = answers_of(etcd)
-        assert connections.ask(host, ADDRESS, port) in (before, answers_of(etcd))
+        until(lambda: etcdctl_answers(etcd) == etcdctl_answers(etcd), "steady answers")
+        before = etcdctl_answers(etcd)
+        assert connections.ask(host, ADDRESS, port) in (before, etcdctl_answers(etcd))
         assert host.dialled == 1
 
 
@@ -147,7 +152,7 @@ def test_metrics_come_over_one_connection_also_with_auth_on(programs, tmp_path):
         port = etcd.cluster.ports.client
         assert all("etcd_server_id" in connections.metrics(host, ADDRESS, port) for _ in range(3))
         assert host.dialled == 1
-    assert connections.metrics(host, ADDRESS, port) is None
+    assert connections.metrics(host, ADDRESS, port) is None  # the member has ended
 
 
 def test_missing_certificates_give_no_status() -> None:
@@ -169,7 +174,7 @@ def test_an_unused_grpc_connection_does_not_hold_up_a_stop_for_ever(version, pro
 
 
 class NonForwardingHost(LoopbackHost):
-    """A loopback host whose sshd does not forward."""
+    """A loopback host whose sshd does not forward ports. It records each *relay*: a command that carries a connection."""
 
     def __init__(self):
         self.relays = []
@@ -188,7 +193,7 @@ def test_without_forwarding_a_member_is_asked_through_relays_that_do_not_stay(pr
         host = NonForwardingHost()
         connections = new_connections(etcd)
         port = etcd.cluster.ports.client
-        until(lambda: connections.ask(host, ADDRESS, port) == answers_of(etcd))
+        until(lambda: connections.ask(host, ADDRESS, port) == etcdctl_answers(etcd))
         assert "etcd_server_has_leader 1" in connections.metrics(host, ADDRESS, port)
         assert {relay.channel.fileno() for relay in host.relays} == {-1}  # all are closed
         with pytest.raises(PermissionError):

@@ -1,4 +1,8 @@
-"""A host's bash opens connections. Each is reported, and stays open until we release it."""
+"""A host's bash opens connections. Each is reported, and stays open until we release it.
+
+`dial` has a host's bash try each connection. It returns "open", bash's error, or an empty text if there was no response.
+The connections are released when the `ExitStack` that `dial` gets is closed. The host is an sshd on this machine.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +29,7 @@ def test_open_refused_and_dropped_connections_are_each_reported(server: Sshd, co
     fleet = connect(server, "n1")
     with (
         socket.create_server(("127.0.0.1", 0)) as listener,
-        # The next line fills its queue, so it drops later connections.
+        # One connection fills the queue of `full`, so the kernel drops later ones, as a firewall would.
         socket.create_server(("127.0.0.1", 0), backlog=0) as full,
         socket.create_connection(full.getsockname()),
     ):
@@ -36,9 +40,10 @@ def test_open_refused_and_dropped_connections_are_each_reported(server: Sshd, co
         with ExitStack() as stack:
             outcomes = dial(fleet, fleet.hosts, [opened, lost, refused, unknown], stack)
             held, _ = listener.accept()
+            # A closed connection would be readable. This one stays open while a task reads the host's socket tables.
             assert not select.select([held], [], [], 0.2)[0], "it is open as long as the tables are read"
         with held:
-            assert held.recv(1) == b"", "and no longer"
+            assert held.recv(1) == b"", "it is closed with the stack"
 
     lookup_error = outcomes.pop(unknown)
     assert "not known" in lookup_error or "resolution" in lookup_error
@@ -55,6 +60,7 @@ def test_open_refused_and_dropped_connections_are_each_reported(server: Sshd, co
 def test_open_connection_counts_as_open_after_the_deadline(
     server: Sshd, connect: Connect, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    # With this limit, the deadline has passed before the first connection is tried.
     monkeypatch.setattr(bash_dial, "DIAL_SECONDS", -1.0)
     fleet = connect(server, "n1")
     with socket.create_server(("127.0.0.1", 0)) as listener, ExitStack() as stack:

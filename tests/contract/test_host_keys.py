@@ -1,4 +1,8 @@
-"""Host keys are checked on every server, and each refusal says how to proceed."""
+"""Host keys are checked on every server, and each refusal says how to proceed.
+
+`server` is an sshd on this machine, whose key is in `server.known_hosts` under `server.name`: `[127.0.0.1]:PORT`.
+`connect` logs in to it as the node n1. Its keywords are the inventory's SSH settings.
+"""
 
 from __future__ import annotations
 
@@ -86,7 +90,12 @@ def test_garbage_lines_are_skipped(server: Sshd, connect: Connect) -> None:
 
 @pytest.mark.parametrize(
     ("pattern", "known"),
-    [("[127.0.0.*]:*", True), ("[127.0.0.?]:{port}", True), ("*,!{name},!127.*", False), ("127.0.0.1", True)],
+    [
+        ("[127.0.0.*]:*", True),
+        ("[127.0.0.?]:{port}", True),
+        ("*,!{name},!127.*", False),  # a negated pattern wins over `*`
+        ("127.0.0.1", True),  # the name without a port counts too
+    ],
 )
 def test_known_hosts_patterns_match_as_in_openssh(
     server: Sshd, connect: Connect, pattern: str, known: bool
@@ -101,6 +110,7 @@ def test_known_hosts_patterns_match_as_in_openssh(
 
 
 def test_accept_new_records_all_of_twenty_parallel_hosts(server: Sshd) -> None:
+    # The last line has no newline, and must not be joined with the first new one.
     server.known_hosts.write_text("# mine\nelsewhere ssh-ed25519 AAAA # kept as it is")
     addresses = [f"127.0.0.{number}" for number in range(1, 21)]
 
@@ -111,6 +121,7 @@ def test_accept_new_records_all_of_twenty_parallel_hosts(server: Sshd) -> None:
         )
         return ClusterSpec("demo", Version(3, 6, 14), nodes, server.folder / "inventory.yaml")
 
+    # The first round records the keys, and the strict one proves that all were recorded.
     for policy in ("accept-new", "strict"):
         fleet, _ = Fleet.connect(cluster(policy), patience=PATIENT)
         assert len(fleet.hosts) == 20

@@ -1,4 +1,7 @@
-"""Jump hosts: OpenSSH's order, one login for all nodes, host keys checked on each hop."""
+"""Jump hosts: OpenSSH's order, one login for all nodes, host keys checked on each hop.
+
+All servers are sshds on this machine. `share_keys` lets one client key and one known_hosts file serve them all.
+"""
 
 from __future__ import annotations
 
@@ -107,14 +110,15 @@ def test_frozen_target_is_detected_behind_a_responsive_jump_host(
 
 
 def test_proxy_command_is_expanded_as_in_openssh(server: Sshd, connect: Connect, ssh_config: Path) -> None:
+    """`%h` and `%p` become the host and the port, and `%%h` becomes `%h`. The script joins that port to stdin and stdout."""
     script = (
-        "import socket,sys,threading,os\n"
-        "assert sys.argv[3]=='%h'\n"
-        "s=socket.create_connection((sys.argv[1],int(sys.argv[2])))\n"
-        "def pump(read,write):\n"
-        "    while d:=read(65536): write(d)\n"
-        "threading.Thread(target=pump,args=(lambda n:os.read(0,n),s.sendall),daemon=True).start()\n"
-        "pump(s.recv,lambda d:os.write(1,d))\n"
+        "import os, socket, sys, threading\n"
+        "assert sys.argv[3] == '%h'\n"
+        "server = socket.create_connection((sys.argv[1], int(sys.argv[2])))\n"
+        "def pump(read, write):\n"
+        "    while data := read(65536): write(data)\n"
+        "threading.Thread(target=pump, args=(lambda size: os.read(0, size), server.sendall), daemon=True).start()\n"
+        "pump(server.recv, lambda data: os.write(1, data))\n"
     )
     relay = server.folder / "my relay"
     relay.write_text(f"#!{sys.executable}\n{script}")
@@ -122,7 +126,7 @@ def test_proxy_command_is_expanded_as_in_openssh(server: Sshd, connect: Connect,
     ssh_config.write_text(f"Host *\n  ProxyCommand \"{relay}\" %h %p '%%h'\n")
     host = connect(server).hosts["n1"]
     assert host.run(ECHO_HERE).text == "here\n"
-    assert not host.link.by_ssh
+    assert not host.link.by_ssh  # our own client did it, without the fallback to ssh
 
 
 def test_failing_proxy_command_is_retried_a_limited_number_of_times(

@@ -31,7 +31,7 @@ PAGE = 4096
 
 
 def write(connect, pairs):
-    """Write keys, each only if etcd still has it at the pair's revision, or lacks it if the pair has none."""
+    """Write each pair that was read from etcd only if its key is unchanged, and each new pair only if its key is absent."""
     step = WriteKeys("n1", "create", (tuple(pairs),), connect)
     step.run(LoopbackHost(), lambda done, total: None)
     return step.results
@@ -64,6 +64,7 @@ def has_released_pages(etcd):
 @pytest.mark.parametrize("version", FOR_TESTS)
 def test_keys_are_written_exactly_and_read_from_a_snapshot_as_etcd_has_them(programs, tmp_path, version):
     rng = random.Random(1)  # noqa: S311 (test data)
+    # 300 keys such as /app/1/004, in three folders and of growing size. Then a binary key, and one near the size limit.
     originals = [KeyValue(b"/app/%d/%03d" % (n % 3, n), rng.randbytes(n * 9)) for n in range(300)]
     originals += [
         KeyValue(b"\xff\xff\0\n", bytes(range(256))),
@@ -82,13 +83,16 @@ def test_keys_are_written_exactly_and_read_from_a_snapshot_as_etcd_has_them(prog
         etcd.etcdctl("put", "/app/1/001", "newer")
         etcd.etcdctl("del", "/app/1/004")
         write(connect, [replace(pair, value=b"again") for pair in list(before.values())[:150]])
+        # This pair has no revision, so it expects its key to be absent, and is skipped.
         write(connect, [KeyValue(b"/app/2/299", b"was missing at the plan")])
         after = read(connect)
         assert (after[b"/app/1/001"].value, b"/app/1/004" in after) == (b"newer", False)
         # 150, less the key that was changed and the one that was deleted.
         assert sum(pair.value == b"again" for pair in after.values()) == 148
+        # The key was never created again: only etcdctl's put has modified it.
         assert after[b"/app/1/001"].created == before[b"/app/1/001"].modified < after[b"/app/1/001"].modified
         assert after[b"/app/2/299"] == before[b"/app/2/299"]
+        # A read at the old revision still gives the old keys.
         assert read(connect, max(pair.modified for pair in before.values())) == before
 
         # A snapshot has the same keys as the member, and shows which have a lease.
@@ -99,6 +103,7 @@ def test_keys_are_written_exactly_and_read_from_a_snapshot_as_etcd_has_them(prog
         backup_keys = list(keys_in_backup(path, lambda key: key in ALL))
         assert values(backup_keys) == values(read(connect).values())
         assert [pair.key for pair in backup_keys if pair.leased] == [b"/lock"]
+        # `history` is the bytes of old values, here mostly those that "again" has replaced.
         assert usage(path).history > 150_000
 
         # After a compaction, the measured sizes agree with etcd's own.
@@ -111,11 +116,12 @@ def test_keys_are_written_exactly_and_read_from_a_snapshot_as_etcd_has_them(prog
         status = status_of(etcd)
         assert (measured.history, measured.tree.keys) == (0, len(read(connect)))
         assert measured.size == status["dbSize"] + 32  # a snapshot ends with a checksum of 32 bytes
+        # `live` is the bytes of the current keys, and `other` is etcd's own data, such as leases and users.
         assert measured.live + measured.other == pytest.approx(
             status["dbSizeInUse"], abs=0.02 * measured.size
         )
         assert measured.other < 0.02 * measured.size
-        assert measured.free > MAX_WRITE_BYTES
+        assert measured.free > MAX_WRITE_BYTES  # the pages of /large
 
 
 @pytest.mark.long
@@ -137,6 +143,7 @@ def test_a_damaged_file_is_refused_or_read_but_raises_nothing_else(programs, tmp
                 struct.pack_into("<I", data, at, number)
         path.write_bytes(data)
         try:
+            # The reader never returns more bytes than the file has.
             assert sum(len(pair.content()[0]) for pair in Revisions(path)) <= len(data)
         except Damaged:
             refused += 1

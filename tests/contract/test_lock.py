@@ -1,4 +1,9 @@
-"""One run at a time: a second run is told who holds the lock, and a dead holder's lock is free."""
+"""One run at a time: a second run is told who holds the lock, and a dead holder's lock is free.
+
+A run locks a file on each host with `flock`. The host frees the lock if no heartbeat comes for `locks.SILENCE` seconds.
+Each writing command also holds a shared lock on a second file, the *busy* file, so that a new run can wait for the commands
+of a dead one. `lock.guard_fleet` returns hosts whose commands do so. `beside` returns hosts for a *check*: a lockless task.
+"""
 
 from __future__ import annotations
 
@@ -82,14 +87,15 @@ def test_second_run_is_refused_with_the_name_of_the_lock_holder(server: Sshd, co
 def test_refusal_names_a_new_holder_not_the_previous_holder(server: Sshd, connect: Connect) -> None:
     """The file still names the previous run when the attempt fails, so we wait briefly for the new holder's name."""
     path = Path(lock_path(server))
-    # A lock file has the holder as JSON, and on its second line the holder's process ID.
+    # A lock file has the holder as JSON, and on its second line the holder's process ID. This one is left from an old run.
     path.write_text('{"who": "old", "task": "stop", "since": "x"}\n1\n7\n', encoding="utf-8")
     # This holder takes the lock at once, but writes its name only after a line of input.
-    late = """exec 9<>"$1"; flock 9; read -r self _ </proc/self/stat; echo taken; read -r _
+    # It reads its own process ID from /proc, writes with `1<>`, which does not truncate, and ends at a second line.
+    late_holder = """exec 9<>"$1"; flock 9; read -r self _ </proc/self/stat; echo taken; read -r _
 printf '%s\n%s\n' '{"who": "ann", "task": "deploy", "since": "now"}' "$self" 1<>"$1"; read -r _"""
     with (
         subprocess.Popen(
-            ["sh", "-c", late, "sh", str(path)], stdin=subprocess.PIPE, stdout=subprocess.PIPE
+            ["sh", "-c", late_holder, "sh", str(path)], stdin=subprocess.PIPE, stdout=subprocess.PIPE
         ) as holder,
         ThreadPoolExecutor() as pool,
     ):
@@ -115,7 +121,7 @@ def test_two_nodes_on_the_same_host_are_a_usage_error(server: Sshd, connect: Con
     with pytest.raises(UsageError, match="two nodes in the inventory are one host") as caught:
         hold(connect(server, "n1", "n2"), "ann", "deploy", SINCE, lock_path(server)).__enter__()
     assert caught.value.host == "n2"
-    await_lock(server, connect)
+    await_lock(server, connect)  # the failed run has freed n1's lock
 
 
 def test_killing_the_process_in_the_hint_frees_the_lock(server: Sshd, connect: Connect) -> None:
@@ -150,9 +156,10 @@ def test_ctrl_c_waits_for_no_frozen_host(
     holding.__enter__()
     server.signal_sessions(signal.SIGSTOP)
     began = time.monotonic()
+    # Leave the block as Ctrl-C would. A false result lets the interrupt through.
     assert not holding.__exit__(KeyboardInterrupt, KeyboardInterrupt(), None)
     assert time.monotonic() - began < PATIENCE / 2
-    assert locks.QUICK_RELEASE < 0.9
+    assert locks.QUICK_RELEASE < 0.9  # the seconds that it waits after Ctrl-C, in place of `RELEASE`
     fleet.close()
     server.signal_sessions(signal.SIGCONT)
     await_lock(server, connect)
@@ -188,6 +195,7 @@ def test_heartbeats_keep_the_lock(server: Sshd, connect: Connect, monkeypatch: p
         assert lock.alive()
 
 
+# A program that takes the lock, prints "held", and sleeps.
 HOLDER = """
 import sys, time
 from etcdctl_remote.remote import lock as locks
@@ -226,7 +234,6 @@ def test_lock_files_have_mode_600(server: Sshd, connect: Connect) -> None:
     """Anybody who can read a file can lock it, so old lock files also get mode 600. Commands keep their own umask."""
     path = Path(lock_path(server))
     marker = server.folder / "made"
-    # The second lock file, which each writing command holds while it runs.
     busy = path.with_suffix(".busy")
     busy.touch(0o644)
     check = beside(connect(server), "a check", str(path)).hosts["n1"]
@@ -268,6 +275,7 @@ def test_hint_omits_the_reused_pid_of_a_finished_command(
     assert server.process is not None
     other = server.process.pid
     busy = Path(f"{lock_path(server)}.busy")
+    # The busy file lists each command with two process IDs and its description.
     busy.write_text(f"{other} {other} unpack etcd\n")
     monkeypatch.setattr(locks, "PATIENCE", 0.0)
     with busy.open() as file:
@@ -288,7 +296,7 @@ def test_lock_file_with_garbage_still_blocks_a_second_run(server: Sshd, connect:
 
 # -- commands left by a dead run -------------------------------------------------------------
 
-# Writes its parent's process ID, and then waits until a line comes through the pipe $1.
+# Writes its parent's process ID to `$1.process`, waits for a line from the pipe $1, and then creates `$1.done`.
 WORK = 'exec 8<>"$1"; echo $PPID >"$1.process"; read -r _ <&8; echo done >"$1.done"'
 
 
@@ -362,6 +370,7 @@ def test_wait_for_the_command_of_a_dead_run_times_out_with_its_pid(
 def test_read_only_command_does_not_take_the_busy_lock(
     server: Sshd, connect: Connect, orphaned_command: tuple[Path, int]
 ) -> None:
+    """A command holds the busy lock through an open file, which `ls` shows among its descriptors."""
     with hold(connect(server), "bob", "deploy", SINCE, f"{lock_path(server)}-other") as lock:
         host = lock.guard_fleet(connect(server)).hosts["n1"]
         assert host.run(Command("ls -l /proc/self/fd", writes=False)).text.count("busy") == 0
@@ -376,7 +385,7 @@ def test_command_is_refused_after_another_run_took_the_lock(
     touch = Command('touch -- "$1"', (str(marker),), about="touch")
     with holding_lock(server, connect, who="ann") as lost:
         host: Host = lost.guard_fleet(connect(server)).hosts["n1"]
-        lost.held["n1"].close()
+        lost.held["n1"].close()  # ends the process that holds ann's lock
         with hold(connect(server), who="bob", task="stop", now=SINCE, path=lock_path(server)) as lock:
             with pytest.raises(Refused, match="bob has been running stop since"):
                 host.run(touch, check=check)
@@ -386,9 +395,9 @@ def test_command_is_refused_after_another_run_took_the_lock(
 
 
 def test_preflight_listeners_and_the_lock_exclude_each_other(server: Sshd, connect: Connect) -> None:
-    """Listeners use etcd's ports.
+    """To test the network, a check opens listeners on etcd's ports.
 
-    So they cannot start under a lock or twice, and a run that takes the lock waits for them.
+    So listeners cannot start while a run has the lock or another check listens, and a new run waits for them.
     """
     listen = Command("echo open; exec cat >/dev/null", about="listen on 2380")
     bob, eve = (

@@ -1,4 +1,8 @@
-"""Logging in: keys, passphrases, agents, and errors that say what was tried."""
+"""Logging in: keys, passphrases, agents, and errors that say what was tried.
+
+`server` is an sshd on this machine that accepts `server.key`. `connect` logs in to it as the node n1. Its keywords replace
+the inventory's SSH settings: `key=None` leaves the key to OpenSSH's configuration, which is the file `ssh_config`.
+"""
 
 from __future__ import annotations
 
@@ -30,11 +34,12 @@ def agent(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Iterator[Path]:
     process.wait()
 
 
-def add(agent: Path, key: Path) -> None:
+def add_to_agent(agent: Path, key: Path) -> None:
     subprocess.run(["ssh-add", "-q", str(key)], check=True, env={**os.environ, "SSH_AUTH_SOCK": str(agent)})
 
 
 def authorize(server: Sshd, key: Path) -> None:
+    """Have the server accept only this key."""
     (server.folder / "authorized_keys").write_text(public(key) + "\n")
 
 
@@ -99,7 +104,8 @@ def test_encrypted_key_in_the_agent_needs_no_passphrase(
 ) -> None:
     key = make_key(tmp_path / "locked")
     authorize(server, key)
-    add(agent, key)
+    add_to_agent(agent, key)
+    # Encrypt the file only now, so that ssh-add did not ask. Without the .pub file, we must find the public key in it.
     subprocess.run(
         ["ssh-keygen", "-q", "-p", "-P", "", "-N", "secret", "-f", str(key)], check=True, capture_output=True
     )
@@ -114,7 +120,7 @@ def test_encrypted_key_in_the_agent_needs_no_passphrase(
 def test_identity_agent_of_the_ssh_config_is_used(
     server: Sshd, connect: Connect, agent: Path, ssh_config: Path
 ) -> None:
-    add(agent, server.key)
+    add_to_agent(agent, server.key)
     ssh_config.write_text(f"Host *\n  IdentityAgent {agent}\n  IdentityFile /no/such/file\n")
     assert connect(server, key=None).hosts["n1"].run(HELLO).text == "hello\n"
 
@@ -125,7 +131,7 @@ def test_named_key_is_tried_before_the_keys_of_the_agent(
     """Ten keys in the agent and a server that hangs up after two: the named key goes first."""
     server = start("strict", "MaxAuthTries 2")
     for number in range(10):
-        add(agent, make_key(tmp_path / f"other{number}"))
+        add_to_agent(agent, make_key(tmp_path / f"other{number}"))
     ssh_config.write_text(f"Host *\n  IdentityAgent {agent}\n")
     assert list(connect(server).hosts) == ["n1"]
     ssh_config.write_text(
@@ -156,13 +162,14 @@ def test_refused_key_is_named(server: Sshd, connect: Connect, tmp_path: Path) ->
     with pytest.raises(LoginFailed) as caught:
         connect(server, key=key)
     assert fingerprint(key) in caught.value.message
-    by_hand = f"`ssh -p {server.port} -i {key} -o UserKnownHostsFile={server.known_hosts} "
-    assert by_hand in caught.value.hint
+    ssh_command_to_try = f"`ssh -p {server.port} -i {key} -o UserKnownHostsFile={server.known_hosts} "
+    assert ssh_command_to_try in caught.value.hint
 
 
 def test_user_certificate_beside_the_key_logs_in(server: Sshd, connect: Connect, tmp_path: Path) -> None:
     ca = make_key(tmp_path / "ca")
     key = make_key(tmp_path / "key")
+    # The CA signs the key for our user, which writes `key-cert.pub` beside it.
     subprocess.run(
         ["ssh-keygen", "-q", "-s", str(ca), "-I", "x", "-n", server.ssh().user or "", str(key)], check=True
     )

@@ -1,4 +1,8 @@
-"""Try the settings of an attached cluster's next start with a real etcd."""
+"""Try the settings of an attached cluster's next start with a real etcd.
+
+An *attached* cluster is one that another tool has installed. Before we restart such a member, the script `attach/trial_etcd`
+runs etcd with the flags, variables and config file that its next start would get, on other ports and without its data.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +24,10 @@ pytestmark = pytest.mark.contract
 
 
 def trial(folder, release, flags=(), variables=(), config=""):
-    """Return the exit code and the reason. Nothing may be written outside `work`."""
+    """Run the script with these settings. Return its code, 0 if etcd would start, and the reason for any other code.
+
+    The script may write only below `work`.
+    """
     folder /= "trial"
     (folder / "work").mkdir(parents=True)
     (folder / "config").write_text(one_setting_a_line(config.encode()))
@@ -36,12 +43,14 @@ def trial(folder, release, flags=(), variables=(), config=""):
 @pytest.mark.parametrize("version", FOR_TESTS)
 @pytest.mark.parametrize("style", ["flags", "variables", "config"])
 def test_good_settings_pass_without_the_members_ports_and_files(tmp_path, programs, version, style):
+    # The port is taken, as the running member's would be.
     with socket.create_server(("127.0.0.1", 0)) as taken:
         url = f"http://127.0.0.1:{taken.getsockname()[1]}"
         kinds = ("listen-client", "advertise-client", "listen-peer", "listen-metrics")
         settings = {f"{kind}-urls": url for kind in kinds}
         settings |= {"data-dir": "data", "wal-dir": "wal", "initial-cluster-state": "existing"}
         settings |= {"logger": "zap", "log-level": "error", "log-outputs": "etcd.log"}
+        # The same settings in each style. The keys are the names of `trial`'s parameters.
         forms = {
             "flags": [word for name, value in settings.items() for word in (f"--{name}", value)],
             "variables": {
@@ -92,6 +101,7 @@ def test_flags_that_could_affect_the_data_are_refused(tmp_path, programs, flag, 
 
 
 def test_a_script_is_not_run(tmp_path, tmp_path_factory):
+    """If the unit's program is a wrapper script, it cannot safely run beside the member."""
     script = tmp_path_factory.mktemp("bin") / "etcd"
     script.write_text("#!/bin/sh\ntouch ran\n")
     script.chmod(0o755)

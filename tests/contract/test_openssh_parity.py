@@ -1,4 +1,8 @@
-"""Every setup that works with plain `ssh HOST` works here too: keys, certificates, algorithms and files."""
+"""Every setup that works with plain `ssh HOST` works here too: keys, certificates, algorithms and files.
+
+We log in with paramiko first. Where it cannot, as with the cipher chacha20-poly1305, we *fall back* to OpenSSH's client,
+and `link.by_ssh` is true. `ssh_config` is the file that both read as OpenSSH's configuration.
+"""
 
 import os
 import subprocess
@@ -172,7 +176,7 @@ def test_host_certificate_is_accepted_only_from_a_known_ca(start, connect, ssh_c
     server = start("certified", f"HostCertificate {tmp_path}/certified/host-cert.pub")
     ca = make_key(tmp_path / "ca")
     sign_key(ca, server.host_key, "-h", "-n", "127.0.0.1")
-    server.stop()
+    server.stop()  # sshd reads the new certificate at its start
     server.start()
     configure_ssh(server, ssh_config, f"IdentityFile {server.key}")
     server.known_hosts.write_text(f"@cert-authority * {public(ca)}\n")
@@ -190,6 +194,7 @@ def test_ssh_config_paths_may_have_tokens_variables_and_spaces(
     (tmp_path / "my keys").mkdir()
     server.key.rename(tmp_path / "my keys" / f"{USER}-{server.port}")
     server.known_hosts.rename(tmp_path / "my keys" / "known 127.0.0.1")
+    # %r is the user, %p the port, and %h the host.
     configure_ssh(server, ssh_config, 'IdentityFile "${KEYS}/%r-%p"')
     text = ssh_config.read_text().replace(str(server.known_hosts), f'"{tmp_path}/my keys/known %h"')
     ssh_config.write_text(text)
@@ -216,16 +221,18 @@ def test_changed_host_key_is_refused_even_without_strict_checking(server, connec
     lines = (f"IdentityFile {server.key}", "StrictHostKeyChecking no")
     server.known_hosts.write_text(f"{server.name} {public(make_key(tmp_path / 'evil'))}\n")
     configure_ssh(server, ssh_config, *lines)
+    # Name a second known_hosts file, `other`, after the one with the wrong key.
     ssh_config.write_text(
         ssh_config.read_text().replace(f"{server.known_hosts}", f"{server.known_hosts} other")
     )
     with pytest.raises(HostKeyRefused, match="has changed"):
         connect(server, **NO_SSH_SETTINGS)
-    assert len(server.known_hosts.read_text().splitlines()) == 1
+    assert len(server.known_hosts.read_text().splitlines()) == 1  # the new key was not added
 
 
 def test_host_key_listed_in_revoked_host_keys_is_refused(server, connect, ssh_config, tmp_path):
     revoked = tmp_path / "revoked"
+    # At first the file lists only an unrelated key: the one that we log in with.
     revoked.write_text(f"{public(server.key)}\n")
     configure_ssh(server, ssh_config, f"IdentityFile {server.key}", f"RevokedHostKeys {revoked}")
     log_in_like_ssh(server, connect)
@@ -271,11 +278,14 @@ def test_slow_proxy_command_may_exceed_the_connect_timeout(server, connect, ssh_
 def test_known_hosts_set_to_dev_null_connects_with_a_warning(server, connect, ssh_config):
     lines = (f"IdentityFile {server.key}", "StrictHostKeyChecking no", "UserKnownHostsFile /dev/null")
     configure_ssh(server, ssh_config, *lines)
+    # The first value of an option wins, so remove the one that `configure_ssh` has written.
     text = ssh_config.read_text().replace(f"  UserKnownHostsFile {server.known_hosts}\n", "")
     ssh_config.write_text(text)
     messages = []
     log_in_like_ssh(server, connect, tell=messages.append)
     assert "the identity of n1 is not checked" in messages[-1]
+
+    # With a known_hosts file in the inventory, the warning is gone. Only the message about connecting is left.
     messages.clear()
     connect(server, user=None, port=None, key=None, tell=messages.append)
     assert len(messages) == 1
@@ -350,9 +360,9 @@ def test_openssh_fallback_detects_a_frozen_peer(by_ssh):
 
 def test_closing_the_openssh_fallback_ends_its_session(by_ssh):
     server, host = by_ssh
-    with ThreadPoolExecutor(1) as beside:
+    with ThreadPoolExecutor(1) as pool:
         long = Command(f"echo >&2; {long_sleep(8)}", root=False, writes=False, timeout=PATIENCE)
-        running = beside.submit(host.run, long)
+        running = pool.submit(host.run, long)
         until(lambda: is_sleeping(long_sleep(8)))
         host.link.close()
         with pytest.raises(ConnectionLost):

@@ -25,6 +25,7 @@ from .processes import still_running
 from .sshd import Sshd
 
 MARK = f"endless-answer-{os.getpid()}"
+"""A comment in each endless command, by which a test finds its process."""
 ENDLESS_SCRIPTS = ["cat /dev/zero", "cat /dev/zero >&2", "yes"]
 
 
@@ -46,12 +47,13 @@ def test_stream_limits_the_line_length_but_not_the_total(host: SshHost) -> None:
 
     # Three times the limit, in lines of 1000 bytes.
     count = 3 * MAX_OUTPUT_BYTES // 1000
-    long = host.lines(Command(f"yes {'x' * 999} | head -n {count}", root=False, writes=False))
-    assert sum(len(line) == 999 for line in long) == count
+    lines = host.lines(Command(f"yes {'x' * 999} | head -n {count}", root=False, writes=False))
+    assert sum(len(line) == 999 for line in lines) == count
 
 
 @pytest.mark.parametrize("script", ENDLESS_SCRIPTS)
 def test_endless_first_line_of_a_held_command_is_stopped(host: SshHost, script: str) -> None:
+    """`hold` reads a command's first line, and leaves the command running."""
     if script == "yes":  # its first line does end
         held = host.hold(endless(script))
         assert held.first_line == "y"
@@ -85,6 +87,7 @@ def send_endless_banner(caller: socket.socket) -> None:
 
 def send_huge_packet(caller: socket.socket) -> None:
     """Announce a packet of nearly 4 GiB, and begin to send it."""
+    # After the banner, a packet begins with its length in four bytes, and the length of its padding in one.
     caller.sendall(b"SSH-2.0-Test\r\n" + struct.pack(">IB", 0xFFFFFFF4, 4))
     send_endless_banner(caller)
 
@@ -112,6 +115,7 @@ def test_too_much_unread_data_closes_the_connection(
     host = connect(server).hosts["n1"]
     assert isinstance(host, SshHost)
     host.sudo = False
+    # `hold` returns after the empty line, and nobody reads the zeros that follow.
     held = host.hold(endless("echo; cat /dev/zero"))
     until(lambda: "the host sent more data than was requested" in held.why_ended())
     with pytest.raises(ConnectionLost, match="the host sent more data than was requested"):

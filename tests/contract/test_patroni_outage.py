@@ -1,4 +1,9 @@
-"""Patroni's pause around an outage, in a real etcd. A fake Patroni acts whenever the task waits."""
+"""Patroni's pause around an outage, in a real etcd. A fake Patroni acts whenever the task waits.
+
+Without etcd, Patroni demotes PostgreSQL's primary. So before it stops etcd, a task sets `pause` in Patroni's `config`
+key and writes a *record* that the pause is ours. It ends the pause once the primary has renewed the leader key's lease.
+A *scope* is one Patroni cluster: the keys below one prefix.
+"""
 
 from __future__ import annotations
 
@@ -37,7 +42,7 @@ from tests.waiting import PATIENCE
 pytestmark = [pytest.mark.contract, pytest.mark.slow]
 
 CONFIG = {"loop_wait": 1, "retry_timeout": 1}
-LEASE = 7
+LEASE = 7  # the ID of the leader key's lease
 STEPS = (RestartEtcd("n1"),)
 RESTART = Plan("restart", (Stage("Restart n1", STEPS, permit_for_steps(STEPS, accepted=[Risk.OUTAGE])),))
 
@@ -50,10 +55,11 @@ class Cluster:
     # The role of each Patroni that reaches etcd.
     connected: dict = field(default_factory=lambda: {"a": "primary", "b": "replica"})
     warnings: list = field(default_factory=list)
-    in_outage: object = None
+    scope_in_outage: object = None
     """The state of the scope at the time when the member would have stopped."""
 
     def connect(self, *where):
+        """Connect to the one etcd. This replaces functions whose arguments say which member to reach."""
         return Grpc(LoopbackHost().dial("127.0.0.1", self.port, PATIENCE), None, "127.0.0.1", PATIENCE)
 
     def ask(self, path, **body):
@@ -71,9 +77,11 @@ class Cluster:
 
     @property
     def session(self):
-        ui = UserInterface(
-            warn=self.warnings.append, listen=lambda event: isinstance(event, Waiting) and self.report()
-        )
+        def report_when_waiting(event):
+            if isinstance(event, Waiting):
+                self.report()
+
+        ui = UserInterface(warn=self.warnings.append, listen=report_when_waiting)
         return Session(parse_inventory(), Fleet({}), None, ui)
 
     def report(self):
@@ -84,14 +92,18 @@ class Cluster:
             self.ask("lease/keepalive", ID=LEASE)
 
     def run(self, plan=RESTART, *, error=None, dry_run=False, revives=False, after_question=lambda: None):
-        """Run a task with Patroni's part, but execute no step. `error` is raised at the time of the outage."""
+        """Run a task that pauses and resumes Patroni around `plan`, but execute no step of the plan.
+
+        `error` is raised at the time of the outage; a `Crash` stands for a kill. `revives` marks a task that brings
+        a stopped cluster back, such as `start`. `after_question` is called when the operator has agreed.
+        """
 
         def operation(session, consent):
             if consent.obtain(plan):
                 after_question()
                 for stage in plan.stages:
                     session.guards.before_stage(stage)
-            self.in_outage = self.scope
+            self.scope_in_outage = self.scope
             if error:
                 raise error
             return plan
@@ -120,7 +132,7 @@ def cluster(programs, tmp_path, monkeypatch):
 def test_all_members_know_the_pause_before_the_outage_and_nothing_is_left_after_it(cluster):
     cluster.put("config", "{}")
     assert not cluster.run().incomplete
-    assert [report["pause"] for report in cluster.in_outage.members.values()] == [True, True]
+    assert [report["pause"] for report in cluster.scope_in_outage.members.values()] == [True, True]
     assert cluster.scope.config == {}
     assert patroni.ask(cluster.session, read_records) == {}
     assert cluster.warnings == []
@@ -128,9 +140,11 @@ def test_all_members_know_the_pause_before_the_outage_and_nothing_is_left_after_
 
 @pytest.mark.parametrize("other_scope", [False, True])
 def test_a_patroni_that_starts_while_the_plan_waits_is_paused(cluster, other_scope):
+    # Remove all of Patroni's keys, so that the plan finds none.
     cluster.ask("kv/deleterange", key=to_base64(PREFIX), range_end=to_base64(PREFIX + b"~"))
-    for pair in keys({}, b"/other/stopped/") if other_scope else ():
-        cluster.ask("kv/put", key=to_base64(pair.key), value=to_base64(pair.value))
+    if other_scope:  # the keys of another Patroni cluster, which has no members
+        for pair in keys({}, b"/other/stopped/"):
+            cluster.ask("kv/put", key=to_base64(pair.key), value=to_base64(pair.value))
 
     def start_patroni():
         cluster.put("config", json.dumps(CONFIG))
@@ -139,17 +153,18 @@ def test_a_patroni_that_starts_while_the_plan_waits_is_paused(cluster, other_sco
         cluster.report()
 
     assert not cluster.run(after_question=start_patroni).incomplete
-    assert cluster.in_outage.paused
+    assert cluster.scope_in_outage.paused
     assert cluster.scope.config == CONFIG
 
 
 def test_a_dry_run_only_announces_the_pause(cluster):
     (note,) = cluster.run(dry_run=True).notes
     assert note.startswith("Patroni at /service/sql/ is paused before")
-    assert not cluster.in_outage.paused
+    assert not cluster.scope_in_outage.paused
 
 
 def test_a_pause_that_the_operator_sets_at_the_same_time_stays(cluster, monkeypatch):
+    """The operator's pause arrives at the moment when the task would write its record."""
     monkeypatch.setattr(
         outage_pause, "write_record", lambda *arguments: cluster.put("config", '{"pause": true}')
     )
@@ -160,7 +175,7 @@ def test_a_pause_that_the_operator_sets_at_the_same_time_stays(cluster, monkeypa
 def test_a_failover_that_is_under_way_is_not_paused(cluster):
     cluster.ask("lease/revoke", ID=LEASE)  # the leader key goes with its lease
     cluster.run()
-    assert not cluster.in_outage.paused
+    assert not cluster.scope_in_outage.paused
 
 
 def test_a_full_database_does_not_hold_up_the_task(cluster):
@@ -172,7 +187,7 @@ def test_a_full_database_does_not_hold_up_the_task(cluster):
 def test_a_task_that_is_refused_half_way_ends_its_pause(cluster):
     with pytest.raises(Refused):
         cluster.run(error=Refused("the safety check says no"))
-    assert cluster.in_outage.paused
+    assert cluster.scope_in_outage.paused
     assert cluster.scope.config == CONFIG
 
 
@@ -186,9 +201,8 @@ def test_a_rerun_with_nothing_to_do_ends_the_pause_of_a_killed_task(cluster):
 
 
 def test_the_pause_stays_if_only_the_old_keys_of_the_primary_are_left(cluster, monkeypatch):
-    monkeypatch.setattr(
-        resume, "PROMOTION_SECONDS", -3.0
-    )  # the wait is then 3 s: three cycles of 2 s, less 3
+    # The task waits for PROMOTION_SECONDS plus three of Patroni's cycles, which take 2 s each here. That leaves 3 s.
+    monkeypatch.setattr(resume, "PROMOTION_SECONDS", -3.0)
     del cluster.connected["a"]
     assert cluster.run().incomplete
     assert "no answer from a" in cluster.warnings[0]

@@ -1,4 +1,8 @@
-"""Patroni is found with one listing that leaves out Kubernetes' keys, in a real etcd of each release."""
+"""Patroni is found with one listing that leaves out Kubernetes' keys, in a real etcd of each release.
+
+A *scope* is one Patroni cluster, known by its prefix. `find_scopes` lists the keys outside `/registry/`, in pages
+of 10 here. It keeps its progress in `searches`, by cluster ID, so that a later search lists only the keys created since.
+"""
 
 from __future__ import annotations
 
@@ -31,8 +35,9 @@ class Member:
     searches: dict = field(default_factory=dict)
     listed: list = field(default_factory=list)
     filtered: list = field(default_factory=list)
-    """The number of keys in each range that the member had to filter."""
+    """For each request that asks only for new keys, the number of keys in its range. etcd loads them all to filter them."""
     after_page: object = lambda: None
+    """Called after each page of names, so that a test can act in the middle of a listing."""
 
     def ask(self, path, body):
         answer = self.etcd.ask(path, body)
@@ -48,12 +53,14 @@ class Member:
             self.etcd.ask("/v3/kv/put", {"key": to_base64(name), "value": to_base64(value)})
 
     def start_patroni(self, prefix):
+        """Write the keys of a Patroni cluster, and return their names."""
         pairs = patroni_keys.keys({"a": patroni_keys.member("primary")}, prefix, leader="a")
         for pair in pairs:
             self.put(pair.key, value=pair.value)
         return sorted(pair.key for pair in pairs)
 
     def find(self):
+        """Search, and return the prefixes of the scopes. `listed` then has only what this search has listed."""
         self.listed.clear()
         return set(find_scopes(self, self.searches))
 
@@ -83,6 +90,7 @@ def test_a_later_search_lists_only_new_keys_even_after_a_compaction(member):
     assert member.find() == set()
 
     written = member.start_patroni(b"/jobs/10/")
+    # The unrelated keys are only overwritten, so they are not new.
     member.put(*UNRELATED_KEYS, b"/registry/new")
     _, revision = keys.present_revision(member)
     member.etcd.ask("/v3/kv/compaction", {"revision": revision})
@@ -124,9 +132,13 @@ def test_an_interrupted_listing_is_repeated(member):
     assert member.find() == {b"/service/a/"}
 
 
-@pytest.mark.parametrize(("other_id", "ahead"), [(1, 0), (0, 1)], ids=["another cluster", "older data"])
-def test_cached_search_of_other_data_is_ignored(member, other_id, ahead):
+@pytest.mark.parametrize(
+    ("id_offset", "revision_offset"),
+    [pytest.param(1, 0, id="another cluster"), pytest.param(0, 1, id="older data")],
+)
+def test_cached_search_of_other_data_is_ignored(member, id_offset, revision_offset):
+    """The cached search found nothing. But it is of another cluster, or of a revision that this data has not reached."""
     member.start_patroni(b"/a/")
     cluster_id, revision = keys.present_revision(member)
-    member.searches[cluster_id + other_id] = Search(revision + ahead)
+    member.searches[cluster_id + id_offset] = Search(revision + revision_offset)
     assert member.find() == {b"/a/"}

@@ -1,4 +1,9 @@
-"""Real etcd of each release changes Patroni's keys in a snapshot, and no others."""
+"""Real etcd of each release changes Patroni's keys in a snapshot, and no others.
+
+A restored leader key could make a replica promote itself. So before a restore, a temporary etcd edits the snapshot: each
+*scope* (one Patroni cluster, below one prefix) loses its leader and member keys, and is paused. We write `"pause": "on"`,
+which tells our pause from an operator's `true`.
+"""
 
 from __future__ import annotations
 
@@ -80,11 +85,16 @@ def test_the_copy_has_patroni_paused_and_without_a_leader(version, programs, tmp
         for prefix, scope in new.scopes.items()
     }
     assert config_and_other_keys == {
+        # Only in the snapshot. Its `sync` and `failover` are removed too.
         UNUSUAL_PREFIX: ({"ttl": 30, "pause": "on"}, {b"status"}),
+        # The operator has paused it in the running cluster, and that pause is kept.
         b"/s/paused/": ({"pause": True}, set()),
+        # It has no members in the running cluster, so it needs no pause.
         b"/s/stopped/": ({"ttl": 30}, {b"sync"}),
+        # Only in the running cluster, whose configuration is carried over.
         b"/s/new/": ({"ttl": 99, "pause": "on"}, set()),
     }
+    # The temporary etcd has left nothing in the data directory.
     assert [entry.name for entry in (tmp_path / "data").iterdir()] == ["member"]
 
 
@@ -94,11 +104,16 @@ def test_a_snapshot_is_walked_once_if_only_kubernetes_has_keys_like_patronis(pro
     )
     walks = []
     walk = Revisions.__iter__
-    monkeypatch.setattr(Revisions, "__iter__", lambda revisions: walks.append(1) or walk(revisions))
+
+    def count_walk(revisions):
+        walks.append(revisions)
+        return walk(revisions)
+
+    monkeypatch.setattr(Revisions, "__iter__", count_walk)
     pause = Pause(old_keys.in_file(snapshot), {}, tmp_path)
     assert list(pause.requests(snapshot)) == []
-    assert pause.old.key_count == 5
-    assert len(pause.old.leased) == 3
+    assert pause.old.key_count == 5  # config, initialize, leader, and two members
+    assert len(pause.old.leased) == 3  # the leader and the members
     assert len(walks) == 1
 
 
@@ -111,6 +126,7 @@ def test_patroni_is_recognised_in_data_whose_revisions_were_raised(programs, tmp
         check=True,
     )
     before = old_keys.in_file(snapshot)
+    # A restore without `--initial-cluster` gives the member etcd's default peer URL.
     restored = replace(before.cluster, peer_urls={"http://localhost:2380"})
     assert old_keys.in_file(tmp_path / "new/member/snap/db") == replace(
         before, revision=before.revision + 1000, cluster=restored

@@ -42,7 +42,8 @@ from tests.waiting import PATIENCE
 
 pytestmark = pytest.mark.contract
 
-# n1's name does not resolve on this machine, and n2's address is not the source address of its connections.
+# Only n1 runs, and the name `n1` does not resolve. All connections come from 127.0.0.1, so n2's certificates
+# are always presented from an address that they do not list.
 NODES = (
     NodeSpec("n1", "127.0.0.1", address="127.0.0.1"),
     NodeSpec("n2", "192.0.2.2", address="192.0.2.2", names=("n2.invalid",)),
@@ -56,7 +57,7 @@ class Member:
     cluster: ClusterSpec
     programs: Path
     pki: Path
-    generation: Generation
+    generation: Generation  # the CAs, and the certificates of both nodes
     client_port: int
     peer_port: int
     metrics_port: int
@@ -168,7 +169,7 @@ def test_health_needs_a_client_certificate(member: Member) -> None:
 
 
 def test_the_json_gateway_works(member: Member) -> None:
-    """The gateway connects to etcd with the *server* certificate. Without client usage, the answer would be code 14."""
+    """The gateway connects to etcd with the *server* certificate. Without client usage in it, gRPC is unavailable."""
     trust = member.generation.ca_bundle
     credential = member.generation.client("n1")
     status, answer = member.ask(member.client_port, "/v3/kv/range", credential, trust, body='{"key": "AA=="}')
@@ -216,14 +217,17 @@ def test_patroni_logs_in_where_auth_is_enabled(member: Member) -> None:
     assert status == 400
     assert "CommonName" in answer
 
+    # These kinds have none.
     for kind in ("patroni", "gateway"):
         status, answer = ask_as(kind, "/v3/auth/authenticate", login)
         assert status == 200, answer
         token = json.loads(answer)["token"]
         key = base64.b64encode(b"/service/demo/leader").decode()
-        put = json.dumps({"key": key, "value": "bjE="})
-        assert ask_as(kind, "/v3/kv/put", put, token)[0] == 200
-        assert ask_as(kind, "/v3/kv/put", put)[0] in (400, 403), "nobody without a login"
+        put = json.dumps({"key": key, "value": "bjE="})  # "n1" in base64
+        status, _ = ask_as(kind, "/v3/kv/put", put, token)
+        assert status == 200
+        status, _ = ask_as(kind, "/v3/kv/put", put)
+        assert status in (400, 403), "without the token, the certificate alone may not write"
 
 
 def test_peer_connecting_from_its_own_address_is_accepted(member: Member) -> None:
@@ -261,7 +265,7 @@ def test_https_metrics_take_a_client_of_any_node(member: Member) -> None:
     assert "etcd_server_has_leader 1" in answer
 
 
-# An etcdctl that zeroes nine pages of each snapshot that it saves.
+# An etcdctl that zeroes nine pages of each snapshot that it saves. The empty loop leaves the last argument in `file`.
 DAMAGING = """#!/bin/sh
 "{etcdctl}" "$@" || exit
 case "$*" in *" save "*) ;; *) exit 0 ;; esac
@@ -271,6 +275,7 @@ dd if=/dev/zero of="$file" bs=4096 seek=2 count=9 conv=notrunc status=none
 
 
 def test_snapshot_is_verified_before_download(member: Member, tmp_path: Path) -> None:
+    # Commands run on this machine, with our directory on a host moved into the test's folder.
     host: Any = LocalHost("n1", rename=lambda word: word.replace(Layout.OWN, f"{tmp_path}/own"))
     flags = (
         f"--endpoints=https://localhost:{member.client_port}",
@@ -305,6 +310,7 @@ def test_a_new_connection_tells_how_far_it_got(member: Member) -> None:
         credential = member.generation.credential(node, kind)
         return connect(ThisHost(), side, Url(scheme, "127.0.0.1", port), "127.0.0.1", credential)
 
+    # On the peer port, `connect` asks for the member list.
     as_peer = reply(Port.PEER, member.peer_port, "n1", Kind.PEER)
     assert [entry.started for entry in listed_by_peer_port(as_peer.body)] == [True]
     assert as_peer.chain[0].fingerprint == member.generation.leaf("n1", Kind.PEER).fingerprint
@@ -313,6 +319,7 @@ def test_a_new_connection_tells_how_far_it_got(member: Member) -> None:
     assert reply(Port.CLIENT, free_port(), "n1", Kind.CLIENT).outcome is Reach.REFUSED
     assert reply(Port.CLIENT, member.client_port, "n1", Kind.CLIENT, scheme="http").outcome is Reach.CLOSED
 
+    # A certificate from the wrong CA: etcd's TLS alert may be lost when it closes the connection.
     assert reply(Port.PEER, member.peer_port, "n1", Kind.CLIENT).outcome in (Reach.REJECTED, Reach.CLOSED)
     from_another_address = reply(Port.PEER, member.peer_port, "n2", Kind.PEER)
     assert from_another_address.outcome is Reach.CLOSED

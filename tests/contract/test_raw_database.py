@@ -1,4 +1,7 @@
-"""A member's raw database file is used when no snapshot is left. A real etcd restores it, or it is found to be torn."""
+"""A member's raw database file is used when no snapshot is left. A real etcd restores it, or it is found to be torn.
+
+A file is *torn* if it was copied while etcd wrote to it, so that its pages are from different moments.
+"""
 
 from __future__ import annotations
 
@@ -45,18 +48,19 @@ def test_raw_database_file_is_restored_when_intact_and_refused_when_torn(
         folder.mkdir(mode=0o700)
 
     # Keep the database file as it is after a first run of etcd, and after a second.
-    early = b""
+    copies = []
     for value in "ab":
         with running_etcd(release, data) as (process, client):
             assert wait_for_leader(process, client)
             write(client, value)
             process.terminate()
             process.wait()
-        early = early or (data / "member/snap/db").read_bytes()
-    late = (data / "member/snap/db").read_bytes()
+        copies.append((data / "member/snap/db").read_bytes())
+    early, late = copies
 
-    def fetch(text: Path) -> FetchedBackup:
-        stores, name = locate_backup(cluster_spec(), str(text))
+    def fetch(path: Path) -> FetchedBackup:
+        """Fetch the path into `spool`, as a task does when the operator names it as the backup."""
+        stores, name = locate_backup(cluster_spec(), str(path))
         return Fetcher(cluster_spec(), stores, spool).take(name)
 
     # A data directory is refused, but its database file is restored.
@@ -71,7 +75,7 @@ def test_raw_database_file_is_restored_when_intact_and_refused_when_torn(
     assert (content.keys, content.revision) == (KEYS, 2 * KEYS + 1)
     assert (data / "member/snap/db").read_bytes() == late, "the file itself stays as it is"
 
-    # A file with parts of both cannot be restored.
+    # A file with parts of both copies cannot be restored.
     backup.path.unlink()
     (tmp_path / "torn").mkdir()
     (tmp_path / "torn/db").write_bytes(late[:TEAR_OFFSET] + early[TEAR_OFFSET:])
