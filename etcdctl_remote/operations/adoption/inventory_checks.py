@@ -1,4 +1,4 @@
-"""Refuse an adoption that would change more than the manager, or whose inventory is not this cluster. Pure."""
+"""Refuse an inventory that does not describe the running cluster: an adoption changes only who manages it. Pure."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ from .running_etcd import RunningEtcd
 
 def refuse(cluster: ClusterSpec, state: ClusterState, running: RunningMembers) -> None:
     """Refuse an inventory that lacks members, or would run one differently than it runs now."""
-    unprepared = [name for name, host in state.hosts.items() if not host.token]
+    unprepared = [name for name, host in state.hosts.items() if not host.token]  # without our files
     unlisted = [member for member in state.members if member.name not in state.hosts]
     unlisted_hosts = [urlsplit(url).hostname or "" for member in unlisted for url in member.peer_urls[:1]]
     with refuse_unadoptable(f"to have a new inventory written, run {adopt_command(cluster, unlisted_hosts)}"):
@@ -49,7 +49,7 @@ def refuse(cluster: ClusterSpec, state: ClusterState, running: RunningMembers) -
 
 
 def refuse_shared_config(desired: DesiredState, state: ClusterState) -> None:
-    """Refuse a `paths.config` in which our files would not be safe. The plan secures the directory of the releases."""
+    """Refuse a `paths.config` in which our files would not be safe. `Layout.RELEASES` is exempt: the plan secures it."""
     hosts = {
         name: replace(
             host, paths={path: file for path, file in host.paths.items() if path != Layout.RELEASES}
@@ -70,7 +70,7 @@ def _settings(cluster: ClusterSpec, node: NodeSpec) -> dict[str, str]:
 
 
 def _changes(cluster: ClusterSpec, name: str, etcd: RunningEtcd) -> Iterator[str]:
-    """Compare how the inventory would run a member with how it runs."""
+    """Compare how the inventory would run a member with how it runs, by describing that as an inventory of its own."""
     node = cluster.node(name)
     running = parse_described(inventory_text(cluster.name, describe(etcd), SshFlags()), cluster.source)
     running = replace(running, paths=replace(cluster.paths, data=running.paths.data, wal=running.paths.wal))
@@ -80,6 +80,6 @@ def _changes(cluster: ClusterSpec, name: str, etcd: RunningEtcd) -> Iterator[str
     yield from lacking_addresses(cluster, name, etcd)
     if cluster.pki.external:
         yield "`pki.external` is set"
-    for key in sorted({*present, *planned} - BOOTSTRAP_ONLY):
-        if {*present.get(key, "").split(",")} != {*planned.get(key, "").split(",")}:
+    for key in sorted({*present, *planned} - BOOTSTRAP_ONLY):  # etcd ignores those once it has data
+        if set(present.get(key, "").split(",")) != set(planned.get(key, "").split(",")):  # in any order
             yield f"{key} is {present.get(key, 'not set')}, but would be {planned.get(key, 'not set')}"

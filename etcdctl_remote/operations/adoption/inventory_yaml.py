@@ -20,7 +20,7 @@ HEAD = """\
 
 
 def inventory_text(name: str, data: Data, login: SshFlags) -> str:
-    """Return the text of an inventory. The values come from hosts, so YAML's own writer quotes them."""
+    """Return an inventory that begins with `cluster`, `version` and `ssh`. PyYAML quotes the hosts' untrusted values."""
     ssh = ssh_section(login)
     inventory = {"cluster": name, "version": data["version"], **({"ssh": ssh} if ssh else {}), **data}
     return HEAD + yaml.safe_dump(inventory, sort_keys=False, width=1000)

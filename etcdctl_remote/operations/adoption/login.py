@@ -1,7 +1,7 @@
 """Our own user in an adopted cluster that has auth on.
 
-The user logs in with a password, because an application may use the members' certificates too, and because etcd may not
-derive a user from them.
+The user logs in with a password, and not with a member's certificate. An application may use that certificate too, and
+etcd may be set up to take no user name from certificates.
 """
 
 from __future__ import annotations
@@ -29,13 +29,13 @@ def create(session: ConfirmedSession, state: ClusterState, our_login: Login, roo
 
 
 def deletion_stages(session: Session, state: ClusterState) -> tuple[Stage, ...]:
-    """Plan to delete our user in etcd. The role that marks it as ours goes first: without the user we have no access."""
+    """Plan to delete our user and the role `MARK`, which marks users as ours. The user goes last: it gives us access."""
     our_login = session.certs.login()
     try:
         access = admin.find_root_access(session, state) if our_login and not state.denied else None
     except admin.NoRootAccess:
         return ()
-    if our_login is None or access is None or access.accounts.ours != [our_login.user]:
+    if our_login is None or access is None or access.accounts.ours != [our_login.user]:  # users with `MARK`
         return ()
     requests = (("role/delete", {"role": MARK}), ("user/delete", {"name": our_login.user}))
     return access.stages("Delete our user in etcd", [Change(f"delete the user {our_login.user}", requests)])

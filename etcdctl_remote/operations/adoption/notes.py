@@ -26,7 +26,7 @@ OPTIONS = {
     "CPUAffinity": ("CPUAffinity", "all"),
     "SupplementaryGroups": ("SupplementaryGroups", "none"),
 }
-"""The options of a unit whose change is reported: their name in `systemctl show`, and systemd's default."""
+"""The options of a unit whose change is reported, each with (its name in `systemctl show`, systemd's default)."""
 # The names for the numbers that `systemctl show` prints.
 IO_CLASSES = {"0": "best-effort", "1": "realtime", "2": "best-effort", "3": "idle"}
 
@@ -52,7 +52,7 @@ def dangers(running: RunningMembers) -> tuple[Coded, ...]:
 
 
 def _by_hosts(lines_by_host: Mapping[str, Iterable[str]]) -> Iterator[str]:
-    """Yield each sentence once, after the names of all hosts that have it."""
+    """Yield each sentence once, with its hosts in front: "a, b: sentence"."""
     hosts: dict[str, list[str]] = {}
     for name in sorted(lines_by_host):
         for line in lines_by_host[name]:
@@ -99,7 +99,7 @@ def _findings(etcd: RunningEtcd) -> Iterator[str]:
         path
         for value in etcd.unit_property("DropInPaths")
         for path in value.split()
-        if "/service.d/" not in path
+        if "/service.d/" not in path  # those apply to all services, and so to our unit too
     ]
     if dropins:
         yield f"drop-ins no longer apply, except for the etcd settings in them: {', '.join(dropins)}"
@@ -111,8 +111,8 @@ def additions(desired: DesiredState) -> Iterator[str]:
     """Say what an adoption creates on this computer and in etcd, and replaces on the hosts."""
     cluster = desired.cluster
     if desired.generation.unsaved_changes:
-        new = ", and new CAs for the ports without TLS" if cluster.tls != TlsSpec() else ""
-        yield f"certs/{cluster.name} gets the members' certificates{new}; older copies of that folder no longer work"
+        new_cas = ", and new CAs for the ports without TLS" if cluster.tls != TlsSpec() else ""
+        yield f"certs/{cluster.name} gets the members' certificates{new_cas}; older copies of that folder no longer work"
     if login := desired.generation.login:
         yield f"our tasks get the etcd user {login.user}, with the role root"
     yield f"etcd's programs in {cluster.paths.bin} become links to their copies in {Layout.RELEASES}; the old files are kept"
@@ -137,14 +137,14 @@ def next_steps(cluster: ClusterSpec, generation: Generation) -> Iterator[str]:
         yield "or keep the present CA, if you have its key: run `adopt --import CERT,KEY`"
     if cluster.user == "root":
         yield "a user of its own instead of root: set `user: etcd`, then run `deploy`"
-    line = (
+    minor = (  # the cluster's own if it is still maintained, or else the oldest that is
         cluster.version.minor_version
         if cluster.version.minor_version in versions.FIRST_SAFE_PATCH
         else min(versions.FIRST_SAFE_PATCH)
     )
-    if (newest := versions.newest(line)) > cluster.version:
-        first = "remove `release` from the inventory, then " if cluster.release.from_distribution else ""
-        yield f"a newer version: {first}run `upgrade --to {newest}`"
+    if (newest := versions.newest(minor)) > cluster.version:
+        before = "remove `release` from the inventory, then " if cluster.release.from_distribution else ""
+        yield f"a newer version: {before}run `upgrade --to {newest}`"
     log = ", or a restore or replacement gives a member a new log" if cluster.paths.wal else ""
     yield (
         f"`adopt --undo` works until settings, TLS, CAs or version change{log}. When you no longer want it: run "

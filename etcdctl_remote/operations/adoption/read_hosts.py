@@ -1,4 +1,4 @@
-"""Look at all hosts of another installation."""
+"""Read the running etcd on each host that is to be adopted. A host without a usable one is listed as unfit."""
 
 from __future__ import annotations
 
@@ -47,10 +47,10 @@ def _survey(
     fleet: Fleet, names: Collection[str], root: Login | None, tell: Callable[[str], None]
 ) -> HostSurvey:
     def ask(host: Host) -> RunningEtcd:
-        def doubt(etcd: RunningEtcd) -> str:
+        def reason_to_wait(etcd: RunningEtcd) -> str:
             return f"etcd runs on {host.name}, but does not serve yet" if etcd.member.health.stalled else ""
 
-        return look_again(lambda: read_running_etcd(host, root), doubt, tell)
+        return look_again(lambda: read_running_etcd(host, root), reason_to_wait, tell)
 
     answers = fleet.spread({name: fleet.hosts[name] for name in names}, ask)
     failures = {name: answer for name, answer in answers.items() if isinstance(answer, Exception)}
@@ -59,7 +59,7 @@ def _survey(
         for name, error in failures.items()
         if isinstance(error, Refused)
     }
-    if failures.keys() - unfit.keys():
+    if failures.keys() - unfit.keys():  # an error other than a refusal, such as a lost connection
         raise mark_unchanged(gather(failures, "adopt"))
     running = {name: answer for name in names if isinstance(answer := answers[name], RunningEtcd)}
     return HostSurvey(running, unfit)
@@ -67,7 +67,7 @@ def _survey(
 
 @contextmanager
 def refuse_unadoptable(hint: str = "") -> Iterator[None]:
-    """Turn the ValueError of a layout that cannot be adopted into a refusal."""
+    """Turn a ValueError, by which our checks say that a setup cannot be adopted, into a refusal."""
     try:
         yield
     except ValueError as error:

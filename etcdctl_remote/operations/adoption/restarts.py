@@ -1,4 +1,4 @@
-"""One member's turn in an adoption, in either direction. Pure."""
+"""Plan the restart of one member from our unit, or from its old one. `repaired` are nodes that earlier stages heal. Pure."""
 
 from __future__ import annotations
 
@@ -24,14 +24,14 @@ def take_over_stage(spec: HostSpec, unit: str, state: ClusterState, repaired: Co
 
 
 def give_back_stage(name: str, unit: str, state: ClusterState, repaired: Collection[str] = ()) -> Stage:
-    """Restart a member from its old unit. It is done once a process without our digest has caught up."""
-    restarted = conditions.has_restarted(name, lambda running: running.digest is not None)
+    """Restart a member from its old unit. It is done once a process that our unit did not start has caught up."""
+    restarted = conditions.has_restarted(name, outdated=lambda process: process.digest is not None)
     return _stage(f"Give {name} back", GiveBack(name, unit), restarted, state, repaired)
 
 
 def _stage(title: str, step: Step, restarted: Gate, state: ClusterState, repaired: Collection[str]) -> Stage:
     name = step.host
-    move_steps = move_leader_steps(name, state) if name in state.serving else ()
+    move_steps = move_leader_steps(name, state) if name in state.serving else ()  # a leader hands over first
     gate = planned_permit(Intent(Act.RESTART, name), state=state, repaired=repaired)
     move_intents = [Intent(Act.MOVE_LEADER, name) for _ in move_steps]
     return Stage(

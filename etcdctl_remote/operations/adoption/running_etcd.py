@@ -63,7 +63,7 @@ class RunningEtcd:
     cwd: str = "/"
     go_variables: tuple[str, ...] = ()
     """The variables of Go's runtime, `NAME=value` each."""
-    open_files: int = 0
+    open_files: int = 0  # its limit on open files
     tools: Mapping[str, str] = field(default_factory=dict)
     """The paths of etcdctl and etcdutl."""
     debian_build: str = ""
@@ -79,7 +79,7 @@ class RunningEtcd:
     """Files beside the CA certificates whose names suggest that they are the CAs' keys. They are never read."""
     member: HostState = field(default_factory=lambda: HostState(""))
     """What the member answered."""
-    why_unasked: tuple[str, ...] = ()
+    why_unasked: tuple[str, ...] = ()  # why the member could not be asked; empty if it was
     auth_is_on: bool = False
 
     @property
@@ -159,13 +159,12 @@ def read_running_etcd(host: Host, root: Login | None = None) -> RunningEtcd:
     flags = config.absolute(
         {name: value for name, value in running.flags.items() if name not in ignored}, running.cwd
     )
-    running = _with_access(
-        host, replace(running, flags=flags, ignored=ignored, config_managers=_agents(host, running))
-    )
+    managers = _find_config_managers(host, running)
+    running = _with_access(host, replace(running, flags=flags, ignored=ignored, config_managers=managers))
     return running if running.why_unasked else _ask_member(host, running, root)
 
 
-def _agents(host: Host, running: RunningEtcd) -> tuple[str, ...]:
+def _find_config_managers(host: Host, running: RunningEtcd) -> tuple[str, ...]:
     about = "look for Puppet and the like"
     command = Command(scripts.load("adoption/agents"), tuple(running.files()), about=about, writes=False)
     return tuple(map(untrusted.clean, host.run(command).text.splitlines()))
@@ -267,7 +266,7 @@ def _version(text: str) -> Version:
 def _unit_properties(text: str) -> dict[str, list[str]]:
     """Parse the output of `systemctl show`.
 
-    Raises ValueError unless the unit exists to run etcd, because the unit of a supervisor must never be stopped.
+    Raises ValueError unless the unit's own command is etcd. Stopping a unit such as supervisord's would stop others too.
     """
     properties: dict[str, list[str]] = {}
     for name, _, value in (line.partition("=") for line in text.split("\n")):
@@ -281,7 +280,7 @@ def _unit_properties(text: str) -> dict[str, list[str]]:
 def _tools(version: Version, lines: str) -> dict[str, str]:
     """Choose the first etcdctl and etcdutl of etcd's minor version. In 3.5, etcdctl can stand in for etcdutl."""
     tools: dict[str, str] = {}
-    for path, name in re.findall(
+    for path, name in re.findall(  # such as `/usr/bin/etcdctl etcdctl version: 3.5.9`
         rf"^(/\S*/(etcd[cu]tl)) \w+ version: {re.escape(version.minor_version)}[.]", lines, re.M
     ):
         tools.setdefault(name, value_checks.check_remote_path(path))
@@ -306,5 +305,6 @@ def _ask_member(host: Host, running: RunningEtcd, root: Login | None) -> Running
     unit = UnitState(active="active", sub="running", pid=running.pid)
     member = with_answers(HostState(host.name, unit=unit), answer)
     ca_keys = tuple(key for key in keys if key in answer.get("exist", []))
+    # The script tries to log in as an unknown user, which fails only if auth is on.
     was_denied = bool(DENIAL.search(" ".join(answer.get("login", []))))
     return replace(running, member=member, ca_keys=ca_keys, auth_is_on=was_denied)

@@ -96,7 +96,7 @@ def take_over(
     def adopt_members(session: ConfirmedSession) -> None:
         certificates.save(session, generation)
         session.certs.record_formed(generation, state)
-        if auth and generation.login:  # before the canary starts, which logs in as that user
+        if auth and generation.login:  # first, as our test client (the canary) logs in as that user
             login.create(session.without_canary(), state, generation.login, root_login(root_password))
         session.execute(Plan(adoption.title, tuple(_preparation(desired, state, running))))
         backup(session)
@@ -120,7 +120,7 @@ def _observe_adoptable(session: Session, root_password: Passphrase) -> tuple[Clu
     surveyed = survey(session.fleet, with_old_etcd, root_password, session.ui.tell)
     for name, etcd in surveyed.running.items():
         session.contact.old_setups[name] = etcd.setup_as(session.cluster.node(name))
-    begun = [name for name, host in state.hosts.items() if host.token]
+    begun = [name for name, host in state.hosts.items() if host.token]  # the hosts that have our files
     state = _with_old_members(session, state, surveyed.running)
     refuse_forced_start(session.fleet, state, surveyed.running)
     # Once all hosts have our files, the gate judges the members' health instead.
@@ -158,7 +158,7 @@ def plan(desired: DesiredState, state: ClusterState, running: RunningMembers) ->
 
 
 def _runs_old(host: HostState) -> bool:
-    """Whether the member still runs from its old unit. Only our unit gives a process a digest."""
+    """Whether the member still runs from its old unit. Only our unit puts a digest of its settings into the process."""
     has_old_process = host.unit.running and host.unit.digest is None
     return bool(host.old_unit) and has_old_process and not unit_digest(host, Layout.UNIT)
 
@@ -166,7 +166,7 @@ def _runs_old(host: HostState) -> bool:
 def _pending_nodes(desired: DesiredState, state: ClusterState) -> list[str]:
     """Name the members that do not run from our unit yet. Changes after a takeover are left to `deploy`.
 
-    Once systemd has seen a member ready, it is adopted, however slowly it answers now.
+    A member of our unit counts as adopted once systemd has seen it ready, even if it is too slow to answer now.
     """
 
     def is_pending(host: HostState) -> bool:
@@ -199,7 +199,7 @@ def _with_old_members(session: Session, state: ClusterState, running: RunningMem
                 hosts[name],
                 **{key: getattr(member, key) for key in _ANSWER_FIELDS},
                 installed=UnitConfig(paths.data, paths.wal or "", paths.config, paths.etcdctl, endpoint),
-                data=Data.MEMBER,  # it runs with its log, which we may see only after `LinkLog`
+                data=Data.MEMBER,  # it runs, so it has data, even if its log is not yet at our path
                 old_unit=etcd.unit,
                 builds={version: etcd.debian_build} if etcd.debian_build else {},
             )
@@ -220,7 +220,7 @@ def _preparation(desired: DesiredState, state: ClusterState, running: RunningMem
 def _preparation_steps(desired: DesiredState, host: HostState, etcd: RunningEtcd | None) -> Iterator[Step]:
     """Plan to give one host our files.
 
-    The staged unit follows the files that it names. The marker comes last, because it marks the host as this cluster's.
+    The staged unit is written after the files that it names. The marker comes last: it marks the host as this cluster's.
     """
     cluster = desired.cluster
     name = host.node
@@ -250,7 +250,7 @@ def _release_copy_steps(desired: DesiredState, host: HostState, etcd: RunningEtc
     version = str(etcd.version)
     release = Layout.release(etcd.version)
     if (directory := host.paths.get(Layout.RELEASES)) and not directory.holds_files_for(user=""):
-        yield SecureReleases(name)
+        yield SecureReleases(name)  # so that only root can change that directory
     copy = CopyRelease(
         name,
         version,
@@ -264,7 +264,7 @@ def _release_copy_steps(desired: DesiredState, host: HostState, etcd: RunningEtc
         return
     for step in release_steps(desired, host):
         if isinstance(step, InstallRelease):
-            official = Layout.release(version, release)
+            official = Layout.release(version, release)  # unpacked for a moment inside our own release
             yield replace(step, releases=release)
             yield replace(copy, etcdutl=f"{official}/etcdutl")
             yield Remove(name, f"remove {official}, of which only etcdutl was needed", (official,))
@@ -280,7 +280,7 @@ def _obsolete_files(etcd: RunningEtcd, our_programs: tuple[str, ...]) -> tuple[s
 
 
 def _take_member(session: ConfirmedSession, desired: DesiredState, state: ClusterState, name: str) -> None:
-    """Take over one member. If it does not come back, give it back and raise."""
+    """Take over one member. If it does not become healthy, restart it from its old unit, and raise."""
     if name not in _pending_nodes(desired, state):  # a start that an interrupted run began has succeeded
         return
     host = state.hosts[name]

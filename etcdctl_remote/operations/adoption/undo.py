@@ -52,20 +52,20 @@ def undo(session: Session, consent: Consent) -> Plan:
     refuse_forced_start(session.fleet, state, {})
     if refusal := _empty_start_refusal(state):
         raise mark_unchanged(refusal)
-    turns = _turns(state)
+    restarts = _turns(state)
     removal = tuple(
         step for _, host in sorted(state.hosts.items()) if old_unit(host) for step in _removal(cluster, host)
     )
     cleanup = (*login.deletion_stages(session, state), Stage("Remove our files", removal)) if removal else ()
-    plan = Plan(f"undo the adoption of {cluster.name}", (*turns, *cleanup))
+    plan = Plan(f"undo the adoption of {cluster.name}", (*restarts, *cleanup))
     plan = plan.then(_left_stopped(cluster, state))
 
     def give_members_back(session: ConfirmedSession) -> None:
-        for name, current in observe_in_turn(session, Plan("", turns).hosts):
+        for name, current in observe_in_turn(session, Plan("", restarts).hosts):
             if refusal := _empty_start_refusal(current):
                 raise refusal
-            turn = tuple(stage for stage in _turns(current) if name in stage.hosts)
-            session.execute(Plan(plan.title, turn), current)
+            replanned = tuple(stage for stage in _turns(current) if name in stage.hosts)
+            session.execute(Plan(plan.title, replanned), current)
         session.execute(Plan(plan.title, cleanup))
 
     if plan:
@@ -74,6 +74,7 @@ def undo(session: Session, consent: Consent) -> Plan:
 
 
 def _turns(state: ClusterState) -> tuple[Stage, ...]:
+    """Plan one restart from its old unit for each member that needs it, the leader last."""
     names = order((name for name, host in state.hosts.items() if _needs_giving_back(host, state)), state)
     return tuple(give_back_stage(name, old_unit(state.hosts[name]), state, names) for name in names)
 
@@ -81,8 +82,8 @@ def _turns(state: ClusterState) -> tuple[Stage, ...]:
 def _needs_giving_back(host: HostState, state: ClusterState) -> bool:
     """Whether the host has our unit or runs its process, or an interrupted run has left the old unit stopped.
 
-    No run stops a member before all hosts have our files, so an old unit that is stopped earlier is left alone. So is an
-    old unit without its data, which would start an empty member.
+    We stop no member before all hosts have our files. If one is stopped before that, somebody else did it, and it stays
+    stopped. So does an old unit without its data, which would start an empty member.
     """
     if Layout.ADOPTED_UNIT in host.paths or unit_digest(host, Layout.UNIT) or host.unit.digest:
         return True
@@ -169,11 +170,11 @@ def _describe_change(cluster: ClusterSpec, host: HostState, files: OldFiles) -> 
 
 
 def _removal(cluster: ClusterSpec, host: HostState) -> tuple[Step, ...]:
-    """Plan to remove our files. The marker goes first and the record last, so that the next run can continue."""
+    """Plan to remove our files. The record of the adoption goes last, so that an interrupted undo can continue."""
     paths = cluster.paths
     name = host.node
     files = (
-        paths.marker,
+        paths.marker,  # first
         paths.identity,
         paths.etcdctl_env,
         Layout.STAGED_UNIT,

@@ -89,10 +89,10 @@ def rewrite_attached(
         new["nodes"][node.name] = _with_login(new["nodes"][node.name], logins[SshTarget.of(node).endpoint])
     text = HEAD + yaml.safe_dump(new, sort_keys=False, width=1000)
     cluster = parse_described(text, path)
-    copy = path.with_name(f"{path.name}.attached")
+    old_copy = path.with_name(f"{path.name}.attached")
     if not dry_run:
-        editing.rewrite(path, text, copy)
-    note = f"other tasks refuse this inventory until the adoption; meanwhile they work with {copy}, the former one"
+        editing.rewrite(path, text, old_copy)
+    note = f"other tasks refuse this inventory until the adoption; meanwhile they work with {old_copy}, the former one"
     return replace(discovered, cluster=cluster, text=text, notes=(*discovered.notes, note))
 
 
@@ -119,6 +119,7 @@ def _look_at(named_hosts: ClusterSpec, request: LookRequest, ui: UserInterface) 
         )
         obstacles = (*installation_checks.health_obstacles(state), *unnamed)
         installation_checks.refuse(named_hosts, fleet, surveyed, obstacles)
+    # `rewrite_attached` names no hosts in its request: they come from the old inventory.
     targets = request.targets or {node.name: SshTarget.of(node) for node in named_hosts.nodes}
     described = merge_members({targets[host]: etcd for host, etcd in running.items()})
     text = inventory_text(request.name, described, with_absolute_paths(request.login, path))
@@ -149,13 +150,13 @@ def parse_named_hosts(task: str, path: Path, request: LookRequest) -> ClusterSpe
         NodeSpec(name, target.host, ssh=replace(ssh, user=target.user or ssh.user, port=target.port))
         for name, target in targets.items()
     )
-    return ClusterSpec(request.name, Version(0, 0, 0), nodes, path)
+    return ClusterSpec(request.name, Version(0, 0, 0), nodes, path)  # the version is not known yet
 
 
 def _find_unnamed_members(
     state: ClusterState, name: str, hosts: Sequence[str], login: SshFlags
 ) -> Iterator[str]:
-    """Find members that were not named. We never connect to an address that only a member list gave us."""
+    """Report members whose host the operator did not give. We never connect to an address from a member list alone."""
     ids = [host.member_id for host in state.hosts.values() if host.member_id]
     if len(set(ids)) < len(ids):
         raise UsageError("two of the hosts are the same member; nothing was changed", "name each host once")

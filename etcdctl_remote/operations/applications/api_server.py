@@ -31,17 +31,17 @@ def read(files: ApplicationFiles) -> list[EtcdSettings]:
     if not (servers.value or ca.value or certificate.value) and program.is_cleanly_stopped:
         raise NotJudged("it is stopped, and has no settings")
     if bool(certificate.value) != bool(key.value):
-        lacking = key if certificate.value else certificate
+        unset = key if certificate.value else certificate
         problem = Coded("client-settings", f"{API_SERVER} has only one of {certificate.name} and {key.name}")
-        raise BadSettings(ClientFault(problem, f"set {lacking.name}", lacking))
-    has_files = bool(ca.value or certificate.value)
+        raise BadSettings(ClientFault(problem, f"set {unset.name}", unset))
+    has_tls_files = bool(ca.value or certificate.value)
 
     def settings(endpoints: Setting, entries: Sequence[str]) -> EtcdSettings:
         return EtcdSettings(
             API_SERVER,
             Api.GRPC,
             section=endpoints,
-            urls=_urls(endpoints, entries, has_files=has_files),
+            urls=_urls(endpoints, entries, has_tls_files=has_tls_files),
             endpoints=endpoints,
             scheme=endpoints,
             ca=ca,
@@ -62,7 +62,7 @@ def read(files: ApplicationFiles) -> list[EtcdSettings]:
 def _values(program: FoundProgram, flag: str) -> Iterator[str]:
     for word, following in zip_longest(program.arguments, program.arguments[1:], fillvalue=""):
         name, equals, value = word.partition("=")
-        if name.replace("_", "-") == flag:
+        if name.replace("_", "-") == flag:  # Kubernetes accepts --etcd_servers too
             yield value if equals else following
 
 
@@ -78,13 +78,13 @@ def _entries(program: FoundProgram, flag: str) -> list[str]:
     return [entry for value in _values(program, flag) for entry in value.split(",") if entry]
 
 
-def _urls(endpoints: Setting, entries: Sequence[str], *, has_files: bool) -> tuple[Url, ...]:
+def _urls(endpoints: Setting, entries: Sequence[str], *, has_tls_files: bool) -> tuple[Url, ...]:
     """The first endpoint's scheme applies to all, as in etcd's client. Without a scheme, TLS files mean https."""
     if any(entry.startswith(("unix:", "unixs:")) for entry in entries):
         raise NotJudged("it uses a Unix socket")
-    first, has_scheme, _ = "".join(entries[:1]).partition("://")
-    default_scheme = "https" if has_files else "http"
-    scheme = first if has_scheme else default_scheme
+    first_entry = entries[0] if entries else ""
+    default_scheme = "https" if has_tls_files else "http"
+    scheme = first_entry.partition("://")[0] if "://" in first_entry else default_scheme
     urls = urls_in(*(f"{scheme}://{entry.rpartition('://')[2]}" for entry in entries))
     if not urls:
         problem = Coded("client-settings", f"{API_SERVER} has no valid endpoint of etcd")

@@ -1,4 +1,4 @@
-"""Follow one application's settings to the first failure at each of its endpoints."""
+"""Try each etcd endpoint in the settings of one Patroni or kube-apiserver, and report the first fault at each."""
 
 from __future__ import annotations
 
@@ -31,9 +31,9 @@ class ApplicationResult:
     usable: Sequence[str] = ()
     """The members at which nothing is wrong."""
     fails: bool = False
-    """Whether no endpoint can work. An application goes on to the next endpoint if one fails."""
+    """Whether no endpoint can work. One is enough, because an application tries the next if one fails."""
     tried: Collection[Url] = ()
-    untried: Sequence[str] = ()
+    untried: Sequence[str] = ()  # phrases that name what the test could not cover
 
 
 def check_application(
@@ -63,7 +63,7 @@ class _Check:
         tls = read_tls_files(self.files, settings)
         configured = [ClientEndpoint(url, settings.endpoints, settings.scheme) for url in settings.urls]
         result = self._try_endpoints(configured, tls)
-        if settings.follows_members and result.usable:
+        if settings.follows_members and result.usable:  # it then switches to the members' advertised URLs
             advertised = self._try_endpoints(self.host.advertised(), tls)
             faults = [*result.faults, *advertised.faults]
             result = replace(advertised, faults=faults, tried=[*result.tried, *advertised.tried])
@@ -95,8 +95,9 @@ class _Check:
         if variable := proxy_variable(self.settings.proxies, url):
             return self._through_proxy(variable)
         if trial.member is None:
-            is_undecided = trial.fault and not trial.fault.basis.is_decisive
-            return (tls.fault_at(url) if is_undecided else None) or trial.fault
+            if trial.fault and not trial.fault.basis.is_decisive:  # prefer a bad TLS file to a mere guess
+                return tls.fault_at(url) or trial.fault
+            return trial.fault
         reached = ReachedMember(self.host, url, trial.member, trial.port)
         return ApplicationAccess(self.settings, tls, reached, self.users).first_fault()
 

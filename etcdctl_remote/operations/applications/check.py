@@ -1,4 +1,4 @@
-"""Run the test of an application's host: for `check --from`, and for the inventory's clients in `check`."""
+"""Test whether an application's host can use etcd: for `check --from HOST`, and for the inventory's clients in `check`."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ JUST_NOW = 10.0
 def check_from(session: Session, target: SshTarget) -> HostReport:
     """Log in to a host, and test from there. If nothing fails, add what etcd has logged about that host."""
     session.require_a_host()
-    login = replace(session.cluster, nodes=(_login_for(session.cluster, target),))
+    login = replace(session.cluster, nodes=(_login_for(session.cluster, target),))  # a one-host inventory
     ui = session.ui
     fleet, _ = Fleet.connect(login, read_only=True, password=ui.password, tell=ui.tell, called="client host")
     with closing(fleet):
@@ -55,7 +55,7 @@ def check_from(session: Session, target: SshTarget) -> HostReport:
 
 
 def _quorum_findings(cluster: ClusterSpec, state: ClusterState) -> list[StatusFinding]:
-    """Report a lost quorum or an alarm. The test would miss them, because a member still answers its requests."""
+    """Report a lost quorum or an alarm. `check_host` misses both, because such a member still answers its probes."""
     if state.has_quorum and not any(endpoint.errors for endpoint in state.endpoints.values()):
         return []
     all_were_asked = not (
@@ -79,8 +79,8 @@ def _rejection_warnings(
     if any(result.usable for result in report.applications):
         from_there = [client for client in from_there if _age(client, state) <= JUST_NOW]
     shown = from_there[:SHOWN]
-    unknown = "see the logs of the programs on that host"
-    advice = (describe_rejected(client, state).with_fix(client.known_fix or unknown) for client in shown)
+    fallback = "see the logs of the programs on that host"
+    advice = (describe_rejected(client, state).with_fix(client.known_fix or fallback) for client in shown)
     return seen_findings(Layer.WARNING, advice)
 
 
@@ -103,7 +103,7 @@ def _login_for(cluster: ClusterSpec, target: SshTarget) -> NodeSpec:
 def _patroni_warnings(
     cluster: ClusterSpec, members: Sequence[MemberDemands], host: Host, report: HostReport
 ) -> Iterator[StatusFinding]:
-    """Warn of a Patroni that is known to fail with this etcd's auth. Plain `check` has that warning already."""
+    """Warn of a Patroni that is known to fail with this etcd's auth. Without --from, `check` warns of that elsewhere."""
     has_patroni = any(result.name == patroni.NAME and result.usable for result in report.applications)
     has_auth = any(member.needs_login for member in members)
     if has_patroni and has_auth and (version := patroni_versions.read_version(host)):

@@ -30,7 +30,7 @@ class HostReport:
     applications: Sequence[ApplicationResult]
     findings: Sequence[StatusFinding]
     """A failure has `Layer.CONNECTION`. Every other finding is a warning."""
-    untried: Sequence[str]
+    untried: Sequence[str]  # phrases that name what the test could not cover
 
     @property
     def fails(self) -> bool:
@@ -43,20 +43,20 @@ def check_host(session: Session, members: Sequence[MemberDemands], ssh_host: Hos
     A failing advertised URL is only a warning, unless all fail and no application on the host names its own endpoints.
     """
     host = ApplicationHost.read(ssh_host, session.cluster.name, members, session.fleet)
-    trials = host.follow(host.advertised(public))
+    trials = host.follow(host.advertised(public))  # `public` drops loopback URLs if there are others
     faults = [(trial, _fault_for_any_client(host, trial)) for trial in trials]
     reached = {trial.member.node: trial.endpoint.url for trial, fault in faults if trial.member and not fault}
     programs, untried = _find_programs(ssh_host)
     has_auth = programs and any(member.needs_login for member in members)
     users = ask_first_member(session, user_names) if has_auth else None
     results = [result for program in programs for result in check_application(host, program, users)]
-    tried = {url for result in results for url in result.tried}
+    used_by_apps = {url for result in results for url in result.tried}
     failing_urls = [(trial.endpoint.url, fault) for trial, fault in faults if fault]
-    others = [(url, fault) for url, fault in failing_urls if url not in tried]
+    unreported = [(url, fault) for url, fault in failing_urls if url not in used_by_apps]
     none_works = all(fault and fault.basis.is_decisive for _, fault in faults)
     findings = (
         *(finding for result in results for finding in _application_findings(host.name, result)),
-        *_findings(host.name, others, fails=none_works and not tried),
+        *_findings(host.name, unreported, fails=none_works and not used_by_apps),
     )
     untried += [line for result in results for line in result.untried]
     addresses = set(map(str, host.facts.addresses))
@@ -100,10 +100,10 @@ def _findings(
     host: str, faults: Iterable[tuple[Url | None, ClientFault]], *, fails: bool
 ) -> Iterator[StatusFinding]:
     """Say each problem once, with all its endpoints and fixes."""
-    alike: dict[str, list[tuple[Url | None, ClientFault]]] = {}
+    by_problem: dict[str, list[tuple[Url | None, ClientFault]]] = {}
     for url, fault in faults:
-        alike.setdefault(fault.problem, []).append((url, fault))
-    for group in alike.values():
+        by_problem.setdefault(fault.problem, []).append((url, fault))
+    for group in by_problem.values():
         _, first = group[0]
         steps = dict.fromkeys(fault.fix for _, fault in group)
         fix = ". ".join(filter(None, (*steps, first.afterwards)))

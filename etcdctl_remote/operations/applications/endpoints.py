@@ -1,4 +1,4 @@
-"""Follow URLs from an application's host: the name, the route, the port, TLS and the APIs. Connects only to members."""
+"""Try URLs from an application's host, step by step: name, route, port, TLS and APIs. Connects only to members."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ class ApplicationHost:
     """By the host's clock."""
     cluster: str
     members: Sequence[MemberDemands]
-    nodes: Fleet
+    nodes: Fleet  # the members' hosts
 
     @classmethod
     def read(
@@ -91,7 +91,7 @@ class ApplicationHost:
     ) -> list[EndpointTrial]:
         """Try all endpoints at once, resolving names as `reader` does.
 
-        `own_network` means a container, which may have other names and addresses than its host.
+        With `own_network`, the application is in a container: its loopback is not the host's, and leads to no member.
         """
         routes_by_name = routes.ask(self.host, reader, sorted({endpoint.url.host for endpoint in endpoints}))
 
@@ -105,8 +105,8 @@ class ApplicationHost:
 
         numbered = {str(number): endpoint for number, endpoint in enumerate(endpoints)}
         trials, problems = split_answers(self.nodes.spread(numbered, follow_one), "try the endpoints")
-        for problem in problems.values():
-            raise problem
+        if problems:
+            raise next(iter(problems.values()))
         return list(trials.values())
 
     def _member_at(self, route: IpRoute) -> MemberDemands | None:
@@ -132,7 +132,7 @@ class ApplicationHost:
             return _wrong_url(
                 endpoint, f"the name {url.host} does not resolve", "add the name to DNS or /etc/hosts"
             )
-        if all(_stays_on_host(route.address) for route in choices) and _is_free(self.facts, url.port):
+        if all(_stays_on_host(route.address) for route in choices) and _nothing_listens(self.facts, url.port):
             return _wrong_url(
                 endpoint, f"{url} leads to {self.name} itself, where nothing listens on that port"
             )
@@ -161,7 +161,7 @@ class _NetworkPath:
         return self.endpoint.url
 
     def follow(self) -> EndpointTrial:
-        """Connect, unless the settings already show a fault: etcd would log our attempt as the application's."""
+        """Connect, unless the settings already show a fault: etcd would log a failure that looks like the application's."""
         if fault := self._other_port() or self._stopped_fault() or self._other_scheme() or self._no_route():
             return EndpointTrial(self.endpoint, fault=fault)
         address = str(self.route.address)
@@ -189,7 +189,7 @@ class _NetworkPath:
             return _wrong_url(
                 self.endpoint, f"port {number} is etcd's port for peers; clients use {ports[0]}"
             )
-        if member.listening and not member.setup.own_network and _is_free(member.host, number):
+        if member.listening and not member.setup.own_network and _nothing_listens(member.host, number):
             return _wrong_url(
                 self.endpoint, f"nothing listens on port {number}; etcd's clients use {ports[0]}"
             )
@@ -239,8 +239,8 @@ class _NetworkPath:
         member = self.member
         number = self.url.port
         address = self.route.address
-        is_translated = address not in member.host.addresses and not _stays_on_host(address)
-        if member.listening and not (self._listening_there or member.setup.own_network or is_translated):
+        is_behind_nat = address not in member.host.addresses and not _stays_on_host(address)
+        if member.listening and not (self._listening_there or member.setup.own_network or is_behind_nat):
             problem = f"{member.node} listens only on {join_words(member.listening)}"
             return _wrong_url(
                 self.endpoint, problem, f"add that URL to {member.setup.place(Port.CLIENT.listen)}"
@@ -271,7 +271,7 @@ class _NetworkPath:
     def _silence_fault(self) -> ClientFault:
         node = self.member.node
         problem = Coded("client-endpoint", f"{node} takes the connection, but no answer arrives")
-        fix = (
+        fix = (  # with `url`, the member has answered on its own host, so the network is at fault
             "compare the MTU of the hosts and of the way between them" if self.member.url else "see `status`"
         )
         return ClientFault(problem, fix, basis=Basis.SEEN)
@@ -281,7 +281,7 @@ def _stays_on_host(address: Address) -> bool:
     return address.is_loopback or address.is_unspecified
 
 
-def _is_free(host: HostFacts, port: int) -> bool:
+def _nothing_listens(host: HostFacts, port: int) -> bool:
     return host.listeners is not None and all(listener.port != port for listener in host.listeners)
 
 

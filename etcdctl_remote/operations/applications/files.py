@@ -32,7 +32,7 @@ class PathKind(StrEnum):
     HIDDEN = "hidden"
     """It exists behind a directory that the application may not enter."""
     MISSING = "missing"
-    UNMOUNTED = "unmounted"
+    UNMOUNTED = "unmounted"  # in no volume of the application's pod
 
 
 @dataclass(frozen=True)
@@ -58,6 +58,7 @@ class ApplicationFiles:
     program: FoundProgram
 
     def look(self, *paths: str) -> dict[str, ApplicationFile]:
+        """Say what the program finds at each path. The script answers in sections named 0, 1, … by the path's position."""
         on_host = self._on_host(paths)
         values = (*self.program.reader.arguments, *on_host.values())
         command = Command(
@@ -67,7 +68,8 @@ class ApplicationFiles:
         files = {
             path: _file(read_encoded_values(sections.get(str(at), ()))) for at, path in enumerate(on_host)
         }
-        absent = ApplicationFile(PathKind.UNMOUNTED if self.program.view.root is None else PathKind.MISSING)
+        sees_only_mounts = self.program.view.root is None
+        absent = ApplicationFile(PathKind.UNMOUNTED if sees_only_mounts else PathKind.MISSING)
         return {path: files.get(path, absent) for path in paths}
 
     def certificates(self, *paths: str) -> dict[str, CertificateFile]:
@@ -122,7 +124,7 @@ def _is_path(value: str) -> bool:
 
 
 def _file(facts: Mapping[str, str]) -> ApplicationFile:
-    labels = facts.get("key_labels", "")
+    labels = facts.get("key_labels", "")  # PEM lines that mark a private key, or its encryption
     return ApplicationFile(
         state=next((kind for kind in PathKind if kind == facts.get("state", "").strip()), PathKind.MISSING),
         obstacle=untrusted.quotable(facts.get("obstacle", "")),

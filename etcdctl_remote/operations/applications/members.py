@@ -39,7 +39,7 @@ class MemberDemands:
     advertised: tuple[Url, ...]
     """Its client URLs in the member list, or else in its settings."""
     is_down: bool = False
-    host: HostFacts = field(default_factory=HostFacts)
+    host: HostFacts = field(default_factory=HostFacts)  # its addresses and listening ports
     client_cas: Bundle = ()
     revoked: frozenset[str] = frozenset()
     """The serial numbers in its revocation list."""
@@ -80,7 +80,7 @@ def read_members(session: Session, state: ClusterState) -> list[MemberDemands]:
     }
     answers = session.fleet.spread(reachable, lambda member: _read(session, member))
     members, _ = split_answers(answers, "ask what clients need")
-    return list((listed | members).values())
+    return list((listed | members).values())  # a member that was read replaces its bare entry
 
 
 def _listed_member(session: Session, state: ClusterState, node: str) -> MemberDemands:
@@ -106,7 +106,7 @@ def _read(session: Session, member: MemberDemands) -> MemberDemands:
     revoked = start_in_background(_read_revoked, host, setup)
     if not member.is_down:
         urls = (*public(member.advertised), *urls_in(session.observer.asked_url(member.node)))
-        member = next(_ask_at_urls(host, member, dict.fromkeys(urls)), member)
+        member = next(_ask_at_urls(host, member, dict.fromkeys(urls)), member)  # the first URL that works
     return replace(member, host=facts.result(), client_cas=cas.result(), revoked=revoked.result())
 
 
@@ -143,12 +143,12 @@ def _ask_at_urls(host: Host, member: MemberDemands, urls: dict[Url, None]) -> It
 def _needs_certificate(client: PortClient) -> bool | None:
     if not (client.url.has_tls and client.own):
         return False
-    outcome = replace(client, own=None).greet().outcome
+    outcome = replace(client, own=None).greet().outcome  # connect again, without our own certificate
     return {Reach.OK: False, Reach.REJECTED: True, Reach.CLOSED: True}.get(outcome)
 
 
 def _tls_versions(client: PortClient, setup: MemberSetup, newest: str) -> tuple[str, ...]:
-    """List the accepted TLS versions. A forbidden one is not tried: etcd would log that as an attempt by an old client."""
+    """List the accepted TLS versions. If the settings forbid 1.2, it is not tried: etcd would log a rejected client."""
     if newest != TLS_1_3 or setup.flags.get("tls-min-version") == "TLS1.3":
         return (newest,) if newest else ()
     request = PortRequest(unverified_context(client.own, HTTP2, ssl.TLSVersion.TLSv1_2), path=None)

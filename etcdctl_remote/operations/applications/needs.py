@@ -19,7 +19,7 @@ GATEWAY_USERS = "Patroni's etcd3, APISIX and other clients that use HTTP need it
 
 @dataclass(frozen=True)
 class ClientNeeds:
-    """The members that could be asked, and a command that works on the host of the first."""
+    """The members that answered, all advertised URLs, and an etcdctl command that works on the first member's host."""
 
     members: Sequence[MemberDemands]
     endpoints: tuple[str, ...]
@@ -28,7 +28,7 @@ class ClientNeeds:
 
 def client_needs(session: Session, members: Sequence[MemberDemands]) -> ClientNeeds | None:
     """Return None if no member has let us in."""
-    reached = [member for member in members if member.url]
+    reached = [member for member in members if member.url]  # `url` is only set if a request succeeded
     if not reached:
         return None
     endpoints = tuple(str(url) for member in members for url in member.advertised)
@@ -50,10 +50,8 @@ def gateway_warnings(members: Sequence[MemberDemands]) -> Iterator[Finding]:
 def advise_gateway(member: MemberDemands) -> str:
     """Say how to make a member's gateway work. The gateway connects to its member with the server's certificate."""
     setup = member.setup
-    if separate := setup.urls("listen-client-http-urls"):
-        return (
-            f"etcd serves it only at {separate[0]}, so give them that URL, and Patroni also use_proxies: true"
-        )
+    if http_urls := setup.urls("listen-client-http-urls"):
+        return f"etcd serves it only at {http_urls[0]}, so give them that URL, and Patroni also use_proxies: true"
     if member.port.answer(Api.GATEWAY).state is ApiState.OFF:
         if setup.from_inventory:
             return "set `settings: {enable-grpc-gateway: true}` in the inventory, and run `deploy`"

@@ -25,14 +25,14 @@ _FAILURE = re.compile("(?i)(?!.*(cancel|use of closed)).*(error|fail)")
 def own_complaints(
     host: ApplicationHost, name: str, program: FoundProgram, urls: Collection[Url]
 ) -> Iterator[ClientFault]:
-    """Report a failed unit, and the last logged error about an endpoint. Other lines may quote passwords."""
-    if not untrusted.SERVICE.fullmatch(program.origin):
+    """Report a failed unit, and the last error that names one of `urls`. Other lines may quote passwords, and stay out."""
+    if not untrusted.SERVICE.fullmatch(program.origin):  # a pod or a bare process has no unit
         return
     fix = f"on that host, see `sudo journalctl -u {program.origin} -n 50`"
     if program.has_failed:
         problem = Coded("client-failing", f"{program.origin} has failed, although its settings for etcd fit")
         yield ClientFault(problem, fix, basis=Basis.INFERRED)
-    endpoints = [str(url).partition("//")[2] for url in urls]
+    endpoints = [str(url).partition("//")[2] for url in urls]  # HOST:PORT
     entries = Unit(program.origin).log(host.host, LOG_LINES, since=LOG_SECONDS)
     log = list(filter(None, map(journal_lines.parse, entries)))
     errors = (

@@ -24,7 +24,7 @@ from .settings import BadSettings, ClientFault, EtcdSettings, NotJudged, Setting
 
 NAME = "Patroni"
 _STORES = ("consul", "etcd", "etcd3", "exhibitor", "kubernetes", "raft", "zookeeper")
-"""Patroni uses the first of these sections that it has."""
+"""The sections for the kinds of store (DCS) that Patroni can use. It takes the first that its settings have."""
 _APIS = {"etcd": Api.V2, "etcd3": Api.GATEWAY}
 _VARIABLE = re.compile(  # as in PATRONI_ETCD3_HOSTS
     r"PATRONI_(?P<store>[A-Z0-9]+)_"
@@ -58,7 +58,7 @@ def read(files: ApplicationFiles) -> list[EtcdSettings]:
     """Merge Patroni's files and variables, and return its settings for etcd. Raises `BadSettings` or `NotJudged`."""
     program = files.program
     path = next((word for word in program.arguments if not word.startswith("-")), "")
-    argument = Setting("its argument", program.origin, path)
+    argument = Setting("its argument", program.origin, path)  # as in `patroni /etc/patroni.yml`, or a folder
     file = files.look(path)[path]
     candidates = _candidates(files, path, file)
     faults = {
@@ -96,10 +96,10 @@ def _candidates(files: ApplicationFiles, path: str, file: ApplicationFile) -> di
 
 
 def _texts(
-    files: ApplicationFiles, argument: ApplicationFile, candidates: Mapping[str, ApplicationFile]
+    files: ApplicationFiles, at_argument: ApplicationFile, candidates: Mapping[str, ApplicationFile]
 ) -> Mapping[str, bytes | str]:
     """Return the YAML that Patroni merges, by its source."""
-    if argument.state in (PathKind.FILE, PathKind.DIRECTORY):
+    if at_argument.state in (PathKind.FILE, PathKind.DIRECTORY):
         return files.settings_texts(
             [path for path, file in candidates.items() if file.state is PathKind.FILE]
         )
@@ -120,13 +120,17 @@ def _merge_text(sections: dict[str, _Section], source: str, text: bytes | str) -
                 line = entry.key.start_mark.line
         return f"{printable_path(source)}:{line + 1}"
 
-    for name in (name for name in _STORES if name in data):
+    for name in _STORES:
+        if name not in data:
+            continue
         if data[name] is None:
             sections.pop(name, None)
             continue
         section = sections.setdefault(name, _Section(name, Setting(f"{name}:", place(name))))
         values = data[name]
-        for key, value in values.items() if isinstance(values, dict) else ():
+        if not isinstance(values, dict):
+            continue
+        for key, value in values.items():
             section.values[key] = value
             section.places[key] = Setting(f"{name}.{key}", place(name, key))
 
@@ -164,7 +168,7 @@ def _merge_variables(sections: dict[str, _Section], program: FoundProgram) -> No
 
 
 def _store_of(sections: Mapping[str, _Section], program: FoundProgram) -> str:
-    """Name the store that Patroni uses. Any variable counts for a store other than etcd, as we do not know them all."""
+    """Name the store that Patroni uses. Without a section, any variable such as PATRONI_CONSUL_… selects another store."""
     in_variables = {
         variable.split("_")[1].lower() for variable in program.environment if variable.startswith("PATRONI_")
     }
@@ -173,7 +177,7 @@ def _store_of(sections: Mapping[str, _Section], program: FoundProgram) -> str:
 
 
 def _variable_value(key: str, value: str) -> object:
-    if key == "hosts":
+    if key == "hosts":  # find each [IPv6]:PORT or HOST:PORT in `a:1,b:2`, `[a:1, b:2]` or `- a:1`
         return re.findall(r"\[[0-9A-Fa-f:.]+\]:[0-9]+|(?!-)[^\s,'\"\[\]]+", value)
     if key == "use_proxies":
         return value.lower() in ("on", "true", "yes", "1")
@@ -197,6 +201,7 @@ def _etcd_settings(section: _Section) -> EtcdSettings:
     ca_setting = "cacert" if section.text("cacert") or not section.text("ca_cert") else "ca_cert"
     certificate = section.with_value("cert")
     private_key = section.with_value("key")
+    key_file = private_key.value or certificate.value  # without `key`, the certificate's file holds the key
     return EtcdSettings(
         NAME,
         _APIS[section.name],
@@ -206,8 +211,7 @@ def _etcd_settings(section: _Section) -> EtcdSettings:
         scheme=section.setting(key if is_url else "protocol"),
         ca=section.with_value(ca_setting),
         certificate=certificate,
-        # Without `key`, the certificate's file holds the key. Without `cert`, no key is used.
-        key=replace(private_key, value=certificate.value and (private_key.value or certificate.value)),
+        key=replace(private_key, value=key_file if certificate.value else ""),  # unused without `cert`
         user=user,
         has_password=has_password,
         needs_root_ca=True,
@@ -225,15 +229,16 @@ def _from_url(section: _Section, key: str) -> tuple[tuple[Url, ...], Setting, bo
 def _from_hosts(section: _Section, key: str) -> tuple[tuple[Url, ...], Setting, bool]:
     """Like `_from_url`, for `hosts` or `host`. Patroni skips an invalid host, but exits if a port is not a number."""
     value = section.values[key]
-    entries = value.split(",") if isinstance(value, str) and key == "hosts" else value
-    own_port = section.text("port")
+    listed = value.split(",") if isinstance(value, str) and key == "hosts" else value
+    entries = listed if isinstance(listed, list) and key == "hosts" else [listed]
+    section_port = section.text("port")  # the default for `hosts`; for `host` it even overrides HOST:PORT
     urls: list[Url] = []
-    for entry in entries if isinstance(entries, list) and key == "hosts" else [entries]:
+    for entry in entries:
         if isinstance(entry, str):
             host, colon, port = entry.strip().rpartition(":")
-            if not colon:
-                host, port = port, own_port or str(_DEFAULT_PORT)
-            number = int(own_port if own_port and key == "host" else port)
+            if not colon:  # `rpartition` has put the whole entry into `port`
+                host, port = port, section_port or str(_DEFAULT_PORT)
+            number = int(section_port if section_port and key == "host" else port)
             urls += _urls(section.text("protocol") or "http", host.strip("[]"), number)
     return tuple(urls), section.with_value("username"), bool(section.values.get("password"))
 

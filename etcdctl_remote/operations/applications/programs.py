@@ -34,7 +34,7 @@ _FOLDERS = (
     "/usr/lib/systemd/system",
 )
 _LAUNCHER = re.compile(r"(.*/)?(python[0-9.]*|(ba)?sh|env|exec)|-\w+|\w+=.*", re.S)
-"""The words that may stand before the program in its command line."""
+"""A word that may stand before the program in its command line: an interpreter, an option, or NAME=value."""
 _OTHER_USES = ("--generate", "--validate-config", "--version", "--help")
 """The flags with which a program does not connect to etcd."""
 _SANDBOX = re.compile(
@@ -84,7 +84,7 @@ class FoundProgram:
     reader: Reader = ROOT
     view: FileView = FileView()
     state: ProgramState = ProgramState.ACTIVE
-    own_network: bool = False
+    own_network: bool = False  # whether it runs in a container with a network of its own
     is_edited: bool = False
     """Whether systemd has not loaded the present files of its unit."""
     syntax_error: str = ""
@@ -124,7 +124,7 @@ def find_programs(host: Host) -> list[FoundProgram]:
 
 
 def parse(output: str) -> list[FoundProgram]:
-    """Parse the script's output. A running process replaces its unit, and a pod's manifest replaces its process."""
+    """Parse the script's output. List a program once: prefer its process to its unit, and its pod to its process."""
     by_kind: dict[str, dict[str, Facts]] = {"pod": {}, "unit": {}, "process": {}}
     for heading, lines in scripts.sections(output).items():
         kind, name = untrusted.name_and_value(heading, " ")
@@ -141,7 +141,7 @@ def parse(output: str) -> list[FoundProgram]:
             parent = _status(facts).get("PPid", "")
             is_contained = bool(process.view.root)
             if is_contained and (process.name in in_pods or parent in by_kind["process"]):
-                continue  # Patroni forks if it is the first process of a container
+                continue  # known by its pod, or a child: Patroni forks if it is a container's first process
             service = facts.get("service", "")
             unit = units.get((service, pid)) or units.get((service, parent))
             if unit:
@@ -160,7 +160,7 @@ def in_use(programs: Sequence[FoundProgram]) -> list[FoundProgram]:
 
 
 def _split_command(words: Sequence[str]) -> Iterator[tuple[str, tuple[str, ...]]]:
-    """Yield the program's name and arguments, if it is one of the two."""
+    """Yield the name and the arguments once if this command runs Patroni or kube-apiserver; otherwise yield nothing."""
     program, *arguments = list(dropwhile(_LAUNCHER.fullmatch, words)) or [""]
     name = posixpath.basename(program).removesuffix(".py")
     if name in (PATRONI, API_SERVER) and not any(word.startswith(_OTHER_USES) for word in arguments):
@@ -189,7 +189,7 @@ def _in_manifest(path: str, facts: Facts) -> Iterator[FoundProgram]:
 
 
 def _with_variables(word: str, environment: Mapping[str, str]) -> str:
-    return re.sub(r"\$\((\w+)\)", lambda variable: environment.get(variable[1], variable[0]), word)
+    return re.sub(r"\$\((\w+)\)", lambda match: environment.get(match[1], match[0]), word)  # fills in $(NAME)
 
 
 def _pod_user(spec: Mapping[str, Any], container: Mapping[str, Any]) -> Reader:

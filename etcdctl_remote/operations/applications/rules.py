@@ -43,7 +43,7 @@ class ReachedMember:
         """Yield what every client rejects in the member's certificate, whichever CAs it trusts."""
         node = self.member.node
         ours = self.member.setup.from_inventory
-        for leaf in self.chain[:1]:
+        for leaf in self.chain[:1]:  # the member's own certificate, if we got one
             if dates := _outside_dates(leaf, self.host.now):
                 problem = f"the certificate of {node} {dates} by this host's clock, which shows {_time(self.host.now)}"
                 fix = f"{'run `rotate-certs`' if ours else 'renew it'}. If that time is wrong, set the clock instead"
@@ -86,19 +86,19 @@ class ApplicationAccess:
         if unloadable := self.tls.fault_at(self.reached.url):
             yield unloadable
         elif self.reached.url.has_tls:
-            yield from self._trust()
+            yield from self._trust_faults()
             yield from self.reached.server_faults()
             yield from self._certificate()
         yield from self._api()
         yield from self._login()
 
-    def _trust(self) -> Iterator[ClientFault]:
+    def _trust_faults(self) -> Iterator[ClientFault]:
         chain = self.reached.chain
         ca = self.settings.ca
         trusted = self.tls.trusted
-        if not chain or (ca.value and not trusted):
+        if not chain or (ca.value and not trusted):  # we saw no certificate, or cannot parse the CA's file
             return
-        cas = anchors(chain, trusted)
+        cas = anchors(chain, trusted)  # the trusted CAs that the member's certificate leads to
         name = self.settings.application
         date_faults = [_outside_dates(anchor, self.reached.host.now) for anchor in cas]
         if cas and all(date_faults):
@@ -141,11 +141,11 @@ class ApplicationAccess:
             yield ClientFault(
                 Coded("wrong-certificate", f"{name} has no certificate, and etcd demands one"), fix, setting
             )
-        elif self.tls.chain and (reason := self._rejection(self.tls.chain)):
+        elif self.tls.chain and (reason := self._why_rejected(self.tls.chain)):
             problem = f"etcd rejects {name}'s certificate {printable_path(setting.value)}: it {reason}"
             yield ClientFault(Coded("wrong-certificate", problem), fix, setting)
 
-    def _rejection(self, chain: Bundle) -> str:
+    def _why_rejected(self, chain: Bundle) -> str:
         leaf = chain[0]
         cas = self.member.client_cas
         allowed = self.member.setup.flags.get("client-cert-allowed-hostname", "").split(",")
@@ -193,20 +193,20 @@ class ApplicationAccess:
         return all(member.port.answer(Api.V2).state is ApiState.OFF for member in self.reached.host.members)
 
     def _login(self) -> Iterator[ClientFault]:
-        """With auth, gRPC takes the user from a certificate. The gateway does not, and refuses one that has a name."""
+        """With auth, gRPC takes the user from a certificate's common name. The gateway refuses a certificate with one."""
         settings = self.settings
         if not self.member.needs_login or settings.api is Api.V2:
             return
         name = settings.application
-        shows_name = self._is_asked_for_certificate and self.member.reads_common_names
-        common_name = _common_name(self.tls.chain[0]) if shows_name and self.tls.chain else ""
+        reads_name = self._is_asked_for_certificate and self.member.reads_common_names
+        common_name = _common_name(self.tls.chain[0]) if reads_name and self.tls.chain else ""
         if settings.user is None:  # the application has no setting for a login
-            name_is_unknown = shows_name and not self.tls.chain
+            name_is_unknown = reads_name and not self.tls.chain
             if not (common_name or name_is_unknown):
                 problem = f"etcd's auth is on, and {name} can log in only by the common name of a certificate"
                 fix = "give it a certificate that names a user, and give etcd https with client-cert-auth"
                 yield ClientFault(Coded("client-login", problem), fix, settings.certificate)
-        elif common_name:
+        elif common_name:  # Patroni, which uses the gateway
             problem = (
                 f"etcd's auth is on, so its gateway refuses {name}'s certificate, which has a common name"
             )

@@ -59,7 +59,7 @@ class EtcdSettings:
     """The setting that chooses the API."""
     urls: tuple[Url, ...]
     endpoints: Setting
-    scheme: Setting
+    scheme: Setting  # `endpoints` and `scheme` say where `urls` are set, so that advice can point there
     ca: Setting
     certificate: Setting
     key: Setting
@@ -69,7 +69,7 @@ class EtcdSettings:
     follows_members: bool = False
     """Whether the application uses `urls` only to ask for the members' advertised URLs, and then connects to those."""
     needs_root_ca: bool = False
-    """Whether a chain may have to end at a CA that has signed itself, as in Python before 3.13."""
+    """Whether its CA file may need the root CA, because an intermediate one is not enough, as in Python before 3.13."""
     always_loads_files: bool = False
     """Whether it loads its TLS files even for http."""
     proxies: Mapping[str, str] = field(default_factory=dict, repr=False)

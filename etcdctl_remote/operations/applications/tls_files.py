@@ -16,7 +16,7 @@ from .settings import ClientFault, EtcdSettings, Setting
 
 @dataclass(frozen=True)
 class ClientTlsFiles:
-    """What an application has for TLS. A bundle is empty if it has none, or if we cannot parse all of it."""
+    """An application's TLS files. `trusted` (its CAs) and `chain` (its certificate) are empty if unset or unparsable."""
 
     fault: ClientFault | None
     """Why the application cannot load its TLS files; None if it can."""
@@ -24,8 +24,8 @@ class ClientTlsFiles:
     has_more_cas: bool
     """Whether it may trust CAs that we have not read."""
     chain: Bundle
-    key_was_compared: bool
-    is_always_loaded: bool
+    key_was_compared: bool  # whether we could check that the key fits the certificate
+    is_always_loaded: bool  # whether it loads these files even for http
 
     def fault_at(self, url: Url) -> ClientFault | None:
         return self.fault if url.has_tls or self.is_always_loaded else None
@@ -35,9 +35,9 @@ def read_tls_files(files: ApplicationFiles, settings: EtcdSettings) -> ClientTls
     ca = settings.ca.value
     certificate = settings.certificate.value
     environment = files.program.environment
-    system = () if ca else (environment.get("SSL_CERT_FILE", ""), *SYSTEM_CAS)
+    system_paths = () if ca else (environment.get("SSL_CERT_FILE", ""), *SYSTEM_CAS)
     states = files.look(ca, certificate, settings.key.value)
-    contents = files.certificates(ca, certificate, *system)
+    contents = files.certificates(ca, certificate, *system_paths)
     key = states[settings.key.value]
     faults = (
         *(
@@ -47,7 +47,7 @@ def read_tls_files(files: ApplicationFiles, settings: EtcdSettings) -> ClientTls
         ),
         *_content_faults(settings, contents[ca], contents[certificate], key),
     )
-    system_cas = [leaf for path in system for leaf in parse_bundle(contents[path].pem)]
+    system_cas = [leaf for path in system_paths for leaf in parse_bundle(contents[path].pem)]
     return ClientTlsFiles(
         fault=next(filter(None, faults), None),
         trusted=contents[ca].leaves or system_cas,

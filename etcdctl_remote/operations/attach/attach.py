@@ -47,7 +47,7 @@ from . import first_start, peer_settings
 
 HEAD = "# Another tool runs this cluster; tasks read its settings from the hosts each time. See `help attached`.\n"
 Members = Mapping[str, AttachedMember]
-"""The member on each host, by `HOST[:PORT]`."""
+"""The member on each host, by the `HOST[:PORT]` of its SSH login. Local variables call that key `endpoint`."""
 
 
 @dataclass(frozen=True)
@@ -122,7 +122,7 @@ def _survey(session: Session, root_password: Passphrase, place: MemberPlace) -> 
 def _inventory_text(path: Path, request: LookRequest, choice: MemberChoice, survey: _Survey) -> str:
     members = survey.members
     nodes = _nodes(request.targets, members, survey.state, formed=survey.cluster_id is not None)
-    remembered = {
+    places = {  # where each member runs, so that tasks find it again
         node: _place(members[host])
         for node, host in zip(nodes, request.targets, strict=True)
         if host in members
@@ -134,7 +134,7 @@ def _inventory_text(path: Path, request: LookRequest, choice: MemberChoice, surv
         "ssh": ssh_section(with_absolute_paths(request.login, path)),
         "nodes": nodes,
         **_ports(_with_settings(members), _peer_urls(members, survey.state)),
-        "attach": _without_empty(endpoint=choice.endpoint, root_password=password, members=remembered),
+        "attach": _without_empty(endpoint=choice.endpoint, root_password=password, members=places),
     }
     document = {"cluster": request.name, "managed": False, **_without_empty(**sections)}
     return HEAD + yaml.safe_dump(document, sort_keys=False)
@@ -164,10 +164,10 @@ def _read_stored_version(session: Session, members: Members) -> Version:
         read = Command(
             scripts.load("attach/stored_version"), (member.data,), "read etcd's version", writes=False
         )
-        line = session.fleet.hosts[name].run(read, check=False).text.strip()
-        if line in versions.minor_versions():
-            version = versions.newest(line)
-            session.ui.warn(f"the data tells only that this is etcd {line}, so the inventory says {version}")
+        minor = session.fleet.hosts[name].run(read, check=False).text.strip()
+        if minor in versions.minor_versions():
+            version = versions.newest(minor)
+            session.ui.warn(f"the data tells only that this is etcd {minor}, so the inventory says {version}")
             return version
     raise Refused(
         "no member answers, and no host tells etcd's version; nothing was written", "start one member"
@@ -175,10 +175,7 @@ def _read_stored_version(session: Session, members: Members) -> Version:
 
 
 def _find_first_identities(session: Session, members: Members, state: ClusterState) -> dict[str, Problem]:
-    """Find the hosts whose etcd stayed a cluster of one while the others formed the cluster.
-
-    These hosts must not count when the cluster's ID is chosen.
-    """
+    """Find the hosts whose etcd stayed a cluster of one while the others formed the cluster. Their IDs must not count."""
     cluster_ids = {name: host.ids_in_log[0] for name, host in state.hosts.items() if host.ids_in_log}
     formed_ids = {id for name, id in cluster_ids.items() if not started_alone(state.hosts[name])}
     if not formed_ids:
@@ -215,7 +212,7 @@ def _choose_cluster_id(named: ClusterSpec, members: Members, state: ClusterState
         for name, host in state.hosts.items()
     }
     counts = Counter(filter(None, ids.values()))
-    # `remembered` means that only --data-dir says where the data is, so that path may be wrong.
+    # No id means that no cluster has formed, unless only --data-dir says where the data is: that path may be wrong.
     if not counts and not any(member.etcd.data_from_inventory for member in members.values()):
         return None
     if not counts:
@@ -273,7 +270,7 @@ def _nodes(
     undisputed = {
         endpoint: peers[name] for endpoint, name in names.items() if name in peers.keys() - disputed
     }
-    if not formed:  # the address may be the mistake
+    if not formed:  # a wrong address may be why it has not formed, so drop those that the host lacks
         undisputed = {
             endpoint: url
             for endpoint, url in undisputed.items()
@@ -282,10 +279,9 @@ def _nodes(
     addresses = _addresses(targets, members, undisputed)
     nodes: dict[str, Any] = {}
     for endpoint, target in targets.items():
-        member = names[endpoint]
+        name = names[endpoint]
         address = addresses[endpoint]
-        name = member
-        if not value_checks.NAME.fullmatch(member) or member in (*nodes, "default"):
+        if not value_checks.NAME.fullmatch(name) or name in (*nodes, "default"):
             name = endpoint.replace(":", "-").replace("[", "").replace("]", "")
         ssh_keys = target.node_keys(address)
         nodes[name] = {"address": address, **ssh_keys} if ssh_keys else address
@@ -302,6 +298,7 @@ def _addresses(
     for endpoint, target in targets.items():
         address = urls[endpoint].hostname if endpoint in urls else None
         if address is None or claims[address] > 1:
+            # Several targets at one SSH host are forwarded ports, so that host is not the member's address.
             is_forwarded = targets_per_host[target.host] > 1 and endpoint in members
             address = peer_settings.own_url(members[endpoint].etcd.flags).hostname if is_forwarded else None
         if address == "localhost" and len(targets) == 1:
@@ -347,7 +344,7 @@ def _ports(members: Members, peers: Mapping[str, SplitResult]) -> dict[str, Any]
     client = next(iter(members.values())).endpoint
     urls = list(peers.values()) or [peer_settings.own_url(flags) for flags in _settings(members)]
     kinds = Counter((url.scheme, url.port) for url in urls)
-    peer = max(urls, key=lambda url: kinds[url.scheme, url.port])
+    peer = max(urls, key=lambda url: kinds[url.scheme, url.port])  # the commonest scheme and port
     ports = _without_empty(
         client=None if client.port == 2379 else client.port, peer=None if peer.port == 2380 else peer.port
     )

@@ -28,9 +28,9 @@ def are_peers(settings: Collection[Flags]) -> bool:
     """Whether in every pair of members, at least one has the other in its `initial-cluster`."""
 
     def lists(first: Flags, second: Flags) -> bool:
-        place = own_url(second).netloc
-        listed_places = (url.netloc for _, url in initial_members(first))
-        return place != own_url(first).netloc and place in listed_places
+        address = own_url(second).netloc  # if both have the same, such as localhost, that proves nothing
+        listed = (url.netloc for _, url in initial_members(first))
+        return address != own_url(first).netloc and address in listed
 
     return all(lists(first, second) or lists(second, first) for first, second in combinations(settings, 2))
 
@@ -50,9 +50,9 @@ def disputed_names(settings: Collection[Flags]) -> set[str]:
     A name that several members have is left out, because the name is the mistake then.
     """
 
-    def is_elsewhere(member: Flags, flags: Flags) -> bool:
-        hosts = {url.hostname for name, url in initial_members(flags) if name == member["name"]}
+    def is_disputed_by(member: Flags, other: Flags) -> bool:
+        hosts = {url.hostname for name, url in initial_members(other) if name == member["name"]}
         return bool(hosts) and own_url(member).hostname not in hosts
 
-    disputed = (member for member in settings if any(is_elsewhere(member, flags) for flags in settings))
+    disputed = (member for member in settings if any(is_disputed_by(member, other) for other in settings))
     return {member["name"] for member in disputed} - shared_names(settings)

@@ -34,7 +34,7 @@ from ...values.secret import Login
 from .changes import Change
 
 REQUEST_SECONDS = 10.0
-"""A request goes through etcd's log, and a new password is hashed first."""
+"""The time limit of a request. It is long because the request goes through raft, and a new password is hashed first."""
 
 
 class NoRootAccess(Refused):
@@ -58,7 +58,7 @@ class Admin:
     accounts: Accounts
 
     def stages(self, title: str, changes: Iterable[Change]) -> tuple[Stage, ...]:
-        """Return the stage that makes these changes; none if there are none."""
+        """Return one stage that makes these changes, or no stage if there are no changes."""
         steps = tuple(
             ChangeAuth(self.node, change.title, change.requests, self.connect) for change in changes
         )
@@ -68,7 +68,7 @@ class Admin:
 def connect_as_node(session: Session, node: str, limit: int) -> MemberApi:
     """Connect by gRPC as that node's etcdctl would, for answers of up to `limit` bytes."""
     host = session.contact.last_seen.get(node)
-    if host and host.installed and host.installed.connect:  # an attached member has its own way
+    if host and host.installed and host.installed.connect:  # an attached member brings its connector
         return host.installed.connect(session.fleet.hosts[node], REQUEST_SECONDS)
     if session.access.still_connects:  # the store is outdated, but the members accept its certificates
         session = replace(session, access=replace(session.access, ignores_store=False))
@@ -155,7 +155,7 @@ def _callers(session: Session, node: str, root: Login | None) -> Iterator[Caller
     generation = require_certificates(session)
     node_caller = _node_caller(generation, node, root)
     yield node_caller
-    if session.observer.running(node).knows_certificates:
+    if session.observer.running(node).knows_certificates:  # etcd takes the user from a certificate
         of_other_nodes = (
             credential
             for (name, kind), credential in generation.credentials.items()

@@ -28,7 +28,7 @@ class Account:
     """None if the user logs in by certificate."""
     permissions: frozenset[Permission] = frozenset()
     access: str = ""
-    """The permissions in words."""
+    """The permissions in words, to continue "let the role NAME …" in a plan."""
 
 
 @dataclass(frozen=True)
@@ -61,7 +61,7 @@ def plan_grants(desired: Iterable[Account], in_etcd: Accounts) -> Iterator[Chang
 def plan_deletions(
     users: Collection[str], in_etcd: Accounts, kept_roles: Collection[str] | None = None
 ) -> Iterator[Change]:
-    """Delete those of `users` that etcdctl-remote created. With `kept_roles`, also delete its roles except these."""
+    """Delete those of `users` that we created. Unless `kept_roles` is None, also delete our roles that are not in it."""
     for name in in_etcd.ours:
         if name in users:
             yield Change(f"delete the user {untrusted.clean(name)}", (("user/delete", {"name": name}),))
@@ -73,7 +73,7 @@ def plan_deletions(
 
 
 def plan_password_end(login: Login) -> Change:
-    """End a user's password by replacing it with one that is stored nowhere.
+    """Make a user's password useless, by replacing it with a random one that is stored nowhere.
 
     etcd cannot remove a password, and creating the user again would interrupt its access.
     """

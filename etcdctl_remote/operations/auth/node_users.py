@@ -29,7 +29,7 @@ from .changes import Account, plan_grants
 
 
 def accounts(generation: Generation | None, nodes: Collection[str]) -> list[Account]:
-    """Return the accounts that these nodes need. An adopted certificate gets none."""
+    """Return the accounts that these nodes need. A certificate with another name, as an adopted one has, gets none."""
     if generation and generation.login:  # our tasks log in with one password, not by the nodes' certificates
         return [Account(generation.login.user, password=generation.login.password)]
     leaves = generation.leaves if generation else {}
@@ -55,10 +55,10 @@ def plan_missing(
 def with_missing_users(
     session: Session, state: ClusterState, generation: Generation, nodes: Collection[str], plan: Plan
 ) -> Plan:
-    """Put a stage that creates the missing users of `nodes` into `plan`, right after the change is recorded."""
+    """Insert a stage that creates the missing users of `nodes`: after `plan` notes its change on the hosts, or first."""
     users = plan_missing(session, state, generation, nodes).stages
-    place = max((number for number, stage in enumerate(plan.stages, 1) if writes_note(stage)), default=0)
-    return replace(plan, stages=(*plan.stages[:place], *users, *plan.stages[place:]))
+    after_note = max((count for count, stage in enumerate(plan.stages, 1) if writes_note(stage)), default=0)
+    return replace(plan, stages=(*plan.stages[:after_note], *users, *plan.stages[after_note:]))
 
 
 def create_before_task(session: Session, consent: Consent) -> None:
@@ -75,7 +75,7 @@ def create_before_task(session: Session, consent: Consent) -> None:
     except admin.NoRootAccess as problem:
         session.ui.tell(f"warning: {problem.message}: {problem.hint}")
         return
-    if plan and not confirm_and_execute(session, consent, plan, state):
+    if plan and not confirm_and_execute(session, consent, plan, state):  # false in a dry run
         session.ui.tell(f"without --dry-run, this task would first {'; '.join(map(str, plan.steps))}")
 
 
@@ -98,7 +98,7 @@ def members(generation: Generation, cluster: ClusterSpec) -> list[str]:
 
 
 def _detect_auth(session: Session) -> bool:
-    """Ask the members whether auth is on, until one answers. The first observation reuses the connection."""
+    """Connect to the members until one accepts. Connecting sets `auth_seen` if auth is on, and the connection is kept."""
     connections = session.contact.connections
     cluster = session.cluster
     if connections is None:

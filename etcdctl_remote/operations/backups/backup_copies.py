@@ -1,4 +1,4 @@
-"""The backups among the copies of the data: those in the inventory's locations, and those that the hosts' timers took."""
+"""List and fetch the backups that a recovery may use: in the inventory's locations, and from the hosts' own timers."""
 
 from __future__ import annotations
 
@@ -39,15 +39,14 @@ def list_backups(session: Session, state: ClusterState, recent: int = RECENT_BAC
 
 
 def bridge_gap(session: Session, findings: Examination, backups: Sequence[DataCopy], folder: Path) -> None:
-    """If a member's log has entries that no sound database leads up to, add the newest backup to replay them on."""
+    """If a member has no sound database on which to replay its log, add the newest backup to `findings` as that base."""
     if not findings.has_unused_entries:
         return
     # An unconfirmed backup may come from a temporary etcd, whose log has other entries.
     confirmed = (copy for copy in backups if copy.usable and not copy.unconfirmed)
     of_this_cluster = (copy for copy in confirmed if copy.cluster_id == findings.log.cluster_id)
-    bases = [
-        copy for copy in of_this_cluster if copy.history_label != AFTER_LOSS
-    ]  # a data loss begins another log
+    # A backup from after a loss of data belongs to another log.
+    bases = [copy for copy in of_this_cluster if copy.history_label != AFTER_LOSS]
     for copy in sorted(bases, key=lambda copy: copy.revision or 0, reverse=True)[:MAX_BASES_TRIED]:
         try:
             with single_stage(session, f"fetch and check {copy.name}") as sent:
@@ -70,7 +69,7 @@ def fetch_copy(session: Session, copy: DataCopy, folder: Path, sent: Sent) -> Pa
 
 
 def with_only_backup(session: Session, timer: TimerFolder, node: str, name: str) -> TimerFolder:
-    """Return a timer's folder with only one backup, and with its manifest if that can be read."""
+    """Narrow the listing of a timer's folder to the backup `name`, and to its manifest if that can be read."""
     manifest = name + SUFFIX
     files = {file: size for file, size in timer.files.items() if file in (name, manifest)}
     if manifest in files:
@@ -101,7 +100,7 @@ def _stored_backups(session: Session, recent: int) -> list[Manifest]:
 def copy_of_backup(manifest: Manifest) -> DataCopy:
     """Describe a backup for the ranking. `fell_from` is set if it was taken after the cluster had lost its history."""
     count = manifest.key_count
-    condition = "drilled" if manifest.drilled else "not drilled"
+    condition = "drilled" if manifest.drilled else "not drilled"  # a drill is a test restore
     unconfirmed = _lacks_only_quorum(manifest)
     if unconfirmed:
         condition = "drilled, taken without a quorum"

@@ -2,7 +2,8 @@
 
 A member that starts again without its data keeps its ID, and so may a restore by hand. Our own restores, and a deploy
 after `destroy`, make a new ID. A *baseline* is a revision that a task has seen; the journal and the newest manifests have
-them. A *sighting* is a baseline that records a fall, and belongs to no backup.
+them. A *sighting* is a baseline that records a fall, and belongs to no backup. An *accepted* backup is one without doubt
+about its data, or one that the operator has vouched for.
 
 A revision is compared with the last accepted backup, not with the highest ever seen. After a restore by hand, `backup
 --accept` therefore only has to store a new backup, which every operator's tasks find.
@@ -78,7 +79,7 @@ def find_fall(baselines: Sequence[Baseline], cluster_id: int, revision: int) -> 
 
     Once a fall is recorded, only an accepted backup ends it: new writes bring no lost key back.
     """
-    reached = 0
+    reached = 0  # the revision that the cluster must not fall below
     fall_is_recorded = False
     backup = ""
     for baseline in _without_settled_sightings(baselines, cluster_id):
@@ -99,7 +100,7 @@ def find_fall(baselines: Sequence[Baseline], cluster_id: int, revision: int) -> 
 
 
 def _without_settled_sightings(baselines: Iterable[Baseline], cluster_id: int) -> Iterator[Baseline]:
-    """Leave out the sightings of a fall from a revision that an accepted backup had replaced already.
+    """Leave out outdated sightings, such as a fall from 900 that was noted after a backup at 50 had been accepted.
 
     The task that saw the fall did not know of that backup: it holds no lock, and reads no remote location.
     """
@@ -157,7 +158,7 @@ def baseline_of(cluster: ClusterSpec, backup: Manifest) -> Baseline | None:
 
 
 def newest_backups(cluster: ClusterSpec, stores: Iterable[BackupStore]) -> list[Manifest]:
-    """Read each store back to its last accepted backup, and return them oldest first. Skip a store that fails."""
+    """Return each store's last accepted backup and all later ones, oldest first. Skip a store that fails."""
     provenance = read_provenance(cluster)
     backups = {}
     for store in stores:

@@ -30,6 +30,7 @@ def choose_member(survey: CopySurvey, request: SalvageRequest) -> DataCopy:
             copy.name: survey.state.hosts[copy.name] for copy in members if copy.name not in survey.examined
         }
         refuse_unread(replace(survey.state, hosts=unexamined), survey.logs)
+    # A history is a group of copies with a common past. After a split or a loss of data there are several.
     best_members = [history.usable_members[0] for history in ranking.candidates if history.usable_members]
     if len(best_members) > 1 and not request.node:
         raise _ambiguous_history(best_members, request)
@@ -56,13 +57,13 @@ def _ambiguous_history(best_members: list[DataCopy], request: SalvageRequest) ->
 
 
 def agreeing_log(survey: CopySurvey, best: DataCopy) -> Survivor:
-    """Return the log of the sound member `best`. If a majority agrees on other keys, return that majority's newest log.
+    """Return the newest log among the sound members that agree on the keys. Normally that is the log of `best`.
 
-    If `best` is outvoted, a majority lacks entries that it has committed. Then only the outvoted members are compared.
+    A member is *outvoted* if a majority lacks entries that it has committed. If `best` is, only such members are compared.
     """
     sound = (copy.name for copy in survey.ranking.history_of(best) if copy.is_member and not copy.damaged)
     outvoted = outvoted_members(survey.session.cluster, survey.state, survey.logs)
-    logs = {name: survey.logs[name] for name in sound if name in outvoted or best.name not in outvoted}
+    logs = {name: survey.logs[name] for name in sound if best.name not in outvoted or name in outvoted}
     return furthest(keep_agreeing_logs(survey.session, survey.state, logs))
 
 
@@ -78,7 +79,7 @@ def newer_backup(ranking: CopyRanking, member: DataCopy, revision: int | None = 
 
 
 def refuse_older(ranking: CopyRanking, member: DataCopy, backup: DataCopy | None) -> None:
-    """Refuse to rebuild from a member that nobody has named, if a backup has newer data, or may have."""
+    """Refuse to rebuild from a member that we chose, if `backup` is newer, or another backup may be."""
     if ranking.best is None:
         message = f"{describe(member)} may be older than a backup of another history"
         raise mark_unchanged(Refused(message, advise_rebuild(ranking)))

@@ -2,6 +2,7 @@
 
 Any user with write access to a store can add a newer backup with a convincing manifest. So if the origin of one copy is
 proven, an unproven one never replaces it. The operator is told so, and how to use the unproven one anyway.
+*Proven* means that our signature or the local journal vouches for it. A *drill* is a test restore.
 """
 
 from __future__ import annotations
@@ -79,8 +80,8 @@ def find_named(stores: Sequence[BackupStore], name: str, provenance: Provenance)
                 copies.append(_inspect_copy(store, sizes, name, provenance))
     if copies:
         proven = [copy for copy in copies if not copy.doubt]
-        unproven = [copy for copy in copies if proven and copy.doubt]
-        notes = tuple(f"{copy.store.url}: its copy of {name} was skipped: {copy.doubt}" for copy in unproven)
+        skipped = [copy for copy in copies if copy.doubt] if proven else []
+        notes = tuple(f"{copy.store.url}: its copy of {name} was skipped: {copy.doubt}" for copy in skipped)
         return Copies(sorted(proven or copies, key=lambda copy: copy.rank, reverse=True), silent, notes)
     _refuse_deleted([store for store in stores if store.url not in silent], name)
     if silent:
@@ -152,7 +153,7 @@ class Catalog:
 
     @property
     def newest(self) -> str:
-        """The newest backup that passed its drill, proven or not."""
+        """The newest backup that counts, proven or not."""
         return next(name for name in self.order if name in self.counting)
 
     @property
@@ -166,7 +167,7 @@ class Catalog:
 
     @property
     def newest_proven(self) -> str:
-        """The newest proven backup that passed its drill; empty if there is none."""
+        """The newest proven backup that counts; empty if there is none."""
         return next((name for name in self.order if name in self.proven_names and name in self.counting), "")
 
     @cached_property
@@ -284,7 +285,6 @@ def _none_drilled(catalog: Catalog, cluster: str, stores: Sequence[BackupStore])
 
 
 def _unproven_newest(catalog: Catalog) -> Refused:
-    """Say which backups there are to choose from, when the origin of the newest is not proven."""
     if catalog.newest_proven:
         why = f"it is newer than {catalog.newest_proven}, the last drilled backup of verified origin"
         fix = (
@@ -303,7 +303,6 @@ def _unproven_newest(catalog: Catalog) -> Refused:
 
 
 def _ambiguous_order(catalog: Catalog) -> Refused:
-    """Say which two backups may be the newest, and what decides it."""
     by_date = catalog.manifests[catalog.newest]
     by_revision = catalog.manifests[catalog.rival_by_revision]
     return Refused(
@@ -320,7 +319,6 @@ def _ambiguous_order(catalog: Catalog) -> Refused:
 
 
 def _dated_in_future(catalog: Catalog) -> Refused:
-    """Say that the newest backup is dated in the future, and name the newest one that is not."""
     newest_in_past = next(
         (name for name in catalog.order if name in catalog.counting and name not in catalog.in_future), ""
     )
@@ -335,7 +333,7 @@ def _dated_in_future(catalog: Catalog) -> Refused:
 
 def newest_lines(lines: Iterable[str]) -> list[str]:
     """Keep only the lines about the newest backups, and count the rest."""
-    ordered = sorted(lines)
+    ordered = sorted(lines)  # each begins with a backup's name, and so sorts by date
     hidden = len(ordered) - MAX_SHOWN
     if hidden <= 0:
         return ordered

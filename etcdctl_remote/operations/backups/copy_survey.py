@@ -61,19 +61,19 @@ class CopySurvey:
         ranking = rank(copies, self._last_cluster_id())
         if ranking.best or not undecided_nodes(self.newer):
             return ranking
-        # The logs do not decide, so the records say which members have lost the history.
+        # The logs show no best copy. So all members but the `newer` ones count as having lost the history.
         behind = self.state.hosts.keys() - self.newer.keys()
-        with_sides = [
+        relabelled = [
             replace(copy, history_label=AFTER_LOSS) if copy.name in behind else copy for copy in copies
         ]
-        return rank(with_sides, self._last_cluster_id())
+        return rank(relabelled, self._last_cluster_id())
 
     @cached_property
     def _members_after_loss(self) -> set[str]:
         """The members that have lost the cluster's history, and have begun another.
 
-        These are all members but the `newer` ones, once they have a quorum, or a newer member is no longer outvoted.
-        Until then they may never have served, so the set is empty, and their logs are ranked as usual.
+        These are all members but the `newer` ones, once they have served: they have a quorum, or a newer member is no longer
+        outvoted (stopped, with entries that a majority lacks). Until then the set is empty.
         """
         outvoted = outvoted_members(self.session.cluster, self.state, self.logs)
         others_served = self.state.has_quorum or any(
@@ -107,7 +107,8 @@ class CopySurvey:
                 copy = DataCopy(
                     str(moved), CopyKind.MOVED_ASIDE, "not examined", written=moved.written, usable=False
                 )
-                if moved is folders[0] and moved.written and all(moved.written > date for date in dates):
+                is_hosts_newest = moved is folders[0]
+                if is_hosts_newest and moved.written and all(moved.written > date for date in dates):
                     copy = self._with_files(copy, moved.node, (moved.path, moved.wal))
                 yield replace(copy, condition=f"moved aside, {copy.condition}")
 
@@ -188,7 +189,7 @@ def rank_if_in_doubt(session: Session, state: ClusterState) -> tuple[ClusterStat
 
 def _logs_show_loss(cluster: ClusterSpec, state: ClusterState, logs: Mapping[str, Survivor]) -> bool:
     """Whether members that look sound have started empty, or could outvote one with newer data."""
-    has_started_empty = not (has_start_guard(cluster) or all(log.had_leader for log in logs.values()))
+    has_started_empty = not has_start_guard(cluster) and any(not log.had_leader for log in logs.values())
     return has_started_empty or bool(outvoted_members(cluster, state, logs))
 
 
@@ -203,7 +204,7 @@ def _with_status(copy: DataCopy, answer: Endpoint, *, serves: bool) -> DataCopy:
 
 
 def _at_revision(copy: DataCopy, revision: int, keys: int | None) -> DataCopy:
-    """Give a running member its revision. Each entry that it does not know to be committed may add one."""
+    """Set `revision` as proven. Each uncommitted entry of the log may be a write, so the upper bound is higher by those."""
     _, last_index = copy.position
     uncommitted = max(0, last_index - copy.committed)
     return replace(copy, revision=revision + uncommitted, proven_revision=revision, keys=keys)
@@ -226,7 +227,7 @@ def as_examined(copy: DataCopy, findings: Examination) -> DataCopy:
         complete=method.outcome is Outcome.EVERYTHING,
     )
     damaged_parts = findings.damaged_parts()
-    log_was_read = copy.position != (0, 0)
+    log_was_read = copy.position != (0, 0)  # (term, index) of the last entry
     if log_was_read and not (damaged_parts or copy.damaged):
         return replace(copy, condition="sound, stopped")
     states = (f"{part} {'damaged' if part in damaged_parts else 'sound'}" for part in ("database", "log"))

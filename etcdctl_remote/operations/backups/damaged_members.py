@@ -84,7 +84,7 @@ def salvage_member(
 
 
 def has_every_write(chosen: Examination, examined: Mapping[str, Examination]) -> bool:
-    """Whether a majority of the members has complete logs, each of which is a prefix of the chosen log.
+    """Whether no acknowledged write can be missing: a majority has complete logs, each a prefix of the chosen log.
 
     The members are those that the data lists: an inventory may have lost nodes.
     """
@@ -101,7 +101,7 @@ def has_every_write(chosen: Examination, examined: Mapping[str, Examination]) ->
 
 
 def _shares_past(log: MemberLog, chosen: MemberLog) -> bool:
-    """Whether a log has the chosen log's past. IDs cannot tell: a member that started again without data keeps them."""
+    """Whether both logs have the same entry where both are committed. IDs cannot tell: they survive a loss of data."""
     index = min(log.committed, chosen.committed)
     entry = log.entry_at(index)
     return log.had_leader and (log is chosen or (bool(entry) and entry == chosen.entry_at(index)))
@@ -117,7 +117,7 @@ def examine_files(session: Session, node: str, places: tuple[str, str], folder: 
 
 
 def replay_version(session: Session, state: ClusterState, node: str, minor: int) -> Version:
-    """Prefer the inventory's version, unless another minor version has written the data."""
+    """Choose a version of etcd 3.`minor`, which wrote the data: the inventory's, the host's, or else the newest known."""
     preferred = (session.cluster.version, version_on(session.cluster, state.hosts[node]))
     candidates = (*preferred, *map(versions.newest, versions.minor_versions()))
     return next((version for version in candidates if version.minor == minor), session.cluster.version)

@@ -1,4 +1,4 @@
-"""Test-restore a snapshot, and compare the result with the member it came from, or with its manifest."""
+"""Run a *drill*: test-restore a snapshot, and compare the result with the member it came from, or with its manifest."""
 
 from __future__ import annotations
 
@@ -71,7 +71,7 @@ class DrillSite:
     def _places(self) -> dict[str, Callable[[Path, Sent, int], DrillResult]]:
         """A function that restores a snapshot, for each place that has this version: this computer, then the nodes."""
         cluster = self.session.cluster
-        # No deploy has fetched the release of an attached cluster, and its hosts have none of ours.
+        # Download only for an attached cluster: no deploy has put its release into the cache or on the hosts.
         download = None if has_programs(cluster) else self.session.ui.tell  # None: use only the cache
         programs = unpack_local_programs(cluster.release, self.version, cache_dir(), download)
         here = {LAPTOP: partial(self._restore_here, programs)} if programs else {}
@@ -109,7 +109,7 @@ def drill_and_compare(
     if in_member and in_member.compacted > in_snapshot.compacted:
         in_snapshot = site.restore(snapshot, sent, in_member.compacted).content
         in_member, why = ask_for_content(site, source, in_snapshot)
-    if in_member and in_member.compacted > in_snapshot.compacted:
+    if in_member and in_member.compacted > in_snapshot.compacted:  # compacted again: give up on the hash
         in_member = replace(in_member, hash=in_snapshot.hash, compacted=in_snapshot.compacted)
         why = f"HashKV was not compared: {source.node} compacts its history faster than the test restore runs"
     matches = in_member is None or in_member == in_snapshot
@@ -134,9 +134,9 @@ def ask_for_content(site: DrillSite, source: HostState, in_snapshot: Content) ->
     The member may be failing, and this may be its last snapshot. So a missing answer does not fail the drill.
     """
     if source.installed is None or source.endpoint is None or not source.health.serves_reads:
-        return None, ""  # without a quorum; the manifest's agreement says so
+        return None, ""  # no quorum, which the manifest already records
     host = site.session.fleet.hosts[source.node]
-    # For the revision of a compaction, etcd repeats an older hash. `save_from_majority` has compared the values anyway.
+    # At exactly the compacted revision, etcd returns an older hash, so skip it. The backup has compared the members anyway.
     is_after_compaction = in_snapshot.revision > in_snapshot.compacted
     obstacle = prepare_hash(host, site.state) if is_after_compaction else ""
     hashed = is_after_compaction and not obstacle
@@ -150,7 +150,7 @@ def ask_for_content(site: DrillSite, source: HostState, in_snapshot: Content) ->
     if hashed:
         return in_member, ""
     note = f"HashKV was not compared with {source.node}: {obstacle}" if obstacle else ""
-    return replace(in_member, hash=in_snapshot.hash, compacted=in_snapshot.compacted), note
+    return replace(in_member, hash=in_snapshot.hash, compacted=in_snapshot.compacted), note  # count as equal
 
 
 def describe(content: Content) -> str:

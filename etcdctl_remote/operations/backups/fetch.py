@@ -81,7 +81,8 @@ class FetchedBackup:
     @cached_property
     def checksum(self) -> str:
         """The start of the backup's SHA-256. A name would not identify the backup: many files are called snapshot.db."""
-        if digest := self.manifest.sha256 if self.manifest else self.replayed:
+        digest = self.manifest.sha256 if self.manifest else self.replayed
+        if digest:
             return digest[:12]
         with self.path.open("rb") as file:
             return hashlib.file_digest(file, "sha256").hexdigest()[:12]
@@ -133,13 +134,10 @@ class Fetcher:
     foreign: bool = False
     """Whether a backup of another cluster is accepted."""
     scan_keys: bool = False
-    """Whether to begin the scan that a restore needs. It then runs beside the checksum, which takes about as long."""
+    """Whether to scan the keys for leases and Patroni, as a restore needs. The scan runs while the checksum is computed."""
 
     def take(self, name: str, *, with_pki: bool = False) -> FetchedBackup:
-        """Fetch a backup by name, or the `latest` that passed its drill. The first intact copy is used.
-
-        Refused if no copy is intact.
-        """
+        """Fetch a backup by name, or the `latest` that passed its drill. Use the first intact copy; Refused if none is."""
         provenance = read_provenance(self.cluster)
         if name == LATEST:
             copies = find_latest(self.stores, self.cluster.name, datetime.now(UTC), provenance)
@@ -156,12 +154,12 @@ class Fetcher:
                 failures[copy.store.url] = problem
                 self._remove_fetched(copy)
             else:
-                elsewhere = None
+                other_pki = None
                 if with_pki and not backup.pki:
-                    elsewhere = find_certificates(self._all_stores(), self.cluster.name)
+                    other_pki = find_certificates(self._all_stores(), self.cluster.name)
                 skipped = _skipped_notes(copy.name, failures)
                 notes = (*copies.notes, *skipped, *_objection_notes(copy.manifest))
-                return replace(backup, other_certificates=elsewhere, notes=notes, foreign=self.foreign)
+                return replace(backup, other_certificates=other_pki, notes=notes, foreign=self.foreign)
         raise _no_usable_copy(copies.best_first[0].name, {**failures, **copies.silent})
 
     def _fetch_copy(self, copy: Copy, *, with_pki: bool) -> FetchedBackup:
@@ -175,7 +173,7 @@ class Fetcher:
         path = self.folder / copy.name.removesuffix(SEALED)
         self._download(copy, path)
         raw = False
-        if not manifest:
+        if not manifest:  # it may be compressed, or a member's bare database, which lacks a checksum
             unpack(path, self.sent)
             raw = is_database(path)
         if raw:
@@ -194,7 +192,7 @@ class Fetcher:
         return backup if manifest else replace(backup, members=read_members(path))
 
     def _download(self, copy: Copy, into: Path) -> None:
-        """Fetch a copy, and decrypt it if needed."""
+        """Fetch a copy, and decrypt it if it is *sealed*, that is, encrypted."""
         limited = at_most(copy.size, copy.name, self.sent)
         if not copy.name.endswith(SEALED):
             copy.store.get(copy.name, into, limited)
@@ -219,7 +217,6 @@ class Fetcher:
         return path
 
     def _all_stores(self) -> Iterator[BackupStore]:
-        """Return the searched stores and the inventory's."""
         yield from self.stores
         yield from usable_stores(self.cluster, without={store.url for store in self.stores})
 
@@ -246,9 +243,9 @@ def is_plain_file(text: str) -> bool:
 
 def fetch_plain_file(text: str, folder: Path, sent: Sent) -> FetchedBackup:
     """Fetch an unencrypted local file without an inventory. Its origin is then not proven, so it may only be read."""
-    no_cluster = ClusterSpec("unknown", Version(0, 0, 0), (), folder / "inventory.yaml")
-    stores, name = locate_backup(no_cluster, text)
-    return Fetcher(no_cluster, stores, folder, sent, foreign=True).take(name)
+    placeholder = ClusterSpec("unknown", Version(0, 0, 0), (), folder / "inventory.yaml")
+    stores, name = locate_backup(placeholder, text)
+    return Fetcher(placeholder, stores, folder, sent, foreign=True).take(name)
 
 
 def usable_stores(cluster: ClusterSpec, without: Collection[str] = ()) -> Iterator[BackupStore]:

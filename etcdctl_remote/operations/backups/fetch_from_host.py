@@ -4,7 +4,7 @@ Dangers, and what is done about them:
 
 - The name could lead to another file. It only chooses among the copies that the host lists.
 - The host may have forged the copy. Nothing signs it, so the operator confirms it as an unsigned backup.
-- A folder's database may lack the last writes. Its log is replayed, as in a salvage. The folder is only read.
+- A folder's database may lack the last writes. So its log is replayed on a copy. The folder is only read.
 """
 
 from __future__ import annotations
@@ -51,9 +51,9 @@ class HostCopy:
     own_name: str
     folder: Path
     """The private folder that it is fetched into."""
-    foreign: bool = False
+    foreign: bool = False  # whether the operator accepts data of another cluster
     record: None = None
-    """A host's copy has no record of the last change."""
+    """Always None. It mirrors `FetchedBackup.record`, so that callers can treat both kinds of `ChosenBackup` alike."""
 
     @property
     def name(self) -> str:
@@ -151,7 +151,7 @@ def _replay_folder(
 def _as_backup(moved: MovedFolder, findings: Examination, salvaged: Salvaged) -> FetchedBackup:
     salvaged = replace(salvaged, had_all_writes=False)  # the cluster has kept running since the move
     database = findings.files.database
-    history = f"{findings.log.cluster_id} {salvaged.proof.content}"
+    fingerprint = f"{findings.log.cluster_id} {salvaged.proof.content}"
     return FetchedBackup(
         salvaged.path,
         str(moved),
@@ -159,5 +159,5 @@ def _as_backup(moved: MovedFolder, findings: Examination, salvaged: Salvaged) ->
         notes=(f"{moved} has {salvaged.amount}. {salvaged.loss}",),
         doubt="it is not signed",
         minor=findings.minor,
-        replayed=hashlib.sha256(history.encode()).hexdigest(),
+        replayed=hashlib.sha256(fingerprint.encode()).hexdigest(),
     )

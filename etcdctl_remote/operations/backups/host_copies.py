@@ -1,4 +1,4 @@
-"""List the folders of old data that lie on the hosts. Only reads; a host's answer is untrusted."""
+"""List the old data on the hosts: folders that a task has moved aside. Only reads; a host's answer is untrusted."""
 
 from __future__ import annotations
 
@@ -67,7 +67,8 @@ def read_folders_of(host: Host, paths: UnitConfig | Layout) -> list[MovedFolder]
 
 def parse_folders(node: str, text: str, data: str, wal: str) -> list[MovedFolder]:
     """Parse lines of `FOLDER<tab>UNIX_TIME<tab>LOG_FOLDER`. Leave out any path that no move can have made."""
-    row = re.compile(f"({re.escape(data)}(?:{_PLACES}))\t([0-9]*)\t({re.escape(wal)}(?:{_PLACES}))?")
+    moved = f"(?:{_PLACES})"
+    row = re.compile(f"({re.escape(data)}{moved})\t([0-9]*)\t({re.escape(wal)}{moved})?")
     rows = (match.groups(default="") for match in map(row.fullmatch, text.split("\n")) if match)
     folders = [
         MovedFolder(node, path, wal=log_folder if wal else "", written=parse_time(unix_time))

@@ -1,4 +1,4 @@
-"""List the stored backups, and check them against the policy. Contacts no node."""
+"""List the stored backups, and check them against `backup.keep` and `backup.max_age`: the *policy*. Contacts no node."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ class StoreListing:
     versioned: bool = False
     """Whether the bucket keeps deleted files, so that pruning would free no space."""
     too_new: Manifest | None = None
-    """The newest backup that passed its drill, if the inventory's etcd version is too old to restore it.
+    """The newest backup that passed its drill (test restore), if the inventory's etcd version is too old to restore it.
 
     `restore` then refuses, and does not fall back to an older backup.
     """
@@ -122,7 +122,7 @@ def read_listings(
 ) -> Listings:
     """Read all stores in parallel. One that does not respond does not hide the others.
 
-    A caller that deletes backups must pass `check_files`.
+    A caller that deletes backups must pass `check_files`, so that a damaged backup is not kept in place of a sound one.
     """
     stores_by_url = {store.url: store for store in stores}
     provenance = read_provenance(cluster)
@@ -146,11 +146,11 @@ def read_listings(
         )
         if place.newest_drilled and place.newest_drilled.too_new_for(cluster.version):
             place = replace(place, too_new=place.newest_drilled)
-        versioned = bool(place.to_delete) and keeps_deleted(store, place.to_delete[-1].name)
+        versioned = bool(place.to_delete) and keeps_deleted(store, place.to_delete[-1].name)  # one sample
         return replace(place, versioned=versioned)
 
     places = []
-    for url, answer in Fleet({}).spread(stores_by_url, read).items():
+    for url, answer in Fleet({}).spread(stores_by_url, read).items():  # no hosts: only its threads are used
         if isinstance(answer, StoreListing):
             places.append(answer)
         elif isinstance(answer, Problem):

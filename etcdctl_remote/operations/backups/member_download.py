@@ -27,7 +27,7 @@ def download_member_files(
 ) -> MemberFiles:
     """Copy the files into an empty folder. `places` are the data directory and the log directory, which may be "".
 
-    With `as_they_are`, etcd may be running, and an unreadable block is an error instead of being filled with zeros.
+    Normally etcd is stopped, and unreadable blocks become zeros. With `as_they_are` it may run, and they are errors.
     """
     data, _ = places
     words = (*places, "as-they-are") if as_they_are else places
@@ -36,11 +36,11 @@ def download_member_files(
     errors = ErrorTail()
     with archive.open("wb") as file:
 
-        def take(piece: bytes) -> None:
-            refuse_full(folder, packed.SPARE)
-            sent(file.write(piece))
+        def write_piece(piece: bytes) -> None:
+            refuse_full(folder, packed.SPARE)  # stop before this computer's disk is full
+            sent(file.write(piece))  # reports the progress in bytes
 
-        exit_code = host.stream(command, None, take, errors.take)
+        exit_code = host.stream(command, None, write_piece, errors.take)
         if exit_code:
             hint = (
                 f"if permission is denied, run `sudo chown -R --reference={data} {data}/member` on {host.name}. "
@@ -50,7 +50,7 @@ def download_member_files(
                 Failed(f"{host.name}: its files cannot be copied: {line(errors)}", hint, rerun=True)
             )
     files = MemberFiles({})
-    if archive.stat().st_size:
+    if archive.stat().st_size:  # the archive is flat: its files are in the folder ""
         files = unpack_member_files(archive, folder, lambda size: None, folders=[""])
     archive.unlink()
     return files
