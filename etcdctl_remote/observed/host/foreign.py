@@ -61,8 +61,7 @@ class Foreign:
         """Whether our etcd would need the unit, the data directory or one of the ports of this foreign etcd."""
         our_ports = {cluster.ports.client, cluster.ports.peer}
         in_our_dirs = any(f"{self.data}/".startswith(f"{path}/") for path in cluster.paths.directories)
-        shares_port = bool(our_ports & self.ports)
-        return self.unit == UNIT or (in_our_dirs and not self.elsewhere) or shares_port
+        return self.unit == UNIT or (in_our_dirs and not self.elsewhere) or bool(our_ports & self.ports)
 
 
 def foreign(lines: Sequence[str]) -> tuple[Foreign, ...]:
