@@ -31,7 +31,7 @@ class SharedCluster:
         """Return the cluster, and deploy it first if needed."""
         if self.lab is None:
             lab = self.make(Shape(nodes=4), VERSION)
-            list_only_base(lab)
+            list_only_base(lab)  # n1 to n3; n4 is a spare host
             drive.shorten_connect_timeout(lab)
             drive.deploy(lab)
             self.lab = lab
@@ -52,6 +52,7 @@ def shared_cluster(lab_for_module: Callable[[Shape, str], Lab]) -> SharedCluster
 FAILED = "**neither**: see the run"
 
 
+# tests/conftest.py runs this test for each `cell` of `matrix.CELLS`. The outcomes become a table of tasks and faults.
 @pytest.mark.timeout(4 * 3600)
 def test_task_under_a_fault_completes_or_stops_safely(
     shared_cluster: SharedCluster,
@@ -60,9 +61,9 @@ def test_task_under_a_fault_completes_or_stops_safely(
     record_property: Callable[[str, object], None],
     tmp_path: Path,
 ) -> None:
-    release(VERSION)
+    release(VERSION)  # skips the test if that release cannot be had
     task, fault = cell
-    outcome = FAILED
+    outcome = FAILED  # stays if the cell raises
     lab = shared_cluster.ready()
     try:
         if fault.after_each_step:

@@ -1,4 +1,8 @@
-"""Every task runs from a folder whose certificate store is outdated. It refuses, or changes no certificate or access."""
+"""Every task runs from a folder whose certificate store is outdated. It refuses, or changes no certificate or access.
+
+A folder is an operator's directory, with the inventory, the certificate store and the journal. `folders.copy` returns the
+same cluster as it is run from a copy of that folder, which then misses all later changes.
+"""
 
 from __future__ import annotations
 
@@ -9,6 +13,7 @@ from tests.cluster import declared_clients, drive, folders
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled, pytest.mark.timeout(900)]
 
+# These tasks refuse an outdated store. In each list, semicolons separate the commands.
 REFUSED = """
 add-node; adopt; adopt --undo; adopt --finish; certs.revoke --name billing; deploy; destroy; destroy --undo;
 downgrade --to 3.5; plan; promote; readdress; recover; remove-node --name n3; replace-node --name n3;
@@ -37,6 +42,7 @@ def parse_commands(text):
     return [command.split() for command in text.split(";")]
 
 
+# Add what answers the task's question: `--confirm` if the task has that flag, or else `-y` if it has that one.
 def with_consent(lab, words):
     flags = {argument.name for argument in namespace[words[0]].get_arguments()}
     if "confirm" in flags:
@@ -68,9 +74,10 @@ def test_each_task_refuses_or_installs_nothing(lab3, tmp_path):
 
     status = drive.document(old, "status")
     assert (status["state"], status["advice_codes"]) == ("healthy", ["store-outdated"])
-    assert status["last_change"]["task"] == "start"
+    assert status["last_change"]["task"] == "start"  # the last task of WORKING that changes the hosts
 
 
+# Run both lists of commands from the folder `old`. The hosts' certificates, users and roles must stay as they are.
 def run_all(lab, old, *, refused, working):
     before = folders.installed_hashes(lab), declared_clients.auth_state(lab.nodes[0])
     for words in parse_commands(working):

@@ -1,4 +1,8 @@
-"""Two operators keep one cluster through a shared certificate store."""
+"""Two operators keep one cluster through a shared certificate store.
+
+A folder is an operator's directory, with the inventory, the certificate store and the journal. `first` and `second` are
+the same cluster, as run from each operator's folder. The shared store is an encrypted copy in a directory beside both.
+"""
 
 from __future__ import annotations
 
@@ -18,6 +22,7 @@ def test_a_colleague_needs_only_the_inventory_and_a_key_and_both_catch_up(lab3, 
     first = folders.copy(lab3, tmp_path / "a")
     # A copy without the certificate store and the journal.
     second = folders.copy(lab3, tmp_path / "b", "certs", "*.jsonl")
+    # Each operator gets an age key, in the file `identity` of the folder.
     recipients = [folders.new_identity(folder.state) for folder in (first, second)]
     shared = {"at": "../shared", "recipients": recipients, "identity": "identity"}
     drive.edit(first, pki=json.dumps({"shared": shared}))
@@ -26,10 +31,10 @@ def test_a_colleague_needs_only_the_inventory_and_a_key_and_both_catch_up(lab3, 
 
     # The colleague fetches the store, and renews the certificates. The first operator's cron job follows silently.
     drive.assert_line(drive.must(second, "rotate-certs", "--force", "-y"), "took the newer certificate store")
-    renewed = folders.installed_hashes(lab3)
+    renewed_hashes = folders.installed_hashes(lab3)
     cron = drive.must(first, "rotate-certs", "--if-needed", "-y")
     assert cron.out + cron.err == ""
-    assert folders.installed_hashes(lab3) == renewed
+    assert folders.installed_hashes(lab3) == renewed_hashes
     status = drive.document(first, "status")
     assert (status["last_change"]["task"], status["advice"]) == ("rotate-certs", [])
 

@@ -1,6 +1,9 @@
 """State that only one operator's folder has is shared, or the task says that it is not.
 
 Each test collects its results, and compares them all at the end.
+
+A folder is an operator's directory, with the inventory, the certificate store and the journal. `folders.copy` returns the
+same cluster as it is run from a copy of that folder, which then misses all later changes.
 """
 
 from __future__ import annotations
@@ -27,18 +30,22 @@ def lab(lab_factory):
 
 @pytest.fixture
 def can_write(lab, programs):
+    # Whether the member accepts a write with the certificate NAME.crt in this directory.
     def with_certificate(folder, name):
         files = f"--cacert={lab.state}/certs/{lab.name}/current/ca.crt --cert={folder}/{name}.crt --key={folder}/{name}.key"
+        # `--endpoints=` is filled in with each member in turn. The result is the set of outcomes: {True} if all accept.
         return members_accept(lab, programs(NEWEST), f"etcdctl --endpoints= {files} put /a 1") == {True}
 
     return with_certificate
 
 
 def run_confirmed(lab, line):
+    """Run a task that may fail. `run_with_confirm`, in contrast, asserts success."""
     return drive.run(lab, *line.split(), "--confirm", lab.name)
 
 
 def share_store(lab, place, recipients, **pki):
+    """Have the inventory share the store in `place`/disk, and encrypt it and the backups for these age recipients."""
     shared = {"at": f"{place}/disk/shared", "identity": f"{place}/identity", "recipients": recipients}
     (place / "disk").mkdir(exist_ok=True)
     drive.edit(lab, pki=json.dumps({"shared": shared, **pki}), backup=json.dumps({"encrypt": recipients}))
@@ -62,7 +69,7 @@ def test_a_location_that_fails_and_a_destroy_that_another_folder_undoes(lab, tmp
     repair = run_confirmed(lab, "rotate-certs --ca --unshared")
     results["repair"] = (repair.code, "done; left out: the shared store" in repair.out)
 
-    # It is back.
+    # The shared location is back.
     (tmp_path / "unmounted").rename(tmp_path / "disk")
     drive.deploy(lab)
     drive.assert_converged(other)
@@ -93,6 +100,7 @@ def test_a_colleague_leaves_during_a_ca_replacement(lab, tmp_path, can_write):
     (lab.state / "certs" / lab.name / "backups.key").unlink()
     assert can_write(tmp_path / "root", "root")
     finished = run_confirmed(lab, "rotate-certs --ca")
+    # This ends the replacement that the colleague began. Only a further one shuts the colleague's certificate out.
     if finished.code:
         drive.assert_line(finished, "STILL HAS ACCESS", "`rotate-certs --ca`")
         run_with_confirm(lab, "rotate-certs", "--ca")
@@ -106,6 +114,7 @@ def test_a_colleague_leaves_during_a_ca_replacement(lab, tmp_path, can_write):
     results["readers"] = snapshot.read_bytes().count(b"-> X25519 ")
 
     # Encrypting the CA keys leaves no plain one behind.
+    # The search for leaked secrets after the test needs this identity to read the encrypted keys.
     secrets.register_opener(pyrage.x25519.Identity.from_str((tmp_path / "identity").read_text()))
     protection = {"protect": "age", "recipients": [own_recipient], "identity": f"{tmp_path}/identity"}
     share_store(lab, tmp_path, [own_recipient], ca_key=protection)
@@ -159,7 +168,7 @@ def test_stop_and_destroy_name_a_member_that_the_inventory_lacks(lab3, tmp_path)
         run_confirmed(old, "destroy"),
         run_confirmed(old, "destroy --outdated"),
     ]
-    # A task that fails has run, and left n3 out.
+    # REFUSED means that nothing was done. FAILED means that the task ran on n1 and n2, and left n3 out.
     assert [done.code for done in runs] == [
         exit_codes.REFUSED,  # destroy --dry-run
         exit_codes.REFUSED,  # stop, while n3 runs

@@ -1,4 +1,9 @@
-"""Tasks run with an inventory that lacks a change which was made from another folder."""
+"""Tasks run with an inventory that lacks a change which was made from another folder.
+
+A folder is an operator's directory, with the inventory, the certificate store and the journal. `folders.copy` returns the
+same cluster as it is run from a copy of that folder, which then misses all later changes. A task warns with REVERTS if it
+would undo such a change.
+"""
 
 from __future__ import annotations
 
@@ -39,13 +44,16 @@ def test_client_unknown_to_this_folder_loses_its_access_only_with_confirm(lab_fa
     old = folders.copy(lab, tmp_path / "old", "certs")  # without the certificate store
     declared_clients.declare(lab, auth=True, app={"hosts": ["n1"], "prefix": "/app/"})
     drive.must(lab, "deploy", "-y")
+    # Give the old folder the current store, so that only its inventory is outdated.
     shutil.copytree(lab.state / "certs", old.state / "certs", symlinks=True)
 
+    # `assert_fails` runs `deploy -y`. That is not enough here, because the task demands `--confirm`.
     drive.assert_fails(old, exit_codes.USAGE, "REVERTS", "`clients.app`")  # not confirmed
     assert_refused(old, "inventory-outdated", "restore", "--from", "latest", "--confirm", lab.name)
     assert declared_clients.ask(lab, lab.nodes[0], "app", "put", "/app/a", "1") == "OK"
     run_with_confirm(old, "deploy")
     assert "app" not in declared_clients.users(lab.nodes[0])
+    # Now the first folder's inventory is the outdated one: it still has the client.
     drive.assert_fails(lab, exit_codes.USAGE, "`clients.app` was removed")
 
 
@@ -65,6 +73,7 @@ def test_after_an_upgrade_the_advice_is_no_downgrade(lab_factory, tmp_path):
 
 def test_a_restore_does_not_bring_plain_http_back(lab_factory, tmp_path):
     lab = lab_factory(nodes=1)
+    # Percona's installation has no TLS, so the copied inventory says plain HTTP.
     with installed(lab, INSTALLERS["percona"], tmp_path):
         adopting.write_inventory(lab)
         run_with_confirm(lab, "adopt")

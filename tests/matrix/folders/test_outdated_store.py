@@ -1,4 +1,8 @@
-"""How to continue from an outdated certificate store. One member is enough: unit tests cover hosts that disagree."""
+"""How to continue from an outdated certificate store. One member is enough: unit tests cover hosts that disagree.
+
+A folder is an operator's directory, with the inventory, the certificate store and the journal. `folders.copy` returns the
+same cluster as it is run from a copy of that folder, which then misses all later changes.
+"""
 
 from __future__ import annotations
 
@@ -27,8 +31,9 @@ def lab(lab_factory, tmp_path):
 
 @pytest.fixture
 def client_accepted(lab, programs, tmp_path):
-    """Return a function that tells whether the member accepts the certificate that `copy_then_revoke` issued."""
+    """Return a function that tries the certificate that `copy_then_revoke` issued: {True} if accepted, or {False}."""
     files = f"--cacert={tmp_path}/ca.crt --cert={tmp_path}/client.crt --key={tmp_path}/client.key"
+    # `--endpoints=` is filled in with the member's address.
     return lambda: members_accept(lab, programs(NEWEST), f"etcdctl --endpoints= {files} endpoint health")
 
 
@@ -90,6 +95,7 @@ def test_catching_up_from_the_hosts_keeps_the_ca_and_brings_no_old_secret_back(
         lab, auth=True, pg={"kind": "gateway", "hosts": ["n1"], "prefix": "/", "reload": "true"}
     )
     old = copy_then_revoke(lab, tmp_path)
+    # The client's secrets that the old folder knows. The two rotations replace them.
     leaked = {declared_clients.read(lab, node, "pg", name) for name in ("client.key", "password")}
     drive.must(lab, "rotate-certs", "--force", "-y")
     drive.must(lab, "rotate-certs", "--passwords", "-y")
@@ -105,17 +111,19 @@ def test_catching_up_from_the_hosts_keeps_the_ca_and_brings_no_old_secret_back(
 
 
 def test_hosts_that_a_released_version_changed_are_judged_by_their_certificates(lab, tmp_path):
-    former = compatibility.program(released.install("0.3.0", tmp_path / "released"))
-    run_with_confirm(lab, "deploy", program=former)
+    # Release 0.3.0 of our program leaves no record of its changes on the hosts.
+    old_program = compatibility.program(released.install("0.3.0", tmp_path / "released"))
+    run_with_confirm(lab, "deploy", program=old_program)
     old = folders.copy(lab, tmp_path / "old")
-    drive.must(lab, "rotate-certs", "--force", "-y", program=former)
+    drive.must(lab, "rotate-certs", "--force", "-y", program=old_program)
     refusal = assert_refused(old, "store-outdated", "rotate-certs", "--if-needed", "-y")
     assert "left no record" in refusal["error"]
 
+    # The hosts get their previous certificates back, so the old folder is up to date again.
     drive.must(lab, "rotate-certs", "--back", "-y")
     assert (lab.state / "certs" / lab.name / ".gitignore").read_text() == "*\n"
     drive.assert_converged(old)
-    run_with_confirm(old, "rotate-certs", "--ca", "--pause-before-drop", program=former)
+    run_with_confirm(old, "rotate-certs", "--ca", "--pause-before-drop", program=old_program)
     assert "the CAs, node certificates were" in assert_refused(lab, "store-outdated", "deploy", "-y")["error"]
     run_with_confirm(old, "rotate-certs", "--ca")
 
@@ -131,10 +139,11 @@ def test_a_signed_manifest_vouches_for_the_shared_store_but_not_to_a_new_laptop(
 
     # A copy without the certificate store and the journal.
     new = folders.copy(lab, tmp_path / "new", "certs", "*.jsonl")
-    # The first command in backticks.
+    # The new laptop is refused. Run the first command in backticks that the refusal advises.
     advised = assert_refused(new, "refused", *RESTORE, "--confirm", lab.name)["hint"].split("`")[1]
     drive.must(new, *advised.split())
     drive.must(new, *RESTORE, "--dry-run")
+    # The old folder has a store, with which it can check the manifest's signature. So it catches up by itself.
     drive.assert_line(run_with_confirm(old, *RESTORE), "took the newer certificate store")
     assert client_accepted() == {False}
 

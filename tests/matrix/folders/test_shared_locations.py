@@ -1,4 +1,8 @@
-"""The shared certificate store on an SFTP server and in an object store."""
+"""The shared certificate store on an SFTP server and in an object store.
+
+A second operator or a cron job is imitated by `folders.copy`: the same cluster, run from a copy of the directory with the
+inventory.
+"""
 
 from __future__ import annotations
 
@@ -29,12 +33,13 @@ def test_a_new_laptop_gets_the_store_from_each_location_and_a_dead_one_holds_up_
         monkeypatch.setenv(name, value)
     shared = {"recipients": [folders.new_identity(tmp_path)], "identity": str(tmp_path / "identity")}
 
+    # moto imitates S3 on loopback, and KEYS are the variables with its login.
     with moto() as port:
         bucket = f"s3://backups/etcd?endpoint=http://127.0.0.1:{port}"
         for location in (f"sftp://ops@{lab.nodes[0].address}/~/shared", bucket):
             drive.edit(lab, pki=json.dumps({"shared": {**shared, "at": location}}))
             drive.deploy(lab)
-            # A new laptop: a copy without the certificate store and the journal.
+            # A new laptop: a copy without the certificate store and the journal, in a directory named "sf" or "s3".
             drive.assert_converged(folders.copy(lab, tmp_path / location[:2], "certs", "*.jsonl"))
 
     # The object store is gone now.
@@ -49,6 +54,7 @@ def test_a_new_laptop_gets_the_store_from_each_location_and_a_dead_one_holds_up_
 def test_an_old_inventory_does_not_put_the_store_into_a_backup_for_a_former_colleague(lab_factory, tmp_path):
     lab = lab_factory(nodes=1)
     former = folders.new_identity(tmp_path)
+    # This overwrites the file `identity`, so only our own key is on this computer.
     own = folders.new_identity(tmp_path)
     shared = {"at": str(tmp_path / "shared"), "identity": str(tmp_path / "identity")}
     drive.edit(lab, backup=json.dumps({"encrypt": [former, own]}))
@@ -63,4 +69,5 @@ def test_an_old_inventory_does_not_put_the_store_into_a_backup_for_a_former_coll
     assert done.code == exit_codes.FAILED
     assert done.json()["pki"] == ""
     assert done.json()["problem_codes"] == ["inventory-outdated"]
+    # `deploy -y` would share the store with that colleague again, so it demands `--confirm`.
     drive.assert_fails(cron, exit_codes.USAGE, "ALL FUTURE SECRETS")  # not confirmed

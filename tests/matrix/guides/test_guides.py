@@ -1,4 +1,8 @@
-"""The commands of each guide work, and print what the page shows."""
+"""The commands of each guide work, and print what the page shows.
+
+A reader types a guide's commands into a real terminal. `reader.examples` maps texts of the page, such as addresses, to
+what is typed instead in the lab.
+"""
 
 from __future__ import annotations
 
@@ -32,6 +36,7 @@ from tests.waiting import until
 pytestmark = pytest.mark.cluster
 
 PATRONI = ("patroni", "postgresql", "python3-etcd", "python3-dnspython")
+# Installs the packages that are its arguments. PostgreSQL creates no database of its own, because Patroni does that.
 INSTALL = """set -e
 mkdir -p /etc/postgresql-common
 echo 'create_main_cluster = false' >/etc/postgresql-common/createcluster.conf
@@ -77,6 +82,7 @@ def guide_reader(lab, **clients):
 @contextmanager
 def own_lab(state, archive, **shape):
     """Yield a lab that no later test uses, because a reset does not remove applications."""
+    # The owner is this process, as `PID:START TIME`. The PID makes the lab's name unique.
     owner = owners.me()
     lab = labs.up(f"test-{owner.partition(':')[0]}-guide", labs.Shape(owner=owner, **shape), state)
     try:
@@ -115,21 +121,22 @@ def test_the_patroni_guide_ends_with_a_primary_and_a_replica(release, tmp_path):
         own_lab(tmp_path, release(NEWEST), nodes=5) as lab,
         guide_reader(lab, db1="10.0.0.21", db2="10.0.0.22") as reader,
     ):
-        first = reader.nodes["db1"]
-        packages = applications.packages(lab.os, first, "patroni", PATRONI)
+        db1 = reader.nodes["db1"]
+        packages = applications.packages(lab.os, db1, "patroni", PATRONI)
         each(("db1", "db2"), lambda name: install_patroni(name, reader.nodes[name], packages))
         reader.deploy_first_cluster()
 
+        # Called before each command of the guide. `patronictl` must show both database hosts as running.
         def await_replica(command):
             if "patronictl" in command.text:
                 until(
-                    lambda: execute(first, f"{command.text}; :").count("running") == 2,
-                    lambda: execute(first, "journalctl -u patroni -n 40"),
+                    lambda: execute(db1, f"{command.text}; :").count("running") == 2,
+                    lambda: execute(db1, "journalctl -u patroni -n 40"),
                     pause=2.0,
                 )
 
         reader.follow("patroni.md", tmp_path / "transcript", before=await_replica)
-        secrets.scan_and_stop([lab])
+        secrets.scan_and_stop([lab])  # search the nodes for leaked secrets
 
 
 def install_patroni(name, node, packages):
@@ -169,6 +176,7 @@ def test_the_production_guide_works_for_cron_prometheus_and_a_colleague(lab3, tm
         }
         reader.deploy_first_cluster()
         reader.follow("production.md", tmp_path / "transcript")
+        # Prometheus reaches all three members with the files that the guide has written.
         with prometheus.scraping(reader.folder / "monitoring") as server:
             until(lambda: server.values("up") == ["1"] * 3, lambda: server.get("targets"), pause=0.5)
 

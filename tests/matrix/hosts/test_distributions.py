@@ -25,6 +25,7 @@ SUDOERS = "Defaults secure_path=/sbin:/bin:/usr/sbin:/usr/bin\nDefaults log_inpu
 """RHEL's `secure_path`, and the input logging that auditors ask for."""
 PACKAGE = "/root/etcd-server.deb"
 INSTALL = f"dpkg -i --force-depends {PACKAGE} >/dev/null 2>&1 && systemctl is-enabled -q etcd"
+# Prints the files of sudo's input log that contain a private key.
 FIND_LOGGED_KEYS = "find /var/log/sudo-io -type f -exec zgrep -l 'PRIVATE KEY' {} + || :"
 
 
@@ -46,6 +47,7 @@ def test_etcd_package_and_sudo_input_logging_are_reported_with_a_fix(lab3: Lab, 
     # n1 has the package, disabled and without data. n3 has its running etcd.
     execute(first, f"{INSTALL} && systemctl disable -q --now etcd && mv /var/lib/etcd /srv/others")
 
+    # `assert_fails` runs `deploy -y`.
     execute(third, INSTALL)
     drive.assert_fails(
         lab3,
@@ -76,10 +78,12 @@ def test_etcd_package_and_sudo_input_logging_are_reported_with_a_fix(lab3: Lab, 
     # The advice removes the package, and disturbs no member.
     execute(second, INSTALL)
     pids = drive.pids(lab3)
+    # n1 and n2 have the package now.
     (note,) = (note for note in drive.document(lab3, "plan")["notes"] if "etcd-server" in note)
     assert note.startswith("n1, n2: ")
     for node in (first, second):
         _run_advised(node, note)
+        # The package is gone, but the user `etcd` and our unit remain.
         execute(
             node,
             "! dpkg -l etcd-server 2>/dev/null | grep -E '^[a-z]{2} ' && id etcd && systemctl is-enabled etcd",
@@ -91,7 +95,7 @@ def test_etcd_package_and_sudo_input_logging_are_reported_with_a_fix(lab3: Lab, 
     execute(
         third, f"{INSTALL}; apt-get purge -y etcd-server && ! id etcd 2>/dev/null && [ ! -e /var/lib/etcd ]"
     )
-    execute(third, "useradd --system other")
+    execute(third, "useradd --system other")  # may take the UID that `etcd` had
     drive.must(lab3, "replace-node", "--name", "n3", "-y")
 
     # Another user gets the deleted user's UID. The data must belong to the name `etcd` again.
@@ -126,12 +130,13 @@ def test_commands_run_through_sudo_rs_with_and_without_a_password(lab_factory: L
     lab = lab_factory(os="debian13")
     each(lab.nodes, lambda node: execute(node, "ln -s /usr/bin/sudo-rs /usr/local/bin/sudo"))
     password = Secret(give_password(lab).encode())
-    for user in ("admin", "ops"):
+    for user in ("admin", "ops"):  # only admin needs a password for sudo
         terminal.login(lab, user, lab.key)
         fleet, _ = Fleet.connect(reader.load(lab.inventory), password=lambda prompt: password)
         try:
             for host in fleet.hosts.values():
                 for _ in range(2):
+                    # The command runs as root, and its input arrives without the password.
                     done = host.run(Command("id -u; cat; echo oops >&2", secret=True), b"key\n")
                     assert (done.text, done.stderr) == ("0\nkey\n", b"oops\n")
         finally:

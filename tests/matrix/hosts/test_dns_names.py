@@ -17,6 +17,7 @@ from tests.cluster import drive
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 NAMES = {"n1": "etcd1.lab.test", "n2": "Etcd2.Lab.test", "n3": "etcd3.lab.test"}
+# Prints the addresses that listen on the peer port.
 LISTENING = "ss -Hltn 'sport = :2380'"
 
 
@@ -40,6 +41,7 @@ def named_lab(lab3: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Ite
 
 def _set_resolver(lab: Lab, host: LabNode, overrides: Mapping[str, list[str]]) -> None:
     """Make a host resolve each node's name to the node's address, or to the addresses given."""
+    # `overrides` maps a node to its addresses. With an empty list, its name does not resolve.
     resolved = {node.name: [node.address] for node in lab.nodes} | dict(overrides)
     lines = "".join(
         f"{address} {NAMES[name]}\n" for name, addresses in resolved.items() for address in addresses
@@ -48,7 +50,7 @@ def _set_resolver(lab: Lab, host: LabNode, overrides: Mapping[str, list[str]]) -
 
 
 def test_nodes_with_only_a_name_are_deployed_and_survive_outages(named_lab: Lab) -> None:
-    """n1 has Debian's 127.0.1.1 line, and n3 has it beside its real address."""
+    """Debian maps a host's own name to 127.0.1.1 in /etc/hosts. n1 has only that line, and n3 also its real address."""
     n1, n2, n3 = named_lab.nodes
     _set_resolver(named_lab, n1, {"n1": ["127.0.1.1"]})
     _set_resolver(named_lab, n3, {"n3": [n3.address, "127.0.1.1"]})
@@ -96,15 +98,18 @@ def test_nodes_with_only_a_name_are_deployed_and_survive_outages(named_lab: Lab)
 def test_a_name_that_gives_no_address_of_its_host_is_refused_before_a_change(named_lab: Lab) -> None:
     n1, n2, _ = named_lab.nodes
     _set_resolver(named_lab, n1, {"n1": []})
+    # n1 cannot resolve its own name, and n2's resolves to an address that n2 does not have.
     _set_resolver(named_lab, n2, {"n2": ["192.0.2.9"]})
     with drive.untouched(named_lab):
         done = drive.assert_fails(
             named_lab, exit_codes.USAGE, "etcd1.lab.test does not resolve", "resolves to 192.0.2.9"
         )
+    # The refusal offers an entry for the inventory that would work.
     drive.assert_line(done, f"{{address: {n2.address}, advertise: {NAMES['n2']}")
 
 
 def test_names_that_no_longer_resolve_are_blamed_and_no_firewall(named_lab: Lab) -> None:
+    # Assert that a task names this cause, and does not suspect a firewall.
     def assert_blames(cause: str, *task: str) -> None:
         done = drive.run(named_lab, *task)
         assert cause in done.out + done.err, str(done)

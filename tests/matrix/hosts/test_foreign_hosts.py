@@ -31,6 +31,7 @@ NEED_CONFIRM = ("stop", "destroy", "recover")
 HARMFUL = ("quorum", "systemctl", "disable", "move", "empty", "restart", "`deploy`", "`start`")
 """Words that would show advice to stop or replace a serving etcd."""
 
+# The unit of a distribution's package. systemd replaces `%p` with the unit's name, `etcd`.
 UNIT = """[Service]
 Type=notify
 EnvironmentFile=-/etc/default/%p
@@ -81,7 +82,7 @@ def precious_values(lab: Lab) -> list[str]:
 
 
 def assert_refused(lab: Lab, *task: str, message: str) -> None:
-    """Assert that a task is refused with each host's owner, and gives no harmful advice."""
+    """Assert that a task is refused, says `message` about every host, and gives no harmful advice."""
     done = drive.run(lab, *task)
     assert done.code == exit_codes.REFUSED, done
     for node in lab.nodes:
@@ -167,15 +168,17 @@ def test_reinstalled_host_with_unknown_data_is_replaced_by_the_advice(lab3: Lab)
     execute(
         lab3.nodes[2], "dd if=/dev/zero of=$(echo /var/lib/etcd/member/wal/*.wal) bs=256 count=1 conv=notrunc"
     )
+    # Also leave another installation's data directory there, `default`, as Debian's package names it.
     execute(lab3.nodes[2], "cd /var/lib/etcd; mkdir -p default/member/wal; chown -R --reference=. default")
 
     done = drive.assert_fails(
         lab3, exit_codes.REFUSED, "n3: the cluster has a member on this host", "`replace-node --name n3`"
     )
+    # Run the advised command, which moves the unknown data to `moved-aside.old`.
     (move_aside,) = re.findall(r"`sudo (sh -c '.*?')`", done.err)
     execute(lab3.nodes[2], move_aside)
 
-    # A directory of others still blocks the replacement.
+    # The directory `default` is not ours, and still blocks the replacement.
     done = drive.run(lab3, "replace-node", "--name", "n3", "-y")
     assert done.code == exit_codes.REFUSED, done
     drive.assert_line(done, "n3: /var/lib/etcd", "does not belong to etcd: move those files elsewhere")
@@ -213,9 +216,10 @@ def test_data_that_was_restored_by_hand_stays_where_it_is(lab_factory: drive.Fac
     (node,) = lab.nodes
     drive.deploy(lab)
     drive.must(lab, "backup")
+    # For each argument, create a data directory of that name, as an operator's own restore would.
     make = 'cd /var/lib/etcd; for name do mkdir -p "$name/member"; echo x >"$name/member/mine"; done'
     execute(node, make, "restored", "restored.new")
-    list_files = "find /var/lib/etcd -path '*/restored*' -printf '%p %u %i\\n' | sort"
+    list_files = "find /var/lib/etcd -path '*/restored*' -printf '%p %u %i\\n' | sort"  # with owner and inode
     before = execute(node, list_files)
     restore = "restore --from latest"
     destroy = "destroy --delete-data"

@@ -24,7 +24,9 @@ pytestmark = pytest.mark.cluster
 JOURNAL = "journalctl --sync; journalctl -q -o cat"
 """Prints the messages of the whole systemd journal."""
 PROXIES = ("http_proxy", "HTTPS_PROXY", "ALL_PROXY")
+# Lines for a shell's start-up files, which make every login print to both streams.
 NOISE = "echo 'Welcome to this host!'; echo 'mind the gap' >&2\n"
+# The mode and owner that each path must have, whatever the umask.
 MODES = {
     "/opt/etcd": "755 root:root",
     "/etc/etcd": "750 root:etcd",
@@ -37,6 +39,7 @@ MODES = {
 
 def test_deploy_works_with_unusual_shells_umask_locale_and_proxies(lab_factory: LabFactory) -> None:
     lab = lab_factory(os="debian13")
+    # Each node is named after its login: two unusual shells, and one that prints NOISE.
     tcsh, dash, chatty = lab.nodes
     variants.login_shell(tcsh, "/bin/tcsh")
     variants.login_shell(dash, "/bin/dash")
@@ -49,6 +52,7 @@ def test_deploy_works_with_unusual_shells_umask_locale_and_proxies(lab_factory: 
         for node in lab.nodes:
             modes = execute(node, 'stat -c "%n %a %U:%G" "$@"', *MODES)
             assert dict(line.split(" ", 1) for line in modes.splitlines()) == MODES
+            # Everyone can read every file of the release.
             assert execute(node, "find /opt/etcd ! -perm -444 ! -type l") == ""
             environ = execute(node, "tr '\\0' '\\n' <\"/proc/$(systemctl show -P MainPID etcd)/environ\"")
             assert "ETCDCTL_REMOTE_DIGEST=" in environ
@@ -86,6 +90,7 @@ def test_certificates_are_renewed_without_forwarding_in_any_shell(lab3: Lab) -> 
     each(lab3.nodes, lambda node: execute(node, forbid))
     before = drive.certificates(lab3)
     drive.must(lab3, "rotate-certs", "--force", "-y")
+    # Every certificate was replaced.
     assert drive.changed_paths(before, drive.certificates(lab3)) == before.keys()
     drive.must(lab3, "restart", "--node", "n1", "-y")
 
@@ -107,6 +112,7 @@ def test_login_missing_from_sudoers_is_reported_and_the_advice_works(lab3: Lab, 
     The logins are hard to advise for: sudo skips files whose name has a dot, and reads a name in capitals as an alias.
     """
     password = give_password(lab3)
+    # Take the user admin out of the group sudo, and rename it to $1.
     rename = 'gpasswd -d admin sudo && sed -i "s/^admin:/$1:/" /etc/passwd /etc/shadow'
     each(lab3.nodes, lambda node: execute(node, rename, login))
     terminal.login(lab3, f'"{login}"', lab3.key)
@@ -114,6 +120,7 @@ def test_login_missing_from_sudoers_is_reported_and_the_advice_works(lab3: Lab, 
     assert done.code == exit_codes.UNREACHABLE, done
     assert done.out.count(f"{login} is not in the sudoers file") == 3, done
     assert "rejected" not in done.out
+    # All three hosts get the same advice, a command that adds the login to sudoers.
     (command,) = set(re.findall(r"`(echo [^`]+)`", done.out))
     each(lab3.nodes, lambda node: execute(node, f"{command} && visudo -c"))
     assert drive.run(lab3, "plan").code == exit_codes.CHANGES  # so the login works
@@ -137,14 +144,14 @@ def test_root_login_works_with_an_encrypted_key_in_an_agent(lab3: Lab, tmp_path:
 def _agent(key: Path, folder: Path) -> Iterator[str]:
     """Run an agent that holds a key with a passphrase."""
     socket = folder / "agent"
-    asker = folder / "ask"
-    asker.write_text(f"#!/bin/sh\necho '{terminal.PASSPHRASE}'\n")
-    asker.chmod(0o700)
+    askpass = folder / "ask"
+    askpass.write_text(f"#!/bin/sh\necho '{terminal.PASSPHRASE}'\n")
+    askpass.chmod(0o700)
     agent = subprocess.Popen(["ssh-agent", "-D", "-a", str(socket)], stdout=subprocess.DEVNULL)
     try:
         while not socket.exists():
             time.sleep(0.01)
-        env = {"SSH_AUTH_SOCK": str(socket), "SSH_ASKPASS": str(asker), "SSH_ASKPASS_REQUIRE": "force"}
+        env = {"SSH_AUTH_SOCK": str(socket), "SSH_ASKPASS": str(askpass), "SSH_ASKPASS_REQUIRE": "force"}
         subprocess.run(
             ["ssh-add", "-q", str(key)], env={**env, "PATH": "/usr/bin:/bin", "DISPLAY": ":0"}, check=True
         )

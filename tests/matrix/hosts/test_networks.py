@@ -19,6 +19,7 @@ from tests.lab.fixture_types import LabFactory
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 ALLOW_ONLY_JUMP = 'iptables -w -A INPUT -p tcp --dport 22 ! -s "$1" -j REJECT'
+# NEW_KEYS gives a host other SSH host keys, and OLD_KEYS brings its own back.
 NEW_KEYS = """mkdir /root/kept && cp -p /etc/ssh/ssh_host_*_key* /root/kept && rm /etc/ssh/ssh_host_*_key*
 ssh-keygen -q -A && systemctl restart ssh"""
 OLD_KEYS = "mv -f /root/kept/* /etc/ssh/ && rmdir /root/kept && systemctl restart ssh"
@@ -46,6 +47,7 @@ def test_deploy_works_with_ipv6_only(lab_factory: LabFactory) -> None:
 
 
 def test_certificates_rotate_with_a_second_peer_listener_on_another_port(lab3: Lab) -> None:
+    # The word `address` stands for each node's own address.
     drive.edit(lab3, listen='{peer: [address, "127.0.0.1:2390"]}')
     drive.deploy(lab3)
     drive.must(lab3, "rotate-certs", "--force", "-y")
@@ -55,17 +57,18 @@ def test_certificates_rotate_with_a_second_peer_listener_on_another_port(lab3: L
 def test_deploy_works_with_an_interface_instead_of_an_address(lab3: Lab) -> None:
     for node in lab3.nodes:
         drive.edit_node(lab3, node.name, f"{{host: {node.address}, interface: wg0}}")
+    # `assert_fails` runs `deploy -y`. No node has the interface yet.
     done = drive.assert_fails(lab3, exit_codes.USAGE, "the interface wg0 does not exist")
     for node in lab3.nodes:
         drive.assert_line(done, f"{node.name}:")
     with _overlay(lab3):
         _deploy_and_verify(lab3)
         health = drive.must(lab3, "health").out
-        for number, node in enumerate(lab3.nodes, start=11):  # the last octets of `_overlay`
-            assert f"https://192.0.2.{number}:2379 is healthy" in health
+        for last_octet, node in enumerate(lab3.nodes, start=11):  # as `_overlay` numbers them
+            assert f"https://192.0.2.{last_octet}:2379 is healthy" in health
             assert node.address not in execute(node, "ss -Hltn 'sport = :2379 or sport = :2380'")
             alt_names = execute(node, 'openssl x509 -noout -ext subjectAltName -in "$1/peer.crt"', drive.PKI)
-            assert f"IP Address:192.0.2.{number}" in alt_names
+            assert f"IP Address:192.0.2.{last_octet}" in alt_names
             assert node.address not in alt_names
 
 
@@ -102,15 +105,17 @@ def test_deploy_works_behind_nat(lab3: Lab) -> None:
             for public in public_addresses.values()
             for port in (2379, 2380)
         )
+        # One node reads through another's public address. `_deploy_and_verify` has written this key.
         script = 'etcdctl.sh --endpoints="https://$1:2379" get --print-value-only deployed'
         assert execute(first, script, public_addresses[second]).strip() == "in the end"
 
 
 def test_deploy_works_when_members_advertise_their_node_names(lab3: Lab) -> None:
     hosts = "\n".join(f"{node.address} {node.name}" for node in lab3.nodes)
-    names = '(grep -v "[[:space:]]$1$" /etc/hosts; echo "$2") >/run/hosts; cat /run/hosts >/etc/hosts'
+    # In /etc/hosts, drop the line of the node's own name ($1), and add the lines of all nodes ($2).
+    rewrite_hosts = '(grep -v "[[:space:]]$1$" /etc/hosts; echo "$2") >/run/hosts; cat /run/hosts >/etc/hosts'
     for node in lab3.nodes:
-        execute(node, f"cp /etc/hosts /run/hosts.before; {names}", node.name, hosts)
+        execute(node, f"cp /etc/hosts /run/hosts.before; {rewrite_hosts}", node.name, hosts)
         drive.edit_node(lab3, node.name, f"{{address: {node.address}, advertise: {node.name}}}")
     _deploy_and_verify(lab3)
     drive.must(lab3, "rotate-certs", "-y")
@@ -131,6 +136,7 @@ def _nat(public_addresses: dict[LabNode, str]) -> Iterator[None]:
                     execute(other, 'ip route add "$1" via "$2"', public, node.address)
         yield
     finally:
+        # Delete each rule that has the comment lab-nat.
         undo = "iptables-save -t nat | grep lab-nat | sed 's/^-A/-D/' | while read -r r; do iptables -w -t nat $r; done"
         for node in public_addresses:
             execute(node, undo)
@@ -152,7 +158,7 @@ def test_deploy_works_through_a_jump_host_and_checks_its_host_key(lab_factory: L
     execute(jump, NEW_KEYS)
     try:
         done = drive.assert_fails(lab, exit_codes.UNREACHABLE, "has changed", jump.address, "ssh-keygen -R")
-        assert done.err.count("SHA256:") >= 2, str(done)
+        assert done.err.count("SHA256:") >= 2, str(done)  # the old fingerprint and the new one
         # No node was logged in to: `-g Accepted` finds no line of sshd.
         assert all(
             "ssh" not in execute(node, "journalctl --sync; journalctl -q -u ssh -g Accepted || true")
@@ -199,6 +205,7 @@ def test_deploy_works_with_custom_ports_paths_user_and_key_type(lab3: Lab) -> No
             "/mnt/kv/wal/"
         )
         assert execute(node, "ls -d /etc/etcd /var/lib/etcd /usr/local/bin/etcd* 2>/dev/null; true") == ""
+        # The metrics port demands a certificate. `$p` is the certificates' directory, which `_metrics` sets.
         certificate_flags = "-cert $p/etcdctl.crt -key $p/etcdctl.key"
         assert "etcd_server_has_leader 1" in _metrics(node, certificate_flags)
         assert "etcd_server_has_leader" not in _metrics(node, certificate_flags="")
@@ -206,6 +213,7 @@ def test_deploy_works_with_custom_ports_paths_user_and_key_type(lab3: Lab) -> No
 
 
 def _unmount_and_remount_wal(lab: Lab, node: LabNode) -> None:
+    """Assert that etcd does not start and `deploy` refuses while the log's directory is away, but only then."""
     execute(node, "systemctl stop etcd && mv /mnt/kv/wal /mnt/kv/unmounted && systemctl start etcd; true")
     assert execute(node, "systemctl show -P MainPID etcd").strip() == "0"
     with drive.untouched(lab, but="/srv/kv/"):

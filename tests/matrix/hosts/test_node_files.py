@@ -1,6 +1,9 @@
 """A compromised user `etcd` plants links, pipes and files wherever tasks work in its directories, on real nodes.
 
 Files outside those directories must not change. Each task either does its work or says what is wrong.
+
+PREPARED is the directory, inside the data directory, in which a restore prepares the new data. Where a task moves data
+aside, it saves the member's identity beside it, as `etcdctl-remote.identity`.
 """
 
 from __future__ import annotations
@@ -29,6 +32,7 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 DATA = "/var/lib/etcd"
 FIRST_WAL = f"{DATA}/member/wal/{'0' * 16}-{'0' * 16}.wal"
 
+# The targets of the planted links. /srv/theirs has the names that a task would use in a data directory.
 CREATE_FILES_OF_ROOT = r"""
 mkdir -p /srv/theirs/member/snap /srv/theirs/wal
 for name in secret theirs/identity theirs/etcdctl-remote.identity theirs/pid theirs/whole theirs/member/snap/db; do
@@ -36,6 +40,7 @@ for name in secret theirs/identity theirs/etcdctl-remote.identity theirs/pid the
 done
 echo "root's" >/bystander
 """
+# Prints the type, mode, owner, time, size and content of those files.
 LISTING = "find /srv /bystander -printf '%p %y %m %u:%g %T@ %s\\n' | sort; find /srv -type f -exec cat {} +; cat /bystander"
 
 
@@ -66,15 +71,17 @@ def test_destroy_does_not_follow_links_planted_by_the_etcd_user(lab3: Lab, words
     # What must remain below /var/lib on each node: the planted entries that are no member's data.
     stays = {"n1": ["etcd", "etcd/moved"], "n2": ["etcd", "etcd/a", "etcd/a/b"], "n3": []}
     deletes_data = "--delete-data" in words
-    record = [] if deletes_data else ["etcdctl-remote", "etcdctl-remote/last-change"]
+    last_change_record = [] if deletes_data else ["etcdctl-remote", "etcdctl-remote/last-change"]
     for node in lab3.nodes:
         if not deletes_data:
+            # If other entries stay, the data moves aside inside the data directory. Otherwise the whole directory is
+            # renamed.
             aside = f"{DATA}/moved-aside.*" if stays[node.name] else f"{DATA}.*"
             assert f'"name": "{node.name}"' in execute(
                 node, f"cat {aside}/etcdctl-remote.identity && rm -r {aside}"
             )
         remaining = execute(node, "cd /var/lib && find etcd* 2>/dev/null | sort").split()
-        assert remaining == [*stays[node.name], *record]
+        assert remaining == [*stays[node.name], *last_change_record]
 
 
 def test_restore_and_undo_do_not_follow_links_planted_by_the_etcd_user(lab3: Lab, tmp_path: Path) -> None:
@@ -97,6 +104,7 @@ def test_restore_and_undo_do_not_follow_links_planted_by_the_etcd_user(lab3: Lab
         assert drive.get(second, "when") == "before"
         invariants.assert_consistent(lab3.nodes)
 
+        # Replace the saved identity with a link to root's file. `moved-aside.2*` is the old data, named after its date.
         as_etcd_user(
             first,
             "cd moved-aside.2*; mv etcdctl-remote.identity mine; ln -s /srv/secret etcdctl-remote.identity",
@@ -105,6 +113,7 @@ def test_restore_and_undo_do_not_follow_links_planted_by_the_etcd_user(lab3: Lab
         assert done.code == exit_codes.REFUSED, done
         assert "the data next to it; nothing was changed" in done.err, done
         assert "root's" not in execute(first, "cat /etc/etcd/identity")
+        # With the real identity back, the undo works.
         as_etcd_user(first, "cd moved-aside.2*[0-9]; mv -T mine etcdctl-remote.identity")
         drive.must(lab3, "restore", "--undo", "--confirm", lab3.name)
     assert drive.get(third, "when") == "after"
@@ -112,6 +121,7 @@ def test_restore_and_undo_do_not_follow_links_planted_by_the_etcd_user(lab3: Lab
     drive.assert_converged(lab3)
 
 
+# Starts a loop that keeps writing a process ID (`%s`) into the file `pid` of the restore, and prints the loop's own ID.
 FORGE_PID_FILE = f"""
 nohup sh -c 'while :; do [ ! -d {PREPARED}.new ] || echo "$1" >{PREPARED}.new/pid; sleep 0.05; done' sh %s >/dev/null 2>&1 &
 echo $!
@@ -148,7 +158,9 @@ def test_status_and_defrag_withstand_planted_pipes_and_links(lab3: Lab) -> None:
         as_etcd_user(first, f"mv {FIRST_WAL} {FIRST_WAL}.kept; mkfifo {FIRST_WAL}")
         status = drive.must(lab3, "status")
         as_etcd_user(first, f"mv -T {FIRST_WAL}.kept {FIRST_WAL}")
-        assert status.seconds < 20
+        assert status.seconds < 20  # it did not block on the pipe
+
+        # `defrag` removes old `db.tmp.*` files. A name with a line break must not make it remove /bystander.
         as_etcd_user(
             first,
             r"""cd member/snap; printf x >"$(printf 'db.tmp.1\nbystander')"; ln -s /srv/secret db.tmp.2
@@ -159,6 +171,7 @@ def test_status_and_defrag_withstand_planted_pipes_and_links(lab3: Lab) -> None:
     invariants.assert_consistent(lab3.nodes)
 
 
+# Another user's entries in /var/tmp, with names like ours. They must all stay.
 PLANT_FOLDERS = r"""
 mkdir -p /var/tmp/etcdctl-remote/drill.mine /var/tmp/etcdctl-remote-snapshot.mine
 touch /var/tmp/etcdctl-remote-snapshot.mine/file; ln -s /srv/theirs /var/tmp/etcdctl-remote-snapshot.link
@@ -170,6 +183,7 @@ def test_snapshot_on_a_node_avoids_another_users_temporary_folder(lab3: Lab, tmp
     first = lab3.nodes[0]
     with files_of_root(lab3):
         each(lab3.nodes, lambda node: execute(node, 'exec runuser -u nobody -- sh -euc "$1"', PLANT_FOLDERS))
+        # This one belongs to root, so the step takes it for its own leftover, and removes it.
         execute(first, "mkdir /var/tmp/etcdctl-remote-snapshot.ours")
 
         # Without the lab's archives this computer has no etcd, so a node runs the test restore.
@@ -245,6 +259,7 @@ def test_moving_a_first_start_aside_does_not_follow_planted_links(lab3: Lab) -> 
     with files_of_root(lab3), connect(lab3, first) as host:
         as_etcd_user(first, f"rm empty; {PLANT_LINKS}")
         step = SetAside(first.name, DATA)
+        # The name that the step chooses is one of the links. The step works as etcd's user, who cannot write there.
         with pytest.raises(CommandFailed, match="ermission denied"):
             step.run(host, lambda done, total: None)
         as_etcd_user(first, "rm moved-aside.*")

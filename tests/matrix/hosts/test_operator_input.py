@@ -18,7 +18,7 @@ from tests.unit.mirror import Mirror, serve
 
 pytestmark = pytest.mark.cluster
 
-# The second word is `me:s3cret` in base64, as in an HTTP header.
+# Prints files that contain the mirror's password. `bWU6czNjcmV0` is `me:s3cret` in base64, as in an HTTP header.
 FIND_LOGIN = (
     "grep -rlE 's3cret|bWU6czNjcmV0' /etc /opt /run /usr/local /var/lib /var/log /tmp 2>/dev/null | head -n 3"
 )
@@ -33,6 +33,7 @@ def test_mirror_login_is_used_and_never_shown_or_stored(
     mirror = Mirror({f"/v{NEWEST}/{archive.name}": content}, login="me:s3cret")
     server = serve(mirror)
     url = mirror.url.replace("://", "://me:s3cret@")
+    # Replace the inventory's last section, `release`, with one that names the mirror.
     text = lab.inventory.read_text("utf-8").partition("release:")[0]
     text += (
         f'release:\n  url: "{url}"\n  sha256: {{{archive.name}: "{hashlib.sha256(content).hexdigest()}"}}\n'
@@ -55,6 +56,7 @@ def test_mirror_login_is_used_and_never_shown_or_stored(
     assert "laptop" in first_check.out
     assert "others can read a login" in first_check.out
     output = "".join(done.out + done.err for done in runs)
+    # `beside` returns the path of the journal.
     assert "s3cret" not in output + beside(lab.inventory).read_text("utf-8")
     assert execute(lab.nodes[0], FIND_LOGIN) == ""
 
@@ -70,8 +72,9 @@ def test_mirror_login_is_used_and_never_shown_or_stored(
         assert lines == ["error: cannot write to standard output: No space left on device"], task
         assert done.returncode == exit_codes.FAILED
 
-    # etcdctl warns of every unknown `ETCDCTL_*` variable. Our own variable has no underscore there, and causes no warning.
-    plain = (
+    # etcdctl warns of every unknown `ETCDCTL_*` variable. So ours is named ETCDCTLREMOTE_INVENTORY:
+    # of these two calls, only the second warns.
+    both_spellings = (
         "ETCDCTLREMOTE_INVENTORY=x etcdctl.sh get a 2>&1; ETCDCTL_REMOTE_INVENTORY=x etcdctl.sh get a 2>&1"
     )
-    assert execute(lab.nodes[0], plain).count("unrecognized environment variable") == 1
+    assert execute(lab.nodes[0], both_spellings).count("unrecognized environment variable") == 1

@@ -1,4 +1,8 @@
-"""Hosts that look as if they had SELinux. A container cannot enforce a policy, so nothing is denied here."""
+"""Hosts that look as if they had SELinux. A container cannot enforce a policy, so nothing is denied here.
+
+The guard keeps a member from starting without its data. Our latest release writes it as assertions of the unit. On a host
+with SELinux, this version uses a command of the unit instead.
+"""
 
 from __future__ import annotations
 
@@ -13,15 +17,18 @@ from tests.cluster.status_queries import DATA, status_advice, wait_until
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
-*_, LATEST = released.COMMITS
+*_, LATEST = released.COMMITS  # our program's latest release
 UNIT = "/etc/systemd/system/etcd.service"
 SET_UP = "mkdir -p /etc/selinux; echo SELINUX=enforcing >/etc/selinux/config"
+# Prints the loaded unit's assertions. The second word is their number.
 ASSERTIONS = (
     "busctl get-property org.freedesktop.systemd1 /org/freedesktop/systemd1/unit/etcd_2eservice "
     "org.freedesktop.systemd1.Unit Asserts"
 )
+# Move etcd's log to another directory, and leave a link in its place.
 LINK_LOG = f"""systemctl stop etcd; mkdir {DATA}/logs; mv {DATA}/member/wal {DATA}/logs/; chown etcd: {DATA}/logs
 ln -s {DATA}/logs/wal {DATA}/member/wal; chown -h etcd: {DATA}/member/wal; systemctl start etcd"""
+# Edit the unit by hand, so that `--data-dir` names the subdirectory `default`.
 CHANGE_DATA_DIR = (
     f"systemctl stop etcd; sed -i 's#--data-dir={DATA}#&/default#' {UNIT}; systemctl daemon-reload"
 )
@@ -33,7 +40,7 @@ exec %s.real "$@"\\n' "$program" >"$program"; chmod 755 "$program"; touch -r "$p
 """
 
 
-# `former` is a released version of our program. The guard keeps a member from starting without its data.
+# The fixture `former` installs this release of our program.
 @pytest.mark.parametrize("former", [LATEST], indirect=True)
 def test_guard_moves_to_a_command_without_a_restart_and_still_protects(lab_factory, former):
     lab = lab_factory(version=compatibility.ETCD)

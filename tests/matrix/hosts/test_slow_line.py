@@ -1,4 +1,8 @@
-"""Over a slow line the safety check keeps its time limits, and large files cross it compressed or not at all."""
+"""Over a slow line the safety check keeps its time limits, and large files cross it compressed or not at all.
+
+`slow_line` relays all SSH connections. `round_trip` is in seconds; `down` and `up` are bits a second, so 1e9 is no real
+limit. `line.down.counted` and `line.up.counted` have the bytes from and to each host since `line.clear()`.
+"""
 
 from __future__ import annotations
 
@@ -46,6 +50,8 @@ def test_an_observation_takes_at_most_30_kb_from_a_host(
         hosts = session.fleet.hosts
         session.observe()
         planned = paths_to_observe(DesiredState(session.cluster, session.certs.prepare()))
+        # Three observations, each with the links between members: with the files that a plan compares, without files, and
+        # with the certificates that the members show.
         for paths, links in (
             (planned, AllLinks(hosts)),
             ({}, AllLinks(hosts)),
@@ -89,7 +95,7 @@ def test_hosts_download_the_release_or_get_an_upload(lab3: Lab) -> None:
         url = mirror.url.replace("://", f"://{mirror.login}@")
         drive.edit(lab3, release=f'{{archive: "{releases.pattern()}", url: "{url}", fetch: hosts}}')
         done = drive.deploy(lab3)
-    assert len(mirror.asked) == 2
+    assert len(mirror.asked) == 2  # by n1 and n2
     sent_bytes = line.up.counted
     assert [node.name for node in lab3.nodes if sent_bytes[node.name] >= 500_000] == ["n3"], sent_bytes
     assert "n3 | cannot download" in done.err
@@ -105,6 +111,7 @@ def test_snapshots_travel_compressed_and_are_stored_plain(lab3: Lab, tmp_path: P
     first = lab3.nodes[0]
     with closing(GatewayClient(first, tls_context(first, tmp_path))) as client:
         fill_with_text(client, size)
+    # One of the keys that `fill_with_text` has written.
     before = drive.get(first, "text/00003/007")
     with slow_line(lab3, round_trip=0.02, down=20e6, up=40e6) as line:
         drive.must(lab3, "backup")
@@ -118,7 +125,7 @@ def test_snapshots_travel_compressed_and_are_stored_plain(lab3: Lab, tmp_path: P
 
 
 def test_round_trips_of_an_earlier_connection_are_not_counted(lab3: Lab) -> None:
-    """`bench` clears the count while the last task's connections are still closing."""
+    """The benchmark clears the count while the last task's connections are still closing."""
 
     def connect(port: int) -> socket.socket:
         connection = socket.create_connection(("127.0.0.1", port), timeout=10)

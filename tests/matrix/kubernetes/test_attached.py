@@ -1,4 +1,7 @@
-"""A namespace with encrypted Secrets comes back beside a real control plane, on another tool's etcd."""
+"""A namespace with encrypted Secrets comes back beside a real control plane, on another tool's etcd.
+
+A `Shop` is one namespace of the control plane. `run` runs a task, and asserts its exit code, by default 0.
+"""
 
 from __future__ import annotations
 
@@ -33,6 +36,7 @@ def test_encrypted_secrets_come_back_and_a_retired_key_is_a_danger(lab, tmp_path
     plane = ControlPlane(tmp_path / "plane", [f"--etcd-servers=https://{lab.nodes[0].address}:2379", *flags])
     # The API server encrypts Secrets with a key named "old". The second one below has only the key "new".
     with plane.running(plane.encrypting("old")):
+        # `fill` needs this custom resource. It creates more than 600 objects, among them 301 Secrets.
         define(plane, "Widget")
         Shop(plane, "default").add("secrets", "other")
         Shop(plane, "cafe").create().add("secrets", "recipe")
@@ -40,6 +44,7 @@ def test_encrypted_secrets_come_back_and_a_retired_key_is_a_danger(lab, tmp_path
         shop = Shop(plane, "shop").create().fill()
         before = shop.identities()
         run(lab, "backup")
+        # The other tool's files and processes, which the restore must leave alone.
         untouched = attached.owners_files(lab), attached.processes(lab)
 
         shop.delete()
@@ -47,6 +52,7 @@ def test_encrypted_secrets_come_back_and_a_retired_key_is_a_danger(lab, tmp_path
         restored = Restored(shop, before, done.err)
         assert "301 Secrets" in done.err
         assert (attached.owners_files(lab), attached.processes(lab)) == untouched
+        # Wait 90 s, and assert that the controllers have kept the restored objects.
         record_property(SUMMARY_LINE, restored.assert_stays())
 
         # Delete all Secrets with the old key, so that it can be retired.
@@ -55,6 +61,7 @@ def test_encrypted_secrets_come_back_and_a_retired_key_is_a_danger(lab, tmp_path
             plane.ask("DELETE", path)
     with plane.running(plane.encrypting("new")):
         Shop(plane, "default").add("secrets", "other")
+        # The backup's Secret in `cafe` is encrypted with the retired key, so `-y` is not enough.
         refused = run(lab, f"{RESTORE} cafe -y", exit_codes.USAGE)  # not confirmed
         assert "warning: the key aesgcm:v1:old encrypts 1 Secret" in refused.err
         assert not plane.exists(Shop(plane, "cafe").path())

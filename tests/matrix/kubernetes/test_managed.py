@@ -1,4 +1,8 @@
-"""A deleted namespace comes back beside a real API server and controller manager, on a cluster that we manage."""
+"""A deleted namespace comes back beside a real API server and controller manager, on a cluster that we manage.
+
+A `Shop` is one namespace of the control plane, and `identities()` returns the UID and content of each of its objects.
+Widget and Gadget are custom resources. `-n` is a dry run.
+"""
 
 from __future__ import annotations
 
@@ -52,6 +56,7 @@ def run(lab, command, code=0):
 
 
 def advised_restore(output):
+    """Return the last `restore` command that the output advises."""
     return re.findall("`(restore [^`]+)`", output)[-1]
 
 
@@ -68,7 +73,7 @@ def test_a_terminating_namespace_is_refused_and_the_history_has_it(lab, plane):
     output = run(lab, "restore --from latest --prefix /registry/ -n")
     assert "warning: the namespace stuck is terminating" in output
 
-    # Let the deletion finish.
+    # Let the deletion finish. At this revision the namespace was already terminating, so the task advises another command.
     revision = shop.get()["metadata"]["resourceVersion"]
     plane.ask("PATCH", shop.path("widgets", "held"), {"metadata": {"finalizers": None}})
     shop.await_gone()
@@ -93,7 +98,8 @@ def test_what_cannot_come_back_is_named_and_what_was_made_by_hand_stays(lab, pla
     assert "similar names: cafe" in run(lab, "restore --from latest --namespace caffe", exit_codes.USAGE)
     command = advised_restore(run(lab, "restore --from latest --namespace cafe", exit_codes.USAGE))
 
-    # Take its port and its address, delete its definition and its volume, and recreate a part by hand.
+    # Put obstacles in the way: other Services take the port and the address, and Gadget's definition and the volume are
+    # deleted. The namespace and one ConfigMap are created again by hand.
     default = Shop(plane, "default")
     default.add_service("a", node_port=30080)
     default.add_service("b", clusterIP=address)
@@ -149,7 +155,7 @@ def test_600_objects_with_owners_survive_five_restores_and_a_killed_one(lab, pla
     shops = [Shop(plane, name).create().fill() for name in ("shop", "mall")]
     run(lab, "backup")
     original = {shop.name: shop.identities() for shop in shops}
-    last = None
+    previous = None
     for number, shop in enumerate(islice(cycle(shops), 6), 1):
         command = f"restore --from latest --namespace {shop.name} -y"
         shop.delete()
@@ -161,11 +167,13 @@ def test_600_objects_with_owners_survive_five_restores_and_a_killed_one(lab, pla
             )
             assert 100 < len(shop.identities()) < len(original[shop.name]) - 100  # only a part is back
         output = run(lab, command)
+        # `fill` creates two Jobs: `migrate` is unfinished, and `seed` is finished.
         assert "warning: the Job migrate was unfinished" in output
         assert "Job seed" not in output
         assert "Lost" not in output
         restored = Restored(shop, original[shop.name], output)
-        if last:
-            record_property(SUMMARY_LINE, f"run {number - 1}: {last.assert_stays()}")
-        last = restored
-    record_property(SUMMARY_LINE, f"run 6, after a kill: {last.assert_stays()}")
+        # `assert_stays` waits until 90 s after that restore, and asserts that the controllers have kept its objects.
+        if previous:
+            record_property(SUMMARY_LINE, f"run {number - 1}: {previous.assert_stays()}")
+        previous = restored
+    record_property(SUMMARY_LINE, f"run 6, after a kill: {previous.assert_stays()}")

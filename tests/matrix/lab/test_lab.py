@@ -1,4 +1,8 @@
-"""The lab's nodes behave as complete and separate hosts."""
+"""The lab's nodes behave as complete and separate hosts.
+
+Each node has three logins: root, ops with sudo, and admin with sudo and a password. `execute` runs as root in the
+container, without SSH. `owners.me()` is `PID:START TIME` of this process; its PID makes a lab's name unique.
+"""
 
 from __future__ import annotations
 
@@ -63,13 +67,14 @@ def test_ops_becomes_root_without_a_password(lab3: nodes.Lab) -> None:
 
 def test_admin_becomes_root_with_a_password_only(lab3: nodes.Lab) -> None:
     node = lab3.nodes[0]
-    former = access.give_password(lab3)
+    old_password = access.give_password(lab3)
     password = access.give_password(lab3)
     assert ssh(lab3, node, "sudo -n id -u", user="admin").returncode != 0
-    assert ssh(lab3, node, "sudo -S -p '' id -u", user="admin", stdin=f"{former}\n").returncode != 0
+    assert ssh(lab3, node, "sudo -S -p '' id -u", user="admin", stdin=f"{old_password}\n").returncode != 0
     for host in lab3.nodes:
         done = ssh(lab3, host, "sudo -S -p '' id -u", user="admin", stdin=f"{password}\n")
         assert done.stdout.strip() == "0"
+        # Setting the password has left no file behind.
         assert execute(host, "ls -A /root") == ".bashrc\n.profile\n.ssh\n"
 
 
@@ -87,6 +92,7 @@ def neighbour() -> Iterator[Callable[[str], bool]]:
     """
     name = f"lab-{os.getpid()}"
     link = f"lab{os.getpid()}"
+    # `{}` becomes `-I` to insert a rule, and `-D` to delete it.
     rules = [
         [tables, "-w", "{}", "FORWARD", "-i", link, "-j", "ACCEPT"] for tables in ("iptables", "ip6tables")
     ]
@@ -99,10 +105,11 @@ def neighbour() -> Iterator[Callable[[str], bool]]:
     sh(["ip", "netns", "add", name])
     try:
         sh(["ip", "link", "add", link, "type", "veth", "peer", "name", "eth0", "netns", name])
-        for space, device, end in (([], link, 1), (["-n", name], "eth0", 2)):
-            sh(["ip", *space, "addr", "add", f"198.51.100.{end}/30", "dev", device])
-            sh(["ip", *space, "addr", "add", f"fd00:5::{end}/64", "dev", device, "nodad"])
-            sh(["ip", *space, "link", "set", device, "up"])
+        # Configure both ends of the link: this machine's gets the addresses that end in 1, and the neighbour's those in 2.
+        for in_namespace, device, host_number in (([], link, 1), (["-n", name], "eth0", 2)):
+            sh(["ip", *in_namespace, "addr", "add", f"198.51.100.{host_number}/30", "dev", device])
+            sh(["ip", *in_namespace, "addr", "add", f"fd00:5::{host_number}/64", "dev", device, "nodad"])
+            sh(["ip", *in_namespace, "link", "set", device, "up"])
         for gateway in ("198.51.100.1", "fd00:5::1"):
             sh(["ip", "-n", name, "route", "add", "default", "via", gateway])
         for rule in rules:
@@ -120,13 +127,15 @@ def test_no_other_machine_reaches_a_node(lab_factory: LabOf) -> None:
     (node,) = lab.nodes
     with neighbour() as reaches:
         for address in filter(None, (node.address, node.address6)):
+            # This machine has the first address of the lab's network, in IPv4 and in IPv6.
             gateway = (
                 address.rpartition(".")[0] + ".1" if "." in address else address.rpartition("::")[0] + "::1"
             )
             assert not reaches(address)  # the node has no route for its answer
+            # With such a route the neighbour must get through. That proves that its own network works.
             execute(node, 'ip route add default via "$1"', gateway)
             assert reaches(address), "its way is no way, and this test would prove nothing"
-        faults.reboot(node)
+        faults.reboot(node)  # drops the added routes
         assert not any(reaches(address) for address in filter(None, (node.address, node.address6)))
     assert ssh(lab, node, "true").returncode == 0
 
@@ -250,12 +259,14 @@ def test_variants_change_the_host_and_reset_undoes_them(lab_factory: LabOf) -> N
         "de_DE.UTF-8",
         "http://127.0.0.1:9",
     ]
+    # The error message is in German.
     assert "nicht" in ssh(lab, node, "ls /nowhere").stderr
     assert ssh(lab, node, "sudo sh -c umask").stdout.strip() == "0077"
     assert "Subsystem" not in execute(node, "sshd -T | grep -i ^subsystem || true")
 
     faults.reset(lab)
     plain = ssh(lab, node, 'echo "$SHELL"; umask; printenv LANG; grep ^Subsystem /etc/ssh/sshd_config')
+    # LANG is unset again, so `printenv` prints nothing.
     assert plain.stdout.split()[:3] == ["/bin/bash", "0022", "Subsystem"]
 
 

@@ -1,4 +1,8 @@
-"""The lab's tasks create an inventory that works at once, list the labs, and leave nothing behind."""
+"""The lab's tasks create an inventory that works at once, list the labs, and leave nothing behind.
+
+`owners.me()` is `PID:START TIME` of this process; its PID makes a lab's name unique. The fixture `lab_pool` removes the
+labs that killed runs have left.
+"""
 
 from __future__ import annotations
 

@@ -18,12 +18,12 @@ from etcdctl_remote.lab import releases
 def test_a_release_has_the_official_layout(version: str, release: Callable[[str], Path]) -> None:
     archive = release(version)
     assert archive.parent.name == f"v{version}"
-    top = archive.name.removesuffix(".tar.gz")
+    top_directory = archive.name.removesuffix(".tar.gz")
     programs = {"etcd", "etcdctl"} if version.startswith("3.4.") else {"etcd", "etcdctl", "etcdutl"}
     with tarfile.open(archive) as tar:
         members = {member.name: member for member in tar}
-    assert members.keys() >= {top, *(f"{top}/{program}" for program in programs)}
-    assert all(members[f"{top}/{program}"].mode == 0o755 for program in programs)
+    assert members.keys() >= {top_directory, *(f"{top_directory}/{program}" for program in programs)}
+    assert all(members[f"{top_directory}/{program}"].mode == 0o755 for program in programs)
     digest = hashlib.sha256(archive.read_bytes()).hexdigest()
     assert f"{digest}  {archive.name}" in (archive.parent / "SHA256SUMS").read_text(encoding="ascii")
 
@@ -40,6 +40,7 @@ def test_packing_the_same_programs_gives_an_identical_archive(tmp_path: Path) ->
 
 
 def test_a_tampered_archive_is_not_taken(tmp_path: Path) -> None:
+    # No source has this version, so only the cached archive can provide it.
     folder = tmp_path / "v3.4.99"
     folder.mkdir()
     archive = folder / releases.archive_name("3.4.99")

@@ -1,4 +1,8 @@
-"""For each fault that a long life has found, the shortest life that reproduces it. See `tests/lives/`."""
+"""For each fault that a long life has found, the shortest life that reproduces it. See `tests/lives/`.
+
+A life is a sequence of tasks and accidents on one cluster, with checks after each step. `live` fails if a step or a check
+does. `faults` returns the failures instead, each under the name of its check.
+"""
 
 from __future__ import annotations
 
@@ -10,7 +14,8 @@ from tests.lives.script import Script
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 # A life begins with its cluster: origin, etcd's version and options, joined by commas. The steps follow, each as
-# `STEP:FOLDER:NUMBER`. The folder says which of two operators runs it, and the number varies it, such as by the member.
+# `STEP` or `STEP:FOLDER:NUMBER`. The folder, a or b, says which of two operators runs the step. The number chooses among
+# its variants, such as which member it affects.
 LIVES = {
     "restored-database": "deployed,3.6.18 restore backup restore-keys",
     "lost-laptop": "deployed,3.6.18,clients lost-laptop",

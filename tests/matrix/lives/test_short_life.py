@@ -1,4 +1,8 @@
-"""One short life of a cluster with auth, clients, a schedule and two operators: see `tests/lives/`."""
+"""One short life of a cluster with auth, clients, a schedule and two operators: see `tests/lives/`.
+
+A life is a sequence of tasks and accidents on one cluster, with checks after each step. Here operator a replaces the CAs,
+and operator b restores a backup.
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,9 @@
 """Following the advice resolves faults whose advice once went in a circle: links, certificates, hosts, quotas.
 
 All tests share one lab of four nodes, three of them members. Each test but the last leaves the cluster healthy.
+
+`follow_advice.follow` runs what `status` advises until no advice is left, and returns the commands that it ran.
+`release(VERSION)` gets that release's archive, or skips the test.
 """
 
 from __future__ import annotations
@@ -49,12 +52,14 @@ def test_advice_fixes_a_blocked_link_between_two_followers(lab: Lab, release: Re
     execute(first, BLOCK_PEER, second.address)
     execute(second, BLOCK_PEER, first.address)
 
+    # `tolerates` is the number of members that may fail. Without the leader, the two followers could not form a quorum.
     assert drive.document(lab, "status")["tolerates"] == 0
     may_restart = drive.run(lab, "may", "--act", "restart", "--node", leader, "-o", "json")
     assert may_restart.code == exit_codes.REFUSED
     assert "has no link to" in may_restart.json()["refusals"][0]
 
     commands = follow_advice.follow(lab)
+    # One rule on each follower.
     assert [command.partition(" -s")[0] for command in commands] == ["sudo iptables -I INPUT"] * 2
     assert drive.document(lab, "status")["tolerates"] == 1
 
@@ -88,7 +93,7 @@ def test_advice_replaces_a_lost_host_with_the_new_node(lab: Lab, release: Releas
         done = drive.run(lab, task, *(() if task == "plan" else ("-y",)))
         drive.assert_line(done, "→ ", advice)
 
-    # It has only the new one.
+    # The inventory has the new node, but no longer the lost one.
     drive.list_only_nodes(lab, "n1", "n2", "n4")
     assert advice in drive.document(lab, "status")["advice"][0]
     assert follow_advice.follow(lab) == [advice.strip("`")]
@@ -97,6 +102,7 @@ def test_advice_replaces_a_lost_host_with_the_new_node(lab: Lab, release: Releas
 
 def test_advice_resolves_a_full_database_with_a_lost_host(lab: Lab, release: Release, tmp_path: Path) -> None:
     release(NEWEST)
+    # The three current members. Which nodes they are depends on whether the previous test has run.
     first, second, gone = (
         lab.node(row["node"]) for row in drive.document(lab, "members")["members"] if row["node"]
     )

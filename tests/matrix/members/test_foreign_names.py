@@ -14,11 +14,12 @@ from tests.lab.fixture_types import LabFactory
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 HOSTILE_NAME = "x\nExecStartPre=+/usr/bin/true\nSyslogIdentifier"
-"""etcd accepts any text as a name. In a member list an address follows it, so systemd would accept all these lines."""
-PORT = 2390
+"""etcd accepts any text as a name. In `--initial-cluster`, `=URL` follows it, which makes the last line valid in a unit."""
+PORT = 2390  # the peer port of the stranger, the member that is added by hand
 
 # $1 is the node's address, $2 the other members as `NAME=URL`, and $3 the final name. etcd demands a plain name at the
-# first start, but a member with data may take any name.
+# first start, but a member with data may take any name. So it starts as `x`, and then again as $3.
+# `again` retries a command for 30 s.
 START_STRANGER = rf"""
 cd /etc/etcd/pki/current
 again() {{ n=0; until "$@" >/tmp/said 2>&1; do n=$((n+1)); [ $n -lt 60 ] || {{ cat /tmp/said; exit 1; }}; sleep 0.5; done; }}
@@ -41,7 +42,7 @@ start "$3"
 
 ADD_HOSTILE_URL = """n=0; until etcdctl.sh member add y --peer-urls='https://a"$(id)b;c:2380' >/dev/null
 do n=$((n+1)); [ $n -lt 60 ] || exit 1; sleep 0.5; done"""
-"""etcd also accepts such a text as an address."""
+"""Adds a member whose address contains shell syntax, which etcd accepts too. Retries for 30 s."""
 
 
 def start_stranger(lab: Lab, node: LabNode) -> str:
@@ -78,7 +79,7 @@ def test_hostile_member_name_reaches_no_unit_and_can_be_removed(lab_factory: Lab
     # Each of these tasks writes the member list into the units.
     for words in (("remove-node", "--name", "n4"), ("add-node",), ("replace-node", "--name", "n4")):
         drive.must(lab, *words, "-y", "--confirm", lab.name)
-        lab.inventory.write_bytes(inventory)
+        lab.inventory.write_bytes(inventory)  # `remove-node` deletes n4 from it
         assert [unit_lines(node) for node in staying] == before
         assert f"{stranger_id}=https://{staying[0].address}:{PORT}" in execute(
             staying[1], 'cat "$1"', Layout.UNIT

@@ -1,4 +1,8 @@
-"""A learner whose disk fills up keeps running, and the leader sends it the database for ever."""
+"""A learner whose disk fills up keeps running, and the leader sends it the database for ever.
+
+In each lab n1 to n3 are the members (`list_only_base`), and n4 is to be added. `disks` gives each node a small disk, in
+MB.
+"""
 
 from __future__ import annotations
 
@@ -24,10 +28,11 @@ def test_a_learner_with_a_full_disk_ends_the_wait_and_joins_once_there_is_room(l
     lab = lab_factory(nodes=4, disks={DATA: 600})
     fourth = lab.node("n4")
     list_only_base(lab)
-    deploy_with_short_log(lab)
+    deploy_with_short_log(lab)  # so a new member needs the leader's snapshot
     add_to_inventory(lab, "n4")
 
     adding = drive.start(lab, "add-node", "-y")
+    # Wait until the journal names this stage. Then hold the snapshot back until the learner's disk is full.
     until(lambda: '"title": "Install on n4"' in beside(lab.inventory).read_text("utf-8"))
     with without_snapshot(fourth):
         until(lambda: execute(fourth, LOG_MADE))  # the learner has allocated its log

@@ -1,4 +1,9 @@
-"""A member runs without its identity file, as after a reboot between `member add` and the writing of that file."""
+"""A member runs without its identity file, as after a reboot between `member add` and the writing of that file.
+
+n1 to n3 are the members (`list_only_base`), and n4 is added. `PROGRAM_KILLED_AT` is our program with three more arguments
+before the task. They say where it is killed: on which hosts, at which step, and when. `plan` succeeds only if nothing is
+left to do.
+"""
 
 from __future__ import annotations
 
@@ -37,11 +42,11 @@ def test_a_learner_that_started_without_its_identity_joins_at_the_next_run(lab_f
     words = (*task.split(), "-y")
     list_only_base(lab)
     drive.deploy(lab)
-    recorded = _add_without_identity(lab, *words)
+    identity = _add_without_identity(lab, *words)
     execute(fourth, "systemctl start etcd")
 
     drive.must(lab, *words)
-    assert execute(fourth, f"cat {IDENTITY}") == recorded
+    assert execute(fourth, f"cat {IDENTITY}") == identity
     drive.must(lab, "plan")
 
 
@@ -49,19 +54,20 @@ def test_a_learner_without_identity_that_waits_for_its_database_joins_too(lab_fa
     lab = lab_factory(nodes=4)
     fourth = lab.node("n4")
     list_only_base(lab)
-    deploy_with_short_log(lab)
-    recorded = _add_without_identity(lab, "add-node", "-y")
+    deploy_with_short_log(lab)  # so a new member needs the leader's snapshot
+    identity = _add_without_identity(lab, "add-node", "-y")
     with without_snapshot(fourth):
         execute(fourth, "systemctl start --no-block etcd")
         until(lambda: execute(fourth, LOG_MADE))  # the learner has allocated its log
         adding = drive.start(lab, "add-node", "-y")
+        # Skip the journal's first two runs: the deploy, and the killed `add-node`.
         drive.await_event(lab, adding, "stage", "Start n4", runs=2)
         time.sleep(5)  # time for the task to say what it waits for
     done = drive.finish(adding)
 
     assert done.code == 0, done
     assert re.search(r"waiting: n4(: etcd does not respond yet| has received .* of the database's)", done.err)
-    assert execute(fourth, f"cat {IDENTITY}") == recorded
+    assert execute(fourth, f"cat {IDENTITY}") == identity
     drive.must(lab, "plan")
 
 

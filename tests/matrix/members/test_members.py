@@ -2,6 +2,10 @@
 
 All tests share one lab of five nodes, and each uses the tasks to get the members that it needs. The first three addresses
 end in .2, .21 and .22, so that a match on a prefix of an address would show.
+
+`drive.assert_fails` runs `deploy -y`, and `clients.equip` gives the applications their certificate. `PROGRAM_KILLED_AT` is
+our program with three more arguments before the task. They say where it is killed: on which hosts, at which step, and
+when.
 """
 
 from __future__ import annotations
@@ -50,12 +54,14 @@ def lab(lab_for_module: Callable[[labs.Shape, str], Lab]) -> Iterator[Lab]:
     for node in lab.nodes:
         if node.name in LAST_OCTETS:
             execute(node, ADD_ADDRESS, member_address(node))
+    # Write all.yaml, the inventory of all five nodes. Each node's line ends in a comment, which tasks must keep.
     hosts = {node.name: node.address for node in lab.nodes}
     text = lab.inventory.read_text("utf-8")
     for node in lab.nodes:
         line = f"{{host: {hosts[node.name]}, address: {member_address(node)}, names: [{hosts[node.name]}]}}  # {node.name}'s"
         text = re.sub(rf"^  {node.name}: .*$", f"  {node.name}: {line}", text, flags=re.M)
     (lab.state / "all.yaml").write_text(text, "utf-8")
+    # For the tests, a node's `address` is the one in the member list.
     yield replace(lab, nodes=tuple(replace(node, address=member_address(node)) for node in lab.nodes))
     for node in lab.nodes:
         if node.name in LAST_OCTETS:
@@ -65,6 +71,7 @@ def lab(lab_for_module: Callable[[labs.Shape, str], Lab]) -> Iterator[Lab]:
 def write_inventory(lab: Lab, *names: str) -> None:
     """Write an inventory with only these nodes, copied from the full one."""
     lines = (lab.state / "all.yaml").read_text("utf-8").splitlines()
+    # Drop the lines of the other nodes, such as `  n4: …`.
     kept = [line for line in lines if not (match := re.match(r"  (n\d): ", line)) or match[1] in names]
     lab.inventory.write_text("\n".join(kept) + "\n", "utf-8")
 
@@ -115,7 +122,7 @@ def test_cluster_grows_to_five_and_shrinks_to_three_without_lost_writes(
     drive.assert_line(done, "n1 is the only node")
 
     clients.equip(lab, tmp_path)
-    first = drive.pids(lab)["n1"]
+    founder_pid = drive.pids(lab)["n1"]
     with clients.writing(lab, tmp_path, retry=True, pause=WRITE_PAUSE) as writes:
         # From one member to three, and then to five.
         write_inventory(lab, "n1", "n2", "n3")
@@ -124,7 +131,7 @@ def test_cluster_grows_to_five_and_shrinks_to_three_without_lost_writes(
         write_inventory(lab, "n1", "n2", "n3", "n4", "n5")
         drive.must(lab, "add-node", "-y")
         before = drive.pids(lab)
-        assert before["n1"] == first
+        assert before["n1"] == founder_pid
 
         # Back to three, beginning with the leader.
         drive.must(lab, "move-leader", "-y", "--to", "n1")
@@ -134,7 +141,7 @@ def test_cluster_grows_to_five_and_shrinks_to_three_without_lost_writes(
         drive.must(lab, "remove-node", "-y", "--name", "n4")
 
     after = drive.pids(lab)
-    assert after == {**before, "n1": 0, "n4": 0}  # no other member has restarted
+    assert after == {**before, "n1": 0, "n4": 0}  # 0 is no process; the others have not restarted
     assert_members(lab, "n2", "n3", "n5")
     record_property(SUMMARY_LINE, f"1 → 3 → 5 → 3 members: {clients.summary(writes)}")
     assert invariants.assert_writes_kept(lab.node("n3"), writes) > 100  # the number of acknowledged writes
@@ -246,6 +253,7 @@ def test_a_removed_node_is_shut_out(lab: Lab, programs: Release, tmp_path: Path)
     # Its certificate works until it is revoked.
     remaining = replace(lab, nodes=tuple(lab.node(name) for name in ("n2", "n3", "n5")))
     words = f"--cacert={tmp_path}/ca.crt --cert={tmp_path}/etcdctl.crt --key={tmp_path}/etcdctl.key"
+    # `--endpoints=` is filled in with each member in turn. The result is the set of outcomes: {True} if all accept.
     line = f"etcdctl --endpoints= {words} get probe"
     assert members_accept(remaining, programs(NEWEST), line) == {True}
     drive.must(lab, "certs.revoke", "-y", "--serial", f"{serial:x}")
@@ -253,6 +261,7 @@ def test_a_removed_node_is_shut_out(lab: Lab, programs: Release, tmp_path: Path)
     assert_members(lab, "n2", "n3", "n5")
 
 
+# Adds a member that never starts.
 ADD_GHOST = """n=0; until etcdctl.sh member add ghost --peer-urls=https://192.0.2.9:2380 >/dev/null
 do n=$((n+1)); [ $n -lt 60 ] || exit 1; sleep 0.5; done"""
 """Retries, because etcd adds no member until all have been connected for five seconds."""
@@ -296,7 +305,7 @@ def test_corrupt_alarm_is_reported_and_the_corrupt_member_replaced(lab: Lab, tmp
 
     # An alarm that names the leader.
     ids = {row["node"]: row["id"] for row in drive.document(lab, "members")["members"]}
-    raise_corrupt_alarm(lab, tmp_path, member=str(int(ids["n3"], 16)))
+    raise_corrupt_alarm(lab, tmp_path, member=str(int(ids["n3"], 16)))  # the API takes decimal IDs
     drive.assert_line(drive.run(lab, "restart", "-y", "--node", "n2"), "n3 raised the alarm CORRUPT")
     drive.must(lab, "replace-node", "-y", "--name", "n3", "--confirm", lab.name)
     assert "the member was removed, but its alarm is still active" in drive.must(lab, "status").out
@@ -367,6 +376,7 @@ def test_a_member_moves_to_another_address(lab: Lab, tmp_path: Path) -> None:
     assert_members(lab, "n1", "n3", "n5")
 
 
+# Writes 30 values of 1.3 MB.
 WRITE_BIG_KEYS = """for n in 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20 21 22 23 24 25 26 27 28 29 30; do
 head -c 1000000 /dev/urandom | base64 -w0 | head -c 1300000 | etcdctl.sh put "big/$n" >/dev/null || exit; done"""
 

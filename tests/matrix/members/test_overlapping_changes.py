@@ -1,4 +1,8 @@
-"""A member loses its data while a change is unfinished. The advice ends both, and nothing is forgotten."""
+"""A member loses its data while a change is unfinished. The advice ends both, and nothing is forgotten.
+
+`follow_advice.follow` runs what `status`, or the given task, advises until no advice is left. It returns the commands that
+it ran. `release(VERSION)` gets that release's archive, or skips the test.
+"""
 
 from __future__ import annotations
 
@@ -29,7 +33,7 @@ def interrupt_replacement(lab, old, new):
     """Kill the replacement once its learner runs; then n1 loses its data. Return the replacement's command."""
     command = f"replace-node --name {old} --with {new}"
     drive.list_only_nodes(lab, "n1", "n2", "n3", "n4")
-    # Kill the run right after this step.
+    # Kill the run right after the step "start etcd…". "held" keeps the host from beginning its next step.
     killed = drive.run(lab, "all", "start etcd*", "held", *command.split(), "-y", program=PROGRAM_KILLED_AT)
     assert killed.code == KILLED, killed
     execute(lab.node("n1"), WIPE)

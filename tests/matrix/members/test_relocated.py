@@ -1,4 +1,4 @@
-"""All nodes got new addresses, or one became three. The first refusal names the right task, and that task succeeds."""
+"""All nodes get new addresses, or one member grows to three. The first refusal names the task that succeeds."""
 
 from __future__ import annotations
 
@@ -16,6 +16,7 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 ADD_ADDRESS = 'ip addr add "$1/24" dev eth0'
 REPLACE_ADDRESS = f"ip -4 addr flush dev eth0; {ADD_ADDRESS}"
+# SHOW_IP prints a node's address, and then its default route if it has one. RESTORE_IP takes those words as arguments.
 SHOW_IP = "ip -o -4 addr show dev eth0 | while read -r _ _ _ address _; do echo $address; break; done; ip route show default"
 RESTORE_IP = (
     'ip -4 addr flush dev eth0; ip addr add "$1" dev eth0; shift; [ $# = 0 ] || ip route replace "$@"'
@@ -33,7 +34,7 @@ def lab(lab3: Lab) -> Iterator[Lab]:
 
 
 def consecutive_addresses(lab: Lab, first_octet: int) -> dict[str, str]:
-    """Return consecutive addresses for the nodes. `first_octet` is the last octet of the first node's address."""
+    """Return consecutive addresses for the nodes. With `first_octet=101` they end in .101, .102 and .103."""
     return {
         node.name: f"{node.address.rpartition('.')[0]}.{first_octet + number}"
         for number, node in enumerate(lab.nodes)
@@ -49,7 +50,7 @@ def write_inventory(lab: Lab, nodes: Mapping[str, str]) -> None:
 
 
 def advised_command(lab: Lab, task: str) -> tuple[str, ...]:
-    """Run a task that is refused, and return the first command that it names."""
+    """Run a task that is refused, and return the first command that it names, with `-y`."""
     done = drive.assert_fails(lab, exit_codes.REFUSED, task=task)
     match = re.search(r"`([^`]+)`", done.err)
     assert match, done

@@ -1,4 +1,9 @@
-"""`status` shows what systemd and etcd have said, names no other cause, and prints no secret."""
+"""`status` shows what systemd and etcd have said, names no other cause, and prints no secret.
+
+The fixture `cluster` is an etcd that was installed by hand on n1 to n3. A setup is one member's settings, unit options and
+files, and `cluster.working` has a correct one for each node. The style says where the settings are kept: "flags",
+"variables" or "file". `screen` returns what `status` shows in a terminal. `hunter2` and `t0ken-of-ours` are the secrets.
+"""
 
 from __future__ import annotations
 
@@ -56,6 +61,7 @@ ON_ONE_MEMBER = {
 }
 
 
+# Assert that `status` reports one trouble, fits on one screen, and has all these words, wherever its lines wrap.
 def assert_one_block(cluster, *words):
     text = screen(cluster.lab)
     print(text)
@@ -112,6 +118,7 @@ def test_an_etcd_outside_its_unit_is_named(cluster):
     adopting.attach(cluster.lab)
     n3 = cluster.lab.node("n3")
     execute(n3, "systemctl stop etcd")
+    # Start etcd by hand, with the same settings. `plant` runs a command in a unit of its own, planted.service.
     plant(n3, "runuser", "-u", USER, "--", "sh", "-c", f"set -a; . {VARIABLES}; {PROGRAM}; :")
     cluster.await_working()
     execute(n3, "systemctl start --no-block etcd")
@@ -120,6 +127,7 @@ def test_an_etcd_outside_its_unit_is_named(cluster):
 
 
 def test_a_unit_without_settings_is_found(cluster):
+    # Every member gets this setup, which fails before etcd runs. systemd logs that as CHDIR.
     bare = replace(cluster.working["n1"], settings={}).with_options("WorkingDirectory=/gone")
     cluster.create(OLDEST, "flags", dict.fromkeys(cluster.working, bare))
     await_logged(cluster.lab.node("n3"), "CHDIR")
@@ -132,6 +140,7 @@ def test_a_unit_without_settings_is_found(cluster):
 
 @pytest.mark.parametrize("version", [OLDEST, NEWEST])
 def test_a_failed_discovery_needs_no_recovery_and_shows_no_secret(cluster, version):
+    # None removes a setting. Nothing listens at the discovery URL, whose path is its secret token.
     discovery = {"initial-cluster": None, "discovery": f"http://{cluster.client.address}:2999/t0ken-of-ours"}
     options = ("Environment=ETCD_ROOT_PASSWORD=hunter2", "TimeoutStartSec=4")
     changed = {
@@ -167,9 +176,9 @@ def test_encrypted_key_and_system_ca_bundle_cause_no_prompt_or_warning(cluster):
     adopting.attach(cluster.lab)
     setup = cluster.working["n3"]
     key = f"{PKI}/server-key.pem"
-    locked = replace(setup.files[key], content=encrypt_key(setup.files[key].content))
+    encrypted_key = replace(setup.files[key], content=encrypt_key(setup.files[key].content))
     bundle = replace(setup.files[CA], content=setup.files[CA].content + cas_with_serial_zero())
-    cluster.restart({"n3": setup.with_files({key: locked, CA: bundle})})
+    cluster.restart({"n3": setup.with_files({key: encrypted_key, CA: bundle})})
     assert oracle.await_settled(cluster).broken
     assert f"{key} (--key-file in {UNIT}) holds no key" in " ".join(screen(cluster.lab).split())
 

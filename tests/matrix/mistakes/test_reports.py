@@ -1,4 +1,10 @@
-"""Reports of users, each with the answer that would have helped them."""
+"""Reports of users, each with the answer that would have helped them.
+
+The fixture `cluster` is an etcd that was installed by hand on n1 to n3. A setup is one member's settings, unit options and
+files, and `cluster.working` has a correct one for each node. The style says where the settings are kept: "flags",
+"variables" or "file". `cluster.client` is a fourth host, from which `oracle` asks etcdctl whether the members work.
+`plant` keeps a command running there, in the unit `planted`.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +32,9 @@ pytestmark = pytest.mark.cluster
 OLDEST = "3.4.23"
 # A Perl program that opens 1000 connections, and keeps them.
 LEAK_CONNECTIONS = "@held = map { IO::Socket::INET->new($ARGV[0]) or die } 1 .. 1000; sleep"
+# Runs its arguments twice a second.
 REPEAT = 'while sleep 0.5; do "$@"; done'
+# Matches "on each", "on n1" or "on n1, n2 and n3". The group is the text after "on".
 ON_HOSTS = re.compile(r"\bon (each|every|all|n\d(?:(?:, | and )n\d)*)\b", re.IGNORECASE)
 
 
@@ -79,6 +87,7 @@ def test_members_behind_a_closed_peer_port_get_the_commands_that_open_it(cluster
     )
 
     lines = advice(cluster)
+    # `blames` searches for a pattern, but ignores a denial such as "this is not a firewall".
     assert any("2380" in line and blames("firewall", line) for line in lines), lines
     assert not any(blames(f"{LARGE_DATABASE}|`diagnose", line) for line in lines), lines
 
@@ -135,12 +144,12 @@ def test_an_application_with_an_expired_certificate_is_named_by_its_address(clus
     attach_working(cluster)
     path = f"{PKI}/expired.pem"
     cluster.give_client(path, Certificate("billing", cluster.ca, usages=(CLIENT,), days=PAST))
-    read = [
+    read_command = [
         *oracle.etcdctl_words(oracle.advertised_url(cluster, "n2"), seconds=1, certificate=path),
         "get",
         oracle.KEY,
     ]
-    plant(cluster.client, "sh", "-c", REPEAT, "sh", *read)
+    plant(cluster.client, "sh", "-c", REPEAT, "sh", *read_command)
     await_logged(cluster.lab.node("n2"), "certificate has expired", times=10)
 
     report = drive.run(cluster.lab, task, "-o", "json").json()
@@ -158,13 +167,13 @@ def test_a_flag_that_is_also_a_variable_is_named_on_3_4(cluster):
 def test_a_disk_that_has_stalled_is_named_on_3_4(cluster):
     attach_working(cluster, OLDEST, "flags")
     node = cluster.lab.node("n3")
-    write = [
+    write_command = [
         *oracle.etcdctl_words(oracle.advertised_url(cluster, "n1"), seconds=2),
         "put",
         "load",
         "x" * 2000,
     ]
-    plant(cluster.client, "sh", "-c", REPEAT, "sh", *write)
+    plant(cluster.client, "sh", "-c", REPEAT, "sh", *write_command)
     with slowness.stalling_disk(cluster.lab, node):
         time.sleep(30)
     execute(cluster.client, "systemctl stop planted")
@@ -180,6 +189,7 @@ def test_a_disk_that_has_stalled_is_named_on_3_4(cluster):
 def test_deploy_refuses_to_advertise_an_address_on_which_etcd_would_not_listen(lab_factory):
     lab = lab_factory(nodes=4)
     node = lab.node("n3")
+    # A second address for n3, which the inventory advertises while etcd would listen on the first.
     second = host_of(node).second
     drive.list_only_nodes(lab, "n1", "n2", "n3")
     drive.edit_node(lab, "n3", f"{{host: {node.address}, address: {node.address}, advertise: {second}}}")
@@ -191,6 +201,7 @@ def test_deploy_refuses_to_advertise_an_address_on_which_etcd_would_not_listen(l
 
     assert done.code != 0, str(done)
     assert not blames(FIREWALL, done.err), str(done)
+    # The error names both keys of the inventory, each after a backtick or a dot.
     assert re.search(r"[`.]advertise\b", done.err), str(done)
     assert re.search(r"[`.]address\b", done.err), str(done)
 

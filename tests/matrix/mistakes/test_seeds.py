@@ -1,4 +1,7 @@
-"""`make matrix PART=mistakes SEED="7 8"`. With `CASES="3 17"`, only these cases of a seed run.
+"""`status` must name the mistakes that are made on purpose in a cluster that was installed by hand.
+
+A seed draws numbered cases from all mistakes. A case is a hit if `status` explains it, and the seed passes by the score of
+all its cases. Run it with `make matrix PART=mistakes SEED="7 8"`. With `CASES="3 17"`, only these cases of a seed run.
 
 A seed is one test, because its cases share a lab and a score.
 """
@@ -34,6 +37,7 @@ def transcript(tmp_path, capfd):
 def test_status_names_the_mistakes(transcript, cluster, seed, record_property):
     by_number = {case.number: case for case in cases.draw_cases(seed)}
     outcomes = []
+    # Without CASES, all cases run.
     for number in NUMBERS or by_number:
         outcomes.append(trials.run(cluster, by_number[number]))
         transcript(scores.details(outcomes[-1]))

@@ -19,7 +19,8 @@ pytestmark = [
 
 # The program, killed once a restore has moved the old data aside.
 KILLED_AFTER_SWAP = (sys.executable, "-m", "tests.cluster.kill_at_step", "all", "move * aside*", "held")
-# The times show a marker that was lost, and that systemd has created again. etcd changes its own files at each start.
+# Prints `PATH|mode, owner, …` for each of our paths, and the hash of each small file. It skips member/, which etcd changes
+# at each start. The times would reveal a lost marker (the file that says a member has started), which systemd creates again.
 LISTING = r"""find /etc/etcd /etc/passwd /etc/group /etc/systemd/system /usr/local/bin /opt/etcd /var/lib/etcd* \
   -path '/var/lib/etcd/member/*' -prune \
   -o -type d -printf '%p|%m %u:%g inode %i\n' \
@@ -38,6 +39,7 @@ def machine(tmp_path, release):
 
 
 def list_files(machine):
+    """Return the lines of LISTING as a dictionary."""
     # Turn sha256sum's `SHA256 (path) = hash` into `name|value`, like the other lines.
     lines = machine.execute(LISTING).replace(" = ", "|").splitlines()
     return dict(line.split("|") for line in lines)

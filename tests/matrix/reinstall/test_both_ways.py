@@ -1,4 +1,9 @@
-"""From a failed first installation to a healthy cluster, by printed advice alone."""
+"""From a failed first installation to a healthy cluster, by printed advice alone: it is mended, or replaced.
+
+The fixture `cluster` is an etcd that was installed by hand on n1 to n3. A setup is one member's settings, unit options and
+files, and `cluster.working` has a correct one for each node. FAILURES are the wrong first installations, by name.
+`follow_status` runs what `status` advises. `start_again` runs the `init` and `deploy --replace` that a task has printed.
+"""
 
 from __future__ import annotations
 
@@ -15,6 +20,7 @@ from .failures import FAILURES, follow_status, install_wrongly, printed_command,
 
 pytestmark = pytest.mark.cluster
 
+# Configures Debian's package. $1 is the node's name, $2 its address, and $3 the member list.
 CONFIGURE = """cat >>/etc/default/etcd <<END
 ETCD_NAME=$1
 ETCD_LISTEN_PEER_URLS=http://$2:2380
@@ -39,6 +45,7 @@ def test_the_installation_is_mended(cluster, name):
     adopting.attach(cluster.lab)
     advice = " ".join(attached.status(cluster.lab)["advice"])
     assert failure.named in advice
+    # If the members have stored the mistake in their data, `status` must say that correcting the setting is not enough.
     assert ("not enough" in advice) == failure.keeps_identity
 
     cluster.edit(cluster.working)
@@ -48,6 +55,7 @@ def test_the_installation_is_mended(cluster, name):
     assert oracle.etcdctl(cluster, "get", oracle.KEY).split() == [oracle.KEY, "kept"]
 
 
+# The failures take turns in which task the operator tries first.
 @pytest.mark.parametrize(("name", "first_task"), list(zip(FAILURES, cycle(("attach", "adopt")))))
 def test_the_installation_is_replaced(cluster, name, first_task):
     lab = cluster.lab
@@ -90,6 +98,7 @@ def test_the_empty_etcd_of_debians_package_is_replaced(debian_lab):
     lab = debian_lab
     refused = drive.run(lab, "deploy", "-y")
     printed_command(refused, "attach")
+    # `[:2]` is `deploy --replace`, without the other flags that were printed.
     replaced = drive.must(lab, *printed_command(refused, "deploy --replace")[:2], "--confirm", lab.name)
     assert_deployed(lab)
 

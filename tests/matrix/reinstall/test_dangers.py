@@ -1,4 +1,8 @@
-"""`deploy --replace` refuses an installation that was used, and a killed run is finished by the next."""
+"""`deploy --replace` refuses an installation that was used, and a killed run is finished by the next.
+
+The fixture `cluster` is an etcd that was installed by hand on n1 to n3. A setup is one member's settings, unit options and
+files, and `cluster.working` has a correct one for each node. `cluster.client` is a fourth host.
+"""
 
 from __future__ import annotations
 
@@ -88,10 +92,12 @@ def test_a_key_that_arrives_during_the_question_brings_the_old_units_back(cluste
         etcdctl(lab.node("n3"), "put", "/late", "kept")
         return lab.name
 
+    # At the question, a key is written just before the cluster's name is typed.
     done = terminal.run(lab, "deploy", "--replace", answers=[("Type the name", write_then_confirm)])
     assert done.code == exit_codes.REFUSED, done
     assert "/late" in done.out
     for node in lab.nodes:
+        # The old unit is enabled, and was started again.
         execute(node, 'systemctl is-enabled -q etcd && [ "$(systemctl is-active etcd)" != inactive ]')
     execute(lab.node("n3"), "systemctl start etcd")
     assert etcdctl(lab.node("n3"), "get", "/late").split() == ["/late", "kept"]
@@ -102,6 +108,7 @@ def test_a_run_that_is_killed_after_each_kind_of_step_is_finished_by_the_next(cl
     for node in lab.nodes:
         execute(node, "install -d -o etcd /var/lib/etcd-log")
     start_single_members(cluster, "3.5.37", **{"wal-dir": "/var/lib/etcd-log/wal"})
+    # Each run is killed after the step with this title. `*` matches any text.
     for step in (
         "stop etcd",
         "link *",
@@ -113,4 +120,5 @@ def test_a_run_that_is_killed_after_each_kind_of_step_is_finished_by_the_next(cl
     drive.must(lab, "deploy", "--replace", "-y")
     drive.assert_converged(lab)
     for node in lab.nodes:
+        # The old data and log were renamed, with a date as their suffix. `ls` fails if one is missing.
         execute(node, "ls /var/lib/etcd.2*/member/snap/db /var/lib/etcd-log/wal.2*/*.wal")

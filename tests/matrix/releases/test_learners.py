@@ -1,4 +1,8 @@
-"""Members that joined as learners on an old 3.5 are still voters on 3.6. Real etcd on loopback; no nodes."""
+"""Members that joined as learners on an old 3.5 are still voters on 3.6. Real etcd on loopback; no nodes.
+
+3.5.16 does not store a learner's promotion in its database. 3.6 reads the member list from there, and exits if it has too
+many learners. The step `RewriteMembers` makes etcd store the list again.
+"""
 
 from __future__ import annotations
 
@@ -31,9 +35,9 @@ class Trio:
     """Three members on loopback, each with a release of its own."""
 
     place: Path
-    programs: Release
-    peers: dict[str, str] = field(default_factory=dict)
-    clients: dict[str, str] = field(default_factory=dict)
+    programs: Release  # returns the folder with a version's programs
+    peers: dict[str, str] = field(default_factory=dict)  # each node's peer URL
+    clients: dict[str, str] = field(default_factory=dict)  # each node's client URL
     running: dict[str, subprocess.Popen[bytes]] = field(default_factory=dict)
 
     def etcdctl(self, node: str) -> tuple[str, ...]:
@@ -98,8 +102,8 @@ class Trio:
         self.peers[node] = f"http://127.0.0.1:{free_port()}"
         self.ask_with_retries("member", "add", node, "--learner", f"--peer-urls={self.peers[node]}")
         self.start(node, version)
-        (id_,) = [member["ID"] for member in self.members() if self.peers[node] in member["peerURLs"]]
-        self.ask_with_retries("member", "promote", f"{id_:x}")
+        (member_id,) = [member["ID"] for member in self.members() if self.peers[node] in member["peerURLs"]]
+        self.ask_with_retries("member", "promote", f"{member_id:x}")
 
     def members(self, node: str = "n1") -> list[dict[str, object]]:
         return list(json.loads(self.ask("member", "list", "-w", "json", node=node))["members"])

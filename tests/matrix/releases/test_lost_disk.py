@@ -1,4 +1,8 @@
-"""A member loses its disk while the inventory's version is no longer one that could join."""
+"""A member loses its disk during an upgrade or a downgrade, when the inventory's version of etcd could not join.
+
+`follow_advice.follow` runs what `status` advises, and returns the commands that it ran. `PROGRAM_KILLED_AT` is our program
+with three more arguments before the task. They say where it is killed: on which hosts, at which step, and when.
+"""
 
 from __future__ import annotations
 
@@ -37,7 +41,7 @@ def test_advice_brings_a_lost_member_back_during_an_upgrade_and_a_downgrade(lab_
     drive.assert_line(refused, "cannot join while a downgrade", "Run `remove-node --name n2`")
     drive.must(lab, "remove-node", "--name", "n2", "--confirm", lab.name)
     drive.must(lab, *down, "--confirm", lab.name)
-    drive.list_only_nodes(lab, "n1", "n2", "n3")
+    drive.list_only_nodes(lab, "n1", "n2", "n3")  # `remove-node` has deleted n2 from the inventory
     drive.must(lab, "add-node", "--name", "n2", "-y")
     assert {drive.get(node, "precious") for node in lab.nodes} == {"kept"}
     drive.assert_converged(lab)

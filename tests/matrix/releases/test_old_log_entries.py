@@ -12,20 +12,21 @@ from tests.lab.fixture_types import Release
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
-OLD, _, NEW = BUILT_WITH_GO
+OLD, _, NEW = BUILT_WITH_GO  # recent patches of 3.5, 3.6 and 3.7
 # A patch that crashes on those entries. So a task first makes a checkpoint: it starts and cancels a downgrade, at which
 # etcd writes a snapshot.
 EARLY = "3.7.1"
 
 
 def change_version(lab: Lab, task: str, to: str) -> list[str]:
-    """Change the version without loss, and return the steps that started a downgrade."""
+    """Change the version without loss, and return the plan's checkpoints: its steps that start a downgrade."""
     plan = drive.document(lab, task, "--to", to, "--dry-run")
     drive.must(lab, task, "--to", to, "-y")
     assert set(invariants.running_releases(lab).values()) == {to}
     assert {drive.get(node, "before") for node in lab.nodes} == {"kept"}
     drive.assert_converged(lab)
     steps = [step["step"] for stage in plan["stages"] for step in stage["steps"]]
+    # Each title is cut at its first comma.
     return [step.partition(",")[0] for step in steps if step.startswith("start a downgrade")]
 
 

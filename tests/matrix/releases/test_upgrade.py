@@ -1,4 +1,9 @@
-"""Upgrades and downgrades with real releases, under load, killed, and rolled back."""
+"""Upgrades and downgrades with real releases, under load, killed, and rolled back.
+
+`release(VERSION)` gets that release's archive, or skips the test. `clients.writing` keeps applications writing during its
+block, and records what was acknowledged. `PROGRAM_KILLED_AT` is our program with three more arguments before the task.
+They say where it is killed: on which hosts, at which step, and when.
+"""
 
 from __future__ import annotations
 
@@ -19,6 +24,7 @@ from tests.reporting import SUMMARY_LINE, RecordProperty
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
+# The first setting loses its prefix in later releases. `# ours` is a YAML comment, which the tasks must keep.
 SETTINGS = "{experimental-corrupt-check-time: 5m, snapshot-count: 10000}  # ours"
 
 
@@ -28,6 +34,7 @@ def test_upgrade_from_3_4_to_3_7_and_downgrade_to_3_5_lose_no_write(
     for version in ("3.5.37", "3.6.18", "3.7.5"):
         release(version)
     lab = lab_factory(nodes=3, version="3.4.23", disks=DATA_IN_MEMORY)
+    # Give the nodes their share of the CPU on a busy machine.
     for node in lab.nodes:
         node.handle().update(cpu_shares=CPU_SHARE)
     drive.edit(lab, settings=SETTINGS)
@@ -95,7 +102,9 @@ exec "$0.real" "$@"
 EOF
 touch .complete
 """
+# Undoes either script.
 REPAIR = "cd /opt/etcd/v3.6.18 && mv -T etcd.real etcd"
+# A release that exits whatever its arguments.
 FAIL_AT_ONCE = r"""
 cd /opt/etcd/v3.6.18 && mv etcd etcd.real && printf '#!/bin/sh\nexit 3\n' >etcd && chmod 755 etcd
 touch .complete
@@ -120,28 +129,30 @@ def test_failed_upgrade_is_rolled_back_and_can_be_finished(
 
     report = drive.document(lab, "versions")
     assert [node["runs"] for node in report["nodes"]] == ["3.5.16"] * 3
-    assert any(hit["security"] and hit["nodes"] == ["n1", "n2", "n3"] for hit in report["advisories"])
+    assert any(
+        advisory["security"] and advisory["nodes"] == ["n1", "n2", "n3"] for advisory in report["advisories"]
+    )
     assert any("`upgrade --to" in line for line in report["way_out"])
 
     folder = tmp_path / "clients"
     clients.equip(lab, folder)
-    words = ("upgrade", "--to", "3.6.18")
+    upgrade = ("upgrade", "--to", "3.6.18")
     with clients.writing(lab, folder, retry=True, pause=WRITE_PAUSE) as writes:
-        paused = drive.must(lab, *words, "--pause", "-y")
+        paused = drive.must(lab, *upgrade, "--pause", "-y")
         assert "(paused: run the same command to continue)" in paused.out, paused
         assert sorted(invariants.running_releases(lab).values()) == ["3.5.16", "3.5.16", "3.5.37"]
 
-        kill_after_step(lab, "restart etcd", *words)
+        kill_after_step(lab, "restart etcd", *upgrade)
         assert sorted(invariants.running_releases(lab).values()) == ["3.5.16", "3.5.37", "3.5.37"]
         drive.assert_fails(lab, exit_codes.REFUSED, "upgrade --to", task="deploy")
 
-        # A release that does not start at all is found by the trial.
+        # A release that does not start at all is found by the trial start, before any member is stopped.
         execute(lab.nodes[1], FAIL_AT_ONCE)
-        assert_refused(lab, exit_codes.REFUSED, "n2: etcd 3.6.18 would not start", *words)
+        assert_refused(lab, exit_codes.REFUSED, "n2: etcd 3.6.18 would not start", *upgrade)
 
         # One that fails only on the real data is rolled back.
         execute(lab.nodes[1], f"{REPAIR}; {FAIL_ON_REAL_DATA}")
-        done = drive.run(lab, *words, "-y")
+        done = drive.run(lab, *upgrade, "-y")
         assert done.code == exit_codes.FAILED, done
         assert (
             "n2 was rolled back to 3.5.37 and is healthy. It did not come back with etcd 3.6.18" in done.err
@@ -150,7 +161,7 @@ def test_failed_upgrade_is_rolled_back_and_can_be_finished(
         assert 'version: "3.5.37"' in lab.inventory.read_text(encoding="utf-8")
 
         execute(lab.nodes[1], REPAIR)
-        drive.must(lab, *words, "-y")
+        drive.must(lab, *upgrade, "-y")
     invariants.assert_nothing_lost(lab, writes)
     invariants.assert_same_everywhere(lab)
     assert [invariants.member_list(node) for node in lab.nodes] == [voters] * 3
@@ -171,6 +182,7 @@ def test_failed_member_is_replaced_in_upgrade_rolled_back_in_downgrade(
     down = ("downgrade", "--to", "3.5")
     with clients.writing(lab, tmp_path, retry=True, pause=WRITE_PAUSE) as writes:
         drive.must(lab, *up, "--pause", "-y")
+        # During the upgrade, a member that does not come back is replaced.
         node = break_next_restart(lab, "3.6.18", *up)
         done = drive.run(lab, *up, "-y")
         assert done.code == exit_codes.REFUSED, done
@@ -180,6 +192,7 @@ def test_failed_member_is_replaced_in_upgrade_rolled_back_in_downgrade(
         drive.must(lab, *up, "-y")
         assert set(invariants.running_releases(lab).values()) == {"3.6.18"}
 
+        # During the downgrade, it is rolled back.
         node = break_next_restart(lab, "3.5.37", *down)
         done = drive.run(lab, "replace-node", "--name", node.name, "-y")
         assert done.code == exit_codes.REFUSED, done

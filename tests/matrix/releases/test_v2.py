@@ -1,4 +1,8 @@
-"""An upgrade to 3.6 clears what the v2 API has left, also after that API was turned off."""
+"""An upgrade to 3.6 clears what the v2 API has left, also after that API was turned off.
+
+If the keys were deleted, the members still have v2 data, but there is nothing to save. If they were left, the task saves
+them to a file first. That run is killed after the step that saves them, and the next run finishes.
+"""
 
 from __future__ import annotations
 
@@ -13,6 +17,7 @@ from tests.cluster.killing import KILLED, PROGRAM_KILLED_AT
 pytestmark = pytest.mark.cluster
 
 UPGRADE = ("upgrade", "--to", "3.6.18")
+# Runs etcdctl with the v2 API and the script's arguments.
 ETCDCTL_V2 = """cd /etc/etcd/pki/current; ETCDCTL_API=2 /usr/local/bin/etcdctl --endpoints=https://127.0.0.1:2379 \
 --ca-file=ca.crt --cert-file=etcdctl.crt --key-file=etcdctl.key "$@" """
 
@@ -46,7 +51,7 @@ def test_upgrade_to_3_6_clears_the_v2_data(lab_factory, deleted):
     else:
         (saved,) = lab.state.glob("snapshots/*/*-v2-keys.json")
         assert {entry["key"]: entry["value"] for entry in json.loads(saved.read_text())} == {
-            "/app": None,
+            "/app": None,  # a directory has no value
             **keys,
         }
     assert set(invariants.running_releases(lab).values()) == {"3.6.18"}

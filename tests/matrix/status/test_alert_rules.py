@@ -1,4 +1,8 @@
-"""promtool checks the rules, and runs each on series that must fire it and on series that must not."""
+"""promtool checks the rules, and runs each on series that must fire it and on series that must not.
+
+A series is given as a name and its values. The name is a metric, and after a space its own labels: `up node="n2"`. Without
+that label it belongs to n1.
+"""
 
 from __future__ import annotations
 
@@ -19,13 +23,13 @@ SIZE = "etcd_mvcc_db_total_size_in_bytes"
 QUOTA = {"etcd_server_quota_backend_bytes": 1000}
 FSYNC = "etcd_disk_wal_fsync_duration_seconds_bucket"
 ROUND_TRIP = "etcd_network_peer_round_trip_time_seconds_bucket"
-OURS = "etcdctl_remote_"
+OURS = "etcdctl_remote_"  # the prefix of the metrics that our tasks write
 ONE_ALERT = [{"labels": "{}", "value": 1}]
 """promtool's samples for a count of one."""
 
 
 def histogram_between(histogram, low, high):
-    """Return the series of a histogram whose observations all lie between two bounds."""
+    """Return the series of a histogram whose observations all lie between two bounds, at 60 a minute."""
     return {
         f'{histogram} le="{low}"': 0,
         f'{histogram} le="{high}"': "0+60",
@@ -34,12 +38,14 @@ def histogram_between(histogram, low, high):
 
 
 def per_member(metric, *values):
+    """Return one series for each value: the first for n1, the second for n2, and so on."""
     return {f'{metric} node="n{number}"': value for number, value in enumerate(values, 1)}
 
 
 # For each alert: series that fire it, then series that do not. A value is a constant, or `START+STEP` a minute.
 CASES = {
     "MemberDown": ({"up": 0}, {"up": 1}),
+    # Learners do not count: one voter of three is up, and then two of three.
     "NoQuorum": (
         per_member("up", 1, 0, 0, 1, 1) | per_member("etcd_server_is_learner", 0, 0, 0, 1, 1),
         per_member("up", 1, 1, 0, 0) | per_member("etcd_server_is_learner", 0, 0, 0, 1),
@@ -68,6 +74,7 @@ CASES = {
         }
         for each in ("3.7.5", "3.6.18")
     ),
+    # promtool's clock starts at 0, so a timestamp of 29 days is that long after the start of the series.
     "CertificateExpiring": tuple(
         {f"{OURS}certificate_not_after_timestamp_seconds": each * DAY} for each in (29, 32)
     ),
@@ -86,6 +93,7 @@ FIRES = True
 STAYS_QUIET = False
 # For each event: the alert, the series, and whether it fires. A list has a value for each minute, and the last one stays.
 EVENTS = {
+    # The counter of leader changes starts again when the member restarts.
     "two rolling restarts and a transfer": (
         "LeaderChanges",
         {LEADER_CHANGES: [40] * 20 + [41, 1, 2, 1, 2]},
@@ -110,8 +118,8 @@ EVENTS = {
 }
 
 
-# `name` is a metric, and after a space its own labels. The values are in promtool's form, `START+STEPxCOUNT`.
 def series(name, value):
+    """Return an input series for promtool, whose `START+STEPxCOUNT` means START and then COUNT more values."""
     metric, _, own_labels = name.partition(" ")
     labels = {
         "job": f"etcd-{CLUSTER.name}",
@@ -123,8 +131,10 @@ def series(name, value):
     text = ",".join(f'{label}="{label_value}"' for label, label_value in labels.items())
     if isinstance(value, list):
         values = " ".join(map(str, value)) + f"+0x{MINUTES - len(value)}"
+    elif isinstance(value, str):
+        values = f"{value}x{MINUTES}"
     else:
-        values = f"{value}{'' if isinstance(value, str) else '+0'}x{MINUTES}"
+        values = f"{value}+0x{MINUTES}"
     return {"series": f"{metric}{{{text}}}", "values": values}
 
 
@@ -160,12 +170,12 @@ def test_an_alert_fires_only_when_it_should(folder, name):
 @pytest.mark.parametrize("event", EVENTS)
 def test_planned_work_fires_at_no_time_but_a_similar_fault_does(folder, event):
     name, inputs, fires = EVENTS[event]
-    ever = f'count(count_over_time(ALERTS{{alertname="Etcd{name}", alertstate="firing"}}[{MINUTES}m]))'
+    ever_fired = f'count(count_over_time(ALERTS{{alertname="Etcd{name}", alertstate="firing"}}[{MINUTES}m]))'
     expected = ONE_ALERT if fires else []
     test = {
         "interval": "1m",
         "input_series": [series(*item) for item in inputs.items()],
-        "promql_expr_test": [{"expr": ever, "eval_time": f"{MINUTES}m", "exp_samples": expected}],
+        "promql_expr_test": [{"expr": ever_fired, "eval_time": f"{MINUTES}m", "exp_samples": expected}],
     }
     (folder / "test.yml").write_text(
         yaml.safe_dump({"rule_files": ["alerts.yml"], "evaluation_interval": "30s", "tests": [test]})

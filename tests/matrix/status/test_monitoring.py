@@ -1,4 +1,8 @@
-"""A real Prometheus on the files of `monitoring`, against real members."""
+"""A real Prometheus on the files of `monitoring`, against real members.
+
+`server.alerts()` has the firing alerts by name and node, and `server.alerts("pending")` those that have not lasted long
+enough to fire. The second argument of `until` is what a timeout reports.
+"""
 
 from __future__ import annotations
 
@@ -14,6 +18,7 @@ from tests.cluster import drive, prometheus
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 until = partial(waiting.until, pause=1.0)
+# Writes a value of 400 kB until the quota is exceeded.
 FILL = "head -c 300000 /dev/urandom | base64 >/run/etcd-value; while etcdctl.sh put big </run/etcd-value; do :; done"
 
 
@@ -36,7 +41,7 @@ def test_a_port_without_tls_needs_no_certificate(lab_factory, tmp_path):
     lab = lab_factory(version="3.5.37")
     drive.edit(lab, ports="{metrics: {port: 2381, tls: false}}")
     drive.assert_line(drive.deploy(lab), ":2381", "without a certificate", "no keys or values")
-    assert "without a certificate" not in drive.deploy(lab).err
+    assert "without a certificate" not in drive.deploy(lab).err  # only the first deploy warns
     assert "certs.issue" not in drive.must(lab, "monitoring", "--out", str(tmp_path)).out
     with prometheus.scraping(tmp_path) as server:
         assert_dashboard_filled_and_no_alert(server, tmp_path)
@@ -62,7 +67,7 @@ def test_alerts_fire_for_a_full_database_and_no_leader_and_a_member_down_is_pend
         execute(n3, "systemctl stop etcd")
         await_firing(("EtcdAlarm", None))
         until(lambda: ("EtcdMemberDown", "n3") in server.alerts("pending"), server.alerts)
-        # On any member, because their files differ in size.
+        # This alert may be for any member, because their database files differ in size.
         assert "EtcdDatabaseFull" in {name for name, _ in server.alerts()}
         assert "`etcdctl-remote alarms.resolve`" in server.alerts()["EtcdAlarm", None]
         assert {name for name, _ in server.alerts()}.isdisjoint({"EtcdNoQuorum", "EtcdNoLeader"})

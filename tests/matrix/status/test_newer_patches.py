@@ -16,8 +16,10 @@ pytestmark = pytest.mark.cluster
 def test_versions_reports_newer_patches_and_works_without_the_site(lab_factory: drive.Factory) -> None:
     lab = lab_factory(nodes=1)
     newer = f"3.6.{versions.newest('3.6').patch + 1}"
+    # The lab's inventory names a local archive, so at first there is no site to ask.
     assert "the inventory has `release.archive`" in drive.must(lab, "versions").out
 
+    # A patch exists if the site has its SHA256SUMS. No archive is downloaded, so the hashes here are made up.
     site = Mirror({f"/v{newer}/SHA256SUMS": f"{'0' * 64}  etcd-v{newer}-linux-amd64.tar.gz\n".encode()})
     with serve(site) as server:
         try:

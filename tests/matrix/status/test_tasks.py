@@ -48,7 +48,7 @@ def test_etcdctl_passes_everything_on(lab3: Lab) -> None:
         done = drive.run(lab3, "etcdctl", "-c", wrong)
         assert (str(done.code), done.out) == (direct_code, ""), done
         assert direct_code != "0"
-        assert "rror" in done.err
+        assert "rror" in done.err  # "Error" or "error"
 
     # Mistakes in the task's own flags.
     for words in ([], ["-c", ""], ["-c", "get 'a"], ["-c", "get a", "--node", "n9"]):
@@ -73,7 +73,7 @@ def test_etcdctl_passes_everything_on(lab3: Lab) -> None:
 
 
 def is_watching(lab: Lab) -> bool:
-    """Whether an etcdctl watches on the first node."""
+    """Whether the test's `watch k --rev=1` runs on the first node."""
     words = execute(lab.nodes[0], "cat /proc/[0-9]*/cmdline 2>/dev/null | tr '\\0' '\\n' || :")
     return "--rev=1" in words.splitlines()
 
@@ -82,6 +82,7 @@ def is_watching(lab: Lab) -> bool:
 def test_logs_of_all_nodes_are_merged_in_time_order(lab3: Lab) -> None:
     saved_cluster.restore(lab3)
     lines = drive.must(lab3, "logs", "--lines", "60").out.splitlines()
+    # An entry begins with `TIME NODE | `. Its further lines are indented.
     entries = [re.match(r"(\S+Z) (n[123]) +\| ", line) for line in lines if not line.startswith(" ")]
     assert all(entries), lines
     times_and_nodes = [(entry[1], entry[2]) for entry in entries if entry]
@@ -99,9 +100,9 @@ def test_logs_of_all_nodes_are_merged_in_time_order(lab3: Lab) -> None:
     # `--follow` shows the last line of each node, and then new lines.
     follow = drive.start(lab3, "logs", "--follow", "--lines", "1", program=drive.HIGH_PRIORITY)
     assert follow.stdout
-    followed: set[str] = set()
-    while followed != {"n1", "n2", "n3"}:
-        followed |= set(re.findall(r"^\S+Z (n[123]) +\| ", follow.stdout.readline()))
+    nodes_seen: set[str] = set()
+    while nodes_seen != {"n1", "n2", "n3"}:
+        nodes_seen |= set(re.findall(r"^\S+Z (n[123]) +\| ", follow.stdout.readline()))
         assert follow.poll() is None
     execute(lab3.nodes[1], "etcdctl.sh defrag")
     deadline = time.monotonic() + 20
@@ -126,6 +127,7 @@ def test_second_run_is_refused_with_the_holder_of_the_lock(lab3: Lab) -> None:
     try:
         second = drive.run(lab3, "deploy", "-y", "-o", "json")
         assert second.code == exit_codes.REFUSED, second
+        # `drive.ERROR` is the set of keys that every error has in JSON.
         assert second.json().keys() == drive.ERROR
         match = re.search(
             r"locked: (\S+) has been running (\w+) since ([0-9T:+-]+)", json.dumps(second.json())
@@ -135,6 +137,7 @@ def test_second_run_is_refused_with_the_holder_of_the_lock(lab3: Lab) -> None:
         assert (holder, task) == (operator(), "deploy")
         assert began <= datetime.fromisoformat(since) <= paused_at
         assert drive.run(lab3, "stop", "--confirm", lab3.name).code == exit_codes.REFUSED
+        # `plan` only reads, so it runs despite the lock.
         assert drive.run(lab3, "plan").code == exit_codes.CHANGES, "who only looks needs no lock"
     finally:
         first.send_signal(signal.SIGKILL)
@@ -149,6 +152,7 @@ def suspend_outside_journal_lock(lab: Lab, process: subprocess.Popen[str]) -> No
     while True:
         process.send_signal(signal.SIGSTOP)
         os.waitpid(process.pid, os.WUNTRACED)
+        # If we get the journal's lock, the suspended run does not have it. Otherwise let the run go on, and try again.
         with beside(lab.inventory).open("rb") as journal, contextlib.suppress(BlockingIOError):
             fcntl.flock(journal, fcntl.LOCK_EX | fcntl.LOCK_NB)
             return
@@ -167,6 +171,7 @@ def test_audit_lists_each_changing_run_with_operator_and_outcome(lab3: Lab) -> N
     drive.must(lab3, "plan")
     drive.must(lab3, "health")
     drive.must(lab3, "stop", "--confirm", lab3.name)
+    # Without `--confirm`, this is a usage error. `plan` and `health` change nothing, and are not listed.
     refused = drive.run(lab3, "destroy", "-y")
     assert refused.code == exit_codes.USAGE
 
@@ -222,14 +227,14 @@ def test_an_installed_package_is_complete(lab3: Lab, tmp_path_factory: pytest.Te
     (wheel,) = folder.glob("etcdctl_remote-*.whl")
 
     # Install the wheel into an environment of its own.
-    home = folder / "env"
-    subprocess.run([sys.executable, "-m", "venv", "--without-pip", str(home)], check=True)
-    python = home / "bin/python"
-    program = home / "bin/etcdctl-remote"
+    venv = folder / "env"
+    subprocess.run([sys.executable, "-m", "venv", "--without-pip", str(venv)], check=True)
+    python = venv / "bin/python"
+    program = venv / "bin/etcdctl-remote"
     install = [*pip, "--python", str(python), "install", "--no-deps", "--no-index", str(wheel)]
     subprocess.run(install, check=True, capture_output=True, text=True)
     # Its dependencies are borrowed from the environment that runs the tests, to be quick.
-    (site,) = home.glob("lib/python*/site-packages")
+    (site,) = venv.glob("lib/python*/site-packages")
     (site / "borrowed.pth").write_text(f"{drive.site_packages()}\n", encoding="utf-8")
 
     def run(*words: str) -> subprocess.CompletedProcess[str]:
@@ -242,7 +247,7 @@ def test_an_installed_package_is_complete(lab3: Lab, tmp_path_factory: pytest.Te
     module_path = subprocess.run(
         show_module_path, capture_output=True, text=True, cwd=folder, check=True
     ).stdout
-    assert module_path.startswith(str(home))
+    assert module_path.startswith(str(venv))
 
     assert run("--version").stdout.startswith("etcdctl-remote ")
     listed = run("--list").stdout

@@ -20,6 +20,7 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 
 def row(terminal, node):
+    """Return the words of a node's row in the table on the screen."""
     return next(line.split() for line in terminal.text().splitlines() if line.startswith(f"{node} "))
 
 
@@ -28,7 +29,8 @@ def test_the_view_follows_a_host_that_goes_and_comes_and_gives_the_terminal_back
     drive.deploy(lab3)
     drive.must(lab3, "backup")
     with screen(lab3.state) as terminal:
-        before = terminal.run("stty -g")  # the terminal's settings
+        # The screen with the terminal's settings on it. Both must be the same after the view has ended.
+        before = terminal.run("stty -g")
         terminal.type("etcdctl-remote status --watch", "Enter")
         terminal.wait_for("last backup: 0 min ago")
         terminal.wait_for("certificates: 364 days left")
@@ -67,6 +69,7 @@ def test_a_pipe_gets_each_change_beside_a_restart_with_auth_on(lab3):
     lines = [process.stdout.readline() for _ in range(2)]
     assert lines[1].endswith("the cluster is healthy\n"), lines
 
+    # The canary is the task's own writer, which reports that no write was lost.
     declared_clients.assert_canary_ran(drive.must(lab3, "restart", "-y"))
     for node in lab3.nodes[1:]:
         execute(node, "systemctl stop etcd")
@@ -76,6 +79,7 @@ def test_a_pipe_gets_each_change_beside_a_restart_with_auth_on(lab3):
     assert drive.interrupt(process).code == 0
     # The third word of such a line is the leader's name. The restart has changed the leader.
     assert len({line.split()[2] for line in lines if "is the leader" in line}) > 1
+    # Every line begins with the time and the cluster's name.
     assert [line for line in lines if not re.match(rf"[-0-9T:]{{19}}Z {lab3.name}: ", line)] == []
 
 
@@ -84,6 +88,7 @@ def test_overview_shows_a_live_cluster_before_a_dead_one_has_timed_out(lab_facto
     dead = lab_factory(nodes=1)
     for lab in (live, dead):
         drive.deploy(lab)
+    # Neither the repository's unedited example nor other YAML counts as an inventory.
     shutil.copy(Path(drive.ROOT, "inventory.yaml"), tmp_path)
     (tmp_path / "other.yaml").write_text("a: 1")
     with screen(tmp_path, columns=200) as terminal:

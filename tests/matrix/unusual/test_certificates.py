@@ -1,4 +1,9 @@
-"""Unusual ways to issue and to store a certificate. etcd works with each, so the tasks must accept it: see acceptance.py."""
+"""Unusual ways to issue and to store a certificate. etcd works with each, so the tasks must accept it: see acceptance.py.
+
+The fixture `cluster` is an etcd that was installed by hand. A setup is one member's settings and files. `assert_accepted`
+applies a change to every member's usual setup, proves that etcd works, and runs the tasks. In `with_files` and
+`with_settings`, None removes an entry.
+"""
 
 from __future__ import annotations
 
@@ -28,6 +33,7 @@ from .changes import (
 
 pytestmark = pytest.mark.cluster
 
+# The block that `openssl ecparam -genkey` writes before a P-256 key.
 EC_PARAMETERS = b"-----BEGIN EC PARAMETERS-----\nBggqhkjOPQMBBw==\n-----END EC PARAMETERS-----\n"
 
 
@@ -44,6 +50,7 @@ def test_ca_false_encoded_explicitly(cluster):
 
 
 def test_windows_line_ends_and_text_around_the_blocks(cluster):
+    # As openssl exports a PKCS #12 file, saved on Windows.
     def export(pem):
         return (b"Bag Attributes\n    friendlyName: etcd\n" + pem + b"exported\n").replace(b"\n", b"\r\n")
 
@@ -173,6 +180,7 @@ def test_one_ca_for_servers_and_another_for_clients(cluster):
         setup = setup.with_files({f"{PKI}/clients-ca.pem": File(clients_ca.pem())})
         return setup.with_settings({"trusted-ca-file": f"{PKI}/clients-ca.pem"})
 
+    # `application` is the certificate with which the test itself asks the members.
     cluster.application = replace(cluster.application, issuer=clients_ca)
     attach_working(cluster, split)
 
