@@ -1,4 +1,9 @@
-"""A link that a member reports does not count if the peer's port is closed by now."""
+"""A link that a member reports does not count if the peer's port is closed by now.
+
+A *link* is the connection between two members. n1 to n3 have the member IDs 1 to 3, and `N2` and `N3` are addresses.
+`state_with_links({})` has three members that report all their links; an entry such as `"n1": frozenset((2,))` replaces
+one node's report. `Voter`s, if given, are the members.
+"""
 
 from dataclasses import dataclass, field, replace
 
@@ -29,7 +34,7 @@ class Tunnel:
 
 @dataclass
 class DiallingHost:
-    """A host on which the addresses in `answers` behave as given, and all others accept the connection.
+    """A host on which a connection raises the error that `answers` has for its address, and otherwise succeeds.
 
     The addresses in `open_for_etcd` always accept a connection of etcd's user.
     """
@@ -68,12 +73,12 @@ def links_of(state, name):
 @pytest.mark.parametrize(
     ("answer", "stands"),
     [
-        (None, True),
-        (ConnectionRefusedError(), False),
-        (OSError("no route to host"), False),
-        (TimeoutError(), True),
-        (PermissionError("sshd forbids it"), True),
-        (TimedOut("n1: late"), True),
+        pytest.param(None, True, id="connects"),
+        pytest.param(ConnectionRefusedError(), False, id="refused"),
+        pytest.param(OSError("no route to host"), False, id="no route"),
+        pytest.param(TimeoutError(), True, id="timeout before the time is used up"),
+        pytest.param(PermissionError("sshd forbids it"), True, id="forwarding forbidden"),
+        pytest.param(TimedOut("n1: late"), True, id="SSH timed out"),
     ],
 )
 def test_link_is_dropped_only_if_a_new_connection_clearly_fails(answer, stands):
@@ -92,7 +97,7 @@ def test_link_stands_if_only_etcd_may_connect():
 
 @dataclass
 class HostWithClock(DiallingHost):
-    """A host whose connection attempts advance a fake clock."""
+    """A host on which each failed connection advances a fake clock by its whole timeout."""
 
     now: float = 0.0
 
@@ -144,8 +149,9 @@ def test_gate_refuses_a_restart_because_of_a_closed_link():
 def test_only_links_of_serving_members_in_small_clusters_are_probed():
     assert len(reported_links(state_with_links({}))) == 6  # three members with two peers each
     assert len(list(reported_links(state_with_links({"n1": None})))) == 4  # n1's links are unknown
+    # n2 is down, which leaves the links between n1 and n3.
     assert len(list(reported_links(state_with_links({}, Voter(), Voter(alive=False), Voter())))) == 2
 
     many = state_with_links({}, *([Voter()] * (MAX_MEMBERS_FOR_ALL_LINKS + 1)))
-    wide = {n: replace(h, wire=replace(h.wire, links=ALL)) for n, h in many.hosts.items()}
-    assert list(reported_links(replace(many, hosts=wide))) == []
+    reporting = {name: replace(host, wire=replace(host.wire, links=ALL)) for name, host in many.hosts.items()}
+    assert list(reported_links(replace(many, hosts=reporting))) == []

@@ -1,9 +1,14 @@
 """Parse the observation of a host: answers of real hosts, and truncated or hostile ones.
 
-The files in `recorded/` are what the script printed on Debian 12 with etcd 3.6.14: on a fresh
-host, after a deploy, with the two other members stopped, on a stopped member, and where the
-data was wiped, another file put there, a drop-in added and the unit touched. `old-release` and
-`from-memory` are etcd 3.4.23's, the latter right after the two other members were killed.
+An answer consists of sections, each after a line `@@NAME`. The files in `recorded/` are what the script printed on Debian
+12 with etcd 3.6.14:
+
+- `fresh`, `deployed` and `stopped`: before a deploy, after it, and with the member stopped.
+- `no-quorum`: with the two other members stopped.
+- `wiped`: the data was wiped, another file put there, a drop-in added and the unit touched.
+
+`old-release` and `from-memory` are from etcd 3.4.23, the latter right after the two other members were killed. `denied`
+is from 3.5.30 with auth on.
 """
 
 from __future__ import annotations
@@ -28,6 +33,7 @@ from etcdctl_remote.observed.state import MAX_ANSWER_AGE, Data, HostState
 from etcdctl_remote.remote.host import Command, Result
 from tests.unit.observed.recorded_answers import ANSWERS, recorded_host
 
+# The IDs and the unit's digest in the recorded answers.
 CLUSTER_ID = 0x99820583F50C650A
 N1 = 0x6AD76D62DA6A0E7E
 N2 = 0xC15F70BB9A62D935
@@ -94,9 +100,9 @@ def test_process_flags_are_parsed_unless_a_drop_in_sets_the_command() -> None:
     assert parse("n1", line).unit.flags == ("--name=n1", "--pre-vote=true")
     # `commanded` lists the drop-ins that set ExecStart.
     assert parse("n1", f"{line}\n@@commanded\n/etc/systemd/system/etcd.service.d/x.conf\n").unit.flags is None
-    assert recorded_host("deployed").unit.flags is None
+    assert recorded_host("deployed").unit.flags is None  # that recording has no section `flags`
 
-    # Under an emulator, its words come before the program.
+    # Under an emulator, the command line begins with the emulator's own words.
     program = "/opt/etcd/v3.6.14/etcd"
     for emulator in ("/usr/bin/qemu-aarch64-static", f"/usr/libexec/qemu-binfmt/aarch64-binfmt-P\n{program}"):
         emulated = f"\n@@flags\n{emulator}\n{program}\n--name=n1\n--wal-dir=/wal/etcd\n"
@@ -105,6 +111,7 @@ def test_process_flags_are_parsed_unless_a_drop_in_sets_the_command() -> None:
 
 def test_drop_ins_keep_their_names() -> None:
     path = "/etc/systemd/system/etcd.service.d/my own.conf"
+    # `dropins` has checksum and path. `emptied` has the lines by which a drop-in clears a setting of the unit.
     host = parse("n1", f"\n@@dropins\nabc  {path}\n@@emptied\n{path}:  ExecStartPost =\n@@missing\n/b/etcd\n")
     assert (host.dropins, host.cleared_keys, host.missing) == (
         (path,),
@@ -126,10 +133,10 @@ def test_paths_are_parsed_with_kind_rights_and_checksum() -> None:
     assert unit.text
     assert "--initial-cluster-state=existing" in unit.text
 
-    material = {path: state for path, state in paths.items() if path.endswith((".key", ".crt"))}
-    assert len(material) == 8
-    assert all(state.sha256 and state.text is None for state in material.values())
-    assert {state.mode for path, state in material.items() if path.endswith(".key")} == {0o640}
+    pki_files = {path: state for path, state in paths.items() if path.endswith((".key", ".crt"))}
+    assert len(pki_files) == 8
+    assert all(state.sha256 and state.text is None for state in pki_files.values())
+    assert {state.mode for path, state in pki_files.items() if path.endswith(".key")} == {0o640}
 
 
 def test_installed_units_configuration_is_parsed() -> None:
@@ -179,9 +186,10 @@ def test_etcd_3_4_without_a_quorum_is_not_serving_despite_its_list() -> None:
 @pytest.mark.parametrize(
     ("original", "changed"),
     [
-        ("\n@@read\n", "\n@@other\n"),
-        ("\n@@read\n0\n", "\n@@read\n1\n"),  # a section's first line is etcdctl's exit code
-        ('"health":true', '"health":false'),
+        pytest.param("\n@@read\n", "\n@@other\n", id="no read"),
+        # A section's first line is etcdctl's exit code.
+        pytest.param("\n@@read\n0\n", "\n@@read\n1\n", id="read failed"),
+        pytest.param('"health":true', '"health":false', id="read unhealthy"),
     ],
 )
 def test_etcd_3_4_member_list_is_ignored_without_a_successful_read(original: str, changed: str) -> None:
@@ -193,7 +201,10 @@ def test_etcd_3_4_member_list_is_ignored_without_a_successful_read(original: str
 
 
 def test_member_list_of_an_unknown_version_is_not_trusted() -> None:
-    """If the status is denied, only the path of our release directory shows the version."""
+    """3.4 lists the members even without a quorum, so a list proves a quorum only for a known later version.
+
+    If the status is denied, only the path of our release directory shows the version.
+    """
     assert recorded_host("denied").health.serves_reads
     for program in ("/opt/etcd/v3.4.45/etcd", "/usr/bin/etcd", ""):
         host = parse("n1", ANSWERS["denied"].replace("/opt/etcd/v3.5.30/etcd", program))
@@ -300,8 +311,13 @@ SECTION_NAMES = [
     "flags",
     "stat",
     "links",
+    "sums",
+    "texts",
+    "status",
+    "members",
+    "end",
+    "other",
 ]
-SECTION_NAMES += ["sums", "texts", "status", "members", "end", "other"]
 FRAGMENTS = st.sampled_from(
     [line for text in ANSWERS.values() for line in text.splitlines() if line and len(line) < 400]
 )
@@ -331,7 +347,7 @@ def test_shuffled_or_mutated_answers_do_not_crash_the_parser(chance: random.Rand
         elif change == "swap":
             other = chance.randrange(len(lines))
             lines[at], lines[other] = lines[other], lines[at]
-        elif lines[at]:
+        elif lines[at]:  # "scratch": overwrite one character
             hit = chance.randrange(len(lines[at]))
             lines[at] = lines[at][:hit] + chance.choice('{}[]"|@\x00é0') + lines[at][hit + 1 :]
     assert parse("n1", "\n".join(lines)).node == "n1"

@@ -1,4 +1,8 @@
-"""The script that observes a host, run in a real shell on this machine."""
+"""The script that observes a host, run in a real shell on this machine.
+
+The script prints sections, each after a line `@@NAME`. `SYSTEMCTL` is a stand-in that reports a stopped unit, and every
+`*.conf` in the test's folder as a drop-in.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +31,7 @@ pytestmark = runs()
 def run_script(
     tmp_path: Path, *paths: Path, wal: Path | None = None, systemctl: str = SYSTEMCTL, bin: str = "/nowhere"
 ) -> HostState:
-    """Run the script here, with a systemctl that knows no unit."""
+    """Run the script, which also describes `paths`, and parse its answer. `bin` is the directory of etcdctl."""
     (tmp_path / "bin").mkdir(exist_ok=True)
     stub = tmp_path / "bin" / "systemctl"
     stub.write_text(systemctl)
@@ -42,7 +46,8 @@ def run_script(
         sh(observation.script, *observation.args),
         env={"PATH": path, "LC_ALL": "C"}, capture_output=True, text=True, check=True,
     )  # fmt: skip
-    assert systemctl != SYSTEMCTL or process.stderr == ""
+    if systemctl == SYSTEMCTL:
+        assert process.stderr == ""
     assert process.stdout.endswith("\n@@end\n")
     return parse("n1", f"{process.stdout}\n{process.stderr}")
 
@@ -82,7 +87,7 @@ def test_files_in_another_users_directory_are_read_as_that_user(tmp_path: Path) 
         for path in (secret, foreign / "hidden", foreign / "large"):
             path.touch(0o600)
         (foreign / "hard").hardlink_to(secret)
-        os.truncate(foreign / "large", 1 << 40)
+        os.truncate(foreign / "large", 1 << 40)  # 1 TiB: too large for a text
         for path in (foreign, foreign / "large", foreign / "text"):
             os.chown(path, 1, 1)
         states = run_script(place, *(foreign / name for name in ("text", "hidden", "large", "hard"))).paths
@@ -98,7 +103,10 @@ def test_files_in_another_users_directory_are_read_as_that_user(tmp_path: Path) 
 
 
 def test_the_script_finds_guards_that_a_drop_in_clears(tmp_path: Path) -> None:
-    """systemd empties a list at a key without a value; lines that are added take nothing away."""
+    """A *guard* is a line of our unit that protects the start. A key without a value clears all earlier such lines.
+
+    A key with a value only adds a line. Clearing another key, such as `LimitCORE`, is not reported.
+    """
     assert (run_script(tmp_path).dropins_hash, run_script(tmp_path).cleared_keys) == ("", ())
     mine = tmp_path / "10-mine.conf"
     other = tmp_path / "20-other.conf"
@@ -118,6 +126,7 @@ def test_the_script_finds_guards_that_a_drop_in_clears(tmp_path: Path) -> None:
 
 
 def test_the_script_sends_only_the_revocation_lists_in_use(tmp_path: Path) -> None:
+    """`current` links to the set of certificates in use. A list's content is sent only for a path through that link."""
     (tmp_path / "ab12").mkdir()
     (tmp_path / "current").symlink_to("ab12")
     (tmp_path / "ab12" / "ca.crl").write_bytes(bytes(range(256)))
@@ -200,6 +209,7 @@ def test_unreadable_wal_directory_is_unknown(tmp_path: Path) -> None:
 
 
 def test_the_script_finds_the_marker(tmp_path: Path) -> None:
+    """The marker is the link `member` to the identity file. It counts even while that file is missing."""
     config = tmp_path / "config"
     config.mkdir()
     (config / "member").symlink_to("identity")
@@ -244,8 +254,8 @@ def test_process_cannot_forge_sections_of_the_observation(tmp_path: Path) -> Non
 
 def test_the_script_lists_foreign_files_in_our_directories(tmp_path: Path) -> None:
     config = tmp_path / "config"
-    sets = config / "pki" / "0123456789abcdef"
-    sets.mkdir(parents=True)
+    certificate_set = config / "pki" / "0123456789abcdef"
+    certificate_set.mkdir(parents=True)
     for name in ("identity", "etcdctl.env", "lost+found", ".etcdctl-remote.0123456789ab"):
         (config / name).touch()
     states = run_script(tmp_path, config, config / "pki").paths
@@ -257,7 +267,7 @@ def test_the_script_lists_foreign_files_in_our_directories(tmp_path: Path) -> No
 
     (config / "pki" / "ca.pem").touch()
     states = run_script(tmp_path, config, config / "pki", tmp_path).paths
-    assert states[str(config)].foreign_entries == ("pki",)  # what is in it is reached through it
+    assert states[str(config)].foreign_entries == ("pki",)  # it now holds a foreign file
     assert states[str(config / "pki")].foreign_entries == ("ca.pem",)
     assert states[str(tmp_path)].foreign_entries == ()
 
@@ -269,10 +279,12 @@ def test_a_member_whose_address_is_gone_is_asked_on_the_loopback(
     tmp_path: Path, ip_output: str, endpoint: str
 ) -> None:
     (tmp_path / "bin").mkdir()
+    # `ip` lists the host's addresses, and `etcdctl` fails with the endpoint that it was given.
     for name, text in (("ip", f"echo '{ip_output}'"), ("etcdctl", 'echo "Error: asked $1"; exit 1')):
         (tmp_path / "bin" / name).write_text(f"#!/bin/sh\n{text}\n")
         (tmp_path / "bin" / name).chmod(0o755)
     urls = "--listen-client-urls=https://10.0.0.1:2379,https://127.0.0.1:2379"
+    # A waiting shell poses as the running etcd, with `urls` in its command line.
     with subprocess.Popen(["sh", "-c", "read -r _", urls], stdin=subprocess.PIPE) as process:
         active = SYSTEMCTL.replace("MainPID=0", f"MainPID={process.pid}").replace("=inactive", "=active")
         host = run_script(tmp_path, systemctl=active, bin=f"{tmp_path}/bin")
@@ -292,11 +304,17 @@ def test_one_df_gives_the_free_space_and_the_free_inodes(tmp_path):
 
 @pytest.mark.parametrize(
     ("magic", "is_meta_page"),
-    [(b"\xed\xda\x0c\xed", True), (b"\xed\x0c\xda\xed", True), (bytes(4), False), (b"", False)],
+    [
+        pytest.param(b"\xed\xda\x0c\xed", True, id="little-endian"),
+        pytest.param(b"\xed\x0c\xda\xed", True, id="big-endian"),
+        pytest.param(bytes(4), False, id="zeros"),
+        pytest.param(b"", False, id="cut off"),
+    ],
 )
 def test_a_meta_page_is_known_in_both_byte_orders(tmp_path, magic, is_meta_page):
     (tmp_path / "member/snap").mkdir(parents=True)
     (tmp_path / "member/snap/db").write_bytes(bytes(16) + magic)  # the magic follows the page's header
+    # `meta_at 0` succeeds if the database has one of bbolt's meta pages at offset 0.
     text = scripts.load("lib/holds") + scripts.load("lib/next_start") + "data=$1; meta_at 0"
     process = subprocess.run(sh(text, tmp_path), capture_output=True, check=False)
     assert (process.returncode == 0) is is_meta_page

@@ -1,4 +1,7 @@
-"""The script checks whether a release on a host has changed since it was unpacked."""
+"""The script checks whether a release on a host has changed since it was unpacked.
+
+The file `.complete` is written when the unpacking has ended.
+"""
 
 from __future__ import annotations
 
@@ -23,13 +26,12 @@ def is_intact(release: Path) -> bool:
 @pytest.mark.parametrize(
     "harm",
     [
-        lambda etcd: etcd.unlink(),
-        lambda etcd: etcd.write_bytes(b""),
-        lambda etcd: etcd.write_bytes(b"half of i"),
-        lambda etcd: etcd.chmod(0o644),
-        lambda etcd: (etcd.parent / ".complete").unlink(),
+        pytest.param(lambda etcd: etcd.unlink(), id="deleted"),
+        pytest.param(lambda etcd: etcd.write_bytes(b""), id="emptied"),
+        pytest.param(lambda etcd: etcd.write_bytes(b"half of i"), id="overwritten"),
+        pytest.param(lambda etcd: etcd.chmod(0o644), id="not executable"),
+        pytest.param(lambda etcd: (etcd.parent / ".complete").unlink(), id="unpacking cut off"),
     ],
-    ids=["deleted", "emptied", "overwritten", "not executable", "cut off"],
 )
 def test_damaged_release_files_are_detected(tmp_path: Path, harm: Callable[[Path], object]) -> None:
     for name in ("etcd", "etcdctl"):

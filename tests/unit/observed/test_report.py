@@ -1,4 +1,8 @@
-"""The status of a cluster whose members run: its rows, versions, lag and certificates."""
+"""The status of a cluster whose members run: its rows, versions, lag and certificates.
+
+`serving_host` is a member of the cluster 0xC1 that runs 3.6.14 at index 100, with n1 as its leader. `status_of` says that
+n1's certificate has 300 days left.
+"""
 
 from __future__ import annotations
 
@@ -50,6 +54,7 @@ def test_a_healthy_cluster_needs_no_advice() -> None:
 
 
 def test_mixed_versions_count_as_the_lowest() -> None:
+    """3.10.0 sorts before 3.6.14 as a text, but is the higher version."""
     hosts = {**healthy_hosts(), "n2": serving_host("n2", version="3.10.0")}
     report = status_of(hosts)
     assert report.version == "3.6.14"
@@ -119,11 +124,11 @@ def test_expired_certificate_gets_advice_to_rotate_not_to_restart() -> None:
         name: replace(host, endpoint=None, members=None, endpoint_error="x509: certificate has expired")
         for name, host in healthy_hosts().items()
     }
-    before = status(cluster_spec(), ClusterState(silent), cert_days=dict.fromkeys(NAMES, 300))
-    after = status(cluster_spec(), ClusterState(silent), cert_days=dict.fromkeys(NAMES, -5))
-    assert any("systemctl restart" in line for line in before.advice)
-    assert after.advice[0] == "n1: a certificate has expired. Run `rotate-certs` to renew it"
-    assert not any("systemctl restart" in line for line in after.advice)
+    while_valid = status(cluster_spec(), ClusterState(silent), cert_days=dict.fromkeys(NAMES, 300))
+    once_expired = status(cluster_spec(), ClusterState(silent), cert_days=dict.fromkeys(NAMES, -5))
+    assert any("systemctl restart" in line for line in while_valid.advice)
+    assert once_expired.advice[0] == "n1: a certificate has expired. Run `rotate-certs` to renew it"
+    assert not any("systemctl restart" in line for line in once_expired.advice)
 
 
 def test_health_needs_every_endpoint() -> None:

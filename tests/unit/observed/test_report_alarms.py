@@ -1,4 +1,8 @@
-"""What `status` reports about alarms and a nearly full database."""
+"""What `status` reports about alarms and a nearly full database.
+
+etcd lists alarms among the `errors` of a member's status. A `serving_host` is at revision 5, and has the default quota of
+2 GiB. In `status_of(hosts, n2="timed out")`, a keyword marks a node as unreachable.
+"""
 
 from __future__ import annotations
 
@@ -44,6 +48,7 @@ def test_alarm_without_a_member_is_reported_for_the_cluster() -> None:
 
 def test_alarm_of_a_removed_member_is_reported() -> None:
     """etcd keeps the alarm of a removed member. Writes are then refused, and no member's row shows why."""
+    # No listed member has the ID 255, which is ff in hex.
     report = status_of({name: serving_host(name, errors=("memberID:255 alarm:CORRUPT ",)) for name in NAMES})
     (line,) = report.advice
     assert line.startswith("member ff raised CORRUPT: the member was removed, but its alarm is still active")

@@ -1,4 +1,9 @@
-"""What `status` reports if the member list and the inventory differ, or a member has not started yet."""
+"""What `status` reports if the member list and the inventory differ, or a member has not started yet.
+
+`LIST` is the member list of n1 to n3, whose IDs are 0xA1 to 0xA3. A bare `HostState` is a host without etcd. In
+`status_of(hosts, n3="no route")`, a keyword marks a node as unreachable. A *marker* is the file that says which member a
+host became.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +31,8 @@ from tests.unit.observed.host_states import (
 
 def test_unstarted_member_gets_advice_to_deploy_or_add_node() -> None:
     url = "https://10.0.0.13:2380"
-    # A founding member's ID follows from its URL and the cluster's token. Any other ID was added later.
+    # A founding member's ID follows from its URL and the cluster's token, "t0" in UNIT_CONFIG. Any other ID was added
+    # later. Without an installed unit the token is unknown, so both are possible.
     for id, installed, fix in (
         (member_id([url], "t0"), UNIT_CONFIG, "run `deploy`"),
         (0xA3, UNIT_CONFIG, "run `add-node --name n3` to finish adding it"),
@@ -118,6 +124,7 @@ def test_no_further_node_is_asked_for_once_the_inventory_has_it():
 
 @pytest.mark.parametrize("known_by", ["its marker", "the units of the others"])
 def test_a_cluster_that_has_lost_a_member_of_its_inventory_is_degraded(known_by):
+    """n3 is not in the member list. That is healthy for a new node, but not once n3 is known to have been a member."""
     hosts = {name: serving_host(name, LIST[:2]) for name in ("n1", "n2")}
     assert status_of(hosts, n3="no route").state == "healthy"
     if known_by == "its marker":

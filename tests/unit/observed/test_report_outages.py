@@ -1,4 +1,9 @@
-"""What `status` reports about members that are down, unreachable or without their data."""
+"""What `status` reports about members that are down, unreachable or without their data.
+
+A bare `HostState` is a host without etcd, `stopped_host` has its data in /data, and `HANGING_HOST` is an n3 that runs but
+does not answer. In `status_of(hosts, n3="timed out")`, a keyword marks a node as unreachable. A *marker* is the file that
+says which member a host became.
+"""
 
 from __future__ import annotations
 
@@ -73,8 +78,8 @@ def test_hanging_member_gets_advice_to_restart_by_hand() -> None:
         "If it stays unhealthy, run `sudo systemctl restart --no-block etcd` on n3 (the others keep the quorum)",
     )
 
-    alone = replace(leaderless_host("n3"), members_error="no leader")
-    report = status_of({**healthy_hosts(), "n3": alone})
+    leaderless = replace(leaderless_host("n3"), members_error="no leader")
+    report = status_of({**healthy_hosts(), "n3": leaderless})
     assert report.advice[0].startswith("n3 is running but unhealthy: no leader. See `logs")
 
 
@@ -83,6 +88,7 @@ def test_hanging_members_without_a_quorum_are_restarted_one_at_a_time() -> None:
     assert report.advice[0] == "no member responds, although all of them run"
     assert all("(one node at a time, as the quorum may depend on it" in line for line in report.advice[1:])
 
+    # If the others are stopped, the hanging member is not restarted: they are started.
     waiting = status_of({"n1": stopped_host("n1"), "n2": stopped_host("n2"), "n3": HANGING_HOST}).advice
     assert waiting[-1] == (
         "n3 is running but unhealthy: context deadline exceeded. See `logs --node n3`, then run `start`"
@@ -90,9 +96,9 @@ def test_hanging_members_without_a_quorum_are_restarted_one_at_a_time() -> None:
 
 
 def test_lost_quorum_gives_a_tolerance_of_minus_one() -> None:
-    silent = leaderless_host("n1", errors=("etcdserver: no leader",))
+    leaderless = leaderless_host("n1", errors=("etcdserver: no leader",))
     stopped = HostState("n2", data=Data.MEMBER, marker=Marker("demo", 0xC1, 0xA2, "n2"))
-    report = status_of({"n1": silent, "n2": stopped}, n3="timed out")
+    report = status_of({"n1": leaderless, "n2": stopped}, n3="timed out")
     assert report.tolerates == -1
     assert report.leader is None
     assert [row.role for row in report.members] == ["voter", "unknown", "unreachable"]
@@ -129,6 +135,7 @@ def test_data_of_an_unknown_cluster_gets_advice_to_leave_it_untouched() -> None:
 def test_blank_hosts_of_a_former_cluster_get_no_advice_to_deploy() -> None:
     """`deploy` would refuse."""
     state = ClusterState({name: HostState(name) for name in NAMES})
+    # `served` is the certificate store's record that the cluster has run.
     (advice,) = status(
         cluster_spec(), state, cert_days={}, served="cluster abc, seen running on 2026-11-21"
     ).advice
@@ -188,6 +195,7 @@ def test_lost_data_without_a_quorum_gets_advice_to_recover_or_restore() -> None:
 
 
 def test_unreachable_majority_gets_advice_to_start_or_recover() -> None:
+    # n1's database is also full, but without a quorum that gets no advice.
     full = leaderless_host("n1", db_size=2000 * 1024**2, db_in_use=1024, errors=("alarm:NOSPACE",))
     full = replace(full, marker=stopped_host("n1").marker)
     first, *others = status_of({"n1": full}, n2="timed out", n3="timed out").advice
@@ -233,11 +241,13 @@ def test_unknown_data_state_is_not_reported_as_data_loss() -> None:
 
 
 def test_host_without_etcd_needs_deploy_or_first_the_quorum_back() -> None:
-    first = status_of({"n1": stopped_host("n1", marker=None), "n2": HostState("n2"), "n3": HostState("n3")})
-    assert first.advice[-1] == "etcd is not installed on n3: run `deploy`"
+    never_ran = status_of(
+        {"n1": stopped_host("n1", marker=None), "n2": HostState("n2"), "n3": HostState("n3")}
+    )
+    assert never_ran.advice[-1] == "etcd is not installed on n3: run `deploy`"
 
-    later = status_of({"n1": stopped_host("n1"), "n2": stopped_host("n2"), "n3": HostState("n3")})
-    assert later.advice[-1] == "etcd is not installed on n3: get the quorum back first: run `start`"
+    has_run = status_of({"n1": stopped_host("n1"), "n2": stopped_host("n2"), "n3": HostState("n3")})
+    assert has_run.advice[-1] == "etcd is not installed on n3: get the quorum back first: run `start`"
 
 
 def test_a_member_between_two_crashes_is_not_called_activating():

@@ -1,4 +1,7 @@
-"""What one observation says of the whole cluster."""
+"""What one observation says of the whole cluster.
+
+`cluster_state` makes the nodes n1, n2, … of its `Voter`s, in the cluster 0xC1.
+"""
 
 from __future__ import annotations
 
@@ -97,30 +100,31 @@ def with_indexes(*indexes: int | None) -> ClusterState:
     hosts = {}
     for (name, host), index in zip(state.hosts.items(), indexes, strict=True):
         assert host.endpoint
-        end = None if index is None else replace(host.endpoint, raft_index=index, raft_applied=index)
-        hosts[name] = replace(host, endpoint=end)
+        endpoint = None if index is None else replace(host.endpoint, raft_index=index, raft_applied=index)
+        hosts[name] = replace(host, endpoint=endpoint)
     return replace(state, hosts=hosts)
 
 
 @pytest.mark.parametrize("size", range(1, 7))
 def test_committed_index_is_found_despite_silent_or_lying_members(size: int) -> None:
     for indexes in itertools.product((COMMITTED, LAGGING_INDEX, None), repeat=size):
-        missing = size - quorum(size) - indexes.count(LAGGING_INDEX)  # how many more members could lag
-        if missing < 0 or COMMITTED not in indexes:
+        max_lagging = size - quorum(size)
+        if indexes.count(LAGGING_INDEX) > max_lagging or COMMITTED not in indexes:
             continue  # fewer than a quorum can know the index, or no member reports it
         assert with_indexes(*indexes).commit_index == COMMITTED, indexes
         if size - indexes.count(None) > quorum(size):  # only then is a liar outvoted
-            for liar in (number for number, index in enumerate(indexes) if index is not None):
+            answering = [number for number, index in enumerate(indexes) if index is not None]
+            for liar in answering:
                 lying = (FALSE_INDEX if number == liar else index for number, index in enumerate(indexes))
                 assert with_indexes(*lying).commit_index == COMMITTED, (indexes, liar)
 
 
 def test_single_highest_index_counts_only_if_no_second_must_confirm_it() -> None:
+    """The second highest index counts if more voters than a quorum answer. Otherwise the highest does."""
     for indexes in ((9000,), (9000, 100), (9000, 100, None), (100, None, 9000, None, 100)):
         assert with_indexes(*indexes).commit_index == 9000
-    assert (
-        with_indexes(9000, 100, 100).commit_index == 100
-    )  # if 9000 were committed, two of three would have it
+    # If 9000 were committed, two of three would have it.
+    assert with_indexes(9000, 100, 100).commit_index == 100
 
     for index in (100, FALSE_INDEX):
         state = with_indexes(9000, index)

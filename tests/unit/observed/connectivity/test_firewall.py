@@ -1,4 +1,7 @@
-"""Find the firewall chain that blocks a port, and the command that opens the port in that chain."""
+"""Find the firewall chain that blocks a port, and the command that opens the port in that chain.
+
+n2 connects to port 2380 of n3. Rules are written as `iptables-save` prints them: `:INPUT DROP [0:0]` is a chain's policy.
+"""
 
 from dataclasses import replace
 
@@ -13,7 +16,7 @@ from etcdctl_remote.observed.connectivity.firewall import (
 
 N2 = "10.0.0.2"
 N3 = "10.0.0.3"
-# n2 connects to n3. IN and OUT let its packets pass, and BACK_OUT and BACK_IN let n3's replies pass.
+# The commands that let n2's packets pass (IN on n3, OUT on n2), and n3's replies (BACK_OUT on n3, BACK_IN on n2).
 IN = f"sudo iptables -I INPUT -s {N2} -d {N3} -p tcp --dport 2380 -j ACCEPT"
 OUT = f"sudo iptables -I OUTPUT -s {N2} -d {N3} -p tcp --dport 2380 -j ACCEPT"
 BACK_OUT = f"sudo iptables -I OUTPUT -s {N3} -d {N2} -p tcp --sport 2380 -j ACCEPT"
@@ -29,21 +32,59 @@ def iptables_rules(*rules):
     # The rules of n3, the rules of n2, and each command with the node on which to run it.
     ("target_rules", "source_rules", "expected"),
     [
-        ([], [], []),
-        ([":INPUT ACCEPT [0:0]", "-A INPUT -p tcp -m tcp --dport 2380 -j DROP"], [], [("n3", IN)]),
-        ([f"-A INPUT -s {N2}/32 -p tcp -m multiport --dports 2379:2380 -j REJECT"], [], [("n3", IN)]),
-        (["-A INPUT -p udp -j DROP"], [], [("n3", IN)]),
-        (["-A INPUT ! -s 10.0.0.9/32 -j DROP", ":INPUT ACCEPT [0:0]"], [], [("n3", IN)]),
-        ([":INPUT DROP [0:0]", ESTABLISHED, "-A INPUT -p tcp -m tcp --dport 22 -j ACCEPT"], [], [("n3", IN)]),
-        ([], [":INPUT DROP [0:0]", ESTABLISHED], []),
-        ([], ["-A INPUT -p tcp -m tcp --dport 2380 -j DROP"], []),
-        ([":INPUT DROP [0:0]", ":OUTPUT DROP [0:0]"], [], [("n3", IN), ("n3", BACK_OUT)]),
-        ([], [":OUTPUT DROP [0:0]"], [("n2", OUT)]),
-        ([], [f"-A INPUT -s {N3}/32 -m comment --comment 'a b' -j DROP"], [("n2", BACK_IN)]),
-        ([], [f"-A OUTPUT -d {N3}/32 -j DROP"], [("n2", OUT)]),
-        (["-A INPUT -p tcp --tcp-flags FIN,SYN,RST,ACK SYN -j REJECT"], [], [("n3", IN)]),
+        pytest.param([], [], [], id="no rules"),
+        pytest.param(
+            [":INPUT ACCEPT [0:0]", "-A INPUT -p tcp -m tcp --dport 2380 -j DROP"],
+            [],
+            [("n3", IN)],
+            id="port dropped",
+        ),
+        pytest.param(
+            [f"-A INPUT -s {N2}/32 -p tcp -m multiport --dports 2379:2380 -j REJECT"],
+            [],
+            [("n3", IN)],
+            id="range of ports rejected",
+        ),
+        pytest.param(
+            ["-A INPUT -p udp -j DROP"], [], [("n3", IN)], id="a drop of UDP is a harmless false alarm"
+        ),
+        pytest.param(
+            ["-A INPUT ! -s 10.0.0.9/32 -j DROP", ":INPUT ACCEPT [0:0]"],
+            [],
+            [("n3", IN)],
+            id="all but one source dropped",
+        ),
+        pytest.param(
+            [":INPUT DROP [0:0]", ESTABLISHED, "-A INPUT -p tcp -m tcp --dport 22 -j ACCEPT"],
+            [],
+            [("n3", IN)],
+            id="only SSH accepted",
+        ),
+        pytest.param([], [":INPUT DROP [0:0]", ESTABLISHED], [], id="source accepts replies"),
+        pytest.param(
+            [], ["-A INPUT -p tcp -m tcp --dport 2380 -j DROP"], [], id="source closes only its own port"
+        ),
+        pytest.param(
+            [":INPUT DROP [0:0]", ":OUTPUT DROP [0:0]"],
+            [],
+            [("n3", IN), ("n3", BACK_OUT)],
+            id="target drops both ways",
+        ),
+        pytest.param([], [":OUTPUT DROP [0:0]"], [("n2", OUT)], id="source drops all output"),
+        pytest.param(
+            [],
+            [f"-A INPUT -s {N3}/32 -m comment --comment 'a b' -j DROP"],
+            [("n2", BACK_IN)],
+            id="source drops the replies",
+        ),
+        pytest.param(
+            [], [f"-A OUTPUT -d {N3}/32 -j DROP"], [("n2", OUT)], id="source drops output to the target"
+        ),
+        pytest.param(
+            ["-A INPUT -p tcp --tcp-flags FIN,SYN,RST,ACK SYN -j REJECT"], [], [("n3", IN)], id="SYN rejected"
+        ),
     ],
-)  # fmt: skip
+)
 def test_blocking_chain_is_found_with_the_rule_that_opens_the_port(target_rules, source_rules, expected):
     source = HostRules("n2", N2, rules=iptables_rules(*source_rules))
     target = HostRules("n3", N3, rules=iptables_rules(*target_rules))
@@ -51,16 +92,17 @@ def test_blocking_chain_is_found_with_the_rule_that_opens_the_port(target_rules,
 
 
 def test_iptables_rule_is_suggested_only_for_drops_outside_ufw_chains():
+    """A drop that comes after the jump into ufw's chains is ufw's own, and `advise_without_rule` covers it."""
     source = HostRules("n2", N2)
     chains = (":INPUT DROP [0:0]", "-A INPUT -j ufw-before-input")
-    behind = HostRules("n3", N3, replace(iptables_rules(*chains), services=frozenset({"ufw"})))
-    before = HostRules(
+    dropped_by_ufw = HostRules("n3", N3, replace(iptables_rules(*chains), services=frozenset({"ufw"})))
+    dropped_before_ufw = HostRules(
         "n3",
         N3,
         replace(iptables_rules("-A INPUT -p tcp --dport 2380 -j DROP", *chains), services=frozenset({"ufw"})),
     )
-    assert list(opening_commands(source, behind, 2380)) == []
-    assert list(opening_commands(source, before, 2380)) == [("n3", IN)]
+    assert list(opening_commands(source, dropped_by_ufw, 2380)) == []
+    assert list(opening_commands(source, dropped_before_ufw, 2380)) == [("n3", IN)]
 
 
 def test_nftables_and_ipv6_chains_get_matching_rules():
@@ -69,20 +111,24 @@ def test_nftables_and_ipv6_chains_get_matching_rules():
             "nft inet filter input INPUT",  # the family, the table, the chain, and INPUT or OUTPUT
             "nft ip6 mine in INPUT",
             "nft ip filter INPUT INPUT",
-            "nft inet x;reboot input INPUT",
+            "nft inet x;reboot input INPUT",  # an invalid name, which must not reach a command
             "nft inet filter output OUTPUT",
             "ip6tables :INPUT DROP [0:0]",
         ]
     )
-    six = list(opening_commands(HostRules("n2", "fd00::2"), HostRules("n3", "fd00::3", rules=rules), 2380))
-    accept = "ip6 saddr fd00::2 ip6 daddr fd00::3 tcp dport 2380 accept"
-    assert six == [("n3", "sudo ip6tables -I INPUT -s fd00::2 -d fd00::3 -p tcp --dport 2380 -j ACCEPT")]
+    ipv6_commands = list(
+        opening_commands(HostRules("n2", "fd00::2"), HostRules("n3", "fd00::3", rules=rules), 2380)
+    )
+    ipv6_rule = "ip6 saddr fd00::2 ip6 daddr fd00::3 tcp dport 2380 accept"
+    assert ipv6_commands == [
+        ("n3", "sudo ip6tables -I INPUT -s fd00::2 -d fd00::3 -p tcp --dport 2380 -j ACCEPT")
+    ]
 
-    four = list(opening_commands(HostRules("n2", N2), HostRules("n3", N3, rules=rules), 2380))
-    assert four == [
+    ipv4_commands = list(opening_commands(HostRules("n2", N2), HostRules("n3", N3, rules=rules), 2380))
+    assert ipv4_commands == [
         ("n3", f"sudo nft insert rule inet filter input ip saddr {N2} ip daddr {N3} tcp dport 2380 accept")
     ]
-    assert accept not in str(four)
+    assert ipv6_rule not in str(ipv4_commands)
 
 
 def test_suggested_fix_uses_the_active_firewall() -> None:

@@ -1,4 +1,7 @@
-"""The scripts that gather evidence on connections, the parsers of their output, and proxies and routes."""
+"""The scripts that gather evidence on connections, the parsers of their output, and proxies and routes.
+
+`@runs` names the script that a test covers. In a script's output, a line such as `@@listeners` begins a section.
+"""
 
 from __future__ import annotations
 
@@ -23,6 +26,7 @@ from tests.unit.scripts.programs import Programs
 
 @pytest.fixture
 def host(tmp_path):
+    """Run the real scripts on this machine. `host.add(name, shell_text)` replaces a program that they call."""
     return Programs(tmp_path)
 
 
@@ -46,9 +50,10 @@ def process_between_pauses():
 def test_host_script_shows_listeners_files_and_a_proxy_without_its_password(host, tmp_path):
     unit = tmp_path / "etcd.service"
     unit.write_text("[Service]\nLimitNOFILE=1024\nEnvironment=HTTPS_PROXY=x\n")
-    host.add("systemctl", f"echo {unit}")
+    host.add("systemctl", f"echo {unit}")  # names the unit's file
     paths = [str(unit), str(tmp_path / "gone")]
     environment = {"HTTPS_PROXY": "http://me:p@ss@proxy.test:3128", "TOKEN": "secret"}
+    # The test holds one listener and one connection to it. `cat` poses as etcd, with a proxy in its environment.
     with (
         socket.create_server(("127.0.0.1", 0)) as server,
         socket.create_connection(server.getsockname()),
@@ -67,9 +72,10 @@ def test_host_script_shows_listeners_files_and_a_proxy_without_its_password(host
     assert 0 < facts.open_files < facts.file_limit
     assert [file.access for file in facts.files.values()] == ["readable", "missing"]
     assert any(listener.takes(as_address("127.0.0.1"), port) for listener in facts.listeners)
-    assert facts.connections[port] == {"127.0.0.1": 1}
+    assert facts.connections[port] == {"127.0.0.1": 1}  # one connection from that address
 
 
+# Each change gets the path `current/ca.pem`. `current` is a link to the folder `1`, and `2` has another ca.pem.
 def rewrite(file):
     times = file.stat()
     file.write_text("other")
@@ -131,15 +137,17 @@ def test_dial_script_exits_with_0_only_if_the_port_is_open(host):
     with socket.create_server(("127.0.0.1", 0)) as server:
         port = server.getsockname()[1]
         assert dial(port) == 0
-    assert dial(port) == 1
+    assert dial(port) == 1  # the port is closed by now
 
 
 @pytest.mark.parametrize(("opens", "outcome"), [(True, Reach.OK), (False, Reach.REFUSED)])
 def test_a_blocked_connection_to_a_peer_is_repeated_as_etcd(monkeypatch, opens, outcome):
+    """A firewall may admit only etcd's user to a peer port. `opens` says whether the connection of that user works."""
     cluster = Cluster()
     cluster.replies |= {("n1", "n2", side): Reach.REFUSED for side in Port}
     evidence = cluster.evidence()
     monkeypatch.setattr(gather, "opens_for_etcd", lambda *_: opens)
+    # The fleet needs no real host, because `opens_for_etcd` is replaced.
     attempts = [
         gather._repeat_if_blocked(Fleet({"n1": None}), evidence, attempt) for attempt in evidence.attempts
     ]
@@ -163,6 +171,7 @@ def test_every_spelling_of_a_listener_is_read(local):
 
 @runs("connectivity/routes")
 def test_routes_script_shows_addresses_sources_and_missing_routes(host):
+    # `getent ahosts -- NAME` knows only known.test. `ip -o route get ADDRESS` has a route only to 10.0.0.2.
     host.add("getent", '[ "$3" = known.test ] || exit 2; printf "10.0.0.2 STREAM\\n10.0.0.2 DGRAM\\n"')
     host.add(
         "ip",
@@ -181,14 +190,14 @@ def test_routes_script_shows_addresses_sources_and_missing_routes(host):
 @pytest.mark.parametrize(
     ("host_name", "exceptions", "is_direct"),
     [
-        ("a.corp.test", "corp.test", True),
-        ("a.corp.test", "x, .corp.test", True),
-        ("corp.test", ".corp.test", False),
-        ("acorp.test", "corp.test", False),
-        ("10.0.0.1", "10.0.0.1:2380", True),
-        ("10.0.0.1", "10.0.0.*", False),
-        ("10.0.0.1", "*", True),
-        ("127.0.0.1", "", True),
+        pytest.param("a.corp.test", "corp.test", True, id="subdomain"),
+        pytest.param("a.corp.test", "x, .corp.test", True, id="subdomain, leading dot in a list"),
+        pytest.param("corp.test", ".corp.test", False, id="leading dot omits the domain itself"),
+        pytest.param("acorp.test", "corp.test", False, id="no whole label"),
+        pytest.param("10.0.0.1", "10.0.0.1:2380", True, id="address with port"),
+        pytest.param("10.0.0.1", "10.0.0.*", False, id="no partial wildcard"),
+        pytest.param("10.0.0.1", "*", True, id="wildcard"),
+        pytest.param("127.0.0.1", "", True, id="loopback"),
     ],
 )
 def test_no_proxy_is_read_as_go_reads_it(host_name, exceptions, is_direct):
@@ -199,6 +208,8 @@ def test_no_proxy_is_read_as_go_reads_it(host_name, exceptions, is_direct):
 
 @pytest.mark.parametrize(("pid_afterwards", "outcome"), [(7, Reach.REFUSED), (8, Reach.UNTRIED)])
 def test_a_refusal_counts_only_while_the_same_process_listens(monkeypatch, pid_afterwards, outcome):
+    """etcd listened as process 7 before the attempt. Another ID afterwards means that its exit caused the refusal."""
+
     def listening(pid):
         line = f'LISTEN 0 4096 10.0.0.12:2380 0.0.0.0:* users:(("etcd",pid={pid},fd=3))'
         return host_facts.parse(f"@@listeners\n{line}\n", ())

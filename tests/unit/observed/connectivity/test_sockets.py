@@ -1,4 +1,8 @@
-"""Parse the kernel's socket tables, and find the source address that a peer sees."""
+"""Parse the kernel's socket tables, and find the source address that a peer sees.
+
+An *end* is an address and a port. `source_of` compares three lists of ends: `dialled` has this client's local ends,
+`accepted` the remote ends that the server sees, and `explained` the local ends of all clients.
+"""
 
 from __future__ import annotations
 
@@ -18,12 +22,14 @@ from etcdctl_remote.observed.connectivity.sockets import (
     source_of,
 )
 
-# Lines of /proc/net/tcp and tcp6, in hex. 094C is port 2380. The state 01 is established, and 0A listening.
+# Lines of /proc/net/tcp and tcp6: the local end, the remote end and the state, in hex. 094C is port 2380, and 0B52E20A is
+# 10.226.82.11 with its bytes reversed. The state 01 is established, and 0A listening.
 TCP = "   2: 0B52E20A:094C 0C52E20A:B2F4 01 00000000:00000000 00:00000000 00000000   999        0 1139283 2 0000 20"
 TCP6 = (
     "   4: 64F652FD00003BB90000000011000000:094C 64F652FD00003BB90000000012000000:B2F6 01 00000000:00000000 "
     "00:00000000 00000000   999        0 77 1 0000 20"
 )
+# An IPv4 connection in the IPv6 table.
 MAPPED = (
     "   5: 0000000000000000FFFF00000B52E20A:094B 0000000000000000FFFF00000C52E20A:9000 01 00000000:00000000 "
     "00:00000000 00000000   999        0 78 1 0000 20"
@@ -60,10 +66,15 @@ def test_the_pattern_finds_either_end_of_a_port() -> None:
 @pytest.mark.parametrize(
     "line",
     [
-        "   2: 0DA1D10A:094C 00000000:0000 0A 00000000:00000000 00:00000000 00000000     0        0 228301 1 0000 100",
-        "   3: 0DA1D10A:094C 0CA1D10A:AFB8 06 00000000:00000000 03:00001701 00000000     0        0 0 3 0000",
+        pytest.param(
+            "   2: 0DA1D10A:094C 00000000:0000 0A 00000000:00000000 00:00000000 00000000     0        0 228301 1 0000 100",
+            id="listening, inode ends in 01",
+        ),
+        pytest.param(
+            "   3: 0DA1D10A:094C 0CA1D10A:AFB8 06 00000000:00000000 03:00001701 00000000     0        0 0 3 0000",
+            id="closed, timer ends in 01",
+        ),
     ],
-    ids=["listening, inode ends in 01", "closed, timer ends in 01"],
 )
 def test_only_the_state_column_makes_a_socket_established(line: str) -> None:
     assert not re.search(grep([2380]), line)
@@ -71,8 +82,6 @@ def test_only_the_state_column_makes_a_socket_established(line: str) -> None:
 
 def test_endpoint_in_both_tables_is_the_certain_source() -> None:
     mine = end("10.0.0.1", 5000)
-    # `dialled` has this client's local ends, `accepted` the remote ends that the server sees, and `explained` the
-    # local ends of all clients.
     assert source_of(dialled=[mine], accepted=[mine, end("10.0.0.3", 6000)], explained=[]) == Source(
         frozenset({mine.address})
     )
@@ -90,13 +99,17 @@ def test_unmatched_endpoint_is_taken_as_the_nat_source() -> None:
 def test_incomplete_tables_without_nat_never_give_another_hosts_address_as_the_source():
     mine = end("10.0.0.4", 5000)
     others = end("10.0.0.2", 6000)
-    others_to_a_third = end("10.0.0.2", 7000)
-    absent_or_present = [([], [each]) for each in (mine, others, mine, others)]
-    for dialled, also_dialled, first, second in product(*absent_or_present):
+    to_a_third_host = end("10.0.0.2", 7000)  # the other client's end of a connection to another server
+    # The tables are not read at one instant, so each of them may lack an end.
+    with_or_without_mine = ([], [mine])
+    with_or_without_others = ([], [others])
+    for dialled, others_dialled, mine_accepted, others_accepted in product(
+        with_or_without_mine, with_or_without_others, with_or_without_mine, with_or_without_others
+    ):
         source = source_of(
             dialled=dialled,
-            accepted=[*first, *second],
-            explained=[*dialled, *also_dialled, others_to_a_third],
+            accepted=[*mine_accepted, *others_accepted],
+            explained=[*dialled, *others_dialled, to_a_third_host],
         )
         assert source.addresses <= {mine.address}
 
@@ -104,7 +117,7 @@ def test_incomplete_tables_without_nat_never_give_another_hosts_address_as_the_s
 def test_a_node_that_does_nat_for_the_dialler_is_found_by_the_port():
     mine = end("10.0.0.4", 5000)
     gateway = end("10.0.0.2", 6000)
-    translated = end("10.0.0.2", 5000)
+    translated = end("10.0.0.2", 5000)  # the gateway's address with my port
     assert source_of(dialled=[mine], accepted=[translated, gateway], explained=[mine, gateway]) == Source(
         frozenset({gateway.address})
     )
@@ -125,14 +138,14 @@ def test_preserved_port_picks_between_two_nat_sources() -> None:
 @pytest.mark.parametrize(
     ("names", "resolved", "expected"),
     [
-        ([], [], True),
-        (["urn:etcdctl-remote:a:b"], [], True),
-        (["10.0.0.1"], [], True),
-        (["10.0.0.2"], [], False),
-        (["n1", "10.0.0.2"], [], False),
-        (["n1", "10.0.0.2"], ["10.0.0.1"], True),
-        (["n1"], ["10.0.0.9"], False),
-        (["::ffff:10.0.0.1"], [], True),
+        pytest.param([], [], True, id="no name"),
+        pytest.param(["urn:etcdctl-remote:a:b"], [], True, id="only a URI"),
+        pytest.param(["10.0.0.1"], [], True, id="own IP"),
+        pytest.param(["10.0.0.2"], [], False, id="other IP"),
+        pytest.param(["n1", "10.0.0.2"], [], False, id="name does not resolve"),
+        pytest.param(["n1", "10.0.0.2"], ["10.0.0.1"], True, id="name resolves to the source"),
+        pytest.param(["n1"], ["10.0.0.9"], False, id="name resolves elsewhere"),
+        pytest.param(["::ffff:10.0.0.1"], [], True, id="own IP as IPv6"),
     ],
 )
 def test_a_peer_is_admitted_by_etcds_own_rule(names: list[str], resolved: list[str], expected: bool) -> None:

@@ -1,4 +1,12 @@
-"""Each mistake is named once, with its host and its setting or file, and its consequences are left out."""
+"""Each mistake is named once, with its host and its setting or file, and its consequences are left out.
+
+`cluster` is the evidence on three working members, which a test then breaks. n1 to n3 have the addresses 10.0.0.11 to
+10.0.0.13, the cluster ID 0xC1, and the files /peer.pem, /server.pem and /ca.pem. `CA`, named "the CA", signed their
+certificates. `LIST` is their member list.
+
+`cluster.replies[source, target, port]` sets the outcome of one connection. A member that *stalls* runs but does not
+answer, and one that *crashes* keeps exiting with the given line in its log.
+"""
 
 from __future__ import annotations
 
@@ -29,6 +37,7 @@ from .evidence_builder import CA, CLIENT, Cluster, address_of, issue
 
 # The member list of a cluster in which no member has served yet.
 UNSTARTED = tuple(member(name, started=False) for name in NAMES)
+IDS_OF_ANOTHER_CLUSTER = (0xC2, 1)  # the IDs of cluster and member, as a write-ahead log names them
 
 
 @pytest.fixture
@@ -130,6 +139,7 @@ def test_a_name_is_blamed_on_the_host_where_it_resolves_wrongly(cluster, route, 
 )
 def test_a_wrong_certificate_explains_its_failed_handshakes(cluster, path, flag, addresses, options, words):
     cluster.put_certificates("n2", path, issue("n2", addresses, **options))
+    # n2 presents its peer certificate also when it connects, and the others then close the connection.
     if path == "/peer.pem":
         cluster.replies |= {("n2", other, Port.PEER): Reach.CLOSED for other in ("n1", "n3")}
     assert_one_advice(cluster, f"n2: {path} ({flag} in the unit)", words)
@@ -150,6 +160,7 @@ def test_a_second_ca_beside_the_usual_one_is_no_fault(cluster):
 
 
 def test_a_source_address_that_the_peer_certificate_lacks_is_named(cluster):
+    # n2's connections leave from 10.9.0.2, but its certificate names only 10.0.0.12.
     for other in ("n1", "n3"):
         cluster.routes["n2", address_of(other)] = IpRoute(
             as_address(address_of(other)), as_address("10.9.0.2")
@@ -221,6 +232,7 @@ def test_an_exit_names_the_setting_that_the_log_mentions(cluster, flag, value, l
 
 @pytest.mark.parametrize("kind", [Topic.DATA, Topic.OWN])
 def test_a_harmless_difference_is_not_blamed_for_an_exit(cluster, kind):
+    """The log line is about the member's data or about its own host, so no differing setting can be the cause."""
     cluster.set_flag("n2", "max-wals", "1")
     cluster.crash("n2", "data-dir used by this member must be removed", kind)
     assert cluster.advice() == []
@@ -245,22 +257,30 @@ def test_another_members_name_at_the_first_start_blames_the_name(cluster):
     assert_one_advice(cluster, "Correct --name in the unit, then")
 
 
-@pytest.mark.parametrize(("own_list", "has_command"), [(UNSTARTED, True), (LIST, False), ((), False)])
+@pytest.mark.parametrize(
+    # `own_list` is the member list in n3's own data.
+    ("own_list", "has_command"),
+    [
+        pytest.param(UNSTARTED, True, id="never served"),
+        pytest.param(LIST, False, id="has served"),
+        pytest.param((), False, id="list unknown"),
+    ],
+)
 def test_data_of_another_cluster_is_moved_aside_by_a_command_only_if_it_never_served(
     cluster, own_list, has_command
 ):
     for node in ("n1", "n2"):
         cluster.change(node, member_list=(*LIST[:2], UNSTARTED[2]))
     cluster.set_flag("n3", "initial-cluster-token", "other")
-    # n3's log names another cluster than the others' 0xC1.
-    cluster.change_observed("n3", ids_in_log=(0xC2, 1))
+    cluster.change_observed("n3", ids_in_log=IDS_OF_ANOTHER_CLUSTER)
     cluster.change("n3", member_list=own_list)
     line = assert_one_advice(cluster, "n3 has begun another cluster", "--initial-cluster-token", "not enough")
     assert ("`sudo sh -c" in line) == has_command
 
 
 def test_a_former_member_is_never_advised_to_start_without_its_data(cluster):
-    cluster.change_observed("n3", ids_in_log=(0xC2, 1))
+    """The others list n3 as started, so it has been a member of their cluster."""
+    cluster.change_observed("n3", ids_in_log=IDS_OF_ANOTHER_CLUSTER)
     assert cluster.advice() == []
 
 
@@ -273,9 +293,15 @@ def test_without_a_cause_the_tests_are_listed(cluster):
 
 
 @pytest.mark.parametrize(
-    ("stored", "restored", "moves"), [(UNSTARTED, False, True), (UNSTARTED, True, False), ((), False, False)]
+    ("stored", "restored", "moves"),
+    [
+        pytest.param(UNSTARTED, False, True, id="never served"),
+        pytest.param(UNSTARTED, True, False, id="restored from a snapshot"),
+        pytest.param((), False, False, id="list unknown"),
+    ],
 )
 def test_a_wrong_peer_url_moves_data_aside_only_if_no_member_can_have_keys(cluster, stored, restored, moves):
+    """`stored` is the member list in each member's data. `moves` says whether the advice moves that data aside."""
     cluster.stall(*NAMES)
     cluster.set_flag("n2", "initial-advertise-peer-urls", "https://10.0.0.99:2380")
     listed = tuple(
@@ -294,6 +320,7 @@ def test_a_wrong_peer_url_moves_data_aside_only_if_no_member_can_have_keys(clust
     for node in NAMES:
         cluster.set_flag(node, "initial-cluster", founders)
     cluster.set_flag("n2", "initial-advertise-peer-urls", "https://10.0.0.12:2380")
+    # Each member gets its own `sudo` command that moves its data aside.
     assert sum("`sudo" in line for line in cluster.advice()) == (len(NAMES) if moves else 0)
 
 
@@ -301,7 +328,7 @@ def test_tokens_that_hold_each_members_name_differ(cluster):
     for node in NAMES:
         cluster.change(node, member_list=UNSTARTED)
         cluster.set_flag(node, "initial-cluster-token", "token-n3" if node == "n3" else "token-n1")
-    cluster.change_observed("n3", ids_in_log=(0xC2, 1))
+    cluster.change_observed("n3", ids_in_log=IDS_OF_ANOTHER_CLUSTER)
     assert_one_advice(cluster, "is token-n3 on n3, but token-n1 on n1", "not enough")
 
 
@@ -315,8 +342,8 @@ def test_an_exit_is_not_blamed_on_settings_that_were_edited_after_it(cluster):
 def test_a_member_does_not_start_empty_beside_restored_ones(cluster):
     for node in NAMES:
         cluster.change(node, member_list=UNSTARTED)
-    cluster.change_host_facts("n1", has_snapshot=True)
-    cluster.change_observed("n3", ids_in_log=(0xC2, 1))
+    cluster.change_host_facts("n1", has_snapshot=True)  # n1 was restored from a snapshot
+    cluster.change_observed("n3", ids_in_log=IDS_OF_ANOTHER_CLUSTER)
     assert "`sudo" not in assert_one_advice(cluster, "`replace-node --name n3`")
 
 
@@ -343,10 +370,11 @@ def test_a_server_certificate_that_the_system_trusts_is_no_fault(cluster):
 
 
 def test_the_table_shows_no_link_whose_certificate_the_peers_reject(cluster):
+    # n3 serves n1's certificate. Our test connections accept any certificate, but etcd on n1 would not.
     cluster.put_certificates("n3", "/peer.pem", issue("n1", [address_of("n1")], by=CA))
     cluster.replies["n3", "n1", Port.PEER] = Reach.CLOSED
     evidence = cluster.evidence()
     links = connection_causes._links(Connectivity(evidence, tuple(find_causes(evidence))))
     assert links["n1", "n3"] == Reach.REJECTED
     assert links["n3", "n1"] == Reach.REJECTED
-    assert links["n3", "n2"] == Reach.OK
+    assert links["n3", "n2"] == Reach.OK  # as tested: only the connection to n1 was closed

@@ -1,4 +1,9 @@
-"""The certificates that members serve, tested with real TLS servers on this machine."""
+"""The certificates that members serve, tested with real TLS servers on this machine.
+
+`OURS` is the cluster's set of certificates, and `OTHERS` a set for the same nodes from other CAs. The server is n1. A
+request returns a `Served` and the response's text. `Served.accepted` means that the port gave an HTTP response, and
+`Served.refused` that it rejected our certificate.
+"""
 
 from __future__ import annotations
 
@@ -51,7 +56,10 @@ def long_timeouts(monkeypatch: pytest.MonkeyPatch) -> None:
 def request_version(
     context: ssl.SSLContext | None, answer: bytes | None, own: Credential | None = None
 ) -> tuple[Served, str]:
-    """Ask a server that gives `answer`, or stays silent if that is None. Without a context, the server has no TLS."""
+    """Ask a server that gives `answer`, or stays silent if that is None. Without a context, the server has no TLS.
+
+    `own` is the certificate that we present; by default n2's client certificate.
+    """
     with tls_server(context, answer) as port:
         return request_port(LoopbackHost(), "127.0.0.1", port, own or OURS.client("n2"), "/version")  # type: ignore[arg-type]
 
@@ -97,12 +105,12 @@ def test_a_damaged_compressed_answer_is_an_error() -> None:
 @VERSIONS
 def test_served_chain_after_the_leaf_is_returned(version: ssl.TLSVersion) -> None:
     own = OURS.credential("n1", Kind.SERVER)
-    behind = OTHERS.authorities.client.certificate
+    rest_of_chain = OTHERS.authorities.client.certificate
     slot = ("n1", Kind.SERVER)
-    longer = Credential(own.certificate_pem + behind, own.key_pem)
-    serves = replace(OURS, credentials={**OURS.credentials, slot: longer})
-    served, _ = request_version(server_context(serves, version=version), http_response("hello"))
-    assert (served.sent_chain, served.accepted) == (behind, True)
+    longer = Credential(own.certificate_pem + rest_of_chain, own.key_pem)
+    with_longer_chain = replace(OURS, credentials={**OURS.credentials, slot: longer})
+    served, _ = request_version(server_context(with_longer_chain, version=version), http_response("hello"))
+    assert (served.sent_chain, served.accepted) == (rest_of_chain, True)
 
 
 @VERSIONS
@@ -129,7 +137,7 @@ def test_the_peer_port_refuses_the_client_certificate() -> None:
 def test_an_expired_server_certificate_is_seen() -> None:
     old = issue_generation(days_ago=100)
     context = server_context(old)
-    context.verify_mode = ssl.CERT_NONE
+    context.verify_mode = ssl.CERT_NONE  # our own certificate is from another CA
     served, _ = request_version(context, http_response("x"))
     assert served.accepted
     leaf = old.leaf("n1", Kind.SERVER)
@@ -152,6 +160,7 @@ def test_connection_reset_before_the_alert_counts_as_a_refusal() -> None:
 
 
 def test_closed_port_is_not_a_refusal_of_the_certificate() -> None:
+    # Find a port on which nothing listens.
     with socket.create_server(("127.0.0.1", 0)) as closed:
         port = closed.getsockname()[1]
     served, text = request_port(LoopbackHost(), "127.0.0.1", port, OURS.client("n2"), "/version")  # type: ignore[arg-type]
@@ -209,6 +218,7 @@ def test_silent_port_times_out(monkeypatch: pytest.MonkeyPatch) -> None:
 def test_port_that_is_silent_after_the_handshake_times_out_with_its_certificate(monkeypatch):
     """Only the wait for the response is cut short: a busy machine may need long for the handshake."""
     monkeypatch.setattr(wire, "DIAL_SECONDS", 120.0)
+    # `begin` runs after the handshake. The error still names DIAL_SECONDS, though the test waits only 0.01 s.
     monkeypatch.setattr(Stream, "begin", lambda stream: stream._plain.tunnel.settimeout(0.01))
     served, _ = request_version(server_context(), answer=None)
     assert (served.accepted, served.error) == (False, "no response in 120 s")
@@ -219,7 +229,7 @@ def test_port_that_is_silent_after_the_handshake_times_out_with_its_certificate(
 def test_long_answers_are_read_whole(chunked: bool) -> None:
     """Metrics are larger than a TLS record, and etcd sends them in chunks."""
     body = "".join(f"metric_{number} {number}\n" for number in range(9000))
-    assert len(body) > 1 << 17
+    assert len(body) > 1 << 17  # 128 KiB; a TLS record holds 16 KiB
     served, text = request_version(server_context(), http_response(body, chunked=chunked))
     assert served.accepted
     assert text == body
@@ -236,7 +246,7 @@ def test_member_is_probed_on_both_ports() -> None:
     assert ports.client.fingerprint == OURS.leaf("n1", Kind.SERVER).fingerprint
     assert ports.peer.fingerprint == OURS.leaf("n1", Kind.PEER).fingerprint
     assert ports.links == frozenset((0x91BC3C398FB3C146,))  # the only active peer in METRICS
-    assert sorted(host.dialled) == [("10.226.82.11", 2379), ("10.226.82.11", 2380)]
+    assert sorted(host.dialled) == [("10.226.82.11", 2379), ("10.226.82.11", 2380)]  # n1 in `cluster()`
 
 
 def test_a_member_that_is_down_raises_nothing() -> None:
@@ -250,13 +260,15 @@ def test_a_member_that_is_down_raises_nothing() -> None:
 @pytest.mark.parametrize(
     ("text", "links"),
     [
-        (METRICS, {0x91BC3C398FB3C146}),
-        (METRICS.replace("} 0", "} 1"), {0x91BC3C398FB3C146, 0xFD422379FDA50E48}),
-        (METRICS.replace('"} 1', '"} 0'), set()),
-        ('etcd_server_id{server_id="8211f1d0f64f3269"} 1\n', set()),
-        ("", None),
-        ("404 page not found\n", None),
-        ("go_goroutines 7\n", None),
+        pytest.param(METRICS, {0x91BC3C398FB3C146}, id="one peer active"),
+        pytest.param(
+            METRICS.replace("} 0", "} 1"), {0x91BC3C398FB3C146, 0xFD422379FDA50E48}, id="both active"
+        ),
+        pytest.param(METRICS.replace('"} 1', '"} 0'), set(), id="none active"),
+        pytest.param('etcd_server_id{server_id="8211f1d0f64f3269"} 1\n', set(), id="no peers"),
+        pytest.param("", None, id="empty"),
+        pytest.param("404 page not found\n", None, id="no metrics"),
+        pytest.param("go_goroutines 7\n", None, id="not etcd's metrics"),
     ],
 )
 def test_links_are_read_from_the_metrics(text: str, links: set[int] | None) -> None:
@@ -268,11 +280,11 @@ def test_a_failure_of_any_kind_closes_the_tunnel(monkeypatch: pytest.MonkeyPatch
     closed: list[bool] = []
     close: Callable[[SshTunnel], None] = SshTunnel.close
 
-    def note(tunnel: SshTunnel) -> None:
+    def record_and_close(tunnel: SshTunnel) -> None:
         closed.append(True)
         close(tunnel)
 
-    monkeypatch.setattr(SshTunnel, "close", note)
+    monkeypatch.setattr(SshTunnel, "close", record_and_close)
     request_version(server_context(), http_response("x"))
     request_version(server_context(), http_response("x"), OTHERS.client("n2"))
     request_version(context=None, answer=b"")

@@ -1,4 +1,8 @@
-"""The certificate that a port serves to a new connection, tested with real handshakes over a socket pair."""
+"""The certificate that a port serves to a new connection, tested with real handshakes over a socket pair.
+
+A *generation* is a cluster's whole set of certificates and keys. `probe_ports` presents the node's own certificates from
+it, or none without a generation.
+"""
 
 from __future__ import annotations
 
@@ -34,12 +38,12 @@ def generation() -> Generation:
 class ServingHost(CannedHost):
     """A host whose member serves both ports with its own certificates."""
 
-    newest: ssl.TLSVersion = ssl.TLSVersion.TLSv1_3
+    max_version: ssl.TLSVersion = ssl.TLSVersion.TLSv1_3
 
     def dial(self, address: str, port: int, timeout: float) -> Tunnel:
         ours, theirs = (SshTunnel(end) for end in socket.socketpair())
         serve = contexts(generation(), ["n1"])["n1"].serve["client" if port == 2379 else "peer"]
-        serve.maximum_version = self.newest
+        serve.maximum_version = self.max_version
 
         def member() -> None:
             answer(theirs, serve, timeout=5)
@@ -50,6 +54,7 @@ class ServingHost(CannedHost):
 
 
 def as_host(canned: CannedHost) -> Host:
+    """Wrap the fake in a session's `Host`, which `probe_ports` expects."""
     return fake_session(canned).fleet.hosts["n1"]
 
 
@@ -103,10 +108,10 @@ def test_mismatched_client_key_does_not_hide_the_server_certificate() -> None:
 def test_tls_1_2_shows_no_certificate_without_a_client_certificate() -> None:
     """In TLS 1.2, the handshake does not complete until the server has accepted our certificate."""
     wire = probe_ports(
-        CLUSTER, generation=None, host=as_host(ServingHost("n1", newest=ssl.TLSVersion.TLSv1_2))
+        CLUSTER, generation=None, host=as_host(ServingHost("n1", max_version=ssl.TLSVersion.TLSv1_2))
     )
     assert wire.client.certificate == b""
     assert wire.client.error
 
-    wire = probe_ports(CLUSTER, generation(), as_host(ServingHost("n1", newest=ssl.TLSVersion.TLSv1_2)))
+    wire = probe_ports(CLUSTER, generation(), as_host(ServingHost("n1", max_version=ssl.TLSVersion.TLSv1_2)))
     assert wire.client.accepted

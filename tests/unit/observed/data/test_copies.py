@@ -1,6 +1,8 @@
 """Copies of the data are sorted into histories, and ranked only within one.
 
-`last_id` is the cluster ID that the hosts last had.
+A *history* is one line of writes; a restore or a split begins another. `best` is None if the operator must choose between
+histories. A copy has the cluster ID `OLD_ID` unless it names `NEW_ID`, the ID after a restore. `hour` is when it was last
+written, and `last_id` is the cluster ID that the hosts last had.
 """
 
 from __future__ import annotations
@@ -13,6 +15,7 @@ from tests.unit.observed.data_copies import NEW_ID, OLD_ID, backup, member, time
 
 
 def names(ranking):
+    """Return the names of the copies in each history, the best first."""
     return [[copy.name for copy in history.copies] for history in ranking.histories]
 
 
@@ -56,6 +59,7 @@ def test_without_members_the_id_that_the_hosts_last_had_decides():
 
 
 def test_a_host_that_has_missed_a_restore_does_not_hide_the_backups_since():
+    """Whether n3 stopped writing before or after the backup, the operator must choose between the two."""
     since = backup("since", revision=900, hour=2, cluster_id=NEW_ID)
     for last_written, last_id in ((1, OLD_ID), (3, NEW_ID)):
         ranking = rank([member("n3", revision=50, hour=last_written), since], last_id)
@@ -64,6 +68,10 @@ def test_a_host_that_has_missed_a_restore_does_not_hide_the_backups_since():
 
 
 def test_an_accepted_drop_of_the_revision_begins_a_new_history():
+    """A later backup with a lower revision means that the operator has accepted the loss.
+
+    A timer's backup is one that a host took on its own schedule.
+    """
     ranking = rank(
         [
             backup("before", revision=900, hour=1),
@@ -88,6 +96,7 @@ def test_a_timer_backup_stays_best_although_its_hosts_clock_is_slightly_behind()
 
 
 def test_data_that_an_undo_has_moved_aside_is_no_rival_of_the_members():
+    """The undo of a restore has moved the restored data aside on purpose, and brought the old ID back."""
     undone = replace(
         member("n1:moved-aside.1-undone", revision=900, hour=5, cluster_id=NEW_ID), kind=CopyKind.MOVED_ASIDE
     )

@@ -1,4 +1,8 @@
-"""Classify the content of a data directory, with the real script in a real shell."""
+"""Classify the content of a data directory, with the real script in a real shell.
+
+A member has a database (`member/snap/db`) and a write-ahead log. The data is `MEMBER` once the log has more than its
+head, or a later file. A database without a log, or a log with only its head, is `NO_LOG`: a first start may leave those.
+"""
 
 from __future__ import annotations
 
@@ -19,8 +23,9 @@ from tests.unit.observed.bolt import CHECKSUM, ENTRY, METADATA, PAGE, SNAPSHOT, 
 
 pytestmark = runs()
 
-FIRST = "0000000000000000-0000000000000000.wal"
-SECOND = "0000000000000001-0000000000000040.wal"
+# The names of a log's first two files.
+FIRST_WAL = "0000000000000000-0000000000000000.wal"
+SECOND_WAL = "0000000000000001-0000000000000040.wal"
 # The records with which every log begins. Its snapshot is empty.
 HEAD_RECORDS = (CHECKSUM, METADATA, SNAPSHOT)
 HEAD = log(*HEAD_RECORDS, size=64 << 10)
@@ -60,24 +65,56 @@ def create_files(folder: Path, files: dict[str, bytes | None]) -> Path:
 @pytest.mark.parametrize(
     ("files", "expected"),
     [
-        ({".touch": b""}, Data.EMPTY),
-        ({"member/.touch": b""}, Data.EMPTY),
-        ({"member/snap/db": b""}, Data.EMPTY),
-        ({"member/snap/db": database()[:PAGE]}, Data.NO_LOG),
-        ({"member/snap/db": database()}, Data.NO_LOG),
-        ({"member/snap/db": database(), "member/wal.tmp/0.wal": HEAD}, Data.NO_LOG),
-        ({"member/snap/db": database(), "member/wal": None}, Data.NO_LOG),
-        ({"member/snap/db": database(), "notes": b"mine"}, Data.NO_LOG),
-        ({f"member/wal/{FIRST}": HEAD}, Data.NO_LOG),
-        ({f"member/wal/{FIRST}": b""}, Data.NO_LOG),
-        ({"member/snap/db": database(), f"member/wal/{FIRST}": HEAD}, Data.NO_LOG),
-        ({"member/snap/db": database(), f"member/wal/{FIRST}": log(*HEAD_RECORDS, VOTE)}, Data.MEMBER),
-        ({"member/snap/db": database(), f"member/wal/{FIRST}": log(*HEAD_RECORDS, ENTRY)}, Data.MEMBER),
-        ({"member/snap/db": database(), f"member/wal/{SECOND}": HEAD}, Data.MEMBER),
-        ({f"member/wal/{FIRST}": HEAD, f"member/wal/{SECOND}": HEAD}, Data.MEMBER),
-        ({f"member/wal/{FIRST}": log(*HEAD_RECORDS, *[ENTRY] * 40)}, Data.MEMBER),
-        ({f"member/wal/{FIRST}": None}, Data.MEMBER),
-        ({f"member/wal/{FIRST}": HEAD, "notes": b"mine"}, Data.NO_LOG),
+        pytest.param({".touch": b""}, Data.EMPTY, id="etcd's write test"),
+        pytest.param({"member/.touch": b""}, Data.EMPTY, id="write test in member"),
+        pytest.param({"member/snap/db": b""}, Data.EMPTY, id="empty database"),
+        pytest.param({"member/snap/db": database()[:PAGE]}, Data.NO_LOG, id="one page of a database"),
+        pytest.param({"member/snap/db": database()}, Data.NO_LOG, id="database only"),
+        pytest.param(
+            {"member/snap/db": database(), "member/wal.tmp/0.wal": HEAD},
+            Data.NO_LOG,
+            id="log not yet renamed",
+        ),
+        pytest.param(
+            {"member/snap/db": database(), "member/wal": None}, Data.NO_LOG, id="empty log directory"
+        ),
+        pytest.param(
+            {"member/snap/db": database(), "notes": b"mine"}, Data.NO_LOG, id="database and a foreign file"
+        ),
+        pytest.param({f"member/wal/{FIRST_WAL}": HEAD}, Data.NO_LOG, id="head only"),
+        pytest.param({f"member/wal/{FIRST_WAL}": b""}, Data.NO_LOG, id="empty log file"),
+        pytest.param(
+            {"member/snap/db": database(), f"member/wal/{FIRST_WAL}": HEAD},
+            Data.NO_LOG,
+            id="database and head",
+        ),
+        pytest.param(
+            {"member/snap/db": database(), f"member/wal/{FIRST_WAL}": log(*HEAD_RECORDS, VOTE)},
+            Data.MEMBER,
+            id="log with a vote",
+        ),
+        pytest.param(
+            {"member/snap/db": database(), f"member/wal/{FIRST_WAL}": log(*HEAD_RECORDS, ENTRY)},
+            Data.MEMBER,
+            id="log with an entry",
+        ),
+        pytest.param(
+            {"member/snap/db": database(), f"member/wal/{SECOND_WAL}": HEAD}, Data.MEMBER, id="later log file"
+        ),
+        pytest.param(
+            {f"member/wal/{FIRST_WAL}": HEAD, f"member/wal/{SECOND_WAL}": HEAD},
+            Data.MEMBER,
+            id="two log files",
+        ),
+        pytest.param(
+            {f"member/wal/{FIRST_WAL}": log(*HEAD_RECORDS, *[ENTRY] * 40)},
+            Data.MEMBER,
+            id="entries without a database",
+        ),
+        pytest.param({f"member/wal/{FIRST_WAL}": None}, Data.MEMBER, id="log file is a directory"),
+        pytest.param(
+            {f"member/wal/{FIRST_WAL}": HEAD, "notes": b"mine"}, Data.NO_LOG, id="head and a foreign file"
+        ),
     ],
 )
 def test_first_start_leftovers_are_distinguished_from_member_data(
@@ -89,16 +126,29 @@ def test_first_start_leftovers_are_distinguished_from_member_data(
 @pytest.mark.parametrize(
     ("data", "wal", "expected"),
     [
-        ({"member/snap/db": database()}, {}, (Data.NO_LOG, Data.EMPTY)),
-        ({"member/snap/db": database()}, {f"wal/{FIRST}": HEAD}, (Data.NO_LOG, Data.NO_LOG)),
-        ({}, {f"wal/{FIRST}": HEAD}, (Data.NO_LOG, Data.NO_LOG)),
-        ({}, {f"wal/{FIRST}": log(*HEAD_RECORDS, ENTRY)}, (Data.EMPTY, Data.MEMBER)),
-        (
+        pytest.param({"member/snap/db": database()}, {}, (Data.NO_LOG, Data.EMPTY), id="database only"),
+        pytest.param(
             {"member/snap/db": database()},
-            {f"wal/{FIRST}": log(*HEAD_RECORDS, ENTRY)},
-            (Data.MEMBER, Data.MEMBER),
+            {f"wal/{FIRST_WAL}": HEAD},
+            (Data.NO_LOG, Data.NO_LOG),
+            id="database and head",
         ),
-        ({"member/snap/db": database()}, {"notes": b"mine"}, (Data.NO_LOG, Data.OTHER)),
+        pytest.param({}, {f"wal/{FIRST_WAL}": HEAD}, (Data.NO_LOG, Data.NO_LOG), id="head only"),
+        pytest.param(
+            {}, {f"wal/{FIRST_WAL}": log(*HEAD_RECORDS, ENTRY)}, (Data.EMPTY, Data.MEMBER), id="entry only"
+        ),
+        pytest.param(
+            {"member/snap/db": database()},
+            {f"wal/{FIRST_WAL}": log(*HEAD_RECORDS, ENTRY)},
+            (Data.MEMBER, Data.MEMBER),
+            id="database and entry",
+        ),
+        pytest.param(
+            {"member/snap/db": database()},
+            {"notes": b"mine"},
+            (Data.NO_LOG, Data.OTHER),
+            id="foreign file instead of a log",
+        ),
     ],
 )
 def test_separate_wal_directory_is_classified_with_the_database(
@@ -108,13 +158,14 @@ def test_separate_wal_directory_is_classified_with_the_database(
 
 
 @pytest.mark.parametrize(
+    # `closed` is the directory that gets `mode`. With 0o444 its names can be listed, but its files cannot be reached.
     ("files", "closed", "mode"),
     [
         ({"member/snap/db": database()}, "member", 0o000),
         ({"member/snap/db": database()}, "member", 0o444),
         ({"member/snap/db": database()}, "member/snap", 0o000),
         ({"member/snap/db": database()}, "member/snap", 0o444),
-        ({f"member/wal/{FIRST}": HEAD, "member/snap/db": database()}, "member/wal", 0o000),
+        ({f"member/wal/{FIRST_WAL}": HEAD, "member/snap/db": database()}, "member/wal", 0o000),
         ({"member/wal": None}, "member/wal", 0o000),
         ({}, ".", 0o000),
     ],
@@ -124,16 +175,16 @@ def test_unreadable_data_directory_is_unknown(
 ) -> None:
     data = create_files(readable_folder / "data", files)
     assert classify(data, **AS_ORDINARY_USER)[0] is not Data.UNKNOWN
-    before = (data / closed).stat().st_mode
+    original_mode = (data / closed).stat().st_mode
     (data / closed).chmod(mode)
     assert classify(data, **AS_ORDINARY_USER) == (Data.UNKNOWN, Data.ABSENT)
-    (data / closed).chmod(before)
+    (data / closed).chmod(original_mode)
 
 
 @runs("data/holds")
 def test_a_log_elsewhere_that_cannot_be_read_leaves_both_unknown(readable_folder: Path) -> None:
     data = create_files(readable_folder / "data", {"member/snap/db": database()})
-    wal = create_files(readable_folder / "log", {f"wal/{FIRST}": HEAD})
+    wal = create_files(readable_folder / "log", {f"wal/{FIRST_WAL}": HEAD})
     assert classify(data, wal, **AS_ORDINARY_USER) == (Data.NO_LOG, Data.NO_LOG)
     (wal / "wal").chmod(0o000)
     assert classify(data, wal, **AS_ORDINARY_USER) == (Data.UNKNOWN, Data.UNKNOWN)
@@ -144,6 +195,8 @@ def test_an_answer_that_is_cut_off_proves_nothing() -> None:
     # The script prints `absent`, `empty` or `other`, then lines such as `unread ERROR`, `db SIZE` and `log ID`.
     assert read_contents([]) == (Data.UNKNOWN, Data.ABSENT)
     assert read_contents(["odd"]) == (Data.UNKNOWN, Data.ABSENT)
+    # The size is cut off, so it may not be 0.
     assert read_contents(["empty", "db "]) == (Data.NO_LOG, Data.ABSENT)
     assert read_contents(["empty", "unread /d/member", "db 0"]) == (Data.UNKNOWN, Data.ABSENT)
+    # The ID is cut off, but there is a log.
     assert read_contents(["empty", "log "]) == (Data.MEMBER, Data.ABSENT)

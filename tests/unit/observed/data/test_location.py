@@ -1,4 +1,8 @@
-"""The real script finds a member's data where it was deployed, even if the unit now names another directory."""
+"""The real script finds a member's data where it was deployed, even if the unit now names another directory.
+
+A deployed unit asserts that the member's log exists, and that line still names the original directory after someone has
+edited `--data-dir`. The *marker* is the link `member` to the identity file, which has the member's IDs.
+"""
 
 from __future__ import annotations
 
@@ -27,14 +31,14 @@ OTHER_IDS = (0xC2, 0xA1)
 
 
 def create_member_data(place: Path, ids: tuple[int, int], log: Path | None = None) -> None:
-    """Create a member's data, optionally with its log in another directory."""
+    """Create a member's data whose log names these IDs of cluster and member. `log` is a separate directory for it."""
     (place / "member" / "snap").mkdir(parents=True)
     (place / "member" / "snap" / "db").write_bytes(b"something")
-    log = log / "wal" if log else place / "member" / "wal"
-    log.mkdir(parents=True)
+    wal_dir = log / "wal" if log else place / "member" / "wal"
+    wal_dir.mkdir(parents=True)
     cluster_id, member_id = ids
     head, _ = wal.encode_record(wal.METADATA, protobuf.message({1: member_id, 2: cluster_id}), before=0)
-    (log / "0000000000000000-0000000000000000.wal").write_bytes(head + b"entries" * 1000)
+    (wal_dir / "0000000000000000-0000000000000000.wal").write_bytes(head + b"entries" * 1000)
 
 
 def observe_host(
@@ -80,11 +84,9 @@ def observe_host(
     cluster = ClusterSpec("demo", Version(3, 6, 14), (NODE,), Path("i.yaml"), paths=paths)
     observation = command(cluster, Question(NODE, ()))
     path = f"{tmp_path}/bin:/usr/bin:/bin"
+    args = [tmp_path / "etcd.service" if arg == Layout.UNIT else arg for arg in observation.args]
     process = subprocess.run(
-        sh(
-            observation.script,
-            *(tmp_path / "etcd.service" if arg == Layout.UNIT else arg for arg in observation.args),
-        ),
+        sh(observation.script, *args),
         env={"PATH": path, "LC_ALL": "C"},
         capture_output=True,
         text=True,
@@ -103,8 +105,10 @@ def test_data_is_found_although_the_unit_names_another_directory(tmp_path: Path,
         create_member_data(tmp_path / "wrong", OTHER_IDS)
     elif wrong_place == "an empty directory":
         (tmp_path / "wrong").mkdir()
+    # In the last case `--data-dir` is right, and the mistake is an added `--wal-dir`.
     log = f"{tmp_path}/log" if wrong_place == "a log of its own" else ""
-    host = observe_host(tmp_path, unit_data_dir=f"{tmp_path}/{'data' if log else 'wrong'}", log=log)
+    unit_data_dir = f"{tmp_path}/data" if log else f"{tmp_path}/wrong"
+    host = observe_host(tmp_path, unit_data_dir=unit_data_dir, log=log)
     assert host.installed is not None
     assert (host.installed.data, host.installed.wal) == (f"{tmp_path}/data", "")
     assert (host.data, host.former_directories) == (Data.MEMBER, ())

@@ -32,20 +32,23 @@ def test_quota_setting_maps_to_default_value_or_no_limit() -> None:
 
 def test_quota_of_the_running_process_wins_over_the_inventory() -> None:
     host = serving_host("n1")
-    assert running_quota(NODE, host) == 4 * GIB
+    assert running_quota(NODE, host) == 4 * GIB  # its flags are unknown, so the inventory counts
     with_flag = replace(host, unit=UnitState(flags=("--name=n1", f"--quota-backend-bytes={GIB}")))
     assert running_quota(NODE, with_flag) == GIB
+    # Etcd's default.
     assert running_quota(NODE, replace(host, unit=UnitState(flags=("--name=n1",)))) == 2 * GIB
 
 
 @pytest.mark.parametrize(
-    # Sizes are GiB, and the quota is 4. `free`: the database is nearly full only because of its free pages.
-    ("size", "used", "share", "free"),
+    # Sizes are GiB, and the quota is 4. `only_free_pages`: the database is nearly full only because of its free pages.
+    ("size", "used", "share", "only_free_pages"),
     [(4, 3, 1.0, True), (3, 1, 0.75, False), (4, 4, 1.0, False), (5, 1, 1.25, True)],
 )
-def test_free_pages_count_towards_the_quota(size: int, used: int, share: float, free: bool) -> None:
+def test_free_pages_count_towards_the_quota(
+    size: int, used: int, share: float, only_free_pages: bool
+) -> None:
     host = serving_host("n1", db_size=size * GIB, db_in_use=used * GIB)
-    assert (used_share(NODE, host), is_filled_by_free_pages(NODE, host)) == (share, free)
+    assert (used_share(NODE, host), is_filled_by_free_pages(NODE, host)) == (share, only_free_pages)
 
 
 def test_database_is_full_if_the_largest_request_does_not_fit() -> None:

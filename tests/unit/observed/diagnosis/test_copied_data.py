@@ -14,6 +14,8 @@ from tests.unit.observed.host_states import IDS, LIST, cluster_spec, serving_hos
 
 @pytest.mark.parametrize("unreachable", [{}, {"n3": "no route"}])
 def test_a_running_copy_is_named_first_and_counts_for_no_member(unreachable):
+    """n2 runs a copy of n3's data, so it answers with n3's member ID. Its marker file still has its own ID."""
+    # The copy has published its name, so n3's entry in the member list is now called n2.
     members = (*LIST[:2], replace(LIST[2], name="n2"))
     answers_as = {"n1": "n1", "n2": "n3", "n3": "n3"}
     hosts = {

@@ -1,4 +1,7 @@
-"""Members that run but do not answer: which ones must be restarted by hand, and which must not."""
+"""Members that run but do not answer: which ones must be restarted by hand, and which must not.
+
+`HANGING_HOST` is n3, whose etcd runs but lets every request time out.
+"""
 
 from __future__ import annotations
 
@@ -23,14 +26,17 @@ def test_without_its_programs_a_member_must_not_be_restarted() -> None:
     )
     assert f"n3 {message}" in status(cluster_spec(), state, {}).advice
 
-    # The same holds without a quorum.
-    alone = ClusterState(
+    # `status` gives the same description without a quorum.
+    no_quorum = ClusterState(
         {
             **{name: stopped_host(name) for name in ("n1", "n2")},
             "n3": replace(HANGING_HOST, missing=MISSING_FILES),
         }
     )
-    assert f"n3 {describe_unhealthy(cluster_spec(), alone, 'n3')}" in status(cluster_spec(), alone, {}).advice
+    assert (
+        f"n3 {describe_unhealthy(cluster_spec(), no_quorum, 'n3')}"
+        in status(cluster_spec(), no_quorum, {}).advice
+    )
 
 
 def test_stopped_member_without_its_binary_gets_advice_to_deploy() -> None:

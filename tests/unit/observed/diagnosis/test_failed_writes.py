@@ -15,7 +15,8 @@ from tests.unit.observed.host_states import NAMES, cluster_spec, healthy_hosts, 
 def timeouts_of(*names, **changes):
     """Return the observations around test writes that timed out on these nodes.
 
-    Without `changes`, each member has applied two more entries, but its revision is still 5: it has skipped the write.
+    Before the write, each member is in term 3, at applied index 100 and revision 5. Without `changes`, each has then
+    applied two more entries, but its revision is still 5: it has skipped the write.
     """
     during = {name: serving_host(name, **{"raft_applied": 102, **changes}) for name in NAMES}
     return WriteTimeouts(
@@ -42,13 +43,12 @@ def test_the_remedy_depends_on_how_many_members_are_sound(names, command):
 @pytest.mark.parametrize(
     "timeouts",
     [
-        timeouts_of("n2", raft_applied=100),
-        timeouts_of("n2", revision=6),
-        timeouts_of("n2", raft_term=4),
-        timeouts_of("n2", members=None),
-        replace(timeouts_of("n2"), waiting=()),
+        pytest.param(timeouts_of("n2", raft_applied=100), id="nothing applied"),
+        pytest.param(timeouts_of("n2", revision=6), id="other writes applied"),
+        pytest.param(timeouts_of("n2", raft_term=4), id="an election"),
+        pytest.param(timeouts_of("n2", members=None), id="reads wait too"),
+        pytest.param(replace(timeouts_of("n2"), waiting=()), id="observed too late"),
     ],
-    ids=["nothing applied", "other writes applied", "an election", "reads wait too", "observed too late"],
 )
 def test_a_slow_member_is_not_called_damaged(timeouts):
     (fault,) = explain(cluster_spec(), timeouts)
@@ -56,6 +56,7 @@ def test_a_slow_member_is_not_called_damaged(timeouts):
 
 
 def test_an_old_cut_log_is_not_blamed_while_a_member_loads_its_data_or_is_frozen():
+    """A cut log is blamed only if the sole member of a cluster waits for a write that it has skipped."""
     starting = HostState("n1", unit=UnitState("activating", pid=7))
     assert not waits_for_own_write(starting)
     # A sole member has no peers, so a timeout that it logs is about its own write.

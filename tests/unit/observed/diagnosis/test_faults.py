@@ -20,7 +20,7 @@ def test_status_and_members_advise_the_same(tmp_path) -> None:
     desired = desired_cluster(tmp_path)
     world = membership_world(desired)
     world.stop("n3")
-    world.machines["n3"].log = None
+    world.machines["n3"].log = None  # its data is gone
     state = world.observe()
 
     (diagnosis,) = diagnose(desired.cluster, state)
@@ -34,6 +34,7 @@ def test_stray_member_with_a_nodes_name_is_advised_for_removal_by_id(tmp_path) -
     """`remove-node --name n3` would mean the healthy member."""
     desired = desired_cluster(tmp_path)
     world = membership_world(desired)
+    # `roster` is the member list.
     world.roster[0x77] = MemberEntry(0x77, "n3", "https://10.9.9.9:2380", learner=False, started=True)
     (diagnosis,) = diagnose(desired.cluster, world.observe())
     assert (diagnosis.row.id, diagnosis.fault) == (0x77, Fault.MEMBERSHIP)

@@ -1,4 +1,8 @@
-"""Which findings `status` shows, and in which order."""
+"""Which findings `status` shows, and in which order.
+
+A finding's `Layer` is its part of the report, and the layers are shown in their order. `select` drops a repeated finding,
+and one that only follows from another about the same nodes.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +17,7 @@ def finding(code, layer, *nodes, evidence=()):
     return StatusFinding(Coded(code, f"{code} in {layer.name}"), layer, Basis.SEEN, nodes, evidence)
 
 
-NOT_RUN = finding("unhealthy", Layer.SYSTEMD, "n3")  # systemd could not run etcd
+SYSTEMD_FAILED = finding("unhealthy", Layer.SYSTEMD, "n3")  # systemd could not run etcd
 
 
 def test_consequences_of_a_start_that_failed_in_systemd_are_left_out():
@@ -21,19 +25,21 @@ def test_consequences_of_a_start_that_failed_in_systemd_are_left_out():
         finding("needs-repair", Layer.CONNECTION, "n3"),
         finding("told-to-stop", Layer.WRITES, "n3"),
     ]
+    # These stay, because they are not about n3 alone.
     others = [finding("needs-repair", Layer.CONNECTION, "n2", "n3"), finding("no-quorum", Layer.MEMBER)]
-    assert select([*others, *consequences, NOT_RUN, NOT_RUN]) == (NOT_RUN, *others)
+    assert select([*others, *consequences, SYSTEMD_FAILED, SYSTEMD_FAILED]) == (SYSTEMD_FAILED, *others)
 
 
 @pytest.mark.parametrize("code", ABOUT_DATA)
 def test_a_member_without_its_data_is_not_helped_to_start(code):
+    """Our unit refuses that start on purpose, so the advice on systemd is dropped."""
     lost = finding(code, Layer.MEMBER, "n3")
-    assert select([NOT_RUN, lost]) == (lost,)
+    assert select([SYSTEMD_FAILED, lost]) == (lost,)
 
 
 def test_a_doubt_about_the_data_is_never_taken_for_a_consequence():
     doubt = finding("never-started", Layer.DATA, "n3")
-    assert select([NOT_RUN, doubt]) == (doubt,)
+    assert select([SYSTEMD_FAILED, doubt]) == (doubt,)
 
 
 def test_the_line_for_scripts_has_the_evidence_and_the_code():

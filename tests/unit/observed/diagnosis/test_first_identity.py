@@ -1,4 +1,8 @@
-"""Detect an etcd that first started as a cluster of one, and decide whether its data may be moved aside."""
+"""Detect an etcd that first started as a cluster of one, and decide whether its data may be moved aside.
+
+etcd keeps the IDs of its first start, whatever its settings say later. `IDENTITY` describes such an n3, in whose data no
+v3 keys were counted. `ClusterState({})` is a cluster of which no member list is known.
+"""
 
 from __future__ import annotations
 
@@ -14,8 +18,9 @@ DEFAULT_IDS = (0xCDF818194E3A8C32, 0x8E9E05C52164694D)  # cluster and member of 
 IDENTITY = FirstIdentity(node="n3", member="n3", runner=OUR_UNIT, data="/data", wal="", v3_keys=0)
 
 
-def host(listed, ids=DEFAULT_IDS):
-    return HostState("n3", unit=UnitState(flags=(f"--initial-cluster={listed}",)), ids_in_log=ids)
+def host(initial_cluster, ids=DEFAULT_IDS):
+    """Return n3 with this `--initial-cluster`, and these IDs of cluster and member in its log."""
+    return HostState("n3", unit=UnitState(flags=(f"--initial-cluster={initial_cluster}",)), ids_in_log=ids)
 
 
 def test_started_alone_means_the_ids_of_a_cluster_of_one_and_settings_for_several():
@@ -36,6 +41,7 @@ def test_uncounted_keys_are_not_moved():
 
 
 def test_a_count_of_zero_is_not_taken_for_empty_data():
+    """A count of zero proves nothing, so the advice still says what the move costs."""
     assert "holds" not in IDENTITY.symptom
     for identity in (IDENTITY, replace(IDENTITY, wal="/log")):
         assert "no longer see any keys" in identity.advice(ClusterState({}))

@@ -1,4 +1,9 @@
-"""Failed starts: the lines of real journals, our explanation, and the advice."""
+"""Failed starts: the lines of real journals, our explanation, and the advice.
+
+`entry` makes one line of the journal, and `zap` one with etcd's JSON log (level, message, error). `start` is the ID of
+the unit's start to which a line belongs, "a" by default. Each case in `ETCD` and `SYSTEMD` has a name, the logged lines,
+words of our explanation (`means`), and words of our advice (`fix`).
+"""
 
 from __future__ import annotations
 
@@ -35,16 +40,20 @@ def explain_lines(*lines: str) -> tuple[str, str]:
     return explain_node("n1", [started, entry(json.dumps(NOISE)), *lines])
 
 
-@pytest.mark.parametrize(("lines", "means", "fix"), [pytest.param(*case[1:], id=case[0]) for case in ETCD])
+def named_cases(cases):
+    return [pytest.param(lines, means, fix, id=name) for name, lines, means, fix in cases]
+
+
+@pytest.mark.parametrize(("lines", "means", "fix"), named_cases(ETCD))
 def test_known_etcd_errors_are_explained_with_a_fix(lines: Sequence[str], means: str, fix: str) -> None:
     why, advice = explain_lines(*lines)
     assert means in why.splitlines()[0]
-    assert len(why.splitlines()) > 1
+    assert len(why.splitlines()) > 1  # the log's own lines follow
     assert fix in advice
     assert "{" not in advice.replace("service: {", "")  # no placeholder is left
 
 
-@pytest.mark.parametrize(("lines", "means", "fix"), [pytest.param(*case[1:], id=case[0]) for case in SYSTEMD])
+@pytest.mark.parametrize(("lines", "means", "fix"), named_cases(SYSTEMD))
 def test_known_systemd_errors_are_explained_with_a_fix(lines: Sequence[str], means: str, fix: str) -> None:
     why, advice = explain_lines(*(entry(line, systemd=True) for line in lines))
     assert means in why.splitlines()[0]
@@ -60,6 +69,7 @@ def test_oom_kill_advice_covers_memory_max_and_host_memory() -> None:
     assert "give n1 more memory" in advice
 
 
+# A message of etcd, and the file that our explanation must name.
 DAMAGED_FILES = {
     "failed to recover v3 backend from snapshot": "member/snap/db",
     "recovering backend from snapshot error: failed to find database snapshot file": "member/snap/db",
@@ -89,7 +99,7 @@ def test_every_cause_has_a_case() -> None:
         for cause in KNOWN_CAUSES
         if not any(cause.pattern.search(line.summary) for line in lines)
     ]
-    # Seen in etcd's and systemd's sources, but not made to happen here.
+    # Nine causes have no case: they are known from etcd's and systemd's sources, but were never provoked.
     assert len(unused) <= 9, unused
 
 
@@ -112,18 +122,20 @@ def test_start_without_output_yet_is_explained_by_the_previous_start() -> None:
         entry("etcd.service: Failed with result 'exit-code'.", start="a", systemd=True),
     ]
     begun = entry("Starting etcd.service - etcd member n1 of cluster demo...", start="b", systemd=True)
-    repeated = entry("etcd.service: Scheduled restart job, restart counter is at 1.", start="a", systemd=True)
-    symptom, _ = explain_node("n1", [*failed, repeated, begun])
-    assert "--x" in symptom
+    auto_restart = entry(
+        "etcd.service: Scheduled restart job, restart counter is at 1.", start="a", systemd=True
+    )
+    symptom, _ = explain_node("n1", [*failed, auto_restart, begun])
+    assert "--x" in symptom  # the rejected flag, with two dashes
     assert explain_node("n1", [*failed, begun]) == ("", ""), "a person has started it, and may have mended it"
 
 
 def test_a_running_member_has_no_complaints_from_its_earlier_starts() -> None:
-    repeated = entry("etcd.service: Scheduled restart job, restart counter is at 1.", systemd=True)
+    auto_restart = entry("etcd.service: Scheduled restart job, restart counter is at 1.", systemd=True)
     journal = [
         zap("fatal", "a wrong setting"),
         FAILED,
-        repeated,
+        auto_restart,
         entry("Starting etcd...", start="b", systemd=True),
     ]
     assert complaints(journal, now=0, runs=True) == ()
@@ -282,7 +294,7 @@ def test_the_host_sends_no_info_lines_and_no_stack(tmp_path):
     kept = [entry("panic: assertion failed: Page expected to be: 3"), FAILED]
     lines = [zap("info", "fine"), kept[0], *map(entry, stack), kept[1]]
 
-    # journalctl and etcd write JSON without spaces.
+    # journalctl and etcd write JSON without spaces. `replace` removes those in etcd's JSON, which is quoted in MESSAGE.
     compact = [
         json.dumps(json.loads(line), separators=(",", ":")).replace('\\": \\"', '\\":\\"') for line in lines
     ]

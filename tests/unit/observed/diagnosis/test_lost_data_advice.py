@@ -14,6 +14,7 @@ from etcdctl_remote.observed.state import HostState
 @pytest.mark.parametrize("logged", ["input/output error", "walpb: crc mismatch"])
 @pytest.mark.parametrize(("size", "task"), [(1, "restore"), (2, "recover"), (3, "replace-node")])
 def test_the_task_for_a_broken_disk_depends_on_the_number_of_members(logged, size, task):
+    """A sole member needs a backup. Of two members, the other one is no quorum alone, so it must be recovered."""
     listed = tuple(f"n{number}=https://10.0.0.{number}:2380" for number in range(1, size + 1))
     host = HostState(
         "n1",

@@ -1,4 +1,8 @@
-"""Which of two responding clusters is the inventory's, and the advice for members of the other."""
+"""Which of two responding clusters is the inventory's, and the advice for members of the other.
+
+A host's *marker* is the file that says of which cluster it became a member. A cluster may be the inventory's if it serves
+on most nodes, or if one of its hosts has its ID in the marker. If that fits both clusters, neither is chosen.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +20,7 @@ from etcdctl_remote.observed.report import status
 from etcdctl_remote.observed.state import ClusterState
 from tests.unit.observed.host_states import cluster_spec, healthy_hosts, stopped_host
 
-OTHER = 0xBAD
+OTHER = 0xBAD  # a cluster ID; messages print it as "bad"
 
 
 def with_other_cluster(*names: str, serving: bool = True) -> ClusterState:
@@ -36,7 +40,7 @@ def with_other_cluster(*names: str, serving: bool = True) -> ClusterState:
     return ClusterState(hosts)
 
 
-OWN = with_other_cluster().hosts["n1"].cluster_id
+OWN = with_other_cluster().hosts["n1"].cluster_id  # the ID of the healthy hosts' cluster
 
 
 def with_markers(state: ClusterState, **ids: int | None) -> ClusterState:
@@ -53,14 +57,16 @@ def with_markers(state: ClusterState, **ids: int | None) -> ClusterState:
     [
         # Most members serve it.
         (with_other_cluster("n3"), OWN),
+        # No member serves, and no host has a marker.
         (with_other_cluster("n3", serving=False), None),
         # n3 began another cluster by mistake.
         (with_markers(with_other_cluster("n3", serving=False), n1=OWN, n2=OWN, n3=OWN), OWN),
-        # Most members began another cluster, so their keys must decide.
+        # Most members began another cluster. Only the stored keys show which of the two is in use.
         (with_markers(with_other_cluster("n1", "n2"), n1=OWN, n2=OWN, n3=OWN), None),
         # The cluster was recovered on n1, and the lost members came back.
         (with_markers(with_other_cluster("n1"), n1=OTHER, n2=OWN, n3=OWN), None),
         (with_markers(with_other_cluster("n1", serving=False), n1=OTHER, n2=OWN, n3=OWN), None),
+        # Only one cluster responds.
         (with_other_cluster(), None),
     ],
 )

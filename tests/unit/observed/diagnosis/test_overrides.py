@@ -1,4 +1,9 @@
-"""What the next start would get, read by the real script from a rendered unit and the files around it."""
+"""What the next start would get, read by the real script from a rendered unit and the files around it.
+
+An *override* is a setting that waits for the member's next start, and would change its identity, membership or data. A
+case maps paths to their texts, in which `ROOT` stands for the test's folder. systemd looks for the unit in `control`,
+`etc` and `lib`, in that order.
+"""
 
 import subprocess
 from dataclasses import replace
@@ -29,8 +34,8 @@ UNIT_TEXT = render.unit(CLUSTER, FLAGS, DIGEST, Platform("amd64"))
 UNIT = "etc/etcd.service"
 DROP_IN = "etc/etcd.service.d/m.conf"
 VENDOR_DROP_IN = "lib/etcd.service.d/m.conf"
-ETCD = f"/usr/local/bin/etcd {' '.join(ARGUMENTS)}"
-START = "ExecStart=\nExecStart="  # how a drop-in replaces the command
+ETCD_COMMAND = f"/usr/local/bin/etcd {' '.join(ARGUMENTS)}"
+NEW_COMMAND = "ExecStart=\nExecStart="  # how a drop-in replaces the command
 FORCE = "ETCD_FORCE_NEW_CLUSTER=true"
 
 
@@ -57,20 +62,67 @@ def override_symptoms(root, files, host=HOST):
 @pytest.mark.parametrize(
     ("files", "expected"),
     [
-        ({VENDOR_DROP_IN: f' Environment = A=b \\\n# note\n "{FORCE}"'}, f"{VENDOR_DROP_IN} sets {FORCE}"),
-        ({DROP_IN: "EnvironmentFile=-ROOT/%p.*", "etcd.a b": " ETCD_WAL_DIR = '/a'"}, "etcd.a b sets ETCD_WAL_DIR=/a"),
-        ({DROP_IN: f"EnvironmentFile=ROOT/e\n{START}{ETCD} $MORE", "e": 'MORE="-a\n -name b"'}, "e sets --name=b"),
-        ({DROP_IN: f"{START}/bin/sh -c '{FORCE} exec {ETCD}'"}, f"{DROP_IN} sets {FORCE}"),
-        ({DROP_IN: f"{START}/bin/etcd --config-file /a"}, f"{DROP_IN} sets --config-file=/a"),
-        ({DROP_IN: f"{START}/bin/etcd --name=n1"}, f"{DROP_IN} leaves out --data-dir"),
-        ({DROP_IN: f"{START}/bin/mine.sh"}, f"{DROP_IN} starts another program than etcd"),
-        ({DROP_IN: "Environment=ETCD_NAME=n1"}, f"{DROP_IN} sets ETCD_NAME"),
-        ({DROP_IN: "BindPaths=/old:/var/lib/etcd"}, f"{DROP_IN} sets BindPaths for /var/lib/etcd"),
-        ({UNIT: UNIT_TEXT.replace("--name=n1", "--name=n1 -unsafe-no-fsync")}, f"{UNIT} sets --unsafe-no-fsync=true"),
-        ({UNIT: UNIT_TEXT.replace("--name=n1", "--name=n2")}, f"{UNIT} sets --name=n2"),
-        ({"control/etcd.service": UNIT_TEXT}, f"control/etcd.service would be used instead of {Layout.UNIT}"),
+        pytest.param(
+            {VENDOR_DROP_IN: f' Environment = A=b \\\n# note\n "{FORCE}"'},
+            f"{VENDOR_DROP_IN} sets {FORCE}",
+            id="continued line with a comment",
+        ),
+        pytest.param(
+            {DROP_IN: "EnvironmentFile=-ROOT/%p.*", "etcd.a b": " ETCD_WAL_DIR = '/a'"},
+            "etcd.a b sets ETCD_WAL_DIR=/a",
+            id="optional file by wildcard",
+        ),
+        pytest.param(
+            {
+                DROP_IN: f"EnvironmentFile=ROOT/e\n{NEW_COMMAND}{ETCD_COMMAND} $MORE",
+                "e": 'MORE="-a\n -name b"',
+            },
+            "e sets --name=b",
+            id="variable in the command",
+        ),
+        pytest.param(
+            {DROP_IN: f"{NEW_COMMAND}/bin/sh -c '{FORCE} exec {ETCD_COMMAND}'"},
+            f"{DROP_IN} sets {FORCE}",
+            id="shell wrapper",
+        ),
+        pytest.param(
+            {DROP_IN: f"{NEW_COMMAND}/bin/etcd --config-file /a"},
+            f"{DROP_IN} sets --config-file=/a",
+            id="configuration file",
+        ),
+        pytest.param(
+            {DROP_IN: f"{NEW_COMMAND}/bin/etcd --name=n1"},
+            f"{DROP_IN} leaves out --data-dir",
+            id="flags left out",
+        ),
+        pytest.param(
+            {DROP_IN: f"{NEW_COMMAND}/bin/mine.sh"},
+            f"{DROP_IN} starts another program than etcd",
+            id="other program",
+        ),
+        pytest.param(
+            {DROP_IN: "Environment=ETCD_NAME=n1"}, f"{DROP_IN} sets ETCD_NAME", id="variable beside its flag"
+        ),
+        pytest.param(
+            {DROP_IN: "BindPaths=/old:/var/lib/etcd"},
+            f"{DROP_IN} sets BindPaths for /var/lib/etcd",
+            id="bind mount",
+        ),
+        pytest.param(
+            {UNIT: UNIT_TEXT.replace("--name=n1", "--name=n1 -unsafe-no-fsync")},
+            f"{UNIT} sets --unsafe-no-fsync=true",
+            id="flag with one dash",
+        ),
+        pytest.param(
+            {UNIT: UNIT_TEXT.replace("--name=n1", "--name=n2")}, f"{UNIT} sets --name=n2", id="edited name"
+        ),
+        pytest.param(
+            {"control/etcd.service": UNIT_TEXT},
+            f"control/etcd.service would be used instead of {Layout.UNIT}",
+            id="unit that outranks ours",
+        ),
     ],
-)  # fmt: skip
+)
 def test_an_override_is_named_with_its_file(tmp_path, files, expected):
     assert override_symptoms(tmp_path, files) == [expected]
 
@@ -78,12 +130,25 @@ def test_an_override_is_named_with_its_file(tmp_path, files, expected):
 @pytest.mark.parametrize(
     "files",
     [
-        {DROP_IN: f"#Environment={FORCE}\nEnvironment=ETCD_MAX_WALS=7 ETCD_UNSAFE_NO_FSYNC=False"},
-        {VENDOR_DROP_IN: f"Environment={FORCE}", DROP_IN: ""},  # a drop-in in etc hides one of the same name
-        {DROP_IN: f"Environment={FORCE}", "lib/service.d/z.conf": "Environment=ETCD_FORCE_NEW_CLUSTER=0"},
-        {DROP_IN: f"UnsetEnvironment=ETCD_FORCE_NEW_CLUSTER\nEnvironment={FORCE}"},
-        {DROP_IN: "EnvironmentFile=ROOT/e\nEnvironmentFile=", "e": FORCE},
-        {DROP_IN: f"{START}/bin/nice -n 5 {ETCD} --log-level debug --initial-cluster=outdated"},
+        pytest.param(
+            {DROP_IN: f"#Environment={FORCE}\nEnvironment=ETCD_MAX_WALS=7 ETCD_UNSAFE_NO_FSYNC=False"},
+            id="comment and harmless values",
+        ),
+        pytest.param({VENDOR_DROP_IN: f"Environment={FORCE}", DROP_IN: ""}, id="hidden by a namesake in etc"),
+        pytest.param(
+            {DROP_IN: f"Environment={FORCE}", "lib/service.d/z.conf": "Environment=ETCD_FORCE_NEW_CLUSTER=0"},
+            id="later drop-in resets it",
+        ),
+        pytest.param({DROP_IN: f"UnsetEnvironment=ETCD_FORCE_NEW_CLUSTER\nEnvironment={FORCE}"}, id="unset"),
+        pytest.param(
+            {DROP_IN: "EnvironmentFile=ROOT/e\nEnvironmentFile=", "e": FORCE}, id="list of files emptied"
+        ),
+        pytest.param(
+            {
+                DROP_IN: f"{NEW_COMMAND}/bin/nice -n 5 {ETCD_COMMAND} --log-level debug --initial-cluster=outdated"
+            },
+            id="wrapper and harmless flags",
+        ),
     ],
 )
 def test_a_setting_that_is_harmless_or_would_not_arrive_is_no_override(tmp_path, files):
@@ -97,6 +162,7 @@ def test_a_unit_that_a_deploy_has_corrected_may_replace_the_edited_process(tmp_p
 
 @pytest.mark.parametrize("linked", [True, False])
 def test_a_unit_may_name_the_data_by_a_link_but_not_a_copy(tmp_path, linked):
+    """The unit names /old. If that is a link, the observation has resolved it to the real data directory."""
     host = replace(HOST, installed=replace(UNIT_CONFIG, data="/var/lib/etcd" if linked else "/old"))
     files = {UNIT: UNIT_TEXT.replace("--data-dir=/var/lib/etcd", "--data-dir=/old")}
     assert override_symptoms(tmp_path, files, host) == ([] if linked else [f"{UNIT} sets --data-dir=/old"])

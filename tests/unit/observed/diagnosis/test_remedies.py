@@ -1,4 +1,8 @@
-"""Every command that is advised for an attached cluster is allowed there."""
+"""Every command that is advised for an attached cluster is allowed there.
+
+An *attached* cluster was installed by someone else, so some of our tasks refuse it. A *remedy* is one kind of advice, and
+a *wording* phrases it for a cluster; `OURS` is the wording for clusters that we manage. `kind` is a key of `RUNNERS`.
+"""
 
 import json
 import re
@@ -34,6 +38,7 @@ VALUES = dict.fromkeys(("pid", "fix", "task", "version", "settings", "flag", "fi
 
 
 def as_silent(host, **unit):
+    """Return the host with an etcd that runs but does not answer. `unit` replaces fields of its unit's state."""
     return replace(host, endpoint=None, members=None, unit=replace(host.unit, **unit))
 
 
@@ -42,11 +47,13 @@ def as_stopped(host, **unit):
 
 
 def as_crashed(host, line):
+    """Return the host with an etcd that has exited after logging `line`. Only systemd adds a line of its own."""
     lines = [line, "Failed with result"] if isinstance(host.installed.runner, Unit) else [line]
     journal = [json.dumps({"MESSAGE": each}) for each in lines]
     return replace(as_stopped(host), failure=failure_in(as_stopped(host), journal))
 
 
+# Each turns a healthy host into one with that fault. An unreachable host is None.
 FAULTS = {
     "none": lambda host: host,
     "unreachable": lambda host: None,
@@ -108,12 +115,13 @@ def without_leader(host):
 
 
 def with_members(state, members):
+    """Give this member list to every host that reports one."""
     hosts = {name: replace(host, members=host.members and members) for name, host in state.hosts.items()}
     return replace(state, hosts=hosts)
 
 
 def advice(cluster, state):
-    """Yield what `status`, `members` and `may` say."""
+    """Yield what `status` and `members` advise, and the gate's refusals of every act on n3."""
     yield from status(cluster, state, cert_days={"n1": 3}).advice
     yield from (each.advice for each in diagnose(cluster, state))
     for act in quorum_gate.Act:
@@ -140,7 +148,10 @@ def test_remedies_for_managed_clusters_would_be_refused_on_an_attached_one():
 def test_every_remedy(healthy, kind):
     cluster, state = healthy
     wording = wording_of(cluster, with_faults(state, kind, "none", "none", "stopped"))
-    assert_allowed(kind, (wording.say(*each, **VALUES) for each in product(Remedy, ("", "n1", "n3"))))
+    about_nodes = ("", "n1", "n3")  # no node, a running one, and a stopped one
+    assert_allowed(
+        kind, (wording.say(remedy, node, **VALUES) for remedy, node in product(Remedy, about_nodes))
+    )
 
 
 @pytest.mark.slow
@@ -158,6 +169,7 @@ def test_faults_of_the_member_list(healthy, kind):
     for fault, change in product(FAULTS, MEMBER_LIST_CHANGES.values()):
         with_fault = with_faults(state, kind, "none", "none", fault)
         assert_allowed(kind, advice(cluster, with_members(with_fault, (*others, *change(last)))))
+    # A member list in which only n3 is left.
     assert_allowed(kind, advice(cluster, with_members(with_faults(state, kind, *["none"] * 3), (last,))))
 
 
@@ -175,9 +187,10 @@ def test_the_notes_and_refusals_of_start(healthy):
 def test_members_with_different_data(healthy, kind):
     cluster, state = healthy
     wording = wording_of(cluster, with_faults(state, kind, "none", "none", "none"))
-    for first, serving in product((("n1",), ("n1", "n2")), ({"n1", "n3"}, {"n1", "n2", "n3"})):
+    # Each group of nodes has the same data. n3 differs from a minority or a majority, and n2 serves or does not.
+    for first_group, serving in product((("n1",), ("n1", "n2")), ({"n1", "n3"}, {"n1", "n2", "n3"})):
         compared = comparison.Comparison(
-            "demo", voter_count=3, groups=(first, ("n3",)), serving=serving, wording=wording
+            "demo", voter_count=3, groups=(first_group, ("n3",)), serving=serving, wording=wording
         )
         assert_allowed(kind, [comparison.advise(compared)])
 
@@ -235,4 +248,5 @@ def test_a_cluster_that_may_be_new_is_told_what_keeps_it_from_starting(healthy, 
     assert fix.startswith("fix what keeps n1, n2, n3 from running")
     assert "`restore" not in " ".join(never_ran)
     assert "not lost" not in " ".join(never_ran)
+    # A cluster with a known ID has run, so its data is lost.
     assert "`restore --from latest`" in status(replace(cluster, cluster_id=7), state, cert_days={}).advice[0]

@@ -1,4 +1,7 @@
-"""Members that serve apart from each other."""
+"""Members that serve apart from each other.
+
+`without_split` drops the answers of such members, so that they count for no quorum. Each group is a *side* of the split.
+"""
 
 from __future__ import annotations
 
@@ -39,10 +42,8 @@ def test_two_nodes_that_lead_to_one_machine_are_no_split():
 
 @pytest.mark.parametrize(("revision", "serving"), [(2, {"n2", "n3"}), (900, set())])
 def test_a_majority_outweighs_a_lone_member_only_if_that_is_not_ahead(revision, serving):
-    # The other two members are at revision 5.
-    first = restored_alone("n1", revision)
-    first = replace(
-        first, own_members=first.members, unit=replace(first.unit, flags=("--initial-cluster=n1=x",))
-    )
+    # The other two members are at revision 5. A lone member that is ahead may be the side that clients have used.
+    lone = restored_alone("n1", revision)
+    lone = replace(lone, own_members=lone.members, unit=replace(lone.unit, flags=("--initial-cluster=n1=x",)))
     others = {name: serving_host(name, leader=IDS["n2"]) for name in ("n2", "n3")}
-    assert without_split(ClusterState({"n1": first, **others})).serving.keys() == serving
+    assert without_split(ClusterState({"n1": lone, **others})).serving.keys() == serving

@@ -1,4 +1,8 @@
-"""What keeps a member from starting: how the host's facts are read, and how each task reports them."""
+"""What keeps a member from starting: how the host's facts are read, and how each task reports them.
+
+An *obstacle* is something on a host that would make etcd's next start fail. A *fact* is one `KEY=value` line that the
+observing script prints about that start.
+"""
 
 import os
 import subprocess
@@ -72,10 +76,12 @@ def member(number, *facts, **changes):
 
 
 def down(number, *facts, **changes):
+    """A member that keeps crashing, and does not answer."""
     return member(number, *facts, **{"unit": CRASHING, "endpoint": None, "members": None, **changes})
 
 
 def leaderless(number, **changes):
+    """A member that answers, but has no leader."""
     host = member(number, members=None, **changes)
     return replace(host, endpoint=replace(host.endpoint, leader=0))
 
@@ -93,7 +99,12 @@ def status_text(state):
     return unfold_blocks(status_table(status(cluster_spec(), state, {})).text(plain))
 
 
-# The words that the advice must have, and the facts that the host prints. `read_next_start` reads their format.
+# The words that the advice must have, and the facts that the host prints:
+#   absent=ACCOUNTS            etcd's user or group does not exist
+#   owner=UID GID USER GROUP   the owner of the data; UNKNOWN if no account has that ID
+#   denied=PATH                etcd's user may not use it; `denied-data` if it is part of the data
+#   limit=FILE|SETTING         a limit in the unit or a drop-in; a later one replaces an earlier one
+#   needs=PATH|FILE            the drop-in FILE requires PATH, which is absent
 OBSTACLES = {
     "sudo groupadd -r -g 996 etcd && sudo useradd -r -u 997 -g etcd": ["absent=user group", "owner=997 996 UNKNOWN UNKNOWN"],
     "`sudo useradd -r -g etcd": ["absent=user", "owner=997 996 other etcd"],
@@ -134,10 +145,15 @@ def test_a_limit_that_may_be_enough_only_warns():
 
 
 @pytest.mark.parametrize(
-    ("changed", "needs_reload", "refused"), [(800, False, False), (950, False, True), (800, True, True)]
+    ("changed", "needs_reload", "refused"),
+    [
+        pytest.param(800, False, False, id="changed before the start"),
+        pytest.param(950, False, True, id="changed after the start"),
+        pytest.param(800, True, True, id="not loaded by systemd"),
+    ],
 )
 def test_a_limit_with_which_the_member_has_started_is_no_obstacle(changed, needs_reload, refused):
-    # etcd started at second 1000 - 100. `changed` is when the drop-in was last changed.
+    # etcd started at second 900: the clock shows 1000, and its age is 100. `changed` is when the drop-in last changed.
     host = member(2, "limit=/d/a.conf|MemoryMax=8M", f"changed=/d/a.conf|{changed}")
     host = replace(host, clock=1000.0, unit=replace(host.unit, age=100.0, needs_reload=needs_reload))
     assert bool(obstacles(host)) == refused
@@ -150,17 +166,20 @@ def test_an_obstacle_that_the_plan_removes_must_be_gone_before_the_restart():
     )
     assert prepare.gate(state) is None
     assert "n2 would not start again" in restart.gate(state)
-    assert restart.gate(state_with()) is None
+    assert restart.gate(state_with()) is None  # the obstacle is gone
 
 
 @pytest.mark.parametrize(
     "lines",
     [
-        ["limit=/d/a.conf|MemoryMax=8M", "limit=/c/b.conf|MemoryMax=infinity"],
-        [f"limit={UNIT}|MemoryMax=8M", "limit=/d/a.conf|MemoryMax="],
-        ["limit=/d/a.conf|MemoryMax=1%"],
-        ["limit=/d/a.conf|MemoryLow=8M"],
-        ["user=a;b", "absent=user"],
+        pytest.param(
+            ["limit=/d/a.conf|MemoryMax=8M", "limit=/c/b.conf|MemoryMax=infinity"],
+            id="lifted by a later file",
+        ),
+        pytest.param([f"limit={UNIT}|MemoryMax=8M", "limit=/d/a.conf|MemoryMax="], id="reset"),
+        pytest.param(["limit=/d/a.conf|MemoryMax=1%"], id="a percentage"),
+        pytest.param(["limit=/d/a.conf|MemoryLow=8M"], id="no upper limit"),
+        pytest.param(["user=a;b", "absent=user"], id="invalid user name"),
     ],
 )
 def test_overridden_or_unknown_settings_are_no_obstacle(lines):
@@ -199,6 +218,7 @@ def test_three_damaged_members_are_salvaged():
 
 
 def test_a_voter_outside_the_inventory_counts_without_a_quorum():
+    # n1's own member list has a fourth voter, which never started.
     listed = (*MEMBERS, Member(4, "", ("https://10.0.0.4:2380",), ()))
     lost = down(3, data=Data.EMPTY, unit=UnitState())
     output = status_text(state_with(leaderless(1, own_members=listed), leaderless(2), lost))
@@ -219,6 +239,7 @@ def test_running_members_that_cannot_be_asked_are_not_called_down():
 
 
 def test_a_member_list_may_be_out_of_date_while_a_member_with_data_is_stopped():
+    # n1 lists five members, but the stopped n2 may have a newer list.
     old = (*MEMBERS, *(Member(n, f"n{n}", (f"https://10.0.0.{n}:2380",), ()) for n in (4, 5)))
     output = status_text(
         state_with(leaderless(1, own_members=old), down(2, unit=UnitState()), down(3, data=Data.EMPTY))
@@ -232,6 +253,7 @@ def test_damage_in_an_old_log_leads_to_start_and_not_to_recover():
         ("panic",), "its data directory is damaged", "replace it", Topic.DATA, ended=True, at=1000.0
     )
 
+    # The damage was logged at second 1000. `clock` is the time on the hosts.
     def status_at(clock):
         return status_text(state_with(leaderless(1), *(down(n, failure=logged, clock=clock) for n in (2, 3))))
 
@@ -277,18 +299,20 @@ def test_under_an_alarm_no_tolerance_is_claimed():
 
 
 def test_cloned_host_is_called_a_copy_only_if_the_original_is_healthy():
-    clone = replace(down(1), node="n4")
+    clone = replace(down(1), node="n4")  # n4 has n1's marker and data
     assert describe_clone(state_with(clone), "n4").startswith("is a copy of n1")
     assert describe_clone(state_with(clone), "n1") == ""
 
     # The original has lost its data.
     assert describe_clone(state_with(clone, down(1, data=Data.EMPTY)), "n4") == ""
 
+    # Only the marker was copied: n2's data is its own.
     assert describe_clone(state_with(member(2, marker=member(1).marker)), "n2") == ""
     assert describe_clone(state_with(replace(member(1), node="n3")), "n3") == "", (
         "both nodes lead to one machine"
     )
 
+    # Two nodes lead to each other's machines.
     swapped = state_with(replace(member(1), node="n2"), replace(member(2), node="n1"))
     assert describe_clone(swapped, "n2") == ""
 
@@ -303,13 +327,14 @@ def test_no_facts_are_no_obstacle():
     "closed", [None, "bin", "bin/etcd", "pki/peer.key", "data/member", "data/member/wal/0.wal"]
 )
 def test_the_path_that_keeps_the_user_out_is_printed(tmp_path, closed):
-    """A missing file, such as the database here, is no problem of permissions."""
+    """`closed` is the one path that only root may use. A missing file, such as the database here, is not reported."""
     with in_memory(tmp_path) as place:
         for name in ("bin/etcd", "pki/peer.key", "data/member/wal/0.wal"):
             (place / name).parent.mkdir(parents=True)
             (place / name).touch()
         for path in (place, *place.rglob("*")):
             path.chmod(0o700 if closed and path == place / closed else 0o777)
+        # The script takes etcd's binary, its certificates, its data, and the directory that holds `wal`.
         paths = (f"{place}/{name}" for name in ("bin/etcd", "pki", "data", "data/member"))
         command = sh(scripts.load("observe/denied.owner"), *paths)
         process = subprocess.run(command, user=1, group=1, capture_output=True, text=True, check=True)

@@ -1,4 +1,8 @@
-"""Which stops of a member are a finding. Times are seconds, and the host's clock shows 1000."""
+"""Which stops of a member are a finding. Times are seconds, and the host's clock shows 1000.
+
+A *loop* is a series of stops that still goes on: three at equal intervals, or six at any. A *direct* signal is one that
+did not come through systemd.
+"""
 
 from __future__ import annotations
 
@@ -27,6 +31,7 @@ def exit_event(at, status):
 
 
 def stop_symptom(events, runner=OUR_UNIT, pid=7, **fields):
+    """Return the finding's text, or nothing. `pid=0` means that etcd is down, and `fields` go to `StopEvidence`."""
     host = HostState("n1", unit=UnitState(pid=pid), clock=1000)
     finding = told_to_stop(StopEvidence(host, runner, Log(tuple(events)), **fields))
     return finding.symptom if finding else ""
@@ -34,8 +39,12 @@ def stop_symptom(events, runner=OUR_UNIT, pid=7, **fields):
 
 @pytest.mark.parametrize(
     "events",
-    [signals(990), signals(900, 920, 940), restarts(900, 975, 990), [*signals(950, 970), exit_event(990, 1)]],
-    ids=["one signal", "ended", "restarts by hand", "a crash since"],
+    [
+        pytest.param(signals(990), id="one signal"),
+        pytest.param(signals(900, 920, 940), id="the loop has ended"),
+        pytest.param(restarts(900, 975, 990), id="irregular restarts by hand"),
+        pytest.param([*signals(950, 970), exit_event(990, 1)], id="a crash since"),
+    ],
 )
 def test_a_running_member_without_a_loop_is_no_finding(events):
     assert stop_symptom(events) == ""
@@ -64,6 +73,6 @@ def test_a_pod_needs_a_short_run_and_earlier_restarts():
     often = Kubelet(restarts=5)
     assert "running for 20 s, and was restarted 5 times" in stop_symptom(run, KUBEADM_ETCD, kubelet=often)
     assert stop_symptom(run, KUBEADM_ETCD, kubelet=Kubelet(restarts=1)) == ""
-    assert stop_symptom(signals(990), KUBEADM_ETCD, kubelet=often) == ""
+    assert stop_symptom(signals(990), KUBEADM_ETCD, kubelet=often) == ""  # no start is logged
     assert stop_symptom(run, KUBEADM_ETCD, kubelet=often, excused_until=995) == ""
     assert stop_symptom(run, replace(KUBEADM_ETCD, stopped=True), kubelet=often) == ""

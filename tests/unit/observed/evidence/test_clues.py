@@ -1,4 +1,8 @@
-"""The evidence on a member that does not serve, and the causes that it shows."""
+"""The evidence on a member that does not serve, and the causes that it shows.
+
+A *clue* is one labelled line of evidence, such as an option in which a member's unit differs from those of the working
+members. An *excerpt* is what systemd and etcd have logged. `entry` and `zap` make lines of the journal.
+"""
 
 from __future__ import annotations
 
@@ -20,6 +24,7 @@ from tests.unit.observed.failed_starts import entry, zap
 DROP_IN = "/etc/systemd/system/etcd.service.d/a.conf"
 CONFIG = UnitConfig(data="/var/lib/etcd", wal="", config="", etcdctl="", endpoint="")
 READ_ONLY = Excerpt(etcd=("open /var/lib/etcd/.touch: read-only file system",))
+# The path in that error. `entry` is the nearest part of it that exists.
 TOUCH = NamedPath("/var/lib/etcd/.touch", entry="/var/lib/etcd", owner="etcd:etcd", mode="700")
 
 
@@ -39,6 +44,7 @@ def test_an_option_differs_only_where_the_working_members_agree():
         member("n1", "User=etcd", "Nice=1", "UMask=077"),
         member("n2", "User=etcd", "Nice=2", "UMask=077"),
     ]
+    # The working members disagree on Nice. Of n3's two lines for User, the later one is in force.
     all_clues = clues(member("n3", "User=etcd", "User=other", "Nice=3", "Description=n3"), working)
     assert texts(all_clues, "differs") == [
         f"User=other   ({DROP_IN}:2; etcd on n1, n2)",
@@ -55,6 +61,7 @@ def test_the_sandbox_is_blamed_for_a_read_only_directory_unless_its_disk_is_moun
     strict = member("n3", "ProtectSystem=strict", log=READ_ONLY, paths=(TOUCH,))
     assert cause_in(strict).fix.startswith(f"add ReadWritePaths=/var/lib/etcd to {DROP_IN}")
     assert cause_in(replace(strict, paths=(replace(TOUCH, read_only_mount="/var"),))) is None
+    # Unlike `strict`, `full` leaves /var writable.
     assert cause_in(member("n3", "ProtectSystem=full", log=READ_ONLY, paths=(TOUCH,))) is None
 
 
@@ -85,6 +92,7 @@ def test_a_failed_start_is_no_evidence_once_the_next_has_got_further():
 
 
 def test_a_file_counts_as_changed_only_after_a_known_start_that_served():
+    """The time of that start comes from the argument `ready`, or from the section `@@ready` of the script's answer."""
     answer = "@@changed\n100 /etc/old\n300 /etc/new\n"  # the time of the change, and the file
     assert gather.parse(member("n3"), answer, ready=200).changed == ("/etc/new",)
     assert gather.parse(member("n3"), f"@@ready\n50.5\n{answer}").changed == ("/etc/old", "/etc/new")
@@ -99,6 +107,7 @@ def test_only_the_values_of_listed_options_leave_the_host(tmp_path):
         'Environment="A_PW=hunter2" B=hunter2\n'
         "SetCredential=x:hunter2\n#Nice=3\n"
     )
+    # This systemctl only names the unit's file.
     (tmp_path / "systemctl").write_text(f'#!/bin/sh\ncase "$*" in *FragmentPath*) echo {unit} ;; esac\n')
     (tmp_path / "systemctl").chmod(0o755)
     host = LocalHost("n1", f"{tmp_path}:/usr/bin:/bin")

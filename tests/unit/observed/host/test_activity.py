@@ -19,30 +19,33 @@ from tests.shells import runs, sh
 
 pytestmark = runs()
 
-# `ticks` is when PID 1 started, in hundredths of a second after the boot. `usec` is when userspace started.
+# `ticks` is when PID 1 started, in hundredths of a second after the kernel's boot. `usec` is when userspace started, in
+# microseconds. The later of the two counts as the host's boot.
 STAT = "stat=S 0 0 0 0 -1 4194560 3 2 0 2 7 5 5 2 10 -10 14 0 {ticks} 50225152 4078"
-STARTED = "UserspaceTimestampMonotonic={usec}"
+USERSPACE_START = "UserspaceTimestampMonotonic={usec}"
 
 
 @pytest.mark.parametrize(
-    # `up` is the kernel's uptime, and `booted` the expected one. Both are seconds.
+    # `up` is the kernel's uptime, and `booted` the expected seconds since the host's boot.
     ("up", "ticks", "usec", "booted"),
     [
         ("61191.73", "24", "1500000", 61190.23),  # a machine
         ("61191.73", "6119000", "61190100000", 1.63),  # a container on an old machine
         ("61191.73", "24", "61190000000", 1.73),  # a soft reboot
         ("5.00", "6119000", "61190100000", 5.0),  # a container that shows its own uptime
-        ("61191.73", "24", "", 61191.49),
-        ("61191.73", "", "1500000", 61190.23),
-        ("61191.73", "", "", None),
-        ("", "24", "1500000", None),
-        ("soon", "24", "1500000", None),
+        ("61191.73", "24", "", 61191.49),  # only PID 1's start is known
+        ("61191.73", "", "1500000", 61190.23),  # only userspace's start is known
+        ("61191.73", "", "", None),  # neither is known
+        ("", "24", "1500000", None),  # no uptime
+        ("soon", "24", "1500000", None),  # the uptime is no number
     ],
 )
 def test_uptime_is_computed_for_machines_and_containers(
     up: str, ticks: str, usec: str, booted: float | None
 ) -> None:
-    activity = read_activity([f"uptime={up}", STAT.format(ticks=ticks or "x"), STARTED.format(usec=usec)])
+    activity = read_activity(
+        [f"uptime={up}", STAT.format(ticks=ticks or "x"), USERSPACE_START.format(usec=usec)]
+    )
     assert activity.booted == (None if booted is None else pytest.approx(booted))
 
 
@@ -83,22 +86,23 @@ def test_pending_shutdown_is_detected(lines: list[str], halting: str) -> None:
 
 
 def test_holders_of_package_manager_locks_are_named() -> None:
-    front = "/var/lib/dpkg/lock-frontend"
-    back = "/var/lib/dpkg/lock"
+    frontend_lock = "/var/lib/dpkg/lock-frontend"
+    database_lock = "/var/lib/dpkg/lock"
     lines = [
-        f"lock={front}|77|apt-get",  # the file, and the ID and name of the process
-        f"lock={back}|78|dpkg",
-        f"lock={back}|-1|",
+        f"lock={frontend_lock}|77|apt-get",  # the file, and the ID and name of the process
+        f"lock={database_lock}|78|dpkg",
+        f"lock={database_lock}|-1|",  # the holder is unknown
         "pid=/run/dnf.pid|9|sshd",  # a stale file: another program has that ID by now
     ]
     assert read_activity(lines).packaging == (
-        f"apt-get (process 77) holds {front}; dpkg (process 78) holds {back}; an unknown process holds {back}"
+        f"apt-get (process 77) holds {frontend_lock}; dpkg (process 78) holds {database_lock}; "
+        f"an unknown process holds {database_lock}"
     )
 
-    both = read_activity([f"lock={front}|77|aptitude", f"lock={back}|77|aptitude"])
-    assert both.packaging == f"aptitude (process 77) holds {front} and {back}"
+    both = read_activity([f"lock={frontend_lock}|77|aptitude", f"lock={database_lock}|77|aptitude"])
+    assert both.packaging == f"aptitude (process 77) holds {frontend_lock} and {database_lock}"
     assert read_activity(["pid=/run/dnf.pid|9|dnf"]).packaging == "dnf (process 9) holds /run/dnf.pid"
-    assert parse("n1", f"\n@@around\nlock={front}|77|apt-get\n").packaging.startswith("apt-get")
+    assert parse("n1", f"\n@@around\nlock={frontend_lock}|77|apt-get\n").packaging.startswith("apt-get")
 
 
 @given(
@@ -141,8 +145,8 @@ def test_only_a_lock_that_is_held_counts(tmp_path: Path) -> None:
         assert lock_holders(path) == []
 
         fcntl.lockf(file, fcntl.LOCK_EX)
-        own = Path("/proc/self/comm").read_text(encoding="utf-8").strip()
-        assert lock_holders(path) == [f"lock={path}|{os.getpid()}|{own}"]
+        own_program = Path("/proc/self/comm").read_text(encoding="utf-8").strip()
+        assert lock_holders(path) == [f"lock={path}|{os.getpid()}|{own_program}"]
         assert lock_holders(other) == []
     assert lock_holders(path) == []
 
@@ -153,7 +157,7 @@ WAIT_FOR_LOCK = "import fcntl, sys; f = open(sys.argv[1], 'r+'); print('waits', 
 def test_process_waiting_for_a_lock_is_not_named_as_its_holder(tmp_path: Path) -> None:
     path = tmp_path / "lock"
     path.touch()
-    waiting = f":{path.stat().st_ino} "
+    inode_field = f":{path.stat().st_ino} "
     with path.open("r+") as file:
         fcntl.lockf(file, fcntl.LOCK_EX)
         with subprocess.Popen(
@@ -162,7 +166,7 @@ def test_process_waiting_for_a_lock_is_not_named_as_its_holder(tmp_path: Path) -
             assert other.stdout
             assert other.stdout.readline() == b"waits\n"
             # /proc/locks marks a waiting process with `->`.
-            while not any("->" in line and waiting in line for line in lines_of_locks()):
+            while not any("->" in line and inode_field in line for line in lines_of_locks()):
                 assert other.poll() is None
             (line,) = lock_holders(path)
             assert line.startswith(f"lock={path}|{os.getpid()}|")

@@ -14,6 +14,7 @@ from etcdctl_remote.observed.state import ClusterState, Data
 from etcdctl_remote.plan.explain import explain
 from tests.unit.observed.host_states import HANGING_HOST, cluster_spec, healthy_hosts, stopped_host
 
+# The output of `df` for the data directory, which is full, and for the log's directory.
 DF = [
     "Filesystem     1024-blocks    Used Available Capacity Mounted on",
     "/dev/sdb1           409600  409600         0     100% /var/lib/etcd",
@@ -48,6 +49,7 @@ def test_full_disk_is_reported_as_the_cause_of_crashes() -> None:
 
 
 def test_serving_member_that_crashed_on_a_full_disk_is_unsteady() -> None:
+    """A member that serves now still gets a note if it has crashed and its disk is full."""
     host = replace(healthy_hosts()["n3"], installed=HANGING_HOST.installed)
     crashed = replace(host, unit=replace(host.unit, crashes=3), disk=disk(DF))
     assert set(unhealthy_notes(cluster_spec(), ClusterState({**healthy_hosts(), "n3": crashed}))) == {"n3"}
@@ -58,7 +60,7 @@ def test_serving_member_that_crashed_on_a_full_disk_is_unsteady() -> None:
 
 
 def test_unmounted_disk_gets_advice_to_mount_it_first() -> None:
-    lines = [r"var-lib-my\x2detcd.mount /var/lib/my-etcd"]
+    lines = [r"var-lib-my\x2detcd.mount /var/lib/my-etcd"]  # a mount unit that is not active, and its path
     unmounted = {
         name: replace(stopped_host(name), data=Data.EMPTY, unmounted=mounts(lines))
         for name in healthy_hosts()

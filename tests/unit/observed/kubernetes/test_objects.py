@@ -1,4 +1,9 @@
-"""What is read from Kubernetes' keys and values, also from malformed ones."""
+"""What is read from Kubernetes' keys and values, also from malformed ones.
+
+An object's key is `ROOT/RESOURCE/NAMESPACE/NAME`, without the namespace if it has none. RESOURCE has two words after
+`services` or a dotted API group. A *place* is such a key, parsed. `Stored` builds an object as Kubernetes stores it, and
+its `but` returns a changed copy.
+"""
 
 from __future__ import annotations
 
@@ -26,6 +31,7 @@ SAMPLES = [
     *claim_and_volume("a"),
     definition(),
 ]
+# The keys for random JSON: names that the reader looks for.
 FIELDS = [
     "metadata",
     "uid",
@@ -72,6 +78,7 @@ def test_only_the_position_puts_a_key_into_a_namespace(key, belongs):
 @pytest.mark.parametrize("name", [b"specs", b"widgets"])
 def test_a_namespace_may_have_the_name_of_a_resource(name):
     keys = (
+        # In the first two keys, `specs` and `widgets` are the second word of the resource.
         b"/registry/services/specs/shop/a",
         b"/registry/example.com/widgets/a",
         b"/registry/pods/%s/a" % name,
@@ -88,6 +95,7 @@ def test_a_place_gives_its_key_back(parts):
 
 @pytest.mark.parametrize("sample", SAMPLES, ids=lambda sample: sample.kind)
 def test_protobuf_and_json_say_the_same(sample):
+    # The digest is left out of the comparison, because the two encodings have different bytes.
     from_protobuf = replace(read_object(sample.entry), digest=b"")
     from_json = replace(read_object(sample.but(as_json=True).entry), digest=b"")
     assert from_protobuf == from_json
@@ -121,7 +129,14 @@ def test_fields_of_the_wrong_type_raise_nothing(sample, owners, body):
 
 
 @pytest.mark.parametrize(
-    "value", [b"", b"k8s\0", b"{", b'{"a":' * 100_000, b'{"a": %s}' % (b"9" * 5000)], ids=len
+    "value",
+    [
+        pytest.param(b"", id="empty"),
+        pytest.param(b"k8s\0", id="only protobuf's prefix"),
+        pytest.param(b"{", id="cut JSON"),
+        pytest.param(b'{"a":' * 100_000, id="nested too deeply"),
+        pytest.param(b'{"a": %s}' % (b"9" * 5000), id="number too long"),
+    ],
 )
 def test_an_unreadable_value_is_an_opaque_object(value):
     assert read_object(KeyValue(b"/registry/pods/shop/a", value)).opaque

@@ -1,6 +1,7 @@
 """With etcd's auth on, a denied request is reported as such, and not as a lost quorum.
 
-The answers are from etcd 3.5.30, which denies `endpoint status` to users without the role root.
+The answers are from etcd 3.5.30, which denies `endpoint status` to users without the role root. `denied` was recorded
+with a quorum, and `denied-no-quorum` without one.
 """
 
 from __future__ import annotations
@@ -34,7 +35,7 @@ def cluster() -> ClusterSpec:
 
 
 def denied_everywhere(name: str = "denied") -> ClusterState:
-    """Return a state in which all three hosts give this answer, each with its own member ID."""
+    """Return a state in which all three hosts give the recorded answer `name`, each with its own member ID."""
     host = recorded_host(name)
     ids = {member.name: member.id for member in recorded_host("denied").members or ()}
     hosts = {node: replace(host, node=node) for node in NODES}
@@ -71,8 +72,12 @@ def test_denied_status_is_not_taken_for_a_lost_quorum() -> None:
     assert len(state.cluster_ids) == 1
     assert all(state.node_of(member) == member.name for member in state.members)
 
-    silent = denied_everywhere("denied-no-quorum")
-    assert (silent.has_quorum, silent.tolerates, silent.uncertain) == (False, None, NODES)
+    without_quorum = denied_everywhere("denied-no-quorum")
+    assert (without_quorum.has_quorum, without_quorum.tolerates, without_quorum.uncertain) == (
+        False,
+        None,
+        NODES,
+    )
 
 
 def test_status_explains_the_denial_and_gives_advice() -> None:

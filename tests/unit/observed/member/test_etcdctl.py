@@ -16,7 +16,7 @@ from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.observed.member import etcdctl
 from etcdctl_remote.observed.member.member_state import Endpoint, Member
 
-# One member, its quota of 1 MiB used up. 3.7 puts the spaces elsewhere.
+# `endpoint status` of one member that has used up its quota of 1 MiB. 3.7 spaces the text of the alarm differently.
 STATUS_WITH_ALARM = {
     "3.4": '[{"Endpoint":"http://127.0.0.1:23790","Status":{"header":{"cluster_id":2631374622657682990,'
     '"member_id":11525266799836537009,"revision":8,"raft_term":2},"version":"3.4.23","dbSize":1826816,'
@@ -37,6 +37,7 @@ STATUS_WITH_ALARM = {
     '"errors":["memberID:15077012241364510018  alarm:NOSPACE"],"dbSizeInUse":1224704,'
     '"storageVersion":"3.7.0","dbSizeQuota":1048576,"downgradeInfo":{}}}]',
 }
+# What each of those answers is parsed to.
 ENDPOINTS = {
     "3.4": Endpoint(
         cluster_id=2631374622657682990,
@@ -121,6 +122,7 @@ LISTS = {
 # Asked while nobody listened: 3.4 and 3.5 print an empty list, later ones null.
 STATUS_OF_CLOSED_PORT = {"3.4": "[]", "3.5": "[]", "3.6": "null", "3.7": "null"}
 
+# What etcdctl logs on stderr if the connection is refused.
 REFUSED = (
     '{"level":"warn","ts":"2026-11-21T06:28:09.007557Z","logger":"etcd-client","caller":'
     '"v3@v3.6.14/retry_interceptor.go:68","msg":"retrying of unary invoker failed","target":'
@@ -129,20 +131,20 @@ REFUSED = (
     'dialing: dial tcp 127.0.0.1:23810: connect: connection refused\\""}'
 )
 
-LINES = list(STATUS_WITH_ALARM)
+MINOR_VERSIONS = list(STATUS_WITH_ALARM)
 
 
-@pytest.mark.parametrize("line", LINES)
-def test_endpoint_status_is_parsed_for_every_release(line: str) -> None:
+@pytest.mark.parametrize("minor", MINOR_VERSIONS)
+def test_endpoint_status_is_parsed_for_every_release(minor: str) -> None:
     """The IDs must be exact, although they are too large for a float."""
-    endpoint = etcdctl.endpoint(STATUS_WITH_ALARM[line])
-    assert endpoint == ENDPOINTS[line]
+    endpoint = etcdctl.endpoint(STATUS_WITH_ALARM[minor])
+    assert endpoint == ENDPOINTS[minor]
     assert endpoint.member_id > 2**53
 
 
-@pytest.mark.parametrize("line", LINES)
-def test_endpoint_that_does_not_answer_is_none(line: str) -> None:
-    assert etcdctl.endpoint(STATUS_OF_CLOSED_PORT[line]) is None
+@pytest.mark.parametrize("minor", MINOR_VERSIONS)
+def test_endpoint_that_does_not_answer_is_none(minor: str) -> None:
+    assert etcdctl.endpoint(STATUS_OF_CLOSED_PORT[minor]) is None
 
 
 def test_omitted_status_fields_are_read_as_zero() -> None:
@@ -182,10 +184,10 @@ def test_downgrade_target_version_is_parsed() -> None:
     assert endpoint == replace(ENDPOINTS["3.7"], downgrade="3.6.0")
 
 
-@pytest.mark.parametrize("line", LINES)
-def test_member_list_is_parsed_and_sorted_by_id(line: str) -> None:
+@pytest.mark.parametrize("minor", MINOR_VERSIONS)
+def test_member_list_is_parsed_and_sorted_by_id(minor: str) -> None:
     """Ordered by id; the learner that never started has neither a name nor client URLs."""
-    members = etcdctl.members(LISTS[line])
+    members = etcdctl.members(LISTS[minor])
     assert [member.id for member in members] == sorted(member.id for member in members)
     (learner,) = [member for member in members if member.learner]
     (voter,) = [member for member in members if not member.learner]
@@ -195,7 +197,7 @@ def test_member_list_is_parsed_and_sorted_by_id(line: str) -> None:
     assert not learner.started
     assert voter.name == "n1"
     assert voter.started
-    assert voter.id == ENDPOINTS[line].member_id
+    assert voter.id == ENDPOINTS[minor].member_id
 
 
 @pytest.mark.parametrize(
@@ -300,9 +302,10 @@ def go_duration(nanoseconds: int) -> str:
 
 
 def decimal(value: int, size: int) -> str:
-    """Divide exactly, without trailing zeros."""
+    """Write `value / size` exactly and without trailing zeros, for a power of ten: 1050 and 1000 give `1.05`."""
     whole, rest = divmod(value, size)
-    digits = str(rest).rjust(len(str(size)) - 1, "0").rstrip("0") if size > 1 else ""
+    places = len(str(size)) - 1
+    digits = str(rest).rjust(places, "0").rstrip("0") if size > 1 else ""
     return f"{whole}.{digits}" if digits else str(whole)
 
 
@@ -337,6 +340,7 @@ def test_example_durations_are_parsed_to_milliseconds(took: str, expected: float
 ERRORS = Path(__file__).parent / "errors"
 """The errors that etcdctl printed on real nodes. Each follows a line `@@FAULT: REQUEST`."""
 
+# etcdctl's output, by its version (the file's name) and the title `FAULT: REQUEST`.
 ERROR_OUTPUTS = {
     (path.stem, title): text
     for path in sorted(ERRORS.glob("*.txt"))

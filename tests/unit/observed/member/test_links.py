@@ -1,4 +1,9 @@
-"""A link that the metrics do not show still counts if, and only if, the peer accepts a new connection."""
+"""A link that the metrics do not show still counts if, and only if, the peer accepts a new connection.
+
+A *link* is the connection between two members, and a *probe* our own attempt to open one. n1 to n3 have the member IDs 1
+to 3 and the addresses `N1` to `N3`. `state_with_links` takes the peers that a node reports; other nodes report all
+theirs. `Voter`s, if given, are the members. `OURS` is the cluster's set of certificates.
+"""
 
 from dataclasses import dataclass, field, replace
 
@@ -22,18 +27,27 @@ def missing_links(state):
 
 
 @pytest.mark.parametrize(
-    # `state_with_links` takes the IDs of the peers that a node reports. `expected` has pairs of node and missing ID.
+    # `expected` has pairs of a node and the ID of a peer to which it reports no link.
     ("state", "expected"),
     [
-        (state_with_links({}), set()),
-        (state_with_links({"n1": frozenset((3,))}), {("n1", 2)}),
-        (state_with_links({"n1": frozenset(), "n3": frozenset((1,))}), {("n1", 2), ("n1", 3), ("n3", 2)}),
-        (state_with_links({"n1": None}), set()),
-        (state_with_links({"n1": frozenset((3,))}, Voter(), Voter(alive=False), Voter()), set()),
-        (state_with_links({"n1": frozenset((3,))}, age=CONNECT_SECONDS - 1), set()),
-        (state_with_links({"n1": frozenset((3,))}, age=None), set()),
+        pytest.param(state_with_links({}), set(), id="none"),
+        pytest.param(state_with_links({"n1": frozenset((3,))}), {("n1", 2)}, id="one"),
+        pytest.param(
+            state_with_links({"n1": frozenset(), "n3": frozenset((1,))}),
+            {("n1", 2), ("n1", 3), ("n3", 2)},
+            id="several",
+        ),
+        pytest.param(state_with_links({"n1": None}), set(), id="links unknown"),
+        pytest.param(
+            state_with_links({"n1": frozenset((3,))}, Voter(), Voter(alive=False), Voter()),
+            set(),
+            id="to one that is down",
+        ),
+        pytest.param(
+            state_with_links({"n1": frozenset((3,))}, age=CONNECT_SECONDS - 1), set(), id="just started"
+        ),
+        pytest.param(state_with_links({"n1": frozenset((3,))}, age=None), set(), id="of unknown age"),
     ],
-    ids=["none", "one", "several", "links unknown", "to one that is down", "just started", "of unknown age"],
 )
 def test_missing_links_are_probed_only_between_settled_serving_members(state, expected):
     assert missing_links(state) == expected
@@ -52,11 +66,11 @@ class MappingHost(LoopbackHost):
 
 def test_link_counts_if_the_right_peer_accepts_a_new_connection():
     with (
-        tls_server(peer_port("n2"), http_response("{}")) as two,
-        tls_server(peer_port("n1"), http_response("{}")) as another,
+        tls_server(peer_port("n2"), http_response("{}")) as port_of_n2,
+        tls_server(peer_port("n1"), http_response("{}")) as port_of_n1,
     ):
         # In the second case, n3's address answers with n1's certificate.
-        for ports_by_address, links in (({N2: two}, {2}), ({N3: another}, set())):
+        for ports_by_address, links in (({N2: port_of_n2}, {2}), ({N3: port_of_n1}, set())):
             host = MappingHost("n1", ports_by_address=ports_by_address)
             state = LinkProbe(Fleet({"n1": host})).correct_links(OURS, state_with_links({"n1": frozenset()}))
             assert state.hosts["n1"].wire.links == links
@@ -67,9 +81,12 @@ def test_failed_probe_is_repeated_only_after_a_pause(monkeypatch):
     """Each probe may take most of the two seconds that the gate's observation has."""
     host = MappingHost("n1")
     probe = LinkProbe(Fleet({"n1": host}))
+    # n1 has one peer, and all ports are closed. `tries` is the number of connections so far.
     state = state_with_links({"n1": frozenset()}, Voter(), Voter())
-    for later, tries in ((0, 1), (RETRY_SECONDS / 2, 1), (RETRY_SECONDS, 2)):
-        monkeypatch.setattr("etcdctl_remote.observed.member.links.clock", lambda later=later: 1000 + later)
+    for elapsed, tries in ((0, 1), (RETRY_SECONDS / 2, 1), (RETRY_SECONDS, 2)):
+        monkeypatch.setattr(
+            "etcdctl_remote.observed.member.links.clock", lambda elapsed=elapsed: 1000 + elapsed
+        )
         assert probe.correct_links(OURS, state) == state
         assert len(host.dialled) == tries
 

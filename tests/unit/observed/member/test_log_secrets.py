@@ -11,12 +11,13 @@ from etcdctl_remote.observed.member.log_secrets import without_secrets
 
 
 def zap(msg, **fields):
+    """Return a line of etcd's JSON log. `variable_name=` becomes the field `variable-name`."""
     return json.dumps(
         {"level": "info", "msg": msg, **{name.replace("_", "-"): each for name, each in fields.items()}}
     )
 
 
-# Each message, and a text that must be left of it.
+# Each message, and a text that must be left of it. Every secret begins with "hunter".
 WITH_SECRET = {
     "unrecognized environment variable ETCD_ROOT_PASSWORD=hunter 2": "ETCD_ROOT_PASSWORD=…",
     "unrecognized environment variable ETCD_ROOT_PW=hunter2": "ETCD_ROOT_PW=…",

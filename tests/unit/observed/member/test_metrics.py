@@ -1,4 +1,7 @@
-"""Reading /metrics."""
+"""Sums and percentiles are read from the text of /metrics.
+
+A histogram is read as a dict: each upper bound (`le`) maps to the number of samples up to that bound.
+"""
 
 from __future__ import annotations
 

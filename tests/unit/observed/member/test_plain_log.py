@@ -1,4 +1,7 @@
-"""The default logger of etcd 3.4. The lines are those of 3.4.23, with delayed syncs and a paused member."""
+"""The default logger of etcd 3.4. The lines are those of 3.4.23, with delayed syncs and a paused member.
+
+These lines are plain text. They must give the same events and fields as the JSON log of later versions.
+"""
 
 from __future__ import annotations
 
@@ -29,7 +32,7 @@ def read_log(folder, *messages):
     """Put the messages into a fake journal, and read it with the real script."""
     host = Programs(folder)
     lines = [f"{100 + number}.000000 n1 etcd[7]: {text}\n" for number, text in enumerate(messages)]
-    (folder / "journal").write_text("".join(reversed(lines)))
+    (folder / "journal").write_text("".join(reversed(lines)))  # the newest line first
     host.add("journalctl", f"cat {folder}/journal")
     return log_events.read(LocalHost("n1", host.path), 3600)  # the last hour
 
@@ -55,6 +58,7 @@ def test_slow_work_and_lost_peers_have_their_later_fields(tmp_path, prefix):
 
 
 def test_a_key_cannot_pose_as_a_slow_sync(tmp_path):
+    """A client chooses its keys, and etcd quotes them in the log."""
     log = read_log(tmp_path, APPLY.replace(r"\"a\"", SYNC))
     assert [event.kind for event in log.events] == [EventKind.SLOW_APPLY]
 

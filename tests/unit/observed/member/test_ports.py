@@ -25,6 +25,7 @@ CLUSTER = ClusterSpec(
     ],
 )
 def test_addresses_come_from_the_running_process_or_the_inventory(bound: str, dialled: str, url: str) -> None:
+    """The process listens on `bound` and advertises `dialled`. Both differ from the inventory, as the port does."""
     flags = (
         f"--listen-peer-urls=https://{bound}:12380,https://127.0.0.1:2390",
         f"--initial-advertise-peer-urls=https://{dialled}:12380",
@@ -32,4 +33,4 @@ def test_addresses_come_from_the_running_process_or_the_inventory(bound: str, di
     running = as_running(CLUSTER, HostState("n1", unit=UnitState(pid=7, flags=flags)))
     node = running.node("n1")
     assert (running.peer_url(node), node.bind_address) == (url, bound.strip("[]"))
-    assert as_running(CLUSTER, HostState("n1")) == CLUSTER
+    assert as_running(CLUSTER, HostState("n1")) == CLUSTER  # without a process, the inventory counts
