@@ -1,4 +1,8 @@
-"""Restart on real nodes: what applications see of it, what the gate says, and what is refused."""
+"""Restart on real nodes: what applications see of it, what the gate says, and what is refused.
+
+The *gate* is the safety check before a member is disturbed, and the task `may` asks it without doing anything. The *canary*
+is the task's own test client: it writes during the change, and reports lost writes and gaps.
+"""
 
 from __future__ import annotations
 
@@ -32,12 +36,12 @@ def test_rolling_restart_loses_no_write_and_can_be_rerun_after_a_kill(lab3: Lab)
 
     before = drive.pids(lab3)
     first_restart = str(steps.index("restart etcd"))
-    # Kill the run right after the first restart.
+    # Kill the run right after the first restart. A kill point names a step by its index, here among those of all hosts.
     kill_point = ("any", first_restart, "after")
     assert drive.run(lab3, *kill_point, "restart", "-y", program=PROGRAM_KILLED_AT).code == KILLED
     after_kill = drive.pids(lab3)
     assert len(restarted_nodes(before, after_kill)) == 1
-    drive.must(lab3, "restart", "-y", "--again")
+    drive.must(lab3, "restart", "-y", "--again")  # also the member that has just restarted
     assert sorted(restarted_nodes(after_kill, drive.pids(lab3))) == ["n1", "n2", "n3"]
 
 
@@ -48,7 +52,7 @@ def test_may_and_restart_refuse_while_another_member_is_down(lab3: Lab) -> None:
     # All members are healthy.
     allowed = drive.document(lab3, "may", "--act", "restart", "--node", "n1")
     assert allowed["answer"] == "yes"
-    assert [member["counts"] for member in allowed["members"]] == [True] * 3
+    assert [member["counts"] for member in allowed["members"]] == [True] * 3  # towards the quorum
     needs_confirmation = drive.run(lab3, "may", "--act", "stop", "--node", "n1", "-o", "json")
     assert needs_confirmation.code == exit_codes.REFUSED
     assert needs_confirmation.json()["answer"] == "confirm"
@@ -83,7 +87,7 @@ def _assert_closed_peer_port_is_refused(lab: Lab, node: LabNode) -> None:
     before = drive.pids(lab)
     for task in ("restart", "deploy"):
         if task == "deploy":
-            drive.edit(lab, settings="{heartbeat-interval: 200}")
+            drive.edit(lab, settings="{heartbeat-interval: 200}")  # so that `deploy` has to restart
         drive.assert_fails(
             lab,
             exit_codes.REFUSED,

@@ -1,4 +1,10 @@
-"""Rolling changes restart one member at a time, the leader last, and lose no write."""
+"""Rolling changes restart one member at a time, the leader last, and lose no write.
+
+The *canary* is the task's own test client: it writes during the change, and reports lost writes and gaps. `traffic` is an
+independent client of the tests. `drive.assert_fails` runs a task, by default `deploy -y`, and asserts its exit code and
+phrases of its message. `drive.untouched` asserts that a block restarts no member, and changes no file on the nodes outside
+`but`.
+"""
 
 from __future__ import annotations
 
@@ -95,9 +101,10 @@ def test_a_setting_is_changed_one_member_at_a_time(lab3: Lab) -> None:
     drive.edit_node(lab3, "n2", f"{{address: {n2.address}, settings: {{snapshot-count: 7777}}}}")
 
     def plans() -> tuple[list[str], str]:
+        """Return the order of the restarts in the plan's JSON, and the plan as text."""
         return planned_restarts(lab3, "+  --heartbeat-interval=150 \\"), drive.run(lab3, "plan").out
 
-    # The plan restarts the leader last.
+    # The plan restarts the leader last. `in_one_term` repeats the call until no election has interrupted it.
     leader, (restarts, text) = drive.in_one_term(lab3, plans)
     assert sorted(restarts) == ["n1", "n2", "n3"]
     assert restarts[-1] == leader
@@ -149,7 +156,10 @@ def assert_bad_settings_are_refused(lab: Lab) -> None:
 
 
 def test_flags_that_were_edited_by_hand_are_undone_one_member_at_a_time(lab3: Lab) -> None:
-    """The edited unit still has our digest, so the old process has it too. It must not be mistaken for the new one."""
+    """The unit gives etcd a digest of its settings, by which `deploy` recognises a restarted process.
+
+    An edit by hand leaves that digest as it is. So the old process has it too, and must not be mistaken for the new one.
+    """
     saved_cluster.restore(lab3)
     for node in lab3.nodes:
         execute(node, "sed -i s/--pre-vote=true/--pre-vote=false/ /etc/systemd/system/etcd.service")
@@ -170,6 +180,7 @@ def drop_in_files(lab: Lab) -> dict[str, str]:
 def test_an_operators_drop_in_is_left_alone_and_takes_effect(lab3: Lab) -> None:
     saved_cluster.restore(lab3)
     content = "# mine, with  odd\tblanks\n[Service]\nEnvironment=FOO=1\nLimitCORE=4096\n\n"
+    # Writes the text $2 to the file $1, with an unusual mode that must stay too.
     script = 'mkdir -p "${1%/*}" && printf %s "$2" >"$1" && chmod 0604 "$1" && systemctl daemon-reload'
     for node in lab3.nodes[:2]:
         execute(node, script, DROPIN, content)
@@ -227,9 +238,11 @@ def test_canary_reports_a_lossless_restart_and_detects_a_fault(lab3: Lab) -> Non
     done = drive.must(lab3, "restart", "-y", "-o", "json")
     report = canaries.last_report(lab3)
     downtimes = {period.node: (period.ready_at - period.stopped_at) / 1e6 for period in outages(lab3, since)}
+    # No write was lost, and no read was stale. `why` would say why the canary could not check that.
     assert (report["lost"], report["stale"], report["why"]) == (0, 0, "")
     assert report["acknowledged"] > 20
     history = elections(lab3, since)
+    # `followers` has the members that were followers when they stopped.
     assert history.followers == ("n1", "n2", "n3"), "nobody restarts while it leads"
     assert report["leader_changes"] == len(history.terms), history
     # There was exactly one leadership transfer, unless a busy machine has caused an election.
@@ -248,21 +261,22 @@ def test_canary_reports_a_lossless_restart_and_detects_a_fault(lab3: Lab) -> Non
 
     leader = drive.document(lab3, "status")["leader"]
     follower = next(node for node in lab3.nodes if node.name != leader)
+    # Count the runs in the journal, so that `await_event` looks only at the next one.
     earlier_runs = len(runs(read(beside(lab3.inventory))))
     process = drive.start(lab3, "restart", "-y", "--node", follower.name, "--again")
     drive.await_event(lab3, process, "step", "restart etcd", runs=earlier_runs)
     # The real fault: freeze the leader for 2.5 s while the follower restarts.
     execute(
-        next(node for node in lab3.nodes if node.name == leader),
+        lab3.node(leader),
         "systemctl kill -s STOP etcd; sleep 2.5; systemctl kill -s CONT etcd",
     )
     ended = drive.finish(process)
     assert ended.code == 0, ended
-    frozen = canaries.last_report(lab3)
-    assert frozen["lost"] == 0
-    assert frozen["longest_gap"] > 1
-    assert frozen["stops"][leader] > 2
-    assert f"longest gap {frozen['longest_gap']:.2f} s" in ended.out
+    fault_report = canaries.last_report(lab3)
+    assert fault_report["lost"] == 0
+    assert fault_report["longest_gap"] > 1
+    assert fault_report["stops"][leader] > 2
+    assert f"longest gap {fault_report['longest_gap']:.2f} s" in ended.out
     canaries.assert_cleaned_up(lab3)
 
 

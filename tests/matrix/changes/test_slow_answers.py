@@ -18,12 +18,14 @@ from tests.waiting import until
 
 pytestmark = pytest.mark.cluster
 
-# A member that misses a direct request is asked again with etcdctl. This script resumes it after that has failed too.
+# If a member misses a direct request, the task asks it again with etcdctl on its host. This script waits until that
+# etcdctl has started and given up, and then wakes the frozen etcd.
 WAKE_AFTER_ONE_MISS = """until pgrep -x etcdctl; do sleep 0.05; done; sleep 0.5
 while pgrep -x etcdctl; do sleep 0.05; done; systemctl kill -s CONT etcd"""
 
 
 def runs_so_far(lab):
+    """Count the runs in the journal, so that `await_event` can skip them."""
     return len(journals.runs(journals.read(beside(lab.inventory))))
 
 
@@ -71,6 +73,7 @@ def test_adopt_waits_for_an_adopted_member_that_falls_silent_during_the_run(lab3
         # Kill the run after this step, when the first member has been taken over.
         kill_point = ("all", step, "after")
         assert drive.run(lab3, *kill_point, "adopt", "-y", program=PROGRAM_KILLED_AT).code == KILLED
+        # `managers` tells for each node whose unit runs etcd: "ours" or "theirs".
         until(lambda: "ours" in adopting.managers(lab3, installer))
         adopted = lab3.nodes[adopting.managers(lab3, installer).index("ours")]
         execute(adopted, "systemctl start etcd")  # returns once it is ready
@@ -81,12 +84,14 @@ def test_adopt_waits_for_an_adopted_member_that_falls_silent_during_the_run(lab3
         process = drive.start(lab3, "adopt", "-y")
         drive.await_event(lab3, process, "stage", "Store the backup", runs=runs)
         with faults.frozen(adopted, "etcd.service"):
-            time.sleep(2.5 * SETTLE)  # outlasts the two observations before the next turn
+            # The task observes twice before the next member's turn, and each time waits up to SETTLE seconds.
+            time.sleep(2.5 * SETTLE)
         done = drive.finish(process)
         assert done.code == 0, done
         assert drive.pids(lab3)[adopted.name] == pid, done
         assert adopting.managers(lab3, installer) == ["ours"] * 3
 
+        # Nor does a later plan take a silent member over again.
         with faults.frozen(adopted, "etcd.service"):
             dry_run = drive.run(lab3, "adopt", "--dry-run")
         assert step not in dry_run.out + dry_run.err, dry_run

@@ -1,6 +1,7 @@
 """Real applications, set up from the delivered files, keep working through every task.
 
-Only what a plan advises is done by hand.
+The applications are Patroni, Kubernetes' API server and Prometheus, all on n6. With `newest`, a newer Patroni replaces
+Debian's. Only what a plan advises is done by hand.
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ from tests.waiting import until
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled, pytest.mark.alone]
 
 RESTARTING = ("deploy", "rotate-certs", "restart", "upgrade")
-"""The tasks that run on etcd 3.4 here. Their plans may ask for a pause of Patroni."""
+"""The tasks that restart members while these may still run etcd 3.4. Their plans may ask for a pause of Patroni."""
 
 
 @pytest.mark.parametrize(
@@ -40,13 +41,13 @@ def test_applications_last_through_every_task(lab_factory, release, record_prope
     host = lab.node("n6")
     confirm = ("--confirm", lab.name)
     drive.list_only_nodes(lab, "n1", "n2", "n3")
-    with applications.installed(lab, host, newest=newest) as patroni:
+    with applications.installed(lab, host, newest=newest) as patroni_version:
         clients.declare(lab, **applications.inventory_clients(host))
         drive.deploy(lab)
         applications.start(lab, host)
 
         def task(*words, before=lambda: None):
-            """Run a task, and assert that the applications still work."""
+            """Call `before`, run a task, and assert that the applications still work."""
             since = time.time()
             before()
             # #3118 is in the plan's warning that Patroni may demote its primary when a member of etcd 3.4 stops.
@@ -56,7 +57,8 @@ def test_applications_last_through_every_task(lab_factory, release, record_prope
             gap = applications.assert_working(host, words[0], since)
             command = " ".join(word for word in words if word != lab.name)
             record_property(
-                SUMMARY_LINE, f"{patroni}: {command}: {done.seconds:.0f} s, longest gap in SQL {gap:.1f} s"
+                SUMMARY_LINE,
+                f"{patroni_version}: {command}: {done.seconds:.0f} s, longest gap in SQL {gap:.1f} s",
             )
             return done
 
@@ -79,7 +81,8 @@ def test_applications_last_through_every_task(lab_factory, release, record_prope
 
         # Change the members.
         drive.list_only_nodes(lab, "n1", "n2", "n3", "n4")
-        if patroni == "patroni 3.0.2":  # it keeps a token that a new user has made stale
+        if patroni_version == "patroni 3.0.2":
+            # A new member gets a user in etcd, which invalidates all tokens. This Patroni keeps using its old one.
             refused = drive.run(lab, "add-node", "-y")
             assert refused.code == exit_codes.USAGE, refused
             assert "demotes its primary" in refused.err, refused
@@ -102,6 +105,7 @@ def test_applications_last_through_every_task(lab_factory, release, record_prope
             assert "will demote its primary" in drive.must(lab, "upgrade", "--to", "3.5.37", "-n").out
 
         drive.assert_converged(lab)
+        # Prometheus scrapes exactly the present members.
         up = dict.fromkeys((node.address for node in members), "up")
         until(
             lambda: applications.target_health(host) == up,

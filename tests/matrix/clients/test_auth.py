@@ -1,4 +1,9 @@
-"""Auth is turned on, by the inventory or by hand, and off again. Every task works while it is on."""
+"""Auth is turned on, by the inventory or by hand, and off again. Every task works while it is on.
+
+`clients.declare` writes the inventory's `auth` and `clients`, and `clients.ask` runs etcdctl with the files that a client
+was given. `app` logs in with its certificate, and `pg` with a password. The users `etcdctl-NODE` are those of our own
+tasks.
+"""
 
 from __future__ import annotations
 
@@ -28,7 +33,7 @@ def test_auth_waits_for_undeclared_clients_and_can_be_turned_off_again(lab3):
     drive.must(lab3, "backup")
     drive.must(lab3, "backup.schedule", "-y")
 
-    # With an undeclared client connected, auth needs `--confirm`.
+    # With an undeclared client connected, auth needs `--confirm`. The user `theirs` is not ours, and must stay to the end.
     execute(n1, "etcdctl.sh user add theirs:secret")
     execute(n2, "systemd-run -q -u etcd-watcher /usr/local/bin/etcdctl.sh watch x")
     clients.declare(lab3, auth=True, **DECLARED)
@@ -38,7 +43,7 @@ def test_auth_waits_for_undeclared_clients_and_can_be_turned_off_again(lab3):
     assert "did not create stay as they are: theirs" in done.err
     auth_is_on, auth_revision = clients.auth_state(n1)
     assert auth_is_on
-    assert "jwt" in execute(n1, "systemctl cat etcd")
+    assert "jwt" in execute(n1, "systemctl cat etcd")  # etcd issues JWTs, and not its simple tokens
 
     # Every task works with auth.
     assert "nothing to do" in drive.deploy(lab3).out
@@ -137,6 +142,7 @@ def test_tasks_create_the_users_that_auth_by_hand_lacks(lab_factory, version):
 
 
 def test_without_the_cas_key_the_commands_are_printed(lab_factory):
+    """The task cannot create its own user then, so it prints the commands with which root can."""
     lab = lab_factory(nodes=1)
     drive.deploy(lab)
     clients.enable_by_hand(lab)
@@ -153,7 +159,7 @@ def test_without_the_cas_key_the_commands_are_printed(lab_factory):
 def test_an_old_store_never_takes_a_password_away(lab_factory, tmp_path):
     lab = lab_factory(nodes=1)
     (node,) = lab.nodes
-    secrets.register_opener("a passphrase")
+    secrets.register_opener("a passphrase")  # for the harness's search for leaked keys
     env = {"PHRASE": "a passphrase"}
     confirm = ("--confirm", lab.name)
     drive.edit(lab, pki="{ca_key: {protect: passphrase, passphrase: 'env:PHRASE'}}")
@@ -165,6 +171,7 @@ def test_an_old_store_never_takes_a_password_away(lab_factory, tmp_path):
     shutil.copy(store / "passwords.key.age", tmp_path)
     assert drive.run(lab, "rotate-certs", "--passwords", "-y", env=env).code == 0
     shutil.copy(tmp_path / "passwords.key.age", store)  # the store has the old passwords again
+    # The task fails instead of delivering an old password, so the client keeps working. `deploy` then resolves it.
     done = drive.run(lab, "rotate-certs", "-y", env=env)
     assert done.code == exit_codes.FAILED, done
     assert "does not accept its password" in done.err, done

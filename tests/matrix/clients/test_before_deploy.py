@@ -1,4 +1,8 @@
-"""What `check` and `plan` say of the clients."""
+"""What `check` and `plan` say of the clients.
+
+`clients.declare` writes the inventory's `auth` and `clients`. A row of `check` reads here as "RESULT HOST MESSAGE", and a
+message about a client begins with its name.
+"""
 
 from __future__ import annotations
 
@@ -25,6 +29,8 @@ def check_clients(lab):
 def test_check_finds_what_would_leave_a_client_out(lab_factory):
     lab = lab_factory(nodes=1)
     node = lab.node("n1")
+    # Three mistakes: `pg` has a misspelt group, `away` has a closed SSH port, and `exposed` has a folder that all may
+    # write.
     pg = {"kind": "patroni", "hosts": {"db": node.address}, "group": "postgress"}
     away = {"hosts": {"closed": {"ip": node.address, "ssh": {"port": 23}}}}
     clients.declare(lab, pg=pg, away=away, exposed={"hosts": ["n1"], "to": "/srv/open/app"})
@@ -35,6 +41,7 @@ def test_check_finds_what_would_leave_a_client_out(lab_factory):
     assert "fail closed away: " in output
     assert "fail n1 exposed: another user than root can change /srv/open" in output
 
+    # A sound client passes, but an old Patroni gets a warning.
     execute(node, "groupadd postgres")
     write(node, "/usr/local/bin/patroni", b"#!/bin/sh\necho patroni 3.0.2\n", mode=0o755)
     clients.declare(lab, auth=True, pg=pg | {"group": "postgres"})
@@ -43,6 +50,7 @@ def test_check_finds_what_would_leave_a_client_out(lab_factory):
     assert "pass db pg: " in output, output
     assert "warn db Patroni 3.0.2 " in output, output
 
+    # A sudo that records its input would also record the keys that we send.
     write(node, "/etc/sudoers.d/record", b"Defaults log_input, iolog_dir=/srv/sudo-io\n", mode=0o440)
     _, output = check_clients(lab)
     assert "fail db sudo records the input" in output
@@ -55,15 +63,17 @@ def test_a_connection_from_this_computer_is_taken_for_its_declared_prometheus(la
     drive.must(lab, "deploy", "--confirm", lab.name)
     clients.declare(lab, auth=True, metrics={"kind": "prometheus"})
     with socket.create_connection((node.address, 2379)) as scraper:
+        # This open connection stands for a Prometheus on this computer.
         own_address = scraper.getsockname()[0]
         output = drive.run(lab, "plan").out
         assert f"{own_address} is taken to be metrics@laptop" in output, output
         assert "may shut it out" not in output, output
 
+        # A second connection comes from the node itself, where no client is declared.
         execute(node, "systemd-run -q -u etcd-watcher /usr/local/bin/etcdctl.sh watch x")
         until(lambda: "etcdctl" in execute(node, "ss -Htnp dport = :2379"))
         (line,) = drive.lines_with(drive.run(lab, "plan").out, f"{node.address} is connected")
         assert "if it is metrics, auth does not affect it" in line
 
-        clients.declare(lab, auth=True)
+        clients.declare(lab, auth=True)  # without `metrics`
         assert f"{own_address} is connected, and auth may shut it out" in drive.run(lab, "plan").out

@@ -1,4 +1,8 @@
-"""Clients get their files one host at a time. A host that fails or is unreachable does not block the others."""
+"""Clients get their files one host at a time. A host that fails or is unreachable does not block the others.
+
+`clients.declare` writes the inventory's `auth` and `clients`, and `clients.ask` runs etcdctl with the files that a client
+was given. Messages name a client on a host as CLIENT@HOST.
+"""
 
 from __future__ import annotations
 
@@ -13,6 +17,7 @@ from tests.cluster.killing import KILLED, PROGRAM_KILLED_AT
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 RECORD_RELOAD = "echo x >>/run/etcd-reloads"
+"""A client's `reload` command that leaves one x for each call."""
 
 
 def reload_counts(*nodes):
@@ -20,6 +25,7 @@ def reload_counts(*nodes):
 
 
 def verdicts_on_disk(lab):
+    """Return what `certs` says of each client's files, such as {"web disk@a": "ok"}."""
     rows = drive.run(lab, "certs", "-o", "json").json()["certificates"]
     # A client's files have the place `disk@HOST`.
     return {f"{row['node']} {row['place']}": row["verdict"] for row in rows if "@" in row["place"]}
@@ -28,6 +34,7 @@ def verdicts_on_disk(lab):
 def test_a_failed_reload_stops_only_that_client_and_is_repeated_by_the_next_run(lab3):
     n1, n2, n3 = lab3.nodes
     drive.list_only_nodes(lab3, "n1")
+    # `web` is on two hosts, and its reload fails where /run/etcd-broken exists. `local` is on this computer.
     hosts = {"a": n2.address, "b": n3.address}
     clients.declare(
         lab3,
@@ -98,8 +105,9 @@ def test_a_new_ca_waits_for_a_host_that_is_away(lab_factory):
 def kill_until_done(lab, *words):
     """Kill each run after its first step, until one has nothing left to do. Return how many were killed."""
     for killed in range(20):
-        kill_point = ("any", "0", "after")
-        if (done := drive.run(lab, *kill_point, *words, program=PROGRAM_KILLED_AT)).code != KILLED:
+        kill_point = ("any", "0", "after")  # after step 0, on whichever host
+        done = drive.run(lab, *kill_point, *words, program=PROGRAM_KILLED_AT)
+        if done.code != KILLED:
             assert done.code == 0, done
             return killed
     raise AssertionError("the runs make no progress")

@@ -17,6 +17,7 @@ def test_the_last_old_endpoint_stays_until_the_client_is_reloaded(lab3):
     clients.declare(lab3, app={"hosts": ["n1"]})
     drive.deploy(lab3)
     drive.edit(lab3, ports="{client: 2479}")
+    # The new port changes every endpoint, and the client has no `reload` to learn that.
     upgrade = drive.run(lab3, "upgrade", "--to", "3.7.5", "-n")
     assert upgrade.code == exit_codes.REFUSED, upgrade
     assert "has new client endpoints" in upgrade.err, upgrade
@@ -24,6 +25,7 @@ def test_the_last_old_endpoint_stays_until_the_client_is_reloaded(lab3):
     assert refused.code == exit_codes.USAGE, refused
     assert "app knows no endpoint that stays" in refused.err, refused
 
+    # Now it has a `reload`, which fails until the file exists. A second run gets no further than the first.
     clients.declare(lab3, app={"hosts": ["n1"], "reload": "test -e /run/may-reload"})
     for _ in range(2):
         stopped = drive.run(lab3, "deploy", "-y")
@@ -44,6 +46,7 @@ def test_a_restore_warns_only_if_no_endpoint_stays(lab3):
     drive.must(lab3, "backup")
 
     def warns():
+        """Whether the plan of a restore advises pausing Patroni, because its endpoints go away."""
         return "patronictl pause" in str(drive.document(lab3, "restore", "--from", "latest", "-n")["dangers"])
 
     assert not warns()

@@ -1,4 +1,10 @@
-"""A real Patroni keeps its primary if a restore cannot reach a client's host, or if a colleague has to end the restore."""
+"""A real Patroni keeps its primary if a restore cannot reach a client's host, or if a colleague has to end the restore.
+
+A task pauses Patroni before an outage of etcd, records that under /etcdctl-remote/paused, and resumes it afterwards.
+`patroni_pair.deployed` deploys etcd, and starts the primary pg1 and its replica pg2. With `declared`, Patroni is a client
+in the inventory. `pair.keeping(NAME)` asserts that NAME is the primary after the block, with all rows. Its PostgreSQL must
+also never have stopped, unless `running=False`.
+"""
 
 from __future__ import annotations
 
@@ -36,8 +42,6 @@ def test_patroni_is_resumed_although_the_host_of_another_client_is_down(lab_fact
         drive.deploy(lab)
         drive.must(lab, "backup")
         faults.power_off(host)
-        # `keeping` asserts that pg1 is the primary afterwards, with all rows. `running=False` lets PostgreSQL stop
-        # meanwhile.
         with pair.keeping("pg1", running=False):
             done = drive.run(lab, *RESTORE, "--confirm", lab.name)
         assert done.code == exit_codes.FAILED, done
@@ -54,6 +58,7 @@ def test_an_outdated_folder_shows_the_pause_of_a_killed_restore(lab_factory, pro
     lab = lab_factory(nodes=1)
     with patroni_pair.deployed(lab, programs, declared=True, auth=True, pace=LONG_TIMEOUTS) as pair:
         drive.must(lab, "backup")
+        # A colleague's copy of the folder, which misses the new passwords.
         outdated = folders.copy(lab, tmp_path / "colleague")
         drive.must(lab, "rotate-certs", "--passwords", "-y")
         with pair.keeping("pg1", running=False):
@@ -64,5 +69,6 @@ def test_an_outdated_folder_shows_the_pause_of_a_killed_restore(lab_factory, pro
             assert killed.code == KILLED, killed
             assert {"restore-unfinished", "patroni-paused", "store-outdated"} <= set(advice_codes(outdated))
             drive.must(outdated, "certs.restore", "--from-hosts")
+            # `follow` runs the advice of `status` until none is left, and returns the commands.
             assert follow(outdated) == ["start"]
         assert not recorded_pauses(lab)

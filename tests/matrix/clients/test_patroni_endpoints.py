@@ -1,4 +1,9 @@
-"""Patroni keeps its primary when every endpoint that it knows goes away; or the plan says what to do."""
+"""Patroni keeps its primary when every endpoint that it knows goes away; or the plan says what to do.
+
+`patroni_pair.deployed` deploys etcd, and starts the primary pg1 and its replica pg2. With `declared`, Patroni is a client
+in the inventory. `pair.keeping(NAME)` asserts that NAME is the primary after the block, with all rows. Its PostgreSQL must
+also never have stopped, unless `running=False`.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +21,8 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled, pytest.mark.alone, 
 def move_leader_to_patronis_member(lab, pair):
     """Move etcd's leadership to the member that the primary's Patroni uses.
 
-    The leader restarts last. So Patroni sees no earlier failure, which would make it read the member list again.
+    This is the hardest case. Patroni reads the member list again when its member fails. But the leader restarts last, so
+    by then all the other endpoints that Patroni knows are gone too.
     """
     address = re.findall(r"Selected new etcd server https://(.*):", pair.members["pg1"].log)[-1]
     drive.must(
@@ -26,6 +32,7 @@ def move_leader_to_patronis_member(lab, pair):
 
 @pytest.fixture
 def second_addresses(lab3):
+    """Give each node a second IP address, and yield these by node."""
     # n1 gets the last octet 121, n2 gets 122, and so on.
     new = {node: f"{node.address.rpartition('.')[0]}.12{node.name[1]}" for node in lab3.nodes}
     for node, address in new.items():
@@ -39,7 +46,7 @@ def test_a_new_client_port(lab3, programs):
     with patroni_pair.deployed(lab3, programs, declared=True, auth=True) as pair:
         move_leader_to_patronis_member(lab3, pair)
         drive.edit(lab3, ports="{client: 2479}")
-        with pair.keeping("pg1"):  # asserts that pg1 stays the primary, and never stops
+        with pair.keeping("pg1"):
             drive.must(lab3, "deploy", "-y")
         drive.assert_converged(lab3)
 
@@ -67,6 +74,7 @@ def test_a_single_member_gets_a_new_port_with_the_printed_commands(lab3, program
         drive.edit(lab3, ports="{client: 2479}")
         refused = drive.run(lab3, "deploy", "-y")
         assert refused.code == exit_codes.USAGE, refused  # not confirmed
+        # The refusal names three patronictl commands, in this order. `dict.fromkeys` drops repetitions.
         pause, listing, resume = dict.fromkeys(re.findall(r"`patronictl ([^`]+)`", refused.err))
         pair.patronictl(pause)
         drive.must(lab3, "deploy", "--confirm", lab3.name)

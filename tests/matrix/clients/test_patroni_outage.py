@@ -1,4 +1,11 @@
-"""PostgreSQL keeps its primary through a planned outage of etcd, and through a task that is killed in one."""
+"""PostgreSQL keeps its primary through a planned outage of etcd, and through a task that is killed in one.
+
+A task pauses Patroni before an outage of etcd, records that under /etcdctl-remote/paused, and resumes it afterwards.
+`patroni_pair.deployed` deploys etcd, and starts the primary pg1 and its replica pg2. With `declared`, Patroni is a client
+in the inventory. `pair.keeping(NAME)` asserts that NAME is the primary after the block, with all rows. Its PostgreSQL must
+also never have stopped, unless `running=False`. `kill_after` runs a task, and kills it once all hosts have done the step
+with the given title.
+"""
 
 from __future__ import annotations
 
@@ -25,13 +32,14 @@ def test_start_after_a_restore_that_was_killed_after_the_swap(lab3, programs):
         drive.must(lab3, "backup")
         pair.switch_over("pg2")
         pair.lag("pg2")  # pg2 commits rows that the replica pg1 does not get
-        with pair.keeping("pg2"):  # asserts that pg2 stays the primary, with all rows
+        with pair.keeping("pg2"):
             kill_after(lab3, SWAP, restore)
+            # "DCS" is Patroni's word for etcd. The paused primary accepts writes without it.
             pair.until(lambda: "DCS is not accessible" in pair.members["pg2"].log)
             pair.commit("pg2", "create table without_etcd ()")
             drive.assert_line(drive.must(lab3, "start", "-y"), "is resumed", "pg2 is the primary")
 
-        with pair.keeping("pg2"):  # the data from before the restore has our pause
+        with pair.keeping("pg2"):  # the old data returns with Patroni paused, and the undo must resume it
             drive.must(lab3, "restore", "--undo", "--confirm", lab3.name)
 
         with pair.keeping("pg2", running=False):  # PostgreSQL may stop meanwhile
@@ -47,6 +55,7 @@ def test_start_after_a_restore_that_was_killed_after_the_swap(lab3, programs):
 def test_the_only_member_is_restarted_while_attached_and_is_adopted(lab_factory, programs, tmp_path):
     installer = installers.INSTALLERS["percona"]
     lab = lab_factory(nodes=1, version=installer.version)
+    # Patroni's own settings for the etcd that is already installed.
     section = f"etcd3:\n  hosts: {lab.nodes[0].address}:2379\n"
     with (
         installers.installed(lab, installer, tmp_path),

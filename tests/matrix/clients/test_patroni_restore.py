@@ -1,4 +1,11 @@
-"""No task that brings old keys back changes PostgreSQL's primary, although the replica lags and was the primary before."""
+"""No task that brings old keys back changes PostgreSQL's primary, although the replica lags and was the primary before.
+
+A task pauses Patroni before an outage of etcd, records that under /etcdctl-remote/paused, and resumes it afterwards.
+`patroni_pair.deployed` deploys etcd, and starts the primary pg1 and its replica pg2. With `declared`, Patroni is a client
+in the inventory. `pair.keeping(NAME)` asserts that NAME is the primary after the block, with all rows. Its PostgreSQL must
+also never have stopped, unless `running=False`. `pair.lag(NAME)` commits rows on the primary NAME that the replica does not
+get.
+"""
 
 from __future__ import annotations
 
@@ -25,14 +32,16 @@ def run_confirmed(lab, *words):
 def test_a_running_primary_lasts_through_a_restore_and_its_undo(lab_factory, programs, version, declared):
     lab = lab_factory(nodes=3, version=version)
     with patroni_pair.deployed(lab, programs, declared=declared, auth=True, pace=LONG_TIMEOUTS) as pair:
+        # Another application's key with a lease. Unlike Patroni's keys, it comes back.
         execute(
             lab.nodes[0], 'etcdctl.sh put /lock me --lease "$(etcdctl.sh lease grant 900 | cut -d" " -f2)"'
         )
         drive.must(lab, "backup")
         pair.switch_over("pg2")
+        # A change of Patroni's settings after the backup must survive the restore.
         pair.patronictl("edit-config --force -s primary_start_timeout=77")
-        pair.lag("pg2")  # pg2 commits rows that the replica pg1 does not get
-        with pair.keeping("pg2"):  # asserts that pg2 stays the primary, with all rows
+        pair.lag("pg2")
+        with pair.keeping("pg2"):
             restored = run_confirmed(lab, *RESTORE)
         assert pair.config == {**LONG_TIMEOUTS, "primary_start_timeout": 77}
 
@@ -68,7 +77,7 @@ def test_a_primary_that_demoted_itself_comes_back_on_blank_hosts(lab3, programs)
         pair.switch_over("pg2")
         pair.lag("pg2")
         with pair.keeping("pg2", running=False):
-            faults.reset(lab3)
+            faults.reset(lab3)  # wipes all hosts
             pair.until(lambda: pair.primaries == [])
             run_confirmed(lab3, *RESTORE)
         with pair.keeping("pg2", running=False):
@@ -94,6 +103,7 @@ def test_a_recovery_from_a_member_that_missed_the_switchover(lab3, programs, syn
                 execute(node, "systemctl stop etcd; rm -rf /var/lib/etcd/*")
             pair.until(lambda: pair.primaries == [])
             run_confirmed(lab3, "recover")
+        # Synchronous mode is as it was set.
         pair.until(lambda: ("Sync Standby" in pair.patronictl("list")) == synchronous)
 
 

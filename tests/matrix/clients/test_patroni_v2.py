@@ -1,4 +1,9 @@
-"""The printed steps upgrade Debian 12's etcd to 3.6, under a Patroni that uses the v2 API."""
+"""The printed steps upgrade Debian 12's etcd to 3.6, under a Patroni that uses the v2 API.
+
+etcd 3.6 has no v2 API, so the upgrade is refused until Patroni's section `etcd:` has become `etcd3:`.
+`patroni_pair.deployed` starts the primary pg1 and its replica pg2, and `pair.keeping` asserts that pg1 stays the primary
+and never stops.
+"""
 
 from __future__ import annotations
 
@@ -13,6 +18,7 @@ from tests.cluster import adopting, drive, installers, invariants, patroni_pair
 
 pytestmark = [pytest.mark.cluster, pytest.mark.alone, pytest.mark.timeout(900)]
 
+# Debian's package, without TLS.
 DEBIAN = replace(
     installers.INSTALLERS["debian"], ca="", clients="http://{address}:2379", settings={"enable-v2": "true"}
 )
@@ -28,7 +34,7 @@ def test_the_primary_is_kept(lab_factory, programs, tmp_path):
         patroni_pair.deployed(lab, programs, declared=False, section=section) as pair,
         pair.keeping("pg1"),
     ):
-        config = pair.config
+        config_before = pair.config
         adopting.write_inventory(lab)
         # #3118 is in the warning that Patroni may demote its primary when a member of etcd 3.4 stops.
         assert "#3118" in drive.must(lab, "adopt", "-y").err
@@ -53,9 +59,10 @@ def test_the_primary_is_kept(lab_factory, programs, tmp_path):
         )
         pair.patronictl("resume")
         assert set(invariants.running_releases(lab).values()) == {"3.6.18"}
+        # The upgrade has saved the v2 keys in a file.
         (v2_keys_file,) = lab.state.glob("snapshots/*/*-v2-keys.json")
         assert {"config", "initialize"} <= {
             entry["key"].rpartition("/")[2] for entry in json.loads(v2_keys_file.read_text())
         }
-        assert pair.config == config
+        assert pair.config == config_before
         drive.assert_converged(lab)

@@ -1,4 +1,8 @@
-"""Every secret that gives access can be replaced, and the old one then fails."""
+"""Every secret that gives access can be replaced, and the old one then fails.
+
+With auth on, each node holds `token.key`, with which etcd signs its JWTs. Here it also holds `login.key`, the user and
+password of our own tasks.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +28,6 @@ pytestmark = pytest.mark.cluster
 
 def post(lab, path, body, token=""):
     """Ask n1's JSON gateway, with the present certificate of the client `web`."""
-
     files = lab.state / f"clients/{lab.name}/web/current"
     context = ssl.create_default_context(cafile=files / "ca.crt")
     context.load_cert_chain(files / "client.crt", files / "client.key")
@@ -39,6 +42,7 @@ def post(lab, path, body, token=""):
 
 
 def log_in(lab, user, password):
+    """Return a token, or "" if the login fails."""
     return post(lab, "authenticate", {"name": user, "password": password}).get("token", "")
 
 
@@ -59,6 +63,7 @@ def forged_token_gives_root(lab, key):
     )
     private_key = serialization.load_pem_private_key(key.encode(), password=None)
     signed = private_key.sign(text, ec.ECDSA(hashes.SHA256()))
+    # A JWT's signature is the two numbers of ECDSA, with 32 bytes each, instead of DER.
     signature = b"".join(number.to_bytes(32) for number in utils.decode_dss_signature(signed))
     token = (text + b"." + base64url(signature)).decode()
     return "users" in post(lab, "user/list", body={}, token=token)
@@ -77,14 +82,15 @@ def test_the_secrets_of_a_compromised_host_fail_after_the_manuals_steps(lab_fact
     # The secrets on n3 give access.
     key, login = (execute(lab.node("n3"), f"cat {drive.PKI}/{name}.key") for name in ("token", "login"))
     user, password = login.strip().split(":")
-    claims = json.loads(base64.urlsafe_b64decode(log_in(lab, user, password).split(".")[1] + "=="))
+    payload = log_in(lab, user, password).split(".")[1]  # a JWT is HEADER.PAYLOAD.SIGNATURE
+    claims = json.loads(base64.urlsafe_b64decode(payload + "=="))
     assert 7000 < claims["exp"] - time.time() <= 7200  # seconds: the `auth-token-ttl` from above
     assert forged_token_gives_root(lab, key)
 
     # The manual's steps: replace the host, and then the CA.
     drive.list_only_nodes(lab, "n1", "n2", "n3", "n4")
     drive.must(lab, "replace-node", "--name", "n3", "--with", "n4", "-y")
-    # Kill the run after its fifth step.
+    # Kill the run after its fifth step. The next run must still replace the secrets.
     kill_point = ("any", "4", "after")
     killed = drive.run(lab, *kill_point, "rotate-certs", "--ca", "-y", program=PROGRAM_KILLED_AT)
     assert killed.code == KILLED, killed
@@ -114,6 +120,7 @@ def test_a_password_ends_when_its_client_moves_to_a_certificate(lab_factory, tmp
             return execute(node, 'etcdctl.sh --user "app:$1" put /app/a 1 2>&1 | tail -n 1', password).strip()
 
         assert put_with_old_password() == "OK"
+        # The adopted cluster had no TLS. Once it has, the client logs in with a certificate.
         adopting.edit(lab, tls={"clients": "both", "peers": "off"})
         drive.assert_line(
             run_with_confirm(lab, "deploy"), "app is known by its certificate", "`password` are removed"

@@ -1,4 +1,8 @@
-"""kubeadm's API server under a real kubelet, set up from the client files that our release 0.3.0 delivered."""
+"""kubeadm's API server under a real kubelet, set up from the client files that our release 0.3.0 delivered.
+
+The pod mounts the client's folder. A running pod did not see the files that 0.3.0 renewed, but it must see those of this
+version. `former` is 0.3.0, and `compatibility.program` its command line. `kubelet.api_server` returns a process ID.
+"""
 
 from __future__ import annotations
 
@@ -26,6 +30,7 @@ def lab(tmp_path, release):
 
 
 def client_from_the_manual():
+    """Return the client `kube` from the first example in docs/clients.md, whose `reload` restarts the pod."""
     example = re.search(r"```yaml\n(.*?)```", (drive.ROOT / "docs/clients.md").read_text(), re.S)[1]
     return yaml.safe_load(example)["clients"]["kube"] | {"hosts": ["n1"]}
 
@@ -37,6 +42,7 @@ def test_a_static_pod_follows_new_certificates_cas_and_endpoints(lab, former):
     confirm = ("--confirm", lab.name)
 
     def pod_has_the_files():
+        """Whether the API server sees the same client files as its host."""
         places = (files, f"/proc/{kubelet.api_server(node)}/root{files}")
         on_host, in_pod = (execute(node, 'cd "$1" && sha256sum *', place) for place in places)
         return in_pod == on_host
@@ -48,6 +54,7 @@ def test_a_static_pod_follows_new_certificates_cas_and_endpoints(lab, former):
     drive.must(lab, "rotate-certs", "--force", *confirm, program=compatibility.program(former))
     assert not pod_has_the_files()  # after a renewal by 0.3.0, the pod still sees the old files
 
+    # This version's renewals reach the pod, which never restarts.
     for words in (["deploy"], ["rotate-certs", "--force"], ["rotate-certs", "--force"]):
         drive.must(lab, *words, *confirm)
         assert pod_has_the_files()
@@ -55,6 +62,7 @@ def test_a_static_pod_follows_new_certificates_cas_and_endpoints(lab, former):
     kubelet.await_write(node)
     assert kubelet.api_server(node) == first_process
 
+    # A new CA and a new port need the manual's `reload`.
     clients.declare(lab, kube=client_from_the_manual())
     drive.must(lab, "rotate-certs", "--ca", *confirm)
     kubelet.await_write(node)
@@ -64,6 +72,7 @@ def test_a_static_pod_follows_new_certificates_cas_and_endpoints(lab, former):
     assert pod_has_the_files()
     drive.assert_converged(lab)
 
+    # `check` reads the pod's manifest, and notices a CA file that the pod does not mount.
     assert "the settings of kube-apiserver" in drive.must(lab, "check", "--from", "n1").out
     manifest = "/etc/kubernetes/manifests/kube-apiserver.yaml"
     execute(

@@ -1,4 +1,8 @@
-"""A client keeps a host that leaves the cluster, and `status` says what a killed task has not yet done for the clients."""
+"""A client keeps a host that leaves the cluster, and `status` says what a killed task has not yet done for the clients.
+
+`clients.declare` writes the inventory's `auth` and `clients`, and `clients.ask` runs etcdctl with the files that a client
+was given. `follow` runs the advice of `status` until none is left, and returns the commands.
+"""
 
 from __future__ import annotations
 
@@ -61,9 +65,11 @@ def test_the_advice_in_an_outdated_folder_ends_a_killed_restore(lab_factory, tmp
     drive.must(lab, "backup")
     clients.declare(lab, auth=True, web=WEB)
     folders.run_with_confirm(lab, "deploy")
+    # A colleague's copy of the folder, which misses the new passwords.
     outdated = folders.copy(lab, tmp_path / "colleague")
     drive.must(lab, "rotate-certs", "--passwords", "-y")
     words = ("restore", "--from", "latest", "--confirm", lab.name)
+    # Kill the restore when the backup's data, which is from before auth, already serves.
     kill_point = ("all", "record * that the data is in place", "after")
     killed = drive.run(lab, *kill_point, *words, program=PROGRAM_KILLED_AT)
     assert killed.code == KILLED, killed

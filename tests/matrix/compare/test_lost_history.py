@@ -1,4 +1,8 @@
-"""Members keep their IDs through a restore by hand or a rollback of their disks, and end up with different data."""
+"""Members keep their IDs through a restore by hand or a rollback of their disks, and end up with different data.
+
+Raft then sees nothing wrong, so the tasks must notice by themselves. `follow` runs the advice of `status` until none is
+left, and returns the commands.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +20,9 @@ from tests.waiting import until
 
 pytestmark = pytest.mark.cluster
 
+# Our wrapper on a cluster that we deployed, and the plain etcdctl on an attached one.
 ETCDCTL = '"$(command -v etcdctl.sh || echo etcdctl)"'
+# $1 is the member's name, $2 its address, and $3 the list of members. The token is the original one, so the IDs stay.
 RESTORE_BY_HAND = """set -e; cd /var/lib/etcd
 etcdutl snapshot restore /var/tmp/snapshot.db --data-dir restored --name "$1" --initial-cluster "$3" \
   --initial-advertise-peer-urls "http://$2:2380" --initial-cluster-token etcd-cluster-0
@@ -28,11 +34,13 @@ def put_keys(node, prefix, count):
 
 
 def count_keys(lab, prefix):
+    """Return how many keys with this prefix each member has."""
     listings = (execute(node, f'{ETCDCTL} get "$1" --prefix --keys-only', prefix) for node in lab.nodes)
     return [listing.count(prefix) for listing in listings]
 
 
 def start_by_systemd(*nodes):
+    """Start members without our tasks, as a boot would, and wait until they serve."""
     for node in nodes:
         execute(node, "systemctl start --no-block etcd")
     for node in nodes:
@@ -48,6 +56,7 @@ def assert_refused(lab, error_code, *words):
 
 
 def failing_in_health(lab):
+    """Return the error code of each node that `health` calls unhealthy."""
     health = drive.run(lab, "health", "-o", "json")
     assert health.code == exit_codes.FAILED, health
     return {
@@ -89,6 +98,7 @@ def test_an_empty_member_beside_restored_ones_is_not_started_and_is_never_health
         assert failing_in_health(lab3) == {"n3": "data-differs"}
         status = attached.status(lab3)
         assert (status["state"], status["advice_codes"]) == ("degraded", ["data-differs"])
+        # A new cluster is at revision 1. The installation has written 3 times, and the test 100 times.
         assert "revision 104 on n1, 104 on n2, 1 on n3" in status["advice"][0]
         backup = attached.run(lab3, "backup -o json", code=exit_codes.FAILED).json()
         assert backup["name"] in attached.run(lab3, "restore --from latest -n").out
@@ -113,7 +123,10 @@ def test_the_first_start_after_a_restore_by_hand_leaves_the_empty_member_out(lab
 
 
 def roll_back_two_disks(lab):
-    """Leave n3 stopped with 100 keys that n1 and n2 have lost. Run `status`, and then write 110 other keys."""
+    """Leave n3 stopped with 100 keys below /newer/ that n1 and n2 have lost. Those two then write 110 keys below /later/.
+
+    So their revision passes that of n3. `status` runs once before that, while it can still see that n3 is ahead.
+    """
     saved_cluster.restore(lab)
     n1, n2, n3 = lab.nodes
     drive.must(lab, "stop", "--confirm", lab.name)
@@ -132,6 +145,7 @@ def roll_back_two_disks(lab):
 
 
 def advised_commands(lab):
+    """Assert that `status` reports both histories, and return the commands in its advice."""
     print(drive.run(lab, "status").out)  # shown if the test then fails
     status = drive.document(lab, "status")
     assert (status["state"], status["advice_codes"][0]) == ("degraded", "newer-data")
@@ -144,6 +158,7 @@ def test_newer_data_comes_back_after_the_majority_has_written_past_it(lab3):
     roll_back_two_disks(lab3)
     for task in ("start", "deploy", "recover", "replace-node --name n3", "remove-node --name n3"):
         assert_refused(lab3, "newer-data", *task.split())
+    # The first two commands keep the data of n3, and the last two give it up.
     assert advised_commands(lab3) == [
         "backup",
         "recover --node n3",

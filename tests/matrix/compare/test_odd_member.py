@@ -1,4 +1,8 @@
-"""One member holds a wrong value, and etcd has raised no alarm. No task may spread it, or call it good."""
+"""One member holds a wrong value, and etcd has raised no alarm. No task may spread it, or call it good.
+
+The *odd* member is the one that differs from the majority. `damage` changes the value of KEY from GOOD to EVIL in a running
+member's database file, and `values` returns the set of values that the members serve.
+"""
 
 from __future__ import annotations
 
@@ -36,6 +40,7 @@ def failure_report(lab, code, *words):
 
 
 def commands(hint):
+    """Return the words of each command that a hint has in backticks."""
     return [shlex.split(command) for command in re.findall(r"`([^`]+)`", hint)]
 
 
@@ -91,15 +96,18 @@ def test_compare_finds_damage_after_a_compaction_and_its_advice_repairs_it(lab_f
 def test_sound_follower_that_cannot_start_is_not_replaced_from_the_odd_leader(lab):
     damage(lab.node("n1"))
     execute(lab.node("n2"), "systemctl restart --no-block etcd")
+    # At its start, n2 compares its hash with the others', and exits because that of n1 differs.
     crashes = "journalctl -u etcd | grep -c 'data inconsistency' || true"
     until(lambda: int(execute(lab.node("n2"), crashes)), lambda: "n2 has started")
 
     for task in ("replace-node", "remove-node"):
         refused = failure_report(lab, exit_codes.REFUSED, task, "--name", "n2", "--confirm", lab.name)
+        # Without n2, only n1 and n3 can be compared.
         assert "one against one" in refused["error"]
     assert failure_report(lab, exit_codes.FAILED, "backup")["agreement"]["verdict"] == "disputed"
     assert drive.run(lab, "backup.list", "--check").code == exit_codes.FAILED
 
+    # `compare` also reads the database file of the stopped n2, which breaks the tie.
     report = failure_report(lab, exit_codes.FAILED, "compare")
     assert (report["majority"], report["odd"]) == (["n2", "n3"], ["n1"])
     run_advised(lab, *commands(report["hint"]))
@@ -111,7 +119,7 @@ def test_one_against_one_shows_how_to_decide(lab):
     execute(lab.node("n2"), "systemctl stop etcd && rm -r /var/lib/etcd/member")
     report = failure_report(lab, exit_codes.FAILED, "compare")
     assert (report["groups"], report["odd"]) == ([["n1"], ["n3"]], [])
-    # The hint has a command to read the value on each side, and then the commands to keep either side.
+    # The hint has a command to read the value on each side. `stop` follows, and then a `recover` from either side.
     read_n1, read_n3, _, stop, _, from_n3 = commands(report["hint"])
     assert [drive.must(lab, *read).out.split()[-1] for read in (read_n1, read_n3)] == [EVIL, GOOD]
     run_advised(lab, stop, from_n3)

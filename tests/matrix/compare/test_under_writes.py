@@ -1,4 +1,8 @@
-"""The comparison of revisions raises no false alarm."""
+"""The comparison of revisions raises no false alarm.
+
+`health` compares the members' revisions. These differ for a moment whenever a client writes, and more so if a member is
+slow.
+"""
 
 from __future__ import annotations
 
@@ -14,6 +18,7 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 RUNS = 200
 WRITE = "while :; do etcdctl.sh put busy value; done"
 STALL = "while :; do pkill -STOP -x etcd; sleep 0.2; pkill -CONT -x etcd; sleep 0.2; done"
+"""Freezes etcd for half of the time."""
 
 
 @contextmanager

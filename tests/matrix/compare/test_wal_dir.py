@@ -1,4 +1,8 @@
-"""Attached members with a `wal-dir`: the commands that `replace-node` prints, and the manual's restore by hand."""
+"""Attached members with a `wal-dir`: the commands that `replace-node` prints, and the manual's restore by hand.
+
+With a `wal-dir`, etcd's log lies outside its data directory. `replace-node` refuses such a member, and prints the commands
+for a repair by hand.
+"""
 
 from __future__ import annotations
 
@@ -21,22 +25,25 @@ pytestmark = pytest.mark.cluster
 MANUAL = Path(__file__).parents[3] / "docs/attached.md"
 WAL = "/var/lib/etcd-log/wal"
 SNAPSHOT = "/var/tmp/snapshot.db"
+# Writes 200 keys in two transactions, with the etcdctl command line that it gets as arguments.
 PUT_200 = """for half in a b; do
   { echo; seq -f "put /app/$half%g GOOD-7f3a91c2d4" 100; echo; echo; } | "$@" txn
 done"""
+# Changes GOOD to EVIL in every value in the database file $1.
 DAMAGE = """for at in $(grep -abo GOOD-7f3a91c2d4 "$1" | cut -d: -f1); do
   printf EVIL | dd of="$1" bs=1 seek="$at" conv=notrunc status=none
 done"""
 
 
 def with_wal_dir(name):
+    """Return the installer with this name, changed to keep etcd's log in WAL."""
     base = INSTALLERS[name]
     make = f"install -d -o {base.user} {Path(WAL).parent}"
     return replace(base, settings=base.settings | {"wal-dir": WAL}, afterwards=f"{base.afterwards}; {make}")
 
 
-ON_3_4 = with_wal_dir("ansible-role")
-ON_3_6 = with_wal_dir("how-to")
+ON_3_4 = with_wal_dir("ansible-role")  # installs etcd 3.4
+ON_3_6 = with_wal_dir("how-to")  # installs etcd 3.6
 
 
 def fill(lab, installer):
@@ -64,6 +71,7 @@ def initial_cluster(nodes):
 
 
 def hand_out_snapshot(lab, installer):
+    """Save a snapshot on the first node, and copy it to SNAPSHOT on every node."""
     installers.etcdctl(lab.nodes[0], installer, "snapshot", "save", SNAPSHOT)
     content = bytes.fromhex(execute(lab.nodes[0], 'od -An -v -tx1 "$1"', SNAPSHOT))
     each(lab.nodes, lambda node: write(node, SNAPSHOT, content, mode=0o644))
@@ -88,6 +96,7 @@ def restore_by_hand(nodes, installer, commands):
 
 
 def restore_from_the_manual(installer):
+    """Return the manual's shell commands for a restore, with the changes that it prescribes for etcd 3.4."""
     (commands,) = re.findall(r"```sh\n(cd DATA_DIR.*?)```", MANUAL.read_text(), re.S)
     if installer is ON_3_4:
         return commands.replace("etcdutl", "etcdctl").replace(
@@ -97,11 +106,15 @@ def restore_from_the_manual(installer):
 
 
 def join_after_a_restore_that_keeps_the_log(lab):
-    """Restore the keys into a new cluster of three, whose log has never seen them. Then add the fourth member."""
+    """Restore the keys into a new cluster of three, whose log has never seen them. Then add the fourth member.
+
+    The leader sends that member only its log, so the member ends up without the keys.
+    """
     *old, new = lab.nodes
     hand_out_snapshot(lab, ON_3_4)
     systemctl(lab.nodes, "stop", ON_3_4)
     for node in lab.nodes:
+        # The new member will join an existing cluster, and the other three no longer list it.
         edit = 's/state="new"/state="existing"/' if node is new else f"s|,{initial_cluster([new])}||"
         execute(
             node, 'sed -i "$1" "$2" && systemctl daemon-reload', edit, f"{installers.UNITS}/{ON_3_4.unit}"

@@ -38,7 +38,7 @@ def test_mixed_amd64_and_arm64_cluster_works(lab3: Lab) -> None:
     except Failed as error:
         pytest.skip(str(error))
     emulated = lab3.nodes[0]
-    variants.architecture(emulated, UNAME_MACHINES[foreign])
+    variants.architecture(emulated, UNAME_MACHINES[foreign])  # the node now reports that architecture
 
     # Each host gets its own architecture's program, and the members work together.
     drive.deploy(lab3)

@@ -1,4 +1,8 @@
-"""A first deploy on real nodes: every minor version of etcd, two systems, and one, three and five nodes."""
+"""A first deploy on real nodes: every minor version of etcd, two systems, and one, three and five nodes.
+
+Each kind of cluster is deployed once. A test that asks for `cluster` runs on every kind, and one that asks for `largest`
+only on the cluster of five.
+"""
 
 from __future__ import annotations
 
@@ -66,7 +70,7 @@ KINDS = (
 
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
-    """Run each test on every kind of cluster, or only on the largest if it uses that fixture."""
+    """Run each test on every kind of cluster, or only on the first kind if it uses the fixture `largest`."""
     kinds = KINDS[:1] if "largest" in metafunc.fixturenames else KINDS
     metafunc.parametrize("fresh_cluster", kinds, ids=str, indirect=True, scope="module")
 
@@ -148,8 +152,8 @@ def test_status_json_has_ids_one_leader_and_the_tolerance(cluster: Cluster) -> N
 
     members = {member["node"]: member for member in status["members"]}
     assert list(members) == [node.name for node in cluster.lab.nodes]
-    assert [name for name, m in members.items() if m["role"] == "leader"] == [status["leader"]]
-    assert {m["role"] for m in members.values()} <= {"leader", "voter"}
+    assert [name for name, row in members.items() if row["role"] == "leader"] == [status["leader"]]
+    assert {row["role"] for row in members.values()} <= {"leader", "voter"}
     for member in members.values():
         assert member.keys() >= MEMBER_KEYS
         assert re.fullmatch("[0-9a-f]{1,16}", member["id"])
@@ -194,6 +198,7 @@ def test_computed_cluster_and_member_ids_match_those_of_etcd(largest: Cluster) -
 
 def test_unit_is_valid_enabled_and_runs_as_the_etcd_user(cluster: Cluster) -> None:
     for node in cluster.lab.nodes:
+        # The variable overrides the flag with `new` at the first start, and is empty ever after.
         assert "--initial-cluster-state=existing $ETCDCTL_REMOTE_FIRST_START" in execute(
             node, 'cat "$1"', UNIT
         )
@@ -202,7 +207,7 @@ def test_unit_is_valid_enabled_and_runs_as_the_etcd_user(cluster: Cluster) -> No
         assert execute(node, 'ps -o user= -p "$(systemctl show -P MainPID etcd)"').strip() == "etcd"
         assert execute(node, "systemctl show -P NeedDaemonReload etcd").strip() == "no"
         flags = re.findall(r"^  --([a-z0-9-]+)=", execute(node, 'cat "$1"', UNIT), re.MULTILINE)
-        assert flags == sorted(set(flags))
+        assert flags == sorted(set(flags))  # in order, and none twice
 
 
 def test_etcd_logs_no_unknown_or_deprecated_settings(cluster: Cluster) -> None:
@@ -211,6 +216,7 @@ def test_etcd_logs_no_unknown_or_deprecated_settings(cluster: Cluster) -> None:
         assert "initial-cluster-state" in journal
         assert "unrecognized environment" not in journal.lower()
         assert "is deprecated" not in journal, journal
+        # The log has the format that the search below expects.
         assert '"level":"info"' in journal, "the words below are how it says it"
         errors = re.findall(r'.*"level":"(?:error|dpanic|panic|fatal)".*', journal)
         assert [line for line in errors if not all(word in line for word in NOT_WRITTEN_YET)] == []
@@ -231,6 +237,7 @@ def test_keys_and_data_have_restrictive_permissions(largest: Cluster) -> None:
     for node in largest.lab.nodes:
         listing = execute(node, 'stat -Lc "%n %a %U:%G" "$@"', *expected)
         assert dict(line.split(" ", 1) for line in listing.splitlines()) == expected
+        # No key is accessible to other users.
         keys = execute(node, "find /etc /opt /var /usr/local -name '*.key' -path '*etcd*' -perm /007")
         assert keys == ""
         version = largest.kind.version
@@ -269,7 +276,7 @@ def test_uptime_package_updates_and_pending_shutdown_are_observed(cluster: Clust
     started = datetime.fromisoformat(node.handle().attrs["State"]["StartedAt"][:19]).replace(tzinfo=UTC)
     assert before.booted is not None
     assert abs(before.booted - (datetime.now(UTC) - started).total_seconds()) < 10
-    # `halting` describes a scheduled shutdown, and `packaging` the holder of a package manager's lock.
+    # `booted` is the uptime in seconds, `halting` a scheduled shutdown, and `packaging` who holds a package manager's lock.
     assert (before.halting, before.packaging) == ("", "")
 
     # Schedule a reboot, and let dpkg hold its locks while it waits for input.

@@ -14,6 +14,7 @@ pytestmark = pytest.mark.cluster
 
 
 def offer_on_mirrors(lab, packages, version):
+    """Put these packages on each node's local mirror, and have the inventory ask for this version from there."""
     each(lab.nodes, lambda node: debian_packages.offer(node, packages))
     drive.edit(lab, version=f'"{version}"', release="{from: distribution}")
 
@@ -33,8 +34,8 @@ def test_the_package_is_unpacked_and_its_rebuild_is_rolled_out(lab_factory, tmp_
     drive.must(lab, "backup")
 
     # A new build of the same version is rolled out under load.
-    fixed = debian_packages.rebuild(packages, tmp_path)
-    offer_on_mirrors(lab, fixed, VERSIONS[os])
+    rebuilt = debian_packages.rebuild(packages, tmp_path)
+    offer_on_mirrors(lab, rebuilt, VERSIONS[os])
     each(lab.nodes, lambda node: execute(node, "apt-get update -qq"))
     assert "a newer build" in drive.must(lab, "versions").out
     assert drive.run(lab, "plan").code == exit_codes.CHANGES
@@ -45,9 +46,10 @@ def test_the_package_is_unpacked_and_its_rebuild_is_rolled_out(lab_factory, tmp_
     invariants.assert_nothing_lost(lab, writes)
     assert not before.items() & drive.pids(lab).items()  # every member has a new process
     for node in lab.nodes:
-        assert execute(node, "cat /opt/etcd/v*/.build").strip() == debian_packages.build_of(fixed[0])
+        assert execute(node, "cat /opt/etcd/v*/.build").strip() == debian_packages.build_of(rebuilt[0])
 
     offer_on_mirrors(lab, packages, VERSIONS[os])
+    # The mirrors offer the older build again, and the newer one stays.
     assert "nothing to do" in drive.deploy(lab).out, "a mirror that is behind takes nothing back"
 
 
@@ -73,6 +75,7 @@ def test_upgrade_takes_the_version_that_the_hosts_offer(lab3):
 
 def test_a_package_that_differs_from_the_mirrors_list_is_not_unpacked(lab3):
     offer_on_mirrors(lab3, download("debian12"), "3.4.23")
+    # Change one byte of the package on n2's mirror.
     execute(
         lab3.node("n2"),
         f"printf x | dd of=$(echo {MIRROR}/etcd-server*) bs=1 seek=100000 conv=notrunc status=none",

@@ -1,4 +1,8 @@
-"""Drop-ins that clear a key which our unit uses."""
+"""Drop-ins that clear a key which our unit uses.
+
+A line such as `ExecStartPre=`, without a value, discards our unit's own lines with that key. The unit needs `ExecStartPre`
+and `EnvironmentFile` to pass `--initial-cluster-state=new` at the very first start, and only then.
+"""
 
 from __future__ import annotations
 
@@ -15,6 +19,7 @@ DROPIN = "/etc/systemd/system/etcd.service.d/mine.conf"
 
 
 def clear_by_drop_in(node: LabNode, key: str) -> None:
+    """Write a drop-in with the line `KEY=`."""
     script = 'mkdir -p "${1%/*}" && printf "[Service]\\n%s=\\n" "$2" >"$1" && systemctl daemon-reload'
     execute(node, script, DROPIN, key)
 

@@ -1,4 +1,8 @@
-"""How tasks end: their exit code, their message, and what they leave unchanged."""
+"""How tasks end: their exit code, their message, and what they leave unchanged.
+
+`drive.ERROR` is the set of keys of an error in JSON. `terminal.run` runs a task on a terminal, and answers each question
+that matches a pattern with what the given function returns.
+"""
 
 from __future__ import annotations
 
@@ -34,6 +38,7 @@ def test_every_failure_with_json_is_one_document(lab3: Lab) -> None:
         assert done.err.strip(), "a person reads standard error"
     invalid = drive.run(lab3, "plan", inventory=bad)
     assert invalid.out == ""
+    # Each mistake is reported as FILE:LINE:COLUMN.
     assert len(re.findall(rf"{re.escape(str(bad))}:\d+:\d+", invalid.err)) >= 3, "all mistakes at once"
 
     # A confirmation that is missing or wrong.
@@ -87,6 +92,7 @@ def test_one_host_of_three_down_starts_nothing_anywhere(lab3: Lab) -> None:
         assert done.code == exit_codes.UNREACHABLE, done
         assert done.json().keys() == drive.ERROR
         assert done.json()["hosts"].keys() == {"n3"}
+        # The message names n3 once: in its first line, or in the list of hosts.
         assert len(re.findall("^error: n3: cannot connect|^  n3: ", done.err, re.M)) == 1, done
 
     # Only n3's own boot has changed files.
@@ -137,7 +143,7 @@ def test_tasks_exit_3_if_no_host_is_reachable(lab3: Lab) -> None:
 
 def interrupt_at_question(lab: Lab) -> None:
     """Press Ctrl-C at the question, while one of the locked hosts is frozen."""
-    pressed = 0.0
+    pressed = 0.0  # the time of the key press
 
     def ctrl_c() -> str:
         nonlocal pressed
@@ -203,6 +209,7 @@ def test_ctrl_c_ends_a_deploy_at_once_and_the_next_run_goes_on(lab3: Lab) -> Non
         ("step", "start etcd"),
     )
     interrupt_at_question(lab3)
+    # Before each round the journal has `number` runs, which `await_event` must skip. The first is the one just above.
     for number, (event, text) in enumerate(moments, 1):
         process = drive.start(lab3, "deploy", "-y", program=drive.HIGH_PRIORITY)
         drive.await_event(lab3, process, event, text, runs=number)

@@ -1,4 +1,9 @@
-"""Faults before and during a first deploy. Each is reported, nothing is left half done, and a rerun completes."""
+"""Faults before and during a first deploy. Each is reported, nothing is left half done, and a rerun completes.
+
+`drive.assert_fails` runs a task, by default `deploy -y`, and asserts its exit code and phrases of its message.
+`drive.untouched` asserts that a block restarts no member, and changes no file on the nodes outside `but`. `thief` is the
+temporary unit that takes a port or disk space away.
+"""
 
 from __future__ import annotations
 
@@ -127,6 +132,7 @@ def test_archive_without_etcd_fails_and_a_good_archive_then_deploys(
 
 
 def _archive_of(program: bytes) -> bytes:
+    """Return a release archive in which all three programs have this content."""
     packed = io.BytesIO()
     with tarfile.open(fileobj=packed, mode="w:gz") as tar:
         for name in ("etcd", "etcdctl", "etcdutl"):
@@ -142,6 +148,7 @@ def _archive_of(program: bytes) -> bytes:
 
 def test_a_taken_port_is_refused_before_the_first_change(lab3: Lab) -> None:
     node = lab3.node("n2")
+    # A second mistake, which the same refusal must report too.
     drive.edit(lab3, service="{MemoryMax: lots, Foo: 1}")
     with _port_taken(node, 2380):
         pid = execute(node, "systemctl show -P MainPID thief").strip()
@@ -158,7 +165,7 @@ def test_a_taken_port_is_refused_before_the_first_change(lab3: Lab) -> None:
 
 def test_a_port_taken_after_the_preflight_fails_the_start(lab3: Lab) -> None:
     node = lab3.node("n2")
-    with _port_taken(node, 2380, when="[ -e /opt/etcd/v* ]"):
+    with _port_taken(node, 2380, when="[ -e /opt/etcd/v* ]"):  # once the release is unpacked
         done = drive.assert_fails(lab3, exit_codes.FAILED, "Start all members together", "ss -ltnp")
         address = f"{node.address}:2380"
         drive.assert_line(done, f"listen tcp {address}: bind: address already in use")
@@ -199,7 +206,7 @@ def _port_taken(node: LabNode, port: int, when: str = "true") -> Iterator[None]:
 @pytest.fixture
 def small_disks(lab_factory: LabFactory) -> Lab:
     """Three nodes whose releases and data lie on small disks of their own."""
-    lab = lab_factory(disks={"/opt": 320, "/mnt/disk": 320})
+    lab = lab_factory(disks={"/opt": 320, "/mnt/disk": 320})  # in MiB
     drive.edit(lab, paths="{data: /mnt/disk/etcd}")
     return lab
 
@@ -229,7 +236,7 @@ def test_disk_filling_up_during_deploy_is_reported_and_a_rerun_finishes(small_di
     assert execute(second, "find /opt/etcd -mindepth 1 -type d") == "", done
     assert [path for path in drive.leftovers(small_disks) if path.startswith("n2:")] == []
 
-    # n3's data disk fills up just before etcd starts.
+    # n3's data disk fills up just before etcd starts. `-+` runs the command as root, and ignores its failure.
     fill_once = (
         "test -e /run/etcd-filled || { touch /run/etcd-filled; fallocate -l 318M /mnt/disk/lab-ballast; }"
     )
@@ -271,10 +278,12 @@ def write_drop_in(node: LabNode, text: str) -> None:
 
 def test_a_failed_first_start_is_explained_node_by_node(lab3: Lab) -> None:
     bad_flag, bad_user, bad_key = lab3.nodes
-    # A trial start does not read this file.
+    # The unit adds this variable to etcd's flags. The trial start, with which `deploy` tests the settings beforehand, does
+    # not read this file.
     write(bad_flag, "/etc/odd.env", b"ETCDCTL_REMOTE_FIRST_START=--no-such-flag=1\n")
     write_drop_in(bad_flag, "[Service]\nEnvironmentFile=/etc/odd.env\n")
     write_drop_in(bad_user, "[Service]\nUser=nobody\n")
+    # Mount another key over the peer key.
     write_drop_in(bad_key, f"[Service]\nBindReadOnlyPaths={drive.PKI}/etcdctl.key:{drive.PKI}/peer.key\n")
 
     # Two of the mistakes are found before any start.

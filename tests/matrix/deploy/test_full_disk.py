@@ -14,11 +14,12 @@ from tests.lab.fixture_types import LabFactory
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 
+# Writes about 10 MB, so that every member's database must grow.
 GROW = "for i in 1 2 3 4 5 6 7 8; do head -c 900000 /dev/urandom | base64 -w0 | etcdctl.sh put big$i || true; done"
 
 
 def test_full_disk_is_reported_and_start_works_once_there_is_room(lab_factory: LabFactory) -> None:
-    lab = lab_factory(nodes=3, disks={DATA: 600})
+    lab = lab_factory(nodes=3, disks={DATA: 600})  # in MiB
     saved_cluster.restore(lab)
     first, _, third = lab.nodes
     before = member_ids(lab)
@@ -29,5 +30,5 @@ def test_full_disk_is_reported_and_start_works_once_there_is_room(lab_factory: L
 
     faults.free(third, DATA)
     drive.must(lab, "start", "-y")
-    assert follow(lab) == []
-    assert member_ids(lab) == before
+    assert follow(lab) == []  # `status` has no further advice
+    assert member_ids(lab) == before  # no member was replaced

@@ -1,4 +1,8 @@
-"""A member's data exists, but its host looks empty. Following the advice brings all of the data back."""
+"""A member's data exists, but its host looks empty. Following the advice brings all of the data back.
+
+`follow` runs the advice of `status` until none is left, and returns the commands. Unchanged member IDs show that no member
+was replaced.
+"""
 
 from __future__ import annotations
 
@@ -15,11 +19,14 @@ from tests.cluster.status_queries import DATA, member_ids, status_advice, wait_u
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 UNIT = "/etc/systemd/system/etcd.service"
+# Edits the unit so that the data directory is $1, and restarts etcd.
 SET_DATA_DIR = f"""sed -i "s#--data-dir={DATA}#--data-dir=$1#" {UNIT}
 systemctl daemon-reload; systemctl restart --no-block etcd; sleep 3"""
+# The same for /srv/etcd, by a drop-in with a copy of the unit's `ExecStart` and its continuation lines.
 DIR_DROP_IN = f"""mkdir -p {UNIT}.d; {{ echo '[Service]'; echo 'ExecStart='; sed -n '/^ExecStart=/,/[^\\\\]$/p' {UNIT}; }} |
 sed 's#--data-dir={DATA}#--data-dir=/srv/etcd#' >{UNIT}.d/mine.conf
 systemctl daemon-reload; systemctl restart --no-block etcd; sleep 3"""
+# Writes a drop-in that discards the unit's `ExecStartPre` commands.
 CLEAR_START_PRE = f"mkdir -p {UNIT}.d; printf '[Service]\\nExecStartPre=\\n' >{UNIT}.d/mine.conf"
 HIDE_DATA_ON_MOUNT = f"""systemctl stop etcd; mv {DATA} /srv/disk; mkdir {DATA}
 printf '[Mount]\\nWhat=/srv/disk\\nWhere={DATA}\\nType=none\\nOptions=bind\\n' >/etc/systemd/system/var-lib-etcd.mount
@@ -27,6 +34,7 @@ systemctl daemon-reload; systemctl start etcd; systemctl stop var-lib-etcd.mount
 """Moves a member's data to a separate mount and then unmounts it, which also stops etcd."""
 REMOVE_MOUNT = f"""systemctl stop etcd var-lib-etcd.mount; rm /etc/systemd/system/var-lib-etcd.mount; systemctl daemon-reload
 rmdir {DATA}; mv /srv/disk {DATA}; systemctl start etcd"""
+"""Undoes HIDE_DATA_ON_MOUNT."""
 
 
 def assert_key_kept(lab: Lab) -> None:
@@ -125,7 +133,7 @@ def test_deploy_restores_a_replaced_members_deleted_config_directory(lab3: Lab) 
     execute(third, "rm -r /etc/etcd")
     done = drive.run(lab, "check")
     assert "its certificate files on n3 are missing" in done.out
-    assert "nother machine" not in done.out
+    assert "nother machine" not in done.out  # neither "Another" nor "another" machine is blamed
     for nodes in ([], lab.nodes):  # first only n3 lacks the directory, and then all nodes do
         each(nodes, lambda node: execute(node, "rm -r /etc/etcd"))
         assert follow(lab) == ["deploy"]

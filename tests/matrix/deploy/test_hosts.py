@@ -19,6 +19,7 @@ from tests.cluster.sandbox_cases import SANDBOX_CASES
 
 pytestmark = pytest.mark.cluster
 
+# Creates the file $1/here, runs systemd-run with the other arguments, and prints "yes" if that succeeds.
 TRY_IN_SANDBOX = """mkdir -p "$1"; echo 1 >"$1/here"; shift
 systemd-run -q --wait "$@" >/dev/null 2>&1 && echo yes || echo no"""
 
@@ -38,9 +39,11 @@ def cluster_of(lab: labs.Lab) -> ClusterSpec:
 
 
 def test_sandbox_model_matches_what_systemd_enforces(lab3: labs.Lab) -> None:
+    """SANDBOX_CASES says whether a unit with some options sees a path and can write to it. Ask the real systemd."""
+
     def succeeds(path: str, options: dict[str, str], *words: str) -> bool:
-        lines = [word for key, value in options.items() for word in ("-p", f"{key}={value}")]
-        return execute(lab3.nodes[0], TRY_IN_SANDBOX, path, *lines, *words).strip() == "yes"
+        property_flags = [word for key, value in options.items() for word in ("-p", f"{key}={value}")]
+        return execute(lab3.nodes[0], TRY_IN_SANDBOX, path, *property_flags, *words).strip() == "yes"
 
     for path, options, sees, writes in SANDBOX_CASES:
         readable = succeeds(path, options, "cat", f"{path}/here")
@@ -69,7 +72,7 @@ def test_link_into_a_path_hidden_by_systemd_is_refused_with_the_reason(lab3: lab
 
 @pytest.fixture
 def named_cluster(lab3: labs.Lab) -> Iterator[ClusterSpec]:
-    """A cluster whose members are advertised by name, on hosts as Debian's installer leaves them."""
+    """A cluster that advertises members by name. Each host maps its own name to 127.0.1.1, as Debian's installer does."""
     cluster = cluster_of(lab3)
     entries = "\n".join(f"{node.address} {node.name}.etcd.test" for node in lab3.nodes)
     each(
@@ -93,10 +96,11 @@ def test_a_hosts_own_name_at_127_0_1_1_is_named_with_its_line(
     assert {(finding.check, finding.result) for finding in findings} == {("names", Grade.WARN)}
     for node, finding in zip(lab3.nodes, findings, strict=True):
         assert f": `127.0.1.1 {node.name}.etcd.test`)" in finding.message
-        line = finding.message.partition("(line ")[2].split()[0]
+        # Do what the message says: put the node's address into that line of /etc/hosts.
+        line_number = finding.message.partition("(line ")[2].split()[0]
         assert finding.message.endswith(f"change the address to {node.address}")
         mend = 'sed "$1s/^[^ ]*/$2/" /etc/hosts >/run/hosts; cat /run/hosts >/etc/hosts'
-        execute(node, mend, line, node.address)
+        execute(node, mend, line_number, node.address)
     assert problems(lab3, named_cluster) == []
 
 

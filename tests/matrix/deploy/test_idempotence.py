@@ -1,4 +1,8 @@
-"""Read-only tasks change nothing, and neither does a second deploy."""
+"""Read-only tasks change nothing, and neither does a second deploy.
+
+`drive.all_files` lists the nodes' files and `drive.folder` those on this computer, each with its mode, owner, time and
+checksum. `lab.state` is the operator's folder. `drive.INVOKE` runs a task through `invoke`, as in a checkout.
+"""
 
 from __future__ import annotations
 
@@ -12,6 +16,8 @@ from tests import exit_codes
 from tests.cluster import drive, saved_cluster
 
 pytestmark = pytest.mark.cluster
+
+# Prints the cluster's revision.
 REVISION = """etcdctl.sh get a -w fields | grep '^"Revision"'"""
 
 
@@ -144,6 +150,7 @@ def test_manual_damage_to_files_is_fixed_without_a_restart(lab3: Lab) -> None:
     assert done.code == exit_codes.CHANGES
     steps = [(step["host"], step["step"]) for stage in done.json()["stages"] for step in stage["steps"]]
     assert {host for host, _ in steps} == {"n1", "n2", "n3"}
+    # No step starts or restarts etcd.
     assert not [step for _, step in steps if "start" in step]
 
     # All files are as before, except the hosts' record of the last change.

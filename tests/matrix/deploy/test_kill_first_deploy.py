@@ -1,4 +1,8 @@
-"""Kill a first deploy at any step. The next run completes, and no key is lost."""
+"""Kill a first deploy at any step. The next run completes, and no key is lost.
+
+A *cut* is a `KillPoint`: a host, a step, and whether the kill comes before, during or after it. `points` lists those of the
+last run.
+"""
 
 from __future__ import annotations
 
@@ -16,6 +20,7 @@ from tests.lab import faults
 pytestmark = pytest.mark.cluster
 
 STASH = "/var/cache/lab-release"
+"""A copy of the unpacked release on each node, which survives a reset."""
 
 
 def reset_lab(lab: Lab, *, installed: bool) -> None:
@@ -57,11 +62,14 @@ def test_first_deploy_killed_at_any_step_is_finished_by_a_rerun(lab3: Lab) -> No
     each(lab3.nodes, lambda node: execute(node, f"rm -rf {STASH}; cp -al /opt/etcd {STASH}"))
     reset_lab(lab3, installed=True)
     drive.deploy(lab3)
-    quick = points(lab3)
+    other_cuts = points(lab3)
     # Unpacking the release takes half of a deploy's time, so it is repeated only for the kill points in that step.
-    slow = [cut for cut in all_points if cut.step.startswith("install etcd")]
-    assert len(slow) == 2  # one during that step, and one after it
-    assert {cut.host for cut in quick if cut.when == "after"} == {node.name for node in lab3.nodes}
-    assert len(slow) + len(quick) == len(all_points)
+    install_cuts = [cut for cut in all_points if cut.step.startswith("install etcd")]
+    assert len(install_cuts) == 2  # one during that step, and one after it
+    assert {cut.host for cut in other_cuts if cut.when == "after"} == {node.name for node in lab3.nodes}
+    assert len(install_cuts) + len(other_cuts) == len(all_points)
 
-    check_each([*slow, *quick], lambda cut: kill_and_finish_deploy(lab3, cut, installed=cut not in slow))
+    check_each(
+        [*install_cuts, *other_cuts],
+        lambda cut: kill_and_finish_deploy(lab3, cut, installed=cut not in install_cuts),
+    )

@@ -28,14 +28,14 @@ def test_killed_deploy_is_finished_by_the_next_run(lab3: Lab) -> None:
 
 
 def kill_first_start(lab: Lab) -> None:
-    """The next run does not restart a member that already serves."""
+    """Kill the first deploy once it has started all members. The next run must not restart any of them."""
     kill_deploy_when_all_did(lab, "start etcd")
     assert_converges(lab)
     assert set(drive.start_counts(lab).values()) == {1}
 
 
 def kill_rolling_change(lab: Lab) -> None:
-    """A member that has restarted already is not restarted again."""
+    """Kill a rolling change after its first restart. The next run must restart only the other members."""
     drive.edit(lab, settings="{heartbeat-interval: 150}")
     before = drive.start_counts(lab)
     first = restarts_in(drive.run(lab, "plan", "-o", "json").json()["stages"])[0]
@@ -51,7 +51,7 @@ def kill_rolling_change(lab: Lab) -> None:
 def deploy_while_locked(lab: Lab) -> None:
     """The second operator is told who holds the lock. Then the first one presses Ctrl-C."""
     drive.edit(lab, settings="{heartbeat-interval: 160}")
-    runs = len(drive.document(lab, "audit")["runs"])
+    runs = len(drive.document(lab, "audit")["runs"])  # the earlier runs, which `await_event` skips
     process = drive.start(lab, "deploy", "-y", program=drive.HIGH_PRIORITY)
     drive.await_event(lab, process, "step", "restart etcd", runs=runs)
     drive.suspend(process)  # otherwise it might finish first

@@ -20,11 +20,11 @@ DATA = "/var/lib/etcd"
 def list_only(lab: Lab, *names: str) -> None:
     """Write these nodes into the inventory, and no other."""
     text = "".join(f"\n  {lab.node(name).name}: {lab.node(name).address}" for name in names)
-    drive.edit(lab, nodes=text.removeprefix(" "))
+    drive.edit(lab, nodes=text)
 
 
 def assert_refused(lab: Lab, *fragments: str) -> None:
-    """Assert that plan and deploy name host, difference and task."""
+    """Assert that `plan` and `deploy` both refuse, with one line that has all these fragments."""
     for task in ("plan", "deploy"):
         drive.assert_line(
             drive.assert_fails(lab, exit_codes.REFUSED, "nothing was changed", task=task), *fragments
@@ -36,13 +36,13 @@ def test_deploy_leaves_membership_and_version_changes_to_other_tasks(
 ) -> None:
     archive = release("3.6.18")
     sums = archive.with_name("SHA256SUMS").read_text("utf-8")
-    (pin,) = [line.split()[0] for line in sums.splitlines() if line.endswith(archive.name)]
+    (checksum,) = [line.split()[0] for line in sums.splitlines() if line.endswith(archive.name)]
 
     # Deploy n1 and n2. The release comes from a mirror, and is downloaded only once.
     mirror = Mirror({f"/v3.6.18/{archive.name}": archive.read_bytes()})
     server = serve(mirror)
     try:
-        drive.edit(lab3, release=f"{{url: '{mirror.url}', sha256: {{'{archive.name}': {pin}}}}}")
+        drive.edit(lab3, release=f"{{url: '{mirror.url}', sha256: {{'{archive.name}': {checksum}}}}}")
         list_only(lab3, "n1", "n2")
         cache = {"XDG_CACHE_HOME": str(lab3.state / "cache")}
         done = drive.run(lab3, "deploy", "-y", env=cache)

@@ -1,4 +1,7 @@
-"""Manual changes are detected and not silently undone, and the command that the message advises works."""
+"""Manual changes are detected and not silently undone, and the command that the message advises works.
+
+`drive.assert_fails` runs a task, by default `deploy -y`, and asserts its exit code and phrases of its message.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +21,7 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 NEWER = "3.7.5"
 BIN = "/usr/local/bin/etcd"
 
-# A restore by hand: from a snapshot, under a new token.
+# A restore by hand with etcd $1, under a new token, which changes the IDs. `flag NAME` prints that flag's value in the unit.
 RESTORE = r"""set -e
 flag() { systemctl cat etcd.service | sed -n "s/^ *--$1=\([^ ]*\).*/\1/p"; }
 etcdctl.sh snapshot save /var/tmp/s.db
@@ -30,7 +33,8 @@ mv /var/lib/etcd /var/lib/etcd.before
 chown -R etcd:etcd /var/lib/etcd
 """
 
-# A drop-in that clears `ExecStartPost`. It has a space in its name, and a line that continues with nothing.
+# A drop-in that clears `ExecStartPost`. To test our parser, its name has a space, and the line ends with a backslash
+# before an empty line.
 CLEAR_START_POST = r"""mkdir -p /etc/systemd/system/etcd.service.d
 printf '[Service]\nExecStartPost=\\\n\n' >'/etc/systemd/system/etcd.service.d/my own.conf'"""
 EDIT_FLAG = """sed -i s/--pre-vote=true/--pre-vote=false/ /etc/systemd/system/etcd.service
@@ -113,8 +117,8 @@ def _check_missing_programs_and_keys(lab: Lab) -> None:
     """The member still serves, but could not start again. The advice warns against a restart, and `deploy` repairs it."""
     (node,) = lab.nodes
     pids = drive.pids(lab)
-    for aside in (f"/opt/etcd/v{NEWER}", "/etc/etcd/pki"):
-        execute(node, 'mv "$1" "$1.aside"', aside)
+    for path in (f"/opt/etcd/v{NEWER}", "/etc/etcd/pki"):
+        execute(node, 'mv "$1" "$1.aside"', path)
         (advice,) = [line for line in drive.document(lab, "status")["advice"] if line.startswith("n1 ")]
         assert "Do not restart it" in advice
         assert "run `deploy` to put back" in advice
@@ -130,6 +134,7 @@ def _check_manual_restore(lab: Lab) -> None:
     execute(node, RESTORE, NEWER)
     drive.must(lab, "start", "-y")
     done = drive.assert_fails(lab, exit_codes.REFUSED, "nothing was changed")
+    # The advised command replaces an old ID with the new one in the host's identity file.
     advised = re.search(r"`(sudo sed -i s/\w+/\w+/\s+/etc/etcd/identity)`", done.err)
     assert advised, done
     execute(node, advised[1].removeprefix("sudo "))

@@ -1,4 +1,8 @@
-"""The preflight on real nodes: it finds what stands in the way, and leaves nothing behind."""
+"""The preflight on real nodes: it finds what stands in the way, and leaves nothing behind.
+
+Most tests call the checks directly. `connected` gives them the inventory, a set of certificates (`generation`), and the SSH
+connections (`fleet`).
+"""
 
 from __future__ import annotations
 
@@ -80,6 +84,7 @@ def test_a_firewall_is_found_and_the_port_named(lab3: labs.Lab, rule: str, reaso
     assert reason in finding.message
 
 
+# Two ways to make n1 connect to n2 from the address `new`.
 SOURCES = {
     "route": "ip addr add {new}/24 dev eth0; ip route add {n2}/32 dev eth0 src {new}",
     "nat": "ip addr add {new}/24 dev eth0; iptables -t nat -A POSTROUTING -p tcp -d {n2} -j SNAT --to-source {new}",
@@ -136,6 +141,7 @@ def test_a_foreign_listener_is_named(lab3: labs.Lab) -> None:
         execute(lab3.node("n2"), "systemctl stop squatter")
     assert by_check["ports"].result is Grade.FAIL
     assert "port 2379 (client) is in use by systemd-socket" in by_check["ports"].message
+    # The network cannot be tested on a port that is taken.
     assert by_check["network"].result is Grade.WARN
 
 
@@ -144,7 +150,7 @@ def test_misrouted_address_is_detected_in_a_large_cluster(
 ) -> None:
     """In a large cluster most pairs are tested without TLS. That must still detect that the wrong machine answers."""
     monkeypatch.setattr(connections, "MAX_HOSTS_FOR_ALL_PAIRS", 2)
-    monkeypatch.setattr(connections, "WITNESSES", 1)
+    monkeypatch.setattr(connections, "WITNESSES", 1)  # how many other hosts test each host over TLS
     n1, n2, n3 = lab3.nodes
     assert [f.message for f in run_checks(lab3) if (f.node, f.check) == ("n1", "network")] == [
         f"reaches both ports of n2 n3, n2 over TLS, seen as {n1.address}"
@@ -221,6 +227,7 @@ def test_a_running_cluster_passes_its_own_check(lab3: labs.Lab) -> None:
 
 # For each fault: the script that causes it, and the cause and the fix that the error must name.
 START_FAULTS = {
+    # The unit adds this variable to etcd's flags.
     "flag": (
         "d=/etc/systemd/system/etcd.service.d; mkdir -p $d; "
         "echo ETCDCTL_REMOTE_FIRST_START=--no-such=1 >/etc/odd.env; "
@@ -228,6 +235,7 @@ START_FAULTS = {
         "does not support the flag --no-such",
         "remove `no-such` from `settings`",
     ),
+    # A socket unit takes port 2380 as soon as the certificates are there, which is after the preflight.
     "port": (
         "printf '[Socket]\\nListenStream=2380\\n[Install]\\n' >/etc/systemd/system/etcd-squat.socket; "
         "printf '[Service]\\nExecStart=/bin/sleep 100\\n' >/etc/systemd/system/etcd-squat.service; "

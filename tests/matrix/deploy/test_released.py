@@ -1,4 +1,9 @@
-"""This version takes over from each released version. `tests/journeys/test_released.py` has the basic case."""
+"""This version takes over from each released version. `tests/journeys/test_released.py` has the basic case.
+
+A task runs with the released version if it gets `program=`, and otherwise with this one. `compatibility.documents` collects
+the released version's JSON, and `assert_fields_remain` asserts that this version still prints every field. `installed` sets
+a cluster up as another tool would, and writes the key `precious` with the value "kept".
+"""
 
 from __future__ import annotations
 
@@ -19,6 +24,7 @@ from tests.waiting import until
 
 pytestmark = pytest.mark.cluster
 
+# Restarts the unit $1 without the data in $2.
 START_EMPTY = 'systemctl stop "$1"; rm -r "$2/member"; systemctl start "$1"'
 # `former` is a released version of our program. Each mark runs a test with every release from that one on.
 SINCE_0_3 = pytest.mark.parametrize("former", released.since("0.3.0"), indirect=True)
@@ -142,6 +148,7 @@ def test_store_shared_by_a_released_version_is_fetched_and_changed_from_a_new_la
     drive.must(lab, "backup", program=program)
     last_change = compatibility.documents(lab, former, ["status"])["status"]["last_change"]
 
+    # A copy of the folder without the certificates and the journal.
     laptop = folders.copy(lab, tmp_path / "laptop", "certs", "*.jsonl")
     assert drive.document(laptop, "status")["last_change"] == last_change
     folders.run_with_confirm(laptop, "deploy")
@@ -168,6 +175,7 @@ def test_member_remembered_by_a_released_version_is_saved_after_its_unit_is_gone
         assert remembered == {"n1": {"run_by": installer.unit, "data_dir": installer.data}}
         installers.etcdctl(node, installer, "put", "precious", "later")
 
+        # Stop the member, and take its unit away.
         execute(
             node,
             'systemctl disable --now "$1"; mv "$2" /srv/unit; systemctl daemon-reload',
@@ -200,6 +208,7 @@ def test_backup_that_a_released_version_took_after_a_loss_is_not_the_latest(lab_
         # A manifest has format 4 if it records a fall of the revision, or a count of the keys.
         assert (empty["format"], empty["drilled"]) == (4, True)
 
+        # This version reads from that manifest which revision the cluster had before.
         listed = compatibility.listed_backups(lab)[empty["name"]]
         assert (listed["fell_from"], listed["doubt"]) == (good["content"]["revision"], None)
         assert compatibility.advice_codes(lab) == ["revision-fell"]
@@ -307,7 +316,7 @@ def test_attached_runs_that_a_released_version_left_unfinished_are_finished(lab_
 
 
 def kill_at_start(lab, former, command):
-    """Kill the released program while it waits for its member, which is held back meanwhile."""
+    """Kill the released program while it waits for its member to start. A drop-in delays that start until then."""
     (node,) = lab.nodes
     drop_in = "/etc/systemd/system/etcd.service.d/held.conf"
     execute(node, f"printf '[Service]\\nExecStartPre=/bin/sleep 600\\n' >{drop_in}; systemctl daemon-reload")

@@ -1,6 +1,9 @@
 """A released version was killed in the middle of a change. This version reports the change, and finishes it.
 
 The killed run's journal is lost, so only the records that it wrote on the hosts show the change.
+
+`former` is the released version. The key `precious` shows which data is in use: `assert_finished` asserts its value on
+every member, and that nothing is left to do.
 """
 
 from __future__ import annotations
@@ -31,6 +34,7 @@ OWNER = INSTALLERS["how-to"]
 
 
 def kill(lab, former, step, command):
+    """Run a command with the released version, kill it after this step, and delete its journal."""
     compatibility.kill_after(lab, former, step, *command.split(), "--confirm", lab.name)
     beside(lab.inventory).unlink()
 
@@ -43,6 +47,7 @@ def finish(lab, command):
 
 @pytest.fixture
 def version():
+    """The version of etcd. A test can override it with a parameter."""
     return NEWEST
 
 
@@ -61,7 +66,11 @@ def deployed(lab_factory, former, version):
 @pytest.mark.preinstalled
 @pytest.mark.parametrize(
     ("step", "command", "precious"),
-    [(STOPPED, "start", "later"), (SWITCHED, "start", "kept"), (MOVED_ASIDE, UNDO, "later")],
+    [
+        (STOPPED, "start", "later"),  # the old data is still in place
+        (SWITCHED, "start", "kept"),  # the backup's data is in place
+        (MOVED_ASIDE, UNDO, "later"),
+    ],
 )
 def test_killed_restore_blocks_a_deploy_until_it_is_ended(deployed, former, step, command, precious):
     kill(deployed, former, step, RESTORE)
@@ -111,6 +120,7 @@ def test_replacement_killed_without_the_old_member_is_finished(deployed, former)
     kill(deployed, former, MEMBER_REMOVED, REPLACE)
     assert "member-change-unfinished" in advice_codes(deployed)
     finish(deployed, REPLACE)
+    # `changed_paths` compares any two dicts: only n3 has a new ID.
     assert drive.changed_paths(before, compatibility.member_ids(deployed)) == {"n3"}
     assert_finished(deployed, "later")
 

@@ -1,4 +1,8 @@
-"""Count the commands and observations that tasks send to a host. `make bench` measures their time."""
+"""Count the commands and observations that tasks send to a host. `make bench` measures their time.
+
+A *command* is one script that runs over SSH. An *observation* is one look at the state of all hosts. The exact numbers are
+asserted, so that an added round trip is noticed.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +24,8 @@ COUNTING_PROGRAM = (sys.executable, "-m", "tests.cluster.count_round_trips")
 COMMANDS = 15
 """The commands of a first deploy on one host, by purpose.
 
-Lock 1, record 2, preflight 4, whether keys may be sent 1, user 1, release 2, files 1, unit 1, start 2.
+1 takes the lock, 2 handle the record of the last change, 4 are the preflight, 1 checks whether keys may be sent, 1 creates
+the user, 2 install the release, 1 writes the files, 1 writes the unit, and 2 start etcd.
 """
 OBSERVATIONS = 4
 """One each for the plan, for the gate before the start, for the wait until all serve, and for the verification."""
@@ -30,9 +35,10 @@ class Counts(NamedTuple):
     commands: int
     """On one host."""
     observations: int
-    """After the one that identifies the hosts' owner."""
+    """Not counting the first look, which only checks that the hosts belong to this cluster."""
 
 
+# The comments say what each command is for.
 DAILY = {
     "health": Counts(commands=1, observations=0),
     "status": Counts(commands=3, observations=1),  # record, log, certificates
@@ -51,6 +57,7 @@ def test_a_first_deploy_does_nothing_twice(lab3: Lab, tmp_path: Path) -> None:
     assert len(counts["commands"]) == COMMANDS, counts["commands"]
     assert counts["commands"].count("write /etc/systemd/system/etcd.service") == 1
     assert counts["observations"] == OBSERVATIONS
+    # systemd has reloaded its units only once.
     systemd_log = execute(first, 'journalctl -q -o cat --no-pager _PID=1 --since "$1"', since).splitlines()
     assert systemd_log.count("Reloading.") == 1, systemd_log
     drive.assert_converged(lab3)

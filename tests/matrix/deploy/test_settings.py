@@ -1,4 +1,8 @@
-"""Settings that crash etcd or lock clients out are found by a trial, before any member starts or stops."""
+"""Settings that crash etcd or lock clients out are found by a trial, before any member starts or stops.
+
+The *trial* starts a temporary etcd with the new settings in /run/etcdctl-remote.trial, and connects to it.
+`drive.assert_fails` runs a task, by default `deploy -y`, and asserts its exit code and phrases of its message.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +15,7 @@ from tests.cluster import drive
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
-RSA = "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256"
+RSA_SUITE = "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256"
 LIST_LEFTOVERS = r"""
 ls -d /run/etcdctl-remote.trial /run/systemd/system/etcdctl-remote* 2>/dev/null
 systemctl list-units --all --plain --no-legend 'etcdctl-remote*'
@@ -23,6 +27,7 @@ mount -t tmpfs tmpfs /run/etcdctl-remote.trial/work
 install -d -o etcd /run/etcdctl-remote.trial/work/serves/data
 """
 """Creates what a trial leaves behind if it was killed while its host was unreachable."""
+# Writes a drop-in with the lines $1. If the unit fails, it also creates the file /alarmed.
 DROPIN = r"""
 mkdir -p /etc/systemd/system/etcd.service.d
 printf '[Unit]\nOnFailure=alarm.service\n[Service]\n%s\n' "$1" >/etc/systemd/system/etcd.service.d/own.conf
@@ -32,18 +37,19 @@ systemctl daemon-reload
 
 
 def test_fatal_settings_are_refused_before_any_member_starts_or_stops(lab3: Lab) -> None:
+    # The hosts are not clean: the user etcd exists with another group, and a killed trial has left its files.
     each(lab3.nodes, lambda node: execute(node, "useradd -r -g nogroup -s /usr/sbin/nologin etcd"))
     each(lab3.nodes, lambda node: execute(node, PLANT_KILLED_TRIAL))
 
     # Cipher suites that HTTP/2 forbids.
-    drive.edit(lab3, pki="{key: ecdsa-p256}")  # the default would fit the suites
+    drive.edit(lab3, pki="{key: ecdsa-p256}")  # by default, the key type would follow the suites
     drive.edit(lab3, settings="{cipher-suites: [TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384]}")
     assert_refused(
         lab3, "would not start", "missing an HTTP/2-required AES_128_GCM_SHA256", "nothing was started"
     )
 
     # An RSA suite, but ECDSA keys.
-    drive.edit(lab3, settings=f"{{cipher-suites: [{RSA}], tls-max-version: TLS1.2}}")
+    drive.edit(lab3, settings=f"{{cipher-suites: [{RSA_SUITE}], tls-max-version: TLS1.2}}")
     assert_refused(
         lab3, "no member could connect", "no cipher suite supported by both", "nothing was started"
     )
@@ -80,7 +86,7 @@ def check_trials_beside_members(lab: Lab) -> None:
     """A trial beside running members stops none and changes no file. It skips the operator's commands around a start."""
     first = lab.nodes[0]
     with drive.untouched(lab, but="/var/lib/etcd"):
-        drive.edit(lab, settings=f"{{cipher-suites: [{RSA}], tls-max-version: TLS1.2}}")
+        drive.edit(lab, settings=f"{{cipher-suites: [{RSA_SUITE}], tls-max-version: TLS1.2}}")
         drive.assert_fails(
             lab,
             exit_codes.REFUSED,

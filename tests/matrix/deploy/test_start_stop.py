@@ -17,7 +17,7 @@ pytestmark = pytest.mark.cluster
 
 
 HASH_TIMEOUT = 7.0
-"""Seconds that etcd waits for another member's hash."""
+"""Seconds that a starting etcd waits for another member's hash. Members that start at the same instant wait all of it."""
 
 
 def unit_states(lab: Lab) -> list[str]:
@@ -114,7 +114,7 @@ def test_destroy_needs_the_clusters_name(lab3: Lab) -> None:
 
 
 def test_destroy_removes_what_deploy_installed_and_keeps_the_data(lab3: Lab) -> None:
-    fresh = drive.all_files(lab3)
+    before_deploy = drive.all_files(lab3)
     drive.deploy(lab3)
     drop_in = "/etc/systemd/system/etcd.service.d/10-op.conf"
     execute(lab3.nodes[0], 'mkdir -p "${1%/*}"; echo "[Service]" >"$1"', drop_in)
@@ -124,10 +124,12 @@ def test_destroy_removes_what_deploy_installed_and_keeps_the_data(lab3: Lab) -> 
     # What stays: the data under a dated name, the user, shared folders, our record and the operator's drop-in.
     drive.must(lab3, "destroy", "--confirm", lab3.name)
     after = drive.all_files(lab3)
-    added = {path.partition(":")[2] for path in drive.changed_paths(fresh, after) if path in after}
+    # The listings' keys are NODE:PATH. `added` has the paths that are new or changed on any node.
+    added = {path.partition(":")[2] for path in drive.changed_paths(before_deploy, after) if path in after}
     aside = {path for path in added if re.match(r"/var/lib/etcd\.\d{8}T\d{6}(/|$)", path)}
     dated_names = {path.split("/")[3] for path in aside}
     assert len(dated_names) == 1  # the same on all hosts
+    # Creating the user changes these files, and their backups with a trailing dash.
     accounts = {f"/etc/{name}{end}" for name in ("passwd", "group", "shadow", "gshadow") for end in ("", "-")}
     folders = {"/etc", "/opt", "/opt/etcd", "/etc/etcd", "/usr/local/bin", "/etc/systemd/system", "/var/lib"}
     folders |= {"/etc/systemd/system/multi-user.target.wants", "/etc/.pwd.lock"}
@@ -135,7 +137,7 @@ def test_destroy_removes_what_deploy_installed_and_keeps_the_data(lab3: Lab) -> 
     record = {"/var/lib/etcdctl-remote", "/var/lib/etcdctl-remote/last-change"}
     assert added - aside - accounts - folders == {drop_in, drop_in.rpartition("/")[0], *record}
     assert not {path for path in after if "/opt/etcd/" in path or "/etc/etcd/" in path}
-    assert not drive.changed_paths(fresh, after) - after.keys(), (
+    assert not drive.changed_paths(before_deploy, after) - after.keys(), (
         "something was removed that deploy did not bring"
     )
     for node in lab3.nodes:

@@ -1,4 +1,8 @@
-"""`destroy --undo` brings back the cluster with all its writes."""
+"""`destroy --undo` brings back the cluster with all its writes.
+
+`destroy` keeps the data in /var/lib/etcd.DATE, from where the undo takes it back. PROGRAM_KILLED_AT is our program, killed
+at the point that its first three arguments name: a host, a step, and a moment.
+"""
 
 from __future__ import annotations
 
@@ -18,6 +22,7 @@ UNDO = ("destroy", "--undo", "-y")
 
 
 def destroy_cluster(lab):
+    """Write the key `kept`, destroy the cluster, and return the ID that it had."""
     drive.put(lab.nodes[0], "kept", "yes")
     cluster_id = drive.document(lab, "status")["cluster_id"]
     assert "`destroy --undo`" in drive.must(lab, "destroy", "--confirm", lab.name).out
@@ -114,6 +119,7 @@ def test_data_on_mount_points_comes_back_after_a_restore(lab_factory):
     drive.deploy(lab)
     drive.must(lab, "backup")
     drive.must(lab, "restore", "--from", "latest", "--confirm", lab.name)
+    # The lab's small disks are in memory, so `reboot` says that it would lose the data.
     drive.assert_line(drive.run(lab, "reboot", "-y"), "tmpfs")
     cluster_id = destroy_cluster(lab)
     drive.must(lab, *UNDO)

@@ -1,4 +1,9 @@
-"""A member whose data is gone never starts with an empty history, or without the record of its votes."""
+"""A member whose data is gone never starts with an empty history, or without the record of its votes.
+
+The *marker*, /etc/etcd/member, shows that a host has had a member. Once it exists, the unit refuses to start without data.
+`drive.assert_fails` runs a task, by default `deploy -y`, and asserts its exit code and phrases of its message.
+`drive.untouched` asserts that a block restarts no member, and changes no file on the nodes outside `but`.
+"""
 
 from __future__ import annotations
 
@@ -20,6 +25,7 @@ from tests.lab.fixture_types import LabFactory
 pytestmark = pytest.mark.cluster
 
 DATA = "/var/lib/etcd"
+# Removes every trace of etcd, including the marker.
 REINSTALL = """systemctl stop etcd; systemctl disable -q etcd
 rm -rf /etc/etcd /opt/etcd /var/lib/etcd /etc/systemd/system/etcd.service /usr/local/bin/etcd*
 systemctl daemon-reload; userdel etcd"""
@@ -117,6 +123,7 @@ def test_wiped_member_does_not_start_even_if_the_first_deploy_was_killed(lab3: L
     """The program has recorded nothing yet, but systemd wrote the marker as soon as etcd was ready."""
     second = lab3.node("n2")
     _kill_deploy_after_start(lab3)
+    # The units are still those of a first deploy, which can found a new cluster.
     for node in lab3.nodes:
         assert "$ETCDCTL_REMOTE_FIRST_START" in execute(node, "cat /etc/systemd/system/etcd.service")
     _wipe(second)
@@ -207,6 +214,7 @@ def _kill_deploy_after_start(lab: Lab) -> None:
     kill_deploy_when_all_did(lab, "start etcd")
     events = [entry["event"] for entry in last_run(lab)]
     assert "end" not in events, "killed too late to prove anything"
+    # `formed` is the store's record that the cluster has run.
     assert not (lab.state / "certs" / lab.name / "formed").exists(), "the tool has seen it serve"
     ready = "until [ -L /etc/etcd/member ] && systemctl is-active -q etcd; do sleep 0.1; done"
     each(lab.nodes, lambda node: execute(node, f'timeout 60 sh -c "{ready}"'))

@@ -1,4 +1,8 @@
-"""Each cause of slowness, on the leader and on a follower: `diagnose` names it first, on the right host."""
+"""Each cause of slowness, on the leader and on a follower: `diagnose` names it first, on the right host.
+
+Each function of `slowness` is a context manager that causes one kind of trouble on a node. The tests call it `plant`.
+`diagnose` measures the LASTING_CAUSES while they last, and finds the LOGGED_CAUSES in etcd's log after they have ended.
+"""
 
 from __future__ import annotations
 
@@ -41,7 +45,8 @@ def filled_cluster(lab_for_module, tmp_path_factory):
     lab = lab_for_module(Shape(nodes=3), NEWEST)
     drive.deploy(lab)
     context = database_load.tls_context(lab.nodes[0], tmp_path_factory.mktemp("client"))
-    slowness.fill(client := database_load.GatewayClient(lab.nodes[0], context))
+    client = database_load.GatewayClient(lab.nodes[0], context)
+    slowness.fill(client)
     client.close()
     return lab, context
 
@@ -72,6 +77,7 @@ def run_diagnose(lab):
 
 
 def assert_first_finding(lab, node, code):
+    """Assert that `diagnose` puts this cause on this node first. Return a line for the summary of the test run."""
     findings, done = run_diagnose(lab)
     assert [(first["code"], first["node"]) for first in findings[:1]] == [(code, node.name)], str(done)
     if code == "large-lists":
@@ -84,7 +90,7 @@ def test_a_healthy_cluster_under_load_has_no_finding(lab):
     drive.must(lab, "restart", "-y")
     findings, done = run_diagnose(lab)
     assert findings == [], str(done)
-    assert done.json()["not_seen"] == []
+    assert done.json()["not_seen"] == []  # nothing was out of its sight
     events = [moment["event"] for moment in done.json()["timeline"]]
     assert events.count("etcd starts") == 3
     assert any(event.startswith("was handed leadership") for event in events)
@@ -98,7 +104,7 @@ def test_a_healthy_cluster_under_load_has_no_finding(lab):
 def test_a_cause_that_lasts_is_the_first_finding(lab, role, plant, code, record_property):
     node = node_with_role(lab, role)
     with plant(lab, node):
-        time.sleep(4)
+        time.sleep(4)  # for the cause to take effect
         record_property(SUMMARY_LINE, assert_first_finding(lab, node, code))
 
 
@@ -119,6 +125,8 @@ def test_a_cause_that_has_ended_is_found_in_the_logs(lab, role):
         time.sleep(11)
         assert_first_finding(lab, node, code)
         planted.add((code, node.name))
+
+    # Two minutes later, the logs still show all four causes.
     time.sleep(120)
     findings, done = run_diagnose(lab)
     assert {(finding["code"], finding["node"]) for finding in findings} == planted, str(done)

@@ -81,6 +81,7 @@ def test_large_log_is_found_and_shrinks_as_advised(lab, tmp_path):
     n1 = lab.node("n1")
 
     def write(count, size):
+        """Write one key `count` times with `size` random bytes, and return the last revision."""
         with closing(GatewayClient(n1, tls_context(n1, tmp_path))) as client:
             for _ in range(count):
                 reply = client("/v3/kv/put", {"key": to_base64(b"key"), "value": to_base64(os.urandom(size))})
@@ -97,11 +98,12 @@ def test_large_log_is_found_and_shrinks_as_advised(lab, tmp_path):
 
     finding = current_findings(lab)["large-log", "n1"]
     assert drive.document(lab, "usage", "--node", "n1")["wal"] == wal_bytes()
-    assert "log takes another 366" in drive.must(lab, "usage", "--node", "n1").out  # MiB
+    # Six files of 64 MB are 366 MiB.
+    assert "log takes another 366" in drive.must(lab, "usage", "--node", "n1").out
 
     # Apply the settings that the finding's help has in backticks.
     drive.edit(lab, settings=finding["help"].partition("`settings: ")[2].partition("`")[0])
     drive.deploy(lab)
-    write(count=1000, size=1)
+    write(count=1000, size=1)  # etcd drops old log files only after more writes
     until(lambda: wal_bytes() < 200 << 20, pause=1)  # 200 MiB
     assert ("large-log", "n1") not in current_findings(lab)
