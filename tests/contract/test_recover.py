@@ -1,4 +1,9 @@
-"""A real etcd recovers all of a survivor's log from a copy, including entries that are not marked as committed."""
+"""A real etcd recovers all of a survivor's log from a copy, including entries that are not marked as committed.
+
+The *survivor* is the one member whose data is left after a lost quorum. Its log is etcd's write-ahead log: raft entries,
+and between them state records that say up to which index the entries are committed. A `Tail` describes a log's end:
+`index` is its last entry, and `state.commit` the last committed one. `SnapshotFromData` replays the log up to `index`.
+"""
 
 from __future__ import annotations
 
@@ -46,6 +51,7 @@ def write(client: str, number: int) -> int:
     """Write one key, and return its number once the write is acknowledged."""
     text = base64.b64encode(f"fresh/{number} ".encode() * 100).decode()
     with closing(http.client.HTTPConnection(client, timeout=PATIENCE)) as connection:
+        # The value is `fresh/7 ` a hundred times, so `writes_in` finds it in any file. The key is its first 12 bytes.
         connection.request("POST", "/v3/kv/put", json.dumps({"key": text[:16], "value": text}))
         assert connection.getresponse().status == 200
     return number
@@ -66,11 +72,11 @@ def tail_of(log: bytes) -> Tail:
 def longest_entry_run(log: bytes) -> tuple[int, int]:
     """Return the start and end offsets of the longest run of entries. No record within the run marks them as committed."""
     longest = (0, 0, 0)  # length, start, end
-    begins = 0
+    run_start = 0
     for kind, _, end in records(log):
         if kind != ENTRY:
-            begins = end
-        longest = max(longest, (end - begins, begins, end))
+            run_start = end
+        longest = max(longest, (end - run_start, run_start, end))
     _, start, end = longest
     return start, end
 
@@ -81,18 +87,18 @@ class Survivor:
 
     programs: Path
     data: Path
-    apart: Path | None = None
+    log_disk: Path | None = None
     """The directory of the log, if it is separate from the data."""
 
     @property
     def segment(self) -> Path:
-        return (self.apart or self.data / "member") / "wal" / Path(SEGMENT).name
+        return (self.log_disk or self.data / "member") / "wal" / Path(SEGMENT).name
 
     @property
     def log(self) -> bytes:
         return self.segment.read_bytes()
 
-    def cut(self, log: bytes) -> None:
+    def replace_log(self, log: bytes) -> None:
         """Replace the log with these bytes, followed by zeros."""
         self.segment.write_bytes(log + bytes(1 << 20))
 
@@ -105,7 +111,7 @@ class Survivor:
         into = self.data.parent / "recovered.db"
         before = self.log
         host: Any = LocalHost("n1")
-        places = (str(self.data), str(self.apart or ""), str(self.programs))
+        places = (str(self.data), str(self.log_disk or ""), str(self.programs))
         step = SnapshotFromData("n1", *places, Path(SEGMENT).name, tail, into)
         try:
             step.run(host, lambda done, total: None)
@@ -132,12 +138,13 @@ def survivor(request: pytest.FixtureRequest, programs: Release, tmp_path: Path) 
 def test_recovery_includes_log_entries_not_marked_committed(survivor: Survivor) -> None:
     """The log is cut before the record that marks the entries as committed. etcd alone would drop those writes."""
     _, end = longest_entry_run(survivor.log)
-    survivor.cut(survivor.log[:end])
+    survivor.replace_log(survivor.log[:end])
     tail = survivor.tail
     all_writes = writes_in(survivor.log)
     assert tail.index > tail.state.commit
     assert survivor.recover(tail) == all_writes
-    assert survivor.recover(replace(tail, index=tail.state.commit)) < all_writes  # a proper subset
+    # A replay of only the committed entries lacks some writes.
+    assert survivor.recover(replace(tail, index=tail.state.commit)) < all_writes
 
 
 @pytest.mark.parametrize("version", FOR_TESTS)
@@ -171,7 +178,7 @@ def test_recovery_from_a_learner_has_all_writes(version: str, programs: Release,
         survivor = Survivor(release, data)
         founder = replace(survivor, data=place / "n1")
         assert survivor.tail.cluster == founder.tail.cluster != 0, (
-            "by that their logs are known to belong together"
+            "the cluster ID in both logs shows that they belong together"
         )
         assert survivor.recover(survivor.tail) == writes
 
@@ -191,8 +198,9 @@ def peer_flags(peer: str) -> tuple[str, str]:
 def test_recovery_keeps_all_entries_before_a_hole_in_the_log(survivor: Survivor) -> None:
     begins, end = longest_entry_run(survivor.log)
     hole = (begins + end) // 2 // SECTOR * SECTOR  # the start of a sector in the middle of the run
-    survivor.cut(survivor.log[:hole] + bytes(SECTOR) + survivor.log[hole + SECTOR : end])
+    survivor.replace_log(survivor.log[:hole] + bytes(SECTOR) + survivor.log[hole + SECTOR : end])
     tail = survivor.tail
+    # The readable log ends at the hole.
     all_writes = writes_in(survivor.log[: tail.end])
     assert tail.index > tail.state.commit
     assert survivor.recover(tail) == all_writes
@@ -206,11 +214,12 @@ def test_recovery_works_from_a_log_with_a_snapshot_and_no_entries(survivor: Surv
     words = ("snapshot", "restore", survivor.data.with_name("recovered.db"), "--data-dir", survivor.data)
     subprocess.run([tool, *words], check=True, capture_output=True)
 
-    # Rewrite the restored member's log without its entries.
+    # Rewrite the restored member's log without its entries: the metadata, the empty snapshot record that begins every log,
+    # the last snapshot record, and a state that commits that snapshot's index.
     record_by_kind = {kind: data for kind, data, _ in records(survivor.log)}
     log = Log(metadata=record_by_kind[METADATA]).add(SNAPSHOT, b"").add(SNAPSHOT, record_by_kind[SNAPSHOT])
     index = tail_of(log.text).index
-    survivor.cut(log.state(term=1, vote=0, commit=index).text)
+    survivor.replace_log(log.state(term=1, vote=0, commit=index).text)
 
     tail = survivor.tail
     assert (tail.index, tail.has_entries) == (index, False)
@@ -224,9 +233,9 @@ only_newest_release = pytest.mark.parametrize("survivor", [NEWEST], indirect=Tru
 @only_newest_release
 @runs("restore/revive", "restore/revive.owner")
 def test_recovery_reads_a_wal_on_a_separate_disk(survivor: Survivor) -> None:
-    survivor.apart = survivor.data.with_name("disk")
-    survivor.apart.mkdir()
-    (survivor.data / "member/wal").rename(survivor.apart / "wal")
+    survivor.log_disk = survivor.data.with_name("disk")
+    survivor.log_disk.mkdir()
+    (survivor.data / "member/wal").rename(survivor.log_disk / "wal")
     assert survivor.recover(survivor.tail) == set(range(WRITES))
 
 
@@ -243,11 +252,11 @@ def test_damaged_database_is_reported_with_the_etcd_error(survivor: Survivor) ->
 def test_damaged_log_is_reported_with_the_etcd_error(survivor: Survivor) -> None:
     tail = survivor.tail
     whole = survivor.log
-    value = whole.index(b"fresh/", tail.end // 2)
-    record = max(end for _, _, end in records(whole) if end < value) + FRAME
-    # Flip a bit in a value, or in a record's first byte.
-    for at, why in ((value, "crc mismatch"), (record, "proto:")):
-        survivor.cut(whole[:at] + bytes([whole[at] ^ 1]) + whole[at + 1 :])
+    value_offset = whole.index(b"fresh/", tail.end // 2)
+    record_offset = max(end for _, _, end in records(whole) if end < value_offset) + FRAME
+    # Flip a bit in a value in the middle of the log, or in the first byte of that value's record.
+    for at, why in ((value_offset, "crc mismatch"), (record_offset, "proto:")):
+        survivor.replace_log(whole[:at] + bytes([whole[at] ^ 1]) + whole[at + 1 :])
         with pytest.raises(Unreadable, match=why):
             survivor.recover(tail)
 
@@ -272,6 +281,7 @@ def test_database_above_the_default_quota_is_recovered_without_an_alarm(survivor
 
 @only_newest_release
 def test_recovery_kills_the_process_left_by_a_killed_run(survivor: Survivor) -> None:
+    # The step's own working folder, with the ID of a process that still runs in it.
     old_folder = survivor.data / "etcdctl-remote.restored.new"
     old_folder.mkdir()
     with subprocess.Popen(["sleep", "60"], cwd=old_folder) as process:

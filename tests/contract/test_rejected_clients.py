@@ -37,13 +37,15 @@ def connect(port, stem=None):
 
 def read_rejections(member):
     """Return who was rejected and why. A fake journalctl prints the member's log file."""
-    host = Programs(member.place / "data")
-    host.add("journalctl", f"sed 's/^/1.000000 n1 etcd[7]: /' {member.place}/log")
-    log = log_events.read(LocalHost("n1", host.path), since=60)
+    fake_programs = Programs(member.place / "data")
+    # Each line gets the prefix that journalctl prints: the time, the host and the process.
+    fake_programs.add("journalctl", f"sed 's/^/1.000000 n1 etcd[7]: /' {member.place}/log")
+    log = log_events.read(LocalHost("n1", fake_programs.path), since=60)
     return [(rejection.who, rejection.reason) for rejection in rejections(member.cluster, "n1", log)]
 
 
 def await_logged(member, text, count):
+    """Wait until the member's log has the text at least `count` times."""
     until(lambda: (member.place / "log").read_text().count(text) >= count)
 
 
@@ -52,11 +54,11 @@ def await_logged(member, text, count):
 def test_rejections_exclude_our_own_probes_and_connections_that_only_close(tmp_path, programs, version):
     with running_member(programs(version), tmp_path, version) as member:
         port = member.cluster.ports.client
-        for _ in range(4):  # connections that only close, or reset
+        for _ in range(4):  # connections that only close, or reset (SO_LINGER with 0 seconds)
             socket.create_connection(("127.0.0.1", port)).close()
             with socket.create_connection(("127.0.0.1", port)) as reset:
                 reset.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
-        # Our own probe, which etcd logs too.
+        # Two clients without a certificate. etcd logs both, but the first is our own probe and must not count.
         PortClient(LoopbackHost(), Url("https", "localhost", port), "127.0.0.1", None).greet()
         connect(port)
         await_logged(member, "didn't provide a certificate", count=2)
@@ -74,6 +76,7 @@ def test_rejections_exclude_our_own_probes_and_connections_that_only_close(tmp_p
 def test_a_certificate_of_another_ca_is_read_from_the_log(tmp_path, programs, version):
     with running_member(programs(version), tmp_path, version) as member:
         ports = member.cluster.ports
+        # Clients and peers have separate CAs. Show each port the certificate that is meant for the other.
         connect(ports.client, tmp_path / "pki/peer")
         connect(ports.peer, tmp_path / "pki/etcdctl")
         await_logged(member, "unknown authority", count=2)
@@ -82,7 +85,9 @@ def test_a_certificate_of_another_ca_is_read_from_the_log(tmp_path, programs, ve
     log = tmp_path / "log"
     log.write_text(re.sub(r'(from |addr":)"127.0.0.1:', r'\1"10.0.9.9:', log.read_text()))
 
-    both_ports = version.startswith("3.4.")  # 3.4's log does not say which port rejected
+    both_ports = version.startswith(
+        "3.4."
+    )  # 3.4's log does not name the port, so the peer's attempt counts too
     who = "a client or peer at 10.0.9.9" if both_ports else "the client at 10.0.9.9"
     count = 2 if both_ports else 1
     assert read_rejections(member) == [(who, "certificate signed by unknown authority")] * count

@@ -1,4 +1,9 @@
-"""A real etcd restores members from a snapshot, with their logs on a separate disk, and starts on the result."""
+"""A real etcd restores members from a snapshot, with their logs on a separate disk, and starts on the result.
+
+A restore has three steps. `PrepareData` restores the snapshot into `etcdctl-remote.restored` in the data directory,
+`SwapData` moves the old data aside and the restored data into its place, and `PutBack` undoes that. A restore may also
+*raise* the revision, so that clients never see it go back.
+"""
 
 from __future__ import annotations
 
@@ -43,11 +48,13 @@ def test_restore_and_undo_work_with_a_wal_on_a_separate_disk(
     config = tmp_path / "config"
     for folder in (data, log, config, tmp_path / "stubs"):
         folder.mkdir(mode=0o700)
+    # The steps move data only while systemd says that etcd does not run.
     (tmp_path / "stubs/systemctl").write_text("#!/bin/sh\necho inactive\n")
     (tmp_path / "stubs/systemctl").chmod(0o755)
     host: Any = LocalHost("n1", path=f"{tmp_path}/stubs:{LocalHost.path}")
 
     def run(*commands: str) -> str:
+        """Start etcd, run these etcdctl commands, and stop it. Return the output of the last command."""
         with running_etcd(release, data, f"--wal-dir={log}/wal") as (process, client):
             assert wait_for_leader(process, client)
             tool = (str(release / "etcdctl"), f"--endpoints=http://{client}")
@@ -63,6 +70,7 @@ def test_restore_and_undo_work_with_a_wal_on_a_separate_disk(
     words = (str(tool), "snapshot", "restore", "--name=n1", "--initial-cluster=n1=http://127.0.0.1:1")
     flags = (*words, "--initial-advertise-peer-urls=http://127.0.0.1:1", "--initial-cluster-token=new")
     PrepareData("n1", tmp_path / "saved.db", ME, str(data), str(log), flags).run(host, ignore_progress)
+    # The stamps only name the folders into which data is moved aside.
     places = Places(str(data), str(log), str(config), old_data_stamp="S", superseded_stamp="S-unused")
     SwapData("n1", places, "n1").run(host, ignore_progress)
     assert run("get a --print-value-only") == "before"
@@ -83,20 +91,21 @@ def test_revisions_are_raised_from_those_of_the_snapshot(
     """Each round starts etcd, saves a snapshot, and restores that as the data of the next round."""
     release = programs(version)
     revisions = []
-    above = (5_000_000, 8_000_000, 8_000_050)
+    floors = (5_000_000, 8_000_000, 8_000_050)
     host: Any = LocalHost("n1")
-    for number in range(len(above) + 1):
+    for number in range(len(floors) + 1):
         data = tmp_path / str(number)
         data.mkdir(mode=0o700, exist_ok=True)
         with running_etcd(release, data) as (process, client):
             assert wait_for_leader(process, client)
             tool = (str(release / "etcdctl"), f"--endpoints=http://{client}")
-            for words in (*(["put a 1"] if number == 0 else []), f"snapshot save {number}.db"):
+            puts = ["put a 1"] if number == 0 else []
+            for words in (*puts, f"snapshot save {number}.db"):
                 subprocess.run([*tool, *words.split()], cwd=tmp_path, check=True, capture_output=True)
             revisions.append(revision_of(tool))
-        if number < len(above):
-            # Raise the revision by at least 1000, and to at least `above[number]`.
-            flags = (f"{RAISE}1000:{above[number]}", "--mark-compacted")
+        if number < len(floors):
+            # Raise the revision by at least 1000, and to at least `floors[number]`.
+            flags = (f"{RAISE}1000:{floors[number]}", "--mark-compacted")
             restore_command = (str(release / "etcdutl"), "snapshot", "restore", *flags)
             into = tmp_path / str(number + 1)
             PrepareData("n1", tmp_path / f"{number}.db", ME, str(into), wal="", words=restore_command).run(
@@ -111,6 +120,7 @@ def test_revisions_are_raised_from_those_of_the_snapshot(
 def test_restored_cluster_starts_at_the_predicted_revision(
     version: str, keys: int, programs: Release, tmp_path: Path
 ) -> None:
+    """An etcd without writes reports revision 1, but etcdutl raises it from 0. `first_revision` must allow for that."""
     release = programs(version)
     revisions = []
     for name in ("before", "after"):
@@ -119,7 +129,8 @@ def test_restored_cluster_starts_at_the_predicted_revision(
             assert wait_for_leader(process, client)
             tool = (str(release / "etcdctl"), f"--endpoints=http://{client}")
             if name == "before":
-                for words in (*["put a 1"] * keys, "snapshot save saved.db"):
+                puts = ["put a 1"] * keys
+                for words in (*puts, "snapshot save saved.db"):
                     subprocess.run([*tool, *words.split()], cwd=tmp_path, check=True, capture_output=True)
             revisions.append(revision_of(tool))
         if name == "before":

@@ -40,7 +40,7 @@ RELEASES = ("3.4.23", "3.5.16", "3.6.18", "3.7.5")
 
 
 @dataclass(frozen=True)
-class Connected:
+class SocketTunnel:
     """A TCP connection of this machine, as a tunnel."""
 
     socket: socket.socket
@@ -63,8 +63,8 @@ class Loopback:
 
     name = "n1"
 
-    def dial(self, address: str, port: int, timeout: float) -> Connected:
-        return Connected(socket.create_connection((address, port), timeout))
+    def dial(self, address: str, port: int, timeout: float) -> SocketTunnel:
+        return SocketTunnel(socket.create_connection((address, port), timeout))
 
 
 @dataclass
@@ -74,7 +74,7 @@ class Member:
     cluster: ClusterSpec
     pki: Path
     ports: dict[Port, int]
-    generation: Generation
+    generation: Generation  # the CAs, the node's certificates and the revocation lists
 
     def present(self, port: Port, credential: Credential) -> list[Acceptance]:
         """Present a certificate to a port, once for each of its protocols."""
@@ -84,6 +84,7 @@ class Member:
         ]
 
     def accepts(self, port: Port, credential: Credential) -> set[bool | None]:
+        """Return `{True}` if all of the port's protocols accept, and `{False}` if all refuse. None is inconclusive."""
         return {answer.accepted for answer in self.present(port, credential)}
 
     def revoke(self, serial: str) -> None:
@@ -93,9 +94,10 @@ class Member:
         signers: dict[Port, Any] = {"client": authorities.client, "peer": authorities.peer}
         lists = crl.revoke(self.generation.revocations, (entry,), signers, datetime.now(UTC))
         self.generation = replace(self.generation, revocations=lists)
-        self.write()
+        self.write_files()
 
-    def write(self) -> None:
+    def write_files(self) -> None:
+        """Write n1's certificates, keys and revocation lists to where etcd reads them."""
         for name, content in self.generation.node_files("n1").items():
             (self.pki / name).write_bytes(content.reveal if isinstance(content, Secret) else content)
 
@@ -124,7 +126,7 @@ def member(
     assert generation is not None
     ports: dict[Port, int] = {"client": free_port(), "peer": free_port()}
     etcd = Member(cluster, place, ports, generation)
-    etcd.revoke(serial="1")
+    etcd.revoke(serial="1")  # this also writes the files that etcd needs to start
     with (place / "log").open("wb") as log:
         process = subprocess.Popen(
             [str(release / "etcd"), *flags(etcd)],
@@ -182,7 +184,7 @@ def test_revoked_peer_certificate_is_refused_on_the_peer_port(member: Member) ->
     good = member.generation.credential("n1", Kind.PEER)
     stolen = new_credential(
         member.generation.authorities.peer,
-        replace(profile(member), common_name="etcd-peer-gone"),
+        replace(peer_profile(member), common_name="etcd-peer-gone"),
         datetime.now(UTC),
     )
     assert member.accepts("peer", stolen) == {True}
@@ -201,7 +203,7 @@ def test_unreadable_crl_makes_etcd_refuse_a_valid_client(member: Member) -> None
     assert member.accepts("client", member.generation.client("n1")) == {True}
 
 
-def profile(member: Member) -> Profile:
+def peer_profile(member: Member) -> Profile:
     return node_profiles(member.cluster, member.cluster.nodes[0])[Kind.PEER]
 
 

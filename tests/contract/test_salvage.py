@@ -1,4 +1,12 @@
-"""Damage real data directories of each etcd version, and compare the salvaged data with their recorded history."""
+"""Damage real data directories of each etcd version, and compare the salvaged data with their recorded history.
+
+A *past* is a member's recorded history: `data` is its directory after a kill, `earlier` a copy from halfway, and `states`
+has the keys at each revision. Transactions often write /counter. The last writes, /last/0 to /last/7, are only in the log.
+There are four kinds: "new", "auth" (auth is on), "restored" (the member was restored from a snapshot, so its log
+lacks the start) and "purged" (its oldest log file is deleted).
+
+A database file describes its last two commits, each with a root page. A page has 4096 bytes.
+"""
 
 import functools
 import json
@@ -36,6 +44,7 @@ pytestmark = [pytest.mark.contract, pytest.mark.slow]
 
 CURRENT = "3.6.18"
 VERSIONS = ("3.4.23", "3.5.37", CURRENT, "3.7.5")
+# By version and damage: why that case is skipped.
 SKIP_REASONS = {
     (
         "3.4.23",
@@ -79,11 +88,12 @@ def damage_member(request, past_of, tmp_path):
 
 
 def offset_in_log(data, content):
-    """Return an offset inside the first record of the last log file that has this content."""
+    """Return an offset inside the first record of the last log file that has this content: 30 bytes past the content."""
     record = next(record for record in read_records(pasts.last_log(data)) if content in record.data)
     return record.offset + record.data.index(content) + 30
 
 
+# The kinds of damage. Each changes `data`, which is a copy of the past's data directory.
 def old_database(past, data):
     shutil.copy(past.earlier / DATABASE, data / DATABASE)
 
@@ -97,7 +107,7 @@ def zeroed_root(past, data):
 
 
 def zeroed_shared_leaf(past, data):
-    """Zero each page that has the oldest value. Both states of the database need such a page."""
+    """Zero each page that has the oldest value. Both commits of the database need such a page."""
     stored = past.states[past.revision].values()  # each is (value, last revision, lease)
     oldest_value, _, _ = min(stored, key=lambda fields: fields[1])
     while (offset := (data / DATABASE).read_bytes().find(oldest_value[:30])) > 0:
@@ -179,7 +189,11 @@ def test_undamaged_pages_are_salvaged_only_with_partial(damage_member, tmp_path)
 
 
 @pytest.mark.parametrize(
-    ("key", "outcome"), [(b"/counter", Outcome.EVERYTHING), (b"/last/1", Outcome.EARLIER_STATE)]
+    ("key", "outcome"),
+    [
+        (b"/counter", Outcome.EVERYTHING),  # the database has the damaged write too
+        (b"/last/1", Outcome.EARLIER_STATE),  # only the log had it
+    ],
 )
 def test_a_log_that_etcd_has_cut_is_read_from_its_original(past_of, tmp_path, key, outcome):
     past = past_of("auth", CURRENT)
@@ -196,6 +210,7 @@ def test_a_log_that_etcd_has_cut_is_read_from_its_original(past_of, tmp_path, ke
     result = salvage_data(past, data, tmp_path / "work")
     assert_true_state(past, result)
     assert result.outcome is outcome
+    # `later_keys` were written after the salvaged state, so there are some only if writes are lost.
     assert (b"/last/7" in result.later_keys) is (outcome is Outcome.EARLIER_STATE)
 
 
@@ -257,6 +272,7 @@ def test_a_host_sends_its_files_and_replays_the_log(past_of, tmp_path):
     findings = examine(
         unpack_member_files(tmp_path / "n1.tar", tmp_path, pasts.no_progress, folders=[""]), pasts.no_progress
     )
+    # The *base* is the database on which the log is replayed, from its last applied entry on.
     replay.write_base(findings.method().base, tmp_path)
     replay.write_log(findings.log.requests(after=findings.method().base.applied.index), tmp_path)
     replay.replay_on_host(host, str(past.programs), tmp_path)
@@ -265,6 +281,7 @@ def test_a_host_sends_its_files_and_replays_the_log(past_of, tmp_path):
 
 
 def fetch_moved(root, name):
+    """Fetch the backup `n1:NAME`: a data directory below `root` that a task has moved aside. Its log is replayed."""
     release = ReleaseSpec(archive=releases.pattern())
     return host_copies.fetch(root, name, version=Version.parse(CURRENT), release=release)
 
@@ -272,6 +289,7 @@ def fetch_moved(root, name):
 @pytest.mark.parametrize(
     ("member", "log"),
     [
+        # Where a task has left etcd's folder `member`, and the log if that was on a disk of its own.
         ("etcd.20270101T000000/member", "log.20270101T000000"),
         ("etcd/moved-aside.20270101T000000/member", ""),
         ("etcd/moved-aside.first-start", ""),
@@ -286,7 +304,7 @@ def test_a_moved_folder_gives_the_writes_that_only_its_log_has(past_of, tmp_path
     (tmp_path / member).parent.mkdir(parents=True)
     moved.rename(tmp_path / member)
 
-    name = member.removesuffix("/member").rpartition("/")[2]
+    name = member.removesuffix("/member").rpartition("/")[2]  # such as etcd.20270101T000000
     backup = fetch_moved(tmp_path, name)
     newest_keys = past.states[past.revision]
     assert pasts.keys_in(backup.path) == newest_keys

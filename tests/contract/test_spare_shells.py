@@ -1,4 +1,7 @@
-"""Spare shells wait for commands on a real sshd. Commands use them, and they block nothing and leave nothing behind."""
+"""Spare shells wait for commands on a real sshd. Commands use them, and they block nothing and leave nothing behind.
+
+A *spare shell* is started in advance, so that a command costs one round trip instead of three. A connection keeps `SPARES`.
+"""
 
 from __future__ import annotations
 
@@ -23,9 +26,12 @@ def await_spare_shells(server: Sshd) -> list[int]:
 
     def descendants(parents: list[int]) -> list[int]:
         pids = children(*parents)
-        return pids + descendants(pids) if pids else []
+        if not pids:
+            return []
+        return pids + descendants(pids)
 
     def shells() -> list[int]:
+        """A waiting shell runs `sh -c 'IFS= read …'`, and /proc separates arguments with NUL."""
         return [
             pid
             for pid in descendants(server.sessions())
@@ -44,9 +50,10 @@ def test_commands_open_no_session_of_their_own(host: SshHost, monkeypatch: pytes
 @pytest.mark.parametrize("most", [1, 2, 3])
 def test_commands_get_every_session_that_a_server_allows(start: Start, connect: Connect, most: int) -> None:
     host = connect(start("few", f"MaxSessions {most}")).hosts["n1"]
+    # Take all sessions but one. Spare shells must not keep the other commands from using that one.
     held = [host.hold(Command("echo held; cat", root=False)) for _ in range(most - 1)]
     assert [host.run(ECHO).text for _ in range(3)] == ["word\n"] * 3
-    assert [command.why_ended() for command in held] == [""] * (most - 1)
+    assert [command.why_ended() for command in held] == [""] * (most - 1)  # none has ended
 
 
 def test_a_shell_that_was_killed_is_not_used(server: Sshd, host: SshHost) -> None:
@@ -60,13 +67,14 @@ def test_a_shell_that_was_killed_is_not_used(server: Sshd, host: SshHost) -> Non
 
 def test_a_write_that_finds_the_connection_dead_is_reported_as_lost(host: SshHost, monkeypatch) -> None:
     """A spare shell is written to at once, perhaps before the reading thread has seen the connection close."""
-    assert all(spare.result() for spare in host.link.spares._spares)
+    assert all(spare.result() for spare in host.link.spares._spares)  # waits until they have started
 
-    def write(data: bytes) -> None:
+    def failing_write(data: bytes) -> None:
+        """Fail now, and let the link be seen as closed only a moment later."""
         threading.Timer(0.2, host.link.close).start()
         raise EOFError
 
-    monkeypatch.setattr(host.link.transport.packetizer, "write_all", write)
+    monkeypatch.setattr(host.link.transport.packetizer, "write_all", failing_write)
     with pytest.raises(ConnectionLost):
         host.run(ECHO)
 

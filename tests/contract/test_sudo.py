@@ -28,7 +28,8 @@ from .connections import Connect, RecordingPrompt
 from .sshd import USER, Sshd
 
 SUDO = r"""#!/bin/sh
-# sudo as far as we use it: -n, -S, -p PROMPT, --
+# sudo as far as we use it: -n, --stdin, -p PROMPT, --
+# It acts as the file `mode` says: see `hosts_with_sudo`. It logs each call to `calls`, and counts passwords in `tries`.
 echo "$*" >>{folder}/calls
 ask= prompt=Password:
 while :; do
@@ -39,6 +40,7 @@ while :; do
     --) shift; break ;;
   esac
 done
+# The modes that ask for no password. `free` passes on a variable, as `env_keep` would.
 case $(cat {folder}/mode) in
   free) exec env http_proxy=kept "$@" ;;
   records) tee -a {folder}/log | "$@"; exit ;;
@@ -56,12 +58,14 @@ if [ "$(cat {folder}/mode)" = rs ]; then  # sudo-rs 0.2.5
   printf 'sudo: Authentication failed, try again.\n[sudo: %s] Password: ' "$prompt" >&2
   IFS= read -r given; exit 1
 fi
+# The modes that fail after any password.
 case $(cat {folder}/mode) in
   unlisted) printf %s "$prompt" >&2; read -r given || exit 1; echo try >>{folder}/tries
     echo "user is not in the sudoers file." >&2; exit 1 ;;
   one-try) printf %s "$prompt" >&2; read -r given || exit 1; echo try >>{folder}/tries
     echo "sudo: 1 incorrect password attempt" >&2; exit 1 ;;
 esac
+# The mode `password`. It complains in German, so a wrong password cannot be recognised by the text.
 for try in 1 2 3; do
   printf %s "$prompt" >&2
   IFS= read -r given || exit 1
@@ -117,7 +121,7 @@ def test_passwordless_sudo_is_called_once_per_command(hosts_with_sudo: HostsWith
     for _ in range(3):
         result = host.run(CAT, b"data\n")
         assert result.text.startswith("data\n")
-        assert "proxy" not in result.text
+        assert "proxy" not in result.text  # the variable from sudo has not reached the command
     assert len((tmp_path / "calls").read_text().splitlines()) == 3
 
 
@@ -204,7 +208,7 @@ def test_password_is_in_no_argument_and_no_environment(
 ) -> None:
     (host,) = hosts_with_sudo("password", password=RecordingPrompt(PASSWORD))
     text = host.run(Command("env; tr '\\0' ' ' </proc/$PPID/cmdline; tr '\\0' ' ' </proc/$$/cmdline")).text
-    assert "ss'w" not in text + (tmp_path / "calls").read_text()
+    assert "ss'w" not in text + (tmp_path / "calls").read_text()  # a part of PASSWORD
 
 
 def test_wrong_password_is_tried_once_in_all(hosts_with_sudo: HostsWithSudo, tmp_path: Path) -> None:
@@ -239,9 +243,9 @@ def test_wrong_password_is_reported_per_host_with_one_hint(
     messages = sorted(caught.value.hosts.values())
     assert len(messages) == 3
     assert tries(tmp_path) == 1
-    (tried,) = (host for host, message in caught.value.hosts.items() if "not tried here" not in message)
+    (first_host,) = (host for host, message in caught.value.hosts.items() if "not tried here" not in message)
     # The host that tried the password has the shortest message, which sorts first.
-    assert messages[1:] == [f"{messages[0]} on {tried}, so it was not tried here"] * 2
+    assert messages[1:] == [f"{messages[0]} on {first_host}, so it was not tried here"] * 2
     assert not any(message.startswith(("n1:", "n2:", "n3:")) for message in messages)
     assert caught.value.hint == sudo_module.RETYPE
 
@@ -256,7 +260,11 @@ def test_wrong_password_is_reported_per_host_with_one_hint(
 def test_sudo_that_ends_after_the_password_is_quoted_for_every_host(
     hosts_with_sudo: HostsWithSudo, tmp_path: Path, mode: str, reason: str, advice: str, tried: int
 ) -> None:
-    """A missing rule says nothing about the password or the other hosts; with `passwd_tries=1` a typo still counts once."""
+    """`tried` is the number of hosts that get the password.
+
+    A user who is not in one host's sudoers may be in another's, so all three are tried. A sudo with `passwd_tries=1` ends
+    after a wrong password, which must not be tried on the other hosts.
+    """
     hosts = {
         host.name: host
         for host in hosts_with_sudo(mode, "n1", "n2", "n3", password=RecordingPrompt(PASSWORD))
@@ -300,6 +308,7 @@ def test_missing_sudo_is_reported_as_not_installed(
 ) -> None:
     (host,) = hosts_with_sudo("free")
     (tmp_path / "bin" / "sudo").unlink()
+    # Leave a PATH with only the other programs that a command needs.
     for name in ("sh", "timeout", "dd"):
         (tmp_path / "bin" / name).symlink_to(f"/usr/bin/{name}")
     monkeypatch.setattr(sudo_module, "ENVIRONMENT", f"/usr/bin/env -i PATH={tmp_path}/bin LC_ALL=C")

@@ -1,4 +1,9 @@
-"""A trial start with each minor version of etcd: which settings work, which crash it, and which lock clients out."""
+"""A trial start with each minor version of etcd: which settings work, which crash it, and which lock clients out.
+
+Before a deploy restarts a member with new settings, the script `install/trial_etcd` starts a throwaway etcd with them.
+Its exit code says what failed: the start, or, although etcd runs, `CLIENTS`, a new member (`MEMBERS`), or the
+handshake with the running members (`OTHERS`).
+"""
 
 from __future__ import annotations
 
@@ -43,7 +48,11 @@ NODE = NodeSpec("n1", "127.0.0.1", address="127.0.0.1")
 def trial(
     folder: Path, programs: Path, version: str, overrides: Mapping[str, str], peers: Sequence[str] = ()
 ) -> tuple[int, str]:
-    """Try settings with our certificates in `folder`, and return the exit code and the output."""
+    """Try settings with our certificates in `folder`, and return the exit code and the output.
+
+    `peers` are the peer URLs of the running members.
+    """
+    # Plan the step for a cluster of one with new certificates.
     release = Version.parse(version)
     node = replace(NODE, settings=settings.resolve(release, overrides))
     paths = Layout(config=str(folder), data=str(folder / "data"))
@@ -52,6 +61,8 @@ def trial(
     generation = renew_leaves(first_generation(cluster, now), cluster, now)
     hosts = {"n1": HostState("n1", arch="amd64")}
     (step,) = trial_starts(DesiredState(cluster, generation, {}), ClusterState(hosts), ["n1"])
+
+    # Run the step's script here, with the certificates in `folder` instead of their directory on a host.
     for file in step.certificates:
         (folder / Path(file.path).name).write_bytes(file.data)
     words = tuple(word.replace(step.pki, str(folder)) for word in step.words)
@@ -78,7 +89,6 @@ def test_trial_start_succeeds_with_quiet_logs_and_slow_elections(
     assert trial(tmp_path, programs(version), version, overrides) == (0, "\n")
 
 
-# The exit codes MEMBERS and CLIENTS say that etcd runs, but fails new members or clients.
 @pytest.mark.parametrize(
     ("version", "overrides", "code", "why"),
     [
@@ -96,10 +106,12 @@ def test_trial_start_succeeds_with_quiet_logs_and_slow_elections(
         ),
         (
             "3.5.37",
+            # Our keys are not RSA keys, so this suite fits no certificate.
             {"cipher-suites": RSA_SUITE, "tls-max-version": "TLS1.2"},
             MEMBERS,
             "no cipher suite supported by both",
         ),
+        # 3.4 takes the list for one name, and 3.5 splits it.
         ("3.4.23", {"peer-cert-allowed-cn": "etcd-peer-n1,b"}, MEMBERS, "certificate authentication failed"),
         ("3.5.37", {"peer-cert-allowed-cn": "etcd-peer-n1,b"}, 0, ""),
         ("3.7.5", {"client-cert-allowed-hostname": "a"}, CLIENTS, "certificate authentication failed"),
@@ -128,6 +140,7 @@ def test_trial_start_detects_a_tls_version_mismatch_with_other_members(
     with socket.create_server(("127.0.0.1", 0)) as listener:
         old_peer = threading.Thread(target=_serve_tls_1_2, args=(listener, tmp_path), daemon=True)
         old_peer.start()
+        # One member is down, and the other speaks at most TLS 1.2.
         urls = [f"https://127.0.0.1:{free_port()}", f"https://127.0.0.1:{listener.getsockname()[1]}"]
         code, text = trial(tmp_path, programs("3.6.18"), "3.6.18", {"tls-min-version": "TLS1.3"}, peers=urls)
         old_peer.join(PATIENCE)

@@ -1,4 +1,8 @@
-"""Tunnels carry real bytes both ways. If sshd forbids forwarding, the error says so."""
+"""Tunnels carry real bytes both ways. If sshd forbids forwarding, the error says so.
+
+`dial` connects from the host to an address (as `ssh -L` does), and `listen_back` opens a port on the host that leads to us
+(as `ssh -R` does). Where sshd forbids both, `relay` connects through bash's /dev/tcp. The host is an sshd on this machine.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +31,7 @@ BYTES = bytes(range(256)) * 2000
 
 @pytest.fixture
 def echo() -> Iterator[int]:
-    """A TCP server that sends back what it gets."""
+    """Yield the port of a TCP server that sends back what it gets."""
     with socket.create_server(("127.0.0.1", 0)) as server:
 
         def serve() -> None:
@@ -152,25 +156,29 @@ def test_relay_carries_bytes_when_sshd_forbids_forwarding(
     tunnel.close()
 
     # A relay to a closed port just ends.
-    nobody = host.relay("127.0.0.1", free_port())
-    nobody.settimeout(PATIENCE)
-    assert nobody.recv(1) == b""
-    nobody.close()
+    to_closed_port = host.relay("127.0.0.1", free_port())
+    to_closed_port.settimeout(PATIENCE)
+    assert to_closed_port.recv(1) == b""
+    to_closed_port.close()
 
     # Succeeds once no relay is left. The brackets keep pgrep from finding this command.
-    left = Command("! pgrep -f [d]ev/tcp.*$1", (str(echo),), root=False, writes=False)
-    until(lambda: host.run(left, check=False).exit == 0, "the relay lives on")
+    no_relay_runs = Command("! pgrep -f [d]ev/tcp.*$1", (str(echo),), root=False, writes=False)
+    until(lambda: host.run(no_relay_runs, check=False).exit == 0, "the relay lives on")
 
 
 @contextmanager
 def failing_connects(host: SshHost, how: str) -> Iterator[None]:
-    """Fail `connect` in the connection's sshd, but not in its commands. SELinux does that with EACCES."""
+    """Fail `connect` in the connection's sshd, but not in its commands. SELinux does that with EACCES.
+
+    `how` is strace's syntax: "error=EACCES" fails every call, and ":when=1" only the first.
+    """
     if os.geteuid():
         pytest.skip("only root may trace sshd")
-    lowest_sshd = (
+    # Walks up the command's parents to the nearest sshd, and prints its process ID.
+    find_own_sshd = (
         'p=$$; until grep -q ^sshd /proc/$p/comm; do p=$(ps -o ppid= -p $p | tr -d " "); done; echo $p'
     )
-    pid = host.run(Command(lowest_sshd, root=False, writes=False)).text.strip()
+    pid = host.run(Command(find_own_sshd, root=False, writes=False)).text.strip()
     words = ["strace", "-o", os.devnull, "-e", "trace=connect", "-e", f"inject=connect:{how}", "-p", pid]
     with subprocess.Popen(words, stderr=subprocess.PIPE, text=True) as tracer:
         try:
@@ -187,6 +195,7 @@ def test_sshd_that_may_not_connect_counts_as_forbidding_and_not_as_a_closed_port
         port = server.getsockname()[1]
         with pytest.raises(PermissionError, match="sshd may not connect"):
             host.dial(address, port, PATIENCE)
+        # `open_tunnel` then falls back to a relay.
         with closing(open_tunnel(host, address, port)) as tunnel:
             tunnel.send(b"hello")
             server.settimeout(PATIENCE)

@@ -1,4 +1,8 @@
-"""The checks of the data before an upgrade, against real etcd: clusters of one on loopback, without TLS."""
+"""The checks of the data before an upgrade, against real etcd: clusters of one on loopback, without TLS.
+
+etcd 3.6 does not start on data with keys of the old v2 API, so `upgrade` finds them and can remove them. The files show
+the v2 store as of etcd's last raft snapshot, so each test writes more entries than `--snapshot-count` before it looks.
+"""
 
 from __future__ import annotations
 
@@ -114,7 +118,7 @@ def test_v2_keys_are_removed_only_once_all_are_saved(start_member, tmp_path):
     address = ("127.0.0.1", int(member.url.rpartition(":")[2]))
     api = V2Api("n1", lambda: Gateway(socket.create_connection(address), None, address[0], PATIENCE))
 
-    def files():
+    def v2_in_files():
         """Write enough entries for etcd to take a snapshot, and return what its files show of the v2 store."""
         etcdctl = (str(member.programs / "etcdctl"), f"--endpoints={member.url}")
         AddEntries("n1", count=3, etcdctl=etcdctl).run(local, no_progress)
@@ -124,32 +128,33 @@ def test_v2_keys_are_removed_only_once_all_are_saved(start_member, tmp_path):
     def remove(keys):
         RemoveV2Keys("n1", tmp_path / "saved/keys.json", api, keys).run(local, no_progress)
 
-    assert not files().has_logged_requests
+    assert not v2_in_files().has_logged_requests
 
     # A removal is refused if a key was written after the keys were read.
-    writes = api.writes()
+    writes_before = api.writes()
+    # The v2 API does not list a key that begins with `_`. Only the files show it.
     api.ask("PUT", "/v2/keys/a%20b/_hidden?value=1", dict)
-    until(lambda: files().keys, "a snapshot")
-    early = files().keys
+    until(lambda: v2_in_files().keys, "a snapshot")
+    keys_before_late = v2_in_files().keys
     api.ask("PUT", "/v2/keys/late?value=2", dict)
     with pytest.raises(Refused, match="has just written /late"):
-        remove(early)
-    # Only our two writes: the refused removal has deleted nothing.
-    assert (api.writes() - writes, len(api.listed())) == (2, 2)
+        remove(keys_before_late)
+    # Only our two writes: the refused removal has deleted nothing. The API lists "/a b" and "/late".
+    assert (api.writes() - writes_before, len(api.listed())) == (2, 2)
 
     # With all keys known, they are saved and removed.
-    until(lambda: len(files().keys) == 3, "a snapshot")  # two keys and the directory "/a b"
-    remove(files().keys)
+    until(lambda: len(v2_in_files().keys) == 3, "a snapshot")  # two keys and the directory "/a b"
+    remove(v2_in_files().keys)
     saved = json.loads((tmp_path / "saved/keys.json").read_text())
     assert {entry["key"]: entry["value"] for entry in saved} == {
         "/a b": None,
         "/a b/_hidden": "1",
         "/late": "2",
     }
-    assert (api.listed(), files().has_logged_requests) == ((), True)
+    assert (api.listed(), v2_in_files().has_logged_requests) == ((), True)
 
     # The files also show a role of the v2 API.
-    assert not files().accounts
+    assert not v2_in_files().accounts
     role = [member.programs / "etcdctl", f"--endpoints={member.url}", "role", "add", "app"]
     subprocess.run(role, env={"ETCDCTL_API": "2"}, check=True)
-    until(lambda: files().accounts, "a snapshot with the role")
+    until(lambda: v2_in_files().accounts, "a snapshot with the role")

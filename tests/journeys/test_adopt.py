@@ -1,4 +1,8 @@
-"""A cluster that another tool installed is attached, and then taken over while its clients write."""
+"""A cluster that another tool installed is attached, and then taken over while its clients write.
+
+To *attach* is to write an inventory for a cluster that the other tool keeps managing. To *adopt* is to take it over.
+`adopting.managers` says whose unit runs etcd on each node: "ours", or "theirs" for that of the old installation.
+"""
 
 from __future__ import annotations
 
@@ -25,6 +29,7 @@ def test_a_cluster_from_kubespray_is_attached_and_then_adopted_under_traffic(lab
             assert "test restore passed" in drive.must(lab3, "backup").out
             preview = drive.must(lab3, "adopt")
         inventory = yaml.safe_load(lab3.inventory.read_text("utf-8"))
+        # The inventory has kubespray's values, and the preview names its backup timer and the CA key on its hosts.
         assert (inventory["user"], inventory["settings"]["auto-compaction-retention"]) == ("root", 8)
         assert "backup-etcd.timer" in preview.out
         assert installer.ca_key in preview.out
@@ -39,8 +44,9 @@ def test_a_cluster_from_kubespray_is_attached_and_then_adopted_under_traffic(lab
 
 
 def test_a_unit_of_another_name_is_adopted_and_given_back_on_both_systems(lab3, tmp_path):
-    """On Debian 13, systemd asks for a reload after any unit was enabled or disabled."""
+    """The lab has Debian 12 and 13. On 13, systemd asks for a reload after any unit was enabled or disabled."""
     assert {execute(node, "cut -d. -f1 /etc/debian_version").strip() for node in lab3.nodes} == {"12", "13"}
+    # Its unit is not called etcd.service.
     installer = INSTALLERS["how-to"]
     with installed(lab3, installer, tmp_path):
         adopting.write_inventory(lab3)

@@ -1,4 +1,8 @@
-"""Restore an attached cluster, which another tool still manages."""
+"""Restore an attached cluster, which another tool still manages.
+
+`changed_after_backup` attaches the cluster, backs it up while the key `precious` is `kept`, and then sets it to `later`.
+At the end of its block it asserts that the files of the other tool, the *owner*, are unchanged.
+"""
 
 from __future__ import annotations
 

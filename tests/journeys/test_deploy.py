@@ -19,7 +19,7 @@ pytestmark = pytest.mark.cluster
 def test_blank_hosts_are_deployed_and_a_setting_is_rolled_out(lab3: Lab, tmp_path: Path) -> None:
     drive.must(lab3, "check")
     with drive.untouched(lab3):
-        assert drive.run(lab3, "plan").code == exit_codes.CHANGES
+        assert drive.run(lab3, "plan").code == exit_codes.CHANGES  # the plan is not empty
     drive.deploy(lab3)
     assert_three_voters_serve(lab3)
     deploy_again(lab3)
@@ -33,7 +33,7 @@ def assert_three_voters_serve(lab: Lab) -> None:
         drive.put(node, f"from-{node.name}", "here")
     assert {drive.get(node, f"from-{writer.name}") for node in lab.nodes for writer in lab.nodes} == {"here"}
     assert drive.must(lab, "health").out.count("is healthy") == 3
-    assert drive.document(lab, "status")["tolerates"] == 1
+    assert drive.document(lab, "status")["tolerates"] == 1  # one member may fail
 
 
 def deploy_again(lab: Lab) -> None:
@@ -47,6 +47,7 @@ def deploy_again(lab: Lab) -> None:
 def roll_out_setting(lab: Lab, folder: Path) -> None:
     """Change a setting under traffic. Each member stops only once the previous one serves, and no write is lost."""
     drive.edit(lab, settings="{heartbeat-interval: 150}")
+    # Give the test's writers their certificate. `logs` then has each write that they made.
     clients.equip(lab, folder)
     since = time.time()
     with clients.writing_patiently(lab, folder, pause=0.04) as logs:
@@ -54,6 +55,7 @@ def roll_out_setting(lab: Lab, folder: Path) -> None:
 
     invariants.assert_nothing_lost(lab, logs)
     stops = invariants.stops(lab, since)
+    # The members stopped in the planned order, each once, and no two stops overlap.
     assert [stop.node for stop in stops] == restarts_in(last_plan(lab))
     assert sorted(stop.node for stop in stops) == ["n1", "n2", "n3"]
     assert all(earlier.began + earlier.seconds <= later.began for earlier, later in pairwise(stops))

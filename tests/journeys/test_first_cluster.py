@@ -28,6 +28,7 @@ def test_a_new_cluster_is_healthy_gets_new_certificates_and_is_restored(lab_fact
 
     drive.put(n1, "greeting", "saved")
     assert "test restore passed" in drive.must(lab, "backup").out
+    # `health` must stay quick, also now that there is a backup.
     modules = loaded_modules(lab, "health")
     assert "etcdctl_remote.operations.status.health" in modules
     assert len(modules) <= MOST_MODULES, " ".join(modules)
@@ -39,6 +40,7 @@ def test_a_new_cluster_is_healthy_gets_new_certificates_and_is_restored(lab_fact
 
 
 def served_serials(lab):
+    """Return the serial numbers of the certificates that the members present on their client and peer ports."""
     return {drive.served_certificate(node, port).serial_number for node in lab.nodes for port in (2379, 2380)}
 
 
@@ -46,4 +48,5 @@ def loaded_modules(lab, task):
     """Run a task in a new interpreter, and list the modules of ours that it has loaded by its end."""
     done = drive.finish(drive.start(lab, task, program=drive.AS_NEW_PROCESS, env={"PYTHONVERBOSE": "1"}))
     assert done.code == 0, done
+    # With PYTHONVERBOSE, Python prints a line such as `import 'etcdctl_remote.errors'` for each module.
     return sorted(set(re.findall(r"import '(etcdctl_remote[\w.]*)'", done.err)))

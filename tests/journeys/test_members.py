@@ -1,4 +1,7 @@
-"""A cluster grows, loses a disk and a host, and gets replacements for both."""
+"""A cluster grows, loses a disk and a host, and gets replacements for both.
+
+The lab has four hosts, and `drive.list_only_nodes` chooses those in the inventory. `drive.assert_fails` runs `deploy`.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +26,7 @@ def test_cluster_grows_and_replaces_two_members_without_lost_writes(
 ) -> None:
     lab = lab_factory(nodes=4)
     drive.shorten_connect_timeout(lab)
-    drive.list_only_nodes(lab, "n1")  # the inventory lists only n1
+    drive.list_only_nodes(lab, "n1")
     drive.deploy(lab)
     clients.equip(lab, tmp_path)
     with clients.writing_patiently(lab, tmp_path, pause=0.06) as logs:
@@ -45,6 +48,7 @@ def add_two_nodes(lab: Lab) -> None:
 def lose_disk_and_replace(lab: Lab) -> None:
     """A member without its data starts neither by hand nor by `deploy`; it is replaced on the same host."""
     execute(lab.node("n3"), WIPE)
+    # These are systemd's words: our unit asserts that a member which has run still has its data.
     with pytest.raises(Failed, match="Assertion failed"):
         execute(lab.node("n3"), "systemctl start etcd")
     drive.assert_line(drive.assert_fails(lab, exit_codes.REFUSED), "n3:", "`replace-node --name n3`")
@@ -56,7 +60,7 @@ def lose_host_and_replace(lab: Lab) -> None:
     """A dead host is reported, blocks the restart of any other member, and is replaced by another host."""
     faults.power_off(lab.node("n2"))
     assert drive.run(lab, "health").code == exit_codes.FAILED
-    assert drive.document(lab, "status")["tolerates"] == 0
+    assert drive.document(lab, "status")["tolerates"] == 0  # no further member may fail
     done = drive.run(lab, "restart", "-y", "--node", "n3")
     assert done.code in (exit_codes.UNREACHABLE, exit_codes.REFUSED), done
 

@@ -21,6 +21,8 @@ LIST_LOGGED_WRITES = "grep -aoh 'fresh/[0-9]*' /var/lib/etcd/member/wal/*.wal | 
 def test_recover_keeps_every_write_in_the_survivors_log(lab3: Lab, tmp_path: Path) -> None:
     drive.deploy(lab3)
     survivor, *others = lab3.nodes
+
+    # While the cluster has a quorum, `recover` refuses.
     drive.assert_fails(
         lab3,
         exit_codes.REFUSED,
@@ -29,15 +31,16 @@ def test_recover_keeps_every_write_in_the_survivors_log(lab3: Lab, tmp_path: Pat
         task="recover",
     )
 
-    # Lose two hosts while clients write.
+    # Lose two hosts while clients write. The writer "fresh" puts the keys fresh/N, with a new N each time.
     clients.equip(lab3, tmp_path)
     with clients.writing(lab3, tmp_path, pause=0.0) as logs:
         each(others, faults.kill)
         each(others, lambda node: execute(node, drive.MAKE_BLANK))
     logged = set(map(int, execute(survivor, LIST_LOGGED_WRITES).split()))
-    # The log has acknowledged writes to recover.
-    assert {number for number, _ in logs["fresh"].acked} & logged
+    acknowledged = {number for number, _ in logs["fresh"].acked}
+    assert acknowledged & logged  # there is something to recover
 
+    # `deploy` refuses, and names the task that helps.
     drive.assert_fails(lab3, exit_codes.REFUSED, "lost its quorum", "`recover`")
     drive.must(lab3, "recover", "--confirm", lab3.name)
     recovered = execute(others[0], "etcdctl.sh get --prefix fresh/ --keys-only | grep . | cut -d/ -f2")

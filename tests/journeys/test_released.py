@@ -1,6 +1,6 @@
 """An operator deployed with a released version, and continues with this checkout.
 
-Only the latest release runs on nodes here.
+The fixture `former` installs the released version that the test's parameter names. Only the latest runs on nodes here.
 `tests/matrix/deploy/test_released.py` has every version, with exit codes and backups.
 `test_released_unfinished.py` beside it has the other changes that can be left unfinished.
 """
@@ -23,6 +23,7 @@ from tests.cluster.compatibility import MAIN
 pytestmark = pytest.mark.cluster
 
 OLDEST, *_, LATEST = released.COMMITS
+# A program that prints the path of the package, and each flag as [task, flag, type].
 LIST_FLAGS = """
 import json, etcdctl_remote
 from etcdctl_remote.tasks import namespace
@@ -41,13 +42,16 @@ print(json.dumps({"package": etcdctl_remote.__file__, "flags": flags}))
 def test_every_task_flag_and_key_is_still_offered(former: released.Installed) -> None:
     pythons = (former.python, (sys.executable,))  # the released version's, and this checkout's
     before, after = (json_from_python(python, "-c", LIST_FLAGS) for python in pythons)
-    assert not Path(before["package"]).is_relative_to(drive.ROOT)
+    assert not Path(before["package"]).is_relative_to(drive.ROOT)  # it really is the released code
     assert ["deploy", "y", "bool"] in before["flags"]
     assert [flag for flag in before["flags"] if flag not in after["flags"]] == []
 
-    before, after = (schema_keys(json_from_python(python, *MAIN, "init", "--schema")) for python in pythons)
-    assert "nodes" in before
-    assert before - after == set()
+    # The same for the keys of the inventory.
+    old_keys, new_keys = (
+        schema_keys(json_from_python(python, *MAIN, "init", "--schema")) for python in pythons
+    )
+    assert "nodes" in old_keys
+    assert old_keys - new_keys == set()
 
 
 @pytest.mark.preinstalled
@@ -59,9 +63,10 @@ def test_cluster_deployed_by_the_released_commit_needs_no_restart(
     compatibility.share_store(lab3, tmp_path)
     drive.must(lab3, "deploy", "-y", program=compatibility.program(former))
     drive.must(lab3, "backup", program=compatibility.program(former))
-    documents = compatibility.documents(lab3, former)
+    documents = compatibility.documents(lab3, former)  # the JSON of the released version, by task
 
     # A new laptop has to fetch the shared store, which has the key that signed the backup.
+    # Its folder is a copy without the certificate store and the journal.
     laptop = folders.copy(lab3, tmp_path / "laptop", "certs", "*.jsonl")
     assert drive.document(laptop, "status")["last_change"] == documents["status"]["last_change"]
     (manifest,) = laptop.state.glob("backups/**/*.db.json")
@@ -82,7 +87,7 @@ def test_restore_and_replacement_that_the_released_commit_left_unfinished_are_fi
     backup = drive.must(lab3, "backup", "--no-drill", "-o", "json", program=program).json()
     assert backup["format"] == 4  # without a test restore, the manifest has a key count, which needs format 4
     listed = compatibility.listed_backups(lab3)[backup["name"]]
-    assert (listed["keys"], listed["doubt"]) == (1, None)
+    assert (listed["keys"], listed["doubt"]) == (1, None)  # this checkout reads and trusts it
     drive.put(lab3.nodes[0], "precious", "later")
 
     # The released version is killed in a restore, and this checkout finishes it.
@@ -98,7 +103,7 @@ def test_restore_and_replacement_that_the_released_commit_left_unfinished_are_fi
     members = compatibility.member_ids(lab3)
     assert "member-change-unfinished" in compatibility.advice_codes(lab3)
     drive.must(lab3, *replacement)
-    assert compatibility.member_ids(lab3) == members
+    assert compatibility.member_ids(lab3) == members  # the learner was kept, and not added again
     compatibility.assert_finished(lab3, "kept")
 
 

@@ -1,4 +1,8 @@
-"""An operator types `invoke deploy` at a terminal, in a checkout."""
+"""An operator types `invoke deploy` at a terminal, in a checkout.
+
+The SSH key has a passphrase, and sudo needs a password. `answers` pairs the pattern of each prompt with what is typed.
+Each step returns what the terminal has shown.
+"""
 
 from __future__ import annotations
 
@@ -23,6 +27,7 @@ QUESTION = r"Run this plan\? \[y/N\]: "
 def test_passwords_are_asked_for_once_and_never_shown_or_stored(lab3: Lab) -> None:
     terminal.login(lab3, "admin", terminal.encrypted_key(lab3))
     password = access.give_password(lab3)
+    # Without a terminal, `deploy` cannot ask for the passphrase.
     drive.assert_fails(lab3, exit_codes.UNREACHABLE, "passphrase", "ssh-add")
 
     shown = mistype_password(lab3)
@@ -42,8 +47,9 @@ def mistype_password(lab: Lab) -> str:
     done = invoke(lab, "deploy", answers=[(KEY_PROMPT, PASSPHRASE), (SUDO_PROMPT, "not this one")])
     assert done.code == exit_codes.UNREACHABLE, done  # the login failed
     assert "retype the password" in done.out
-    tries = each(lab.nodes, lambda node: execute(node, f"{JOURNAL} -g 'auth.*failure' || true"))
-    assert sum("authentication failure" in line for text in tries for line in text.splitlines()) == 1
+    failures_by_host = each(lab.nodes, lambda node: execute(node, f"{JOURNAL} -g 'auth.*failure' || true"))
+    lines = [line for text in failures_by_host for line in text.splitlines()]
+    assert sum("authentication failure" in line for line in lines) == 1
     return done.out
 
 
@@ -51,7 +57,7 @@ def decline_then_deploy(lab: Lab, password: str) -> str:
     """Answering no changes nothing, and answering yes deploys the cluster."""
     passwords = [(KEY_PROMPT, PASSPHRASE), (SUDO_PROMPT, password)]
     assert invoke(lab, "deploy", answers=[*passwords, (QUESTION, "n")]).code == exit_codes.REFUSED  # declined
-    assert drive.start_counts(lab) == {"n1": 0, "n2": 0, "n3": 0}
+    assert drive.start_counts(lab) == {"n1": 0, "n2": 0, "n3": 0}  # etcd was never started
     done = invoke(lab, "deploy", answers=[*passwords, (QUESTION, "y")])
     assert done.code == 0, done
     assert (done.out.count("passphrase of"), done.out.count("sudo password")) == (1, 1)
@@ -72,6 +78,6 @@ def assert_not_leaked(lab: Lab, shown: str, secrets: tuple[str, ...]) -> None:
     files = [path for path in lab.state.rglob("*") if path.is_file() and path.suffix in (".jsonl", ".json")]
     assert files
     journals = [execute(node, JOURNAL) for node in lab.nodes]
-    assert all("sudo" in journal for journal in journals)
+    assert all("sudo" in journal for journal in journals)  # they do record sudo's calls
     texts = [shown, *(path.read_text() for path in files), *journals]
     assert not [text for text in texts for secret in secrets if secret in text]

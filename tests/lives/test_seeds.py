@@ -15,6 +15,8 @@ from tests.lives.script import Script, script_for_seed
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled, pytest.mark.timeout(4 * 3600)]
 
 
+# A script is the series of steps. REPLAY gives one as text, as a failure prints it; otherwise each seed draws one.
+# With neither variable there is no script, and the test is skipped.
 def scripts():
     if replay := os.environ.get("REPLAY"):
         return [pytest.param(Script.parse(replay), id="replay")]

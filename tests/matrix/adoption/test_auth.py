@@ -1,4 +1,8 @@
-"""A cluster with auth on is adopted, given root's password."""
+"""A cluster with auth on is adopted, given root's password.
+
+`adopting.inspect_hosts` runs `adopt --host …`, which reads the hosts and writes the inventory.
+`installed` sets up etcd as another tool would, and writes the key `precious` with the value `kept`.
+"""
 
 from __future__ import annotations
 
@@ -57,7 +61,7 @@ def test_auth_stays_as_it_is_and_every_task_works(lab_factory, tmp_path, monkeyp
         before = adopting.files(lab)
         adopted = drive.must(lab, "adopt", "-y", *PASSWORD_FLAG)
         declared_clients.assert_canary_ran(adopted)
-        assert as_root("user", "list") == ["etcdctl-remote", "root"]
+        assert as_root("user", "list") == ["etcdctl-remote", "root"]  # we have added a user of our own
         drive.must(lab, "adopt", "--undo", "-y")
         # The undo has removed our user and our role, and no file differs from before the adoption.
         assert as_root("user", "list") == ["root"]
@@ -68,6 +72,7 @@ def test_auth_stays_as_it_is_and_every_task_works(lab_factory, tmp_path, monkeyp
         adopted_again = drive.must(lab, "adopt", "-y", *PASSWORD_FLAG)
         journal = "".join(path.read_text() for path in lab.state.glob("*.jsonl"))
         assert "se:c ret" not in adopted.err + adopted_again.err + journal
+        # Only Pigsty has TLS without client certificates, and our unit keeps that.
         assert ("--client-cert-auth=false" in execute(node, "systemctl cat etcd")) is (installer is PIGSTY)
         drive.assert_converged(lab)
         assert drive.get(node, "precious") == "kept"  # `installed` wrote this key
@@ -128,7 +133,7 @@ def test_recover_sees_the_lost_quorum_although_nobody_can_log_in(lab_factory, tm
 def test_without_roots_password_the_data_moves_by_the_printed_restore(lab_factory, tmp_path, monkeypatch):
     lab = lab_factory(nodes=2, version=PIGSTY.version)
     old, new = lab.nodes
-    inventory = lab.inventory.read_text()
+    inventory = lab.inventory.read_text()  # `installed` removes the file
     old_lab = replace(lab, nodes=(old,))
     with installed(old_lab, PIGSTY, tmp_path):
         for words in ("user add root:lost", "user grant-role root root", "auth enable"):

@@ -1,4 +1,11 @@
-"""Popular configurations are adopted with no edit by hand, and given back as they were."""
+"""Popular configurations are adopted with no edit by hand, and given back as they were.
+
+`installed` sets up etcd as another tool would, and writes the key `precious` with the value `kept`.
+`adopting.files` is the set of the hosts' programs and configuration files, so `a ^ b` has those that differ.
+
+*The log* is etcd's write-ahead log. An old unit keeps it in its `wal-dir`, and ours in `wal-dir/wal`. So the adoption makes
+that name a link to the directory itself, and both units use one log.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +22,7 @@ from tests.cluster.installers import installed
 
 pytestmark = pytest.mark.cluster
 
-# For each configuration, a part of the notes that `adopt` must print about it.
+# For each configuration, a part of the notes that `adopt` must print about it. The others have the note on `Nice`.
 NOTES = {
     "kubespray": "left out: experimental-initial-corrupt-check",
     "hard-way": "only etcdutl was needed",
@@ -36,13 +43,15 @@ def test_a_configuration_is_adopted_and_given_back(lab_factory, tmp_path, name):
     confirm = ("--confirm", lab.name)
     with installed(lab, installer, tmp_path):
         if name == "linode":  # `adopt` refuses this one until the printed `member update` has run
-            execute(node, re.search("`(sudo [^`]+ member update [^`]+)`", adopting.inspect_hosts(lab).err)[1])
+            refusal = adopting.inspect_hosts(lab).err
+            execute(node, re.search("`(sudo [^`]+ member update [^`]+)`", refusal)[1])
         files_before = adopting.files(lab)
         members_before = adopting.member_list(lab, installer)
 
         adopting.write_inventory(lab)
         assert NOTES.get(name, "Nice from 0 to -10") in drive.must(lab, "adopt", *confirm).err
         assert adopting.managers(lab, installer) == ["ours"]
+        # Some old units compute this variable at each start. Its value must not be frozen in the inventory.
         assert "GOMAXPROCS" not in lab.inventory.read_text()
         drive.assert_converged(lab)
         (member,) = drive.document(lab, "status")["members"]
@@ -63,8 +72,9 @@ def test_the_log_and_the_files_of_others_outlast_every_task(lab_factory, tmp_pat
     base = CONFIGURATIONS[name]
     installer = replace(
         base,
-        ca_name="old CA",  # the writers use OpenSSL
+        ca_name="old CA",  # the writers use OpenSSL, which rejects a certificate with its CA's subject
         settings=base.settings | {"wal-dir": wal},
+        # Let etcd's user create its log directory below /srv. The test closes /srv again.
         afterwards=f"{base.afterwards}; chmod 777 /srv",
     )
     lab = lab_factory(version=installer.version)
@@ -98,6 +108,7 @@ def test_the_log_and_the_files_of_others_outlast_every_task(lab_factory, tmp_pat
         assert ("the v2 API is on" in planned) is ("enable-v2" in installer.settings)
         run("restore", "--from", "latest")
         assert precious_values() == {"kept"}  # the value in the backup that `adopt` took
+        # The restored log is where the old unit does not look, so the adoption cannot be undone now.
         assert "would not find the log" in drive.run(lab, "adopt", "--undo", "-y").err
         run("restore", "--undo")
 
@@ -152,7 +163,7 @@ def test_an_old_copy_of_the_log_is_never_used_and_a_lost_link_comes_back(lab_fac
     lab = lab_factory(nodes=1, version=installer.version)
     (node,) = lab.nodes
     with installed(lab, installer, tmp_path):
-        # Something else has the name of our link.
+        # Something else has the name of our link to the log.
         execute(node, f"mkdir {link}")
         assert f"our tasks need the name {link}" in adopting.inspect_hosts(lab).err
         execute(node, f"rmdir {link}")
@@ -178,6 +189,7 @@ def test_certificates_with_the_subject_of_their_ca_serve_until_they_are_renewed(
     new = lab.nodes[1]
     confirm = ("--confirm", lab.name)
     with installed(old_lab, installer, tmp_path):
+        # This installer gives the CA and the members' certificates the same subject.
         inventory, _ = adopting.write_inventory(old_lab)
         drive.must(lab, "adopt", *confirm, "--import", f"{tmp_path}/ca.crt,{tmp_path}/ca.key")
         drive.must(lab, "check")
@@ -207,12 +219,14 @@ def test_advice_for_a_log_that_root_owns_changes_the_owner_of_no_other_file(lab_
         )
         status = drive.run(lab, "status")
         execute(node, re.search("`(sudo chown [^`]+)`", status.out + status.err)[1])
+        # `0.tmp` is a file of etcd's, and `notes` is not.
         assert execute(node, f"cd {wal}; stat -c %U:%a 0.tmp notes").split() == ["etcd:644", "root:400"]
         drive.must(lab, "start", "-y")
         assert drive.get(node, "precious") == "kept"
 
 
 def test_a_ca_replacement_does_not_report_a_lost_register_if_there_never_was_one(lab_factory, tmp_path):
+    """The *register* lists the client certificates that we have issued. This cluster's CA is not ours, so it has none."""
     installer = CONFIGURATIONS["pigsty"]
     lab = lab_factory(nodes=1, version=installer.version)
     with installed(lab, installer, tmp_path):

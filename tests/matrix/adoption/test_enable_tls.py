@@ -1,4 +1,8 @@
-"""A cluster without TLS is adopted, and moved to TLS step by step while it serves."""
+"""A cluster without TLS is adopted, and moved to TLS step by step while it serves.
+
+`tls.clients` goes from "off" (http) over "both" (serve both, advertise http) and "preferred" (serve both, advertise https)
+to "on" (https only). A *plain* client uses http. A task exits with USAGE if it needs the cluster's name as confirmation.
+"""
 
 from __future__ import annotations
 
@@ -46,7 +50,7 @@ def test_peers_and_then_clients_get_tls_without_a_failed_write(
     installer = replace(INSTALLER, version=version)
     with installed(lab, installer, tmp_path):
         adopt(lab)
-        # One for clients, one for peers.
+        # One warning for the clients, and one for the peers.
         assert drive.document(lab, "status")["advice_codes"] == ["no-tls", "no-tls"]
 
         # Under plain clients, all steps work but the last, which would lock them out.
@@ -54,15 +58,18 @@ def test_peers_and_then_clients_get_tls_without_a_failed_write(
             assert deploy(lab, clients="off").code == 0
             assert (schemes(lab, "peerURLs"), schemes(lab, "clientURLs")) == ({"https"}, {"http"})
             adopting.edit(lab, clients={"app": {}})
-            assert deploy(lab, clients="both").code == 0  # "both" serves http and https, and advertises http
+            assert deploy(lab, clients="both").code == 0
             assert schemes(lab, "clientURLs") == {"http"}
+            # A declared client is given only https URLs.
             assert "http:" not in (lab.state / f"clients/{lab.name}/app/current/endpoints").read_text()
             refused = deploy(lab, clients="on")
         record_property(SUMMARY_LINE, f"to TLS on {version}: {clients.summary(writes)}")
+        # Find the address under which the members see this computer, and so the test's plain writers.
         with socket.create_connection((lab.nodes[0].address, 2379)) as idle:
             own_address = idle.getsockname()[0]
         assert refused.code == exit_codes.REFUSED, refused
         assert f"n1: http from {own_address}\n" in refused.err, refused
+        # The inventory still says "on", so this task would lock them out too.
         assert drive.run(lab, "rotate-certs", "--ca", "--confirm", lab.name).code == exit_codes.REFUSED
 
         # With clients that use TLS, the last step works too.
@@ -154,6 +161,7 @@ def test_a_new_cluster_always_has_tls(lab3):
 @pytest.mark.timeout(1200)
 def test_patroni_keeps_its_primary_all_the_way_to_tls(lab3, tmp_path, record_property):
     """Patroni itself restarts once, for its new protocol. PostgreSQL keeps running meanwhile."""
+    # Patroni's `etcd3` section, without TLS.
     plain = {"hosts": [f"{node.address}:2379" for node in lab3.nodes]}
     with (
         installed(lab3, INSTALLER, tmp_path),
@@ -174,7 +182,7 @@ def test_patroni_keeps_its_primary_all_the_way_to_tls(lab3, tmp_path, record_pro
         refused = deploy(lab3, clients="on")
         assert refused.code == exit_codes.REFUSED, refused
         assert "`tls.clients: preferred`" in refused.err, refused
-        refused = deploy(lab3, clients="preferred")  # like "both", but the members advertise https
+        refused = deploy(lab3, clients="preferred")
         assert refused.code == exit_codes.USAGE, refused
         assert "its settings for https" in refused.err, refused
         assert deploy(lab3, "--confirm", lab3.name, clients="preferred", peers="on").code == 0
@@ -186,8 +194,9 @@ def test_patroni_keeps_its_primary_all_the_way_to_tls(lab3, tmp_path, record_pro
         )
 
         time.sleep(postgres.TTL + 10)  # long enough for Patroni's leader key to expire
-        assert patroni.ask("select pg_is_in_recovery()") == "False"
+        assert patroni.ask("select pg_is_in_recovery()") == "False"  # it is still the primary
         assert patroni.ask("select pg_postmaster_start_time()") == start_time
+        # Neither "demoted" nor "demoting".
         assert "demot" not in patroni.log, patroni.log
         assert patroni.longest_gap < 2, postgres.summary(patroni)  # seconds
         record_property(SUMMARY_LINE, f"PostgreSQL on the way to TLS: {postgres.summary(patroni)}")

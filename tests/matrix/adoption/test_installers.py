@@ -1,4 +1,8 @@
-"""Each kind of installation is adopted under traffic, and is then a cluster like any other."""
+"""Each kind of installation is adopted under traffic, and is then a cluster like any other.
+
+`installed` sets up etcd as another tool would, and writes the key `precious` with the value `kept`.
+`adopting.managers` says whose unit runs etcd on each node: "ours", or "theirs" for that of the old installation.
+"""
 
 from __future__ import annotations
 
@@ -26,6 +30,7 @@ NOTES = {
 
 
 def command_line(node):
+    """Return the arguments of the running etcd."""
     return execute(node, r"tr '\0' '\n' </proc/$(pgrep -x etcd)/cmdline").split()
 
 
@@ -36,7 +41,7 @@ def test_an_installation_is_adopted_and_every_task_works(
     lab_factory, release, tmp_path, record_property, name
 ):
     installer = INSTALLERS[name]
-    release(NEXT_VERSION[installer.version])
+    release(NEXT_VERSION[installer.version])  # skips the test if that release is not available
     lab = lab_factory(installer.nodes, version=installer.version)
     with installed(lab, installer, tmp_path):
         members = adopting.member_list(lab, installer)
@@ -70,8 +75,8 @@ def assert_old_settings(lab, installer):
     split_flags = (flag.removeprefix("--").partition("=") for flag in command_line(node))
     flags = {name: value for name, _, value in split_flags}
     assert execute(node, "ps -o user= -C etcd").strip() == installer.user
-    clients = installer.clients.format(scheme=installer.scheme, address=node.address)
-    assert {*flags["listen-client-urls"].split(",")} == {*clients.split(",")}
+    old_urls = installer.clients.format(scheme=installer.scheme, address=node.address)
+    assert {*flags["listen-client-urls"].split(",")} == {*old_urls.split(",")}
     for setting in (
         "auto-compaction-retention",
         "enable-v2",
@@ -80,14 +85,15 @@ def assert_old_settings(lab, installer):
         "feature-gates",
     ):
         assert flags.get(setting) == installer.settings.get(setting)
-    # We have no CA key of a cluster with TLS. Only a cluster without TLS may have got new CAs.
+    # If the cluster had TLS, our store has no CA key: the old one was not imported, and no new CA was made.
     assert list((lab.state / "certs").glob("*/ca/*/*.key")) == [] or not installer.ca
 
 
 def finish_adoption(lab, installer):
-    """Finish the adoption.
+    """Finish the adoption, after which it cannot be undone.
 
-    The old settings are deleted unless a package owns them; old certificates and etcdctl still work.
+    Our record of it is deleted, and so are the old settings unless a package owns them. The old certificates and etcdctl
+    still work.
     """
     drive.must(lab, "adopt", "--finish", "-y")
     remaining = execute(
@@ -134,6 +140,7 @@ def test_next_steps_lead_to_our_own_user_and_two_cas(lab3, tmp_path):
             adopting.edit(lab3, user="etcd")
             drive.deploy(lab3)
         for node in lab3.nodes:
+            # etcd runs as the user etcd, and `find` sees no file of another owner.
             assert execute(node, "ps -o user= -C etcd; find /var/lib/etcd ! -user etcd").split() == ["etcd"]
             assert "etcd.example.org" in str(drive.served_certificate(node, port=2379).extensions)
         assert "have changed since the adoption" in drive.run(lab3, "adopt", "--undo", "-y").err

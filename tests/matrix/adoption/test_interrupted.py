@@ -1,4 +1,8 @@
-"""An adoption is undone, killed, or fails half-way. The clients go on writing, and no file is left or lost."""
+"""An adoption is undone, killed, or fails half-way. The clients go on writing, and no file is left or lost.
+
+`PROGRAM_KILLED_AT` is our program, which kills itself at the point in its first three arguments: host, step, and when.
+`adopting.managers` says whose unit runs etcd on each node: "ours", or "theirs" for that of the old installation.
+"""
 
 from __future__ import annotations
 
@@ -15,6 +19,7 @@ from tests.cluster.killing import KILLED, PROGRAM_KILLED_AT
 
 pytestmark = pytest.mark.cluster
 
+# The title of the step that takes a member over.
 TAKE_OVER = "move the old {} aside, and restart etcd from our unit"
 
 
@@ -52,10 +57,10 @@ def test_an_adoption_is_undone_half_way_and_at_the_end(lab_factory, tmp_path, na
 
             # Undo a whole adoption. That is refused while a file of the old installation is missing.
             drive.must(lab, "adopt", "-y")
-            old = installer.config or f"{installer.bin}/etcd"
-            execute(lab.nodes[0], 'mv "$1" /srv/old', old)
-            assert f"{old} is gone" in drive.run(lab, "adopt", "--undo", "-y").err
-            execute(lab.nodes[0], 'mv /srv/old "$1"', old)
+            old_file = installer.config or f"{installer.bin}/etcd"
+            execute(lab.nodes[0], 'mv "$1" /srv/old', old_file)
+            assert f"{old_file} is gone" in drive.run(lab, "adopt", "--undo", "-y").err
+            execute(lab.nodes[0], 'mv /srv/old "$1"', old_file)
             drive.must(lab, "adopt", "--undo", "-y")
         assert adopting.managers(lab, installer) == ["theirs"] * 3
         assert adopting.files(lab) ^ before == set()

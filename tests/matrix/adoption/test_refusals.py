@@ -1,4 +1,7 @@
-"""What cannot be adopted is refused with all its obstacles, before any change."""
+"""What cannot be adopted is refused with all its obstacles, before any change.
+
+An *obstacle* is anything that stops an adoption. Kubespray has installed the cluster, with settings in /etc/etcd.env.
+"""
 
 from __future__ import annotations
 
@@ -26,6 +29,7 @@ def lab(lab3, tmp_path):
 
 
 def assert_refused(lab, *words, nodes=None):
+    """Assert that `adopt --host …` refuses with all the words, changes no host, and writes no inventory."""
     with drive.untouched(lab, but="/var/lib/etcd/"):
         done = adopting.inspect_hosts(lab, nodes=nodes)
     assert done.code == exit_codes.REFUSED, done
@@ -62,6 +66,7 @@ def test_a_learner_is_refused(lab):
 
 
 def try_etcdctl(lab, *words):
+    """Return etcdctl's output, or nothing if it fails: etcd adds no member while its peer connections are new."""
     try:
         return etcdctl(lab, *words)
     except Failed:
@@ -116,8 +121,8 @@ def test_other_tasks_name_adopt_and_an_inventory_is_never_overwritten_or_applied
 
 def test_every_obstacle_is_listed_at_once_and_each_remedy_works(lab):
     first, second, third = lab.nodes
-    ssl = INSTALLER.leaves
-    extra = f"""ETCD_LISTEN_CLIENT_HTTP_URLS=https://127.0.0.1:2382
+    ssl = INSTALLER.leaves  # the directory of the member's certificates
+    unsupported_settings = f"""ETCD_LISTEN_CLIENT_HTTP_URLS=https://127.0.0.1:2382
     ETCD_CLIENT_CERT_FILE={ssl}/peer.pem
     ETCD_CLIENT_KEY_FILE={ssl}/peer-key.pem
     ETCD_PEER_CLIENT_CERT_FILE={ssl}/server.pem
@@ -125,12 +130,18 @@ def test_every_obstacle_is_listed_at_once_and_each_remedy_works(lab):
     ETCD_CLIENT_CRL_FILE={ssl}/crl
     ETCD_PEER_CRL_FILE={ssl}/crl
     ETCD_ADVERTISE_CLIENT_URLS=https://{first.address}:2379,https://127.0.0.1:2379"""
-    revocations = f"""cd {ssl}; : >index; printf '[ca]\\ndefault_ca=ca\\ndatabase=index\\n' >conf
+    # Makes the empty revocation list that those settings name.
+    make_crl = f"""cd {ssl}; : >index; printf '[ca]\\ndefault_ca=ca\\ndatabase=index\\n' >conf
     openssl ca -config conf -gencrl -md sha256 -crldays 9 -cert ca.pem -keyfile ca-key.pem | openssl crl -outform DER >crl"""
 
-    # Give each of the three hosts several obstacles.
-    execute(first, revocations)
-    execute(first, 'cp /etc/etcd.env /root; echo "$1" >>/etc/etcd.env; systemctl restart etcd', extra)
+    # n1 gets settings that we cannot take over.
+    execute(first, make_crl)
+    execute(
+        first,
+        'cp /etc/etcd.env /root; echo "$1" >>/etc/etcd.env; systemctl restart etcd',
+        unsupported_settings,
+    )
+    # n2 gets a second peer URL, a closed /opt/etcd with a release directory in it, force-new-cluster, and no etcdctl.
     member = re.search(r"(\w+), started, n2", etcdctl(lab, "member", "list"))[1]
     etcdctl(
         lab,
@@ -144,6 +155,7 @@ def test_every_obstacle_is_listed_at_once_and_each_remedy_works(lab):
         "mkdir -p /opt/etcd/v3.5.37; chmod 700 /opt/etcd; echo ETCD_FORCE_NEW_CLUSTER=true >>/etc/etcd.env",
     )
     execute(second, "mv /usr/local/bin/etcdctl /root")
+    # On n3, /opt/etcd belongs to a user who could have put a release there.
     execute(third, "mkdir -p /opt/etcd/v3.6.18; chown ops /opt/etcd")
 
     done = assert_refused(

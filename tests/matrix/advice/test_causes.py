@@ -1,4 +1,8 @@
-"""`status` names the true cause of each fault, the other tasks agree, and their advice repairs the cluster."""
+"""`status` names the true cause of each fault, the other tasks agree, and their advice repairs the cluster.
+
+A test breaks hosts with shell commands, checks what the tasks print, and then types the advised commands.
+A *drop-in* is a file that adds lines to etcd's systemd unit.
+"""
 
 import re
 
@@ -19,6 +23,7 @@ RESTART = "systemctl daemon-reload; systemctl restart --no-block etcd"
 
 
 def drop_in(line):
+    """Return a script that writes this line into a drop-in. It does not reload systemd."""
     return f"mkdir -p {UNIT}.d; cat >{DROP_IN} <<'END'\n[Service]\n{line}\nEND\n"
 
 
@@ -43,6 +48,10 @@ def assert_reports(lab, *words, state=None, task="status"):
 
 
 def follow_advice_to_health(lab, *first):
+    """Run the advised commands, beginning with the advice of `status` or of the task `first`, and return them.
+
+    Assert that the cluster is then healthy, and has kept its key.
+    """
     commands = follow_advice.follow(lab, *first)
     assert {drive.get(node, "precious") for node in lab.nodes} == {"kept"}
     assert_reports(lab, state="healthy")
@@ -50,6 +59,7 @@ def follow_advice_to_health(lab, *first):
 
 
 def await_crash(node):
+    """Wait until etcd has exited, and systemd is about to start it again."""
     until(lambda: execute(node, "systemctl show -P SubState etcd").strip() == "auto-restart", "a crash")
 
 
@@ -106,9 +116,10 @@ def test_a_read_only_data_disk_is_named_with_its_remount(lab):
 
 def test_few_inodes_are_a_warning_and_none_are_the_cause(lab):
     node = lab.node("n2")
-    small = "mount -t tmpfs -o size=400m,nr_inodes=1000,mode=700,uid=$(id -u etcd),gid=$(id -g etcd) none /var/lib/etcd"
-    move = f"mv /var/lib/etcd/member /srv/member && {small} && mv /srv/member /var/lib/etcd/"
+    mount = "mount -t tmpfs -o size=400m,nr_inodes=1000,mode=700,uid=$(id -u etcd),gid=$(id -g etcd) none /var/lib/etcd"
+    move = f"mv /var/lib/etcd/member /srv/member && {mount} && mv /srv/member /var/lib/etcd/"
     execute(node, f"systemctl stop etcd && {move} && systemctl start etcd")
+    # Creates $1 empty files, or as many as there are inodes left.
     fill = "cd /var/lib/etcd; mkdir -p lost+found; cd lost+found; seq $1 | xargs touch 2>/dev/null; :"
 
     # Few inodes are left.
@@ -116,6 +127,7 @@ def test_few_inodes_are_a_warning_and_none_are_the_cause(lab):
     assert_reports(lab, "n2", "inodes", "df -i", state="healthy")
 
     # None is left.
+    # Without its preallocated log file, etcd needs a new inode to start.
     execute(node, "systemctl stop etcd; rm -f /var/lib/etcd/member/wal/*.tmp")
     execute(node, f"{fill}; {RESTART}", "1000")
     await_crash(node)
@@ -195,6 +207,7 @@ def test_a_frozen_leader_is_called_frozen(lab):
     leader = drive.document(lab, "status")["leader"]
     execute(lab.node(leader), "kill -STOP $(systemctl show -P MainPID etcd)")
     other = next(node for node in lab.nodes if node.name != leader)
+    # A write succeeds once the others have elected a new leader.
     execute(other, "for try in $(seq 20); do etcdctl.sh put new leader 2>/dev/null && exit; done; exit 1")
     assert_reports(lab, leader, "frozen", state="degraded")
     follow_advice_to_health(lab)
@@ -219,7 +232,7 @@ def test_a_cloned_host_is_called_a_copy_and_joins_once_blanked(lab_factory):
     drive.put(lab.node("n1"), "precious", "kept")
 
     # Clone n1's disk to n4.
-    disk = f"etc/etcd {UNIT[1:]} etc/passwd etc/group usr/local/bin var/lib/etcd"
+    disk = f"etc/etcd {UNIT.lstrip('/')} etc/passwd etc/group usr/local/bin var/lib/etcd"
     copied = execute(
         lab.node("n1"), f"systemctl stop etcd; tar -C / -czS {disk} | base64; systemctl start etcd"
     )
@@ -233,12 +246,14 @@ def test_a_cloned_host_is_called_a_copy_and_joins_once_blanked(lab_factory):
     for task in ("status", "check", "plan", "start", "add-node"):
         output = assert_reports(lab, "n4", "is a copy of n1", state="healthy", task=task)
         assert "put the old" not in output
-    with pytest.raises(AssertionError, match="add another node"):  # four voters: the only advice that is left
+    # Two commands blank n4 and add it. `follow` then fails, because `status` advises against four voters.
+    with pytest.raises(AssertionError, match="add another node"):
         follow_advice.follow(lab, limit=2)
     assert drive.get(lab.node("n4"), "precious") == "kept"
 
 
 def copy_files(source, target, folder):
+    """Replace the content of a folder on `target` with that on `source`. Each line of its base64 is one argument."""
     packed = execute(source, 'tar -C "$1" -czS . | base64', folder)
     script = 'cd "$1" && shift && rm -r ./* && printf %s "$@" | base64 -d | tar -xzp'
     execute(target, script, folder, *packed.split())
@@ -270,6 +285,7 @@ def test_a_host_that_runs_a_copy_of_other_data_is_named_and_replaced(lab):
 
 
 def test_a_member_that_is_listed_under_the_name_of_its_copy_gets_its_own_name_back(lab):
+    """n2 runs once with a copy of n3's data, and so gives n3's member the name n2. n3 is frozen meanwhile."""
     _, copy, original = lab.nodes
     if drive.document(lab, "status")["leader"] != "n1":
         drive.must(lab, "move-leader", "--to", "n1", "-y")
@@ -284,13 +300,14 @@ def test_a_member_that_is_listed_under_the_name_of_its_copy_gets_its_own_name_ba
     assert follow_advice_to_health(lab) == ["replace-node --name n2", "restart --node n3"]
 
 
-@pytest.mark.parametrize("then", [":", RESTART], ids=["running", "restarted"])
+@pytest.mark.parametrize("then", [pytest.param(":", id="running"), pytest.param(RESTART, id="restarted")])
 def test_copied_certificates_are_one_cause_with_one_command(lab, then):
     for node in lab.nodes[1:]:
         copy_files(lab.node("n1"), node, f"{drive.PKI}/")
         execute(node, then)
     (advice,) = drive.document(lab, "status")["advice"]
     assert advice.startswith("n2 has n1's certificates and n3 has n1's certificates")
+    # Neither "another machine" nor "Another machine".
     assert "nother machine" not in assert_reports(lab, "fail", "n1's certificates", task="check")
     assert follow_advice_to_health(lab) == ["rotate-certs"]
 

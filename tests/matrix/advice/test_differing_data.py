@@ -22,6 +22,7 @@ def test_a_sound_follower_that_crashes_beside_a_damaged_leader_is_not_blamed(lab
     damaged_value.put(lab)
     # More writes than `snapshot-count`, so that every member has a snapshot.
     execute(leader, "for n in $(seq 6); do sleep 0.1; etcdctl.sh put other $n; done")
+    # Overwrite the value in the leader's database file. The follower then finds different hashes at its start, and exits.
     damaged_value.damage(leader)
     execute(follower, "systemctl restart --no-block etcd")
     until(lambda: execute(follower, "systemctl show -P SubState etcd").strip() == "auto-restart", pause=0.3)

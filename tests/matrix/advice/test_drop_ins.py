@@ -1,4 +1,7 @@
-"""A mistake in a drop-in of a managed member is named with its line. Once it is removed, the advice works."""
+"""A mistake in a drop-in of a managed member is named with its line. Once it is removed, the advice works.
+
+A *drop-in* is a file that adds lines to a systemd unit. `saved_cluster.restore` gives the lab a running cluster.
+"""
 
 import pytest
 
@@ -9,7 +12,8 @@ from tests.waiting import until
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 DROP_IN = "/etc/systemd/system/etcd.service.d/mine.conf"
-PLANT = """mkdir -p "${1%/*}"; printf '[Service]\\n%s\\n' "$2" >"$1"
+# Writes the drop-in $1 with the line $2, and restarts etcd.
+ADD_DROP_IN = """mkdir -p "${1%/*}"; printf '[Service]\\n%s\\n' "$2" >"$1"
 systemctl daemon-reload; systemctl restart --no-block etcd"""
 # For each wrong line, how the advised fix begins.
 FIXES = {
@@ -24,12 +28,12 @@ FIXES = {
 def test_the_fix_names_the_line(lab3, option):
     saved_cluster.restore(lab3)
     n2 = lab3.node("n2")
-    execute(n2, PLANT, DROP_IN, option)
+    execute(n2, ADD_DROP_IN, DROP_IN, option)
     until(lambda: execute(n2, "systemctl show -P SubState etcd").strip() == "auto-restart", "a failed start")
     (finding,) = drive.document(lab3, "status")["findings"]
     assert f"{FIXES[option]} {DROP_IN}:2" in finding["fixes"][0], finding  # line 2 of the drop-in
-    # The evidence quotes no line of our own unit, which is correct.
+    # Our own unit has no mistake, so the evidence must quote none of its lines.
     assert not [clue for clue in finding["evidence"] if "/etcd.service:" in clue["text"]], finding
 
     execute(n2, 'rm "$1"', DROP_IN)
-    follow_advice.follow(lab3)
+    follow_advice.follow(lab3)  # fails unless the advice of `status` leads to a healthy cluster

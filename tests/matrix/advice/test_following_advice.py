@@ -1,6 +1,7 @@
 """An operator who follows the advice word for word has a healthy cluster again after at most three commands.
 
-Each situation has happened to a real operator. `follow` runs the command that the last message names.
+Each situation has happened to a real operator. `follow` runs `status`, then the command that it advises, and so on.
+It fails unless that makes the cluster healthy. `saved_cluster.restore` gives the lab a running cluster.
 """
 
 from __future__ import annotations
@@ -41,6 +42,7 @@ def reinstall_host(lab: Lab) -> None:
 def reinstall_hosts_keeping_data(lab: Lab) -> None:
     """Two hosts were reinstalled, and kept their data disks."""
     for node in lab.nodes[1:]:
+        # The script that blanks a host, without the data directory in its `rm`.
         execute(node, drive.MAKE_BLANK.replace(" /var/lib/etcd", "", 1))
 
 
@@ -73,10 +75,9 @@ def mask_unit(lab: Lab) -> None:
 def remove_member_by_hand(lab: Lab) -> None:
     """A member was removed with etcdctl, but its host is still in the inventory."""
     members = json.loads(drive.must(lab, "etcdctl", "-c", "member list -w json").out)["members"]
-    member = next(member["ID"] for member in members if member["name"] == "n3")
-    remove = (
-        f"etcdctl.sh member remove {member:x} 2>/dev/null"  # etcd refuses while the peer connections are new
-    )
+    member_id = next(member["ID"] for member in members if member["name"] == "n3")
+    remove = f"etcdctl.sh member remove {member_id:x} 2>/dev/null"
+    # etcd refuses while the peer connections are new, so retry.
     execute(lab.node("n1"), f"for try in $(seq 20); do {remove} && exit; sleep 1; done; exit 1")
 
 

@@ -1,4 +1,7 @@
-"""One fault does not hide another, and a task's result does not report a fault that the same run has repaired."""
+"""One fault does not hide another, and a task's result does not report a fault that the same run has repaired.
+
+`saved_cluster.restore` gives the lab a running cluster. `advice_codes` has a code for each piece of advice in `status`.
+"""
 
 from __future__ import annotations
 
@@ -21,6 +24,7 @@ def advice_codes(lab):
 def test_status_reports_auth_that_is_off_until_deploy_turns_it_on(lab3):
     saved_cluster.restore(lab3)
     drive.edit(lab3, auth="true")
+    # The inventory now asks for auth. The task that cron runs stays silent about that, but `status` does not.
     cron = drive.must(lab3, "rotate-certs", "--if-needed", "-y")
     assert cron.out + cron.err == ""
     assert advice_codes(lab3) == ["auth-off"]
@@ -33,6 +37,7 @@ def test_a_member_fails_during_a_killed_restore_and_is_started_while_a_host_is_o
     saved_cluster.restore(lab3)
     n1, _, n3 = lab3.nodes
     drive.must(lab3, "backup")
+    # Kill the restore once it has started the members.
     kill_after(lab3, "start etcd", f"restore --from latest --confirm {lab3.name}")
     # n1 starts once with the restored data, and then fails to start because it cannot read its key.
     execute(

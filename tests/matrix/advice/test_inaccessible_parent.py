@@ -1,4 +1,8 @@
-"""If etcd's user cannot traverse a parent of a configured path, the advice names it and the command that fixes it."""
+"""If etcd's user cannot traverse a parent of a configured path, the advice names it and the command that fixes it.
+
+A *closed* directory is one that only root may enter.
+`follow_advice.follow` runs `status` and each advised command until the cluster is healthy, and returns those commands.
+"""
 
 from __future__ import annotations
 
@@ -21,9 +25,10 @@ def test_closed_parent_of_any_path_is_reported_before_the_first_deploy(lab3: Lab
         paths="{data: /srv/data/etcd, wal: /srv/fast/a/wal, config: /srv/conf/etcd, bin: /srv/bin}",
         settings="{log-outputs: /srv/logs/etcd/etcd.log}",
     )
+    # /srv/data is closed on all hosts, and on n1 so are the parents of all other paths.
     each(lab3.nodes, lambda node: execute(node, MAKE_CLOSED_DIRECTORY, "/srv/data"))
     execute(n1, "umask 077; mkdir -p /srv/fast/a /srv/conf /srv/bin /srv/logs")
-    # On n2 the closed directory is /mnt/ssd, a parent of the link's target.
+    # On n2, /srv/fast is a link to the open /mnt/ssd/fast, but /mnt/ssd is closed.
     execute(n2, f"{MAKE_CLOSED_DIRECTORY}; ln -s $1 /srv/fast; chmod 755 $1", "/mnt/ssd/fast")
     fixes = {
         n1: "sudo chmod a+x /srv/bin /srv/conf /srv/data /srv/fast /srv/fast/a /srv/logs",
@@ -40,7 +45,7 @@ def test_closed_parent_of_any_path_is_reported_before_the_first_deploy(lab3: Lab
         assert f"`{command}`" in " ".join(checked.out.split())
         assert f"`{command}`" in refused.err
 
-    # The fixes work. That of n3 is left to the advice.
+    # Apply the fixes of n1 and n2. The advice of `deploy` must then begin with that of n3, and lead to a healthy cluster.
     execute(n1, fixes[n1])
     execute(n2, fixes[n2])
     assert follow_advice.follow(lab3, "deploy")[0] == fixes[n3]

@@ -1,4 +1,8 @@
-"""After a run is killed, `status` says how to continue, and that advice completes the intended change."""
+"""After a run is killed, `status` says how to continue, and that advice completes the intended change.
+
+`run_and_kill(lab, 2, "after", …)` kills a task after step 2, counted from 0. `PROGRAM_KILLED_AT` takes a step's title.
+`follow_advice.follow` runs `status` and each advised command until the cluster is healthy, and returns those commands.
+"""
 
 from __future__ import annotations
 
@@ -8,7 +12,7 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab
-from etcdctl_remote.plan.journal_entries import beside
+from etcdctl_remote.plan.journal_entries import beside as journal_beside
 from tests import exit_codes
 from tests.cluster import drive, follow_advice, saved_cluster
 from tests.cluster.killing import KILLED, PROGRAM_KILLED_AT
@@ -28,7 +32,7 @@ def test_advice_finishes_a_killed_ca_replacement(lab3: Lab) -> None:
     _, second, _ = lab3.nodes
     before = drive.served_certificate(second, port=2379).issuer
     assert run_and_kill(lab3, THIRD_STEP, "after", "rotate-certs", "--ca", "-y").code == KILLED
-    drive.deploy(lab3)
+    drive.deploy(lab3)  # succeeds, but leaves the replacement unfinished
     assert follow_advice.follow(lab3) == ["rotate-certs --ca"]
     assert drive.served_certificate(second, port=2379).issuer != before
 
@@ -42,9 +46,10 @@ def test_advice_finishes_a_killed_removal(lab3: Lab) -> None:
     assert command is not None
     assert command.text == "remove-node --name n3"
     drive.must(lab3, *removal)
-    drive.list_only_nodes(lab3, "n1", "n2", "n3")
+    drive.list_only_nodes(lab3, "n1", "n2", "n3")  # put n3 back into the inventory
     assert follow_advice.follow(lab3) == ["add-node --name n3"]
 
+    # Kill a second removal later on. This time the operator keeps the node, and `replace-node` ends the removal.
     assert run_and_kill(lab3, MOVED_ASIDE, "after", *removal).code == KILLED
     (advice,) = drive.document(lab3, "status")["advice"]
     assert advice.startswith("`remove-node --name n3` has not finished")
@@ -63,14 +68,15 @@ def test_killed_replacement_is_finished_without_the_journal(lab3: Lab) -> None:
     # Kill the run once this step is done.
     kill_point = ("all", "start etcd", "after")
     assert drive.run(lab3, *kill_point, *replacement, program=PROGRAM_KILLED_AT).code == KILLED
-    beside(lab3.inventory).unlink()
+    journal_beside(lab3.inventory).unlink()
     assert drive.document(lab3, "status")["advice"][0].startswith("`replace-node --name n3` has not finished")
     new_id = member_id(lab3, "n3")
     assert new_id != old_id
 
+    # Kill the rerun after its last change. Only the note on the host is left, which the third run removes.
     kill_point = ("all", "promote n3 to a voter", "after")
     assert drive.run(lab3, *kill_point, *replacement, program=PROGRAM_KILLED_AT).code == KILLED
-    beside(lab3.inventory).unlink()
+    journal_beside(lab3.inventory).unlink()
     assert nodes_with_note(lab3) == ["n3"]
     assert "nothing to do" in drive.must(lab3, *replacement).out
     assert member_id(lab3, "n3") == new_id
@@ -99,7 +105,7 @@ def test_advice_resolves_an_unfinished_restore_with_missing_certificates(lab3: L
     for node in lab3.nodes:
         execute(node, break_host)
 
-    # Each of `start` and `deploy` refuses.
+    # `start` refuses and asks for `deploy`. `deploy` refuses too, and prints the way out.
     drive.assert_fails(lab3, exit_codes.REFUSED, "`deploy`", task="start")
     refused = drive.assert_fails(
         lab3, exit_codes.REFUSED, "has not finished", "If `start` refuses and asks for `deploy`"

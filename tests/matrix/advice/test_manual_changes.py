@@ -1,6 +1,7 @@
 """Operators change hosts by hand. Following the advice makes the cluster healthy again each time, on the same nodes.
 
-Each situation leaves the cluster healthy for the next one.
+A *situation* is a function that makes one such change. Its advice leaves the cluster healthy for the next one.
+`follow_advice.follow` runs `status` and each advised command until the cluster is healthy, and returns those commands.
 """
 
 from __future__ import annotations
@@ -19,6 +20,7 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 DATA = "/var/lib/etcd"
 UNIT = "/etc/systemd/system/etcd.service"
+# Edits the unit to use the data directory $1, and restarts etcd.
 SET_DATA_DIR = f"""sed -i "s#--data-dir={DATA}#--data-dir=$1#" {UNIT}
 systemctl daemon-reload; systemctl restart --no-block etcd; sleep 3"""
 
@@ -36,8 +38,8 @@ def change_data_directories(lab: Lab) -> None:
 
 def overwrite_binary(lab: Lab) -> None:
     """The etcd binary was overwritten with a file that is no program."""
-    program = "f=$(readlink -f /usr/local/bin/etcd); rm $f; echo half >$f; chmod 755 $f"
-    execute(lab.node("n2"), f"{program}; systemctl restart --no-block etcd; sleep 2")
+    overwrite = "f=$(readlink -f /usr/local/bin/etcd); rm $f; echo half >$f; chmod 755 $f"
+    execute(lab.node("n2"), f"{overwrite}; systemctl restart --no-block etcd; sleep 2")
 
 
 def replace_disk(lab: Lab) -> None:
@@ -91,9 +93,9 @@ def change_port(lab: Lab) -> None:
 
 
 AdviceBySituation = Mapping[Callable[[Lab], None], tuple[str, ...]]
-"""Situations, and the commands that are advised in each."""
+"""Situations, and the commands with which the advice for each begins."""
 
-MEMBERS: AdviceBySituation = {
+MEMBER_CHANGES: AdviceBySituation = {
     copy_data: ("replace-node --name n3",),
     remove_and_add_member: ("replace-node --name n3",),
     reinstall_host: ("ssh-keygen", "ssh", "replace-node --name n3"),
@@ -101,7 +103,7 @@ MEMBERS: AdviceBySituation = {
     run_as_root: (f"sudo chown -Rh etcd: {DATA}/member && sudo -u etcd chmod -R u+rwX {DATA}/member",),
     change_data_directories: ("deploy", "replace-node --name n3"),
 }
-HOSTS: AdviceBySituation = {
+HOST_CHANGES: AdviceBySituation = {
     overwrite_binary: ("deploy",),
     replace_disk: ("replace-node --name n2",),
     start_another_etcd: ("deploy", "sudo kill", "deploy"),
@@ -109,7 +111,9 @@ HOSTS: AdviceBySituation = {
 }
 
 
-@pytest.mark.parametrize("situations", [MEMBERS, HOSTS], ids=["members", "hosts"])
+@pytest.mark.parametrize(
+    "situations", [pytest.param(MEMBER_CHANGES, id="members"), pytest.param(HOST_CHANGES, id="hosts")]
+)
 def test_advice_fixes_a_series_of_manual_changes_without_data_loss(
     lab3: Lab, situations: AdviceBySituation
 ) -> None:

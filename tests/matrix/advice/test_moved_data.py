@@ -1,4 +1,8 @@
-"""A member's data was moved to another disk and linked: every task accepts it, and the data stays on that disk."""
+"""A member's data was moved to another disk and linked: every task accepts it, and the data stays on that disk.
+
+The data moves from `DATA` to `SSD`, and `DATA` becomes a symbolic link to it.
+`follow_advice.follow` runs `status` and each advised command until the cluster is healthy, and returns those commands.
+"""
 
 from __future__ import annotations
 
@@ -39,7 +43,7 @@ def run_confirmed(lab: Lab, *words: str) -> drive.Done:
 
 def assert_healthy(lab: Lab, *moved: LabNode, value: str = "kept") -> None:
     """Assert that the cluster is healthy and has the key, and that the moved members use the database on the new disk."""
-    assert follow_advice.follow(lab) == []
+    assert follow_advice.follow(lab) == []  # nothing is advised
     assert {drive.get(node, "precious") for node in lab.nodes} == {value}
     for node in moved:
         # A running etcd holds a lock on its database file.
@@ -48,6 +52,7 @@ def assert_healthy(lab: Lab, *moved: LabNode, value: str = "kept") -> None:
 
 def assert_survives_every_task(lab: Lab, *moved: LabNode) -> None:
     checked = drive.must(lab, "check").out
+    # The check `data` passes on all three nodes.
     assert len(re.findall(r"^n\d +data +pass", checked, re.M | re.I)) == 3, checked
     run_confirmed(lab, "restart", "--node", "n2")
 
@@ -76,13 +81,13 @@ def test_a_link_on_one_host_is_accepted_by_every_task(lab: Lab) -> None:
     assert_survives_every_task(lab, n2)
 
     # `destroy` moves the data aside on the new disk, and the next cluster uses that disk too.
-    execute(n2, f"rm -r {SSD}/moved-aside.*")
+    execute(n2, f"rm -r {SSD}/moved-aside.*")  # what the earlier tasks have left
     done = run_confirmed(lab, "destroy")
     aside = execute(n2, f"ls {SSD}").strip()
     assert f"{DATA}/{aside}" in done.out + done.err
     execute(n2, f"test -s {DATA}/{aside}/member/snap/db")
     drive.deploy(lab)
-    assert_healthy(lab, n2, value="")
+    assert_healthy(lab, n2, value="")  # the new cluster has no such key
     run_confirmed(lab, "destroy", "--delete-data")
     assert execute(n2, f"ls -A {DATA}/") == ""
 
@@ -98,6 +103,7 @@ def test_a_linked_log_directory_is_accepted(lab3: Lab) -> None:
     run_confirmed(lab3, "restore", "--from", "latest")
     run_confirmed(lab3, "replace-node", "--name", "n2")
     assert_healthy(lab3)
+    # etcd has its log open on the new disk.
     assert re.search(r"/mnt/ssd/wal/wal/\S+\.wal", execute(n2, "ls -l /proc/$(pidof etcd)/fd"))
 
 

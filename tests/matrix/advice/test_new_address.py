@@ -1,4 +1,7 @@
-"""Members advertise DNS names, and a host gets a new address: the advice brings its member back."""
+"""Members advertise DNS names, and a host gets a new address: the advice brings its member back.
+
+`follow_advice.follow` runs `status` and each advised command until the cluster is healthy, and returns those commands.
+"""
 
 from __future__ import annotations
 
@@ -16,18 +19,24 @@ from tests.waiting import until
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
-NETWORK = "ip -o -4 addr show dev eth0 | while read -r _ _ _ address _; do echo $address; break; done; ip route show default"
+# Prints the host's address with its prefix length, and then its default route. `SET_IP` takes these words as arguments.
+SHOW_NETWORK = (
+    "ip -o -4 addr show dev eth0 | while read -r _ _ _ address _; do echo $address; break; done; "
+    "ip route show default"
+)
 SET_IP = 'ip -4 addr flush dev eth0; ip addr add "$1" dev eth0; shift; [ $# = 0 ] || ip route replace "$@"'
 KILL_AND_RESTART = "systemctl kill -s KILL etcd; systemctl restart --no-block etcd"
-RESOLVE = '{ cat /run/hosts.before; echo "$1"; } >/etc/hosts'
+# Makes /etc/hosts the original file plus the lines in $1.
+WRITE_HOSTS = '{ cat /run/hosts.before; echo "$1"; } >/etc/hosts'
 
 
 @pytest.fixture
 def lab(lab3: Lab) -> Iterator[Lab]:
     """A cluster whose members advertise DNS names, n1's with capitals. The hosts get their addresses back afterwards."""
-    original = {node.name: execute(node, NETWORK).split() for node in lab3.nodes}
+    original = {node.name: execute(node, SHOW_NETWORK).split() for node in lab3.nodes}
     each(lab3.nodes, lambda node: execute(node, "cp /etc/hosts /run/hosts.before"))
     text = lab3.inventory.read_text("utf-8")
+    # SSH does not know the hosts by their new addresses.
     lab3.inventory.write_text(text.replace("ssh: {", "ssh: {host_keys: accept-new, "), "utf-8")
     publish(lab3, new_addresses={})
     drive.deploy(lab3)
@@ -46,12 +55,12 @@ def publish(lab: Lab, new_addresses: dict[str, str]) -> None:
     addresses = {node: new_addresses.get(node.name, node.address) for node in lab.nodes}
     lines = "\n".join(f"{address} {dns_name(node).lower()}" for node, address in addresses.items())
     for node, address in addresses.items():
-        execute(node, RESOLVE, lines)
+        execute(node, WRITE_HOSTS, lines)
         drive.edit_node(lab, node.name, f"{{address: {address}, advertise: {dns_name(node)}}}")
 
 
 def renumber(lab: Lab, *names: str, then: str = "true") -> dict[str, str]:
-    """Replace the addresses of these hosts, and return the new addresses."""
+    """Give these hosts new addresses, run the script `then` on each, and publish and return the new addresses."""
     # n1 gets the last octet 121, n2 gets 122, and so on.
     new_addresses = {name: f"{lab.node(name).address.rpartition('.')[0]}.12{name[1]}" for name in names}
     for name, address in new_addresses.items():
@@ -61,6 +70,7 @@ def renumber(lab: Lab, *names: str, then: str = "true") -> dict[str, str]:
 
 
 def assert_healthy(lab: Lab) -> None:
+    """Assert that every member has the key, and that `readdress` has nothing to do."""
     assert {drive.get(node, "precious") for node in lab.nodes} == {"kept"}
     assert "every member already has the address" in str(drive.document(lab, "readdress", "-y"))
 
@@ -98,7 +108,7 @@ def test_a_member_that_still_runs_at_its_old_address_is_restarted(lab: Lab) -> N
     )
     publish(lab, new_addresses)
     assert follow_advice.follow(lab) == ["readdress"]
-    drive.must(lab, "check")  # the connections from the old address are still listed
+    drive.must(lab, "check")  # passes, although the hosts still list connections from the old address
     assert_healthy(lab)
 
 
@@ -135,7 +145,7 @@ def test_a_name_in_another_case_is_the_same_member(lab: Lab) -> None:
     text = lab.inventory.read_text("utf-8")
     lab.inventory.write_text(text.replace("N1.Etcd", "n1.etcd").replace("n2.etcd", "N2.ETCD"), "utf-8")
     assert_healthy(lab)
-    assert set(follow_advice.follow(lab)) <= {"deploy"}
+    assert set(follow_advice.follow(lab)) <= {"deploy"}  # at most `deploy` is advised, and no member change
     drive.must(lab, "replace-node", "--name", "n3", "-y", "--confirm", lab.name)
     drive.must(lab, "replace-node", "--name", "n2", "-y", "--confirm", lab.name)
     assert set(follow_advice.follow(lab)) <= {"deploy"}

@@ -1,4 +1,8 @@
-"""A dangerous setting that takes effect at the next start is reported with its file, and no task starts that member."""
+"""A dangerous setting that takes effect at the next start is reported with its file, and no task starts that member.
+
+The setting is mostly `force-new-cluster`, with which a member drops all others from the cluster. It can hide in many places,
+such as a *drop-in*: a file that adds lines to a unit.
+"""
 
 import pytest
 
@@ -15,8 +19,8 @@ UNIT = "/etc/systemd/system/etcd.service"
 DROP_IN = f"{UNIT}.d/mine.conf"
 FORCE = "ETCD_FORCE_NEW_CLUSTER=true"
 RELOAD = "systemctl daemon-reload\n"
-MANAGER = "/etc/systemd/system.conf.d/mine.conf"
-ALIAS = "/etc/systemd/system/etcd2.service"
+MANAGER = "/etc/systemd/system.conf.d/mine.conf"  # a drop-in for systemd itself
+ALIAS = "/etc/systemd/system/etcd2.service"  # another name of the unit, whose drop-ins count too
 FOR_ALL = "/run/systemd/system.control/service.d/mine.conf"  # a drop-in for every service
 
 
@@ -26,6 +30,7 @@ def script_to_write(path, line, section="Service"):
 
 FORCE_IN_DROP_IN = script_to_write(DROP_IN, f"Environment={FORCE}")
 # A drop-in that replaces `ExecStart` with a copy of the unit's own command, which is harmless.
+# sed prints from `ExecStart=` to the first line that does not end with a backslash.
 OWN_COMMAND = (
     script_to_write(DROP_IN, "ExecStart=") + f"sed -n '/^ExecStart=/,/[^\\\\]$/p' {UNIT} >>{DROP_IN}\n"
 )
@@ -35,6 +40,7 @@ SOURCES = (
     (script_to_write(f"{ALIAS}.d/a.conf", f"Environment={FORCE}") + f"ln -s etcd.service {ALIAS}", f"{ALIAS}.d/a.conf"),
     # The file is deleted without a reload, so systemd still has its setting.
     (FORCE_IN_DROP_IN + RELOAD + f"rm {DROP_IN}", DROP_IN),
+    # systemd replaces %p with the unit's name.
     (script_to_write(DROP_IN, "EnvironmentFile=-/etc/default/%p") + f"echo {FORCE} >/etc/default/etcd", "/etc/default/etcd"),
     (OWN_COMMAND + f"sed -i 's/--name=n2/--name other/' {DROP_IN}\n" + RELOAD, "--name=other"),
     (script_to_write(DROP_IN, "Environment=ETCD_CONFIG_FILE=/etc/mine.yml") + RELOAD, "/etc/mine.yml"),
@@ -54,6 +60,7 @@ def lab(lab3):
 
 
 def assert_refused(lab, *words, code=exit_codes.REFUSED, file=DROP_IN):
+    """Run a task, and assert that it exits with `code` and names the file that has the setting."""
     done = drive.run(lab, *words)
     assert done.code == code, str(done)
     assert file in done.out + done.err, str(done)
@@ -61,13 +68,13 @@ def assert_refused(lab, *words, code=exit_codes.REFUSED, file=DROP_IN):
 
 @pytest.mark.preinstalled
 def test_every_source_is_named_and_its_advice_takes_the_setting_away(lab):
-    for plant, culprit in SOURCES:
-        execute(lab.node("n2"), plant)
+    for script, culprit in SOURCES:
+        execute(lab.node("n2"), script)
         status = drive.document(lab, "status")
-        assert (status["state"], len(status["advice"])) == ("degraded", 1), (plant, status)
+        assert (status["state"], len(status["advice"])) == ("degraded", 1), (script, status)
         assert culprit in status["advice"][0]
         execute(lab.node("n2"), follow_advice.next_command(status["advice"], lab).text)
-        assert drive.document(lab, "status")["advice"] == [], plant
+        assert drive.document(lab, "status")["advice"] == [], script
 
     # In our own unit, `deploy` takes the setting away.
     execute(lab.node("n2"), f"sed -i 's/--name=n2/& --force-new-cluster/' {UNIT}\n{RELOAD}")
@@ -119,6 +126,7 @@ def test_no_task_starts_or_restarts_the_member(lab):
 @pytest.mark.preinstalled
 def test_a_member_stays_stopped_if_the_command_of_a_reboot_leaves_the_setting(lab):
     assert_refused(lab, "reboot", "-y", "--node", "n2", "--run", FORCE_IN_DROP_IN + RELOAD)
+    # No unit of ours is left that would start the member later.
     assert execute(lab.node("n2"), "systemctl list-units --no-legend 'etcdctl-remote-start-*'") == ""
     assert drive.pids(lab)["n2"] == 0
     follow_advice.follow(lab)

@@ -1,4 +1,8 @@
-"""A member whose database is ahead of its log answers reads, and skips every write."""
+"""A member whose database is ahead of its log answers reads, and skips every write.
+
+The database records the index of the last log entry that it has applied, and etcd skips all entries up to that index.
+If the log is cut short, new writes get such indexes. The tests cut the log, or raise the recorded index.
+"""
 
 import re
 
@@ -12,6 +16,7 @@ from tests.waiting import until
 pytestmark = pytest.mark.cluster
 
 KEYS = 200
+# Writes the keys with the etcdctl in its arguments. Each value is longer than two sectors.
 FILL = f'for n in $(seq {KEYS}); do "$@" put /app/$n "value-$n-$(seq -s, 400)" >/dev/null || exit; done'
 # Zero one sector of the log soon after the tenth key. etcd takes that for a torn write, and cuts the log there.
 CUT_LOG = """systemctl stop etcd
@@ -20,7 +25,8 @@ at=$(grep -abo value-10- "$log" | cut -d: -f1)
 dd if=/dev/zero of="$log" bs=512 seek=$((at / 512 + 1)) count=1 conv=notrunc status=none
 systemctl start "$@" etcd"""
 NO_FORWARDING = "echo 'AllowTcpForwarding no' >/etc/ssh/sshd_config.d/zz.conf; systemctl restart ssh"
-# Raise the index of the last applied entry far past the log. It follows the key `consistent_index`, in eight bytes.
+# Raise the index of the last applied entry far past the log. It follows the 16 bytes of the key `consistent_index`,
+# as a big-endian number of eight bytes. So a 1 at offset 21 adds 65536.
 RAISE_INDEX = r"""systemctl stop etcd
 db=/var/lib/etcd/member/snap/db
 for at in $(grep -abo consistent_index $db | cut -d: -f1); do
@@ -29,6 +35,7 @@ done
 systemctl start etcd"""
 # The copy of the log that etcd keeps when it cuts the log.
 BROKEN_LOG = "/var/lib/etcd/member/wal/0000000000000000-0000000000000000.wal.broken"
+# etcd's root password, for the inventory that has `root_password: env:ROOT`.
 ENV = {"ROOT": "secret"}
 
 
@@ -39,6 +46,7 @@ def run(lab, command, code=0):
 
 
 def run_advised(lab, command):
+    """Run an advised command, and answer its question."""
     done = follow_advice.run_and_confirm(lab, *command.split(), env=ENV)
     assert done.code == 0, done
 
@@ -69,15 +77,16 @@ def assert_repaired(lab, node, etcdctl):
 
 
 @pytest.mark.parametrize(
-    ("version", "sshd"), [("3.4.23", ":"), ("3.5.37", NO_FORWARDING)], ids=["3.4", "3.5"]
+    ("version", "configure_sshd"),
+    [pytest.param("3.4.23", ":", id="3.4"), pytest.param("3.5.37", NO_FORWARDING, id="3.5")],
 )
-def test_the_only_member_with_a_cut_log_is_restored_from_its_own_backup(lab_factory, version, sshd):
+def test_the_only_member_with_a_cut_log_is_restored_from_its_own_backup(lab_factory, version, configure_sshd):
     lab = lab_factory(nodes=1, version=version)
     (node,) = lab.nodes
     drive.edit(lab, auth="true")
     drive.deploy(lab)
     execute(node, FILL, "etcdctl.sh")
-    execute(node, sshd)
+    execute(node, configure_sshd)
     execute(node, CUT_LOG)
     for command in advised_commands(lab, state="down", cause=BROKEN_LOG):
         run_advised(lab, command)
@@ -100,8 +109,10 @@ def test_one_of_three_that_skips_writes_is_replaced(lab_factory):
     drive.deploy(lab)
     execute(lab.node("n2"), RAISE_INDEX)
     execute(lab.node("n1"), FILL, "etcdctl.sh")
-    (replace,) = advised_commands(lab, state="degraded", cause="its database is ahead of its log", node="n2")
-    run_advised(lab, replace)
+    (replace_node,) = advised_commands(
+        lab, state="degraded", cause="its database is ahead of its log", node="n2"
+    )
+    run_advised(lab, replace_node)
     assert_repaired(lab, lab.node("n2"), "etcdctl.sh")
 
 

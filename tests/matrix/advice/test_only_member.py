@@ -19,14 +19,15 @@ def test_every_task_advises_a_restore_and_that_helps(lab_factory):
     drive.deploy(lab)
     drive.put(node, "precious", "kept")
     drive.must(lab, "backup")
-    # For each way to lose the data: more tasks that must then advise the restore.
+    # Each script loses the data: the first while etcd is stopped, the second while it runs. Its tasks must then
+    # advise the restore, as must the three that the loop below names.
     mishaps = {
         f"systemctl stop etcd; {REMOVE}; systemctl start etcd || :": ("check", "start -y"),
         REMOVE: ("stop -n",),
     }
-    for mishap, tasks in mishaps.items():
+    for mishap, more_tasks in mishaps.items():
         execute(node, mishap)
-        for task in ("status", "plan", "replace-node --name n1 -n", *tasks):
+        for task in ("status", "plan", "replace-node --name n1 -n", *more_tasks):
             done = drive.run(lab, *task.split())
             assert "`replace-node" not in done.out + done.err, done
             assert f"`{RESTORE}`" in done.out + done.err, done

@@ -3,6 +3,9 @@
 `make matrix PART=applications SEED=7` draws changes until 20 have broken an application. `CASES=all` tries all.
 
 Any other value of `CASES` is a pattern for the changes' titles.
+
+A *change* alters the settings or files of an application that works. Starting the real program shows whether that
+breaks it. If so, a finding of `check --from` must *name* the changed setting or file. If not, the check must pass.
 """
 
 from __future__ import annotations
@@ -36,10 +39,13 @@ class Outcome:
     codes: tuple
     """The exit codes of `check --from`: first while the application runs or fails, and then once it is stopped."""
     is_named: bool
+    """Whether both runs of `check --from` have named the change."""
 
     @property
     def is_right(self):
-        return not any(self.codes) if self.works else self.is_named
+        if self.works:
+            return not any(self.codes)  # both checks have passed
+        return self.is_named
 
     def __str__(self):
         state = "works" if self.works else f"broken, {'named' if self.is_named else 'not named'}"
@@ -47,6 +53,7 @@ class Outcome:
 
 
 def try_change(cluster, change):
+    """Start the changed application, and check it twice: as it is then, and once it is stopped."""
     works = change.application.start(cluster)
     log = "" if works else program_log(cluster)[-400:]
     running = check_from(cluster, "-o", "json")
@@ -71,6 +78,7 @@ def is_change_named(findings, change):
     """Whether a finding names the change. Findings from etcd's log do not count, because the log names no setting."""
     relevant = [finding for finding in findings if finding["code"] != "client-rejected"]
     texts = [f"{finding['problem']} {finding['evidence']}" for finding in relevant]
+    # The name must end there: `--etcd-cert` would not be named by `--etcd-certfile`.
     return any(re.search(rf"{re.escape(name)}(?![\w-])", text) for name in change.names for text in texts)
 
 
@@ -78,6 +86,7 @@ def is_change_named(findings, change):
 def test_check_names_what_breaks_an_application_and_fails_for_none_that_works(cluster, seed, record_property):
     cluster.create_working(NEWEST, style="variables")
     adopting.attach(cluster.lab)
+    # Some changes reach n1 by this other name.
     execute(cluster.client, 'echo "$1 $2" >>/etc/hosts', cluster.lab.nodes[0].address, ALIAS)
     for working in (Patroni.working(cluster), ApiServer.working(cluster)):
         assert working.start(cluster), program_log(cluster)
@@ -95,9 +104,9 @@ def test_check_names_what_breaks_an_application_and_fails_for_none_that_works(cl
 
     broken = [outcome for outcome in outcomes if not outcome.works]
     named = sum(outcome.is_named for outcome in broken)
-    failing = sum(all(outcome.codes) for outcome in broken)
+    with_exit_1 = sum(all(outcome.codes) for outcome in broken)
     false_alarms = [str(outcome) for outcome in outcomes if outcome.works and not outcome.is_right]
-    score = f"{named} of {len(broken)} mistakes named, {failing} with exit 1"
+    score = f"{named} of {len(broken)} mistakes named, {with_exit_1} with exit 1"
     score += f"; {len(false_alarms)} of {len(outcomes) - len(broken)} working set-ups fail"
     record_property(SUMMARY_LINE, "\n".join([score, *map(str, outcomes)]))
     assert false_alarms == []

@@ -1,4 +1,8 @@
-"""`check` on a managed cluster, whose applications use the delivered files."""
+"""`check` on a managed cluster, whose applications use the delivered files.
+
+n1 is the only member. n2 runs a real Patroni and a Kubernetes API server, which the inventory declares as clients.
+`deploy` *delivers* their certificates and settings, and `check --from apps` tests the applications on their host.
+"""
 
 from __future__ import annotations
 
@@ -37,9 +41,11 @@ def test_a_fault_of_a_client_is_a_warning_in_check_and_fails_check_from(lab_fact
         report = drive.document(lab, "check")
         assert application_rows(report) == [("pass", "it reaches n1")]
         (member,) = report["clients"]["members"]
-        assert (member["certificate"], member["login"]) == (True, True)
+        assert (member["certificate"], member["login"]) == (True, True)  # a client needs both
         assert member["apis"]["gateway"] == "answers"
+        # The report has an etcdctl command that works as printed.
         assert "is healthy" in execute(lab.node("n1"), f"{report['clients']['etcdctl']} 2>&1")
+        # From lines such as "the settings of Patroni (sql.service) fit n1": where each application's settings were read.
         fitting = re.findall(
             r"the settings of \S+ \((.*)\) fit n1", drive.must(lab, "check", "--from", "apps").out
         )

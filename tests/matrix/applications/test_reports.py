@@ -1,4 +1,9 @@
-"""Reports of users whose etcd was healthy. Each test follows the advice, until the application works."""
+"""Reports of users whose etcd was healthy. Each test follows the advice, until the application works.
+
+`cluster` has three members that are installed by hand and then attached, and a fourth host, `cluster.client`, for the
+applications. An application's `start` returns whether it works. `check_from` runs `check --from` with that host, and
+`plant` leaves a program running on it.
+"""
 
 from __future__ import annotations
 
@@ -27,6 +32,7 @@ from tests.waiting import until
 
 pytestmark = pytest.mark.cluster
 
+# Runs its arguments twice a second, so that etcd keeps logging the rejection.
 REPEAT = 'while sleep 0.5; do "$@"; done'
 CURL = (
     "curl",
@@ -50,6 +56,7 @@ def with_settings(cluster, **settings):
 
 
 def attach_working(cluster, version=NEWEST, style="variables", **settings):
+    """Install a working cluster with these settings, and attach it. `style` says how etcd gets its settings."""
     cluster.create_working(version, style, with_settings(cluster, **settings))
     adopting.attach(cluster.lab)
 
@@ -124,6 +131,7 @@ def test_a_client_without_a_login_after_auth_was_turned_on(cluster):
     attach_section = yaml.safe_load(cluster.lab.inventory.read_text())["attach"]
     adopting.edit(cluster.lab, attach=attach_section | {"root_password": "env:ETCD_ROOT"})
     patroni = replace(Patroni.working(cluster), root_login=("--user", ROOT))
+    # With auth on, the JSON gateway, which Patroni uses, refuses a certificate that has a common name.
     nameless = patroni.with_certificate(client_certificate(cluster, name=""))
     user, password = ROOT.split(":")
 
@@ -139,6 +147,7 @@ def test_a_client_without_a_login_after_auth_was_turned_on(cluster):
         assert_works(cluster, nameless.with_settings(username=user, password=password))
         assert password not in str(check_from(cluster))
 
+        # The API server uses gRPC, where the certificate's common name is the user.
         assert not ApiServer.working(cluster).start(cluster)
         assert_check_fails(cluster, 'common name "application" is no user of etcd')
         write = oracle.etcdctl_words(oracle.advertised_url(cluster, "n1"), seconds=2)
@@ -153,7 +162,7 @@ def test_a_gateway_that_is_off_because_etcd_3_4_reads_a_file(cluster):
 
     done = attached.run(cluster.lab, "check")
     fix = "set enable-grpc-gateway in /etc/etcd/etcd.yaml to true"
-    # One for each member.
+    # One warning for each member.
     assert len(list(drive.lines_with(done.out, "warn", "gateway is off", "APISIX", fix))) == 3
     assert not Patroni.working(cluster).start(cluster)
     assert_check_fails(cluster, "JSON gateway API, which is off", "enable-grpc-gateway")
@@ -212,17 +221,17 @@ def test_a_bare_etcdctl_on_a_member_with_tls(cluster):
 
 def test_a_firewall_between_the_application_and_the_members(cluster):
     attach_working(cluster)
-    close = 'iptables -w -A INPUT -s "$1" -p tcp --dport 2379 -j DROP'
-    execute(cluster.lab.nodes[0], close, cluster.client.address)
-    partly = check_from(cluster)
-    assert partly.code == 0, partly
-    assert "reaches n2 and n3 on port 2379" in partly.out, partly
+    block_client = 'iptables -w -A INPUT -s "$1" -p tcp --dport 2379 -j DROP'
+    execute(cluster.lab.nodes[0], block_client, cluster.client.address)
+    one_blocked = check_from(cluster)
+    assert one_blocked.code == 0, one_blocked
+    assert "reaches n2 and n3 on port 2379" in one_blocked.out, one_blocked
 
     for node in cluster.lab.nodes[1:]:
-        execute(node, close, cluster.client.address)
-    closed = check_from(cluster, "-o", "json")
-    assert closed.code == exit_codes.FAILED, closed
-    run_advised(cluster, closed.json()["result"][0]["message"])
+        execute(node, block_client, cluster.client.address)
+    all_blocked = check_from(cluster, "-o", "json")
+    assert all_blocked.code == exit_codes.FAILED, all_blocked
+    run_advised(cluster, all_blocked.json()["result"][0]["message"])
     assert "reaches n1, n2 and n3 on port 2379" in check_from(cluster).out
 
 

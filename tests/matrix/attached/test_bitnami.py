@@ -1,4 +1,9 @@
-"""Three members whose start script erases the data directory after a fatal error."""
+"""Three members whose start script erases the data directory after a fatal error.
+
+The members run in Docker, as Bitnami's image starts them.
+The backup has the key `precious` as `kept`, and the cluster as `later`.
+An *attached* cluster is one that another tool still manages. `attached.run` runs a task, and asserts its exit code.
+"""
 
 from __future__ import annotations
 
@@ -35,7 +40,8 @@ def test_a_start_that_erases_all_members_fails_and_their_data_comes_back(lab):
     containers.etcdctl(lab, "put precious later")
 
     before = attached.processes(lab)
-    # With only 1 MB for our own files on one host, the restore is refused, and stops no member.
+    # Before a start, we copy the data to our own directory. With only 1 MB for that on one host, the restore is refused,
+    # and stops no member.
     execute(first, "mkdir -p /var/lib/etcdctl-remote; mount -t tmpfs -o size=1m none /var/lib/etcdctl-remote")
     refused = attached.run(lab, f"restore --from latest --confirm {lab.name}", code=exit_codes.REFUSED)
     assert "`sudo docker start etcd`" in refused.err
@@ -50,10 +56,11 @@ def test_a_start_that_erases_all_members_fails_and_their_data_comes_back(lab):
 
     # With its peer port taken, etcd fails at the next start, and the start script erases its data.
     on_all(lab, f"docker stop -t 1 etcd; {bitnami.HOLD_PORT_UNTIL_ERASED}")
-    assert re.findall("`(.+?)`", attached.status(lab)["advice"][0])[:2] == ["backup", "start"]
+    advised_commands = re.findall("`(.+?)`", attached.status(lab)["advice"][0])
+    assert advised_commands[:2] == ["backup", "start"]
     error = " ".join(attached.run(lab, "start -y", code=exit_codes.FAILED).err.split())
     containers.await_etcd(lab)
-    assert containers.precious_value(lab) == ""
+    assert containers.precious_value(lab) == ""  # the members have started again, empty
     assert on_all(lab, f"ls {DATA}") == ["member"] * 3
 
     # The error has the commands that put each host's data back.

@@ -1,4 +1,7 @@
-"""DHCP gives the only member's host another address. The old one is an extra address, so SSH is not affected."""
+"""DHCP gives the only member's host another address. The old one is an extra address, so SSH is not affected.
+
+A test installs the member at the extra address, and then removes that address. The *new* address is the node's usual one.
+"""
 
 from __future__ import annotations
 
@@ -19,9 +22,11 @@ pytestmark = pytest.mark.cluster
 VERSION = "3.6.18"
 LISTENERS = ("listen-client-urls", "listen-peer-urls")
 ADVERTISED = ("advertise-client-urls", "initial-advertise-peer-urls", "initial-cluster")
+# Replaces the address $1 with $2 in the unit, and restarts etcd.
 EDIT_UNIT = (
     'sed -i "s/$1/$2/g" /etc/systemd/system/etcd.service; systemctl daemon-reload; systemctl restart etcd'
 )
+# An installation whose settings are flags in the unit.
 IN_UNIT = replace(INSTALLERS["ansible-role"], settings={}, clients="https://{address}:2379")
 
 
@@ -38,12 +43,14 @@ def old_address_leased(lab):
 
 
 def end_lease(old_lab):
+    """Take the old address away from the host, and return it."""
     (node,) = old_lab.nodes
     execute(node, 'ip addr del "$1/24" dev eth0', node.address)
     return node.address
 
 
 def type_commands(lab, *advice):
+    """Run on the node each `sudo` command that the advice has for it."""
     for command in re.findall("`(sudo [^`]+)` on n1", " ".join(advice)):
         execute(lab.nodes[0], command)
 
@@ -69,6 +76,7 @@ def correct_certificate_and_peer_url(lab, old, certificate):
     new = lab.nodes[0].address
     health = attached.run(lab, "health", code=exit_codes.FAILED if certificate else 0)
     assert f"://{new}:2379 is " in health.out
+    # The member list still has the old peer URL.
     assert f"{old}:2380" in health.out + health.err
     status = attached.status(lab)
     if certificate:
@@ -90,11 +98,22 @@ def correct_certificate_and_peer_url(lab, old, certificate):
 @pytest.mark.parametrize(
     ("installer", "script_after_change", "flags", "certificate"),
     [
-        (INSTALLERS["kubespray"], ":", LISTENERS + ADVERTISED, "/etc/ssl/etcd/ssl/server.pem"),
-        (IN_UNIT, "systemctl restart etcd; :", LISTENERS + ADVERTISED, "/etc/etcd/etcd.pem"),
-        (INSTALLERS["percona"], ":", ADVERTISED, ""),
+        pytest.param(
+            INSTALLERS["kubespray"],
+            ":",
+            LISTENERS + ADVERTISED,
+            "/etc/ssl/etcd/ssl/server.pem",
+            id="environment-still-running",
+        ),
+        pytest.param(
+            IN_UNIT,
+            "systemctl restart etcd; :",
+            LISTENERS + ADVERTISED,
+            "/etc/etcd/etcd.pem",
+            id="unit-crashing",
+        ),
+        pytest.param(INSTALLERS["percona"], ":", ADVERTISED, "", id="config-listening-everywhere"),
     ],
-    ids=["environment-still-running", "unit-crashing", "config-listening-everywhere"],
 )
 def test_the_advice_moves_a_unit(lab_factory, tmp_path, installer, script_after_change, flags, certificate):
     lab = lab_factory(nodes=1)
@@ -150,6 +169,7 @@ def test_the_advice_moves_a_managed_member(lab_factory, by_hand):
 
 
 def test_a_translated_address_is_no_fault(lab_factory, tmp_path):
+    """As behind NAT, the member advertises an address that its host does not have, but that leads to it."""
     lab = lab_factory(nodes=1)
     (node,) = lab.nodes
     rule = 'iptables -t nat "$1" OUTPUT -d "$2" -j DNAT --to-destination "$3"'

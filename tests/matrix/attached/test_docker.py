@@ -1,4 +1,9 @@
-"""Members in real Docker containers, each with a network of its own."""
+"""Members in real Docker containers, each with a network of its own.
+
+An *attached* cluster is one that another tool still manages. `attached.run` runs a task, and asserts its exit code.
+`go_through_trouble` starts a member, attaches it, and takes it through a full database, a stop, a restore and its undo.
+`remove_local_files` deletes the inventory, so that the member can be attached anew.
+"""
 
 from __future__ import annotations
 
@@ -23,6 +28,7 @@ def docker(tmp_path_factory):
 
 @pytest.fixture
 def host(docker):
+    """Return the lab of one Docker host, without the containers, units and files of an earlier test."""
     attached.remove_local_files(docker)
     execute(
         docker.nodes[0],
@@ -52,6 +58,7 @@ def test_a_unit_around_docker_run(host):
 def test_compose(host):
     (node,) = host.nodes
     containers.go_through_trouble(host, COMPOSE)
+    # The node is named after the host's address.
     assert list(yaml.safe_load(host.inventory.read_text())["nodes"]) == [node.address]
     containers.restart(host)
 
@@ -77,6 +84,7 @@ def test_the_data_of_a_container_that_is_gone_is_saved(host):
     assert "create the container" in refused.err
 
     attached.remove_local_files(host)
+    # Without the container, a new `attach` must be told where the data is.
     assert "--data-dir" in adopting.inspect_hosts(host, task="attach").err
     adopting.attach(host, "--data-dir", COMPOSE.data)
     backup = attached.save_stopped(host)
@@ -105,4 +113,5 @@ def test_one_of_three_members_without_volumes_is_chosen_and_only_read(host):
     assert "only look at it and back it up" in attached.run(host, "defrag -y", code=exit_codes.REFUSED).err
 
     attached.remove_local_files(host)
+    # `--endpoint` chooses a member too: e1, e2 and e3 have the host's ports 12379, 22379 and 32379.
     assert "container e2" in adopting.attach(host, "--endpoint", "http://127.0.0.1:22379").out

@@ -1,4 +1,8 @@
-"""Debian's package starts etcd when it is installed. That etcd stays a cluster of one, whatever is configured later."""
+"""Debian's package starts etcd when it is installed. That etcd stays a cluster of one, whatever is configured later.
+
+etcd takes its cluster and member IDs, its *identity*, from its data. So a host that has the data of that first start is an
+*outsider*: it never joins the configured cluster. It does once it starts without that data.
+"""
 
 from __future__ import annotations
 
@@ -17,6 +21,7 @@ from tests.cluster.installers import installed
 pytestmark = pytest.mark.cluster
 
 START_EMPTY = "systemctl stop etcd; rm -r /var/lib/etcd/default; systemctl start --no-block etcd"
+# Starts etcd empty without its settings, as the package did, and then restarts it with them.
 START_ALONE_AGAIN = """systemctl stop etcd
 rm -r /var/lib/etcd/default
 mv /etc/default/etcd /etc/default/etcd.later
@@ -26,6 +31,7 @@ systemctl restart etcd"""
 
 
 def first_command(advice):
+    """Return the first command in backticks."""
     return re.findall("`(.+?)`", advice)[0]
 
 
@@ -43,7 +49,7 @@ def test_one_host_joins_by_the_advice_and_its_keys_come_along(lab_factory, tmp_p
     lab = lab_factory(nodes=3)
     first, second, third = lab.nodes
     with cluster(lab, tmp_path, emptied=(second, third)):
-        each((second, third), lambda node: execute(node, "systemctl start etcd"))
+        each((second, third), lambda node: execute(node, "systemctl start etcd"))  # waits until they serve
         assert "identity of its first start" in adopting.attach(lab).out
         status = attached.status(lab)
         assert (status["state"], status["advice_codes"]) == ("degraded", ["first-identity"])
@@ -51,10 +57,10 @@ def test_one_host_joins_by_the_advice_and_its_keys_come_along(lab_factory, tmp_p
         assert "keeps the identity of its first start, and holds 2 keys" in status["advice"][0]
         assert drive.run(lab, "diagnose", "-o", "json").json()["findings"][0]["code"] == "first-identity"
 
-        move, restore = re.findall("`(.+?)`", status["advice"][0])
-        execute(first, move)
+        move_data_aside, restore_keys = re.findall("`(.+?)`", status["advice"][0])
+        execute(first, move_data_aside)
         attached.await_healthy(lab)
-        attached.run_advised(lab, restore)
+        attached.run_advised(lab, restore_keys)
         assert execute(third, "etcdctl get /n1").split() == ["/n1", "own"]
 
 
@@ -84,9 +90,9 @@ def test_three_such_hosts_become_one_cluster(lab_factory, tmp_path):
 
 
 def test_only_the_hosts_without_v2_keys_get_the_command_that_moves_their_data(lab_factory, tmp_path):
-    """etcd's API counts 0 keys on all three, as it omits v2 keys.
+    """Only n1 has a key, in the v2 store. etcd's v3 API counts 0 keys on all three, but n1's data must not be moved.
 
-    The first inventory has no cluster ID. The second has that of the cluster which n2 and n3 have formed.
+    The test attaches twice: while all three are outsiders, and once n2 and n3 are a cluster and n1's v2 API is off.
     """
     lab = lab_factory(nodes=3)
     first, *unused = lab.nodes

@@ -1,4 +1,8 @@
-"""Three of kubeadm's members under real kubelets, with an API server."""
+"""Three of kubeadm's members under real kubelets, with an API server.
+
+The tests share the attached cluster `k8s`, and the last one removes a member. `run` runs a task, and asserts its exit code.
+`kubelet.edit_etcd` changes a member's manifest with sed, upon which the kubelet restarts it.
+"""
 
 from __future__ import annotations
 
@@ -14,6 +18,7 @@ from tests.waiting import until
 
 pytestmark = pytest.mark.cluster
 
+# A curl command for the API server's ConfigMaps. Add `/NAME` for one of them, or `--json BODY` to create one.
 CONFIG_MAPS = f"{applications.KUBECTL}/api/v1/namespaces/default/configmaps"
 # Prints a ConfigMap of 900 kB.
 LARGE = """printf '{"metadata": {"name": "large"}, "data": {"a": "%900000s"}}' x"""
@@ -22,6 +27,7 @@ LARGE = """printf '{"metadata": {"name": "large"}, "data": {"a": "%900000s"}}' x
 def test_read_only_tasks_change_nothing_and_find_no_fault_in_the_defaults(k8s):
     attached.await_healthy(k8s)
     runs = attached.run_read_only_tasks(k8s)
+    # `backup` names the key files that a recovery of Kubernetes needs too.
     assert "--encryption-provider-config" in runs["backup"].err
     failed = run(k8s, "certs --fail-within 400d", code=exit_codes.FAILED)
     assert "`sudo kubeadm certs renew etcd-server`" in failed.out
@@ -56,13 +62,13 @@ def test_compact_defrag_and_move_leader_restart_nothing(k8s):
     run(k8s, f"compact --revision {revision} --confirm {k8s.name}")
     kubelet.await_write(node)
 
-    full = attached.status(k8s)
+    fragmented = attached.status(k8s)
     # `--size 1 --free 1` lowers the thresholds, so that every member is defragmented.
     assert "stalls" in run(k8s, "defrag --size 1 --free 1 -y").err
     defragmented = attached.status(k8s)
     assert all(
         new["db_size"] < old["db_size"]
-        for old, new in zip(full["members"], defragmented["members"], strict=True)
+        for old, new in zip(fragmented["members"], defragmented["members"], strict=True)
     )
 
     follower = "n2" if defragmented["leader"] == "n1" else "n1"
@@ -95,10 +101,10 @@ def test_a_crashing_member_is_found_and_explained(k8s):
 
 def test_a_full_database_takes_writes_again(k8s):
     node = k8s.nodes[0]
-    old = attached.processes(k8s)[0]
+    old_pids = attached.processes(k8s)[0]  # of n1
     # A quota of 12 MiB, which twenty large ConfigMaps exceed.
     kubelet.edit_etcd(node, rf"s/- --name=n1/&\n    - --quota-backend-bytes={12 << 20}/")
-    until(lambda: attached.processes(k8s)[0] not in (old, []), "the restart", pause=1.0)
+    until(lambda: attached.processes(k8s)[0] not in (old_pids, []), "the restart", pause=1.0)
     kubelet.await_write(node)
     execute(
         node,

@@ -1,4 +1,7 @@
-"""kubeadm's only member, under a real kubelet."""
+"""kubeadm's only member, under a real kubelet.
+
+The tests share one attached cluster. `run` runs a task, and asserts its exit code.
+"""
 
 from __future__ import annotations
 
@@ -15,8 +18,10 @@ from tests.waiting import until
 
 pytestmark = pytest.mark.cluster
 
-MAPS = f"{applications.KUBECTL}/api/v1/namespaces/default/configmaps"
+# A curl command for the API server's ConfigMaps. Add `/NAME` for one of them, or `--json BODY` to create one.
+CONFIG_MAPS = f"{applications.KUBECTL}/api/v1/namespaces/default/configmaps"
 KUBECTL = "/opt/kubectl --server https://localhost:6443 --token lab --insecure-skip-tls-verify"
+# Takes the data from under a frozen etcd and kills it, so that the kubelet starts it empty.
 MOVE_DATA = "pkill -STOP -x etcd; mv /var/lib/etcd/member /var/lib/etcd/old; pkill -9 -x etcd"
 # A sed script for the manifest: the startup probe asks a closed port every second, and one failure is enough.
 FAILING_PROBE = (
@@ -39,6 +44,7 @@ def test_a_damaged_database_is_salvaged_without_a_backup(lab):
     (program,) = applications.kubernetes("kubectl", "kubernetes-client", ["kubectl"])
     write(node, "/opt/kubectl", program.read_bytes(), mode=0o755)
     execute(node, f"{KUBECTL} create configmap last --from-literal=written=just-before")
+    # As after a power cut: the database's root page is zeroed, and etcd is killed.
     execute(node, f"pkill -STOP -x etcd; {power_damage.ZEROED_ROOT}; pkill -9 -x etcd")
 
     done = run(lab, " ".join(power_damage.advised_command(lab, "member/snap/db")))
@@ -49,9 +55,12 @@ def test_a_damaged_database_is_salvaged_without_a_backup(lab):
 
 def test_the_last_good_backup_outlives_an_empty_start_and_brings_the_data_back(lab):
     (node,) = lab.nodes
+    # Keep only the last backup. That of the empty member must not displace the good one.
     adopting.edit(lab, backup={"keep": {"last": 1, "hourly": 0, "daily": 0, "weekly": 0, "monthly": 0}})
     execute(
-        node, f'{MAPS} --json "$1"', json.dumps({"metadata": {"name": "precious"}, "data": {"a": "kept"}})
+        node,
+        f'{CONFIG_MAPS} --json "$1"',
+        json.dumps({"metadata": {"name": "precious"}, "data": {"a": "kept"}}),
     )
     good_backup = drive.document(lab, "backup")["name"]
     execute(node, MOVE_DATA)
@@ -62,14 +71,18 @@ def test_the_last_good_backup_outlives_an_empty_start_and_brings_the_data_back(l
     assert run(lab, "backup -o json", code=exit_codes.FAILED).json()["problem_codes"] == ["revision-fell"]
     run(lab, "backup.prune --yes")
     assert f"from {good_backup}" in run(lab, "restore --from latest -n").out
-    attached.run_advised(lab, re.findall("`(.+?)`", status["advice"][0])[0])
+    advised_commands = re.findall("`(.+?)`", status["advice"][0])
+    attached.run_advised(lab, advised_commands[0])
     assert attached.status(lab)["advice"] == []
     kubelet.await_write(node)
-    assert json.loads(execute(node, f"{MAPS}/precious"))["data"] == {"a": "kept"}
+    assert json.loads(execute(node, f"{CONFIG_MAPS}/precious"))["data"] == {"a": "kept"}
 
 
 def test_a_failing_probe_and_differing_cgroup_drivers_are_named(lab):
-    """The lab's pods have no cgroups, so the drivers differ only in kubelet's file."""
+    """The kubelet keeps stopping etcd if a probe fails, or if it and containerd have different cgroup drivers.
+
+    The lab's pods have no cgroups, so the test only edits the driver in kubelet's file.
+    """
     (node,) = lab.nodes
     execute(node, "rm /etc/kubernetes/manifests/kube-apiserver.yaml; pkill -9 -x kube-apiserver; :")
     kubelet.edit_etcd(node, FAILING_PROBE)
