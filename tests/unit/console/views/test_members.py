@@ -1,4 +1,4 @@
-"""`members`: its table and its document."""
+"""`members` prints a table for people, and a JSON document for scripts."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from etcdctl_remote.operations.status.members import MemberRow, Members
 
 
 def test_the_table_rewords_a_role_that_json_keeps() -> None:
-    """Scripts compare the role."""
+    """A "ghost" is a member that no node of the inventory matches. Scripts compare that word, so JSON must keep it."""
     members = Members(
         "demo",
         (MemberRow(role="ghost", id=0xD1, name="old", peer_urls=(), node=None, learner=True),),

@@ -1,4 +1,7 @@
-"""`status`, `health` and `check` as they are shown."""
+"""`status`, `health` and `check` as they are shown.
+
+Each test builds a result by hand and renders it: as `plain` text, with `ansi` colours, or as the JSON *document*.
+"""
 
 from __future__ import annotations
 
@@ -56,6 +59,7 @@ STATUS = Status(
     findings=tuple(seen_findings(Layer.MEMBER, [Coded("behind", "do something")])),
     unhealthy=("n3",),
 )
+# A cluster of which only the unreachable n3 is listed.
 UNREACHABLE_ROW = STATUS.members[2]
 NO_QUORUM = Status(
     "demo", cluster_id=None, version=None, leader=None, tolerates=-1, members=(UNREACHABLE_ROW,)
@@ -115,6 +119,7 @@ def test_unknown_quorum_is_not_shown_as_lost() -> None:
 
 def test_trouble_is_red_on_a_terminal() -> None:
     text = reports.status_table(STATUS).text(ansi)
+    # The escape code 32 is green, and 31 is red.
     assert "\x1b[32mleader\x1b[0m" in text
     for red in ("unreachable", "NOSPACE", "12"):  # 12: the days left of n2's certificate
         assert f"\x1b[31m{red}\x1b[0m" in text
@@ -150,9 +155,10 @@ def test_status_json_has_hex_ids_and_null_for_unknown_values() -> None:
         "quota": None,
         "endpoint": None,
     }
-    assert (members[2]["error"], members[2]["error_code"]) == ("timed out", "unreachable")
+    unreachable, stranger = members[2:]
+    assert (unreachable["error"], unreachable["error_code"]) == ("timed out", "unreachable")
     assert (document["advice"], document["advice_codes"]) == (["do something"], ["behind"])
-    assert (members[3]["node"], members[2]["version"]) == (None, None)
+    assert (stranger["node"], unreachable["version"]) == (None, None)
 
 
 HEALTH = HealthReport(
@@ -262,6 +268,7 @@ def test_check_lists_failures_last() -> None:
         "n1    disk   fail    1 GiB free, 2 needed\n"
         "1 passed, 1 warned, 1 failed on n1"
     )
+    # With only the check that passed, the summary is green.
     assert (
         reports.findings_table(findings[1:2])
         .text(ansi)
@@ -271,6 +278,7 @@ def test_check_lists_failures_last() -> None:
 
 def test_suggested_inventory_lines_keep_their_indentation() -> None:
     """Indentation matters in YAML. The JSON has these lines too."""
+    # The lines that the finding about the latency suggests for the inventory.
     lines = ("settings:", "  heartbeat-interval: 200")
     findings = (Finding("n1", "latency", Grade.WARN, "far", lines), Finding("n2", "ssh", Grade.PASS, "in"))
     table_lines = reports.findings_table(findings).text(plain).splitlines()

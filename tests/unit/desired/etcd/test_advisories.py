@@ -1,4 +1,8 @@
-"""The advisories about bad releases agree with the table of releases."""
+"""The advisories about bad releases agree with the table of releases.
+
+An *advisory* is a known bug or vulnerability of etcd. For each minor version it has a range (the first and the last
+affected patch) and the first fixed patch. A *hit* is an advisory that affects the release of some node.
+"""
 
 from __future__ import annotations
 
@@ -18,13 +22,14 @@ def test_advisory_ranges_and_fixed_versions_are_consistent(advisory: Advisory) -
         assert not advisory.affects(fixed)
         assert fixed <= versions.newest(fixed.minor_version)
     assert advisory.source
+    # No minor version has two ranges.
     assert len({Version.parse(low).minor_version for low, _ in advisory.ranges}) == len(advisory.ranges)
 
 
 def test_newest_supported_releases_have_no_security_advisory() -> None:
-    for line in versions.FIRST_SAFE_PATCH:
-        hits = advisories.find_hits({"n1": versions.newest(line)})
-        assert not [hit for hit in hits if hit.advisory.security], line
+    for minor in versions.FIRST_SAFE_PATCH:  # its keys are the maintained minor versions
+        hits = advisories.find_hits({"n1": versions.newest(minor)})
+        assert not [hit for hit in hits if hit.advisory.security], minor
 
 
 @pytest.mark.parametrize("release", ["3.4.45", "3.5.16", "3.5.30", "3.6.0"])
@@ -32,10 +37,11 @@ def test_no_advisory_of_flags_that_are_never_set(release: str) -> None:
     """We never set `listen-client-http-urls` or `force-new-cluster`, so advisories that need them do not apply."""
     names = {hit.advisory.name for hit in advisories.find_hits({"n1": Version.parse(release)})}
     assert names
-    assert not names & {"GHSA-3wh4-j44w-pg92", "#20071", "#20896"}
+    assert not names & {"GHSA-3wh4-j44w-pg92", "#20071", "#20896"}  # the advisories that need those flags
 
 
 @pytest.mark.parametrize(
+    # `name` is the advisory's: the number of etcd's thread about it, or a few words. The others list releases.
     ("name", "affected", "unaffected"),
     [
         (advisory_table.UNSYNCED_DEFRAG_BUG, "3.4.45 3.5.36 3.6.17 3.7.4", "3.5.37 3.6.18 3.7.5"),
@@ -54,12 +60,9 @@ def test_no_advisory_of_flags_that_are_never_set(release: str) -> None:
     ],
 )
 def test_advisory_matches_exactly_the_affected_releases(name: str, affected: str, unaffected: str) -> None:
-    hit = [
-        each
-        for each in f"{affected} {unaffected}".split()
-        if advisories.has_problem(name, Version.parse(each))
-    ]
-    assert hit == affected.split()
+    releases = [*affected.split(), *unaffected.split()]
+    with_problem = [each for each in releases if advisories.has_problem(name, Version.parse(each))]
+    assert with_problem == affected.split()
 
 
 def test_advisory_names_affected_nodes_and_the_nearest_fix() -> None:

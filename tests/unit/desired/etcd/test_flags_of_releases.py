@@ -1,4 +1,8 @@
-"""The table of flags is compared with the etcd binary of each release that is available here."""
+"""The table of flags is compared with the etcd binary of each release that is available here.
+
+The table is desired/etcd/flags.json, which says which releases have each flag. A *managed* flag (`OWNED`) is one that
+the inventory's `settings` may not contain.
+"""
 
 from __future__ import annotations
 
@@ -19,6 +23,7 @@ from tests.unit.desired.inventories import parse_inventory
 from tests.waiting import PATIENCE
 
 URL = "http://127.0.0.1:1"
+# Valid values of the flags for which `sample_value` cannot derive one from the table.
 SAMPLES = {
     "initial-cluster-state": "existing",
     "discovery-fallback": "exit",
@@ -27,9 +32,11 @@ SAMPLES = {
     "feature-gates": "CompactHashCheck=true",
     "log-output": "default",
 }
+# Placeholders for the revocation lists, so that the flags that name them are generated too.
 REVOCATION_LISTS = {"ca.crl": b"", "peer-ca.crl": b""}
 UNDOCUMENTED = {"config-file", "version"}
 """These flags are in the head of the help text, but not in its list."""
+# By minor version: flags that etcd accepts, although its help omits them.
 MISSING_FROM_HELP = {
     "3.4": {
         "enable-grpc-gateway",
@@ -53,7 +60,7 @@ def version(request: pytest.FixtureRequest) -> str:
 @pytest.fixture
 def etcd(version: str, release: Release, programs: Release, tmp_path: Path) -> Etcd:
     """Return a function that runs this release's etcd and returns its output. etcd never gets as far as serving."""
-    release(version)
+    release(version)  # skips the test if the release is not available
     program = programs(version) / "etcd"
 
     def run(*args: str) -> str:
@@ -69,10 +76,13 @@ def etcd(version: str, release: Release, programs: Release, tmp_path: Path) -> E
 def sample_value(name: str) -> str:
     """Return a value that this flag accepts."""
     flag = settings.flags()[name]
-    if name in SAMPLES or flag.choices:
-        return SAMPLES.get(name) or flag.choices[0]
-    kinds = {"bool": "true", "uint": "1", "int": "1", "duration": "1s", "retention": "1h"}
-    return kinds.get(flag.kind, URL if name.endswith("urls") or name == "cors" else "x")
+    if name in SAMPLES:
+        return SAMPLES[name]
+    if flag.choices:
+        return flag.choices[0]
+    by_kind = {"bool": "true", "uint": "1", "int": "1", "duration": "1s", "retention": "1h"}
+    takes_url = name.endswith("urls") or name == "cors"
+    return by_kind.get(flag.kind, URL if takes_url else "x")
 
 
 @pytest.mark.slow
@@ -106,21 +116,22 @@ def test_etcd_accepts_the_generated_command_line(version: str, etcd: Etcd) -> No
     """With a node's flags, etcd gets as far as reading the certificates, which are missing."""
     cluster = parse_inventory(version=version, extra="ports: {metrics: 2381}\n")
     node = cluster.nodes[0]
-    line = flags(cluster, node, Membership("token", "new", REVOCATION_LISTS)) | {
+    node_flags = flags(cluster, node, Membership("token", "new", REVOCATION_LISTS)) | {
         "listen-client-urls": "https://127.0.0.1:0",
         "listen-peer-urls": "https://127.0.0.1:0",
         "data-dir": "data",
         "cert-file": "missing.crt",
         "peer-cert-file": "missing.crt",
     }
-    output = etcd(*(f"--{name}={value}" for name, value in sorted(line.items())))
+    output = etcd(*(f"--{name}={value}" for name, value in sorted(node_flags.items())))
     assert "not defined" not in output
     assert "missing.crt: no such file" in output, output
 
 
 def test_every_generated_flag_is_a_setting_or_a_managed_flag(version: str) -> None:
     cluster = parse_inventory(version=version, extra="ports: {metrics: 2381}\npaths: {wal: /wal}\n")
-    line = flags(cluster, cluster.nodes[0], Membership("token", "new", REVOCATION_LISTS))
-    ours = set(line) - set(cluster.nodes[0].settings)
-    assert ours - set(OWNED) == {"client-cert-auth", "peer-client-cert-auth"}, "true, unless they are set"
-    assert set(line) <= set(settings.flag_names(cluster.version))
+    node_flags = flags(cluster, cluster.nodes[0], Membership("token", "new", REVOCATION_LISTS))
+    added_by_us = set(node_flags) - set(cluster.nodes[0].settings)
+    # These two are generated but not managed: they default to true, and `settings` may override them.
+    assert added_by_us - set(OWNED) == {"client-cert-auth", "peer-client-cert-auth"}
+    assert set(node_flags) <= set(settings.flag_names(cluster.version))

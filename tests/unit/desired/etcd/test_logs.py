@@ -1,4 +1,9 @@
-"""etcd's log outputs: what the inventory may set, and what that requires on the host."""
+"""etcd's log outputs: what the inventory may set, and what that requires on the host.
+
+An output is a *stream*, such as stderr or the journal, or a file, whose directory must be created.
+A message may begin with the position of the mistake: "5:12" is line 5, column 12. `parse_inventory` appends `extra` to
+a valid inventory of three nodes, so `extra` starts on line 5.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +22,7 @@ FILE = "/var/log/etcd/etcd.log"
     ("value", "files", "only_files"),
     [
         ("stderr", (), ()),
-        ("null", (), ()),
+        ("null", (), ()),  # YAML's null: the setting is left at etcd's default
         ("systemd/journal", (), ()),
         (FILE, (FILE,), (FILE,)),
         (f"[stderr, {FILE}]", (FILE,), ()),
@@ -40,9 +45,9 @@ def test_old_log_output_setting_also_gives_a_log_directory() -> None:
 
 
 def test_only_the_nodes_that_log_there_get_the_directory() -> None:
-    own = "{address: 10.0.0.1, settings: {log-outputs: [/var/log/kv/a, /var/log/kv/b]} }"
+    logging_node = "{address: 10.0.0.1, settings: {log-outputs: [/var/log/kv/a, /var/log/kv/b]} }"
     cluster = parse_inventory(
-        f'cluster: c\nversion: "3.6.14"\nuser: kv\nnodes: {{n1: {own}, n2: 10.0.0.2, n3: 10.0.0.3}}\n'
+        f'cluster: c\nversion: "3.6.14"\nuser: kv\nnodes: {{n1: {logging_node}, n2: 10.0.0.2, n3: 10.0.0.3}}\n'
     )
     n1_dirs, n2_dirs, _ = (
         host_spec(cluster, node, Membership(token="token-1", state="new", pki=fake_pki()), Platform()).dirs
@@ -95,10 +100,10 @@ def test_log_settings_that_would_stop_etcd_from_starting_are_refused(extra: str,
 
 
 def test_log_paths_visible_to_the_unit_are_accepted() -> None:
-    opened = parse_inventory(
+    home_visible = parse_inventory(
         extra="settings: {log-outputs: /home/ann/log/x}\nservice: {ProtectHome: false}\n"
     )
-    assert opened.nodes[0].settings["log-outputs"] == "/home/ann/log/x"
+    assert home_visible.nodes[0].settings["log-outputs"] == "/home/ann/log/x"
     rotated = parse_inventory(
         extra=f"settings: {{enable-log-rotation: true, log-outputs: [stderr, {FILE}]}}\n"
     )

@@ -1,4 +1,10 @@
-"""Settings are validated as the inventory's release of etcd would validate them."""
+"""Settings are validated as the inventory's release of etcd would validate them.
+
+`settings.check` judges each setting alone, and `check_combinations` judges them together. `settings.resolve` merges
+*layers* of settings over our defaults; the later layer wins. A setting may have several *spellings*: `experimental-x`
+in an old release, and `x` or a feature gate in a newer one. A *managed* flag (`OWNED`) is one that the inventory may
+not set.
+"""
 
 from __future__ import annotations
 
@@ -8,10 +14,11 @@ from etcdctl_remote.desired.etcd import settings, versions
 from etcdctl_remote.desired.etcd.owned import OWNED
 from etcdctl_remote.desired.inventory.setting_checks import check_combinations
 
-NEWEST_RELEASES = [str(versions.newest(line)) for line in versions.minor_versions()]
+NEWEST_RELEASES = [str(versions.newest(minor)) for minor in versions.minor_versions()]
 
 
 def errors(desired: dict[str, object], version: str) -> list[str]:
+    """Return the errors that these settings have in this release, without the warnings."""
     return [
         mistake.text
         for mistake in settings.check(desired, versions.parse_known(version))
@@ -24,6 +31,7 @@ def errors(desired: dict[str, object], version: str) -> list[str]:
     [
         ({"enable-v2": True}, "3.6.14", "`enable-v2` was removed in etcd 3.6; remove it"),
         ({"debug": True}, "3.5.33", "`debug` was removed in etcd 3.5; use `log-level` instead"),
+        # A duration needs a unit.
         ({"experimental-corrupt-check-time": 5}, "3.7.1", "`experimental-corrupt-check-time` is '5'"),
         ({"log-package-levels": "a=b"}, "3.5.33", "was removed in etcd 3.5; use `log-level` instead"),
         ({"feature-gates": {"SetMemberLocalAddr": True}}, "3.5.33", "3.5 has no feature gate `SetMember"),
@@ -94,8 +102,8 @@ def test_settings_invalid_for_the_release_are_refused(
         ({"cipher-suites": ["TLS_A", "TLS_B"]}, "3.6.14"),
         ({"quota-backend-bytes": -1}, "3.6.14"),
         ({"tls-max-version": ""}, "3.6.14"),
-        ({"snapshot-count": None}, "3.6.14"),
-        ({"max-learners": 2}, "3.6.99"),
+        ({"snapshot-count": None}, "3.6.14"),  # null resets a setting to etcd's default
+        ({"max-learners": 2}, "3.6.99"),  # a patch that is newer than our table
     ],
 )
 def test_settings_valid_for_the_release_are_accepted(desired: dict[str, object], version: str) -> None:
@@ -105,6 +113,7 @@ def test_settings_valid_for_the_release_are_accepted(desired: dict[str, object],
 @pytest.mark.parametrize("flag", sorted(OWNED))
 def test_managed_flags_are_refused_with_the_alternative(flag: str) -> None:
     assert flag in settings.flags()
+    # `OWNED` maps each flag to the advice on what to do instead.
     assert OWNED[flag].startswith(("use ", "remove it", "list the members", "write the member"))
     for version in NEWEST_RELEASES:
         assert f"`{flag}` is managed by etcdctl-remote; {OWNED[flag]}" in errors({flag: "x"}, version)
@@ -150,16 +159,17 @@ def test_a_later_layer_replaces_the_other_spelling() -> None:
 
 
 @pytest.mark.parametrize(
-    # `flag` is the one that is blamed, or None if the settings fit together.
-    ("merged", "flag"),
+    # `blamed` is the flag that the error names, or None if the settings fit together.
+    ("merged", "blamed"),
     [
+        # The election timeout (1000 ms by default) must be at least five heartbeats, and at most 50,000 ms.
         ({"heartbeat-interval": "300"}, "heartbeat-interval"),
         ({"heartbeat-interval": "300", "election-timeout": "1499"}, "election-timeout"),
         ({"heartbeat-interval": "300", "election-timeout": "1500"}, None),
         ({"election-timeout": "50001"}, "election-timeout"),
         ({"election-timeout": "50000"}, None),
         ({"heartbeat-interval": "0"}, "heartbeat-interval"),
-        ({"quota-backend-bytes": "8"}, "quota-backend-bytes"),
+        ({"quota-backend-bytes": "8"}, "quota-backend-bytes"),  # 8 bytes
         ({"quota-backend-bytes": "0"}, None),
         ({"tls-min-version": "TLS1.3", "cipher-suites": "X"}, "cipher-suites"),
         ({"tls-min-version": "TLS1.2", "cipher-suites": "X"}, None),
@@ -173,8 +183,8 @@ def test_a_later_layer_replaces_the_other_spelling() -> None:
         ({"auto-compaction-mode": "periodic", "auto-compaction-retention": "1h"}, None),
     ],
 )
-def test_conflicting_settings_are_reported(merged: dict[str, str], flag: str | None) -> None:
-    assert [mistake.flag for mistake in check_combinations(merged)] == ([flag] if flag else [])
+def test_conflicting_settings_are_reported(merged: dict[str, str], blamed: str | None) -> None:
+    assert [mistake.flag for mistake in check_combinations(merged)] == ([blamed] if blamed else [])
 
 
 def test_values_become_what_the_command_line_takes() -> None:

@@ -1,4 +1,8 @@
-"""A setting is accepted under the name of any release, and etcd gets the name that it knows."""
+"""A setting is accepted under the name of any release, and etcd gets the name that it knows.
+
+For example, `experimental-corrupt-check-time` of 3.5 is `corrupt-check-time` in 3.7. Other old flags became *gates*:
+entries of the one flag `feature-gates`. `settings.check` returns the mistakes, so a non-empty result is a refusal.
+"""
 
 from __future__ import annotations
 
@@ -12,8 +16,10 @@ from etcdctl_remote.desired.etcd.owned import OWNED
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.desired.inventory.model import Version
 
-NEWEST = [versions.newest(line) for line in versions.minor_versions()]
+# The newest patch of each minor version, from 3.4 upwards.
+NEWEST = [versions.newest(minor) for minor in versions.minor_versions()]
 NEWEST_3_5 = versions.newest("3.5")
+# A valid value for each kind of flag.
 VALUES = {
     "bool": "true", "uint": 7, "int": 7, "duration": "5m", "retention": "5", "text": "a", "list": ["a"],
 }  # fmt: skip
@@ -27,7 +33,9 @@ def sample_value(flag: settings.Flag) -> object:
 
 @pytest.mark.parametrize(("start", "end"), list(product(NEWEST, repeat=2)), ids=str)
 def test_every_flag_is_translated_or_refused_between_release_lines(start: Version, end: Version) -> None:
+    """Each flag that an inventory may set for the release `start` is given to the release `end`."""
     for flag in settings.flags().values():
+        # Skip the flags that only we may set, `feature-gates` itself, and those that `start` lacks.
         if flag.name in OWNED or flag.kind == "gates" or not flag.known_to(start):
             continue
         written = {flag.name: sample_value(flag)}
@@ -36,8 +44,8 @@ def test_every_flag_is_translated_or_refused_between_release_lines(start: Versio
             continue
         translated = settings.translate(written, end)
         assert all(settings.flags()[name].known_to(end) for name in translated)
-        assert (translated == written) is flag.known_to(end)
-        if settings.GATES in translated:
+        assert (translated == written) is flag.known_to(end)  # only an unknown name is changed
+        if settings.GATES in translated:  # the flag has become a gate
             assert translated[settings.GATES] == {flag.gate: "true"}
         else:
             assert list(translated.values()) == [sample_value(flag)]
@@ -51,6 +59,7 @@ def test_every_renamed_flag_is_accepted_by_the_newest_release() -> None:
 
 
 def test_null_under_an_old_name_cancels_our_default() -> None:
+    """A gate cannot be null, so each gets etcd's own default: off for the first, and on for the second."""
     written = {
         "experimental-initial-corrupt-check": None,
         "experimental-txn-mode-write-with-shared-buffer": None,
@@ -85,6 +94,7 @@ def test_invalid_settings_of_all_intermediate_versions_are_reported(tmp_path: Pa
     path = tmp_path / "inventory.yaml"
     path.write_text(INVENTORY, encoding="utf-8")
     reader.load(path)  # it is valid for its own version
+    # `NEWEST[1:]` is the way from 3.5 upwards. Each mistake is reported once, for the first release that has it.
     assert reader.mistakes_at(path, NEWEST[1:]) == [
         f"{path}:5:3: etcd 3.6.18: `enable-v2` was removed in etcd 3.6; remove it",
         f"{path}:6:3: etcd 3.5.37: capnslog was removed in 3.5; expected zap",
@@ -93,10 +103,11 @@ def test_invalid_settings_of_all_intermediate_versions_are_reported(tmp_path: Pa
 
 
 def test_at_release_spells_settings_for_the_given_release(tmp_path: Path) -> None:
+    """`at_release` gives the same nodes as an inventory in which only the version was changed."""
     path = tmp_path / "inventory.yaml"
-    path.write_text(
-        INVENTORY.replace("  enable-v2: false\n  logger: capnslog\n", "").replace("debug: true", ""), "utf-8"
-    )
+    # Remove the three settings that newer releases refuse.
+    portable = INVENTORY.replace("  enable-v2: false\n  logger: capnslog\n", "").replace("debug: true", "")
+    path.write_text(portable, "utf-8")
     cluster = reader.load(path)
     for version in (cluster.version, *NEWEST):
         text = path.read_text("utf-8").replace("3.4.23", str(version))

@@ -1,6 +1,8 @@
 """The upgrade path between every pair of releases, also from every half-done upgrade.
 
 A *line* is a minor version, such as "3.5". A *stop* is a release on the path, and a *hop* leads from one to the next.
+
+A line's *floor* is the patch that every member must run before the cluster moves on to the next line.
 """
 
 from __future__ import annotations
@@ -14,13 +16,14 @@ from etcdctl_remote.desired.etcd import upgrade_path, versions
 from etcdctl_remote.desired.inventory.model import Version
 from etcdctl_remote.errors import Refused, UsageError
 
-RELEASES = [
-    Version(3, int(line[2:]), patch)
+RELEASES = [  # every patch of every line
+    replace(versions.newest(line), patch=patch)
     for line in versions.minor_versions()
     for patch in range(versions.newest(line).patch + 1)
 ]
+# All triples of releases would be too many, so a sample is used. It has patches on both sides of each floor.
 PATCHES = {"3.4": (0, 23, 45), "3.5": (0, 16, 31, 32, 33), "3.6": (0, 10, 11, 14), "3.7": (0, 1)}
-SAMPLE = [Version(3, int(line[2:]), patch) for line, patches in PATCHES.items() for patch in patches]
+SAMPLE = [Version.parse(f"{line}.{patch}") for line, patches in PATCHES.items() for patch in patches]
 
 
 def minor_index(version: Version) -> int:
@@ -28,6 +31,7 @@ def minor_index(version: Version) -> int:
 
 
 def hops(start: Version, stops: tuple[Version, ...]) -> list[tuple[Version, Version]]:
+    """Pair each stop with the release before it: (start, first stop), (first stop, second stop), and so on."""
     return list(zip((start, *stops), stops, strict=False))
 
 
@@ -35,9 +39,10 @@ def is_allowed_hop(old: Version, new: Version) -> bool:
     """Whether etcd's upgrade guides allow this hop."""
     if new <= old or minor_index(new) - minor_index(old) > 1:
         return False
-    # The oldest release from which each line may be entered.
-    floors = {"3.6": Version(3, 5, 32), "3.7": Version(3, 6, 11)}
-    return old.minor_version == new.minor_version or old >= floors.get(new.minor_version, old)
+    if old.minor_version == new.minor_version:
+        return True
+    oldest_to_enter = {"3.6": Version(3, 5, 32), "3.7": Version(3, 6, 11)}
+    return new.minor_version not in oldest_to_enter or old >= oldest_to_enter[new.minor_version]
 
 
 @pytest.mark.parametrize("target", RELEASES, ids=str)
@@ -56,7 +61,7 @@ def test_every_version_pair_gets_a_valid_minimal_upgrade_path(target: Version) -
         # The path has one stop for each line, and one more if the start is too old a patch to leave its line.
         lines_ahead = minor_index(target) - minor_index(start)
         if lines_ahead:
-            floor = upgrade_path.FLOORS.get(start.minor_version)
+            floor = upgrade_path.FLOORS.get(start.minor_version)  # (release, reason), or None
             is_too_old = bool(floor and start < Version.parse(floor[0]))
             assert len(stops) == lines_ahead + int(is_too_old)
         else:
@@ -64,6 +69,7 @@ def test_every_version_pair_gets_a_valid_minimal_upgrade_path(target: Version) -
 
 
 def test_half_done_upgrade_is_continued_or_refused_with_a_reason() -> None:
+    """n1 still runs the release `low`, and the other members already run `high`."""
     for low, high, target in product(SAMPLE, repeat=3):
         if not low < high:
             continue
@@ -78,6 +84,7 @@ def test_half_done_upgrade_is_continued_or_refused_with_a_reason() -> None:
         assert stops[-1] == target
         for start in (low, high):
             assert all(stop >= start for stop in stops)
+            # A member may be at a stop already.
             real_hops = [(old, new) for old, new in hops(start, stops) if old != new]
             assert all(is_allowed_hop(*hop) for hop in real_hops), (low, high, stops)
 
@@ -93,6 +100,7 @@ def test_each_intermediate_version_has_a_reason() -> None:
 
 
 def test_path_from_debian_releases_uses_the_newest_patch_of_each_line() -> None:
+    """Debian ships 3.4.23 and 3.5.16. A line that all members can leave at once gets no stop."""
     newest = tuple(map(versions.newest, ("3.5", "3.6", "3.7")))
     assert upgrade_path.find_upgrade_path({"n1": Version(3, 4, 23)}, newest[-1]) == newest
     assert upgrade_path.find_upgrade_path({"n1": Version(3, 5, 16)}, newest[-1]) == newest
@@ -148,6 +156,7 @@ def test_downgrade_goes_one_line_at_a_time_and_never_to_3_4(
 
 
 def test_downgrade_to_an_old_patch_takes_two_steps_unless_a_member_still_runs_it():
+    """3.5.16 is below the floor of 3.5, so it is too old to run beside 3.6."""
     old = Version.parse("3.5.16")
     new = Version.parse("3.6.18")
     with pytest.raises(Refused, match=r"`downgrade --to 3\.5`, then `downgrade --to 3\.5\.16`"):

@@ -1,4 +1,7 @@
-"""Which releases an inventory may name, and the warnings about them."""
+"""Which releases an inventory may name, and the warnings about them.
+
+A *line* is a minor version, such as "3.5". A release is accepted if its line is known, whatever its patch.
+"""
 
 from __future__ import annotations
 

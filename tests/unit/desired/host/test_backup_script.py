@@ -1,4 +1,9 @@
-"""The nodes' backup script in real shells: whose turn it is, which backups stay, and what a killed run leaves."""
+"""The nodes' backup script in real shells: whose turn it is, which backups stay, and what a killed run leaves.
+
+A timer runs the script (templates/etcd-backup.sh.j2) on all nodes at once, and each node works out for itself whose
+turn it is. A *firing* is the number of the timer's run. A backup is a `.db` file with a *manifest*, `.db.json`.
+Most tests load only the script's functions, set the variables that these read, and call one of them.
+"""
 
 from __future__ import annotations
 
@@ -56,6 +61,7 @@ def turns(
     shell: Sequence[str], nodes: Sequence[str], cases: Iterable[tuple[str, Collection[str], int]]
 ) -> list[str]:
     """Return the node whose turn it is for each case: (leader, healthy members, number of the timer's run)."""
+    # `turn` prints one name or nothing, so a dot is printed after each call to separate the answers.
     calls = (f"turn '{leader}' '{' '.join(healthy)}' {firing}; echo ." for leader, healthy, firing in cases)
     answers = "\n".join(sh(shell, script_functions(nodes) + "\n".join(calls))).split(".")
     return [answer.strip() for answer in answers[:-1]]
@@ -83,10 +89,11 @@ def test_exactly_one_healthy_node_takes_each_backup(shell: Sequence[str], size: 
     assert turns(shell, nodes, [("n1", (), 0)]) == [""]
 
 
+# n1 is the leader, and `by_leader` is the number of backups that it takes.
 @pytest.mark.parametrize(("size", "by_leader"), [(1, 48), (2, 24), (3, 4), (4, 3)])
 def test_backups_rotate_evenly_among_followers(size: int, by_leader: int) -> None:
     nodes = [f"n{number}" for number in range(1, size + 1)]
-    # Of these 48 runs, every fourth rotates among all nodes, the leader too. With one or two nodes, every run does.
+    # Of these 48 runs, 12 rotate among all nodes, so the leader takes 12 / size. With one or two nodes, all 48 do.
     counts = Counter(turns(SHELLS[0], nodes, [("n1", nodes, firing) for firing in range(480, 528)]))
     others = {name: times for name, times in counts.items() if name != "n1"}
     assert counts["n1"] == by_leader
@@ -117,10 +124,11 @@ def test_only_caught_up_voters_with_a_leader_count_as_healthy(shell: Sequence[st
     healthy: dict[str, object] = {"leader": IDS["n1"], "learner": "false", "index": 5000, "applied": 4990}
     deviations: dict[str, dict[str, object]] = {
         "n1": {},
-        "n2": {"leader": 0},
-        "n3": {"applied": 3000},
+        "n2": {"leader": 0},  # has no leader
+        "n3": {"applied": 3000},  # lags by more than 1000 entries
         "n4": {"learner": "true"},
     }
+    # A log line, then what `endpoint status` prints for each member. `members` is what `member list` prints.
     response = '{"level":"warn","msg":"retrying"}\n' + "".join(
         STATUS_OUTPUT.format(**(healthy | changed), id=IDS[name]) for name, changed in deviations.items()
     )
@@ -133,6 +141,7 @@ def test_only_caught_up_voters_with_a_leader_count_as_healthy(shell: Sequence[st
     assert sh(shell, script) == ["n1", "3.6.14"]
 
 
+# Two lists, separated by `|`. If the shell ran an injection, it would create the file `owned`.
 INJECTIONS = "/e touch owned #|nodes[$(touch owned)]|$(touch owned)|`touch owned`|x'; touch owned; '"
 NONSENSE = (
     r"""|0|1|2|3|-1|010|0x1|1+1|true|"n1"|"n2"|n3|*|%s%n|-n|\033[2J|\|$(|${|"|'|9999999999999999999999999"""
@@ -142,8 +151,10 @@ VALUES = (*INJECTIONS.split("|"), *NONSENSE.split("|"), "\x1b[2J", "a" * 3000)
 KEYS = ("ID", "Name", "MemberID", "Leader", "IsLearner", "RaftIndex", "RaftAppliedIndex", "Errors")
 LINES = st.tuples(st.sampled_from(KEYS), st.sampled_from(VALUES)).map(lambda pair: f'"{pair[0]}" : {pair[1]}')
 ANY_TEXT = st.text(st.characters(codec="utf-8", exclude_characters="\0"), max_size=40)
+# `LINES` is named twice, to favour lines that look like real ones.
 RESPONSES = st.lists(LINES | LINES | ANY_TEXT, max_size=15).map(lambda lines: "\n".join(lines))
-# This node is n1, has the ID 1, and is healthy. $1 is what the others answered, and $2 the member list.
+# Print whose turn it is in 12 firings. This node is n1, has the ID 1, and is healthy. $1 is what the others answered,
+# and $2 the member list. `called` gives the name of a member ID, and `well` the names of the healthy members.
 TWELVE_TURNS = """self=1 members=$2
 own='"MemberID" : 1
 "Leader" : 2
@@ -180,7 +191,7 @@ def test_responses_of_other_members_are_never_executed(
     assert not list(tmp_path.iterdir())  # no injection has created the file `owned`
     assert process.stderr == ""
     assert len(chosen := process.stdout.splitlines()) == 12
-    assert {"n1"} <= set(chosen) <= {"n1", "n2", "n3"}
+    assert {"n1"} <= set(chosen) <= {"n1", "n2", "n3"}  # n1 gets a turn, and no stranger does
 
 
 @IN_EVERY_SHELL
@@ -205,6 +216,7 @@ def test_responses_of_other_members_are_never_executed(
 def test_invalid_number_or_version_becomes_empty(
     shell: Sequence[str], text: str, is_number: bool, release: str
 ) -> None:
+    # `number` prints its argument if that is a whole number. `release` prints the X.Y.Z of a version.
     script = script_functions() + 'echo "[$(number "$1")][$(release "$1")]"'
     process = subprocess.run([*shell, "-c", script, "sh", text], capture_output=True, text=True, check=True)
     expected_number = text if is_number else ""
@@ -214,11 +226,12 @@ def test_invalid_number_or_version_becomes_empty(
 @IN_EVERY_SHELL
 def test_error_is_logged_as_one_short_line_without_control_characters(shell: Sequence[str]) -> None:
     message = "first\n" + '{"level":"warn"}' + "\nError: no \x1b[2J\\033[31m\r" + "x" * 9999
+    # `plain` keeps the last line that is no JSON log, and replaces control characters. `fail` prints it and exits.
     script = script_functions() + 'fail "no snapshot: $(plain "$1")"'
     process = subprocess.run(
         [*shell, "-c", script, "sh", message], capture_output=True, text=True, check=False
     )
-    # The message is cut at 500 characters.
+    # The escape and the carriage return have become spaces, and the message is cut at 500 characters.
     assert process.stderr == "no snapshot: " + r"no  [2J\033[31m ".ljust(500, "x") + "\n"
 
 
@@ -255,6 +268,7 @@ def test_prune_keeps_the_newest_and_limits_by_count_size_and_age(
     folder.mkdir()
     saved = create_backup(folder, hours=0)
     ours = {create_backup(folder, hours, size): (hours, size) for hours, size in others.items() if hours}
+    # Files that must stay. The last has our name, but no manifest.
     strangers = {
         "notes.txt",
         "other-20200101T000000Z.db",
@@ -264,13 +278,15 @@ def test_prune_keeps_the_newest_and_limits_by_count_size_and_age(
     for name in strangers:
         (folder / name).write_text("theirs")
 
+    # `prune NEWEST NEXT_SIZE` removes backups. `room`, which prints the free bytes, is replaced.
     script = script_functions(keep=keep, days=days, max_size=max_size)
     sh(SHELLS[0], f"{script}folder={folder}\nroom() {{ echo {free}; }}\nprune {saved} 120")
 
     # The newest backup takes 100 bytes, and the next one will need 120.
     total = 100
     kept = {saved}
-    room = min(max_size, free + 100 + sum(size for _, size in ours.values()) - 120)
+    used = 100 + sum(size for _, size in ours.values())
+    room = min(max_size, free + used - 120)
     newest_first = sorted(ours, key=ours.get)
     for path in newest_first:
         hours, size = ours[path]
@@ -282,33 +298,36 @@ def test_prune_keeps_the_newest_and_limits_by_count_size_and_age(
 
 @IN_EVERY_SHELL
 @pytest.mark.parametrize(
-    # `present` has the cluster's ID, revision and keys now. The backup is of the cluster a1 at revision 300.
-    ("keys_before", "present", "lost"),
+    # `keys_before` is the number of keys in the last backup, which is of the cluster a1 at revision 300.
+    # `id_revision_keys` describes the cluster now. None and '' mean that the keys were not counted.
+    ("keys_before", "id_revision_keys", "lost"),
     [
-        (200, "a1 301 100", False),
-        (200, "a1 301 99", True),
-        (19, "a1 301 0", False),  # fewer than 20 keys are too few to judge
-        (5, "a1 299 5", True),
-        (5, "b2 299 5", False),
-        (200, "a1 '' ''", True),
-        (None, "a1 301 200", True),
-        (None, "a1 '' ''", False),
+        pytest.param(200, "a1 301 100", False, id="half of the keys are left"),
+        pytest.param(200, "a1 301 99", True, id="fewer than half are left"),
+        pytest.param(19, "a1 301 0", False, id="few keys"),  # fewer than 20 keys are too few to judge
+        pytest.param(5, "a1 299 5", True, id="lower revision"),
+        pytest.param(5, "b2 299 5", False, id="lower revision of another cluster"),
+        pytest.param(200, "a1 '' ''", True, id="counted only before"),
+        pytest.param(None, "a1 301 200", True, id="counted only now"),
+        pytest.param(None, "a1 '' ''", False, id="never counted"),
     ],
 )
 def test_a_loss_is_a_lower_revision_or_half_the_keys_or_a_count_on_one_side_only(
-    shell, tmp_path, keys_before, present, lost
+    shell, tmp_path, keys_before, id_revision_keys, lost
 ):
     counted = f'{{"revision": 300, "keys": {keys_before}}}' if keys_before else "null"
     (tmp_path / "db.json").write_text(f' "cluster_id": "a1",\n "counted": {counted},\n')
+    # A count on one side only is a loss only if the next backup still fits (`room` >= `need`). Here it does.
     script = f"{script_functions()}folder={tmp_path}\nneed=0\nroom() {{ echo 0; }}\n"
-    script += f"if lost_since {tmp_path}/db {present}; then echo True; else echo False; fi"
+    script += f"if lost_since {tmp_path}/db {id_revision_keys}; then echo True; else echo False; fi"
     assert sh(shell, script) == [str(lost)]
 
 
 @pytest.mark.parametrize(("days", "stays"), [(30, True), (31, False)])
 def test_the_last_backup_before_a_loss_outlives_every_limit_for_30_days(tmp_path, days, stays):
     newest = create_backup(tmp_path, hours=0)
-    full = create_backup(tmp_path, hours=1000)
+    full = create_backup(tmp_path, hours=1000)  # taken before the loss
+    # The file `.keep` protects that backup. Its modification time says when the loss was noticed.
     mark = Path(f"{full}.keep")
     mark.touch()
     os.utime(mark, (0, (NOW - timedelta(days=days)).timestamp()))
@@ -330,7 +349,10 @@ esac
 
 @IN_EVERY_SHELL
 @pytest.mark.parametrize(
-    ("leader", "message"), [(1, "it is the turn of n2"), (2, "no snapshot: it is asked")], ids=["n2", "n1"]
+    # In this firing the follower has the turn. If that is n1, it asks for a snapshot, which FAKE_ETCDCTL refuses.
+    ("leader", "message"),
+    [(1, "it is the turn of n2"), (2, "no snapshot: it is asked")],
+    ids=["n2", "n1"],
 )
 def test_every_timer_run_prunes_old_and_oversized_backups(
     shell: Sequence[str], tmp_path: Path, leader: int, message: str
@@ -339,7 +361,7 @@ def test_every_timer_run_prunes_old_and_oversized_backups(
     bin = tmp_path / "bin"
     folder.mkdir()
     bin.mkdir()
-    newest, *_ = (create_backup(folder, hours, size=20000) for hours in (1, 2, 2000))
+    newest, _too_much, _too_old = (create_backup(folder, hours, size=20000) for hours in (1, 2, 2000))
 
     # n1 and n2 are healthy, and the disk has 50,000 bytes.
     status = "".join(
@@ -347,6 +369,7 @@ def test_every_timer_run_prunes_old_and_oversized_backups(
     )
     (bin / "etcdctl.sh").write_text(FAKE_ETCDCTL.format(leader=leader, status=status))
     (bin / "etcdctl.sh").chmod(0o755)
+    # A stand-in for `df`: a heading, then the disk's size (0, so nothing is reserved) and its free bytes.
     df = f"df() {{ echo head; echo 0 $((50000 - $(cat {folder}/*.db | wc -c))); }}"
 
     # The whole script runs, with the test's folders and clock.
@@ -365,14 +388,14 @@ def test_every_timer_run_prunes_old_and_oversized_backups(
 
 
 @pytest.mark.parametrize(
-    # `files` are the endings that the killed run has left after the backup's name.
+    # `files` are the endings that the killed run has left after the backup's name. `whole`: the backup is complete.
     ("files", "whole"),
     [
-        ([".part.part"], False),
-        ([".part"], False),
-        ([".part", ".json.part"], False),
-        (["", ".json.part"], True),
-        (["", ".json"], True),
+        pytest.param([".part.part"], False, id="while etcdctl downloads"),
+        pytest.param([".part"], False, id="after the download"),
+        pytest.param([".part", ".json.part"], False, id="after writing the manifest"),
+        pytest.param(["", ".json.part"], True, id="between the two renames"),
+        pytest.param(["", ".json"], True, id="after the renames"),
     ],
 )
 def test_backup_of_a_killed_run_is_completed_or_removed(
@@ -382,7 +405,7 @@ def test_backup_of_a_killed_run_is_completed_or_removed(
     for end in files:
         (tmp_path / f"{name}{end}").write_text("{}")
     (tmp_path / "theirs.db.part").write_text("")
-    sh(SHELLS[0], f"{script_functions()}folder={tmp_path}\ntidy")
+    sh(SHELLS[0], f"{script_functions()}folder={tmp_path}\ntidy")  # `tidy` cleans up after a killed run
     assert file_names(tmp_path) == {"theirs.db.part"} | ({name, f"{name}.json"} if whole else set())
 
 
@@ -395,6 +418,7 @@ def test_snapshot_is_valid_only_with_a_matching_trailing_checksum(
     flipped = bytes([good[0] ^ 1]) + good[1:]
     # This checksum is right, but the size before it is no multiple of 512.
     wrong_size = pages[:-1] + hashlib.sha256(pages[:-1]).digest()
+    # `sound` checks a snapshot's size and checksum. Only the first content is valid.
     verdicts = []
     for content in (good, flipped, good[:-512], good[:-1], b"", wrong_size):
         (tmp_path / "db").write_bytes(content)

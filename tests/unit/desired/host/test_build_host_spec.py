@@ -1,4 +1,9 @@
-"""The files that a host gets, and which changes restart a running etcd."""
+"""The files that a host gets, and which changes restart a running etcd.
+
+The *digest* is a hash of all that etcd reads only at its start: a member is restarted when it changes. A *generation*
+is one set of certificates and keys, in a directory that is named by their hash. `fake_pki(server_crt=b"x")` makes up
+such a set, with another content for server.crt.
+"""
 
 from __future__ import annotations
 
@@ -62,7 +67,7 @@ def test_keys_stay_secret() -> None:
         "peer.key",
         "etcdctl.key",
     }
-    assert "key server.key" not in repr(desired)
+    assert "key server.key" not in repr(desired)  # the made-up content of that key
 
 
 def test_generation_name_depends_only_on_the_certificate_files() -> None:
@@ -83,6 +88,7 @@ def test_programs_are_links_into_the_release() -> None:
 
 
 def test_no_bin_directory_changes_its_mode() -> None:
+    """Other programs share that directory, so it is not among the directories whose mode a deploy sets."""
     for place in ("/usr/local/bin", "/opt/bin", "/srv/bin"):
         desired = spec(parse_inventory(extra=f"paths: {{bin: {place}}}\n"))
         assert place not in {d.path for d in desired.dirs}
@@ -90,6 +96,7 @@ def test_no_bin_directory_changes_its_mode() -> None:
 
 
 def test_identity_file_is_written_first_and_linked_once_the_member_exists() -> None:
+    """The identity file names the member. The link /etc/etcd/member to it says that the member has run."""
     new = spec(identity=b"{}")
     existing = spec(identity=b"{}", state="existing")
     assert file(new, "/etc/etcd/identity").data == b"{}"
@@ -106,7 +113,7 @@ def test_paths_and_user_are_followed_everywhere() -> None:
     for default in ("/usr/local/bin", "/etc/etcd/", "/var/lib/etcd"):
         assert default not in everything
     assert "User=kv\nGroup=kv\n" in text
-    assert "'etcd'" not in everything
+    assert "'etcd'" not in everything  # no owner or group is the default one
 
 
 def test_same_inventory_gives_the_same_host_spec() -> None:

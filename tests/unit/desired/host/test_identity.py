@@ -1,4 +1,8 @@
-"""The IDs that we compute are those that etcd reports."""
+"""The IDs that we compute are those that etcd reports, and the file that records them is read back.
+
+etcd derives a first member's ID from its peer URLs and the cluster token, and the cluster's ID from those IDs. An
+`Identity` is the JSON file on a host that records both. It is also called the *marker*, after the link to it.
+"""
 
 from __future__ import annotations
 

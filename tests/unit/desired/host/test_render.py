@@ -1,4 +1,9 @@
-"""The rendered files match their snapshots, are escaped, and are accepted by the programs that read them."""
+"""The rendered files match their snapshots, are escaped, and are accepted by the programs that read them.
+
+The files are etcd's systemd unit, and the *wrapper* etcdctl.sh, which runs etcdctl with the variables of etcdctl.env.
+The *marker* is the link /etc/etcd/member, which says that the member has run. The unit's *guard* refuses a start if the
+marker exists and the write-ahead log does not.
+"""
 
 from __future__ import annotations
 
@@ -58,7 +63,7 @@ def unit(cluster: ClusterSpec, **platform) -> str:
 
 @pytest.mark.parametrize("key", ["ExecStartPre", "ExecStartPost"])
 def test_empty_service_value_does_not_clear_the_managed_lines(key: str) -> None:
-    """Drop-ins usually begin with an empty value, but our lines mark a member and guard its data."""
+    """In systemd, an empty value clears the earlier ones. It must not clear ours, which serve the guard."""
     cleared = unit(parse_inventory(extra=f'service: {{{key}: [/bin/false, "", /bin/true]}}\n'))
     lines = [line for line in cleared.splitlines() if line.startswith(key)]
     ours = [line for line in unit(parse_inventory()).splitlines() if line.startswith(key)]
@@ -78,6 +83,7 @@ def test_systemd_understands_the_unit(case: str, selinux: bool, tmp_path: Path) 
     program = shutil.which("systemd-analyze")
     if program is None:
         pytest.skip("systemd-analyze is not installed here; the lab's nodes verify every unit they get")
+    # systemd checks that the program exists, so /bin/true stands in for etcd.
     text = unit(CASES[case], selinux=selinux).replace(
         f"ExecStart={CASES[case].paths.bin}/etcd ", "ExecStart=/bin/true "
     )
@@ -120,6 +126,7 @@ def test_only_etcd_3_4_on_arm64_needs_a_variable() -> None:
 def test_a_member_without_its_data_cannot_start() -> None:
     """If the marker exists, the write-ahead log must exist too, because it holds the member's votes."""
     lines = unit(CASES["wal and metrics"]).splitlines()
+    # `|` makes the two assertions alternatives, and `!` negates: there is no marker, or there is a log.
     assert "AssertPathIsSymbolicLink=|!/etc/etcd/member" in lines
     assert "AssertPathExistsGlob=|/var/lib/etcd-wal/wal/*.wal" in lines
     assert "AssertPathExistsGlob=|/var/lib/etcd/member/wal/*.wal" in unit(CASES["plain"]).splitlines()
@@ -128,7 +135,7 @@ def test_a_member_without_its_data_cannot_start() -> None:
 
 @pytest.mark.parametrize("present", [(), ("marker",), ("marker", "data"), ("data",)])
 def test_systemd_guard_fails_only_with_a_marker_and_no_data(present: tuple[str, ...], tmp_path: Path) -> None:
-    """Of the two `|` lines one must hold: no marker yet, or the data is there."""
+    """One of the two assertions must hold: no marker yet, or the data is there."""
     program = shutil.which("systemd-analyze")
     if program is None:
         pytest.skip("systemd-analyze is not installed here; the lab wipes a member and starts it by hand")
@@ -153,6 +160,7 @@ def test_systemd_guard_fails_only_with_a_marker_and_no_data(present: tuple[str, 
 
 @pytest.mark.parametrize(("marked", "has_log"), [(False, False), (True, False), (True, True)])
 def test_under_selinux_only_a_command_follows_the_link_to_the_log(marked, has_log, tmp_path):
+    """SELinux may forbid systemd to follow a link to the log, so an `ExecStartPre` command is the guard there."""
     (tmp_path / "log").mkdir()
     (tmp_path / "wal").symlink_to("log")
     if marked:
@@ -162,7 +170,8 @@ def test_under_selinux_only_a_command_follows_the_link_to_the_log(marked, has_lo
 
     text = unit(CASES["plain"], systemd=252, selinux=True)
     # The assertions stand only in the section [X-Guard], which systemd ignores.
-    assert "\nAssert" not in re.sub(r"(?s)\n\[X-Guard\]\n.*?\n\[", "\n[", text)
+    without_guard_section = re.sub(r"(?s)\n\[X-Guard\]\n.*?\n\[", "\n[", text)  # up to the next section
+    assert "\nAssert" not in without_guard_section
 
     # Run the guard's command on the test's files, with `echo` in place of `systemctl`.
     (command,) = re.findall(r"^ExecStartPre=\+(.*\.wal.*)", text, re.M)
@@ -175,6 +184,7 @@ def test_under_selinux_only_a_command_follows_the_link_to_the_log(marked, has_lo
 
 
 def test_unit_for_selinux_keeps_the_digest_and_the_lines_that_released_versions_read():
+    # Older versions of this program read the guard's paths from the assertions. Another digest would restart etcd.
     pattern = "^(?:Assert|Environment=ETCDCTL_REMOTE_DIGEST=).*"
     usual = re.findall(pattern, unit(CASES["wal and metrics"], selinux=False), re.M)
     confined = re.findall(pattern, unit(CASES["wal and metrics"], selinux=True), re.M)
@@ -244,6 +254,7 @@ def test_any_printable_argument_survives_systemd_parsing(value: str) -> None:
 def wrapper(tmp_path: Path) -> Path:
     """The wrapper on this machine, around an etcdctl that prints its environment and arguments."""
     places = f"paths: {{bin: {tmp_path}/bin, config: {tmp_path}/conf}}\n"
+    # pytest's folder may be in /tmp, which the unit would hide.
     cluster = parse_inventory(extra=places + "service: {PrivateTmp: null}\n")
     (tmp_path / "bin").mkdir()
     (tmp_path / "conf").mkdir()
@@ -251,6 +262,7 @@ def wrapper(tmp_path: Path) -> Path:
     script = tmp_path / "bin/etcdctl.sh"
     script.write_text(render.etcdctl_sh(cluster), "utf-8")
     fake = tmp_path / "bin/etcdctl"
+    # It prints the sorted ETCDCTL_ variables, and then each argument as <argument>.
     fake.write_text('#!/bin/sh\nenv | grep ^ETCDCTL_ | sort\nprintf "<%s>\\n" "$@"\n', "utf-8")
     for path in (script, fake):
         path.chmod(0o755)
@@ -290,6 +302,7 @@ def test_wrapper_omits_the_variable_of_a_flag_that_was_typed(wrapper: Path, flag
 
 @pytest.mark.skipif(os.geteuid() != 0 or not shutil.which("setpriv"), reason="needs root to become nobody")
 def test_wrapper_without_permission_suggests_sudo_or_the_etcd_group(wrapper: Path) -> None:
+    # Let the user `nobody` (65534) reach the wrapper, but not its configuration.
     for folder in wrapper.parents:
         if not folder.stat().st_mode & 0o001:
             folder.chmod(0o755)

@@ -1,4 +1,10 @@
-"""Which paths the unit hides or makes read-only. `tests/matrix/deploy/test_hosts.py` checks this on a real systemd."""
+"""Which paths the unit hides or makes read-only. `tests/matrix/deploy/test_hosts.py` checks this on a real systemd.
+
+`sandbox.restriction` returns the systemd option that keeps etcd from a path, or None. It takes a tuple of values for
+each option, one for each line of the unit. `service.resolve({})` gives our default options.
+A message may begin with the position of the mistake: "5:12" is line 5, column 12. `parse_inventory` appends `extra` to
+a valid inventory of three nodes, so `extra` starts on line 5.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +26,7 @@ def test_sandbox_options_decide_which_paths_are_visible_and_writable(
 
 
 def test_repeated_option_adds_paths_and_an_empty_value_resets() -> None:
-    lines = {"InaccessiblePaths": ("/srv -/mnt", "/data")}
+    lines = {"InaccessiblePaths": ("/srv -/mnt", "/data")}  # with `-`, the path need not exist
     assert all(sandbox.restriction(f"{path}/etcd", lines, writes=True) for path in ("/srv", "/mnt", "/data"))
 
     lines = {"InaccessiblePaths": ("/srv -/mnt", "", "/data")}

@@ -1,4 +1,8 @@
-"""The backup schedule: its times, its files, and reading it back from those."""
+"""The backup schedule: its times, its files, and reading it back from those.
+
+`schedule.files` returns the backup script, its systemd service and its timer. The script is the only record of the
+schedule on a host, so `schedule.read` parses its variables, and returns None unless all are valid.
+"""
 
 from __future__ import annotations
 
@@ -27,6 +31,7 @@ def test_interval_becomes_a_utc_calendar_expression(every: timedelta, times: str
     assert schedule.calendar(every) == times
 
 
+# An interval must be at least five minutes, and divide an hour or a day evenly.
 @pytest.mark.parametrize("every", [timedelta(0), HOUR / 60, 5 * HOUR, 1.5 * HOUR, 48 * HOUR])
 def test_unsupported_intervals_are_refused(every: timedelta) -> None:
     with pytest.raises(UsageError, match="--every"):
@@ -34,7 +39,7 @@ def test_unsupported_intervals_are_refused(every: timedelta) -> None:
 
 
 @pytest.mark.parametrize(
-    ("text", "size"), [("500M", 500 << 20), ("10G", 10 << 30), ("1t", 1 << 40), ("1.5GiB", 3 << 29)]
+    ("text", "size"), [("500M", 500 << 20), ("10G", 10 << 30), ("1t", 1 << 40), ("1.5GiB", 1536 << 20)]
 )
 def test_sizes_are_read(text: str, size: int) -> None:
     assert schedule.parse_size_flag(text, "--max-size") == size
@@ -70,13 +75,13 @@ def test_schedule_is_read_from_the_script_of_an_older_release() -> None:
 @pytest.mark.parametrize(
     ("original", "tampered"),
     [
-        ("n1 n2", "n1 $(reboot)"),
-        ("every=3600", "every=3601"),
-        ("every=3600", f"every={'9' * 40}"),
-        ("keep=5", "keep=0"),
-        ("days=30", "days=0"),
-        ("days=30", "days=٣"),
-        ("max_size=1", f"max_size={'1' * 5000}"),
+        pytest.param("n1 n2", "n1 $(reboot)", id="a command as a node"),
+        pytest.param("every=3600", "every=3601", id="an interval that no timer has"),
+        pytest.param("every=3600", f"every={'9' * 40}", id="a huge interval"),
+        pytest.param("keep=5", "keep=0", id="no backups"),
+        pytest.param("days=30", "days=0", id="no days"),
+        pytest.param("days=30", "days=٣", id="an Arabic digit"),
+        pytest.param("max_size=1", f"max_size={'1' * 5000}", id="too many digits"),
     ],
 )
 def test_tampered_script_gives_no_schedule(original: str, tampered: str) -> None:
@@ -92,6 +97,7 @@ def test_backup_service_uses_the_etcd_sandbox_and_cannot_see_the_data() -> None:
     lines = service.data.decode().splitlines()
     assert {"ProtectSystem=strict", "NoNewPrivileges=true", "CapabilityBoundingSet="} <= set(lines)
     assert {"InaccessiblePaths=-/srv/data", "InaccessiblePaths=-/srv/wal"} <= set(lines)
+    # `ProtectHome: null` applies to this service too. etcd's priorities and its `Restart=` do not.
     assert [line for line in lines if line.startswith(("ProtectHome", "Nice", "Restart=", "IOSched"))] == [
         "Nice=19",
         "IOSchedulingClass=idle",

@@ -1,4 +1,9 @@
-"""No value can add a line to a node's rendered files. A value that would is refused."""
+"""No value can add a line to a node's rendered files. A value that would is refused.
+
+Hypothesis draws hostile texts from `untrusted_input`. Each is put into a unit, which `systemd.lines` parses as systemd
+would. If the unit still has the same keys, the text has added no line. The *marker* is the JSON file on a host that
+names its member (`Identity`).
+"""
 
 from __future__ import annotations
 
@@ -26,11 +31,11 @@ from tests.unit.desired.inventories import fake_pki, parse_inventory
 
 CLUSTER = parse_inventory()
 UTF8_TEXT = untrusted_input.TEXT.filter(lambda text: "\ud800" not in text and "\udc80" not in text)
-"""Untrusted texts that can be encoded as UTF-8."""
+"""Untrusted texts without the two lone surrogates, which cannot be encoded as UTF-8."""
 
 
 MEMBER = Membership("token-1", "existing", fake_pki())
-"""This member's unit has no variable, so any variable that a value injects would show."""
+"""A member that has run. Unlike a founding member's, its command line has no variable, so an injected one would show."""
 
 
 def unit(cluster: ClusterSpec, membership: Membership = MEMBER) -> str:
@@ -47,6 +52,7 @@ def keys(text: str) -> list[tuple[str, str]]:
 @untrusted_input.few_examples
 @given(UTF8_TEXT)
 def test_a_setting_stays_one_argument(text: str) -> None:
+    # This setting takes free text. `check` returns the mistakes.
     allowed = not settings.check({"log-rotation-config-json": text}, CLUSTER.version)
     nodes = tuple(
         replace(node, settings={**node.settings, "log-rotation-config-json": text}) for node in CLUSTER.nodes
@@ -92,7 +98,7 @@ def test_service_option_ending_in_a_backslash_is_refused(text: str) -> None:
     """systemd joins a line that ends in a backslash with the one after it."""
     (mistake,) = service.check({"Environment": text})
     assert "ends in a backslash" in mistake.text
-    assert service.check({"Environment": "A=b\\\\"}) == []
+    assert service.check({"Environment": "A=b\\\\"}) == []  # two backslashes are one escaped backslash
 
 
 VALUE_CHECKS: tuple[Callable[[str], str], ...] = (
@@ -117,10 +123,14 @@ def test_other_accepted_values_need_no_shell_or_systemd_quoting(
     assert accepted is None or (shlex.quote(accepted) == accepted and "%" not in accepted)
 
 
+CONTROL_CHARACTERS = [*untrusted_input.ENDS[:7], "\0", "\x7f", "\x1b"]
+"""Seven ASCII line breaks, and NUL, DEL and ESC."""
+
+
 @untrusted_input.few_examples
-@given(st.text("a \"'%$", max_size=4), st.sampled_from([*untrusted_input.ENDS[:7], "\0", "\x7f", "\x1b"]))
-def test_rendering_refuses_control_characters(text: str, end: str) -> None:
-    with_control = f"{text}{end}{text}"
+@given(st.text("a \"'%$", max_size=4), st.sampled_from(CONTROL_CHARACTERS))
+def test_rendering_refuses_control_characters(text: str, control: str) -> None:
+    with_control = f"{text}{control}{text}"
     plan = schedule.Schedule(tuple(node.name for node in CLUSTER.nodes))
     for cluster in (replace(CLUSTER, name=with_control), replace(CLUSTER, user=with_control)):
         with pytest.raises(ValueError, match="control character"):
@@ -143,6 +153,7 @@ def test_wrapper_and_environment_file_are_valid_shell() -> None:
 def test_arbitrary_marker_text_is_refused_or_decodes_to_safe_values(text: str) -> None:
     identity = untrusted_input.parse_or_none(Identity.decode, text.encode("utf-8", "replace"))  # type: ignore[arg-type]
     if identity:
+        # No field needs quoting in a shell.
         assert all(shlex.quote(word) == word for word in untrusted_input.texts_in(identity))
         assert int(identity.cluster_id, 16) < 1 << 64
         assert Identity.decode(identity.encode()) == identity

@@ -1,4 +1,8 @@
-"""An Ansible inventory is recognised, and the `init` command in the message writes its hosts."""
+"""An Ansible inventory is recognised, and the error advises an `init` command that converts it.
+
+Users may pass Ansible's inventory with `-i` by mistake. The error then advises complete commands, in backticks, which
+create one of our inventories from the same hosts. `run` runs the real program.
+"""
 
 from __future__ import annotations
 
@@ -58,7 +62,7 @@ def convert_inventory(text: str, name: str = "hosts") -> ClusterSpec:
     Path(name).write_text(text)
     with pytest.raises(UsageError, match="is an Ansible inventory") as caught:
         reader.load(Path(name))
-    assert "not shown" not in caught.value.hint
+    assert "not shown" not in caught.value.hint  # the password in the samples above
     words = shlex.split(caught.value.hint.split("`")[3])  # the second command in backticks
     process = run(*words, folder=Path.cwd())
     assert process.returncode == 0, process.stderr
@@ -77,14 +81,35 @@ def test_the_etcd_group_is_converted_with_its_logins(text: str, name: str) -> No
 
 
 @pytest.mark.parametrize(
+    # `nodes` maps each node's name to its advertised address.
     ("text", "nodes"),
     [
-        ("[etcd]\ne[09:10].lan\n[web]\nw1\n", {"e09.lan": "e09.lan", "e10.lan": "e10.lan"}),
-        ("[etcd_cluster]\n10.0.0.7\nfd00::8\n[db]\n10.0.0.9\n", {"n1": "10.0.0.7", "n2": "fd00::8"}),
-        ("10.0.0.7\n10.0.0.8:2222 ansible_user=me\n", {"n1": "10.0.0.7", "n2": "10.0.0.8"}),
-        ("db:\n  hosts:\n    db-[a:b]:\n", {"db-a": "db-a", "db-b": "db-b"}),
-        ("[nodes]\na ansible_host='{{ x }}'\n[nodes:children]\nnodes\n", {"a": "a"}),
-        ("[etcd]\na ansible_host=127.0.0.1\nb ansible_host=127.0.0.1\n", {"n1": "10.0.0.11"}),
+        pytest.param(
+            "[etcd]\ne[09:10].lan\n[web]\nw1\n",
+            {"e09.lan": "e09.lan", "e10.lan": "e10.lan"},
+            id="a range of names",
+        ),
+        pytest.param(
+            "[etcd_cluster]\n10.0.0.7\nfd00::8\n[db]\n10.0.0.9\n",
+            {"n1": "10.0.0.7", "n2": "fd00::8"},
+            id="addresses instead of names",
+        ),
+        pytest.param(
+            "10.0.0.7\n10.0.0.8:2222 ansible_user=me\n", {"n1": "10.0.0.7", "n2": "10.0.0.8"}, id="no groups"
+        ),
+        pytest.param(
+            "db:\n  hosts:\n    db-[a:b]:\n", {"db-a": "db-a", "db-b": "db-b"}, id="a range in YAML"
+        ),
+        pytest.param(
+            "[nodes]\na ansible_host='{{ x }}'\n[nodes:children]\nnodes\n",
+            {"a": "a"},
+            id="a template and a group that contains itself",
+        ),
+        pytest.param(
+            "[etcd]\na ansible_host=127.0.0.1\nb ansible_host=127.0.0.1\n",
+            {"n1": "10.0.0.11"},
+            id="unusable hosts give an example",
+        ),
     ],
 )
 def test_hosts_are_found_in_any_layout(text: str, nodes: dict[str, str]) -> None:
@@ -115,6 +140,7 @@ def test_advised_command_depends_on_the_typed_task(typed: str, printed: str) -> 
     login = "--user ops --key '~/my keys/id'"
     hosts = "--host 203.0.113.1 --host 10.0.0.2:2222"
     assert process.returncode == exit_codes.USAGE
+    # The first command in backticks.
     assert process.stderr.split("`")[1] == f"{printed} {login} {hosts} --inventory inventory.yaml"
 
 

@@ -1,4 +1,8 @@
-"""Each kind of backup location is parsed, and an invalid one is refused with the expected form."""
+"""Each kind of backup location is parsed, and an invalid one is refused with the expected form.
+
+A location is a local folder, or the URL of a store: SFTP, S3, Google Cloud Storage (gs) or Azure (az). A `StoreAddress`
+has the scheme, the server or bucket, and the path. `check_location` returns valid text unchanged.
+"""
 
 from __future__ import annotations
 
@@ -55,7 +59,7 @@ def test_a_folder_is_left_as_it_is(text: str) -> None:
         ("", "not a backup location"),
         ("sftp://nas", "does not name a folder"),
         ("sftp:///srv", "does not name a server"),
-        ("sftp://-oProxyCommand=x/srv", "does not name a server"),
+        ("sftp://-oProxyCommand=x/srv", "does not name a server"),  # ssh would take this server for an option
         ("sftp://nas:x/srv", "is not a valid URL"),
         ("s3:///x", "does not name a bucket"),
         ("s3://b@c/x", "does not name a bucket"),
@@ -97,4 +101,5 @@ def test_secrets_are_refused_and_not_repeated(text: str) -> None:
     ],
 )
 def test_each_destination_type_has_a_manual_copy_command(address: str, command: str) -> None:
+    """With this command, an operator fetches the backup x.age without our program."""
     assert copy_command(address, "x.age") == command

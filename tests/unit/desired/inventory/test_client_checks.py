@@ -1,4 +1,8 @@
-"""The inventory's `clients` and `auth`."""
+"""Mistakes in the inventory's `clients` and `auth`, and the files that a client gets.
+
+A *client* is an application that uses etcd. It gets a set of files on its `hosts`, in the directory `to`: the CA, a
+certificate, a key, and settings for its `kind`. The set's name is derived from its content.
+"""
 
 from __future__ import annotations
 
@@ -38,6 +42,7 @@ def test_unworkable_client_or_auth_settings_are_refused(lines, message):
 
 
 def files_of_client(kind, login=None):
+    """Return the set of files for one client of this kind, whose Unix group is `app`."""
     cluster = parse_inventory(extra=f"clients: {{app: {{kind: {kind}, hosts: [db1], group: app}}}}\n")
     secrets = ClientSecrets(b"ca", b"certificate", Secret(b"key"), login)
     return client_files(cluster, cluster.clients[0], secrets, {"n1": "https://10.0.0.1:2379"})
@@ -46,10 +51,9 @@ def files_of_client(kind, login=None):
 @pytest.mark.parametrize("kind", ["grpc", "gateway", "patroni", "apiserver", "prometheus"])
 def test_only_the_clients_group_reads_a_file_with_its_key_or_password(kind):
     for file in files_of_client(kind, Login("app", Secret(b"a-password"))).files:
-        secret = file.data == b"key" or b"a-password" in file.data
-        assert (file.mode, file.owner, file.group) == (
-            (0o640, "root", "app") if secret else (0o644, "root", "root")
-        )
+        is_secret = file.data == b"key" or b"a-password" in file.data
+        expected = (0o640, "root", "app") if is_secret else (0o644, "root", "root")
+        assert (file.mode, file.owner, file.group) == expected
 
 
 def test_a_new_password_is_a_new_set_of_files():

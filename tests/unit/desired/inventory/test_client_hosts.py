@@ -1,4 +1,8 @@
-"""A node that leaves the inventory stays reachable as the host of a client."""
+"""A node that leaves the inventory stays reachable as the host of a client.
+
+A client's `hosts` may name a node, and then use that node's address and SSH login. So when `drop_node` removes the
+node, it must copy both into the client's entry.
+"""
 
 from __future__ import annotations
 
@@ -7,6 +11,7 @@ import pytest
 from etcdctl_remote.desired.inventory import editing, reader
 from etcdctl_remote.errors import Refused
 
+# The ways to write the node n2, which the tests drop.
 NODES = {
     "an address": "10.0.0.2",
     "IPv6": '"fd00::2"',
@@ -26,7 +31,8 @@ HOSTS = {
 
 
 def write_inventory(folder, node, clients):
-    first = '"fd00::1"' if "fd00" in node else "10.0.0.1"
+    """Write an inventory in which `node` is the entry of n2, and `clients` is the body of that section."""
+    first = '"fd00::1"' if "fd00" in node else "10.0.0.1"  # n1 gets the same IP family as n2
     path = folder / "inventory.yaml"
     path.write_text(
         f'cluster: demo\nversion: "3.6.18"\nnodes:\n  n1: {first}\n  n2: {node}\nclients:\n{clients}\n'
@@ -35,6 +41,7 @@ def write_inventory(folder, node, clients):
 
 
 def logins(path):
+    """List how each host of each client is reached."""
     clients = reader.load(path).clients
     return [(client.name, host.name, host.host, host.ssh) for client in clients for host in client.hosts]
 
@@ -56,6 +63,7 @@ def test_clients_may_share_their_hosts_through_an_alias(tmp_path):
 
 
 def test_hosts_that_cannot_be_edited_refuse_the_removal_and_say_what_to_write(tmp_path):
+    """n2's name has a YAML anchor (`&n`) that another client uses. `refuse_uneditable` only tries the edit."""
     path = write_inventory(tmp_path, "10.0.0.2", "  pg: {hosts: [&n n2, n1]}\n  app: {hosts: [*n]}")
     with pytest.raises(Refused, match="must edit the inventory") as refusal:
         editing.refuse_uneditable(editing.drop_node, path, "n2")

@@ -1,4 +1,4 @@
-"""Spans of time on the command line."""
+"""Durations in flags, such as `--within 30d`: `parse_duration` reads them, and `duration` writes them."""
 
 from __future__ import annotations
 
@@ -37,12 +37,12 @@ def test_valid_durations_are_parsed(text: str, span: timedelta) -> None:
         "30",
         "d",
         "-1d",
-        "90s",
+        "90s",  # not whole minutes
         "30D",
-        "1M",
+        "1M",  # could mean a month or a minute
         "+3d",
         "1e3d",
-        "٣d",
+        "٣d",  # an Arabic digit
         "3d\n4d",
     ],
 )

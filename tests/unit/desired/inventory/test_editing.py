@@ -1,4 +1,8 @@
-"""An edit of an inventory changes only what was meant, and keeps every comment."""
+"""An edit of an inventory changes only what was meant, and keeps every comment.
+
+Each function of `editing` returns whether it changed the file. With `trial=True` it only checks that the edit would
+work. The first tests let Hypothesis draw the layout of the file, and follow each comment by its tag.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +29,7 @@ Edit = Callable[[Path], bool]
 
 @pytest.fixture
 def write_inventory(tmp_path: Path) -> Callable[[str], Path]:
-    """Return a function that writes an inventory with the given `nodes` section."""
+    """Return a function that writes an inventory with the given `nodes` section, from line 3 on."""
 
     def write(nodes: str) -> Path:
         path = tmp_path / "inventory.yaml"
@@ -43,48 +47,53 @@ def addresses(cluster: ClusterSpec) -> dict[str, str | None]:
 @st.composite
 def layouts(draw: st.DrawFn) -> tuple[str, list[str]]:
     """Draw an inventory in one of the usual layouts, and its node names. Each comment has a unique tag, such as `#c7`."""
-    count = itertools.count(1)
+    tag_numbers = itertools.count(1)
 
     def comment(lead: str = "  ") -> str:
         """Draw a comment, or nothing."""
-        return f"{lead}#c{next(count)} of old" if draw(st.booleans()) else ""
+        return f"{lead}#c{next(tag_numbers)} of old" if draw(st.booleans()) else ""
 
-    def block(name: str, at: int) -> list[str]:
-        """Draw the lines of node number `at` in YAML's block style."""
+    def block(name: str, number: int) -> list[str]:
+        """Draw the lines of node number `number` in YAML's block style."""
         quote = draw(st.sampled_from(["", "'", '"']))
-        address = draw(st.sampled_from([f"10.0.0.{at}", f'"10.0.0.{at}"', f"'fd00::{at}'"]))
-        above = [line for line in [comment("  ")] if line]
+        address = draw(st.sampled_from([f"10.0.0.{number}", f'"10.0.0.{number}"', f"'fd00::{number}'"]))
+        comment_above = comment("  ")
+        above = [comment_above] if comment_above else []
+        # Only an address; a flow map on one line, and on two; a block with a list; a block with a nested map.
         forms = [
             [f"  {quote}{name}{quote}: {address}{comment()}"],
-            [f"  {name}: {{address: {address}, names: [x{at}.example]}}{comment()}"],
-            [f"  {name}: {{address: {address},{comment()}", f"    names: [x{at}.example]}}{comment()}"],
+            [f"  {name}: {{address: {address}, names: [x{number}.example]}}{comment()}"],
+            [f"  {name}: {{address: {address},{comment()}", f"    names: [x{number}.example]}}{comment()}"],
             [
                 f"  {name}:{comment()}",
                 f"    address: {address}{comment()}",
                 f"    names:{comment()}",
-                f"      - x{at}.example{comment()}",
-                *filter(None, [comment("    ")]),
+                f"      - x{number}.example{comment()}",
+                *filter(None, [comment("    ")]),  # perhaps a comment on a line of its own
             ],
             [f"  {name}:", f"    ssh:{comment()}", "      port: 22", f"    address: {address}{comment()}"],
         ]
-        return above + draw(st.sampled_from(forms)) + [""] * draw(st.integers(0, 1))
+        form = draw(st.sampled_from(forms))
+        blank_lines = [""] * draw(st.integers(0, 1))
+        return above + form + blank_lines
 
     def flow(names: list[str]) -> list[str]:
         """Draw the whole section `nodes` in YAML's flow style."""
-        items = [f"{name}: 10.0.0.{at}" for at, name in enumerate(names, 1)]
+        items = [f"{name}: 10.0.0.{number}" for number, name in enumerate(names, 1)]
         if draw(st.booleans()):
             return [f"nodes: {{{', '.join(items)}}}{comment()}"]
         lines = [f"  {item},{comment()}" for item in items[:-1]]
         last = f"  {items[-1]}{draw(st.sampled_from(['', ',']))}{comment()}"
+        # The closing brace is on a line of its own, or follows the last node.
         end = [last, "}"] if draw(st.booleans()) else [f"  {items[-1]}}}"]
         return ["nodes: {", *lines, *end]
 
-    names = [f"n{at}" for at in range(1, draw(st.integers(2, 5)) + 1)]
-    body = [line for at, name in enumerate(names, 1) for line in block(name, at)]
+    names = [f"n{number}" for number in range(1, draw(st.integers(2, 5)) + 1)]
+    body = [line for number, name in enumerate(names, 1) for line in block(name, number)]
     nodes = flow(names) if draw(st.booleans()) else [f"nodes:{comment()}", *body]
     version = draw(st.sampled_from(["3.6.14", '"3.6.14"', "'v3.6.14'"]))
-    head = [f"#c{next(count)} head", "cluster: demo", f"version: {version}{comment()}"]
-    tail = ["", f"#c{next(count)} tail", "ssh:", f"  user: ops{comment()}"]
+    head = [f"#c{next(tag_numbers)} head", "cluster: demo", f"version: {version}{comment()}"]
+    tail = ["", f"#c{next(tag_numbers)} tail", "ssh:", f"  user: ops{comment()}"]
     parts = [head, nodes, tail] if draw(st.booleans()) else [head, ["ssh: {user: ops}"], nodes]
     ending = draw(st.sampled_from(["\n", "\r\n"]))
     text = ending.join(line for part in parts for line in part)
@@ -126,6 +135,7 @@ def test_drop_node_removes_only_the_lines_of_that_node(
         lost = [line for line in text.splitlines() if line and line not in new_text.splitlines()]
         assert any(mentions_node.search(line) for line in lost)
 
+        # The first line of every other node is still there, apart from its comment and a final comma or brace.
         other_nodes = [
             line
             for line in text.splitlines()
@@ -169,7 +179,7 @@ def test_set_address_can_keep_the_old_address_as_a_name(
     }
     assert COMMENT_TAG.findall(new_text) == COMMENT_TAG.findall(text)
 
-    # The way back removes the names again.
+    # Setting the old address with an empty list removes the names again.
     old = addresses(before)[name]
     _, restored, restored_text = apply_edit(
         scratch, new_text, lambda path: editing.set_address(path, name, old or "10.0.0.9", names=[])
@@ -213,6 +223,7 @@ def test_line_of_finds_the_line_of_a_node(
     file, _, line = editing.line_of(scratch, name).partition(":")
     assert file == scratch.name
     assert re.search(rf"\b{name}\b", text.splitlines()[int(line) - 1])
+    # For a file that cannot be read, only its name is returned.
     assert editing.line_of(scratch.with_name("gone.yaml"), name) == "gone.yaml"
 
 
@@ -276,31 +287,37 @@ def test_trial_edit_writes_nothing_and_reports_uneditable_lines(
 
 # Each case has the `nodes` section, the edit, the line that the error names, and the reason that it gives.
 UNEDITABLE: list[tuple[str, Edit, int, str]] = [
+    # The only node cannot be dropped.
     ("nodes:\n  n1: 10.0.0.1\n", lambda path: editing.drop_node(path, "n1"), 4, "not be a valid inventory"),
+    # n2 uses n1's anchor.
     (
         "nodes:\n  n1: {address: 10.0.0.1, ssh: &s {port: 22}}\n  n2: {address: 10.0.0.2, ssh: *s}\n",
         lambda path: editing.drop_node(path, "n1"),
         4,
         "not be a valid inventory",
     ),
+    # n2 has an interface instead of an address.
     (
         "nodes:\n  n1: 10.0.0.1\n  n2: {interface: wg0, host: x}\n",
         lambda path: editing.set_address(path, "n2", "10.0.0.2"),
         5,
         "not make exactly the intended change",
     ),
+    # There is no n3.
     (
         "nodes:\n  n1: 10.0.0.1\n",
         lambda path: editing.set_address(path, "n3", "10.0.0.3"),
         3,
         "not make exactly the intended change",
     ),
+    # Replacing the list would lose its comment.
     (
         "nodes:\n  n1:\n    address: 10.0.0.1\n    names:\n      - a  # why\n      - b\n",
         lambda path: editing.set_address(path, "n1", "10.0.0.7", names=["10.0.0.1"]),
         4,
         "not make exactly the intended change",
     ),
+    # n2 has that address.
     (
         "nodes:\n  n1: 10.0.0.1\n  n2: 10.0.0.2\n",
         lambda path: editing.set_address(path, "n1", "10.0.0.2"),
@@ -338,7 +355,7 @@ def test_a_version_that_cannot_be_changed_safely_is_left(
     write_inventory: Callable[[str], Path], trial: bool
 ) -> None:
     path = write_inventory("nodes:\n  n1: 10.0.0.1\n")
-    text = path.read_text().replace("3.6.14", ">-\n  3.6.14")
+    text = path.read_text().replace("3.6.14", ">-\n  3.6.14")  # a folded scalar, on two lines
     path.write_text(text)
     with pytest.raises(Failed, match=rf"{path}:2: cannot edit this line"):
         editing.set_version(path, Version(3, 7, 1), trial=trial)
@@ -410,17 +427,19 @@ def test_concurrent_change_to_the_file_is_not_overwritten(
 
 @pytest.mark.parametrize("newline", ["\n", "\r\n"])
 @pytest.mark.parametrize(
-    ("mark", "encoding"),
+    ("byte_order_mark", "encoding"),
     [
         (b"\xff\xfe", "utf-16-le"),  # Out-File of Windows PowerShell
         (b"\xfe\xff", "utf-16-be"),
         (b"\xef\xbb\xbf", "utf-8"),
     ],
 )
-def test_a_file_stays_in_its_encoding(mark: bytes, encoding: str, newline: str, tmp_path: Path) -> None:
+def test_a_file_stays_in_its_encoding(
+    byte_order_mark: bytes, encoding: str, newline: str, tmp_path: Path
+) -> None:
     path = tmp_path / "inventory.yaml"
     text = 'cluster: demo\nversion: "3.6.14" # für alle\nnodes:\n  n1: 10.0.0.1\n  n2: 10.0.0.2 # Keller\n'
-    path.write_bytes(mark + text.replace("\n", newline).encode(encoding))
+    path.write_bytes(byte_order_mark + text.replace("\n", newline).encode(encoding))
     assert addresses(reader.load(path)) == {"n1": "10.0.0.1", "n2": "10.0.0.2"}
 
     assert editing.set_address(path, "n2", "10.0.0.9")
@@ -428,4 +447,4 @@ def test_a_file_stays_in_its_encoding(mark: bytes, encoding: str, newline: str, 
     assert editing.set_version(path, Version(3, 7, 1))
 
     expected = 'cluster: demo\nversion: "3.7.1" # für alle\nnodes:\n  n2: 10.0.0.9 # Keller\n'
-    assert path.read_bytes() == mark + expected.replace("\n", newline).encode(encoding)
+    assert path.read_bytes() == byte_order_mark + expected.replace("\n", newline).encode(encoding)

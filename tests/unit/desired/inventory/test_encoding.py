@@ -1,4 +1,7 @@
-"""A file that is far too large to be the intended one is refused by its size."""
+"""A file that is far too large to be the intended one is refused by its size.
+
+For example, an operator gives a backup where an inventory or a key is expected. It must not be read into memory.
+"""
 
 from __future__ import annotations
 
@@ -16,6 +19,7 @@ from etcdctl_remote.pki import external_roots, importing, keyring
 from etcdctl_remote.remote import login
 from etcdctl_remote.tasks.runner import inventory_choice
 
+# The functions that read a file which the user names, by the flag or setting that names it.
 READERS: dict[str, Callable[[Path], object]] = {
     "-i": inventory.load,
     "--crl": lambda path: revocation_import._read(str(path)),
@@ -42,7 +46,7 @@ def test_huge_input_file_is_refused_with_its_size(backup: Path, reader: str) -> 
 
 
 def test_huge_ca_file_is_reported_as_too_large(backup: Path) -> None:
-    candidate = importing.Candidate()
+    candidate = importing.Candidate()  # collects the problems of a CA import, which are not raised
     importing._certificates(backup, candidate)
     assert "too large (1 GiB" in candidate.problems[0]
 
@@ -51,6 +55,7 @@ def test_endless_device_is_refused_at_the_size_limit(tmp_path: Path) -> None:
     endless = Path("/dev/zero")
     with pytest.raises(Problem, match="the limit is 1 MiB"):
         inventory.load(endless)
-    inventory_choice._refuse_example(endless)  # it reads the inventory too, and must return
+    # Before a task runs, this check reads the inventory too. It must not hang, and leaves the error to the task.
+    inventory_choice._refuse_example(endless)
     with pytest.raises(OSError, match="the limit is 3 B"):
         read_bounded(endless, most=3)

@@ -1,4 +1,7 @@
-"""`init` writes a valid inventory and a JSON schema, and the example inventory shows every key."""
+"""`init` writes a valid inventory and a JSON schema, and the example inventory shows every key.
+
+The *example* is inventory.yaml at the top of the repository. It shows alternative keys as comments.
+"""
 
 from __future__ import annotations
 
@@ -20,23 +23,26 @@ def test_the_example_loads() -> None:
 
 
 def _example_with_alternatives() -> str:
-    """Return the example with its commented-out alternatives enabled."""
+    """Return the example with its commented-out alternatives enabled: `#  key:` becomes `  key:`."""
     return re.sub(r"^#( +[a-z_]+:)", r"\1", EXAMPLE.read_text("utf-8"), flags=re.M)
 
 
 @pytest.mark.parametrize(
-    # Some alternatives exclude each other. Each pattern removes the lines of all but one set.
+    # Some alternatives exclude each other. Each pattern matches the keys to remove, so that one alternative stays.
     "without",
     [
+        # A CA key of our own stays.
         r"^ +(shared|at|recipients|identity|external|trust|peer_trust|folder|command|peer_command):.*\n",
+        # An external CA that signs by a command stays.
         r"^ +(ca_key|protect|shared|at|recipients|identity|passphrase|folder):.*\n",
+        # An external CA that signs through a folder stays.
         r"^ +(ca_key|protect|shared|at|recipients|identity|passphrase|command|peer_command):.*\n",
     ],
 )
 def test_commented_alternatives_of_the_example_load(without: str) -> None:
-    text = re.sub(
-        without, "", _example_with_alternatives().replace("protect: age", "protect: passphrase"), flags=re.M
-    )
+    # The keys for age are always removed, so the CA key is protected by a passphrase instead.
+    example = _example_with_alternatives().replace("protect: age", "protect: passphrase")
+    text = re.sub(without, "", example, flags=re.M)
     assert reader.parse(text, EXAMPLE).warnings == ()
 
 
@@ -63,10 +69,12 @@ def _keys_in(tree: Any, where: str = "") -> set[str]:
 
 def test_the_example_shows_every_key() -> None:
     tree = yaml.safe_load(_example_with_alternatives())
+    # The schema's paths lack the names of nodes, clients and hosts: `nodes.n1.host` counts as `nodes.host`.
     written = _keys_in(tree).union(*(_keys_in(node, "nodes.") for node in tree["nodes"].values()))
     client = tree["clients"]["pg"]
     written |= _keys_in(client, "clients.") | _keys_in(client["hosts"]["db1"], "clients.hosts.")
 
+    # The nested `ssh` sections repeat the one at the top, so the example need not show their keys.
     keys = {
         key
         for key in _schema_keys(schema.Inventory)
@@ -74,7 +82,7 @@ def test_the_example_shows_every_key() -> None:
     }
     # The keys of an attached cluster exclude most other keys, so its guide shows them instead of the example.
     guide = (Path(__file__).parents[4] / "docs/attached.md").read_text("utf-8")
-    attached = yaml.safe_load(guide.split("```yaml")[1].partition("```")[0])
+    attached = yaml.safe_load(guide.split("```yaml")[1].partition("```")[0])  # its first YAML block
     written |= _keys_in(attached) | _keys_in(attached["attach"]["members"]["n1"], "attach.members.")
 
     assert len(keys) > 35
@@ -82,6 +90,7 @@ def test_the_example_shows_every_key() -> None:
 
 
 def test_init_writes_what_parse_reads() -> None:
+    # Without quotes, YAML would read the names `2` and `on` as a number and a boolean.
     text = init.new_inventory(
         "demo", ["n1=10.0.0.11", "2=10.0.0.12", "on=fd00::3"], login=init.SshFlags(user="ops")
     )
@@ -126,13 +135,14 @@ def test_init_says_that_the_cluster_flag_is_missing() -> None:
 
 
 def test_init_refuses_a_loopback_address_without_advice_for_a_running_cluster() -> None:
-    """There is no member to `readdress` yet, and no file whose line could be named. A single node may use one."""
+    """The inventory's error would advise `readdress` and name a line, but here there is no member or file yet."""
     with pytest.raises(UsageError) as caught:
         init.new_inventory("demo", ["n1=127.0.0.1", "n2=10.0.0.12"])
     assert caught.value.message == (
         "--node n1=127.0.0.1: 127.0.0.1 is a loopback address, so other members cannot connect to it; "
         "expected a routable address"
     )
+    # A cluster of one node may use a loopback address.
     assert "n1: 127.0.0.1" in init.new_inventory("demo", ["n1=127.0.0.1"])
 
 
@@ -144,11 +154,11 @@ def test_the_json_schema_knows_keys_and_flags() -> None:
 
     names = json_schema["properties"]["settings"]["propertyNames"]["enum"]
     assert "heartbeat-interval" in names
-    assert "cert-file" not in names
+    assert "cert-file" not in names  # the inventory may not set this flag
 
     to = json_schema["$defs"]["Backup"]["properties"]["to"]
     assert [branch["type"] for branch in to["anyOf"]] == ["string", "array"]
     assert to["default"] == ["backups"]
 
     (member,) = json_schema["properties"]["nodes"]["patternProperties"].values()
-    assert {"type": "string"} in member["anyOf"]
+    assert {"type": "string"} in member["anyOf"]  # a node may be just an address

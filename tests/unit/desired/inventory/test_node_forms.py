@@ -1,4 +1,7 @@
-"""`nodes` as a list, and nodes with only a DNS name: read, checked and edited."""
+"""`nodes` as a list, and nodes with only a DNS name: read, checked and edited.
+
+`ip` is another name for `address`. An expected message begins with LINE:COLUMN, and `nodes:` is on line 3.
+"""
 
 from __future__ import annotations
 
@@ -23,28 +26,29 @@ NODE_FORMS = [
 
 
 def parse(nodes: str) -> ClusterSpec:
+    """Parse an inventory in which this text follows `nodes:`."""
     return reader.parse(HEAD + nodes, Path("inv.yaml"))
 
 
-def nodes_text(item: str, *numbers: int) -> str:
+def nodes_text(form: str, *numbers: int) -> str:
     """Write the nodes with these numbers in one of the `NODE_FORMS`."""
-    return "\n" + "".join(item.format(f"n{n}", f"10.0.0.{n}") for n in numbers)
+    return "\n" + "".join(form.format(f"n{n}", f"10.0.0.{n}") for n in numbers)
 
 
-@pytest.mark.parametrize("item", NODE_FORMS)
-def test_each_form_means_the_same_as_the_map(item: str) -> None:
-    assert parse(nodes_text(item, 1, 2, 3)) == parse(" {n1: 10.0.0.1, n2: 10.0.0.2, n3: 10.0.0.3}")
+@pytest.mark.parametrize("form", NODE_FORMS)
+def test_each_form_means_the_same_as_the_map(form: str) -> None:
+    assert parse(nodes_text(form, 1, 2, 3)) == parse(" {n1: 10.0.0.1, n2: 10.0.0.2, n3: 10.0.0.3}")
 
 
-@pytest.mark.parametrize("item", NODE_FORMS)
-def test_edits_keep_the_form_and_the_comments(item: str, tmp_path: Path) -> None:
+@pytest.mark.parametrize("form", NODE_FORMS)
+def test_edits_keep_the_form_and_the_comments(form: str, tmp_path: Path) -> None:
     path = tmp_path / "inv.yaml"
-    path.write_text(HEAD + nodes_text(item, 1, 2, 3, 4, 5) + "# the end\n")
+    path.write_text(HEAD + nodes_text(form, 1, 2, 3, 4, 5) + "# the end\n")
     for name in ("n1", "n3", "n5"):
         editing.drop_node(path, name)
     editing.set_address(path, "n2", "10.0.0.9")
     editing.set_version(path, Version(3, 7, 1))
-    expected = HEAD + nodes_text(item, 2, 4) + "# the end\n"
+    expected = HEAD + nodes_text(form, 2, 4) + "# the end\n"
     assert path.read_text() == expected.replace("10.0.0.2", "10.0.0.9").replace("3.6.14", "3.7.1")
 
     editing.set_address(path, "n4", "10.0.0.8", names=["10.0.0.4"])
@@ -91,6 +95,7 @@ def test_mistake_is_reported_once_with_its_line(nodes: str, message: str) -> Non
     assert line.startswith(f"inv.yaml:{message}")
 
 
+# `node` is the entry of n1, with `%s` for its DNS name.
 @pytest.mark.parametrize("node", ["%s", "{address: %s}", "{host: %s}", "{advertise: %s}"])
 def test_dns_name_is_used_for_ssh_and_the_peer_url(node: str) -> None:
     """The address stays unknown until the host resolves the name."""

@@ -1,4 +1,8 @@
-"""The commands that are advised for a failed installation work as printed."""
+"""The commands that are advised for a failed installation work as printed.
+
+The hosts have an etcd that somebody else installed, and that does not work. The advice offers two ways: attach to that
+etcd and repair it, or write a managed inventory with `init` and run `deploy --replace`.
+"""
 
 from __future__ import annotations
 
@@ -27,6 +31,7 @@ nodes:
 
 
 def advised_commands(cluster):
+    """Return the commands that the advice has in backticks, in their order."""
     return re.findall("`([^`]+)`", advise_both_ways(cluster))
 
 
@@ -40,21 +45,25 @@ def test_advised_init_writes_a_managed_inventory_with_the_logins_of_the_attached
 
     assert run(*shlex.split(init), folder=tmp_path).returncode == 0
     written = reader.load(tmp_path / "pg-new-2.yaml")
+    # Only a managed inventory gives its nodes our default settings, so those are not compared.
     assert [replace(node, settings={}) for node in written.nodes] == [
         replace(node, settings={}) for node in attached.nodes
     ]
 
 
 @pytest.mark.parametrize(
+    # `hosts` are the values of `--host`, and `nodes` the flags that the advised `init` has for them.
     ("hosts", "nodes"),
     [
         (["10.0.0.1", "me@10.0.0.2"], "--node n1=10.0.0.1 --node n2=10.0.0.2 --ssh n2=me@10.0.0.2"),
+        # SSH ports of one gateway reveal no addresses, so the operator must fill in ADDRESS.
         (["lan:1", "lan:2"], "--node n1=ADDRESS --ssh n1=lan:1 --node n2=ADDRESS --ssh n2=lan:2"),
     ],
 )
 def test_hosts_without_an_inventory_get_names(tmp_path, hosts, nodes):
     path = tmp_path / "inventory.yaml"
-    named = parse_named_hosts("adopt", path, LookRequest("pg", hosts, SshFlags(), root_password=None))
-    attach, _, init, _ = advised_commands(named)
+    # The cluster as `adopt --cluster pg --host …` knows it before any inventory exists.
+    cluster = parse_named_hosts("adopt", path, LookRequest("pg", hosts, SshFlags(), root_password=None))
+    attach, _, init, _ = advised_commands(cluster)
     assert attach == f"attach --cluster pg --host {hosts[0]} --host {hosts[1]} -i {path}"
     assert init == f"init --cluster pg {nodes} -i {path}"

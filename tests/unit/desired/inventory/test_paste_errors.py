@@ -1,4 +1,7 @@
-"""Inventories that were damaged by a web page, a word processor, a template or a git merge."""
+"""Inventories that were damaged by a web page, a word processor, a template or a git merge.
+
+Most tests damage the valid inventory `GOOD` by replacing the text `old` with `new`.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +16,7 @@ GOOD = 'cluster: prod\nversion: "3.6.14"\nnodes:\n  n1: 10.0.0.11\n  n2: 10.0.0.
 
 
 def mistakes(text: str) -> list[str]:
-    """Return the errors in this text. Each has the form `i:LINE:COLUMN: MESSAGE`."""
+    """Return the errors in this text. The file is named `i`, so each has the form `i:LINE:COLUMN: MESSAGE`."""
     with pytest.raises(UsageError) as caught:
         reader.parse(text, Path("i"))
     return caught.value.message.splitlines()
@@ -49,8 +52,10 @@ def test_all_code_fences_and_merge_markers_are_reported() -> None:
 
 
 def test_odd_characters_do_not_hide_other_mistakes() -> None:
+    # In a comment, a typographic apostrophe and a no-break space are no mistakes.
     errors = mistakes(GOOD.replace("10.0.0.11", "10.0.0  # n’est\u00a0: pas"))
     assert errors == ["i:4:7: '10.0.0' is not an IP address; expected IPv4 or IPv6, without port or prefix"]
+    # Typographic quotes on line 2, and an incomplete address on line 5.
     both = mistakes(GOOD.replace('"3.6.14"', "“3.6.14”").replace("10.0.0.12", "10.0.0"))
     assert line_numbers(both) == ["2", "5"]
 

@@ -1,4 +1,8 @@
-"""The inventory's settings for who signs certificates, and how a CA key is stored."""
+"""The inventory's settings for who signs certificates, and how a CA key is stored.
+
+Either our own CA signs, whose key `ca_key` may encrypt with a passphrase or with age, or an `external` CA does. That
+one is reached through a `command` or a `folder` of requests, and `trust` and `peer_trust` name its certificates.
+"""
 
 from __future__ import annotations
 
@@ -10,11 +14,12 @@ from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.desired.inventory.model import CaKeySpec, ExternalSpec, PkiSpec
 from etcdctl_remote.errors import UsageError
 
-AGE = "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p"
+AGE = "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p"  # a public key of age
 HEAD = 'cluster: demo\nversion: "3.6.14"\nnodes: {n1: 10.0.0.1}\n'
 
 
 def pki(text: str) -> PkiSpec:
+    """Parse these settings as the section `pki`. Relative paths start at /home/me."""
     return reader.parse(f"{HEAD}pki: {{{text}}}\n", Path("/home/me/inventory.yaml")).pki
 
 
@@ -51,6 +56,7 @@ def test_ca_key_and_external_signer_settings_are_parsed() -> None:
 
 
 @pytest.mark.parametrize(
+    # `expected` has a part of each error.
     ("text", "expected"),
     [
         ("ca_key: {protect: age}", ["needs keys to encrypt for; add `recipients`", "needs a key to decrypt with"]),
@@ -75,6 +81,6 @@ def test_ca_key_and_external_signer_settings_are_parsed() -> None:
 )  # fmt: skip
 def test_contradictions_are_named(text: str, expected: list[str]) -> None:
     errors = mistakes(text)
-    assert "hunter2" not in "".join(errors)
+    assert "hunter2" not in "".join(errors)  # a passphrase that was written by mistake is never repeated
     assert len(errors) == len(expected), errors
     assert all(any(part in line for line in errors) for part in expected), errors

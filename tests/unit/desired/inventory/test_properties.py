@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from ipaddress import IPv4Address, IPv6Address
 from pathlib import Path
 from typing import Any
 
@@ -16,24 +17,30 @@ from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.errors import UsageError
 
+
+def is_address_of_a_host(address: IPv4Address | IPv6Address) -> bool:
+    if address.is_multicast or address.is_link_local or address.is_loopback:
+        return False
+    if address.version == 6:
+        return not address.is_unspecified
+    return IPv4Address("1.0.0.0") < address < IPv4Address("224.0.0.0")
+
+
 PATH = Path("/x/inventory.yaml")
 NAMES = st.from_regex(r"[a-z][a-z0-9.-]{0,20}[a-z0-9]", fullmatch=True)
+# One or two DNS labels, such as `db-1.lan`.
 HOST_NAMES = st.from_regex(
     r"[a-z]([a-z0-9-]{0,9}[a-z0-9])?([.][a-z]([a-z0-9-]{0,9}[a-z0-9])?)?", fullmatch=True
 )
-ADDRESSES = st.ip_addresses().filter(
-    lambda a: (
-        not (a.is_multicast or a.is_link_local or a.is_loopback)
-        # Not `::`, nor an IPv4 address in 0.0.0.0/8 or from 224.0.0.0 on.
-        and (int(a) > 1 if a.version == 6 else 1 << 24 < int(a) < 224 << 24)
-    )
-)
+ADDRESSES = st.ip_addresses().filter(is_address_of_a_host)
 NEWEST_3_6 = versions.newest("3.6")
+# etcd's flags that take a whole number, and that an inventory may set.
 NUMERIC_SETTINGS = sorted(
     name
     for name in settings.flag_names(NEWEST_3_6)
     if name not in OWNED and settings.flags()[name].kind == "uint" and "experimental" not in name
 )
+# Real keys and YAML's merge key, so that random YAML gets past the check for unknown keys.
 WORDS = """
     cluster version nodes ssh release settings service paths ports user pki address interface host
     advertise names key jump timeout n1 data wal client peer metrics feature-gates Nice <<
@@ -42,6 +49,7 @@ KEYS = st.sampled_from(WORDS.split())
 SCALARS = (
     st.none() | st.booleans() | st.integers() | st.floats() | st.text(max_size=12) | ADDRESSES.map(str) | KEYS
 )
+# Any YAML: lists and maps of scalars, nested.
 TREES = st.recursive(
     SCALARS,
     lambda inner: (
@@ -108,9 +116,10 @@ def inventories(draw: st.DrawFn) -> dict[str, Any]:
     addresses = draw(st.lists(ADDRESSES, min_size=len(names), max_size=len(names), unique=True))
     nodes: dict[str, Any] = {}
     for name, address in zip(names, addresses, strict=True):
-        long = {"address": str(address), "names": draw(st.lists(HOST_NAMES, max_size=2))}
-        nodes[name] = draw(st.sampled_from([str(address), long]))
+        as_map = {"address": str(address), "names": draw(st.lists(HOST_NAMES, max_size=2))}
+        nodes[name] = draw(st.sampled_from([str(address), as_map]))
     ports = draw(st.lists(st.integers(1, 65535), min_size=3, max_size=3, unique=True))
+    # This range is also valid for the election timeout.
     flags = draw(st.dictionaries(st.sampled_from(NUMERIC_SETTINGS), st.integers(5000, 6000), max_size=4))
     flags.pop("heartbeat-interval", None)  # it must be at most a fifth of the election timeout
     return {

@@ -1,4 +1,7 @@
-"""Reading an inventory: its meaning, and every mistake with its position."""
+"""Reading an inventory: its meaning, and every mistake with its position.
+
+An expected error is the start of a message, after LINE:COLUMN. The faulty text is usually the first line of the file.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +30,7 @@ def mistakes(text: str) -> list[str]:
 
 
 def with_required_keys(text: str, nodes: str = NODES) -> str:
-    """Complete one line to an inventory. The line stays the first."""
+    """Append the required keys that this one line does not set, so that it becomes a whole inventory."""
     required = {"cluster": "cluster: demo\n", "version": 'version: "3.6.18"\n', "nodes": nodes}
     return text + "".join(value for key, value in required.items() if not text.startswith(key))
 
@@ -109,6 +112,7 @@ def test_node_settings_override_cluster_settings_and_defaults() -> None:
     assert settings["log-level"] == "info"
     assert settings["snapshot-count"] == "5000"
     assert "pre-vote" not in settings
+    # The gates are merged one by one: the first is the node's, the second our default, and the third the cluster's.
     assert (
         settings["feature-gates"] == "CompactHashCheck=false,InitialCorruptCheck=true,SetMemberLocalAddr=true"
     )
@@ -119,7 +123,7 @@ def test_service_options_are_merged() -> None:
     assert "Nice" not in cluster.service
     assert cluster.service["LimitNOFILE"] == ("9",)
     assert cluster.service["Environment"] == ("A=1", "B=2")
-    assert cluster.service["UMask"] == ("0077",)
+    assert cluster.service["UMask"] == ("0077",)  # one of our defaults
 
 
 def test_backup_destinations_default_to_a_folder_beside_the_inventory() -> None:
@@ -135,7 +139,7 @@ def test_empty_sections_are_accepted() -> None:
 
 
 @pytest.mark.parametrize(
-    ("text", "line"),
+    ("text", "expected"),
     [
         ("version: 3.10\n", "1:10: '3.10' is not a version number; expected X.Y.Z, for example "),
         ("version: 3.6\n", "1:10: '3.6' has no patch number; expected a full version such as \"3.6.18\""),
@@ -336,15 +340,26 @@ def test_empty_sections_are_accepted() -> None:
         ),
     ],
 )
-def test_mistake_is_reported_with_location_and_expected_value(text: str, line: str) -> None:
+def test_mistake_is_reported_with_location_and_expected_value(text: str, expected: str) -> None:
+    # One node whose name and address occur in no case, so that it adds no error.
     errors = mistakes(with_required_keys(text, nodes="nodes: {n9: 10.9.9.9}\n"))
-    assert any(error.startswith(f"inv.yaml:{line}") for error in errors), "\n".join(errors)
+    assert any(error.startswith(f"inv.yaml:{expected}") for error in errors), "\n".join(errors)
 
 
 def test_all_mistakes_at_once_in_the_order_of_the_file() -> None:
     errors = mistakes(
-        'cluster: "a b"\nversion: "3.6.18"\nshh: {}\nnodes:\n  n1: 10.0.0.1\n  n1: 10.0.0.9\n  n2: 10.0.0.1\n'
-        "settings:\n  debug: true\nservice:\n  ExecReload: x\nports: {client: x}\n"
+        'cluster: "a b"\n'  # 1: an invalid name
+        'version: "3.6.18"\n'
+        "shh: {}\n"  # 3: an unknown key
+        "nodes:\n"
+        "  n1: 10.0.0.1\n"
+        "  n1: 10.0.0.9\n"  # 6: a repeated name
+        "  n2: 10.0.0.1\n"  # 7: a repeated address
+        "settings:\n"
+        "  debug: true\n"  # 9: a removed flag
+        "service:\n"
+        "  ExecReload: x\n"  # 11: an option that may not be set
+        "ports: {client: x}\n"  # 12: not a number
     )
     line_numbers = [error.split(":")[1] for error in errors]
     assert line_numbers == ["1", "3", "6", "7", "9", "11", "12"]
@@ -360,7 +375,7 @@ def test_missing_keys_are_named() -> None:
 
 
 @pytest.mark.parametrize(
-    ("text", "line"),
+    ("text", "expected"),
     [
         ("", "1:1: not an inventory"),
         ("- a\n", "1:1: not an inventory"),
@@ -374,11 +389,12 @@ def test_missing_keys_are_named() -> None:
         ("a: 'x\0'\n", "1:1: invalid YAML"),
     ],
 )
-def test_file_that_is_not_an_inventory_is_refused_with_a_location(text: str, line: str) -> None:
-    assert any(error.startswith(f"inv.yaml:{line}") for error in mistakes(text))
+def test_file_that_is_not_an_inventory_is_refused_with_a_location(text: str, expected: str) -> None:
+    assert any(error.startswith(f"inv.yaml:{expected}") for error in mistakes(text))
 
 
 def test_billion_laughs_alias_expansion_is_refused() -> None:
+    """Each list has nine aliases of the list before it, so the last would expand to 9 ** 10 items."""
     lines = ["a0: &a0 [x, x, x, x, x, x, x, x, x]"]
     lines += [f"a{n}: &a{n} [{', '.join([f'*a{n - 1}'] * 9)}]" for n in range(1, 10)]
     assert "expand to too much data" in mistakes("\n".join(lines))[0]

@@ -1,4 +1,4 @@
-"""`[USER@]HOST[:PORT]` in a flag."""
+"""`SshTarget` parses and prints `[USER@]HOST[:PORT]`, the form in which a flag names a host."""
 
 from __future__ import annotations
 

@@ -12,12 +12,14 @@ from etcdctl_remote.errors import UsageError
 
 
 def parse(line: str) -> ClusterSpec:
+    """Parse a valid inventory of one node that begins with this line."""
     return reader.parse(
         f'{line}\ncluster: demo\nversion: "3.6.14"\nnodes: {{n1: 10.0.0.1}}\n', Path("inv.yaml")
     )
 
 
 @pytest.mark.parametrize(
+    # `line` has `%s` in the place of the value. `typed` and `plain` are two ways to write the same value.
     ("line", "typed", "plain"),
     [
         *(
@@ -49,14 +51,14 @@ def test_a_unit_or_quotes_give_the_same_cluster(line: str, typed: str, plain: st
 
 
 def test_values_passed_to_etcd_and_systemd_keep_their_spelling() -> None:
-    """A new spelling would change the systemd unit, and so restart existing clusters."""
+    """A value that they read as it is stays unconverted. Converting it would change the unit, and restart clusters."""
     cluster = parse("settings: {auto-compaction-retention: 60m}\nservice: {MemoryMax: 2G, Environment: 1GiB}")
     assert cluster.nodes[0].settings["auto-compaction-retention"] == "60m"
     assert (cluster.service["MemoryMax"], cluster.service["Environment"]) == (("2G",), ("1GiB",))
 
 
 def test_a_decimal_quota_is_pointed_out() -> None:
-    """etcd's manual writes 8GB for 8 GiB."""
+    """etcd's manual writes 8GB where it means 8 GiB, so an operator who copies that gets less than intended."""
     (warning,) = (line for line in parse("settings: {quota-backend-bytes: 8GB}").warnings if "8GB" in line)
     assert "8GB is 8000000000 bytes" in warning
 

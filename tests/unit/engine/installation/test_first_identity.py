@@ -1,4 +1,9 @@
-"""The files of an etcd outside the cluster decide whether the command that moves them is printed."""
+"""The advice for an etcd that has formed a cluster of its own depends on its files.
+
+An etcd that first started alone keeps its *first identity*: it stays a cluster of its own. It can join once its data is
+moved aside. The `sudo` command for that is advised only if its files can be read, and show no client's keys of the v2
+API. etcd's own count of keys covers only v3.
+"""
 
 from __future__ import annotations
 
@@ -22,10 +27,12 @@ CLIENTS_REQUEST = b"\x12\x03PUT\x1a\x06/1/key"
 @pytest.mark.parametrize(
     ("file", "content", "expected"),
     [
-        ("member/wal/0.wal", OWN_REQUEST, "`sudo"),
-        ("member/wal/0.wal", CLIENTS_REQUEST, "first copy the v2 keys"),
-        ("wal-dir/0.wal", CLIENTS_REQUEST, "first copy the v2 keys"),
-        ("member/snap/0.snap", b"damaged", "Keep its data"),
+        pytest.param("member/wal/0.wal", OWN_REQUEST, "`sudo", id="only keys of etcd itself"),
+        pytest.param("member/wal/0.wal", CLIENTS_REQUEST, "first copy the v2 keys", id="v2 keys of clients"),
+        pytest.param(
+            "wal-dir/0.wal", CLIENTS_REQUEST, "first copy the v2 keys", id="v2 keys in a separate wal-dir"
+        ),
+        pytest.param("member/snap/0.snap", b"damaged", "Keep its data", id="unreadable files"),
     ],
 )
 def test_the_advice_follows_the_files_if_etcd_counts_no_keys(tmp_path, file, content, expected):

@@ -1,4 +1,8 @@
-"""What forbids the next start of an attached member, and its restart."""
+"""What forbids the next start of an attached member, and its restart.
+
+An *attached* member was installed by somebody else, its owner. `overrides` lists the settings that would make its next
+start dangerous. An `Operator` runs whole tasks on a simulated cluster, which has the keys "first" and "second".
+"""
 
 from __future__ import annotations
 
@@ -23,6 +27,7 @@ def operator(tmp_path, monkeypatch):
 
 
 def starts(operator):
+    """Return how often etcd has been started on each host."""
     return [machine.starts for machine in operator.world.machines.values()]
 
 
@@ -30,12 +35,19 @@ def starts(operator):
 @pytest.mark.parametrize(
     ("flags", "changed", "program", "forbidden"),
     [
-        ({FORCE_NEW_CLUSTER: "true"}, (), "/bin/etcd", True),
-        ({}, (FORCE_NEW_CLUSTER,), "/bin/etcd", True),
-        # The unit no longer has the flag.
-        ({FORCE_NEW_CLUSTER: "true"}, (FORCE_NEW_CLUSTER,), "/bin/etcd", False),
-        ({}, ("data-dir",), "/bin/etcd", True),
-        ({}, ("config-file",), "", False),  # started by a script, so nothing is known
+        pytest.param(
+            {FORCE_NEW_CLUSTER: "true"}, (), "/bin/etcd", True, id="the process and the unit have the flag"
+        ),
+        pytest.param({}, (FORCE_NEW_CLUSTER,), "/bin/etcd", True, id="the unit has gained the flag"),
+        pytest.param(
+            {FORCE_NEW_CLUSTER: "true"},
+            (FORCE_NEW_CLUSTER,),
+            "/bin/etcd",
+            False,
+            id="the unit has lost the flag",
+        ),
+        pytest.param({}, ("data-dir",), "/bin/etcd", True, id="the unit names other data"),
+        pytest.param({}, ("config-file",), "", False, id="a script hides the next settings"),
     ],
 )
 def test_the_next_start_counts_and_not_the_last(flags, changed, program, forbidden):
@@ -63,6 +75,7 @@ def test_bad_settings_of_the_last_member_stop_none(operator, task):
 
 @pytest.mark.slow
 def test_a_killed_restart_is_finished_by_the_next(operator):
+    # `killed_everywhere` yields one copy of the cluster for each step before which the task can be killed.
     for killed in operator.killed_everywhere(Operator.restart):
         before = starts(killed)
         killed.restart()

@@ -1,4 +1,8 @@
-"""The configuration of a foreign etcd is read as etcd reads it, and its content is never executed."""
+"""The configuration of a foreign etcd is read as etcd reads it, and its content is never executed.
+
+A *foreign* etcd is one that we did not install. `from_process` takes the words of its command line and its environment,
+and `from_file` the text of its `--config-file`. Both return a map from flag names to values.
+"""
 
 from __future__ import annotations
 
@@ -16,12 +20,20 @@ PRINTABLE = untrusted_input.TEXT.filter(lambda text: text and text.isprintable()
 @pytest.mark.parametrize(
     ("words", "expected"),
     [
-        (["--name=a", "-data-dir", "/d"], {"name": "a", "data-dir": "/d"}),
-        (["--client-cert-auth", "--name", "--a"], {"client-cert-auth": "true", "name": "--a"}),
-        (["--enable-v2=T", "--pre-vote=0"], {"enable-v2": "true", "pre-vote": "false"}),
-        (["--name=a", "--name=b=c"], {"name": "b=c"}),
-        (["--cors=", "--wal-dir", ""], {}),
-        (["--name=a", "--", "--name=b"], {"name": "a"}),
+        pytest.param(["--name=a", "-data-dir", "/d"], {"name": "a", "data-dir": "/d"}, id="one dash or two"),
+        pytest.param(
+            ["--client-cert-auth", "--name", "--a"],
+            {"client-cert-auth": "true", "name": "--a"},
+            id="only a boolean takes no next word",
+        ),
+        pytest.param(
+            ["--enable-v2=T", "--pre-vote=0"],
+            {"enable-v2": "true", "pre-vote": "false"},
+            id="spellings of booleans",
+        ),
+        pytest.param(["--name=a", "--name=b=c"], {"name": "b=c"}, id="the last wins"),
+        pytest.param(["--cors=", "--wal-dir", ""], {}, id="empty values are dropped"),
+        pytest.param(["--name=a", "--", "--name=b"], {"name": "a"}, id="flags end at two dashes"),
     ],
 )
 def test_flags_are_parsed_as_go_parses_them(words, expected):
@@ -97,10 +109,12 @@ def test_a_value_arrives_unchanged_however_it_is_given(value):
 @untrusted_input.few_examples
 @given(st.lists(untrusted_input.TEXT | untrusted_input.TEXT.map("--name={}".format)), untrusted_input.TEXT)
 def test_any_input_gives_printable_settings_or_one_line(words, text):
-    for read in (
+    """Neither a setting nor an error may carry a control character to the terminal."""
+    readers = (
         lambda: from_process(words, [f"ETCD_NAME={text}", text]),
         lambda: from_file(f"name: {text}"),
-    ):
+    )
+    for read in readers:
         try:
             texts = list(read().values())
         except ValueError as error:

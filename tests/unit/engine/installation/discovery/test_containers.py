@@ -1,4 +1,11 @@
-"""Who starts a member in a container, and where its files lie. The tests read made-up output of a host's scan."""
+"""Who starts a member in a container, and where its files lie. The tests read made-up output of a host's scan.
+
+`process`, `unit` and `container` each make up a part of a scan's output, and `+` joins the parts. By default the unit
+is store.service, and the container is `store`, with /srv/store mounted at /d, its data directory. Both are stopped
+unless they get a `pid`. `candidates` lists every etcd in the output, and `find` picks the member of n1. The arguments
+`run_by` and `data_dir` of `find` are what the inventory remembers. A *runner* is what starts an etcd.
+`owners_only` returns the reason why only the owner of the installation may restart a member, or None if we may.
+"""
 
 from __future__ import annotations
 
@@ -23,10 +30,13 @@ COMPOSE_LABELS = {"com.docker.compose.project.working_dir": "/app"}
 
 
 def volume(name):
+    """Return a container's `Mounts`, with this one of the `VOLUMES` at /d."""
     return [{"Type": "volume", "Name": name, "Destination": "/d"}]
 
 
 @pytest.mark.parametrize(
+    # `options` follow `docker run`, and `data` is the data directory on the host. The unit's environment file has
+    # ETCD_DATA_DIR=/d/file, which counts only if an option passes it on.
     ("options", "data"),
     [
         ("-v /srv/q/:/d/:Z --rm etcd etcd --data-dir /d/a", "/srv/q/a"),
@@ -43,19 +53,39 @@ def test_the_data_of_a_stopped_unit_is_where_its_command_mounts_it(options, data
 
 
 @pytest.mark.parametrize(
+    # The unit's `command`, the `script` that this command runs, and the runner that is found.
     ("command", "script", "run_by"),
     [
-        (DOCKER_RUN, "", "store.service"),
-        (DOCKER_RUN.replace("--name store ", ""), "", "store.service"),
-        ("/usr/local/bin/etcd", f'{DOCKER_RUN} "$@"', "store.service"),
-        ("/usr/bin/docker start -a store", "", "store.service"),
-        ("/usr/bin/docker compose -f /app/compose.yml up", "", "store.service"),
-        ("/usr/bin/docker compose -f /app/compose.yml up -d", "", "docker:store"),
-        ("/usr/bin/docker compose --project-directory /app up", "", "store.service"),
-        ("/bin/sh -c cd /app && docker compose up", "", "store.service"),
-        ("/usr/bin/docker run etcd etcd grpc-proxy start --data-dir /p", "", "docker:store"),
-        ("/usr/bin/docker run --link store app", "", "docker:store"),
-        ("/usr/bin/docker run -v /srv/store:/d etcd etcdutl defrag --data-dir /d", "", "docker:store"),
+        pytest.param(DOCKER_RUN, "", "store.service", id="run by name"),
+        pytest.param(DOCKER_RUN.replace("--name store ", ""), "", "store.service", id="run without a name"),
+        pytest.param("/usr/local/bin/etcd", f'{DOCKER_RUN} "$@"', "store.service", id="run in a script"),
+        pytest.param("/usr/bin/docker start -a store", "", "store.service", id="start attached"),
+        pytest.param(
+            "/usr/bin/docker compose -f /app/compose.yml up",
+            "",
+            "store.service",
+            id="compose in the foreground",
+        ),
+        pytest.param(
+            "/usr/bin/docker compose -f /app/compose.yml up -d", "", "docker:store", id="compose detached"
+        ),
+        pytest.param(
+            "/usr/bin/docker compose --project-directory /app up",
+            "",
+            "store.service",
+            id="compose by directory",
+        ),
+        pytest.param("/bin/sh -c cd /app && docker compose up", "", "store.service", id="compose after cd"),
+        pytest.param(
+            "/usr/bin/docker run etcd etcd grpc-proxy start --data-dir /p", "", "docker:store", id="a proxy"
+        ),
+        pytest.param("/usr/bin/docker run --link store app", "", "docker:store", id="another application"),
+        pytest.param(
+            "/usr/bin/docker run -v /srv/store:/d etcd etcdutl defrag --data-dir /d",
+            "",
+            "docker:store",
+            id="a tool on the same data",
+        ),
     ],
 )
 def test_only_the_unit_that_would_start_a_container_again_runs_it(command, script, run_by):
@@ -73,11 +103,13 @@ def test_a_container_that_runs_beside_its_stopped_unit_was_started_by_hand():
 
 def test_an_edited_unit_would_start_with_other_data():
     edited = DOCKER_RUN.replace("/srv/store", "/new")
+    # A running container is compared with its unit. For a stopped one, the unit decides.
     assert find(container(pid=ETCD_PID) + unit(edited, pid=WRAPPER_PID)).differs_from_unit == ("volume",)
     assert find(container() + unit(edited)).data == "/new"
 
 
 def test_the_inventory_tells_what_the_variables_of_a_script_hide():
+    """The script mounts $BASE/store, and the scan cannot know the value of BASE."""
     output = unit("/usr/local/bin/etcd", script=DOCKER_RUN.replace("/srv", "$BASE"))
     assert not find(output).has_volume
     etcd = find(output, run_by="store.service", data_dir="/srv/store")
@@ -131,6 +163,7 @@ def test_a_member_that_might_not_come_back_with_its_data_is_left_to_its_owner(ca
 
 def test_an_inline_script_is_read_from_the_call_of_etcd():
     script = "# don't fail\nmkdir -p /d/a && exec etcd --data-dir '/d/a'"
+    # The apostrophe in the comment would break a parser that splits the whole script into words.
     assert find(container(Path="sh", Args=["-c", script])).data == "/srv/store/a"
 
 
@@ -156,5 +189,6 @@ def test_the_name_of_a_container_leads_to_the_unit_around_it():
     [("bitnami/etcd", "a=x,b=y", True), ("bitnami/etcd", "a=x", False), ("coreos/etcd", "a=x,b=y", False)],
 )
 def test_only_bitnamis_start_of_one_of_several_members_erases(image, members, erases):
+    """Bitnami's start script may delete the data directory if `initial-cluster` has several members."""
     options = f"-v /q:/bitnami/etcd -e ETCD_INITIAL_CLUSTER={members}"
     assert find(unit(f"/usr/bin/docker run {options} {image}")).start_erases is erases

@@ -1,4 +1,10 @@
-"""Find a member in the output of a host's scan."""
+"""Find a member in the output of a host's scan.
+
+`process`, `unit` and `container` each make up a part of a scan's output, and `+` joins the parts. By default the unit
+is store.service, and the container is `store`, with /srv/store mounted at /d, its data directory. Both are stopped
+unless they get a `pid`. `candidates` lists every etcd in the output, and `find` picks the member of n1. The arguments
+`run_by` and `data_dir` of `find` are what the inventory remembers. A *runner* is what starts an etcd.
+"""
 
 from __future__ import annotations
 
@@ -25,12 +31,14 @@ def test_a_stopped_unit_is_read_with_its_variables_and_despite_a_wrong_flag():
 
 def test_a_running_member_has_the_settings_of_its_process():
     (etcd,) = candidates(
-        process("etcd", "--name", "then") + unit("/usr/bin/etcd --name=edited", pid=ETCD_PID)
+        process("etcd", "--name", "at-start") + unit("/usr/bin/etcd --name=edited", pid=ETCD_PID)
     )
-    assert (etcd.flags, etcd.user, etcd.pid) == ({"name": "then"}, "998", ETCD_PID)
+    # 998 is the user of every made-up process.
+    assert (etcd.flags, etcd.user, etcd.pid) == ({"name": "at-start"}, "998", ETCD_PID)
 
 
 def test_a_unit_that_merely_contains_the_process_does_not_run_it():
+    """The process is in the unit's cgroup, but the unit's main process is cron."""
     assert list(candidates(process("etcd") + unit("/usr/sbin/cron -f", pid=3))) == []
 
 
@@ -39,6 +47,7 @@ def test_k3s_has_its_settings_beside_its_data_and_a_port_for_metrics(program):
     config = "listen-client-http-urls: https://127.0.0.1:2382\nlisten-metrics-urls: http://127.0.0.1:2381"
     etcd = find(
         process(program, "server") + unit("/usr/local/bin/k3s server", pid=ETCD_PID),
+        # The made-up process has its database in /srv/etcd.
         files={"/srv/etcd/config": config},
     )
     assert etcd.platform.name == "k3s"
@@ -46,6 +55,7 @@ def test_k3s_has_its_settings_beside_its_data_and_a_port_for_metrics(program):
 
 
 def test_rke2_is_found_without_its_manifest_below_its_own_data_dir():
+    # The flag --data-dir wins over the configuration file of rke2.
     output = unit(
         "/usr/bin/rke2 server --data-dir /r", name="rke2-server.service", config="data-dir: /overruled"
     )
@@ -54,14 +64,14 @@ def test_rke2_is_found_without_its_manifest_below_its_own_data_dir():
 
 
 def test_the_data_of_a_pod_is_where_its_volume_says():
-    container = {
+    etcd_container = {
         "name": "etcd",
         "image": "etcd:3.5.15-0",
         "command": ["etcd", "--data-dir=/var/lib/etcd"],
         "volumeMounts": [{"name": "data", "mountPath": "/var/lib/etcd"}],
         "livenessProbe": {"failureThreshold": 8},
     }
-    spec = {"containers": [container], "volumes": [{"name": "data", "hostPath": {"path": "/restored"}}]}
+    spec = {"containers": [etcd_container], "volumes": [{"name": "data", "hostPath": {"path": "/restored"}}]}
     (etcd,) = candidates(section(f"pod {KUBEADM_MANIFEST}", {"manifest": yaml.safe_dump({"spec": spec})}))
     assert etcd.runner == StaticPod(KUBEADM_MANIFEST, patience=70)  # seconds: 8 - 1 probes, 10 s apart
     assert etcd.on_host("/var/lib/etcd") == "/restored"
@@ -71,7 +81,7 @@ def test_the_data_of_a_pod_is_where_its_volume_says():
 def test_a_container_with_its_own_network_is_never_asked_at_the_loopback_of_the_host():
     (etcd,) = candidates(container())
     assert etcd.runner == Container("docker", "store")
-    assert endpoint_of(etcd).geturl() == "http://192.0.2.7:2379"
+    assert endpoint_of(etcd).geturl() == "http://192.0.2.7:2379"  # the made-up container's own address
 
 
 @pytest.mark.parametrize("text", ["", "[]", "{", "spec: 1", "[{}]", "spec: {containers: [1]}"])
@@ -83,6 +93,7 @@ def test_what_cannot_be_read_is_left_out(text):
 
 
 def test_a_stopped_member_is_preferred_to_another_etcd_that_runs():
+    """The running one serves Kubernetes' events, on another port than the inventory's."""
     other = container("events", "etcd --listen-client-urls https://0.0.0.0:2383", pid=ETCD_PID)
     assert find(other + container()).runner.key == "docker:store"
 
@@ -111,6 +122,7 @@ def test_another_container_does_not_stand_in_for_one_that_is_gone():
 def test_a_unit_that_has_lost_its_settings_is_not_offered_for_a_start():
     etcd = find(unit("/usr/bin/etcd"), run_by="store.service", data_dir="/d")
     assert (etcd.runner.key, etcd.data) == ("store.service", "/d")
+    # `overrides` lists what forbids the next start.
     assert "its settings are unknown" in next(overrides(etcd)).symptom
 
 

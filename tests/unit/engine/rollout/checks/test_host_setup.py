@@ -1,4 +1,11 @@
-"""A deploy is refused if a host's directories, unit or drop-ins do not suit etcd."""
+"""A deploy is refused if a host's directories, unit or drop-ins do not suit etcd.
+
+A *world* simulates the hosts n1 to n3: blank, or after a deploy. Each test changes the world or the state observed from
+it. `plan` and `refuse_unsafe` raise `Refused`, whose `hosts` has the reason for each host. The *marker* is the file on
+a host which says that its member has run, and in which cluster. The *guards* are the lines of the unit that write the
+marker, and refuse a start with a marker but no data.
+A `PathState` has a kind, a mode, an owner and a group. Its `foreign_entries` are files that no task creates.
+"""
 
 from __future__ import annotations
 
@@ -21,13 +28,13 @@ from tests.unit.engine.rollout.refusals import deploy_refusal
 @pytest.mark.parametrize(
     ("path_state", "accepted"),
     [
-        (PathState("directory", 0o700, "etcd", "root"), True),
-        (PathState("directory", 0o2775, "root", "etcd"), True),
-        (PathState("directory", 0o1777, "root", "root"), True),
-        (PathState("link", 0o777, "root", "root", target="/data/log"), True),
-        (PathState("directory", 0o755, "root", "root"), False),
-        (PathState("directory", 0o577, "etcd", "etcd"), False),
-        (PathState("file", 0o644, "etcd", "etcd"), False),
+        pytest.param(PathState("directory", 0o700, "etcd", "root"), True, id="etcd owns it"),
+        pytest.param(PathState("directory", 0o2775, "root", "etcd"), True, id="its group may write"),
+        pytest.param(PathState("directory", 0o1777, "root", "root"), True, id="all may write"),
+        pytest.param(PathState("link", 0o777, "root", "root", target="/data/log"), True, id="a link"),
+        pytest.param(PathState("directory", 0o755, "root", "root"), False, id="only root may write"),
+        pytest.param(PathState("directory", 0o577, "etcd", "etcd"), False, id="its owner may not write"),
+        pytest.param(PathState("file", 0o644, "etcd", "etcd"), False, id="a file"),
     ],
 )
 def test_log_directory_that_etcd_cannot_write_to_is_refused(
@@ -63,14 +70,15 @@ def test_log_directory_that_etcd_cannot_write_to_is_refused(
 def test_shared_directory_with_unsuitable_permissions_is_refused(
     tmp_path: Path, path: str, rights: tuple[int, str, str], accepted: bool
 ) -> None:
+    """A directory that has files of others keeps its permissions. etcd must be able to read it, but not to write."""
     desired = desired_cluster(tmp_path)
     path_state = PathState("directory", *rights, foreign_entries=("theirs",))
-    ours = deployed_world(desired)
+    deployed = deployed_world(desired)
     blank = blank_world(desired)
-    for world in (ours, blank):
+    for world in (deployed, blank):
         world.machines["n2"].paths[path] = path_state
 
-    refuse_unsafe(desired, ours.observe())  # a deployed host is never refused for this
+    refuse_unsafe(desired, deployed.observe())  # a deployed host is never refused for this
     if accepted:
         refuse_unsafe(desired, blank.observe())
         return
@@ -123,6 +131,7 @@ def test_cleared_unit_key_is_refused_only_if_it_guards_the_members_data(
             plan(desired, state)
         assert f"without its data: remove the empty setting /mine.conf:{key}=" in caught.value.hosts["n2"]
     else:
+        # Nothing is refused, and at most n2 has something to do.
         assert {step.host for step in plan(desired, state).steps} <= {"n2"}
 
 
@@ -143,7 +152,9 @@ def test_refuses_a_masked_unit(tmp_path: Path, first_deploy: bool) -> None:
     [("etcd", "etcd", False), ("etcd", "root", False), ("root", "etcd", False), ("etcd", "app", True)],
 )
 def test_a_shared_data_directory_never_passes_between_two_users(tmp_path, user, owner, refused):
+    """The directory's `owner` has other files in it. It may go to etcd's `user` only if one of the two is root."""
     cluster = replace(desired_cluster(tmp_path).cluster, user=user)
     path_state = PathState("directory", 0o775, owner, owner, foreign_entries=("theirs",))
+    # `PATH/.` is the directory itself, even if PATH is a link.
     host = HostState("n1", paths={f"{cluster.paths.data}/.": path_state})
     assert bool(list(data_directory_faults(cluster, host))) is refused

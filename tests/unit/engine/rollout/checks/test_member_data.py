@@ -1,4 +1,11 @@
-"""A deploy is refused if a member's data is lost, or if a host has data that is not its member's."""
+"""A deploy is refused if a member's data is lost, or if a host has data that is not its member's.
+
+A *world* simulates the hosts n1 to n3: blank, or after a deploy. Each test changes the world or the state observed from
+it. `plan` and `refuse_unsafe` raise `Refused`, whose `hosts` has the reason for each host. The *marker* is the file on
+a host which says that its member has run, and in which cluster.
+In a world, `log = None` wipes the data of a member, and a new `Machine` is a reinstalled host. In a state,
+`endpoint=None` means that the member does not answer.
+"""
 
 from __future__ import annotations
 
@@ -66,12 +73,12 @@ RECORDED_RUN = Formed(cluster_id=0xABC123, seen=datetime(2026, 11, 21, tzinfo=UT
 
 
 def with_recorded_run(desired: DesiredState) -> DesiredState:
-    """Return the desired state with a store that records that the cluster has run."""
+    """Return the desired state with a certificate store that records that the cluster has run."""
     return replace(desired, generation=replace(desired.generation, formed=RECORDED_RUN))
 
 
 def test_cluster_that_once_ran_is_not_bootstrapped_again_on_blank_hosts(tmp_path: Path) -> None:
-    """The hosts may be reinstalled, or their disks not mounted. A cluster that has never served is not refused."""
+    """The hosts may only look blank because their disks are not mounted. Without a recorded run, they are bootstrapped."""
     desired = desired_cluster(tmp_path)
     world = blank_world(desired)
     assert plan(desired, world.observe())
@@ -133,7 +140,7 @@ def test_without_a_quorum_the_advice_is_to_regain_the_quorum_first(
     """`replace-node` would be refused without a quorum."""
     desired = desired_cluster(tmp_path)
     world = deployed_world(desired)
-    for name in ("n2", "n3", *wiped):
+    for name in ("n2", "n3", *wiped):  # n1 alone has no quorum
         world.stop(name)
     for name in wiped:
         world.machines[name].log = None
@@ -158,6 +165,7 @@ def test_a_wiped_member_that_runs_must_not_be_restarted(tmp_path: Path, answers:
     assert caught.value.hosts["n2"].startswith(
         "is running, but /var/lib/etcd is empty. Do not restart it: it will not come back"
     )
+    # `status` gives the same advice.
     assert f"n2 {caught.value.hosts['n2']}" == status(desired.cluster, state, {}).advice[0]
 
 
@@ -189,7 +197,7 @@ def test_refuses_foreign_data(tmp_path: Path) -> None:
 
 
 def test_refuses_leftover_files_of_another_etcd(tmp_path: Path) -> None:
-    """A database without a log counts as an unfinished first start only under our own unit."""
+    """A database without a log may be left by an interrupted first start, but only on a host that has our unit."""
     expected = "no write-ahead log with records, and no etcd installed by etcdctl-remote wrote these files"
     desired = desired_cluster(tmp_path)
     state = blank_world(desired).observe()
@@ -206,7 +214,7 @@ def test_former_member_without_usable_data_is_not_bootstrapped_again(tmp_path: P
     with pytest.raises(Refused) as caught:
         plan(desired, with_host_fields(state, "n2", data=data))
     assert caught.value.hosts.keys() == {"n2"}
-    assert HOLDS[data] in caught.value.hosts["n2"]
+    assert HOLDS[data] in caught.value.hosts["n2"]  # the words that describe such a data directory
 
 
 def test_refuses_data_of_another_etcd(tmp_path: Path) -> None:

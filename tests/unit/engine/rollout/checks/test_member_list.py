@@ -1,4 +1,9 @@
-"""Refusals when the inventory and the member list differ: in their nodes, or in a member's address."""
+"""Refusals when the inventory and the member list differ: in their nodes, or in a member's address.
+
+A *world* simulates the hosts n1 to n3: blank, or after a deploy. Each test changes the world or the state observed from
+it. `plan` and `refuse_unsafe` raise `Refused`, whose `hosts` has the reason for each host. A new `Machine` is a blank
+host. Each running host reports its own copy of the member list, as `members`.
+"""
 
 from __future__ import annotations
 
@@ -18,6 +23,7 @@ from tests.unit.engine.rollout.refusals import deploy_refusal
 
 
 def test_refuses_membership_differences(tmp_path: Path) -> None:
+    """n3 is still a member, but was deleted from the inventory."""
     desired = desired_cluster(tmp_path)
     world = deployed_world(desired)
     without_n3 = replace(desired.cluster, nodes=desired.cluster.nodes[:2])
@@ -45,6 +51,7 @@ def test_member_with_a_changed_address_is_not_advised_for_removal(tmp_path: Path
     assert (
         f"its peer URL is https://10.0.0.9:2380 in the inventory, but https://10.0.0.3:2380 in the member list: {advice}"
     ) in problem.hosts["n3"]
+    # Such as `remove-node` or `replace-node`.
     assert not any("-node" in reason for reason in problem.hosts.values())
 
 
@@ -86,6 +93,7 @@ def test_refuses_a_member_that_was_added_by_hand(tmp_path: Path) -> None:
     peer = world.machines["n3"].peer
     world.machines["n3"] = Machine("n3", peer)
     state = world.observe()
+    # What `etcdctl member add` leaves in the list: a new ID, without a name or client URLs.
     added = tuple(
         replace(member, id=0xABC, name="", client_urls=()) if peer in member.peer_urls else member
         for member in state.members
@@ -109,12 +117,15 @@ def test_member_readded_by_hand_with_its_old_data_is_refused(tmp_path: Path) -> 
         replace(member, id=0xADDED, name="", client_urls=()) if peer in member.peer_urls else member
         for member in state.members
     )
-    hosts = {name: replace(host, members=host.members and listed) for name, host in state.hosts.items()}
+    hosts = {
+        name: replace(host, members=listed if host.members else host.members)
+        for name, host in state.hosts.items()
+    }
     with pytest.raises(Refused) as caught:
         plan(desired, replace(state, hosts=hosts))
     assert re.search(r"the removed member \w+: run `replace-node --name n3`", caught.value.hosts["n3"])
 
-    of_other_cluster = replace(hosts["n3"], ids_in_log=(0xBAD, 0xBEEF))  # the log of another cluster
+    of_other_cluster = replace(hosts["n3"], ids_in_log=(0xBAD, 0xBEEF))  # (cluster ID, member ID)
     with pytest.raises(Refused) as caught:
         plan(desired, replace(state, hosts={**hosts, "n3": of_other_cluster}))
     assert "removed" not in caught.value.hosts["n3"], "another cluster's data may be the only copy"
@@ -133,6 +144,7 @@ def test_member_with_a_copy_of_another_members_data_is_not_started(
     state = world.observe()
     marker = state.hosts["n1"].marker
     assert marker
+    # n3's log has the right cluster ID, but the member ID of n2.
     copy = replace(state.hosts["n3"], ids_in_log=(marker.cluster_id, ids["n2"]))
     state = with_host(state, "n3", copy)
 

@@ -1,4 +1,11 @@
-"""An etcd version that was installed by hand is detected and refused, and the advice resolves it."""
+"""An etcd version that was installed by hand is detected and refused, and the advice resolves it.
+
+A *world* simulates the hosts n1 to n3: blank, or after a deploy. Each test changes the world or the state observed from
+it. `plan` and `refuse_unsafe` raise `Refused`, whose `hosts` has the reason for each host. The inventory asks for
+3.6.14.
+We install /usr/local/bin/etcd as a link into the directory of a release. `with_release` sets the version that a member
+reports (None: it does not answer), and the path of its running program.
+"""
 
 from __future__ import annotations
 
@@ -36,6 +43,7 @@ def test_refuses_to_undo_an_upgrade_by_hand(tmp_path: Path, copied: str) -> None
     """All members run a newer etcd, whose data the inventory's version cannot read. The version counts, not the path."""
     desired = desired_cluster(tmp_path)
     state = deployed_world(desired).observe()
+    # A copy over the link leaves a regular file in its place. A copy through the link overwrites our release.
     program = ETCD_LINK if copied == "over the link" else None
     hosts = {name: with_release(host, "3.7.1", program) for name, host in state.hosts.items()}
     if program:
@@ -52,11 +60,12 @@ def test_refuses_to_undo_an_upgrade_by_hand(tmp_path: Path, copied: str) -> None
     # Follow the advice.
     upgraded = replace(desired, cluster=replace(desired.cluster, version=Version(3, 7, 1)))
     # Two stages for each member: one prepares it, and one restarts it.
-    assert len(plan(upgraded, state).stages) == 6, "the way out: each is restarted from our own copy of it"
+    assert len(plan(upgraded, state).stages) == 6, "each member is restarted from our own copy of 3.7.1"
 
 
 @pytest.mark.parametrize(("version", "refused_hosts"), [("3.6.14", {"n1"}), ("3.7.1", {"n2", "n3"})])
 def test_refuses_half_an_upgrade_by_hand(tmp_path: Path, version: str, refused_hosts: set[str]) -> None:
+    """Only n1 runs 3.7.1. The hosts that differ from the inventory's `version` are refused."""
     desired = desired_cluster(tmp_path)
     desired = replace(desired, cluster=replace(desired.cluster, version=Version.parse(version)))
     state = deployed_world(desired_cluster(tmp_path)).observe()
@@ -87,7 +96,7 @@ def test_refuses_a_program_of_unknown_release(tmp_path: Path, running: bool, rep
 
     # Without the unknown program, nothing is refused.
     without_program = replace(
-        host, paths={path: state for path, state in host.paths.items() if path != ETCD_LINK}
+        host, paths={path: entry for path, entry in host.paths.items() if path != ETCD_LINK}
     )
     refuse_unsafe(desired, with_host(state, "n2", without_program))
 
@@ -116,6 +125,7 @@ def test_replaced_binary_link_is_restored_without_a_restart(tmp_path: Path) -> N
     ("unofficial", "advised"),
     [("3.7.0-rc.1", "etcd 3.7.5"), ("4.0.0-pre", "a released version of the same minor version")],
 )
+# A task that changes versions, such as `upgrade`, passes `any_release`.
 @pytest.mark.parametrize("any_release", [True, False])
 def test_member_running_an_unofficial_version_is_refused(
     tmp_path: Path, unofficial: str, advised: str, any_release: bool
@@ -131,6 +141,7 @@ def test_member_running_an_unofficial_version_is_refused(
         refuse_unsafe(desired, state, any_release=any_release)
     assert set(caught.value.hosts) == {"n2"}
     assert caught.value.hosts["n2"].startswith(message)
+    # The check before a host is added, here n3, refuses it too.
     with pytest.raises(Refused) as caught:
         refuse_unfit_hosts(desired, state, ["n3"])
     assert caught.value.hosts["n2"].startswith(message)
@@ -143,7 +154,7 @@ def test_member_running_an_unofficial_version_is_refused(
 def test_lost_member_can_be_replaced_during_an_unfinished_upgrade(
     tmp_path: Path, running: str, advised: str
 ) -> None:
-    """`running` has the versions of n1 and n2. n3 has lost its data."""
+    """`running` has the versions of n1 and n2. n3 has lost its data, and its replacement must run `advised`."""
     desired = desired_cluster(tmp_path)
     world = membership_world(desired)
     world.stop("n3")
@@ -153,10 +164,11 @@ def test_lost_member_can_be_replaced_during_an_unfinished_upgrade(
     state = replace(state, hosts={**state.hosts, **hosts})
     with pytest.raises(Refused) as caught:
         refuse_unsafe(desired, state, any_release=True)
-    assert "`replace-node --name n3`" in caught.value.hosts["n3"], "what an upgrade says"
+    assert "`replace-node --name n3`" in caught.value.hosts["n3"], "an upgrade advises the replacement"
 
     for version in ("3.5.33", advised):  # a wrong version is refused, and the advised one is accepted
         with_version = replace(desired, cluster=replace(desired.cluster, version=Version.parse(version)))
+        # As `replace-node --name n3` does: describe the replacement, and then let `refuse` check it.
         change = identify(
             OurHosts(with_version).is_joining,
             state,

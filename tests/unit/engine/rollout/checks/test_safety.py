@@ -1,4 +1,10 @@
-"""A deploy is refused for unreachable hosts, a lost quorum, or an inventory or store that does not fit the cluster."""
+"""A deploy is refused for unreachable hosts, a lost quorum, or an inventory or store that does not fit the cluster.
+
+A *world* simulates the hosts n1 to n3: blank, or after a deploy. Each test changes the world or the state observed from
+it. `plan` and `refuse_unsafe` raise `Refused`, whose `hosts` has the reason for each host. The *marker* is the file on
+a host which says that its member has run, and in which cluster. The *store* is the folder of certificates on this
+computer, and a *generation* is its content.
+"""
 
 from __future__ import annotations
 
@@ -47,7 +53,7 @@ def test_one_refusal_lists_the_problems_of_all_hosts(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path)
     state = deployed_world(desired).observe()
     hosts = dict(state.hosts)
-    hosts["n1"] = replace(hosts["n1"], data=Data.OTHER)
+    hosts["n1"] = replace(hosts["n1"], data=Data.OTHER)  # files that are not etcd's
     marker = hosts["n2"].marker
     assert marker
     hosts["n2"] = replace(hosts["n2"], marker=replace(marker, cluster="theirs"))
@@ -57,7 +63,7 @@ def test_one_refusal_lists_the_problems_of_all_hosts(tmp_path: Path) -> None:
         refuse_unsafe(desired, replace(state, hosts=hosts))
     assert set(caught.value.hosts) == {"n1", "n2", "n3"}
     assert "no etcd write-ahead log" in caught.value.hosts["n1"]
-    assert "empty it" not in caught.value.hosts["n1"]
+    assert "empty it" not in caught.value.hosts["n1"]  # no advice to delete them
     assert "theirs" in caught.value.hosts["n2"]
     assert "3.5.33" in caught.value.hosts["n3"]
 
@@ -101,13 +107,15 @@ def test_two_clusters_are_refused(tmp_path: Path) -> None:
 
     our_id = inventory_cluster_id(state, nodes=3)
     assert our_id == state.hosts["n1"].cluster_id
-    for id in (our_id, None):  # with None, it is unknown which cluster is ours, so all hosts are named
+    for known_id in (our_id, None):
         with pytest.raises(Refused) as caught:
-            refuse_unsafe(desired, replace(state, inventory_cluster_id=id))
-        assert "is a member of cluster bad" in caught.value.hosts["n3"]
-        assert "`sudo systemctl stop etcd` on" in caught.value.hosts["n3"]
-        assert set(caught.value.hosts) == ({"n3"} if id else {"n1", "n2", "n3"})
-        assert ("then `replace-node --name n3`" in caught.value.hosts["n3"]) is (id is not None)
+            refuse_unsafe(desired, replace(state, inventory_cluster_id=known_id))
+        reasons = caught.value.hosts
+        assert "is a member of cluster bad" in reasons["n3"]
+        assert "`sudo systemctl stop etcd` on" in reasons["n3"]
+        # With None, it is unknown which cluster is ours. So all hosts are named, and no replacement is advised.
+        assert set(reasons) == ({"n3"} if known_id else {"n1", "n2", "n3"})
+        assert ("then `replace-node --name n3`" in reasons["n3"]) is (known_id is not None)
 
 
 def test_changed_cluster_id_is_refused_with_the_command_to_accept_it(tmp_path: Path) -> None:
@@ -173,10 +181,12 @@ def test_refuses_when_the_certificates_are_gone_from_the_laptop(tmp_path: Path) 
     problem = deploy_refusal(replace(desired, generation=fresh), world)
     assert all("no CA on this computer" in reason for reason in problem.hosts.values())
     assert all("`certs.restore --from FILE`" in reason for reason in problem.hosts.values())
+    # The new store has another token too, but that is only a consequence.
     assert not any("cluster token" in reason for reason in problem.hosts.values())
 
 
 def test_renamed_cluster_is_refused_with_its_old_name(tmp_path: Path) -> None:
+    """The new name has no store yet, but the refusal must blame the name and not the missing CA."""
     desired = desired_cluster(tmp_path)
     world = deployed_world(desired)
     fresh = Store(tmp_path / "other").prepare(desired.cluster, datetime(2026, 11, 21, tzinfo=UTC))
