@@ -16,6 +16,7 @@ GIB = 1 << 30
 
 
 def obstacle(file=GIB, in_use=GIB, keys=520_000, memory=16 * GIB, cores=1.0):
+    """Say why such a member may not be asked; "" if it may. With the defaults, it may."""
     status = serving_host("n1").endpoint
     assert status
     return obstacle_to_hash(replace(status, db_size=file, db_in_use=in_use), keys, Resources(memory, cores))
@@ -27,7 +28,12 @@ def test_free_pages_cost_memory_but_no_time():
 
 
 @pytest.mark.parametrize(
-    "facts", [{"file": 4 * GIB, "in_use": 4 * GIB}, {"keys": 5_000_000}, {"cores": 0.25}]
+    "facts",
+    [
+        pytest.param({"file": 4 * GIB, "in_use": 4 * GIB}, id="size"),
+        pytest.param({"keys": 5_000_000}, id="keys"),
+        pytest.param({"cores": 0.25}, id="CPU quota"),
+    ],
 )
 def test_size_keys_and_cpu_quota_each_lengthen_the_stall(facts):
     assert "would delay its writes" in obstacle(**facts)
@@ -35,7 +41,8 @@ def test_size_keys_and_cpu_quota_each_lengthen_the_stall(facts):
 
 def test_after_a_hash_that_took_too_long_no_other_member_is_asked(make_deployment, monkeypatch):
     deployment = make_deployment()
-    monkeypatch.setattr(hashes, "clock", count(step=6).__next__)  # each hash takes 6 s
+    # The clock advances by 6 s each time it is read, so the first hash, that of n1, seems to take 6 s.
+    monkeypatch.setattr(hashes, "clock", count(step=6).__next__)
     comparison = compare_hashes(deployment.session(), deployment.world.observe())
     assert comparison.spared_from_hash == {"n2", "n3"}  # not asked for a hash
     assert "the hash of n1 took 6 s" in comparison.skipped["n2"]

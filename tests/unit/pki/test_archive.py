@@ -1,4 +1,8 @@
-"""The archive beside a backup is untrusted. It is either a store of the expected shape, or an error."""
+"""A backup's tar archive of the certificate store is untrusted. `unpack` gives a store of the expected shape, or an error.
+
+All entries must be below a folder with the cluster's name, here `demo`. The only link allowed is `current`, to one of the
+`generations` of certificates. "x.age" is the archive's name in messages.
+"""
 
 from __future__ import annotations
 
@@ -75,14 +79,14 @@ def test_ds_store_files_in_an_older_archive_are_left_out() -> None:
 def sparse_tar(size: int) -> Secret:
     """Return a tiny archive with a GNU sparse file that claims this size."""
     head = bytearray(tarfile.TarInfo("demo/ca/0001/ca.crt").tobuf(tarfile.GNU_FORMAT))
-    head[156:157] = tarfile.GNUTYPE_SPARSE
+    head[156:157] = tarfile.GNUTYPE_SPARSE  # the entry's type
     head[257:265] = b"ustar  \0"  # GNU's magic
     head[386:398] = b"00000000000\0"  # the offset of the only piece of data
     head[398:410] = b"00000000000\0"  # its length
     head[483:495] = b"\x80" + size.to_bytes(11)  # the claimed size, in base 256
     head[148:156] = b" " * 8  # the checksum is computed with spaces in its own place
     head[148:156] = b"%06o\0 " % sum(head)
-    return Secret(bytes(head) + bytes(1024))
+    return Secret(bytes(head) + bytes(1024))  # two empty blocks end a tar archive
 
 
 def test_sparse_file_is_refused() -> None:
@@ -100,7 +104,7 @@ def test_archive_with_too_many_files_is_refused(monkeypatch: pytest.MonkeyPatch)
 
 
 def long_name_headers(count: int) -> bytes:
-    """Return this many consecutive GNU long-name headers."""
+    """Return this many consecutive GNU long-name headers. tarfile recurses once for each."""
     entry = tarfile.TarInfo("././@LongLink")
     entry.type = tarfile.GNUTYPE_LONGNAME
     return entry.tobuf(tarfile.GNU_FORMAT) * count
@@ -112,7 +116,7 @@ INTACT = pack(STORE).reveal
 @settings(deadline=None)
 @given(at=st.integers(0, len(INTACT)), piece=st.binary(max_size=12), removed=st.integers(0, 9))
 @example(at=0, piece=long_name_headers(5000), removed=0)
-# Byte 124 of a header begins the file's size: these two are huge and negative.
+# A header has the file's size at byte 124. The first of these sizes is huge, and the second is negative.
 @example(at=124, piece=b"\x80" + struct.pack(">QHB", 1 << 60, 0, 0), removed=0)
 @example(at=124, piece=b"\xff" * 12, removed=0)
 def test_damaged_archive_unpacks_or_is_refused_without_a_crash(at: int, piece: bytes, removed: int) -> None:

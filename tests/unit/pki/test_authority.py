@@ -1,4 +1,8 @@
-"""The effect of each certificate extension on a verifier."""
+"""What our CA puts into its own certificate and into a *leaf*, the certificate of a server or client.
+
+The verifiers of `cryptography` and of openssl judge the result. A `Profile` has a leaf's names, usages and lifetime, and a
+`Credential` is a leaf with its key.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +26,7 @@ from etcdctl_remote.pki.authority import Authority, Credential, load_key
 from etcdctl_remote.pki.csr import new_credential
 from etcdctl_remote.pki.profiles import Profile, split_names
 
-NOW = datetime(2030, 5, 17, 12, 0, 0, 123456, tzinfo=UTC)
+NOW = datetime(2030, 5, 17, 12, 0, 0, 123456, tzinfo=UTC)  # certificates drop the microseconds
 SERVER = Profile(
     common_name="etcd-server-n1",
     dns=("localhost", "n1"),
@@ -46,6 +50,7 @@ def _certificate(credential: Credential) -> x509.Certificate:
 
 
 def _policy(ca: Authority) -> verification.PolicyBuilder:
+    """Return the builder of a strict verifier that trusts only this CA, at the time `NOW`."""
     store = verification.Store([ca.parsed])
     return verification.PolicyBuilder().store(store).time(NOW.replace(tzinfo=None))
 
@@ -76,6 +81,7 @@ def test_client_certificate_is_refused_as_a_server_certificate(ca: Authority) ->
 
 
 def test_leaf_of_another_ca_with_the_same_name_is_refused(ca: Authority) -> None:
+    # Both are created from the same name. Each adds its own suffix to it.
     twin = Authority.create("demo etcd CA", "ecdsa-p256", days=3650, now=NOW)
     leaf = _certificate(new_credential(twin, SERVER, NOW))
     assert twin.has_signed(leaf)
@@ -111,9 +117,9 @@ def test_only_rsa_leaves_have_key_encipherment_usage(ca: Authority, key: KeyType
 
 def test_a_leaf_points_to_the_key_of_its_issuer(ca: Authority) -> None:
     """The authority key identifier is the CA's own, so that chains are found during a rotation."""
-    leaf = _certificate(new_credential(ca, SERVER, NOW)).extensions
+    leaf_extensions = _certificate(new_credential(ca, SERVER, NOW)).extensions
     subject_key = ca.parsed.extensions.get_extension_for_class(x509.SubjectKeyIdentifier).value
-    authority_key = leaf.get_extension_for_class(x509.AuthorityKeyIdentifier).value
+    authority_key = leaf_extensions.get_extension_for_class(x509.AuthorityKeyIdentifier).value
     assert authority_key.key_identifier == subject_key.key_identifier
 
 
@@ -129,13 +135,16 @@ def test_a_leaf_never_outlives_its_ca() -> None:
     ca = Authority.create("short", "ecdsa-p256", days=30, now=NOW)
     leaf = _certificate(new_credential(ca, SERVER, NOW))
     assert leaf.not_valid_after_utc == ca.not_after
+    # Nor is it backdated to before the CA's own start.
     assert leaf.not_valid_before_utc == ca.parsed.not_valid_before_utc
 
 
 @pytest.mark.parametrize(
     ("days", "word", "hint"),
-    [(31, "expired", "`rotate-certs --ca`"), (-1, "clock", "move the cluster's folder in certs/ aside")],
-    ids=["after its 30 days", "before its creation"],
+    [
+        pytest.param(31, "expired", "`rotate-certs --ca`", id="after its 30 days"),
+        pytest.param(-1, "clock", "move the cluster's folder in certs/ aside", id="before its creation"),
+    ],
 )
 def test_ca_refuses_to_sign_outside_its_validity_period(days: int, word: str, hint: str) -> None:
     ca = Authority.create("short", "ecdsa-p256", days=30, now=NOW)
@@ -191,6 +200,7 @@ def test_openssl_verifies_strictly(tmp_path: Path, key: KeyType) -> None:
         assert process.returncode == 0, process.stdout + process.stderr
 
 
+# Host names of one to four labels, such as `a-1.example`. Only the first label has hyphens.
 @given(st.from_regex(r"[a-z]([a-z0-9-]{0,20}[a-z0-9])?(\.[a-z]([a-z0-9]{0,10})?){0,3}", fullmatch=True))
 @settings(max_examples=40, deadline=None)
 def test_any_host_name_the_profile_accepts_verifies(name: str) -> None:

@@ -1,4 +1,7 @@
-"""The key that signs backups is created once and atomically, and is shared together with its folder."""
+"""The key that signs backups is created once and atomically, and is shared together with its folder.
+
+`store` is a certificate store that already has certificates. `ensure_backup_signer` reads its key file, or creates it.
+"""
 
 from __future__ import annotations
 
@@ -42,28 +45,30 @@ def test_signing_key_is_not_created_without_certificates(cluster: ClusterSpec) -
 
 
 def test_killed_key_creation_leaves_a_whole_key_or_none(store: Store) -> None:
-    for change in itertools.count():
-        status = killed_at(change, store.ensure_backup_signer)
+    # Kill the creation before its first change of the disk, then before its second, until a run ends by itself.
+    for kill_point in itertools.count():
+        status = killed_at(kill_point, store.ensure_backup_signer)
         surviving_keys = backup_key.read(store.root).keys
         assert store.ensure_backup_signer().has_signed(TEXT, store.ensure_backup_signer().sign(TEXT))
-        if surviving_keys:
+        if surviving_keys:  # the next run uses the key that survived, and makes no other
             assert surviving_keys[0].sign(TEXT).hex() == store.ensure_backup_signer().sign(TEXT)
         (store.root / backup_key.FILE).unlink()
         if not os.WIFSIGNALED(status):
             break
-    assert change > 3  # the loop has really killed it at several places
+    assert kill_point > 3  # the loop has really killed it at several places
 
 
 def test_key_file_with_several_keys_signs_with_the_first(store: Store) -> None:
     key_file = store.root / backup_key.FILE
-    theirs = backup_key.new()
-    ours = store.ensure_backup_signer()
-    key_file.write_bytes(theirs)
-    other = store.ensure_backup_signer()
-    assert not ours.has_signed(TEXT, other.sign(TEXT))
-    key_file.write_bytes(key_file.read_bytes() + b"\n" + backup_key.new() + theirs)
-    assert len(store.ensure_backup_signer().keys) == 3  # `theirs` twice, and a new key
-    assert store.ensure_backup_signer().sign(TEXT) == other.sign(TEXT)
+    their_pem = backup_key.new()
+    our_signer = store.ensure_backup_signer()
+    key_file.write_bytes(their_pem)
+    their_signer = store.ensure_backup_signer()
+    assert not our_signer.has_signed(TEXT, their_signer.sign(TEXT))
+
+    key_file.write_bytes(key_file.read_bytes() + b"\n" + backup_key.new() + their_pem)
+    assert len(store.ensure_backup_signer().keys) == 3  # theirs, a new key, and theirs again
+    assert store.ensure_backup_signer().sign(TEXT) == their_signer.sign(TEXT)
 
 
 @pytest.mark.parametrize(
@@ -82,6 +87,7 @@ def test_key_of_the_wrong_type_is_refused(store: Store) -> None:
     key = ec.generate_private_key(ec.SECP256R1())
     pem = key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
     (store.root / backup_key.FILE).write_bytes(pem)
+    # The file's mode is checked first, and only then its content.
     with pytest.raises(UsageError, match="is accessible to other users"):
         store.ensure_backup_signer()
     (store.root / backup_key.FILE).chmod(0o600)

@@ -1,4 +1,8 @@
-"""The store's record of its cluster: its nodes, and that it has been seen serving."""
+"""What the certificate store knows of its cluster: its nodes' addresses, and that it has been seen serving (`Formed`).
+
+A *generation* is one saved set of certificates, and the link `current` points to the one in use. `store` has the first
+generation of `cluster`; `prepare` computes the next. The *token* identifies the cluster, and `destroy` makes a new one.
+"""
 
 from __future__ import annotations
 
@@ -48,6 +52,7 @@ def test_same_cluster_name_with_other_addresses_is_refused(store: Store, cluster
         store.prepare(other, NOW)
     message = caught.value.message
     assert "n1 (10.0.0.1, " in message
+    # A certificate does not say which of its names is the node's address, so `pki.names` are listed too.
     assert "n3 (10.9.9.9, etcd.example, fd00::3)" in message
     assert f"{cluster.source} has none of these addresses. It lists n1 (10.1.0.1), n2 (10.1.0.2)" in message
     assert "another `cluster:` name or put its inventory in its own folder" in caught.value.hint
@@ -56,12 +61,11 @@ def test_same_cluster_name_with_other_addresses_is_refused(store: Store, cluster
 @pytest.mark.parametrize(
     "addresses",
     [
-        {"n1": "10.0.0.1", "n2": "10.1.0.2", "n3": "10.1.0.3"},
-        {"n4": "10.0.0.4", "n2": "10.0.0.2"},
-        {"renamed": "10.0.0.1"},
-        {"n3": "FD00:0::3"},
+        pytest.param({"n1": "10.0.0.1", "n2": "10.1.0.2", "n3": "10.1.0.3"}, id="two have moved"),
+        pytest.param({"n4": "10.0.0.4", "n2": "10.0.0.2"}, id="other nodes"),
+        pytest.param({"renamed": "10.0.0.1"}, id="another name"),
+        pytest.param({"n3": "FD00:0::3"}, id="another spelling"),
     ],
-    ids=["two have moved", "other nodes", "another name", "another spelling"],
 )
 def test_store_accepts_an_inventory_with_one_address_in_common(
     store: Store, cluster: ClusterSpec, addresses: Mapping[str, str]
@@ -71,6 +75,7 @@ def test_store_accepts_an_inventory_with_one_address_in_common(
 
 
 def test_old_addresses_are_refused_once_all_nodes_have_moved(store: Store, cluster: ClusterSpec) -> None:
+    # The nodes move in two steps, so that each inventory has one address in common with the previous one.
     for addresses in (
         {"n1": "10.0.0.1", "n2": "10.1.0.2", "n3": "10.1.0.3"},
         {"n1": "10.1.0.1", "n2": "10.1.0.2", "n3": "10.1.0.3"},
@@ -82,11 +87,14 @@ def test_old_addresses_are_refused_once_all_nodes_have_moved(store: Store, clust
 
 def test_advertised_addresses_are_compared_not_bind_addresses(store: Store, cluster: ClusterSpec) -> None:
     """Behind two NATs, the same private address can be two hosts. An additional name does not count as an address."""
-    behind = replace(nodes({"n1": "10.0.0.1"})[0], advertise="198.51.100.1", names=("n1",))
+    behind_nat = replace(nodes({"n1": "10.0.0.1"})[0], advertise="198.51.100.1", names=("n1",))
     with pytest.raises(Refused, match=r"It lists n1 \(198\.51\.100\.1\)"):
-        store.prepare(replace(cluster, nodes=(behind,)), NOW)
-    dialled = replace(behind, address="192.168.0.1", advertise="10.0.0.1")
-    assert store.prepare(replace(cluster, nodes=(dialled,)), NOW).token == load_generation(store).token
+        store.prepare(replace(cluster, nodes=(behind_nat,)), NOW)
+    advertises_known_address = replace(behind_nat, address="192.168.0.1", advertise="10.0.0.1")
+    assert (
+        store.prepare(replace(cluster, nodes=(advertises_known_address,)), NOW).token
+        == load_generation(store).token
+    )
 
 
 def test_nodes_advertised_by_name_match_the_store(store: Store, cluster: ClusterSpec) -> None:
@@ -96,6 +104,7 @@ def test_nodes_advertised_by_name_match_the_store(store: Store, cluster: Cluster
 
 
 def test_unresolved_interface_address_is_not_a_mismatch(store: Store, cluster: ClusterSpec) -> None:
+    # The nodes name an interface, whose address has not been read from the hosts yet.
     unread = tuple(replace(node, address=None, interface="eth1") for node in cluster.nodes)
     refuse_other_nodes(load_generation(store), replace(cluster, nodes=unread))
     moved = NodeSpec("n1", "n1", address="10.1.0.1")
@@ -148,19 +157,21 @@ def test_first_destroy_can_be_undone_after_a_second_one(store: Store, cluster: C
 
 
 def test_killed_write_of_the_cluster_record_is_all_or_nothing(store: Store, cluster: ClusterSpec) -> None:
-    for change in itertools.count():
+    # Kill the write before its first change of the disk, then before its second, until a run ends by itself.
+    for kill_point in itertools.count():
         store.save(load_generation(store).with_new_token())
         token = load_generation(store).token
-        status = killed_at(change, partial(store.record_formed, token, SERVED))
+        status = killed_at(kill_point, partial(store.record_formed, token, SERVED))
         assert load_generation(store).formed in (None, SERVED)
         store.record_formed(token, SERVED)
         assert load_generation(store).formed == SERVED
         store.save(store.prepare(cluster, NOW))
-        assert not list(store.root.rglob(".partial-*")), change
+        # That save has removed the temporary files of the killed write.
+        assert not list(store.root.rglob(".partial-*")), kill_point
         if not os.WIFSIGNALED(status):
             break
     assert os.waitstatus_to_exitcode(status) == 0
-    assert change > 5  # the loop has really killed it at several places
+    assert kill_point > 5  # the loop has really killed it at several places
 
 
 @pytest.mark.parametrize("content", ["", "{}", "[]", '{"cluster_id": "xyz", "seen": "2030-05-17"}'])

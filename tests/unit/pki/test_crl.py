@@ -1,4 +1,8 @@
-"""Revocation lists: etcd can read every list that is installed, and no revocation is forgotten."""
+"""Revocation lists: etcd can read every list that is installed, and no revocation is forgotten.
+
+A *generation* is one saved set of certificates, and `store` begins with its first. A generation has a list for each port
+with a revoked certificate: ca.crl for clients, and peer-ca.crl for peers. `require_former` gives the one for a rollback.
+"""
 
 from __future__ import annotations
 
@@ -58,14 +62,17 @@ def revoke_and_save(store: Store, *entries: Revoked, now: datetime = NOW) -> Gen
 def as_version_1(der: bytes) -> bytes:
     """Return the same list without a version and without extensions, as `openssl ca` makes it."""
     parsed = x509.load_der_x509_crl(der)
-    inner = parsed.tbs_certlist_bytes
-    # Drop the sequence's tag and length, and then the version: the INTEGER 1.
-    extra_length_bytes = inner[1] & 0x7F if inner[1] & 0x80 else 0
-    rest = inner[2 + extra_length_bytes :].removeprefix(b"\x02\x01\x01")
-    # The extensions are the last element, with the tag 0xA0.
-    end = next(i for i, tag in enumerate(rest) if tag == 0xA0 and i + 2 + rest[i + 1] == len(rest))
-    signature = der[der.index(inner) + len(inner) :]
-    return der_sequence(der_sequence(rest[:end]) + signature)
+    signed_part = parsed.tbs_certlist_bytes
+    # It is a DER sequence: a tag, a length, and the fields. If the length byte has its top bit set, its other bits say
+    # how many more bytes the length has.
+    extra_length_bytes = signed_part[1] & 0x7F if signed_part[1] & 0x80 else 0
+    fields = signed_part[2 + extra_length_bytes :].removeprefix(b"\x02\x01\x01")  # the version: INTEGER 1
+    # The extensions are the last field: the tag 0xA0, and then a length byte that reaches exactly to the end.
+    extensions_at = next(
+        i for i, tag in enumerate(fields) if tag == 0xA0 and i + 2 + fields[i + 1] == len(fields)
+    )
+    signature = der[der.index(signed_part) + len(signed_part) :]
+    return der_sequence(der_sequence(fields[:extensions_at]) + signature)
 
 
 def der_sequence(content: bytes) -> bytes:
@@ -103,6 +110,7 @@ def test_expired_certificates_leave_the_crl_but_stay_recorded(store: Store) -> N
     later = revoke_and_save(
         store, Revoked("88", name="", when=NEXT_YEAR, until=None, ports=("client",)), now=NEXT_YEAR
     )
+    # `APP` has expired by then. The two others have no known expiry.
     assert crl.parse_serials(later.revocations.files["ca.crl"]) == {"77", "88"}
     assert later.revocations.serials == {"abc123", "77", "88"}
 
@@ -124,7 +132,7 @@ def test_a_missing_list_is_reported(store: Store) -> None:
 
 
 def test_later_generations_keep_the_list(store: Store, cluster: ClusterSpec) -> None:
-    """Members need the file once they have the flag, also after new leaves, a destroy or a rollback."""
+    """etcd needs the file once its unit names it. So it stays after a renewal, a `destroy` (a new token) and a rollback."""
     revocations = revoke_and_save(store, APP).revocations
     renewed = store.prepare(cluster, NOW, Due(force=True))
     assert renewed.revocations == revocations
@@ -201,22 +209,24 @@ def test_foreign_version_1_and_garbage_crls_are_refused(store: Store, cluster: C
 
 
 def test_crl_flag_is_set_only_when_a_crl_exists(store: Store, cluster: ClusterSpec) -> None:
-    """The first list causes a restart, because the flag is in the digest. A longer list does not."""
+    """A member restarts when its digest changes. The first list adds a flag, and so changes it. A longer list does not."""
     node = cluster.nodes[0]
-    member = partial(Membership, "token", "existing")
+    membership_with = partial(Membership, "token", "existing")  # takes the node's certificate files
     before = load_generation(store).node_files("n1")
-    assert not [name for name in flags(cluster, node, member(before)) if "crl" in name]
+    assert not [name for name in flags(cluster, node, membership_with(before)) if "crl" in name]
 
     first = revoke_and_save(store, APP).node_files("n1")
-    assert flags(cluster, node, member(first))["client-crl-file"] == "/etc/etcd/pki/current/ca.crl"
-    assert "peer-crl-file" not in flags(cluster, node, member(first))
+    assert flags(cluster, node, membership_with(first))["client-crl-file"] == "/etc/etcd/pki/current/ca.crl"
+    assert "peer-crl-file" not in flags(cluster, node, membership_with(first))
 
     second = revoke_and_save(store, bare_serial("77", "client")).node_files("n1")
     third = revoke_and_save(store, bare_serial("78", "peer")).node_files("n1")
-    assert flags(cluster, node, member(third))["peer-crl-file"] == "/etc/etcd/pki/current/peer-ca.crl"
+    assert (
+        flags(cluster, node, membership_with(third))["peer-crl-file"] == "/etc/etcd/pki/current/peer-ca.crl"
+    )
 
     def digest(files):
-        return host_spec(cluster, node, member(files), Platform()).digest
+        return host_spec(cluster, node, membership_with(files), Platform()).digest
 
     assert digest(before) != digest(first)  # the first list for clients
     assert digest(first) == digest(second)  # a longer one
@@ -224,6 +234,6 @@ def test_crl_flag_is_set_only_when_a_crl_exists(store: Store, cluster: ClusterSp
 
     listed = {
         file.path.rpartition("/")[2]: file
-        for file in host_spec(cluster, node, member(third), Platform()).files
+        for file in host_spec(cluster, node, membership_with(third), Platform()).files
     }
     assert (listed["ca.crl"].mode, listed["peer-ca.crl"].mode) == (0o644, 0o644)

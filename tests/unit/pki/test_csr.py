@@ -1,4 +1,8 @@
-"""Every node's certificate is made from a signing request, which the store keeps beside it."""
+"""Every node's certificate is made from a signing request, which the store keeps beside it.
+
+A *generation* is one saved set of certificates, and `current` links to the one in use. `store` already has its first.
+`prepare` computes the next, in which `Due` says what to renew.
+"""
 
 from __future__ import annotations
 
@@ -20,6 +24,7 @@ from .external_ca import deploy
 from .stores import NOW, contents
 
 RENEW_N1 = Due(only=["n1"], force=True)
+# A script for release 0.6.0 of this program, which keeps no requests.
 RENEW_N1_IN_0_6 = """
 import sys
 from datetime import datetime
@@ -45,6 +50,7 @@ def delete_requests(store):
         path.unlink()
 
 
+# `signer` names a fixture: a cluster with our own CA, or one with an external CA that signs through a command.
 @pytest.mark.parametrize("signer", ["cluster", "command_cluster"], ids=["our CA", "a command"])
 def test_each_certificate_has_its_request_beside_it(signer, request):
     cluster = request.getfixturevalue(signer)
@@ -76,6 +82,7 @@ def test_renewal_replaces_only_the_requests_of_renewed_certificates(store, clust
 
 
 def test_requests_are_neither_shipped_nor_part_of_the_stamp(store):
+    """The stamp is the digests of a store's parts, by which operators' stores are compared."""
     with_requests = store.load()
     delete_requests(store)
     without_requests = store.load()

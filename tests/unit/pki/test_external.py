@@ -1,4 +1,10 @@
-"""External CAs: signing through a command, which roots are trusted, and replacing our CA with an external one."""
+"""External CAs: signing through a command, which roots are trusted, and replacing our CA with an external one.
+
+`ca` is the intermediate "signer" below "root", and `peer_ca` is "peer-root". They sign for `command_cluster` through
+scripts, which append to the file `log`, and for `folder_cluster` through a folder. `cluster` has our own CA.
+`deploy` only signs and saves the next *generation*: three certificates, or *leaves*, for each of three nodes. Before it is
+signed, a `planned_generation` has placeholders in their place. An error's `hosts` has one reason for each leaf or file.
+"""
 
 from __future__ import annotations
 
@@ -32,6 +38,7 @@ def test_external_command_signs_leaves_and_is_not_run_by_the_plan(
     command_cluster: ClusterSpec, tmp_path: Path
 ) -> None:
     plan = planned_generation(command_cluster)
+    # The first two lines are about the two CAs.
     assert plan.change_lines[2].startswith("server certificate for n1 (new; to be signed by the external CA)")
     assert not (tmp_path / "log").exists()
     assert not Store.beside(command_cluster).root.exists()
@@ -45,15 +52,15 @@ def test_external_command_signs_leaves_and_is_not_run_by_the_plan(
     # A renewal replaces every leaf.
     before = deploy(command_cluster)
     after = deploy(command_cluster, RENEW_ALL)
-    assert not {leaf.serial for leaf in before.leaves.values()} & {
-        leaf.serial for leaf in after.leaves.values()
-    }
+    old_serials = {leaf.serial for leaf in before.leaves.values()}
+    new_serials = {leaf.serial for leaf in after.leaves.values()}
+    assert not old_serials & new_serials
 
 
 def test_leaves_are_renewed_once_their_intermediate_has_expired(
     cluster: ClusterSpec, peer_ca: openssl.CaFiles, tmp_path: Path
 ) -> None:
-    """Such a leaf is rejected whatever its own dates say. Renewing earlier would not help: a new leaf fails as early."""
+    """A leaf fails once its intermediate has expired. Renewing earlier would not help: the same intermediate would sign."""
     signer = openssl.intermediate(openssl.root(tmp_path, "root"), tmp_path, "signer", days=2)
     commands = (openssl.command(signer, tmp_path), openssl.command(peer_ca, tmp_path))
     spec = with_sign_commands(cluster, signer, peer_ca, *commands)
@@ -79,12 +86,14 @@ def test_wrapper_around_openssl_ca_signs_all_leaves(cluster: ClusterSpec, tmp_pa
     (tmp_path / "index.txt").write_text("")
     (tmp_path / "serial").write_text("1000\n")
     (tmp_path / "new").mkdir()
+    # A minimal setup of `openssl ca`. It copies the request's extensions, and lists each leaf in index.txt.
     (tmp_path / "ca.cnf").write_text(
         f"[ca]\ndefault_ca=d\n[d]\ndatabase={tmp_path}/index.txt\nserial={tmp_path}/serial\n"
         f"new_certs_dir={tmp_path}/new\ncertificate={root.certificate}\nprivate_key={root.key}\n"
         "default_md=sha256\npolicy=p\ncopy_extensions=copy\nx509_extensions=v\nunique_subject=no\n"
         "[p]\ncommonName=supplied\n[v]\nauthorityKeyIdentifier=keyid\nsubjectKeyIdentifier=hash\n"
     )
+    # The script reads the request from standard input. The lock protects openssl's database.
     script = tmp_path / "sign"
     script.write_text(
         f"#!/bin/sh\nexec flock {tmp_path}/lock openssl ca -batch -notext -config {tmp_path}/ca.cnf "
@@ -128,6 +137,7 @@ def test_wrong_certificate_from_the_command_is_refused(
     csr = openssl.openssl("req", "-new", "-key", own, "-subj", "/CN=root", "-addext", "subjectAltName=DNS:n1")
     stranger = openssl.root(tmp_path, "stranger")
     (tmp_path / "wrong.pem").write_bytes(openssl.sign(stranger, csr, tmp_path))
+    # The first command ignores the request and prints that certificate. The second prints the request itself.
     wrong = with_sign_commands(cluster, ca, peer_ca, command=["cat", "wrong.pem"], peer_command=["cat"])
     reasons = deploy_error(wrong, Failed).hosts
     assert reasons["n1-peer"].startswith("contains no certificate")
@@ -173,12 +183,14 @@ def test_a_trust_file_may_be_der_or_pkcs7(
 ) -> None:
     spec = folder_cluster.pki.external
     assert spec
-    plain, _ = external_roots.read(spec)
+    from_pem, _ = external_roots.read(spec)
     packed = tmp_path / "chain.p7b"
     packed.write_bytes(openssl.openssl("crl2pkcs7", "-nocrl", "-certfile", ca.chain))
     der = tmp_path / "root.der"
     openssl.openssl("x509", "-in", spec.trust, "-outform", "DER", "-out", der)
-    assert [external_roots.read(replace(spec, trust=path))[0] for path in (der, packed)] == [plain, plain]
+    for path in (der, packed):
+        client_roots, _ = external_roots.read(replace(spec, trust=path))
+        assert client_roots == from_pem
 
 
 def test_deploy_refuses_to_switch_to_or_from_an_external_ca(
@@ -219,20 +231,20 @@ def test_an_external_ca_is_replaced_in_three_states(
     with pytest.raises(Refused, match="already trusts"):
         rotation.trust_both(before, command_cluster, now)
 
+    # First, the client port trusts both CAs. No leaf changes yet.
     both = rotation.trust_both(store.prepare(desired, now, replacing=True), desired, now, ["client"])
     store.save(store.sign_pending(both, desired, now))
     generation = deploy(desired)
     assert generation.ca_bundle.count(b"BEGIN CERT") == 2
     assert generation.peer_ca_bundle == before.peer_ca_bundle
     assert generation.leaf("n1", Kind.SERVER) == before.leaf("n1", Kind.SERVER)
-    # The states: the new CA signs; only the new CA is trusted; the replacement has ended.
-    for issuer, roots in (("other", 2), ("other", 1), ("other", 1)):
-        store.save(
-            store.sign_pending(renew_leaves(rotation.next_ca_state(generation), desired, now), desired, now)
-        )
+    # Then three more saves: the new CA signs the leaves; only the new CA is trusted; the replacement ends.
+    for issuer, trusted_root_count in (("other", 2), ("other", 1), ("other", 1)):
+        next_state = renew_leaves(rotation.next_ca_state(generation), desired, now)
+        store.save(store.sign_pending(next_state, desired, now))
         generation = deploy(desired)
         assert generation.leaf("n1", Kind.SERVER).issuer == issuer
-        assert generation.ca_bundle.count(b"BEGIN CERT") == roots
+        assert generation.ca_bundle.count(b"BEGIN CERT") == trusted_root_count
     assert generation.leaf("n1", Kind.PEER) == before.leaf("n1", Kind.PEER)
     assert generation.rotation is None
 
@@ -246,11 +258,8 @@ def test_local_ca_is_replaced_by_an_external_ca(
     store.save(rotation.trust_both(store.prepare(command_cluster, now, replacing=True), command_cluster, now))
     generation = deploy(command_cluster)
     for _ in range(3):  # new leaves, trust in the new CA only, and the end
-        store.save(
-            store.sign_pending(
-                renew_leaves(rotation.next_ca_state(generation), command_cluster, now), command_cluster, now
-            )
-        )
+        next_state = renew_leaves(rotation.next_ca_state(generation), command_cluster, now)
+        store.save(store.sign_pending(next_state, command_cluster, now))
         generation = deploy(command_cluster)
     assert generation.leaf("n1", Kind.SERVER).issuer == "signer"
     assert planned_generation(command_cluster).unsaved_changes == ()
@@ -259,6 +268,7 @@ def test_local_ca_is_replaced_by_an_external_ca(
 
 def test_placeholder_certificates_complete_a_tls_handshake(command_cluster: ClusterSpec) -> None:
     """The preflight tests the network before any certificate is signed."""
+    # For each port, a node has a TLS context to `serve` with, and one to `dial` with. n1 is 10.0.0.1.
     roles = contexts(planned_generation(command_cluster), ["n1", "n2"])
     for kind in ("client", "peer"):
         connect_tls(roles["n1"].serve[kind], roles["n2"].dial[kind], "10.0.0.1")

@@ -1,4 +1,10 @@
-"""Signing requests wait in a folder until the CA's operator has signed them."""
+"""Signing requests wait in a folder until the CA's operator has signed them.
+
+A task writes NAME.csr to requests/, keeps its key in pending/, and is refused until requests/ has the answer, NAME.crt.
+`sign_requests` plays the CA's operator. `deploy` only signs and saves the certificates, three for each of three nodes.
+`deploy_error` expects it to fail, and the error's `hosts` has one reason for each file. `ca` is the intermediate "signer",
+and `peer_ca` is "peer-root".
+"""
 
 from __future__ import annotations
 
@@ -83,6 +89,7 @@ def test_used_certificate_is_not_reused_after_a_killed_run(
     pending = Store.beside(folder_cluster).root / "pending"
     before = contents(pending)
     generation = deploy(folder_cluster)
+    # Put back the pending files, as the kill would have left them.
     for name, content in before.items():
         (pending / name).write_bytes(content)
     problem = deploy_error(folder_cluster, Refused, Due(kinds=(Kind.PEER,), only=("n2",), force=True))
@@ -124,6 +131,7 @@ def test_a_missing_intermediate_is_appended(
 ) -> None:
     deploy_error(folder_cluster, Refused)
     requests = Store.beside(folder_cluster).root / "requests"
+    # Each answer has only the leaf, as DER.
     for csr in requests.glob("*.csr"):
         signer = peer_ca if csr.stem.endswith("-peer") else ca
         leaf = openssl.sign(signer, csr.read_bytes(), tmp_path)
@@ -142,6 +150,7 @@ def test_a_missing_intermediate_is_appended(
 def test_private_keys_are_only_in_the_pending_folder(folder_cluster: ClusterSpec, tmp_path: Path) -> None:
     deploy_error(folder_cluster, Refused)
     root = Store.beside(folder_cluster).root
+    # Outside the store, the test's own CAs have key files too.
     for path, content in contents(tmp_path).items():
         if b"PRIVATE KEY" in content and not path.endswith((".key", "sign.cnf")):
             raise AssertionError(path)
@@ -156,7 +165,7 @@ def test_application_certificate_is_signed_by_the_external_ca(
     options = IssueOptions("app", days=30)
     now = datetime.now(UTC)
 
-    # Through a command.
+    # Through a command. Both clusters have the same store, so this deploy serves the folder's case too.
     deploy(command_cluster)
     issuance = issue(command_cluster, options, now)
     assert issuance.certificate.leaf.issuer == "signer"
@@ -184,6 +193,7 @@ def test_used_application_certificate_is_not_reused_after_a_killed_run(
     pending = Store.beside(folder_cluster).root / "pending"
     before = contents(pending)
     issue(folder_cluster, options, now)
+    # Put back the pending files, as the kill would have left them.
     for name, content in before.items():
         (pending / name).write_bytes(content)
     with pytest.raises(Refused) as caught:

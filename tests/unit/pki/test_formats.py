@@ -1,4 +1,8 @@
-"""A signed certificate is accepted in every format in which CAs return one."""
+"""A signed certificate is accepted in every format in which CAs return one.
+
+The `leaf` is the certificate that we asked for, and the `signer` is the intermediate CA between it and the `root`.
+`accept_answer` checks what the CA has sent against our request, and returns the leaf and its intermediates as PEM.
+"""
 
 from __future__ import annotations
 
@@ -26,8 +30,9 @@ PROFILE = Profile(
 )
 
 
-def pkcs7(pem: bytes, *words: str) -> bytes:
-    return openssl.openssl("crl2pkcs7", "-nocrl", "-certfile", "/dev/stdin", *words, stdin=pem)
+def pkcs7(pem: bytes, *options: str) -> bytes:
+    """Pack certificates into a PKCS#7 file."""
+    return openssl.openssl("crl2pkcs7", "-nocrl", "-certfile", "/dev/stdin", *options, stdin=pem)
 
 
 def der(pem: bytes) -> bytes:
@@ -38,6 +43,7 @@ def der(pem: bytes) -> bytes:
     )
 
 
+# Each function builds the file that a CA sends, from the three certificates as PEM.
 FORMS: dict[str, Callable[[bytes, bytes, bytes], bytes]] = {
     "PEM": lambda leaf, signer, root: leaf + signer,
     "the root appended": lambda leaf, signer, root: leaf + signer + root,
@@ -56,6 +62,7 @@ FORMS: dict[str, Callable[[bytes, bytes, bytes], bytes]] = {
 
 @pytest.fixture
 def keyed_csr() -> KeyedCsr:
+    """Return a new private key with its signing request."""
     return KeyedCsr.make(PROFILE)
 
 
@@ -83,6 +90,7 @@ def test_a_missing_intermediate_is_named(keyed_csr: KeyedCsr, tmp_path: Path) ->
     root = openssl.root(tmp_path, "root")
     middle = openssl.intermediate(root, tmp_path, "middle")
     signer = openssl.intermediate(middle, tmp_path, "signer")
+    # `chain.load` returns a sequence of certificates, so `+` joins them.
     leaf = chain.load(openssl.sign(signer, keyed_csr.csr, tmp_path))
     certificate_of = {ca: chain.load(ca.certificate.read_bytes()) for ca in (signer, middle)}
     now = datetime.now(UTC)
@@ -110,13 +118,17 @@ def test_chain_follows_the_first_of_two_cross_signed_intermediates(
     new = openssl.root(tmp_path, "new")
     signer = openssl.intermediate(old, tmp_path, "signer")
     csr = openssl.openssl("req", "-new", "-key", signer.key, "-subj", "/O=Example/CN=signer")
-    by_new = chain.load(openssl.sign(new, csr, tmp_path, openssl.CA))
+    signer_by_new = chain.load(openssl.sign(new, csr, tmp_path, openssl.CA))
     leaf = chain.load(openssl.sign(signer, keyed_csr.csr, tmp_path))
-    by_old = chain.load(signer.chain.read_bytes())
+    signer_by_old = chain.load(signer.chain.read_bytes())
     with pytest.raises(ValueError, match="does not chain to 'new': it was signed by 'old'"):
-        accept_answer(keyed_csr, request_trusting(new), (*leaf, *by_old, *by_new), datetime.now(UTC))
-    credential = accept_answer(keyed_csr, request_trusting(new), (*leaf, *by_new, *by_old), datetime.now(UTC))
-    assert credential.intermediates == by_new
+        accept_answer(
+            keyed_csr, request_trusting(new), (*leaf, *signer_by_old, *signer_by_new), datetime.now(UTC)
+        )
+    credential = accept_answer(
+        keyed_csr, request_trusting(new), (*leaf, *signer_by_new, *signer_by_old), datetime.now(UTC)
+    )
+    assert credential.intermediates == signer_by_new
 
 
 def test_pkcs12_file_is_refused_with_a_working_conversion_command(tmp_path: Path) -> None:
@@ -130,7 +142,8 @@ def test_pkcs12_file_is_refused_with_a_working_conversion_command(tmp_path: Path
             ValueError, match="contains no certificate in PEM, DER or PKCS#7 format"
         ) as caught:
             formats.parse_certificates(content)
-    # Take the command from the backticks of the last message, without the word `openssl`.
-    line = str(caught.value).split("`")[1].replace("FILE", str(packed)).split()[1:]
-    output = openssl.openssl(*line, "-passin", "pass:x")
+    # The last message, that about the PKCS#12 file, advises a command in backticks. Run it.
+    advised_command = str(caught.value).split("`")[1].replace("FILE", str(packed))
+    _openssl, *arguments = advised_command.split()
+    output = openssl.openssl(*arguments, "-passin", "pass:x")
     assert formats.parse_certificates(output) == chain.load(ca.certificate.read_bytes())

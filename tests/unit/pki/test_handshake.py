@@ -1,4 +1,8 @@
-"""Real TLS handshakes with the store's certificates, with OpenSSL at both ends."""
+"""Real TLS handshakes with the store's certificates, with OpenSSL at both ends.
+
+A *generation* is one set of certificates. In it, each node has three: `SERVER` for the client port, `PEER` for the peer
+port, and `CLIENT` for its etcdctl, which `generation.client(node)` also returns.
+"""
 
 from __future__ import annotations
 
@@ -39,6 +43,10 @@ Handshake = Callable[..., tuple[str, str]]
 
 @pytest.fixture
 def handshake(tmp_path: Path) -> Handshake:
+    """Return a function that does a handshake, and returns the common names of the server and of the client.
+
+    The server demands a certificate, and the client expects the server to have `name`.
+    """
     return partial(handshakes.handshake, tmp_path)
 
 

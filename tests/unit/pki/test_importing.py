@@ -1,4 +1,9 @@
-"""Import CAs that openssl made, in every common format. Each is accepted, or refused with reasons."""
+"""Import CAs that openssl made, in every common format. Each is accepted, or refused with reasons.
+
+`init` runs `certs.init` with "CERT,KEY" for the clients' CA and for the peers'. It creates a CA for which it gets no files.
+`openssl.root` and `openssl.intermediate` make a CA's files: its `certificate`, its `key`, and its `chain` up to the root.
+`openssl.CA` is the text of a CA's usual extensions.
+"""
 
 from __future__ import annotations
 
@@ -22,8 +27,6 @@ from etcdctl_remote.values.secret import Secret
 from . import handshakes, openssl
 from .stores import contents
 
-Init = Callable[..., InitResult]
-
 
 @pytest.fixture
 def shared(cluster: ClusterSpec) -> ClusterSpec:
@@ -34,6 +37,7 @@ def shared(cluster: ClusterSpec) -> ClusterSpec:
 def init(
     cluster: ClusterSpec, ca_files: str, peer: str = "", passphrase: str = "", *, dry_run: bool = False
 ) -> InitResult:
+    # Without a passphrase there is no prompt, as without a terminal.
     source = Passphrase("ask", (lambda what: Secret(passphrase.encode())) if passphrase else None)
     return certs_init(cluster, Store.beside(cluster), Imports(ca_files, peer, source), dry_run=dry_run)
 
@@ -73,6 +77,7 @@ def client_handshake(generation: Generation, folder: Path) -> tuple[str, str]:
 
 
 def convert_key(path: Path, *words: str) -> Path:
+    """Run this openssl command on a key, and return the path of the result."""
     converted = path.with_name(f"{path.stem}-encrypted.key")
     openssl.openssl(*words, "-in", path, "-out", converted)
     return converted
@@ -116,6 +121,7 @@ def test_an_intermediate_signs_and_the_root_is_trusted(cluster: ClusterSpec, tmp
     signer = openssl.intermediate(
         middle, tmp_path, "signer", kind="ec384", extensions=openssl.CA.replace("TRUE", "TRUE,pathlen:0")
     )
+    # The file has the chain in no useful order.
     mixed = tmp_path / "mixed.crt"
     mixed.write_bytes(
         root.chain.read_bytes() + signer.certificate.read_bytes() + middle.certificate.read_bytes()
@@ -126,7 +132,7 @@ def test_an_intermediate_signs_and_the_root_is_trusted(cluster: ClusterSpec, tmp
     assert [line.split("(")[1].split(",")[0] for line in result.changes] == ["imported", "created"]
 
     generation = next_generation(cluster)
-    assert generation.ca_bundle.count(b"BEGIN CERTIFICATE") == 1
+    assert generation.ca_bundle.count(b"BEGIN CERTIFICATE") == 1  # only the root is trusted
     # A server's certificate comes with both intermediates.
     assert generation.credential("n1", Kind.SERVER).certificate_pem.count(b"BEGIN CERTIFICATE") == 3
     assert generation.credential("n1", Kind.PEER).certificate_pem.count(b"BEGIN CERTIFICATE") == 1
@@ -191,6 +197,7 @@ def test_reimporting_a_ca_changes_nothing_and_a_different_ca_is_refused(
 
 def test_deploy_uses_the_cas_created_by_init(cluster: ClusterSpec) -> None:
     result = init(cluster, ca_files="")
+    # Two lines, one for each CA, and both have the word "created".
     assert [line.rpartition("created")[1] for line in result.changes] == ["created"] * 2
     assert next_generation(cluster).authorities.client.common_name == result.authorities.client.common_name
 
@@ -213,6 +220,7 @@ UNFIT = {
     "is not a CA (basicConstraints)": "basicConstraints=CA:FALSE\n",
     "may not sign certificates (keyUsage": "basicConstraints=critical,CA:TRUE\nkeyUsage=cRLSign\n",
     "does not allow certificates for both server and client use": f"{openssl.CA}extendedKeyUsage=serverAuth\n",
+    # The certificates need the nodes' addresses, but this CA permits only 127.0.0.0/8 and ::1.
     "forbids the names 10.0.0.1, 10.0.0.2, 10.0.0.3 (nameC": f"{openssl.CA}nameConstraints=permitted;IP:127.0.0.0/255.0.0.0,"
     f"permitted;IP:0:0:0:0:0:0:0:1/{':'.join(['FFFF'] * 8)}\n",
     "forbids the names n2 (nameC": f"{openssl.CA}nameConstraints=excluded;DNS:n2\n",
@@ -296,9 +304,10 @@ def test_an_expired_and_a_future_ca_are_refused(shared: ClusterSpec, tmp_path: P
     assert "'root'" not in message
 
     # 400 days ago, neither was valid yet.
+    # `Use` says what the CA is needed for, and when.
     early = Use(profiles=(), now=datetime.now(UTC) - timedelta(days=400), passphrase=Passphrase().get)
     candidate = read_candidate(signer.chain, signer.key, early)
-    # Each line is compared without the file before it and the time after it.
+    # A line reads "FILE: 'NAME' is not valid before DATE TIME ZONE". Only the middle is compared.
     assert [line.rpartition(": ")[2].rsplit(" ", 3)[0] for line in candidate.problems] == [
         "'signer' is not valid before",
         "'root' is not valid before",

@@ -1,6 +1,9 @@
 """Upgrades and downgrades, with a kill at any step, and a rollback if a release fails.
 
-`world.broken` has pairs of a node and a release that exits at once there. `world.ends` lists such exits.
+`deploy_release(version)` deploys three simulated members. `upgrade` goes to `NEWEST`, 3.7.5, unless it is given a target.
+The simulator, `world`, records each step in `done` as (host, description), and in `ends` why a process exited right after
+its start. `runs` has each member's release, `agreed` the cluster version, and `broken` pairs of a node and a release that
+exits at once there. `deployment.shown` has the plans that the operator was shown.
 """
 
 from __future__ import annotations
@@ -37,21 +40,25 @@ from tests.unit.operations.releases.upgrades import (
 )
 
 EARLY = Version(3, 7, 3)
-"""The last release that crashes on log entries of 3.5. It needs a checkpoint: a downgrade that is cancelled at once."""
+"""The last release that crashes on entries that 3.5 wrote to the log.
+
+An upgrade to it needs a *checkpoint*: a downgrade is enabled and cancelled again. That makes each member write a snapshot,
+so the old entries are not read at its next start.
+"""
 
 
 @pytest.mark.parametrize(
-    # `stops` is the number of releases that each member is restarted with, including the target.
-    ("start", "stops"),
+    # `releases_on_path` is the number of releases that each member is restarted with, including the target.
+    ("start", "releases_on_path"),
     [("3.4.23", 3), ("3.5.16", 3), ("3.5.37", 2), ("3.6.10", 2), ("3.6.18", 1), ("3.7.0", 1)],
 )
 def test_one_run_upgrades_through_all_intermediate_versions(
-    deploy_release: DeploymentFactory, start: str, stops: int
+    deploy_release: DeploymentFactory, start: str, releases_on_path: int
 ) -> None:
     deployment = deploy_release(start)
     plan = upgrade(deployment)
     assert len(deployment.shown) == 1, "asked once"
-    assert restart_count(deployment) == 3 * stops  # three members
+    assert restart_count(deployment) == 3 * releases_on_path  # three members
     assert len(deployment.world.done) == plan.changes
     assert len(release_world(deployment).snapshots) == 1
     assert release_world(deployment).ends == []  # no process exited right after its start
@@ -64,14 +71,14 @@ def test_installs_checks_and_snapshot_come_before_the_first_restart(
     deployment = deploy_release("3.4.23")
     upgrade(deployment)
     steps = [step for _, step in deployment.world.done]
-    first = steps.index("restart etcd")
+    first_restart = steps.index("restart etcd")
     for word, count in (
         ("install etcd", 9),  # three releases on three hosts
         ("accepts its settings", 9),
         ("v2 API", 3),
         ("save a snapshot", 1),
     ):
-        assert sum(word in step for step in steps[:first]) == count
+        assert sum(word in step for step in steps[:first_restart]) == count
         assert sum(word in step for step in steps) == count
 
 
@@ -88,7 +95,7 @@ def test_upgrade_killed_after_any_step_is_finished_by_a_rerun(
     deploy_release: DeploymentFactory, start: str, target: Version
 ) -> None:
     step_count = upgrade(deploy_release(start), target, dry_run=True).changes
-    stride = 4 if start == "3.6.18" else 11
+    stride = 4 if start == "3.6.18" else 11  # a sample of the steps; the way from 3.4 has many more
     for kill_step in range(0, step_count, stride):
         deployment = deploy_release(start)
         deployment.world.reset_run(steps_until_kill=kill_step)
@@ -96,6 +103,7 @@ def test_upgrade_killed_after_any_step_is_finished_by_a_rerun(
             upgrade(deployment, target)
         deployment.world.reset_run()
         running = set(release_world(deployment).runs.values())
+        # The inventory never names a release that no member runs, unless all members run the same one.
         assert reload_inventory(deployment).cluster.version in running or len(running) == 1
         upgrade(deployment, target)
         assert release_world(deployment).ends == [], kill_step
@@ -110,7 +118,7 @@ def test_rerun_waits_for_members_to_agree_on_the_cluster_version(
     settle_without_sleeping(monkeypatch)
     deployment = deploy_release(start)
     world = release_world(deployment)
-    world.agreed = cluster_version
+    world.agreed = cluster_version  # one minor version behind the members, as right after their upgrade
     world.observations_until_agreed = 4  # the cluster version rises only after a few observations
     upgrade(deployment)
     assert world.ends == []
@@ -168,15 +176,16 @@ def test_a_checkpoint_that_fails_leaves_no_downgrade(deploy_release: DeploymentF
 
 
 @pytest.mark.parametrize(
-    ("problem", "tries", "kind"),
+    ("problem", "plans_run", "kind"),
     [
+        # Without the lock, no cancellation is tried.
         (Locked("n1: the cluster is locked"), 1, Locked),
         (ConnectionLost("n1: lost the SSH connection"), 2, Unreachable),
         (CommandFailed("n1", "wait", exit_status=1, stderr="no snapshot"), 2, Failed),
     ],
 )
 def test_failure_to_cancel_the_checkpoint_downgrade_is_reported(
-    problem: Problem, tries: int, kind: type[Problem]
+    problem: Problem, plans_run: int, kind: type[Problem]
 ) -> None:
     ran: list[str] = []
 
@@ -187,8 +196,8 @@ def test_failure_to_cancel_the_checkpoint_downgrade_is_reported(
 
     with pytest.raises(kind) as caught:
         checkpoint.write_snapshots(Broken(), Plan("checkpoint", (Stage("Begin", ()), Stage("End", ()))))  # type: ignore[arg-type]
-    assert len(ran) == tries  # the second try is the cancellation
-    assert ("could not be cancelled" in caught.value.message) == (tries == 2)
+    assert len(ran) == plans_run  # the checkpoint's plan, and then the one that cancels its downgrade
+    assert ("could not be cancelled" in caught.value.message) == (plans_run == 2)
 
 
 def test_without_a_checkpoint_an_early_3_7_would_not_start(
@@ -199,6 +208,7 @@ def test_without_a_checkpoint_an_early_3_7_would_not_start(
     monkeypatch.setattr(checkpoint, "plan", lambda *args: Plan("none"))
     with pytest.raises(Failed, match=r"was rolled back to 3\.6\.18"):
         upgrade(deployment, EARLY)
+    # An entry of `ends` reads "NODE VERSION: REASON". The node is cut off.
     assert [end.partition(" ")[2] for end in release_world(deployment).ends] == [
         "3.7.3: unmarshal should never fail"
     ]
@@ -216,6 +226,7 @@ def test_only_an_early_3_7_gets_a_checkpoint(
 
 
 def back_to_early(deployment: Deployment, *, pause: bool = False) -> Plan:
+    """Go from 3.7.5 back to `EARLY`, an older patch of the same minor version."""
     consent = unattended_consent(deployment.shown, confirm=deployment.cluster.name)
     return upgrade_module.upgrade(
         reload_inventory(deployment).session(),
@@ -227,7 +238,7 @@ def back_to_early(deployment: Deployment, *, pause: bool = False) -> Plan:
 def test_going_back_to_an_early_3_7_makes_the_skipped_checkpoint_once(
     deploy_release: DeploymentFactory,
 ) -> None:
-    """The entries of 3.5 are still in the log."""
+    """The upgrade to 3.7.5 needs no checkpoint, so the entries of 3.5 are still in the log."""
     deployment = deploy_release("3.5.37")
     upgrade(deployment)
     back_to_early(deployment, pause=True)
@@ -255,12 +266,12 @@ def test_a_half_done_upgrade_is_finished_before_going_back_to_an_early_3_7(
 def test_member_list_is_rewritten_once_before_the_upgrade_to_3_6(
     deploy_release: DeploymentFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """That happens when all members run the newest 3.5. Without it, the first upgraded member would not start."""
+    """etcd 3.6 does not start on a database that still lists promoted members as learners. The rewrite corrects that."""
     deployment = deploy_release("3.5.16")
     upgrade(deployment, Version(3, 6, 18))
     steps = [step for _, step in deployment.world.done]
     (refresh,) = [number for number, step in enumerate(steps) if "refresh the member list" in step]
-    assert steps[:refresh].count("restart etcd") == 3
+    assert steps[:refresh].count("restart etcd") == 3  # all members run the newest 3.5 by then
     assert_runs_release(deployment, Version(3, 6, 18))
 
     # The same upgrade without the rewrite.
@@ -282,6 +293,7 @@ def test_v2_data_is_refused_before_any_restart(deploy_release: DeploymentFactory
 
 
 def test_unsupported_settings_are_refused_before_any_change(deploy_release: DeploymentFactory) -> None:
+    # 3.7 knows neither setting. But `enable-v2: false` can be dropped, so only `debug` is refused.
     deployment = deploy_release("3.4.23", settings="enable-v2: false, debug: true")
     with pytest.raises(UsageError) as error:
         upgrade(deployment)
@@ -321,10 +333,10 @@ def test_upgrade_is_refused_while_a_member_is_unhealthy(deploy_release: Deployme
 
 def test_downgrade_goes_one_minor_version_at_a_time_down_to_3_5(deploy_release: DeploymentFactory) -> None:
     deployment = deploy_release("3.7.5")
-    for line, version in (("3.6", Version(3, 6, 18)), ("3.5", Version(3, 5, 37))):
-        downgrade(deployment, line)
+    for minor_version, version in (("3.6", Version(3, 6, 18)), ("3.5", Version(3, 5, 37))):
+        downgrade(deployment, minor_version)
         assert_runs_release(deployment, version)
-        assert not downgrade(deployment, line)
+        assert not downgrade(deployment, minor_version)
     with pytest.raises(Refused, match=r"from 3\.5 to 3\.4 is not supported"):
         downgrade(deployment, "3.4")
     upgrade(deployment)
@@ -342,7 +354,7 @@ def test_downgrade_killed_after_any_step_is_finished_by_a_rerun(deploy_release: 
             deployment.world.reset_run()
             downgrade(deployment, "3.6")
         else:
-            assert kill_step > 10  # the loop has not ended before it tested some kills
+            assert kill_step > 10  # the downgrade ended before this kill; by then, several kills were tested
             return
         assert_runs_release(deployment, Version(3, 6, 18))
     pytest.fail("the kills did not reach the end of the downgrade")
@@ -350,7 +362,7 @@ def test_downgrade_killed_after_any_step_is_finished_by_a_rerun(deploy_release: 
 
 def test_upgrade_reverts_a_half_finished_downgrade(deploy_release: DeploymentFactory) -> None:
     deployment = deploy_release("3.7.5")
-    deployment.world.reset_run(steps_until_kill=14)
+    deployment.world.reset_run(steps_until_kill=14)  # after the downgrade is enabled, before it ends
     with pytest.raises(Crash):
         downgrade(deployment, "3.6")
     assert release_world(deployment).downgrade == "3.6"
@@ -371,10 +383,11 @@ def test_no_rollback_once_the_cluster_version_has_risen(deploy_release: Deployme
     deployment = deploy_release("3.5.37")
     world = release_world(deployment)
     world.broken = {("n3", "3.6.18")}
-    world.unread = set()
+    world.unread = set()  # no member has entries of 3.5 that an early 3.7 could not read
     original = world.settle
 
     def settle_and_agree() -> None:
+        """Raise the cluster version as soon as one member runs 3.6. A real etcd waits for all members."""
         original()
         if Version(3, 6, 18) in world.runs.values():
             world.agreed = "3.6"

@@ -1,4 +1,9 @@
-"""What an upgrade checks before it stops a member: the release, the inventory, the snapshot."""
+"""What an upgrade checks before it stops a member: the release, the inventory, the snapshot.
+
+`deploy_release(version)` deploys three simulated members as the cluster `demo`. `deployment.shown` has the plans that the
+operator was shown, and `world.done` the steps that ran. `unattended_consent` is `--yes` without a terminal: a plan that
+needs the cluster's name fails with "nobody to ask", unless `confirm` gives that name.
+"""
 
 from __future__ import annotations
 
@@ -57,6 +62,7 @@ def test_inventory_whose_version_cannot_be_edited_is_refused_first(
 ) -> None:
     deployment = deploy_release("3.6.18")
     source = deployment.cluster.source
+    # The version becomes a folded YAML scalar on two lines: valid, but the task cannot edit it.
     source.write_text(source.read_text().replace('version: "3.6.18"', "version: >-\n  3.6.18"))
     before = source.read_bytes()
     with pytest.raises(
@@ -98,15 +104,14 @@ def install_by_hand(deployment: Deployment, node: str, version: str) -> None:
 
 
 def test_snapshot_is_saved_when_members_run_different_patches(deploy_release: DeploymentFactory) -> None:
-    """One member was patched by hand, so no snapshot was saved then."""
+    """Mixed versions look like a resumed upgrade. But n2 was patched by hand, so there is no snapshot from its start."""
     deployment = deploy_release("3.5.16")
     install_by_hand(deployment, "n2", "3.5.17")
     upgrade(deployment, Version(3, 5, 37))
     assert len(release_world(deployment).snapshots) == 1
     steps = [step for _, step in deployment.world.done]
-    assert steps.index(f"save a snapshot to {release_world(deployment).snapshots[0]}") < steps.index(
-        "restart etcd"
-    )
+    snapshot_step = f"save a snapshot to {release_world(deployment).snapshots[0]}"
+    assert steps.index(snapshot_step) < steps.index("restart etcd")
 
 
 def test_resumed_upgrade_keeps_its_snapshot_unless_that_is_old(deploy_release: DeploymentFactory) -> None:
@@ -143,7 +148,7 @@ def test_upgrade_is_refused_if_members_have_different_member_lists(deploy_releas
     disagreeing = replace(
         state, hosts={**state.hosts, "n1": replace(state.hosts["n1"], members=with_learner)}
     )
-    assert disagreeing.members == listed, "what most say, whoever is asked first"
+    assert disagreeing.members == listed, "the majority's list counts, although n1 is asked first"
     refuse_list_mismatch(deployment.cluster, state)
     with pytest.raises(Refused, match="have different member lists") as caught:
         refuse_list_mismatch(deployment.cluster, disagreeing)
@@ -156,7 +161,7 @@ def test_without_a_known_leader_the_snapshot_comes_from_another_member(
 ) -> None:
     deployment = deploy_release("3.5.37")
     state = deployment.world.observe()
-    # No member has the ID 1.
+    # All members name a leader with the ID 1, which no member has. Only n2 has applied all 999 entries.
     leaderless = {
         name: with_endpoint_fields(host, leader=1, raft_index=999) for name, host in state.hosts.items()
     }
@@ -187,6 +192,7 @@ def change_observations(deployment: Deployment, change: Callable[[HostState], Ho
     """Apply this change to every observation of a host."""
     world = deployment.world
     original = world._host
+    # `_host` builds the simulator's observation of one machine.
     world._host = lambda machine, dialled: change(original(machine, dialled))  # type: ignore[method-assign]
 
 

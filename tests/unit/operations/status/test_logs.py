@@ -1,4 +1,7 @@
-"""The journals of all nodes: which stream is read, and what a line of it says."""
+"""The journals of all nodes: which stream is read, and what a line of it says.
+
+A `CannedHost` prints its `journal` as the output of journalctl, and lists the commands that it got in `asked`.
+"""
 
 from __future__ import annotations
 
@@ -30,7 +33,16 @@ def test_each_node_has_its_own_stream_of_decoded_entries() -> None:
 
 
 @pytest.mark.parametrize(
-    "broken", ["", "{", "null", "[]", "{}", line(1, [999]), '{"__REALTIME_TIMESTAMP":"x","MESSAGE":"a"}']
+    "broken",
+    [
+        "",
+        "{",
+        "null",
+        "[]",
+        "{}",
+        pytest.param(line(1, [999]), id="999 is no byte"),
+        pytest.param('{"__REALTIME_TIMESTAMP":"x","MESSAGE":"a"}', id="the time is no number"),
+    ],
 )
 def test_broken_lines_are_left_out(broken: str) -> None:
     """journalctl's output may end in the middle of a line. The other lines are still shown."""
@@ -41,12 +53,13 @@ def test_broken_lines_are_left_out(broken: str) -> None:
 def test_lines_and_follow_are_passed_to_journalctl() -> None:
     host = CannedHost("n1")
     for follow in (False, True):
-        list(streams(fake_session(host), LogFilter(lines=7, follow=follow))["n1"])
+        list(streams(fake_session(host), LogFilter(lines=7, follow=follow))["n1"])  # runs journalctl
     read, followed = host.asked
-    assert read.args[read.args.index("-n") :][:2] == ("-n", "7")
+    flag_at = read.args.index("-n")
+    assert read.args[flag_at : flag_at + 2] == ("-n", "7")
     assert "--follow" not in read.args
     assert "--follow" in followed.args
-    assert followed.timeout > 86400 > read.timeout  # a day
+    assert followed.timeout > 86400 > read.timeout  # only `--follow` may last longer than a day
     assert not read.writes
     assert not followed.writes
 

@@ -1,4 +1,4 @@
-"""`may` asks the gate about a stable state of the cluster."""
+"""`may` tells whether members may be stopped or restarted now. It asks the gate, the safety check before such a step."""
 
 from __future__ import annotations
 
@@ -28,14 +28,20 @@ def leaderless(host: HostState) -> HostState:
     return replace(host, endpoint=host.endpoint and replace(host.endpoint, leader=0), members=None)
 
 
+def session_that_observes(desired, *states: ClusterState):
+    """Return a session whose observations give these states in turn. Its fleet has only the hosts' names."""
+    names_only = Fleet(dict.fromkeys(states[-1].hosts))  # type: ignore[arg-type]
+    return replace(replay_session(desired, *states), fleet=names_only)
+
+
 def test_an_election_is_waited_for(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Without a leader, there seems to be no service to interrupt. A moment later there is, and it needs n1."""
+    """During an election nothing is served, so a restart looks harmless. Afterwards the quorum needs n1, as n3 is down."""
     settle_without_sleeping(monkeypatch)
     desired = desired_cluster(tmp_path)
     state = deployed_world(desired).observe()
     state = replace(state, hosts={**state.hosts, "n3": down(state.hosts["n3"])})
     electing = replace(state, hosts={name: leaderless(host) for name, host in state.hosts.items()})
-    session = replace(replay_session(desired, electing, state), fleet=Fleet(dict.fromkeys(state.hosts)))  # type: ignore[arg-type]
+    session = session_that_observes(desired, electing, state)
     answer = may(session, "restart", ["n1"])
     assert not answer.yes_is_enough
     assert "only 1 of 3 voters would be available" in answer.verdict.refusals[0]
@@ -46,8 +52,8 @@ def test_json_gives_codes_for_refusals_risks_and_members_that_do_not_count(tmp_p
     healthy = deployed_world(desired).observe()
 
     def answer(state: ClusterState) -> tuple[object, ...]:
-        """Return the codes of the refusals, of the risks, and of why each member does not count."""
-        session = replace(replay_session(desired, state), fleet=Fleet(dict.fromkeys(state.hosts)))  # type: ignore[arg-type]
+        """Ask to stop n1. Return the codes of the refusals, of the risks, and of why each member is unavailable."""
+        session = session_that_observes(desired, state)
         document = verdict_document(may(session, "stop", ["n1"]))
         return (
             document["refusal_codes"],
@@ -65,7 +71,7 @@ def test_unknown_node_name_is_a_usage_error(tmp_path: Path, act: str) -> None:
     """A typo must not get a yes: an operator who asks about n11 may then stop n1."""
     desired = desired_cluster(tmp_path)
     state = deployed_world(desired).observe()
-    session = replace(replay_session(desired, state), fleet=Fleet(dict.fromkeys(state.hosts)))  # type: ignore[arg-type]
+    session = session_that_observes(desired, state)
     with pytest.raises(UsageError, match="--node n11 is neither a node nor a member") as caught:
         may(session, act, ["n1", "n11"])
     assert caught.value.hint == "use one of: n1, n2, n3"

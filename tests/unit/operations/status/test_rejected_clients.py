@@ -1,4 +1,8 @@
-"""Which rejected connections `status` warns of, and which `diagnose` reports."""
+"""Which rejected connections `status` warns of, and which `diagnose` reports.
+
+`status` warns of a client that was rejected repeatedly and is still trying. `diagnose` also names one that has given up.
+The members n1 to n3 have the addresses 10.0.0.1 to 10.0.0.3.
+"""
 
 from __future__ import annotations
 
@@ -19,6 +23,8 @@ EXPIRED = "certificate has expired or is not yet valid"
 
 
 def rejection_log(*times, address="10.0.9.9", text="rejected connection on client endpoint", reason=EXPIRED):
+    """Return a member's log with one rejected TLS connection at each time. The time also serves as the client's port."""
+
     def event(at):
         error = f"tls: failed to verify certificate: x509: {reason}: current time {at}"
         return LogEvent(at, EventKind.REJECTED, text, {"remote-addr": f"{address}:{at}", "error": error})
@@ -27,15 +33,20 @@ def rejection_log(*times, address="10.0.9.9", text="rejected connection on clien
 
 
 def event_log(kind, *times, **fields):
+    """Return a member's log with one event of this kind at each time."""
     return Log(tuple(LogEvent(at, kind, "on client endpoint", fields) for at in times))
 
 
 WRONG_USAGE = "certificate specifies an incompatible key usage"
 OWN_HOST = rejection_log(990, 999, address="127.0.0.1", reason=WRONG_USAGE)
+"""Rejections from the member's own host: those of a client there, or of etcd's own JSON gateway."""
 
 
 def warnings_and_cost(last_task="", **logs):
-    """Return the warnings, and how many commands they cost. `last_task` is the time at which our last task ended."""
+    """Return the warnings about each node's log, and how many commands ran on the hosts.
+
+    The only command asks for the time of our last task. Every host answers `last_task`.
+    """
     commands = []
 
     def run(command):
@@ -64,28 +75,28 @@ def test_one_client_gets_one_line_for_all_members():
 @pytest.mark.parametrize(
     "log",
     [
-        Log(),
-        rejection_log(999),
-        rejection_log(945, 950),
-        rejection_log(990, 999, address="10.0.0.2", text="rejected connection"),
-        rejection_log(990, 999, address="`reboot`"),
-        Log((*OWN_HOST.events, LogEvent(999, EventKind.GATEWAY_FAILED))),
-        rejection_log(990, 999, address="127.0.0.1", reason=WRONG_USAGE, text="rejected connection"),
-        event_log(
-            EventKind.REJECTED, 990, 999, **{"remote-addr": "10.0.9.9:1", "server-name": "etcdctl-remote"}
+        pytest.param(Log(), id="none"),
+        pytest.param(rejection_log(999), id="once"),
+        pytest.param(rejection_log(945, 950), id="ended"),
+        # etcd 3.4 does not say which port rejected the connection, and this address is n2's.
+        pytest.param(
+            rejection_log(990, 999, address="10.0.0.2", text="rejected connection"), id="maybe a peer"
         ),
-        event_log(EventKind.LOGIN_FAILED, 990, 999, user="etcdctl-remote-probe"),
-    ],
-    ids=[
-        "none",
-        "once",
-        "ended",
-        "maybe a peer",
-        "no address",
-        "its own gateway",
-        "maybe the gateway of 3.4",
-        "our probe",
-        "our login",
+        pytest.param(rejection_log(990, 999, address="`reboot`"), id="no address"),
+        pytest.param(Log((*OWN_HOST.events, LogEvent(999, EventKind.GATEWAY_FAILED))), id="its own gateway"),
+        pytest.param(
+            rejection_log(990, 999, address="127.0.0.1", reason=WRONG_USAGE, text="rejected connection"),
+            id="maybe the gateway of 3.4",
+        ),
+        pytest.param(
+            event_log(
+                EventKind.REJECTED, 990, 999, **{"remote-addr": "10.0.9.9:1", "server-name": "etcdctl-remote"}
+            ),
+            id="our probe",
+        ),
+        pytest.param(
+            event_log(EventKind.LOGIN_FAILED, 990, 999, user="etcdctl-remote-probe"), id="our login"
+        ),
     ],
 )
 def test_other_logs_give_no_warning_and_cost_no_command(log):
@@ -113,6 +124,7 @@ def test_a_reason_that_we_do_not_know_is_shown_as_etcd_gives_it():
 
 
 def test_the_five_most_frequent_clients_are_named():
+    # Seven clients: 10.0.9.2 was rejected twice, 10.0.9.3 three times, and so on.
     logs = (rejection_log(*range(999 - count, 999), address=f"10.0.9.{count}") for count in range(2, 9))
     lines = warnings(n1=Log(tuple(event for log in logs for event in log.events)))
     addresses = [line.split()[5] for line in lines]  # as in "n1 rejected the client at ADDRESS"
@@ -120,6 +132,7 @@ def test_the_five_most_frequent_clients_are_named():
 
 
 def test_a_client_that_crashes_every_five_minutes_is_named_between_its_starts():
+    # The last rejection is 249 s old. That is less than this client's earlier pause, so it may try again.
     assert warnings(n1=rejection_log(450, 451, 750, 751))
 
 
@@ -131,16 +144,18 @@ def test_a_denied_write_that_every_member_logs_counts_once():
 
 
 def test_rejections_until_the_end_of_our_last_task_are_left_out():
+    # Rejections up to 5 s after the task do not count. That leaves the one at 999, and one is no warning.
     assert warnings(last_task="985", n1=rejection_log(980, 988, 999)) == []
 
 
 @pytest.mark.parametrize(
-    ("times", "at"), [((100, 200), 200), ((100, 999), None)], ids=["has given up", "still tries"]
+    ("times", "ended_at"),
+    [pytest.param((100, 200), 200, id="has given up"), pytest.param((100, 999), None, id="still tries")],
 )
-def test_diagnose_also_names_a_client_that_has_given_up(times, at):
+def test_diagnose_also_names_a_client_that_has_given_up(times, ended_at):
     member = MemberEvidence("n2", log=rejection_log(*times, address="[fd00::9]"))
     (cause,) = causes(Evidence(cluster_spec(), (member,), since=0.0, now=NOW))
-    assert (cause.rule.code, cause.node, cause.sign.ended_at) == ("client-rejected", "n2", at)
+    assert (cause.rule.code, cause.node, cause.sign.ended_at) == ("client-rejected", "n2", ended_at)
     ago = seconds(NOW - times[-1])
     assert (
         cause.sign.numbers == f"it rejected the client at fd00::9 at least 2 times, last {ago} ago: {EXPIRED}"

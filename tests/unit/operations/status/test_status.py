@@ -1,4 +1,9 @@
-"""The operations that only read or pass a command on: health, status, etcdctl."""
+"""The operations that only read or pass a command on: health, status, etcdctl.
+
+A `CannedHost` answers a command by the start of its description, such as "health", and lists its commands in `asked`.
+A `LocalHost` really runs the scripts, on this computer. In a script's output, `@@NAME` begins a section, and `@@end` ends
+the last one.
+"""
 
 from __future__ import annotations
 
@@ -131,7 +136,7 @@ def test_health_only_reads() -> None:
     (command,) = host.asked
     assert not command.writes
     assert "--endpoints=https://10.0.0.2:2379" in command.args
-    assert command.args[-3:] == ("-w", "json", "endpoint")
+    assert command.args[-3:] == ("-w", "json", "endpoint")  # the script adds `health` or `status`
 
 
 def answering_host(cluster_id: int, *errors: str, member: int = 1, name: str = "n1") -> CannedHost:
@@ -182,6 +187,7 @@ def test_two_hosts_that_answer_as_one_member_are_unhealthy() -> None:
 @runs("etcdctl/health")
 def test_health_script_passes_with_a_good_read_and_an_empty_status(tmp_path: Path) -> None:
     program = tmp_path / "etcdctl"
+    # The fake etcdctl is healthy if its last argument is `health`. To `endpoint status`, it answers `null`.
     program.write_text(
         f"#!/bin/sh\nfor last; do :; done\n[ $last = health ] && echo '{HEALTHY.text}' || echo null\n"
     )
@@ -212,9 +218,10 @@ def test_status_has_a_row_for_silent_and_unreachable_hosts() -> None:
     )
     assert [row.node for row in report.members] == ["n1", "n2", "n3"]
     assert report.members[2].error == "no route to host"
-    assert report.tolerates is None, "two may serve on without n1"
+    assert report.tolerates is None, "n2 and n3 were not seen, and may have a quorum without n1"
     assert report.leader is None
 
+    # Now two of the three hosts are seen, and have no member.
     blank = {"observe": command_result("\n@@end\n")}
     report = status(
         fake_session(CannedHost("n1", blank), CannedHost("n2", blank), unreachable={"n3": NO_ROUTE})
@@ -271,7 +278,7 @@ def certificate(days: int) -> str:
 
 @pytest.fixture(scope="module")
 def echo_layout(tmp_path_factory: pytest.TempPathFactory) -> Layout:
-    """Return a layout with a fake etcdctl that prints its arguments, each followed by a NUL."""
+    """Return a layout with a fake etcdctl. It prints each argument and a NUL, writes to stderr, and exits with 7."""
     folder = tmp_path_factory.mktemp("bin")
     program = folder / "etcdctl"
     program.write_text("#!/bin/sh\nprintf '%s\\0' \"$@\"\necho to-stderr >&2\nexit 7\n")
@@ -279,12 +286,13 @@ def echo_layout(tmp_path_factory: pytest.TempPathFactory) -> Layout:
     return Layout(bin=str(folder))
 
 
+OUR_FLAGS = ("--endpoints=https://10.0.0.1", "--cacert=/etc/etcd", "--cert=/etc/etcd", "--key=/etc/etcd")
+"""The beginnings of the flags that the task adds to the user's arguments."""
+
+
 def passed_arguments(result: Result) -> list[str]:
     """Return the arguments that etcdctl got, without our own flags."""
     return [word for word in result.stdout.decode().split("\0")[:-1] if not word.startswith(OUR_FLAGS)]
-
-
-OUR_FLAGS = ("--endpoints=https://10.0.0.1", "--cacert=/etc/etcd", "--cert=/etc/etcd", "--key=/etc/etcd")
 
 
 def etcdctl(session: Session, arguments: str, node: str = "") -> Result:
@@ -304,6 +312,7 @@ def test_output_and_exit_code_are_passed_on(echo_layout: Layout) -> None:
     assert passed_arguments(result) == ["get", "/a", "--prefix"]
 
 
+# Any word of characters that are special to a shell, but no flag.
 ARGUMENT = st.text(
     alphabet=st.sampled_from("ab $`'\"\\;|&<>(){}*?!#~\n\té-="), min_size=0, max_size=12
 ).filter(lambda text: not text.startswith("-"))
@@ -341,6 +350,7 @@ def test_the_users_flags_replace_ours(arguments: str, dropped: str) -> None:
     """etcdctl would use the last one anyway, or refuse both. Words after `--` are no flags."""
     host = CannedHost("n1")
     etcdctl(fake_session(host, spec=cluster_spec(size=1)), arguments)
+    # The script gets two arguments of its own, then our flags, then the user's words.
     our_flags = host.asked[0].args[2 : -len(shlex.split(arguments))]
     all_of_ours = {"--endpoints", "--cacert", "--cert", "--key"}
     assert {flag.split("=")[0] for flag in our_flags} == all_of_ours - set(dropped.split())
@@ -362,6 +372,7 @@ def test_invalid_etcdctl_arguments_are_a_usage_error(arguments: str, why: str) -
         ("member remove 8e9e05c52164694d", "member remove", "remove-node --name NODE"),
         ("--command-timeout 5s member remove 1", "member remove", "remove-node --name NODE"),
         ("-w json member remove 1", "member remove", "remove-node --name NODE"),
+        # Flags, their values and empty words do not hide the subcommand. Nor does an abbreviation.
         ("--hex -w=json member --debug remove 1", "member remove", "remove-node --name NODE"),
         ("--password -- member '' remove 1", "member remove", "remove-node --name NODE"),
         ("mem rem 1", "member remove", "remove-node --name NODE"),
@@ -409,7 +420,7 @@ def test_other_etcdctl_commands_are_passed_on(arguments: str) -> None:
 
 
 def test_a_password_on_the_line_is_not_in_an_error() -> None:
-    """The command is not quoted, because it may contain `--user root:secret`."""
+    """Errors quote `about`, the command's description. So it must not repeat the arguments."""
     host = CannedHost("n1")
     etcdctl(fake_session(host), "--user root:hunter2 member list")
     assert "hunter2" not in host.asked[0].about

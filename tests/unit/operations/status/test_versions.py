@@ -1,4 +1,8 @@
-"""`versions` reports the observed members, and how to leave a release with known bugs."""
+"""`versions` reports the observed members, and how to leave a release with known bugs.
+
+An *advisory* is a known bug in the built-in list. A *hit* is an advisory with the nodes that it affects.
+`deploy_release(version)` deploys three simulated members, and `world.runs` has the release of each.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +27,7 @@ from tests.simulation.machine import Machine
 from tests.simulation.releases import ReleaseWorld, reload_inventory
 
 TO_FIX_ALL = "to fix all advisories in the built-in list: "
-SITE = PublishedPatches("https://mirror.example")
+SITE = PublishedPatches("https://mirror.example")  # a release site that has no newer patch
 
 
 def test_report_lists_advisories_and_the_upgrade_commands(deploy_release: DeploymentFactory) -> None:
@@ -59,9 +63,7 @@ def test_advisory_fixed_only_in_the_next_minor_version_gets_advice(
 ) -> None:
     deployment = deploy_release(running[0])
     assert isinstance(deployment.world, ReleaseWorld)
-    deployment.world.runs = {
-        name: Version.parse(v) for name, v in zip(deployment.world.runs, running, strict=True)
-    }
+    deployment.world.runs = dict(zip(deployment.world.runs, map(Version.parse, running), strict=True))
     report = look_up_versions(deployment.session())
     assert [hit.advisory.name for hit in report.hits] == ["#18667"]
     assert report.advice[-1] == advice
@@ -106,7 +108,7 @@ def test_release_candidate_is_shown_with_its_raw_version(
     deployment = deploy_release("3.6.18")
     candidate = "3.7.0-rc.1"
     names = ("n1", "n2", "n3") if all_of_them else ("n2",)
-    original = deployment.world._host
+    original = deployment.world._host  # builds the simulator's observation of one machine
 
     def observe_host(machine: Machine, dialled: bool) -> HostState:
         host = original(machine, dialled)
@@ -117,6 +119,7 @@ def test_release_candidate_is_shown_with_its_raw_version(
 
     deployment.world._host = observe_host  # type: ignore[method-assign]
     report = look_up_versions(deployment.session())
+    # A version that is no release has no `runs`. Its text is in `unreleased`.
     assert [node.unreleased for node in report.nodes if node.runs is None] == [candidate] * len(names)
     assert [line.partition(",")[0] for line in report.advice] == [
         f"{name} runs etcd {candidate}" for name in names
@@ -138,6 +141,7 @@ def test_release_candidate_is_shown_with_its_raw_version(
 
 @pytest.mark.parametrize("lost", [False, True], ids=["no login", "connection lost"])
 def test_versions_fails_as_unreachable_if_no_host_is_seen(lost: bool) -> None:
+    # The key "" matches every command.
     hosts = [CannedHost(f"n{i}", {"": ConnectionLost(f"n{i}: the link broke")}) for i in (1, 2, 3)]
     gone = {f"n{i}": Unreachable(f"n{i}: no route to host", "is it up?") for i in (1, 2, 3)}
     session = (
@@ -159,7 +163,7 @@ def test_unreachable_node_is_listed_in_no_advisory() -> None:
     assert report.running == {}
     assert {name for hit in report.hits for name in hit.nodes} == {"n1", "n3"}
     assert [node.error for node in report.nodes] == ["", "no route to host", ""]
-    assert report.advice == (), "n2 may run"
+    assert report.advice == (), "no member is seen to run, but one may run on n2"
 
     # All hosts are reachable, and no member runs.
     stopped = Deployment(
@@ -170,6 +174,7 @@ def test_unreachable_node_is_listed_in_no_advisory() -> None:
     )
 
 
+# `clean` says whether the report may claim that no advisory applies. The built-in list ends at 3.7.5.
 @pytest.mark.parametrize(("runs", "clean"), [("3.7.5", True), ("3.7.6", False), ("3.8.0", False)])
 def test_a_version_newer_than_the_table_is_never_called_clean(
     deploy_release: DeploymentFactory, runs: str, clean: bool
@@ -190,13 +195,13 @@ def test_the_answer_of_the_release_site_is_shown(deploy_release: DeploymentFacto
     report = look_up_versions(deploy_release("3.7.5").session())
     assert "no newer patch was found at https://mirror.example" in str(versions_table(report, SITE))
 
-    partly = replace(SITE, newer=(Version(3, 7, 7),), error="the server answered 503")
-    assert versions_document(report, partly)["published"] == {
+    partly_answered = replace(SITE, newer=(Version(3, 7, 7),), error="the server answered 503")
+    assert versions_document(report, partly_answered)["published"] == {
         "url": SITE.url,
         "newer": {"3.7": "3.7.7"},
         "error": "the server answered 503",
     }
-    assert "has etcd 3.7.7" in str(versions_table(report, partly))
-    text = str(versions_table(report, replace(partly, newer=())))
+    assert "has etcd 3.7.7" in str(versions_table(report, partly_answered))
+    text = str(versions_table(report, replace(partly_answered, newer=())))
     assert "cannot tell whether newer patches exist: the server answered 503" in text
     assert "no newer patch" not in text

@@ -1,4 +1,9 @@
-"""Which changes of another folder an inventory would revert, and which of them need the cluster's name."""
+"""Which changes of a colleague a task would revert, if it ran from a folder with an old inventory.
+
+An `OperatorFolder` is one operator's inventory and certificate store. All folders use the same hosts, and each host has a
+*change record* of the applied values. A revert *changes access* if it takes away TLS, auth or a client's rights, or lets a
+removed client back in. Such a revert needs the cluster's name.
+"""
 
 from __future__ import annotations
 
@@ -22,14 +27,15 @@ def reverted_keys(folder, policy=DEPLOY):
 @pytest.mark.parametrize(
     ("before", "after", "by_deploy", "by_renewal"),
     [
-        # `by_deploy` and `by_renewal` are what a deploy and a renewal would revert: each key, and whether it changes access.
+        # The inventory changes from `before` to `after`. The two others are `reverted_keys` of a folder that has `before`.
         ({}, {"settings": {"snapshot-count": 7}}, {"settings.snapshot-count": False}, {}),
         ({}, {"auth": False}, {"auth": False}, {}),
         ({"tls": {"clients": "both"}}, {}, {"tls.clients": True}, {}),
         ({}, APP, {"clients.app": True}, {}),
         (APP, WIDER, {"clients.app": True}, {}),
         (READER, APP, {"clients.app": True}, {}),
-        (WIDER, APP, {"clients.app": False}, {}),
+        (WIDER, APP, {"clients.app": False}, {}),  # the revert takes no right away
+        # A renewal delivers files to clients, so the removed client would get them again.
         (APP, {}, {"clients.app": True}, {"clients.app": True}),
     ],
 )
@@ -40,10 +46,12 @@ def test_only_the_folder_that_never_had_the_value_reverts_it(tmp_path, before, a
 
     assert reverted_keys(old) == by_deploy
     assert reverted_keys(old, RENEW) == by_renewal
+    # The first folder had the applied value, so going back is deliberate there.
     assert reverted_keys(first.write_inventory(**before)) == {}
 
 
 def test_a_task_with_nothing_to_do_sees_a_change_only_with_the_new_inventory(tmp_path):
+    """Once a folder has run a task with the new inventory, going back to the old one is deliberate."""
     first = OperatorFolder(tmp_path / "a").write_inventory().deploy()
     other = first.copy("b")
     first.write_inventory(**APP).deploy()
@@ -56,7 +64,7 @@ def test_a_task_with_nothing_to_do_sees_a_change_only_with_the_new_inventory(tmp
 def test_the_record_has_no_private_value(tmp_path):
     private = {"service": {"Environment": "KEY=hunter2"}, "clients": {"app": {"prefix": "/hunter2/"}}}
     first = OperatorFolder(tmp_path / "a").write_inventory(**private).deploy()
-    record = first.node_file("n1").read_text()
+    record = first.node_file("n1").read_text()  # n1's change record
     assert "clients.app" in record
     assert "hunter2" not in record
     assert first.unchecked_session().certs.load().token not in record

@@ -1,4 +1,10 @@
-"""Operators' folders update their certificate stores from the shared location, `pki.shared`."""
+"""Operators' folders update their certificate stores from the shared location, `pki.shared`.
+
+An `OperatorFolder` is one operator's inventory and certificate store. A change puts an encrypted copy of the store into
+the shared location, here disk/shared, and names that file in the *change record* on each host. `session()` begins a task:
+it catches up from that file, and refuses a store that is still an old copy. `unchecked_session()` does neither.
+`recording_change()` is a task that writes the record. Renaming `disk` takes the shared location down.
+"""
 
 from __future__ import annotations
 
@@ -56,6 +62,7 @@ def second(tmp_path, recipients, first):
 
 
 def newest_shared_file(folder):
+    """Return the shared file that the hosts' newest record names."""
     return folder.path.parent / "disk/shared" / folder.session().records.last.shared.name
 
 
@@ -101,7 +108,7 @@ def test_a_forged_file_is_not_taken_even_if_one_host_names_it(first, second, rec
 def test_a_location_that_is_down_blocks_no_task_and_gets_the_store_later(first, second, tmp_path):
     (tmp_path / "disk").rename(tmp_path / "unmounted")
     first.renew()
-    assert ["NOT SHARED" in line for line in first.warnings] == [True]
+    assert ["NOT SHARED" in line for line in first.warnings] == [True]  # exactly one warning
 
     # The location is back, but has the old store.
     (tmp_path / "unmounted").rename(tmp_path / "disk")
@@ -115,6 +122,7 @@ def test_a_location_that_is_down_blocks_no_task_and_gets_the_store_later(first, 
 
 
 def test_two_changed_folders_are_not_merged_and_no_key_is_deleted(first, second):
+    # The second folder saves new certificates that no host gets. The first one renews too.
     certs = second.unchecked_session().certs
     certs.save(certs.prepare(Due(force=True)))
     first.renew()
@@ -140,6 +148,7 @@ def test_catching_up_keeps_an_issued_certificate_and_the_next_change_shares_it(f
 
 
 def test_a_clients_certificate_is_kept_but_is_no_part_of_the_state(first, second, recipients):
+    """The state is the digests in the hosts' record. A certificate of a client of the inventory does not change them."""
     second.write_inventory(pki=shared_pki(*recipients), clients={"app": {"hosts": ["n1"]}})
     session = second.unchecked_session()
     store = session.certs.store()
@@ -156,11 +165,13 @@ def test_a_clients_certificate_is_kept_but_is_no_part_of_the_state(first, second
 
 
 def begin_replacement(session):
+    """Return the first state of a CA replacement, in which the old CA and a new one are both trusted."""
     return rotation.trust_both(session.certs.load(), session.cluster, datetime.now(UTC))
 
 
 def test_no_task_installs_an_unshared_ca_unless_the_operator_says_so(first, tmp_path):
     with first.recording_change() as session:
+        # This check comes before a new CA is made. It shares the store once more.
         session.guards.before_new_ca()
     assert len(list(newest_shared_file(first).parent.iterdir())) == 2, (
         "only a new file proves that the location is writable"
@@ -189,6 +200,7 @@ def test_blank_hosts_get_a_ca_only_if_it_was_shared_before(recipients, tmp_path)
     (tmp_path / "disk").mkdir()
     folder.deploy()
     (tmp_path / "disk").rename(tmp_path / "unmounted")
+    # Without this link, a host counts as blank.
     for node in NODES:
         folder.node_file(node, "/etc/etcd/pki/current").unlink()
     folder.renew()
@@ -209,6 +221,7 @@ def test_a_ca_replacement_is_incomplete_only_if_begun_before_a_colleague_was_rem
         while (generation := session.certs.load()).rotation:
             first.install(session, rotation.next_ca_state(generation))
 
+    # A colleague who is removed after the start has had the new CA's key. So another replacement is left to do.
     assert bool(session.ui.work_left) is not removed_first
     assert NOT_LOCKED_OUT in first.warnings
     later = first.session()
@@ -217,6 +230,7 @@ def test_a_ca_replacement_is_incomplete_only_if_begun_before_a_colleague_was_rem
 
 
 def test_an_old_inventory_encrypts_nothing_for_a_colleague_who_has_left(first, second, recipients):
+    # `cron` keeps the inventory that still lists the colleague, `second`, as a recipient.
     cron = first.copy("cron")
     first.write_inventory(pki=shared_pki(recipients[0])).deploy()
     cron.renew(TaskPolicy("rotate-certs", clients=ClientUpdate(sets_auth=True, new_passwords=True)))
@@ -224,12 +238,13 @@ def test_an_old_inventory_encrypts_nothing_for_a_colleague_who_has_left(first, s
         decrypt(newest_shared_file(first).read_bytes(), "store", second.path / "identity")
     assert first.certificates == cron.certificates
 
-    # An old branch in the folder that removed the key.
+    # Even the folder that removed the recipient does not bring it back by using an old inventory.
     first.write_inventory(pki=shared_pki(*recipients)).renew()
     assert len(first.session().records.last.shared.recipients) == 1
 
 
 def test_a_forged_record_on_one_of_two_hosts_is_not_copied_to_the_other(first):
+    # n2 claims the newest change, with another shared file.
     first.edit_record("n2", lambda record: record["by"].update(at="2099-01-01T00:00:00Z"))
     first.edit_record("n2", lambda record: record["shared"].update(sha256="0" * 64))
     with first.recording_change(hosts=["n1", "n2"]) as session:
@@ -241,6 +256,7 @@ def test_a_forged_record_on_one_of_two_hosts_is_not_copied_to_the_other(first):
 
 
 def test_the_only_current_store_is_never_replaced_by_the_shared_one(first, second, tmp_path):
+    # The second folder shares a change. The first one catches up, and renews while the location is down.
     with second.recording_change() as session:
         issue(session.cluster, IssueOptions("app"), datetime.now(UTC))
     (tmp_path / "disk").rename(tmp_path / "unmounted")
@@ -273,6 +289,7 @@ def test_an_ssh_key_with_a_passphrase_is_an_identity(tmp_path):
 
 @pytest.mark.parametrize("change", [OperatorFolder.deploy, OperatorFolder.renew])
 def test_the_folder_that_destroyed_the_cluster_catches_up_after_anothers_undo(first, second, change):
+    # `destroy` gives the first store a new token. The second folder goes on with the old one, as after an undo.
     first.unchecked_session().certs.save(first.unchecked_session().certs.load().with_new_token())
     change(second)
     assert first.session().certs.load().credentials == second.certificates

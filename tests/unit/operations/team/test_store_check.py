@@ -1,4 +1,9 @@
-"""The hosts' change records decide by majority whether a folder's certificate store is current."""
+"""The hosts' change records decide by majority whether a folder's certificate store is current.
+
+An `OperatorFolder` is one operator's inventory and store. All folders use the same hosts. A task that changes the cluster
+writes a *change record* on each host (`node_file`): who ran it, and digests of the store's parts. `session()` begins a
+task, and refuses an outdated store. `unchecked_session()` does not check. `hosts=` names the hosts that can be reached.
+"""
 
 from __future__ import annotations
 
@@ -40,14 +45,14 @@ def test_a_restart_from_the_old_copy_does_not_make_it_current(first, old):
         session.guards.record_change()
     assert_outdated(old)
     assert first.session().records.last.by.task == "restart"
-    assert old.session(read_policy("status")).certs.load() is None
+    assert old.session(read_policy("status")).certs.load() is None  # `status` ignores an outdated store
 
 
 def test_after_a_rollback_the_copy_with_the_later_certificates_is_outdated(first, old):
     first.renew()
     later = first.copy("c")
     with first.recording_change(RENEW) as session:
-        first.install(session, session.certs.store().require_former())
+        first.install(session, session.certs.store().require_former())  # the previous certificates
     assert_outdated(later)
     assert not old.session().access.outdated_parts
 
@@ -74,6 +79,7 @@ def test_one_forged_record_is_outvoted_and_its_number_is_ignored(first):
     assert first.session().records.last.store.number == 2  # the deploy was 1, the renewal is 2
 
 
+# A record has one line about the certificates in use, here `x`, and then JSON. These have no valid JSON record.
 @pytest.mark.parametrize("text", ["", "x\n{", "x\n" + "[" * 9999, 'x\n{"cluster": "demo", "by": 1}'], ids=len)
 def test_without_a_readable_record_the_certificates_decide(first, old, text):
     first.renew_without_record()
@@ -101,12 +107,18 @@ def test_a_host_that_cannot_write_the_record_causes_only_a_warning(first):
     assert first.session().access.outdated_parts == {}
 
 
-@pytest.mark.parametrize("past", ["n3 missed the change and survives", "destroyed and deployed again"])
-def test_a_backups_record_exposes_the_old_copy_when_the_hosts_are_lost(first, old, past):
+@pytest.mark.parametrize(
+    ("lost", "destroyed"),
+    [
+        pytest.param(["n1", "n2"], False, id="n3 missed the change and survives"),
+        pytest.param(NODES, True, id="destroyed and deployed again"),
+    ],
+)
+def test_a_backups_record_exposes_the_old_copy_when_the_hosts_are_lost(first, old, lost, destroyed):
     store = old.unchecked_session().certs.store()
-    lost = ["n1", "n2"] if "n3" in past else NODES
+    # The old copy has seen the cluster serve.
     store.record_formed(store.load().token, Formed(cluster_id=1, seen=datetime.now(UTC)))
-    if "destroyed" in past:
+    if destroyed:  # `destroy` gives the store a new token
         first.unchecked_session().certs.save(first.unchecked_session().certs.load().with_new_token())
 
     # The first folder renews the certificates on some hosts and takes a backup. Then these hosts are lost.
@@ -125,7 +137,7 @@ def test_a_backups_record_exposes_the_old_copy_when_the_hosts_are_lost(first, ol
 def test_upkeep_from_an_old_copy_does_not_outdate_the_newer_store_if_hosts_have_no_record(first, old):
     for node in NODES:
         first.node_file(node).unlink()
-    (first.path / "certs/demo/passwords.key").write_text("{}")
+    (first.path / "certs/demo/passwords.key").write_text("{}")  # now the first store is the newer one
     with old.recording_change(upkeep_policy("defrag")) as session:
         session.guards.record_change()
     assert not first.session().access.outdated_parts

@@ -2,6 +2,10 @@
 
 `terminal.run` runs a command line on simulated hosts, and `terminal.must` also requires its success. A kill point, or
 moment, is the saved state of a run that was killed there; `terminal.return_to` loads it.
+
+An *attached* cluster was installed by another tool. A *rebuild* is a restore, a recovery or an undo. From each kill point,
+`assert_ends_well` follows every advice of `status`. The `outcome` must then be one of `outcomes`: the one before the
+command, or the one after an uninterrupted run.
 """
 
 from __future__ import annotations
@@ -32,14 +36,17 @@ RESTORE = "restore --from old"
 
 @dataclass
 class RebuildWorld(AttachedSiteWorld, AttachedWorld):
+    """A simulated attached cluster whose data can be replaced. A machine's `token` says which cluster its data is of."""
+
     def rejoin(self, name):
+        """Give a member the leader's data, as `replace-node` would."""
         self.stop(name)
         self.machines[name].token = self.machines[self.leader].token
         self.machines[name].log = list(self.acknowledged)
         self.start(name)
 
     def logs(self, state):
-        """Give each log the cluster ID that its member answers with."""
+        """Return the members' raft logs, each with the ID of the cluster that its data belongs to."""
         logs = {}
         for name, log in super().logs(state).items():
             token, _ = self.data_at(name, state.hosts[name].installed.data)
@@ -49,11 +56,12 @@ class RebuildWorld(AttachedSiteWorld, AttachedWorld):
 
 @dataclass
 class MemberWorld(AttachedSiteWorld, RejoinWorld):
-    pass
+    """A simulated attached cluster whose member list can change."""
 
 
 class AttachedChange(Change):
     def outcome(self):
+        """Add what matters on an attached cluster to the usual outcome. Leave out the data of hosts that have none."""
         world = self.terminal.world
         cluster = reader.load(self.terminal.folder / "inventory.yaml")
         usual = super().outcome()
@@ -66,13 +74,18 @@ class AttachedChange(Change):
             "stopped API servers": sorted(world.stopped_api_servers),
         }
 
-    def judge(self, done):
-        """Uploaded programs may stay until the next run only if a host was away, and the kill came before the record."""
+    def judge(self, commands_run):
+        """Also assert that the task has cleaned up.
+
+        Only a host that was away may keep our uploaded programs until the next run, and only if the kill came before
+        the run was recorded there: in a file that ends with `.unfinished`.
+        """
         world = self.terminal.world
-        records = (path for name in world.returned for path in world.machines[name].paths)
-        assert not any(path.endswith(".unfinished") for path in records)
-        assert not (done and world.tools.keys() - world.returned), f"after {done}, uploaded programs are left"
-        super().judge(done)
+        paths_on_returned_hosts = (path for name in world.returned for path in world.machines[name].paths)
+        assert not any(path.endswith(".unfinished") for path in paths_on_returned_hosts)
+        hosts_with_programs = world.tools.keys() - world.returned
+        assert not (commands_run and hosts_with_programs), f"after {commands_run}, uploaded programs are left"
+        super().judge(commands_run)
 
 
 class AttachedRebuild(AttachedChange, Rebuild):
@@ -109,6 +122,7 @@ def recover(terminal):
 
 @pytest.fixture
 def terminal(tmp_path, monkeypatch):
+    """Return the terminal of a cluster with the keys "first" and "second". The backup "old" has only "first"."""
     world = RebuildWorld(**vars(deployed_world(desired_cluster(tmp_path))))
     terminal = attached_site(world, tmp_path, monkeypatch)
     take_simulated_backups(terminal, tmp_path, monkeypatch)("old")
@@ -132,14 +146,14 @@ def test_advice_ends_a_killed_rebuild_while_a_host_is_away(terminal, prepare, ho
 
 
 def test_start_ends_a_recovery_that_has_not_reached_an_emptied_host_and_leaves_its_replacement(terminal):
-    """Such a host has no marker, so nothing shows a mix of old and new data."""
+    """n3 has lost its data, and has no marker that names the old cluster. So `start` sees no mix of old and new data."""
     for name in ("n1", "n3"):
         lose_data(terminal.world, name)
     terminal.return_to(
         next(each for each in terminal.kill_points("recover") if "after n2: move" in each.title)
     )
     assert terminal.run("start").code == exit_codes.FAILED
-    assert terminal.world.holds() == [["first", "second"], ["first", "second"], None]
+    assert terminal.world.holds() == [["first", "second"], ["first", "second"], None]  # keys of n1 to n3
     assert commands_in(advice_of_status(terminal)) == ["replace-node --name n3"]
 
 
@@ -152,6 +166,6 @@ def test_every_advised_command_ends_a_killed_member_change(command, tmp_path, mo
     lose_data(world, "n1")
     change = AttachedChange(terminal, command)
     terminal.return_to(before_loss)
-    # A removal leaves no note, so `replace-node` may take it back.
+    # A removal leaves no note, so `replace-node` may take it back. So the state before the loss is allowed too.
     change.outcomes.insert(1, change.outcome())
     change.assert_ends_well(change.kill_points)

@@ -1,4 +1,9 @@
-"""A task reports half-done changes at its end, and none of them blocks a rebuild."""
+"""A task reports half-done changes at its end, and none of them blocks a rebuild.
+
+A *rebuild* is a restore, a recovery or an undo, and an `Operator` runs these on a simulated cluster. Its default backup
+has the key "first". A *trace* is what a change leaves on the hosts until it has finished, such as mixed versions.
+`OLD` is a release of 3.5, and `NEW` one of 3.6.
+"""
 
 from contextlib import nullcontext
 from dataclasses import dataclass, replace
@@ -31,7 +36,7 @@ class World(SnapshotWorld, ReleaseWorld):
 @pytest.fixture
 def operator(tmp_path, monkeypatch):
     (tmp_path / "operator").mkdir()
-    return new_operator("ours", tmp_path / "operator", monkeypatch)
+    return new_operator("ours", tmp_path / "operator", monkeypatch)  # "ours": not an attached cluster
 
 
 @pytest.fixture
@@ -43,7 +48,8 @@ def after_disaster(operator, monkeypatch):
         for name in world.machines.keys() - {survivor}:
             world.stop(name)
             world.machines[name].log = None
-        minor = int(world.agreed.removeprefix("3."))  # of the cluster version
+        minor = int(world.agreed.removeprefix("3."))  # `agreed` is the cluster version, such as "3.5"
+        # Stand in for reading the survivor's database, which says which version wrote it.
         stored = old_keys.OldKeys(revision=2, cluster=StoredCluster(minor=minor))
         monkeypatch.setattr(old_keys, "on_host", lambda *args: stored)
         return replace(operator, deployment=replace(reload_inventory(deployment), world=world))
@@ -88,6 +94,7 @@ def test_a_restore_is_reported_if_it_was_seen_at_login_or_the_task_fails(operato
     operator.kill_before("Start", Operator.restore)
     reported = []
     session = operator.session()
+    # `found_unfinished` means that a trace was seen at login. Each case has only one of the two reasons to report.
     session = replace(session, ui=replace(session.ui, unfinished=reported.extend), found_unfinished=not fails)
     with pytest.raises(Failed) if fails else nullcontext(), at_end.report_unfinished_after(session):
         if fails:
@@ -108,6 +115,7 @@ def test_a_rebuild_during_an_upgrade_ends_on_the_old_version(
     plan = task(operator)
     operator.assert_serves("first")
     assert set(operator.world.runs.values()) == {OLD}
+    # The survivor's data is copied with the programs of the old release.
     assert all(step.programs.endswith(str(OLD)) for step in plan.steps if isinstance(step, SnapshotFromData))
     assert not changes_by_code(operator.deployment)
 
@@ -134,6 +142,7 @@ def test_an_undo_of_newer_data_needs_no_upgrade_while_the_cluster_is_down(
     world = World(**vars(deployment.world) | {"snapshots": operator.world.snapshots})
     operator = replace(operator, deployment=replace(deployment, world=world))
     operator.restore("other")
+    # The data that the restore has moved aside claims to be from the new version.
     stored = old_keys.OldKeys(revision=2, cluster=StoredCluster(minor=NEW.minor))
     monkeypatch.setattr(old_keys, "on_host", lambda *args: stored)
 
@@ -148,7 +157,7 @@ def test_an_undo_of_newer_data_needs_no_upgrade_while_the_cluster_is_down(
         operator.undo()
     editing.set_version(deployment.cluster.source, NEW)
     reload_inventory(operator.deployment)
-    world.learners.clear()  # the old data is from 3.6
+    world.learners.clear()  # only data from 3.5 has the stale learners on which 3.6 does not start
     (copy,) = (step for step in operator.undo().steps if isinstance(step, SnapshotFromData))
     assert copy.programs.endswith(str(NEW))
     assert set(world.runs.values()) == {NEW}

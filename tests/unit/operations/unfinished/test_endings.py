@@ -2,6 +2,10 @@
 
 `terminal.run` runs a command line on simulated hosts, and `terminal.must` also requires its success. A kill point, or
 moment, is the saved state of a run that was killed there; `terminal.return_to` loads it.
+
+From each kill point, `assert_ends_well` follows every advice of `status`, optionally after a mishap such as `lose_n1`.
+The cluster must then be as it was before the command, or as after an uninterrupted run: `change.outcomes` has both.
+A *note* is the file `Layout.PENDING_CHANGE` on a host, which records a member change until it has ended.
 """
 
 from __future__ import annotations
@@ -20,7 +24,7 @@ from tests.simulation.site import SiteWorld
 
 @dataclass
 class RollingWorld(SiteWorld, ReleaseWorld, MembershipWorld):
-    pass
+    """A simulated cluster with clients, whose releases and member list can change."""
 
 
 @dataclass(frozen=True)
@@ -28,7 +32,7 @@ class Case:
     command: str
     size: int = 3
     version: str = "3.6.14"
-    new_node: str = ""
+    new_node: str = ""  # a node that is added to the inventory before the command
 
 
 CASES = {
@@ -42,17 +46,18 @@ CASES = {
     "passwords": Case("rotate-certs --passwords"),
 }
 SLOW = ("add",)
-"""The cases that `make check` has time for."""
+"""The cases that `make check` has time for. They are marked `slow`, and the others `long`."""
 
 
 class PasswordChange(Change):
     def outcome(self):
-        """A repeated command changes the passwords once more, and so gives the user a higher number."""
+        """Each change of passwords raises the number in a user's name. A repeated command gives @3, which counts as @2."""
         usual = super().outcome()
         return usual | {"users": [(name.replace("@3", "@2"), roles) for name, roles in usual["users"]]}
 
 
 def prepare_change(name, folder, monkeypatch):
+    """Deploy the cluster of a case, run its command once, and return the `Change` with that run's kill points."""
     case = CASES[name]
     terminal = deployed_site(RollingWorld, folder, monkeypatch, size=case.size, version=case.version)
     if case.new_node:
@@ -114,6 +119,7 @@ def test_a_member_that_is_lost_during_a_downgrade_is_removed_and_added_afterward
     terminal.return_to(first_moment(change.kill_points, "restart etcd"))
     lose_n1(terminal)
     refused = terminal.run("replace-node --name n1")
+    # The refusal advises four commands. The test runs all but the third.
     removal, downgrade, _, addition = commands_in(line for line in refused.err.splitlines() if "n1: " in line)
     terminal.must(removal)
     terminal.must(downgrade)
@@ -169,7 +175,7 @@ def test_after_an_upgrade_a_colleagues_status_reports_only_the_changed_version(t
     """The default settings differ between the versions, but the inventory does not set them."""
     change = prepare_change("upgrade", tmp_path, monkeypatch)
     terminal = change.terminal
-    # The folder from before the upgrade.
+    # The hosts stay upgraded, but the operator's folder is the one from before the upgrade.
     terminal.return_to(replace(terminal.save(), folder=change.start.folder))
     (line,) = advice_of_status(terminal)
     assert line.startswith("`version` was set to 3.6.18 by ")

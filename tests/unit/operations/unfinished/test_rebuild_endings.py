@@ -1,6 +1,9 @@
 """Whichever advised command the operator runs, a killed rebuild ends either finished or undone.
 
-The backups are older than `auth: true`, or than the clients' passwords. So a test fails if a rebuild skips its ending.
+A *rebuild* is a restore, a recovery, an undo or a change of all addresses. From each kill point, `assert_ends_well` follows
+every advice of `status`. The cluster must then be as it was before the command, or as after an uninterrupted run.
+The backups are older than `auth: true`, or than the clients' passwords. So a test fails if a rebuild skips its last steps,
+which turn auth on and give the clients access again.
 
 `terminal.run` runs a command line on simulated hosts, and `terminal.must` also requires its success. A kill point, or
 moment, is the saved state of a run that was killed there; `terminal.return_to` loads it.
@@ -30,6 +33,8 @@ from tests.simulation.site import SiteWorld
 
 @dataclass
 class RebuildWorld(SiteWorld, MembershipWorld, AddressWorld):
+    """A simulated cluster with clients, whose data, addresses and members can change. A *token* names one cluster's data."""
+
     served_as: dict[str, int] = field(default_factory=dict)
     """The ID of each cluster that has served, by its token. New addresses do not change it."""
 
@@ -38,13 +43,14 @@ class RebuildWorld(SiteWorld, MembershipWorld, AddressWorld):
         return self.served_as.get(token, derived)
 
     def settle(self):
+        """Elect a leader as usual, and remember the ID under which its cluster serves."""
         super().settle()
         if leader := self.machines.get(self.leader):
             token = leader.token or leader.flag("initial-cluster-token")
             self.served_as[token] = self.cluster_id(token)
 
     def list_founders(self):
-        """Fill the member list from the cluster that serves. Only the last repair of a test changes that list."""
+        """Fill `roster`, the member list, from the cluster that serves. It stays empty until a step changes members."""
         token = self.machines[self.leader].token
         for name, machine in self.machines.items():
             founder_id = member_id([machine.peer], token or machine.flag("initial-cluster-token"))
@@ -55,16 +61,17 @@ class RebuildWorld(SiteWorld, MembershipWorld, AddressWorld):
         self.cluster = cluster_id(list(self.roster))
 
     def _do(self, step):
-        if isinstance(step, CHANGES) and not self.roster:
+        if isinstance(step, CHANGES) and not self.roster:  # `CHANGES`: the steps that change members
             self.list_founders()
         super()._do(step)
 
     def _begin(self, machine):
+        """Let an empty member join. It gets the leader's data, and so its token."""
         super()._begin(machine)
         machine.token = self.machines[self.leader].token
 
     def logs(self, state):
-        """Give each log the cluster ID that its member answers with, and that its backups have."""
+        """Return the members' raft logs, each with the ID of the cluster that its data belongs to."""
         logs = {}
         for name, log in super().logs(state).items():
             token, _ = self.data_at(name, state.hosts[name].installed.data)
@@ -104,6 +111,7 @@ def undo(terminal):
 def undo_by_renames(terminal):
     """Kill a restore once one host has moved its data aside. The undo then only renames that data back."""
     moments = terminal.kill_points("restore --from before-auth")
+    # `kept` has the data that was moved aside.
     terminal.return_to(next(moment for moment in moments if moment.world.kept))
     return UNDO
 
@@ -155,7 +163,8 @@ def test_status_leaves_auth_to_the_command_that_ends_a_restore(terminal):
     moments = terminal.kill_points(restore_before_auth(terminal))
     terminal.return_to([moment for moment in moments if moment.title.endswith("start etcd")][-1])
     status = terminal.must("status -o json").json()
-    assert commands_in([status["advice"][status["advice_codes"].index("auth-off")]]) == ["start"]
+    auth_advice = status["advice"][status["advice_codes"].index("auth-off")]
+    assert commands_in([auth_advice]) == ["start"]
 
 
 @pytest.mark.slow
@@ -166,6 +175,7 @@ def test_start_says_that_it_may_skip_its_steps_for_auth_only_while_it_cannot_rea
     for place, is_down in ((starts[0] - 1, True), (starts[-1], False)):
         terminal.return_to(moments[place])
         plan = terminal.must("start -n -o json").json()
+        # `GRANT` gives the clients access. `UNREAD_USERS` says that such steps may turn out to be done already.
         assert GRANT in [stage["title"] for stage in plan["stages"]]
         assert (UNREAD_USERS in plan["notes"]) == is_down
 
@@ -189,6 +199,7 @@ def test_the_last_line_of_an_undo_says_whether_it_has_replaced_data(terminal):
     terminal.must(restore_before_auth(terminal))
     moments = terminal.kill_points(restore_old_passwords(terminal))
     terminal.return_to(next(moment for moment in moments if "restore the snapshot" in moment.title))
+    # The first undo only ends the killed restore, which had moved no data. The second undoes the earlier restore.
     assert "this run has replaced no data" in terminal.must(UNDO).out
     assert "the cluster runs with the data from before the restore" in terminal.must(UNDO).out
 
@@ -239,6 +250,7 @@ def test_an_outdated_folder_is_told_to_catch_up_before_it_ends_a_restore(termina
     terminal.must(f"rotate-certs {change}")
     moments = terminal.kill_points(restore_before_auth(terminal))
     in_place = [moment for moment in moments if moment.title.endswith("that the data is in place")][-1]
+    # The hosts have the restored data, but the operator's folder is the one from before `rotate-certs`.
     terminal.return_to(replace(in_place, folder=outdated.folder))
     status = terminal.must("status -o json").json()
     assert code in status["advice_codes"]

@@ -1,4 +1,9 @@
-"""Compaction: to which revision, when another tool is responsible, and how an age maps to a revision."""
+"""Compaction: to which revision, when another tool is responsible, and how an age maps to a revision.
+
+etcd does not know when a revision was current. So we keep *marks*, each a time and a revision. They come from the journal
+of `compact`, and from *drilled* backups: those that were restored as a test, which gave their manifest a revision.
+The simulated cluster `demo` is at revision 1000. "nobody to ask" means that a plan needs its name, which `confirm` gives.
+"""
 
 from __future__ import annotations
 
@@ -115,8 +120,10 @@ def test_compact_by_age_is_refused_under_a_wrong_clock(
     deployment = make_deployment()
     world = add_history(deployment)
     run_compact(deployment, CompactRequest(revision=1))
+    # The run above has written a mark to the journal. No run under the wrong clock may add one.
     record_count = beside(deployment.cluster.source).read_text().count('"event": "revision"')
-    set_node_clocks(deployment, monkeypatch, *(-9e7,) * 3)  # all three are almost 3 years behind
+    almost_3_years = 9e7  # seconds
+    set_node_clocks(deployment, monkeypatch, -almost_3_years, -almost_3_years, -almost_3_years)
     with pytest.raises(
         Refused, match="this clock decides which history is old enough; nothing was discarded"
     ):
@@ -128,7 +135,7 @@ def test_compact_by_age_is_refused_under_a_wrong_clock(
 
 
 def write_backup(folder: Path, taken: datetime, revision: int | None, cluster_id: int = CLUSTER_ID) -> None:
-    """Write a backup and its manifest."""
+    """Write an empty backup file, and a manifest that says that it took 30 s. With no revision, it was not drilled."""
     content = Content(revision, compacted=1, keys=5, hash=7) if revision else None
     name = f"demo-{taken:%Y%m%dT%H%M%SZ}.db"
     checksum = "0" * 64
@@ -212,6 +219,7 @@ def test_revision_records_from_before_a_manual_restore_are_ignored(
     folder.mkdir()
     for days, revision in ((5, 100), (4, 900), (3, 120), (1, 150)):
         write_backup(folder, NOW - days * DAY, revision)
+    # 900 is above the current revision, so a restore came after it. It is dropped with the earlier 100.
     marks = revision_times.read_marks(cluster, CLUSTER_ID, current=160)
     assert [mark.revision for mark in marks] == [120, 150]
 
@@ -223,4 +231,4 @@ def test_refusal_says_when_a_revision_of_that_age_will_be_known() -> None:
     ]
     with pytest.raises(Refused) as caught:
         revision_times.choose_mark(marks, DAY, NOW)
-    assert "after 2026-12-21 07:00 UTC" in caught.value.hint
+    assert "after 2026-12-21 07:00 UTC" in caught.value.hint  # a day after the older mark

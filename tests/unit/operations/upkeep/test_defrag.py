@@ -1,6 +1,8 @@
 """Defragmentation: which members need it, in which order, within which budget, and what an interruption leaves.
 
-All sizes of a simulated `Database` are in MiB.
+All sizes of a simulated `Database` are in MiB: `file` is the whole file, and `keys` what remains after a defragmentation.
+A member that is given none has a file of 1 MiB. The leader is n1. The *budget* is how many seconds a member may be
+unavailable. `confirm="demo"` gives the cluster's name, which a risky plan needs. An empty plan is false.
 """
 
 from __future__ import annotations
@@ -52,7 +54,8 @@ def test_every_member_is_defragmented_and_the_leader_last(
     assert defrag_order(plan)[-1] == leader
     assert set(file_sizes(world).values()) == {100}
     assert world.fewest_serving == size - 1  # the fewest members that served at any time
-    assert world.leading == (["n1"] if size == 1 else [])  # defragmented while it was the leader
+    # `leading` lists the members that were defragmented as the leader. Only a single member cannot hand over first.
+    assert world.leading == (["n1"] if size == 1 else [])
     assert "n1: 400 MiB → 100 MiB; unavailable for 1.0 s" in deployment.messages
     assert not run_defrag(deployment)
 
@@ -64,6 +67,7 @@ def test_every_member_is_defragmented_and_the_leader_last(
 def test_the_directory_is_synced_where_etcd_does_not(
     make_deployment: DeploymentFactory, version: str, sync: bool
 ) -> None:
+    """etcd syncs the directory after a defragmentation only since 3.6.18 and 3.7.5."""
     deployment = make_deployment(size=3)
     world = add_databases(deployment, n1=sparse_database(), n2=sparse_database(), n3=sparse_database())
     world.version = version
@@ -93,6 +97,7 @@ def test_only_members_with_enough_free_pages_are_defragmented(make_deployment: D
 def test_only_the_named_members_are_defragmented(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
     add_databases(deployment, n1=sparse_database(), n2=sparse_database())
+    # n1 is not named, and n3 has nothing to free.
     assert defrag_order(run_defrag(deployment, "n2", "n3")) == ["n2"]
 
 
@@ -217,7 +222,7 @@ def test_vendor_suffix_in_the_version_is_ignored_for_the_release_check(
     assert caught.value.hosts["n1"] == f"etcd 3.5.5{suffix}"
     world.version = f"3.5.16{suffix}"
     assert defrag_order(run_defrag(deployment, dry_run=True)) == ["n1"]
-    world.version = ""
+    world.version = ""  # an unknown version is not refused
     assert defrag_order(run_defrag(deployment)) == ["n1"]
 
 
@@ -225,7 +230,9 @@ def test_a_dry_run_touches_nothing(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
     world = add_databases(deployment, n1=sparse_database(), n2=sparse_database(left=7))
     plan = run_defrag(deployment, dry_run=True)
-    assert (defrag_order(plan), file_sizes(world)["n1"], world.databases["n2"].left) == (["n2", "n1"], 400, 7)
+    assert defrag_order(plan) == ["n2", "n1"]
+    assert file_sizes(world)["n1"] == 400
+    assert world.databases["n2"].left == 7  # its leftover copies are still there
 
 
 def test_unhealthy_member_is_skipped_and_reported(make_deployment: DeploymentFactory) -> None:

@@ -1,4 +1,8 @@
-"""NOSPACE is disarmed only after space is freed, and CORRUPT only once all data is equal. A kill does no harm."""
+"""NOSPACE is disarmed only after space is freed, and CORRUPT only once all data is equal. A kill does no harm.
+
+The simulated cluster is `demo`, and n1 is its leader. "nobody to ask" means that a plan needs the cluster's name, which
+`confirm` gives. A database's `holds` is a text that stands for its data, and `world.done` lists the steps that ran.
+"""
 
 from __future__ import annotations
 
@@ -52,6 +56,7 @@ def assert_space_freed(world: DatabaseWorld) -> None:
 
 
 def step_kinds(resolution: Plan) -> list[str]:
+    """Return the class names of the plan's steps, each once, in the order of their first use."""
     return list(dict.fromkeys(type(step).__name__ for step in resolution.steps))
 
 
@@ -106,6 +111,7 @@ def test_alarm_stays_if_the_keys_alone_fill_the_quota(make_deployment: Deploymen
     world = fill_databases(deployment, keys=2049)
     with pytest.raises(Failed, match="the keys fill the whole quota") as caught:
         run_resolve(deployment)
+    # The run stops after the first defragmentation, that of n2, which has freed only 1 MiB.
     assert caught.value.hosts == {"n2": "2 GiB of 2 GiB"}
     assert "raise `settings.quota-backend-bytes` and run `deploy`" in caught.value.hint
     assert world.alarms
@@ -176,6 +182,7 @@ def test_cluster_wide_corrupt_alarm_is_assigned_to_the_differing_member(
     )
     assert world.alarms == [(WHOLE_CLUSTER, "CORRUPT"), (world.id("n3"), "CORRUPT")]
     assert world.done == [("n1", "raise the alarm CORRUPT for n3, whose data differs")]
+    # Now that an alarm names a member, the safety check can judge its replacement.
     assert quorum_view(world.observe({})).undecidable == ""
 
 
@@ -240,9 +247,8 @@ def test_nospace_is_not_resolved_while_a_member_does_not_respond(make_deployment
 
     # n3's host is unreachable too.
     state = world.observe({})
-    gone = replace(
-        state, hosts={n: h for n, h in state.hosts.items() if n != "n3"}, unreachable={"n3": "late"}
-    )
+    hosts_without_n3 = {name: host for name, host in state.hosts.items() if name != "n3"}
+    gone = replace(state, hosts=hosts_without_n3, unreachable={"n3": "late"})
     defrag_state = DefragState(gone, {}, DefragLimits(()))
     with pytest.raises(Refused, match="n3 does not respond") as caught:
         refuse_missing_voters(

@@ -27,7 +27,11 @@ SILENT = MemberReading(at=0, error="no answer")
 
 
 def up(number, at=0, leader=1, writes=0, started=1, **endpoint_fields):
-    """Return the reading of member `number` at time `at`. `leader` is a member's number, or 0 if it knows no leader."""
+    """Return the reading of member `number` at second `at`.
+
+    `leader` is a member's number, or 0 if it knows no leader. `writes` counts the writes since its process began, and
+    `started` is the time of that beginning.
+    """
     status = Endpoint(
         cluster_id=7,
         member_id=number,
@@ -55,18 +59,24 @@ def advance(timeline, at, *readings):
 @pytest.mark.parametrize(
     ("readings", "state"),
     [
-        ((up(1), up(2), up(3)), "healthy"),
-        ((up(1), up(2), SILENT), "degraded"),
-        ((up(1), up(2), up(3, leader=0)), "degraded"),
-        ((up(1), up(2)), "degraded"),
-        ((up(1), up(2), up(3), STOPPED), "degraded"),
-        ((up(1), up(2), up(3, leader=3, cluster_id=8)), "degraded"),
-        ((SILENT, SILENT, replace(up(3, learner=True), members=())), "degraded"),
-        ((up(1, errors=("memberID:1 alarm:NOSPACE",)), up(2), up(3)), "degraded"),
-        ((up(1, errors=("alarm:CORRUPT",)), up(2), up(3)), "down"),
-        ((up(1, leader=0), STOPPED, SILENT), "down"),
-        ((up(1, leader=0), SILENT, SILENT), "unknown"),
-        ((SILENT, SILENT, SILENT), "unknown"),
+        pytest.param((up(1), up(2), up(3)), "healthy", id="all up"),
+        pytest.param((up(1), up(2), SILENT), "degraded", id="one is silent"),
+        pytest.param((up(1), up(2), up(3, leader=0)), "degraded", id="one knows no leader"),
+        pytest.param((up(1), up(2)), "degraded", id="a listed member is not watched"),
+        pytest.param((up(1), up(2), up(3), STOPPED), "degraded", id="a fourth node is stopped"),
+        pytest.param(
+            (up(1), up(2), up(3, leader=3, cluster_id=8)), "degraded", id="one is in another cluster"
+        ),
+        pytest.param(
+            (SILENT, SILENT, replace(up(3, learner=True), members=())),
+            "degraded",
+            id="only a learner sees the leader",
+        ),
+        pytest.param((up(1, errors=("memberID:1 alarm:NOSPACE",)), up(2), up(3)), "degraded", id="NOSPACE"),
+        pytest.param((up(1, errors=("alarm:CORRUPT",)), up(2), up(3)), "down", id="CORRUPT"),
+        pytest.param((up(1, leader=0), STOPPED, SILENT), "down", id="two are known not to serve"),
+        pytest.param((up(1, leader=0), SILENT, SILENT), "unknown", id="the silent two may have a quorum"),
+        pytest.param((SILENT, SILENT, SILENT), "unknown", id="all are silent"),
     ],
 )
 def test_the_verdict_never_takes_silence_for_an_answer(readings, state):
@@ -79,6 +89,7 @@ def test_each_change_is_one_event():
     timeline = Timeline()
     assert advance(timeline, 0, up(1), up(2), up(3)) == ["n1 is the leader", "the cluster is healthy"]
     assert advance(timeline, 1, up(1), up(2), up(3)) == []
+    # n1's reading is still that of second 0, so it is stale by now.
     assert advance(timeline, 3, up(1), up(2, at=3, leader=2), up(3, at=3, leader=2)) == [
         "n1 cannot be seen: no answer",
         "n2 is the leader",
@@ -94,7 +105,8 @@ def test_a_restart_is_a_gap_in_the_rate_and_no_negative_one():
     timeline = Timeline()
     for at, writes, started in ((0, 0, 1), (10, 50, 1), (20, 5, 2), (30, 25, 2)):
         advance(timeline, at, up(1, at, writes=writes, started=started))
-    assert timeline.view.members[0].writes == [5, None, 2, 2]  # writes a second; None at the restart
+    # Writes a second between two readings; None across the restart. The live point at the end repeats the last span.
+    assert timeline.view.members[0].writes == [5, None, 2, 2]
 
 
 def test_events_and_history_stay_bounded_over_an_hour():
@@ -117,6 +129,7 @@ def test_the_screen_fits_and_shows_a_members_text_without_its_escapes(width):
 
 
 def test_a_graph_starts_at_zero_and_keeps_noise_low():
+    # A dot is a missing point. The scale goes from 0 to the largest value, but at least to `floor`.
     assert graph([0, None, 5, 10], points=5, floor=1) == "·▁·▅█"
     assert graph([0.001, 0.002], points=2, floor=0.01) == "▂▂"
 

@@ -1,4 +1,7 @@
-"""Only the public key is taken from a certificate signing request."""
+"""An application sends a certificate signing request, and we take only the public key from it.
+
+`source="f"` is the name of the request's file, with which error messages begin.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +26,7 @@ WEAK_RSA_BITS = 1024
 
 
 def make_csr(key: Any, encoding: Encoding = Encoding.PEM) -> bytes:
-    """A request that asks for far more than a client needs."""
+    """Return a request that asks for far more than a client needs: to be root, a CA, and another host."""
     subject = x509.Name(
         [
             x509.NameAttribute(NameOID.COMMON_NAME, "root"),
@@ -35,7 +38,7 @@ def make_csr(key: Any, encoding: Encoding = Encoding.PEM) -> bytes:
         .add_extension(x509.BasicConstraints(ca=True, path_length=None), critical=True)
         .add_extension(x509.SubjectAlternativeName([x509.DNSName("evil.example")]), critical=False)
     )
-    digest = None if isinstance(key, ed25519.Ed25519PrivateKey) else hashes.SHA256()
+    digest = None if isinstance(key, ed25519.Ed25519PrivateKey) else hashes.SHA256()  # Ed25519 has its own
     return builder.sign(key, digest).public_bytes(encoding)
 
 
@@ -64,7 +67,7 @@ def test_a_request_whose_signature_is_wrong_is_refused() -> None:
     """The request's sender has not proved that they have the private key."""
     der = bytearray(make_csr(ec.generate_private_key(ec.SECP256R1()), Encoding.DER))
     place = der.index(b"evil.example")
-    der[place] ^= 1
+    der[place] ^= 1  # changes one bit of the signed content
     with pytest.raises(UsageError, match="its signature does not match its key"):
         requested_key(bytes(der), source="f", usages=("client",))
 
@@ -84,6 +87,7 @@ def test_garbage_is_refused(content: bytes) -> None:
         requested_key(content, source="f", usages=("client",))
     assert "openssl req -new" in caught.value.hint
     assert caught.value.message.endswith("(PKCS#10, PEM or DER)")
+    # The library's own error text and its link are not passed on.
     assert "ParseError" not in caught.value.message
     assert "https:" not in caught.value.message
 
