@@ -1,4 +1,8 @@
-"""Every answer of a host or member is validated or treated as unknown, so parsed values are safe to use."""
+"""Every answer of a host or member is validated or treated as unknown, so parsed values are safe to use.
+
+Most tests damage a valid answer and parse it. `texts_in` yields all strings in the result, and `is_one_line` says whether
+such a string is safe to print. A host's answer consists of sections, each after a line `@@NAME`.
+"""
 
 from __future__ import annotations
 
@@ -35,7 +39,8 @@ from tests.unit.observed.certificates.certificate_states import (
 )
 
 DATA = Path(__file__).parent / "recorded"
-HOSTS = {path.stem: path.read_text("utf-8") for path in sorted(DATA.glob("*.txt"))}
+RECORDED = {path.stem: path.read_text("utf-8") for path in sorted(DATA.glob("*.txt"))}
+# Valid answers of `endpoint status`, `member list` and `endpoint health`.
 STATUS = (
     '[{"Endpoint":"e","Status":{"header":{"cluster_id":1,"member_id":2,"revision":3},"version":"3.6.14","leader":2,'
     '"raftTerm":2,"errors":["etcdserver: no leader"],"downgradeInfo":{"enabled":true,"targetVersion":"3.5.0"}}}]'
@@ -56,10 +61,9 @@ ANSWERS: Mapping[Callable[[str], Any], str] = {
 
 def is_safe_member(member: Member) -> bool:
     """Whether a member's name and URLs are safe to use anywhere."""
-    names = not member.name or untrusted.MEMBER.fullmatch(member.name)
-    return bool(names) and all(
-        untrusted.URL.fullmatch(url) for url in (*member.peer_urls, *member.client_urls)
-    )
+    name_is_safe = not member.name or bool(untrusted.MEMBER.fullmatch(member.name))
+    urls = (*member.peer_urls, *member.client_urls)
+    return name_is_safe and all(untrusted.URL.fullmatch(url) for url in urls)
 
 
 @pytest.mark.parametrize("parser", ANSWERS, ids=lambda parser: parser.__name__)
@@ -79,6 +83,7 @@ def test_damaged_etcdctl_json_gives_only_safe_values(
 @pytest.mark.parametrize("parser", ANSWERS, ids=lambda parser: parser.__name__)
 @pytest.mark.parametrize("text", untrusted_input.DEEP, ids=lambda text: text[:5])
 def test_oversized_or_too_deep_json_raises_value_error(parser: Callable[[str], Any], text: str) -> None:
+    # The text alone, and in place of one part of a valid answer.
     for oversized in (text, LIST.replace("[", text, 1), STATUS.replace("3", text, 1)):
         with pytest.raises(ValueError, match="unexpected output from"):
             parser(oversized)
@@ -112,7 +117,7 @@ def test_damaged_gateway_json_gives_only_safe_values(status: str, members: str) 
 def test_invalid_member_name_is_replaced_by_the_id() -> None:
     output = [
         (1, "x\nExecStartPre=+/bin/true", ["https://10.0.0.1:2380", 'https://a,b="c$d:2380']),
-        (2, "1", ["https://10.0.0.2:2380"]),
+        (2, "1", ["https://10.0.0.2:2380"]),  # valid, but member 1 now goes by this name
         (3, "etcd-0.etcd", ["https://etcd-0.etcd:2380"]),
         (171, "$(id)", ["https://[::1]:99999"]),
     ]
@@ -141,16 +146,17 @@ def test_a_member_that_never_started_has_no_name(name: str | None) -> None:
 
 # -- what a host says --------------------------------------------------------------------------
 
-RAW = {PathState: {"text", "content"}, UnitState: {"flags"}}
+UNVALIDATED = {PathState: {"text", "content"}, UnitState: {"flags"}}
 """The fields that are not validated: file contents, which only go back to the same host, and a process's arguments."""
 
 
 @untrusted_input.few_examples
 @given(st.data())
 def test_garbled_observation_gives_only_safe_values_and_paths(data: st.DataObject) -> None:
-    text = data.draw(untrusted_input.garbled_output(HOSTS[data.draw(st.sampled_from(sorted(HOSTS)))]))
+    recording = data.draw(st.sampled_from(sorted(RECORDED)))
+    text = data.draw(untrusted_input.garbled_output(RECORDED[recording]))
     host = parse("n1", text)
-    assert all(map(untrusted_input.is_one_line, untrusted_input.texts_in(host, RAW)))
+    assert all(map(untrusted_input.is_one_line, untrusted_input.texts_in(host, UNVALIDATED)))
     assert not any(untrusted.CONTROL.search(word) for word in host.unit.flags or ())
     assert all(map(is_safe_member, host.members or ()))
     if host.installed:
@@ -159,7 +165,9 @@ def test_garbled_observation_gives_only_safe_values_and_paths(data: st.DataObjec
         assert all(word.isprintable() and " " not in word for word in host.installed.argv)
 
 
-SECTIONS = sorted({line[2:] for text in HOSTS.values() for line in text.split("\n") if line.startswith("@@")})
+SECTIONS = sorted(
+    {line[2:] for text in RECORDED.values() for line in text.split("\n") if line.startswith("@@")}
+)
 
 
 @pytest.mark.parametrize(
@@ -167,9 +175,10 @@ SECTIONS = sorted({line[2:] for text in HOSTS.values() for line in text.split("\
 )
 def test_garbage_in_any_section_gives_only_one_line_values(text: str) -> None:
     for name in SECTIONS:
+        # The garbage takes the shapes of real lines: alone, after an exit code, as a property, a file's state, a checksum.
         for line in (text, f"0\n{text}", f"MainPID={text}", f"{text}|{text}|700|{text}|{text}", f"a  {text}"):
             host = parse("n1", f"\n@@{name}\n{line}\n@@end\n")
-            assert all(map(untrusted_input.is_one_line, untrusted_input.texts_in(host, RAW)))
+            assert all(map(untrusted_input.is_one_line, untrusted_input.texts_in(host, UNVALIDATED)))
 
 
 @pytest.mark.parametrize("path", ["/etc" * 1000, "/a/../b", "/a b", "/proc/1", "relative", "/a;b", "/$(id)"])
@@ -183,7 +192,7 @@ def test_unit_with_an_invalid_path_is_ignored(path: str) -> None:
 
 
 def test_repeated_section_is_ignored() -> None:
-    output = HOSTS["old-release"]
+    output = RECORDED["old-release"]
     forged = f"{output}\n@@installed\ndata=/etc\n@@data\nabsent\n"
     assert parse("n1", forged) == parse("n1", output)
     assert parse("n1", output).installed
@@ -224,19 +233,20 @@ def test_any_etcdctl_output_gives_a_one_line_error_and_a_sane_duration(text: str
 
 
 ISSUED = ssl.PEM_cert_to_DER_cert(issue_leaf(Kind.PEER).certificate_pem.decode())
-VERSION = ISSUED.index(bytes.fromhex("a003020102")) + 4  # the offset of the X.509 version
+VERSION_OFFSET = ISSUED.index(bytes.fromhex("a003020102")) + 4  # the last of these bytes is the X.509 version
 
 
 @pytest.mark.filterwarnings("ignore::cryptography.utils.CryptographyDeprecationWarning")
 @untrusted_input.few_examples
 @given(st.dictionaries(st.integers(0, len(ISSUED) - 1), st.integers(0, 255), max_size=3))
-@example({VERSION: 9})
+@example({VERSION_OFFSET: 9})
 @example({ISSUED.index(bytes.fromhex("2a8648ce3d0201")) + 6: 9})  # an unknown type of key
 def test_corrupt_certificate_does_not_affect_other_nodes_rows(changes: Mapping[int, int]) -> None:
+    """`changes` maps offsets in n1's certificate to new bytes."""
     der = bytes(changes.get(at, byte) for at, byte in enumerate(ISSUED))
     pem = ssl.DER_cert_to_PEM_cert(der).encode()
-    odd = with_files(healthy_certificates(), "n1", {"peer.crt": File(0o644, "root", "root", pem)})
-    odd = with_node(odd, "n1", wire=Wire(Served(pem), Served(pem, sent_chain=pem)))
-    assert [row for row in judge(odd) if row.node == "n2"] == [
+    with_corrupt_n1 = with_files(healthy_certificates(), "n1", {"peer.crt": File(0o644, "root", "root", pem)})
+    with_corrupt_n1 = with_node(with_corrupt_n1, "n1", wire=Wire(Served(pem), Served(pem, sent_chain=pem)))
+    assert [row for row in judge(with_corrupt_n1) if row.node == "n2"] == [
         row for row in judge(healthy_certificates()) if row.node == "n2"
     ]

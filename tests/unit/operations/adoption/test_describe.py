@@ -1,4 +1,8 @@
-"""The inventory that `adopt` writes runs each member exactly as it runs now."""
+"""The inventory that `adopt` writes runs each member exactly as it runs now.
+
+`installation(N, **flags)` is a member nN at 10.0.0.N that another tool has installed; underscores in a flag stand for
+dashes. `cluster_of` returns the inventory that `adopt` would write for such members.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +23,7 @@ ALWAYS_SET = ("initial-", "advertise-client-urls")  # prefixes of flags that our
 
 
 def command_line(cluster, name="n1"):
-    """The flags that our unit gives the member, with lists in any order."""
+    """Return the flags that our unit gives the member, without `ALWAYS_SET`. Each value is split into a set at commas."""
     unit_flags = flags(cluster, cluster.node(name), Membership("token", "existing", {}))
     return as_sets({key: value for key, value in unit_flags.items() if not key.startswith(ALWAYS_SET)})
 
@@ -32,11 +36,22 @@ def as_sets(flag_values):
 @pytest.mark.parametrize(
     "their_flags",
     [
-        {},
-        {"auto_compaction_retention": "8", "quota_backend_bytes": "0", "cors": "010"},
-        {"listen_client_urls": "http://0.0.0.0:2379", "listen_peer_urls": "http://[::]:2380"},
-        {"listen_client_urls": "http://localhost:2379,http://10.0.0.1:2379,http://10.0.0.1:4001"},
-        {"listen_metrics_urls": "http://10.0.0.1:2381,http://127.0.0.1:2381"},
+        pytest.param({}, id="no flags"),
+        pytest.param(
+            {"auto_compaction_retention": "8", "quota_backend_bytes": "0", "cors": "010"},
+            id="values that look like numbers",
+        ),
+        pytest.param(
+            {"listen_client_urls": "http://0.0.0.0:2379", "listen_peer_urls": "http://[::]:2380"},
+            id="all addresses",
+        ),
+        pytest.param(
+            {"listen_client_urls": "http://localhost:2379,http://10.0.0.1:2379,http://10.0.0.1:4001"},
+            id="several client URLs",
+        ),
+        pytest.param(
+            {"listen_metrics_urls": "http://10.0.0.1:2381,http://127.0.0.1:2381"}, id="metrics URLs"
+        ),
     ],
 )
 def test_our_unit_has_the_same_flags_and_none_of_our_defaults(version, their_flags):
@@ -45,6 +60,7 @@ def test_our_unit_has_the_same_flags_and_none_of_our_defaults(version, their_fla
 
 
 def test_our_feature_gates_stay_off_beside_theirs():
+    """Our unit would turn `CompactHashCheck` on, but the member runs without it."""
     member = installation(version="3.6.18", feature_gates="InitialCorruptCheck=true")
     assert command_line(cluster_of(member))["feature-gates"] == {
         "InitialCorruptCheck=true",
@@ -108,7 +124,7 @@ def test_the_key_fits_the_cipher_suites_unless_the_inventory_names_one(suites, k
     assert parse_described(text, Path("i")).pki.key == key
 
     named = parse_described(text + "pki: {key: ecdsa-p384}", Path("i"))
-    # An ECDSA key fits no RSA suite.
+    # A key that the inventory names is kept. If there are only RSA suites, an ECDSA key gets a warning.
     assert any("TLS 1.2 cannot connect" in line for line in named.warnings) is (suites == "RSA")
 
 

@@ -1,4 +1,8 @@
-"""A disaster happens while an adoption has not yet installed our files on every host."""
+"""A disaster happens while an adoption has not yet installed our files on every host.
+
+A repair is *early* if the adoption has taken over no member yet. `adopt --undo` gives the members back to their old
+units. `deployment` is a simulated cluster of three.
+"""
 
 from dataclasses import replace
 
@@ -30,7 +34,7 @@ def stopped_under_old_units(deployment, **changes_on_n3):
 
 
 def test_an_early_repair_is_refused_with_advice_to_attach_and_an_undo_starts_no_member(deployment):
-    state = stopped_under_old_units(deployment, installed=None, old_unit="")
+    state = stopped_under_old_units(deployment, installed=None, old_unit="")  # n3 has no unit at all
     with pytest.raises(Refused, match="run `attach --cluster demo "):
         refuse_early_repair(deployment.cluster, state.hosts)
     assert _turns(state) == ()  # the undo's stages, one for each member that it gives back
@@ -58,6 +62,7 @@ def test_an_undo_refuses_a_member_that_was_taken_over_and_has_no_data(
     for name in stopped:
         deployment.world.stop(name)
     state = deployment.world.observe()
+    # The file `ADOPTED_UNIT` says that our unit has taken this member over.
     emptied = replace(state.hosts["n3"], data=Data.EMPTY, paths={Layout.ADOPTED_UNIT: PathState("file")})
     with pytest.raises(Refused, match="nothing was changed") as refused:
         plan_undo(deployment, replace(state, hosts={**state.hosts, "n3": emptied}), monkeypatch)
@@ -66,6 +71,7 @@ def test_an_undo_refuses_a_member_that_was_taken_over_and_has_no_data(
 
 
 def test_an_undo_names_the_member_that_it_leaves_stopped(deployment, monkeypatch):
+    # The adoption's record of the old unit's name.
     record = {Layout.OLD_UNIT_NAME: PathState("file", text="old.service")}
     state = stopped_under_old_units(deployment, data=Data.ABSENT, paths=record)
     plan = plan_undo(deployment, state, monkeypatch)

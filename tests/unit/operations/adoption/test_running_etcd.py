@@ -1,4 +1,9 @@
-"""What a host reports about its etcd is validated when it is parsed."""
+"""What a host reports about its etcd is validated when it is parsed.
+
+`script_output` is what a host prints for one etcd, which is process 7. Its keywords replace single facts: `show` is the
+output of `systemctl show`, `words` the command line, `runtime` Go's variables, and `contained` says that etcd runs in a
+container.
+"""
 
 from __future__ import annotations
 
@@ -33,25 +38,34 @@ def test_etcd_behind_a_shell_with_a_replaced_program_is_found():
 @pytest.mark.parametrize(
     ("text", "refusal"),
     [
-        ("@@host\n", "no etcd is running"),
-        (script_output() + script_output().replace("process 7", "process 8"), "2 etcd processes"),
-        (script_output(environment="ETCDCTL_REMOTE_DIGEST=1"), "manages this etcd already"),
-        (script_output(contained="yes"), "restore --from FILE --foreign"),
-        (script_output(version="3.3.25"), "older than 3.4"),
-        (script_output(unit="session-4.scope"), "service of its own"),
-        (
+        pytest.param("@@host\n", "no etcd is running", id="no process"),
+        pytest.param(
+            script_output() + script_output().replace("process 7", "process 8"),
+            "2 etcd processes",
+            id="two processes",
+        ),
+        pytest.param(
+            script_output(environment="ETCDCTL_REMOTE_DIGEST=1"),
+            "manages this etcd already",
+            id="our own unit",
+        ),
+        pytest.param(script_output(contained="yes"), "restore --from FILE --foreign", id="container"),
+        pytest.param(script_output(version="3.3.25"), "older than 3.4", id="too old"),
+        pytest.param(script_output(unit="session-4.scope"), "service of its own", id="in a login session"),
+        pytest.param(
             script_output(
                 unit="supervisor.service", parent="6", show="MainPID=6\nExecStart=/bin/supervisord"
             ),
             "service of its own",
+            id="under supervisord",
         ),
-        (
+        pytest.param(
             script_output(unit="ssh.service", show=SHOW.replace("MainPID=7", "MainPID=3")),
             "service of its own",
+            id="in another program's unit",
         ),
-        (script_output(words="etcd\0--frob\0"), "--frob is unknown"),
+        pytest.param(script_output(words="etcd\0--frob\0"), "--frob is unknown", id="unknown flag"),
     ],
-    ids=lambda value: value if "@@" not in value else "",
 )
 def test_a_host_that_cannot_be_adopted_is_refused_with_its_reason(text, refusal):
     with pytest.raises(ValueError, match=refusal):

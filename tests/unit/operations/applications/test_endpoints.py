@@ -1,4 +1,8 @@
-"""Where a test from an application's host connects, and where it does not."""
+"""Where a test from an application's host connects, and where it does not.
+
+The application runs on db1 (10.0.0.21), and the only member is n1 (10.0.0.1). A fault is *decisive* if it is certain;
+otherwise it is only a warning.
+"""
 
 from __future__ import annotations
 
@@ -17,11 +21,11 @@ from tests.shells import runs
 from tests.simulation.fake_hosts import LocalHost, command_result
 from tests.unit.scripts.programs import Programs
 
-NAMES = {"n1.example": "10.0.0.1", "proxy.example": "10.0.0.50", "localhost": "127.0.0.1"}
+ADDRESS_BY_NAME = {"n1.example": "10.0.0.1", "proxy.example": "10.0.0.50", "localhost": "127.0.0.1"}
 
 
 class RefusingHost:
-    """An application's host that resolves `NAMES`, records each connection, and refuses it."""
+    """An application's host that resolves `ADDRESS_BY_NAME`, records each connection, and refuses it."""
 
     name = "db1"
 
@@ -29,11 +33,11 @@ class RefusingHost:
         self.dialled = []
 
     def run(self, command, check=True):
-        # Only this separate look-up finds `slow.example`.
+        # A name that the first look-up misses is looked up again on its own. Only that finds `slow.example`.
         if command.about == "look up a name":
             return command_result("10.0.0.1 STREAM" if command.args == ("slow.example",) else "")
         # Each line has a name, its address, and this host's source address for it.
-        routes = "".join(f"{name} {address} 10.0.0.21\n" for name, address in NAMES.items())
+        routes = "".join(f"{name} {address} 10.0.0.21\n" for name, address in ADDRESS_BY_NAME.items())
         return replace(command_result(f"@@routes\n{routes}"), exit=0 if check else 1)
 
     def dial(self, address, port, timeout):
@@ -42,6 +46,7 @@ class RefusingHost:
 
 
 def facts(address, listening_on):
+    """Return the facts of a host with this address and these open ports, parsed from the output of `ip` and `ss`."""
     listeners = "".join(f"LISTEN 0 1 *:{port} *:*\n" for port in listening_on)
     network = (
         f"2: eth0 inet {address}/24 scope global eth0\n3: docker0 inet 172.17.0.1/16 scope global docker0"
@@ -53,10 +58,11 @@ def try_endpoint(url, **options):
     """Test one endpoint from db1 (10.0.0.21). Return the fault, and the addresses that were dialled."""
     host = RefusingHost()
     flags = {"listen-client-urls": "https://10.0.0.1:2379", "listen-peer-urls": "https://10.0.0.1:2380"}
-    setup = MemberSetup("n1", flags, "--{}".format)
+    setup = MemberSetup("n1", flags, "--{}".format)  # the last argument says how messages name a flag
     member = MemberDemands(
         setup, urls_in("https://10.0.0.1:2379"), host=facts("10.0.0.1", listening_on=(2379, 2380, 8443))
     )
+    # The fleet only provides the threads in which the endpoints are tried, so it needs no hosts.
     source = ApplicationHost(
         host, facts("10.0.0.21", listening_on=(4001,)), datetime.now(UTC), "prod", [member], Fleet({})
     )
@@ -68,7 +74,7 @@ def try_endpoint(url, **options):
 @pytest.mark.parametrize(
     "url",
     [
-        "https://proxy.example:2379",
+        "https://proxy.example:2379",  # not the address of a member
         "https://10.0.0.1:8443",  # another program listens there, on the member's host
         "http://localhost:4001",  # a program listens there, on db1
         "https://172.17.0.1:2379",  # docker0 has this address on both hosts

@@ -1,4 +1,8 @@
-"""Which Patroni or API server is found on a host, and with which arguments, user and files it starts."""
+"""Which Patroni or API server is found on a host, and with which arguments, user and files it starts.
+
+`unit`, `process` and `pod` build the script's output for one such thing each. A program's `origin` is the unit, manifest
+or process from which it is known, and its `view` translates its paths to those of the host.
+"""
 
 from __future__ import annotations
 
@@ -26,6 +30,7 @@ def section(heading, facts):
 
 
 def unit(name, command, state="inactive", *properties, files=None):
+    """Return a unit's section. `properties` are more lines of `systemctl show`, and `files` has the texts by path."""
     show = (
         f"Id={name}",
         f"ActiveState={state}",
@@ -37,6 +42,7 @@ def unit(name, command, state="inactive", *properties, files=None):
 
 
 def process(pid, command, parent=1, **overrides):
+    """Return the section of a process of user 105, with group 106 and the supplementary groups 106 and 999."""
     status = f"PPid:\t{parent}\nUid:\t105\t105\nGid:\t106\t106\nGroups:\t106 999 \n"
     facts = {
         "words": command.replace(" ", "\0") + "\0",
@@ -53,6 +59,7 @@ def origins_in_use(output):
 
 
 def pod(**container):
+    """Return the section of a static pod that sees the host's /srv/pki as /etc/pki."""
     volumes = [{"name": "pki", "hostPath": {"path": "/srv/pki"}}]
     mounts = [{"name": "pki", "mountPath": "/etc/pki"}]
     spec = {"containers": [{"volumeMounts": mounts, **container}], "volumes": volumes}
@@ -89,11 +96,12 @@ def test_a_running_program_counts_with_its_own_arguments_and_not_with_those_of_i
 
 def test_a_users_process_does_not_stand_for_a_system_unit_of_the_same_name():
     output = unit("sql.service", "patroni /a.yml", "active", "MainPID=7")
-    output += process(9, "patroni /b", service="sql.service")
+    output += process(9, "patroni /b", service="sql.service")  # not the unit's MainPID
     assert origins_in_use(output) == ["sql.service", "process 9"]
 
 
 def test_a_setuid_program_and_a_patroni_that_only_prints_settings_are_ignored():
+    # The real UID is 1000, and the effective one is root's.
     setuid = process(7, "patroni /a", status="Uid:\t1000\t0\nGid:\t1\t1\nGroups:\t\n")
     assert parse(setuid + process(8, "patroni --generate-config --dsn password=x")) == []
 
@@ -104,6 +112,7 @@ def test_the_api_servers_manifest_with_a_syntax_error_is_found_with_its_line():
 
 
 def test_stopped_units_count_only_if_none_is_more_likely_in_use():
+    """For each kind of program, an active one comes first, then a failed, an enabled and a disabled unit."""
     packaged = unit("patroni.service", "patroni /a.yml", "inactive", "UnitFileState=enabled")
     failed = unit("sql.service", "patroni /b.yml", "failed")
     api_server = unit("kube.service", "/opt/kube-apiserver")
@@ -155,6 +164,7 @@ def test_unreadable_manifests_processes_and_units_are_left_out(manifest):
 
 @contextmanager
 def running_patroni(folder):
+    """Run a Python script named `patroni` that only waits. Yield its process ID once it has started."""
     script = folder / "patroni"
     script.write_text("import sys; print(flush=True); sys.stdin.read()")
     words = [sys.executable, script, str(folder)]
@@ -172,12 +182,14 @@ def test_the_script_finds_a_process_a_unit_by_its_drop_in_and_a_manifest(tmp_pat
     drop_in.write_text("[Service]\nExecStart=/opt/kube-apiserver --etcd-servers=a\n")
     show = ("Id=kube.service", "ActiveState=active", f"DropInPaths={drop_in}")
     command = "ExecStart={ argv[]=/opt/kube-apiserver --etcd-servers=a ; ignore_errors=no }"
+    # This systemctl shows the properties of kube.service, and knows no other unit.
     host.add(
         "systemctl", f"""case $* in *' kube.service') printf '%s\\n' {" ".join(show)} '{command}';; esac"""
     )
     (tmp_path / "api.yaml").write_text("spec: {containers: [{command: [kube-apiserver, --v=2]}]}")
 
     with running_patroni(tmp_path) as pid:
+        # The arguments are the folders of the static pods and of the units.
         _, output, _ = host.run("applications/find", tmp_path, tmp_path)
 
     programs = {program.origin: program for program in parse(output)}

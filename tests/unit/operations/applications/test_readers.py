@@ -24,6 +24,7 @@ PASSWORD = "hunter2"
 
 
 def files_of(folder, *arguments, host=None, environment=None, **program_fields):
+    """Return access to the files of a program with these arguments, which runs in `folder` as this user."""
     program_fields.setdefault("view", FileView(str(folder)))
     program = FoundProgram(
         "any", "any.service", arguments, environment or {}, reader=Reader(str(os.getuid())), **program_fields
@@ -53,22 +54,26 @@ def urls(settings):
     ],
 )
 def test_patronis_endpoints(tmp_path, section, expected):
+    """Patroni takes the first of `proxy`, `url`, `hosts` and `host`. Without a proxy, it then uses the members' own URLs."""
     settings = read_patroni(tmp_path, f"etcd3: {{{section}}}")
     assert (urls(settings), settings.follows_members) == (expected, "proxy" not in section)
 
 
 @pytest.mark.parametrize(
     "encode",
-    [str.encode, lambda text: text.replace("\n", "\r\n").encode("utf-8-sig")],
-    ids=["plain", "CRLF and BOM"],
+    [
+        pytest.param(str.encode, id="plain"),
+        pytest.param(lambda text: text.replace("\n", "\r\n").encode("utf-8-sig"), id="CRLF and BOM"),
+    ],
 )
 def test_a_setting_has_its_file_and_line(tmp_path, encode):
     settings = read_patroni(
         tmp_path, encode("scope: a\n\netcd:\n  host: a\n  cert: both.pem\netcd3: {host: b}")
     )
+    # `etcd:` is the section for the v2 API, and wins over `etcd3:`.
     assert (settings.api, str(settings.section)) == (Api.V2, "etcd:   (p.yml:3)")
     assert (settings.endpoints.place, settings.ca.place) == ("p.yml:4", "not set at p.yml:3")
-    assert settings.key.value == "both.pem"
+    assert settings.key.value == "both.pem"  # without `key`, the certificate's file holds the key
 
 
 def test_the_files_of_a_directory_are_merged_by_name_and_variables_win(tmp_path):
@@ -112,6 +117,7 @@ def test_a_url_replaces_the_login_and_no_password_is_kept(tmp_path):
 @pytest.mark.parametrize(
     ("text", "words"),
     [
+        # YAML's own errors would quote the text.
         (f"a: 1\npassword: '{PASSWORD}' x", "p.yml:2"),
         (f"password: *{PASSWORD}", "cannot parse"),
         (f"password: !{PASSWORD} x", "cannot parse"),
@@ -120,6 +126,7 @@ def test_a_url_replaces_the_login_and_no_password_is_kept(tmp_path):
         (f"password: {PASSWORD}\xe4".encode("latin-1"), "cannot parse"),
         (PASSWORD, "cannot parse"),
         ("a: !!timestamp {=: x}", "cannot parse"),
+        # Valid YAML, but no usable settings.
         (f"etcd3: {{url: 'https://pg:{PASSWORD}'}}", "no valid endpoint"),
         (f"etcd3: {{hosts: 'pg:{PASSWORD}@a:1'}}", "no valid endpoint"),
         ("etcd3: {hosts: 'https://a:1'}", "without a scheme"),
@@ -139,6 +146,7 @@ def test_bad_settings_are_named_without_their_text(tmp_path, text, words):
 
 @pytest.mark.parametrize("text", ["consul: {host: a}", "etcd3: {srv: example.org}"])
 def test_another_store_and_srv_records_are_not_judged(tmp_path, text):
+    """`NotJudged` means that the settings may be right, but we cannot check them."""
     with pytest.raises(NotJudged):
         read_patroni(tmp_path, text)
 
@@ -168,6 +176,7 @@ def test_a_key_that_was_pasted_for_its_path_is_not_shown(tmp_path):
 
 
 def test_a_missing_file_is_a_mistake_unless_patroni_was_never_set_up(tmp_path):
+    """A unit that has failed was meant to run. One that is merely enabled may come from an unused package."""
     with pytest.raises(BadSettings, match="does not exist"):
         patroni.read(files_of(tmp_path, "p.yml", state=ProgramState.FAILED))
     with pytest.raises(NotJudged):
@@ -192,7 +201,14 @@ def test_the_api_servers_endpoints(tmp_path, flags, expected):
     assert list(map(urls, api_server.read(files_of(tmp_path, *flags.split())))) == expected
 
 
-@pytest.mark.parametrize("flags", ["", "--etcd-servers=https://a", "--etcd-servers=a:1 --etcd-certfile=c"])
+@pytest.mark.parametrize(
+    "flags",
+    [
+        pytest.param("", id="no servers"),
+        pytest.param("--etcd-servers=https://a", id="no port"),
+        pytest.param("--etcd-servers=a:1 --etcd-certfile=c", id="certificate without a key"),
+    ],
+)
 def test_flags_that_make_the_api_server_exit_are_bad_settings(tmp_path, flags):
     with pytest.raises(BadSettings):
         api_server.read(files_of(tmp_path, *flags.split()))
@@ -210,11 +226,11 @@ class RecordingHost(LocalHost):
 
 
 def decoded_words(output):
+    """Yield each line decoded: it is base64 as a whole, or `key=BASE64`, or else plain text."""
     for line in output.splitlines():
         key, _, value = line.partition("=")
-        yield (untrusted.from_base64(line) or untrusted.from_base64(value) or key.encode()).decode(
-            errors="replace"
-        )
+        decoded = untrusted.from_base64(line) or untrusted.from_base64(value) or key.encode()
+        yield decoded.decode(errors="replace")
 
 
 @runs("applications/files")
@@ -245,6 +261,6 @@ def test_a_key_is_compared_with_its_certificate_and_never_leaves_the_host(tmp_pa
     assert "it is a directory" in fault(".")
     assert "in no volume of its pod" in fault("both.pem", view=FileView(root=None))
 
-    # The certificate has left the host, but the key has not.
+    # The certificate has left the host, but the key has not. Line 1 of each is the first after `-----BEGIN`.
     assert pem.splitlines()[1].decode() in host.output
     assert key.splitlines()[1].decode() not in host.output

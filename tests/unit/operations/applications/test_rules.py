@@ -1,4 +1,8 @@
-"""The first fault that an application would meet after it has connected to a member."""
+"""The first fault that an application would meet after it has connected to a member.
+
+`Certificate(name, issuer, addresses)` describes a certificate; without an issuer it is a CA. etcd has three APIs: gRPC,
+the JSON gateway, and v2.
+"""
 
 from __future__ import annotations
 
@@ -33,6 +37,10 @@ def bundle(certificate):
 
 
 def member(served=SERVED, v2=ApiState.OFF, flags=None, **demands):
+    """Return a member that serves the certificate `served`, and demands a client certificate from `CA`.
+
+    `v2` is the state of its v2 API. `needs_login=True` among the `demands` means that etcd's auth is on.
+    """
     port = ClientPort(
         Reply(Reach.OK, certificate=served.pem()),
         {Api.GRPC: ANSWERS, Api.GATEWAY: ANSWERS, Api.V2: ApiAnswer(v2)},
@@ -44,12 +52,15 @@ def member(served=SERVED, v2=ApiState.OFF, flags=None, **demands):
 
 
 def first_fault(*members, chain=None, trusted=CA, users=None, **changes):
-    """Return the fault at the first member. By default, the application is like a working API server."""
-    named = {
+    """Return the fault at the first member. By default, the application is like a working API server.
+
+    It presents `chain` and trusts the CA `trusted`. `users` are etcd's users, and `changes` replace its settings.
+    """
+    file_settings = {
         name: Setting(f"{name}:", "file:1", f"/{name}")
         for name in ("section", "endpoints", "scheme", "ca", "certificate", "key")
     }
-    settings = replace(EtcdSettings("app", Api.GRPC, urls=(URL,), **named), **changes)
+    settings = replace(EtcdSettings("app", Api.GRPC, urls=(URL,), **file_settings), **changes)
     members = members or (member(),)
     host = ApplicationHost(None, HostFacts(), datetime.now(UTC), "prod", members, Fleet({}))
     tls = ClientTlsFiles(
@@ -75,7 +86,7 @@ def test_fitting_settings_have_no_fault():
     [
         (replace(CLIENT, days=PAST), "it expired on"),
         (replace(CLIENT, usages=(SERVER,)), "lacks the usage clientAuth"),
-        (replace(CLIENT, issuer=Certificate("etcd CA")), "with another key"),
+        (replace(CLIENT, issuer=Certificate("etcd CA")), "with another key"),  # a new CA of the same name
     ],
 )
 def test_certificates_that_etcd_rejects(certificate, words):
@@ -120,4 +131,5 @@ def test_with_auth_the_gateway_needs_a_password_and_a_certificate_without_a_name
     assert "has a common name" in first_fault(with_auth, has_password=True, **login).problem
     assert "has no password" in first_fault(with_auth, chain=nameless, **login).problem
     assert first_fault(with_auth, chain=nameless, has_password=True, **login) is None
+    # Without `login`, the application uses gRPC, where the common name is its user.
     assert "only by the common name" in first_fault(with_auth, chain=nameless).problem

@@ -1,4 +1,8 @@
-"""An attached cluster is protected from other tasks, keys without effect, a long stall, and the loss of a CA's key."""
+"""What is refused for an attached cluster, which is one that another tool manages.
+
+The tests cover, in this order: mistakes in the inventory, tasks that are not allowed, a defragmentation that would
+outlast kubelet's patience, and a member's key that is also a CA's.
+"""
 
 from __future__ import annotations
 
@@ -48,7 +52,7 @@ def test_mistakes_in_the_inventory_are_named(tmp_path, lines, error):
 
 
 def test_other_tasks_neither_connect_nor_write_a_file(tmp_path, monkeypatch):
-    monkeypatch.delattr(Fleet, "connect")
+    monkeypatch.delattr(Fleet, "connect")  # any attempt to connect would now raise an error
     path = tmp_path / "k8s.yaml"
     path.write_text(PLAIN + ATTACHED)
     for opening in (
@@ -74,16 +78,17 @@ def test_a_defragmentation_must_end_before_kubelet_gives_up():
 
 
 def test_the_key_of_a_member_whose_certificate_is_a_ca_is_not_read():
+    """`borrow` would use a member's own certificate and key to connect. It must not fetch a key that can sign others."""
     ca = Authority.create("ca", "ecdsa-p256", 1, datetime.now(UTC))
-    parts = []
+    asked_for = []
 
     class Host:
         def run(self, command):
             _, _, part, *files = command.args  # `part` is what the script is asked to read from the files
-            parts.append(part)
+            asked_for.append(part)
             return command_result(f"{base64.b64encode(ca.certificate).decode()}\n" * len(files))
 
     flags = {"data-dir": "/d", "cert-file": "/ca.crt", "key-file": "/ca.key", "trusted-ca-file": "/ca.crt"}
     member = Located(FoundEtcd(Unit("etcd.service"), flags), urlsplit("https://127.0.0.1:2379"))
     assert "no valid client certificate" in borrow(Host(), member, AttachSpec()).why_cannot_connect
-    assert parts == ["certificates"]
+    assert asked_for == ["certificates"]

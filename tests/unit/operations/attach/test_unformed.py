@@ -1,4 +1,8 @@
-"""`attach` for members that have never formed a cluster, and the tasks that follow it."""
+"""`attach` for members that have never formed a cluster, and the tasks that follow it.
+
+The hosts h1 to h3 should run the members n1 to n3. Where the flags do not tell a host's member or address, the inventory
+uses the host's own name.
+"""
 
 from __future__ import annotations
 
@@ -34,8 +38,11 @@ ADDRESSES = {"n1": "10.0.0.1", "n2": "10.0.0.2", "n3": "10.0.0.3"}
 
 
 def settings(names=NAMES, urls=URLS, listed=NAMES, listed_urls=URLS):
-    """Return each member's flags: its own name and peer URL, and an `initial-cluster` of the two `listed` tuples."""
-    initial = ",".join(map("=".join, zip(listed, listed_urls, strict=True)))
+    """Return each member's flags: its own name and peer URL, and the `initial-cluster` that all of them share.
+
+    That list pairs the names in `listed` with `listed_urls`.
+    """
+    initial = ",".join(f"{name}={url}" for name, url in zip(listed, listed_urls, strict=True))
     return [
         {"name": name, "data-dir": "/d", "initial-advertise-peer-urls": url, "initial-cluster": initial}
         for name, url in zip(names, urls, strict=True)
@@ -60,6 +67,7 @@ def attach_members(tmp_path, monkeypatch):
             for host, cluster_id in zip(hosts, cluster_ids, strict=True)
         }
         state = ClusterState({host: HostState(host, marker=marker) for host, marker in markers.items()})
+        # Replace all that would contact a host, so that `attach` sees these members and this state.
         observer = SimpleNamespace(version=lambda state: Version(3, 6, 18))
         monkeypatch.setattr(Fleet, "connect", lambda *_, **__: (Fleet({}), {}))
         monkeypatch.setattr(attach.Session, "require_a_host", lambda _: None)
@@ -78,24 +86,32 @@ def attach_members(tmp_path, monkeypatch):
     # `nodes` has the name and the advertised address of each node in the written inventory.
     ("flags", "nodes"),
     [
-        (settings(), ADDRESSES),
-        (settings(names=("n1",) * 3), ADDRESSES),
-        (settings(names=("n2", "n2", "n3")), ADDRESSES),
-        (settings(names=("etcd",) * 3, listed=("etcd",) * 3), {"h1": "h1", "h2": "h2", "etcd": "10.0.0.3"}),
-        (settings(urls=SAME_URLS), {"n1": "10.0.0.1", "n2": "h2", "n3": "h3"}),
-        (settings(urls=SAME_URLS, listed_urls=SAME_URLS), dict(zip(NAMES, HOSTS, strict=True))),
-        (settings(names=("n1",) * 3, urls=SAME_URLS), dict(zip(HOSTS, HOSTS, strict=True))),
-        (settings(listed_urls=(*URLS[:2], "http://10.0.0.9:2380")), {**ADDRESSES, "n3": "h3"}),
-    ],
-    ids=[
-        "right",
-        "one name",
-        "a name twice",
-        "one listed name",
-        "one URL",
-        "one listed URL",
-        "copies",
-        "wrong list",
+        pytest.param(settings(), ADDRESSES, id="right flags"),
+        pytest.param(settings(names=("n1",) * 3), ADDRESSES, id="all have one name"),
+        pytest.param(settings(names=("n2", "n2", "n3")), ADDRESSES, id="a name twice"),
+        pytest.param(
+            settings(names=("etcd",) * 3, listed=("etcd",) * 3),
+            {"h1": "h1", "h2": "h2", "etcd": "10.0.0.3"},
+            id="one name in the list too",
+        ),
+        pytest.param(
+            settings(urls=SAME_URLS), {"n1": "10.0.0.1", "n2": "h2", "n3": "h3"}, id="all have one URL"
+        ),
+        pytest.param(
+            settings(urls=SAME_URLS, listed_urls=SAME_URLS),
+            dict(zip(NAMES, HOSTS, strict=True)),
+            id="one URL in the list too",
+        ),
+        pytest.param(
+            settings(names=("n1",) * 3, urls=SAME_URLS),
+            dict(zip(HOSTS, HOSTS, strict=True)),
+            id="all are copies of n1",
+        ),
+        pytest.param(
+            settings(listed_urls=(*URLS[:2], "http://10.0.0.9:2380")),
+            {**ADDRESSES, "n3": "h3"},
+            id="wrong URL in the list",
+        ),
     ],
 )
 def test_members_without_a_log_get_a_usable_inventory(attach_members, flags, nodes):
@@ -120,6 +136,7 @@ def test_peers_get_a_cluster_id_only_from_a_majority(attach_members, cluster_ids
 
 
 def test_hosts_of_different_clusters_are_still_refused(attach_members):
+    """Each member lists only localhost, so each has formed a cluster of its own."""
     alone = ("http://localhost:2380",) * 3
     with pytest.raises(Refused, match="different clusters"):
         attach_members(settings(urls=alone, listed_urls=alone), cluster_ids=(1, 2, 3))
@@ -165,6 +182,7 @@ def operator(tmp_path, monkeypatch):
 
 
 def stop_and_delete_logs(world, *names):
+    """Stop all members, and delete the write-ahead logs of these, so that they have no data."""
     world.stop_all()
     for name in names:
         world.machines[name].log = None
@@ -207,7 +225,7 @@ def test_a_crashing_member_starts_empty_only_if_the_cluster_has_never_seen_it(op
 
 def test_a_killed_restore_is_found_and_finished_without_an_id(operator):
     operator.kill_before("Start", WithoutId.restore)
-    assert not operator.note().done
+    assert not operator.note().done  # the hosts' record of the restore
     operator.start()
-    operator.assert_serves("first")
+    operator.assert_serves("first")  # the key in the restored backup
     assert operator.world.observe().cluster_ids == {operator.cluster_id: NAMES}

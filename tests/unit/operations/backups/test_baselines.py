@@ -1,4 +1,9 @@
-"""Detect that a cluster's revision has fallen below a recorded one, and name the backup that has the lost data."""
+"""Detect that a cluster's revision has fallen below a recorded one, and name the backup that has the lost data.
+
+Under one cluster ID, etcd's revision never falls, unless data is lost. A *baseline* is a revision that a task has seen;
+the journal and the backups' manifests record them. An *accepted* baseline, such as a sound backup, replaces all earlier
+ones, and only that ends a recorded fall.
+"""
 
 from __future__ import annotations
 
@@ -30,16 +35,18 @@ CLUSTER_ID = 1
 OTHER_ID = 2
 # A Baseline is a cluster ID, a revision that a task has seen, and the name of its backup, if it has one.
 GOOD = Baseline(CLUSTER_ID, 288, "good", accepted=True)
-EMPTY = Baseline(CLUSTER_ID, 7, "empty", fell_from=288)  # a backup taken after the fall
+AFTER_FALL = Baseline(CLUSTER_ID, 7, "empty", fell_from=288)  # a backup taken after the fall
 OBSERVED_FALL = Baseline(CLUSTER_ID, 7, fell_from=288)  # the fall was seen, but no backup was taken
-# Each case: the baselines, the revision now, and Fall(revision reached, revision now, last good backup) or None.
+# Each case: the baselines, oldest first; the revision now; and Fall(revision reached, revision now, last good backup) or
+# None. "Seen" means that the fall was recorded without a backup. A baseline without a name or a fall comes from `attach`,
+# and "file" is a backup of a member's database file, taken without a quorum.
 CASES = {
     "nothing is known": ([], 1, None),
     "an idle cluster": ([GOOD], 288, None),
     "below a backup": ([GOOD], 287, Fall(288, 287, "good")),
     "below the attach": ([Baseline(CLUSTER_ID, 288)], 7, Fall(288, 7, "")),
     "another cluster ID": ([replace(GOOD, cluster_id=OTHER_ID)], 7, None),
-    "risen again": ([GOOD, EMPTY], 500, Fall(288, 500, "good")),
+    "risen again": ([GOOD, AFTER_FALL], 500, Fall(288, 500, "good")),
     "seen, and risen again": ([GOOD, OBSERVED_FALL], 500, Fall(288, 500, "good")),
     "seen, and its backup is gone": ([OBSERVED_FALL], 500, Fall(288, 500, "")),
     "seen below a later file": (
@@ -59,7 +66,7 @@ CASES = {
         None,
     ),
     "attached again": ([GOOD, Baseline(CLUSTER_ID, 7)], 7, Fall(288, 7, "good")),
-    "accepted": ([GOOD, EMPTY, Baseline(CLUSTER_ID, 8, "new", accepted=True)], 8, None),
+    "accepted": ([GOOD, AFTER_FALL, Baseline(CLUSTER_ID, 8, "new", accepted=True)], 8, None),
     "saved while it was down": ([GOOD, Baseline(CLUSTER_ID, 300, "file")], 7, Fall(300, 7, "file")),
     "its first ID again": (
         [GOOD, Baseline(OTHER_ID, 900, "restored", accepted=True)],
@@ -88,7 +95,8 @@ def test_a_folder_without_a_journal_learns_of_a_fall_from_the_manifests(cluster,
 
 @pytest.mark.parametrize("forged", [False, True])
 def test_a_colleagues_later_backup_ends_the_fall_unless_it_may_be_forged(cluster, tmp_path, forged):
-    Journal(beside(cluster.source), lambda: NOW - timedelta(hours=2))(EMPTY)
+    # A journal takes its path and a clock, and a call writes an entry.
+    Journal(beside(cluster.source), lambda: NOW - timedelta(hours=2))(AFTER_FALL)
     store(
         Folder(tmp_path / "backups"), backup_with_keys(keys=4, revision=8, hours_ago=1, cluster_id=CLUSTER_ID)
     )
@@ -98,7 +106,7 @@ def test_a_colleagues_later_backup_ends_the_fall_unless_it_may_be_forged(cluster
 
 
 def test_the_journals_order_counts_when_the_clock_was_set_back(cluster):
-    Journal(beside(cluster.source), lambda: NOW)(EMPTY)
+    Journal(beside(cluster.source), lambda: NOW)(AFTER_FALL)
     Journal(beside(cluster.source), lambda: NOW - timedelta(days=1))(Baseline(CLUSTER_ID, 8, accepted=True))
     assert find_fall(local_baselines(cluster), CLUSTER_ID, revision=8) is None
 
@@ -116,6 +124,7 @@ def test_a_backup_without_a_quorum_proves_its_revision_only_if_it_is_a_database_
 
 def test_a_folder_that_cannot_be_looked_up_is_skipped(cluster, tmp_path):
     store(Folder(tmp_path / "backups"), backup_with_keys(keys=195, revision=288, hours_ago=1))
+    # The first folder's name is too long for the file system.
     cluster = replace(cluster, backup=BackupSpec(to=(f"{'x' * 300}/etcd", "backups")))
     assert [baseline.revision for baseline in local_baselines(cluster)] == [288]
 
@@ -127,7 +136,10 @@ def state_at_revision(revision):
 
 
 def observe_revisions(cluster, baselines, *, first, second=None):
-    """Observe revision `first` as `status` does, and return its warnings. A second look then sees `second`."""
+    """Observe revision `first` as `status` does, and return its warnings.
+
+    Before a fall is recorded, the cluster is observed again. That look sees the revision `second`.
+    """
     later = [] if second is None else [second]
     warnings = []
     ui = UserInterface(warn=warnings.append)

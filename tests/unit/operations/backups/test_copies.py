@@ -1,4 +1,10 @@
-"""If others can write to a store, the latest backup is either proven to be ours or reported as unproven."""
+"""If others can write to a store, the latest backup is either proven to be ours or reported as unproven.
+
+A *store* is a backup location. `manifest()` describes a backup taken at `NOW` that has passed its *drill*, the test
+restore; `drilled=False` has failed it, and `None` had none. A backup *counts* if it may be taken as `latest`. `doubt`
+says why its origin is not proven. The fixture `signer` gives the cluster its signing key, even where a test does not use
+its value.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +32,7 @@ from tests.unit.backups.manifests import NOW, manifest, with_signing_key
 from tests.unit.operations.backups.backup_files import flip_bit, put_backup, snapshot_bytes, with_checksums
 
 HOUR = timedelta(hours=1)
-# The order of the stores, as the step of a slice.
+# Steps of a slice: `stores[::BACKWARDS]` asks the stores in the reverse order.
 FORWARDS = 1
 BACKWARDS = -1
 
@@ -163,6 +169,7 @@ class ChangingStore(Folder):
         super().get(name, into, sent, check)
         if name.endswith(".json"):
             self.manifest_reads += 1
+            # The same backup, but unsigned.
             (self.path / name).write_bytes(with_checksums(manifest()).encode())
 
 
@@ -186,6 +193,7 @@ def test_long_list_of_skipped_backups_is_shortened(
     ]
     summary, *messages = fetch_backup(cluster, *stores).notes
     assert summary == "3 more: `backup.list` shows them all"
+    # The three oldest are left out.
     assert [line.partition(" ")[0] for line in messages] == [each.name for each in forged[3:]]
 
 
@@ -237,6 +245,7 @@ def test_future_dated_backup_is_latest_only_if_the_journal_records_it(
     cluster: ClusterSpec, signer: Signer, stores: tuple[Folder, Folder]
 ) -> None:
     now = datetime.now(UTC).replace(microsecond=0)
+    # One backup is about a year old, and two are dated in the future.
     backups = [put_signed_backup(stores[0], manifest(now + hours * HOUR), signer) for hours in (-9000, 1, 2)]
 
     with pytest.raises(
@@ -262,6 +271,7 @@ def test_future_dated_backup_is_latest_only_if_the_journal_records_it(
 def test_an_unsigned_manifest_does_not_make_a_signed_backup_count(cluster, signer, stores, order, flaw):
     good = put_signed_backup(stores[0], manifest(NOW - HOUR), signer)
     bad = put_signed_backup(stores[0], replace(manifest(), **flaw), signer)
+    # The other store has an unsigned manifest of the same name, without the flaw.
     put_backup(stores[1], manifest())
     fetched = fetch_backup(cluster, *stores[::order])
     assert fetched.manifest == good

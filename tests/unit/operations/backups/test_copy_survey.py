@@ -1,7 +1,11 @@
 """When tasks compare the copies of the data (members, moved-aside folders, backups), and when they then refuse.
 
-The cluster is simulated. `apply_fates` stops n1, n2 and n3, and gives each its data: a CURRENT member has all 8 writes,
-a STALE one the first 4, and an EMPTIED one none.
+The cluster is simulated. `apply_fates` stops n1, n2 and n3, and gives each its data: a CURRENT member has all 8 writes, a
+STALE one the first 4, and an EMPTIED one none. DAMAGED and STALE_DAMAGED members have 8 and 4 writes, and a damaged
+database. A ROLLED_BACK member has 4 writes and runs again.
+
+`back_up(writes=N)` stores a backup of the first N writes; more writes give a later date. With `WITHOUT_QUORUM`, it was
+taken from one member while there was no quorum. `advised_command` is the first task that `status` advises.
 """
 
 from __future__ import annotations
@@ -68,8 +72,10 @@ def test_recover_does_not_choose_between_a_member_and_a_later_backup_of_another_
 
 @pytest.mark.parametrize(
     ("writes_in_backup", "best", "sent"),
-    [(5, "n2:moved-aside.1", ["files"]), (7, "latest", [])],
-    ids=["the backup is older", "the backup is newer"],
+    [
+        pytest.param(5, "n2:moved-aside.1", ["files"], id="the backup is older"),
+        pytest.param(7, "latest", [], id="the backup is newer"),
+    ],
 )
 def test_a_moved_aside_folder_is_examined_only_if_it_is_the_last_written_copy(
     operator, writes_in_backup, best, sent
@@ -93,18 +99,21 @@ def test_a_newer_backup_without_a_quorum_is_advised_by_name(operator):
 @pytest.mark.parametrize(
     "flaw",
     [
-        {"drills": ()},
-        {"agreement": replace(WITHOUT_QUORUM, others=("n2",))},
-        {
-            "agreement": replace(
-                WITHOUT_QUORUM, why="7 keys were salvaged. The cluster never had this state: keys"
-            )
-        },
+        pytest.param({"drills": ()}, id="no test restore"),
+        pytest.param({"agreement": replace(WITHOUT_QUORUM, others=("n2",))}, id="another member differs"),
+        pytest.param(
+            {
+                "agreement": replace(
+                    WITHOUT_QUORUM, why="7 keys were salvaged. The cluster never had this state: keys"
+                )
+            },
+            id="a partial salvage by release 0.6.0",
+        ),
     ],
-    ids=["no test restore", "another member differs", "a partial salvage of 0.6.0"],
 )
 def test_a_backup_without_a_quorum_is_not_advised_if_it_has_another_flaw(operator, flaw):
-    operator.back_up(writes=7, **{"agreement": WITHOUT_QUORUM} | flaw)
+    fields = {"agreement": WITHOUT_QUORUM} | flaw
+    operator.back_up(writes=7, **fields)
     operator.apply_fates(STALE, EMPTIED, EMPTIED)
     assert operator.advised_command() == "recover"
 
@@ -121,6 +130,7 @@ def test_a_backup_without_a_quorum_is_advised_if_members_later_serve_older_data(
 
 def test_a_later_backup_of_a_stale_member_does_not_outrank_a_backup_with_newer_data(operator):
     operator.back_up(writes=6)
+    # This backup has the later date of 7 writes, but its content has only 4.
     operator.back_up(
         writes=7, agreement=WITHOUT_QUORUM, content=Content(revision=5, compacted=0, keys=4, hash=0)
     )
@@ -129,11 +139,13 @@ def test_a_later_backup_of_a_stale_member_does_not_outrank_a_backup_with_newer_d
 
 
 @pytest.mark.parametrize(
-    ("node", "source", "downloads"), [("", "n2", 3), ("n3", "n3", 1)], ids=["the best", "the named"]
+    ("node", "source", "downloads"),
+    [pytest.param("", "n2", 3, id="the best"), pytest.param("n3", "n3", 1, id="the named")],
 )
 def test_a_backup_without_a_quorum_salvages_the_best_member_or_reads_only_the_named(
     operator, node, source, downloads, monkeypatch
 ):
+    # The simulated files are no real snapshots.
     monkeypatch.setattr(without_quorum.snapshot, "read", lambda path: None)
     operator.apply_fates(STALE, DAMAGED, STALE_DAMAGED)
     session = operator.session()

@@ -1,4 +1,8 @@
-"""A restored snapshot is compared with the member that it came from, even if the member's data changes meanwhile."""
+"""A restored snapshot is compared with the member that it came from, even if the member's data changes meanwhile.
+
+This is the *drill*. It compares the number of keys and etcd's HashKV at the snapshot's revision. A compaction changes
+that hash, so the member and the restored copy must be compacted alike. `Drill.said` is the drill's remark.
+"""
 
 from __future__ import annotations
 
@@ -28,7 +32,7 @@ SOURCE = replace(
 
 @dataclass
 class Member:
-    """A fake member that answers each HashKV request with the next of `answers`."""
+    """A fake member that answers each HashKV request with the next of `answers`, and `get` with that answer's key count."""
 
     answers: Iterator[Content | Problem]
     name: str = "n1"
@@ -110,6 +114,7 @@ def test_drill_compacts_the_copy_when_the_cluster_compacts_meanwhile(
 
 
 def test_drill_compares_only_keys_when_the_cluster_keeps_compacting(compare: Compare) -> None:
+    """The member has compacted again by the second request, so the hashes cannot be compared."""
     _, drill = compare(compacted_at(50), compacted_at(60))
     assert drill.ok
     assert "HashKV was not compared: n1 compacts" in drill.said
@@ -143,7 +148,7 @@ def test_drill_passes_with_a_note_when_the_member_cannot_be_compared(
 
 
 def test_drill_runs_on_a_node_if_there_is_no_local_etcd(tmp_path, monkeypatch):
-    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))  # an empty cache of etcd's releases
     session = fake_session(Member(iter(())))
     version = session.cluster.version
     state = ClusterState({"n1": replace(SOURCE, releases=frozenset({str(version)}))})

@@ -1,4 +1,9 @@
-"""Which backup is chosen, and which are refused before any host is contacted."""
+"""Which backup is chosen, and which are refused before any host is contacted.
+
+A *store* is a backup location, and `spool` the folder into which a backup is fetched. `manifest()` describes a backup of
+the cluster demo, taken at `NOW`, that has passed its test restore; `drilled=False` has failed it, and `None` had none. A
+backup's `pki` is the archive of certificates beside it. `seal` encrypts a file with age.
+"""
 
 from __future__ import annotations
 
@@ -99,6 +104,7 @@ def test_refusal_of_latest_lists_untested_backups_and_failed_stores(
     two.path.touch()
     with pytest.raises(Refused, match="found no backup of demo that has passed a test restore") as caught:
         fetch_latest(spool, one, two)
+    # `hosts` has one reason for each store or backup.
     assert list(caught.value.hosts) == [two.url, manifest().name]
     assert caught.value.hint.endswith("`--from NAME` also accepts an untested one")
 
@@ -240,7 +246,7 @@ def test_newest_certificate_archive_is_found_in_any_store(
     stores: tuple[Folder, Folder], spool: Path, tmp_path: Path
 ) -> None:
     one, two = stores
-    (tmp_path / "file").touch()
+    (tmp_path / "file").touch()  # a file in place of a folder: a store that fails
     backup = put_backup(one, manifest())
     two.path.mkdir()
     for folder, hours_ago in ((one, 9), (two, 5), (one, 7)):
@@ -255,13 +261,13 @@ def test_newest_certificate_archive_is_found_in_any_store(
 def test_wrong_age_identity_is_a_usage_error_not_damage(
     stores: tuple[Folder, Folder], spool: Path, tmp_path: Path
 ) -> None:
-    mine, other = (pyrage.x25519.Identity.generate() for _ in range(2))
-    (tmp_path / "identity").write_text(str(other))
+    recipient, wrong_identity = (pyrage.x25519.Identity.generate() for _ in range(2))
+    (tmp_path / "identity").write_text(str(wrong_identity))
     backup = put_backup(stores[0], manifest())
     for folder in stores:
         folder.path.mkdir(exist_ok=True)
         file = folder.path / f"{backup.name}.age"
-        checksum = seal(stores[0].path / backup.name, file, [str(mine.to_public())], lambda size: None)
+        checksum = seal(stores[0].path / backup.name, file, [str(recipient.to_public())], lambda size: None)
         size = file.stat().st_size
         store_manifest(folder, replace(backup, name=file.name, stored_size=size, stored_sha256=checksum))
     spec = replace(cluster_spec(), backup=BackupSpec(identity=tmp_path / "identity"))
@@ -323,6 +329,7 @@ def test_key_scan_belongs_to_the_copy_that_was_chosen(
     stores: tuple[Folder, Folder], spool: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The scan begins before the checksum is known, so one also begins for the damaged copy."""
+    # A scan lists the snapshot's keys in the background. This one returns the file's bytes, which tell the copies apart.
     monkeypatch.setattr(old_keys, "in_file", Path.read_bytes)
     backup = manifest()
     for folder in stores:

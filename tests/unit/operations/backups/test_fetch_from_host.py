@@ -1,4 +1,8 @@
-"""Parse `--from NODE:NAME`, and fetch a backup that a node's timer has taken."""
+"""Parse `--from NODE:NAME`, and fetch a backup that a node's timer has taken.
+
+A *host copy* is data that stays on a node: a timer's backup, or a moved-aside data folder. `fetch(tmp_path, NAME)`
+fetches `n1:NAME` from a host whose files are in `tmp_path`.
+"""
 
 from __future__ import annotations
 
@@ -34,6 +38,7 @@ def parse_source(text, tmp_path, **changes):
 
 @pytest.mark.parametrize("text", ["latest", "n1", "n9:a.db", "./n1:a.db", "at-10:00.db", "sftp://n1:22/a.db"])
 def test_source_without_a_node_prefix_is_not_a_host_copy(text, tmp_path):
+    """The inventory has only the nodes n1 to n3."""
     assert parse_source(text, tmp_path) is None
 
 
@@ -41,10 +46,12 @@ def test_an_existing_file_or_a_url_is_not_taken_for_a_host_copy(tmp_path, monkey
     monkeypatch.chdir(tmp_path)
     (tmp_path / "kept").mkdir()
     backup = BackupSpec(to=("kept",))
+    # Each name means a host copy until a file of that name exists here, or in the backup location.
     for file in (tmp_path / "n1:a.db", tmp_path / "kept/n1:b.db"):
         assert parse_source(file.name, tmp_path, backup=backup).name == file.name
         file.touch()
         assert parse_source(file.name, tmp_path, backup=backup) is None
+    # A URL stays a URL, even if a node is named like its scheme.
     node = replace(cluster_spec().nodes[0], name="s3")
     assert parse_source("s3://bucket/a.db", tmp_path, nodes=(node,)) is None
 
@@ -102,7 +109,7 @@ def test_an_unreachable_host_says_why(tmp_path):
 
 def test_a_computer_without_certificates_makes_no_new_ca_while_a_location_has_them(tmp_path):
     (tmp_path / "kept").mkdir()
-    (tmp_path / "kept/demo-20270101T000000Z.db.pki.age").touch()
+    (tmp_path / "kept/demo-20270101T000000Z.db.pki.age").touch()  # an archive of certificates
     cluster = replace(cluster_spec(), source=tmp_path / "inventory.yaml", backup=BackupSpec(to=("kept",)))
     with pytest.raises(Refused, match=r"no certificates of demo on this computer or next to n1:a\.db"):
         accept(cluster, parse_source("n1:a.db", tmp_path), unattended_consent([]))

@@ -1,4 +1,9 @@
-"""`backup.list` and `backup.prune`, with stores that answer or fail, and with files that are not ours."""
+"""`backup.list` and `backup.prune`, with stores that answer or fail, and with files that are not ours.
+
+A *store* is a backup location. `manifest()` describes a backup that is *drilled*: it has passed its test restore.
+`drilled=False` has failed it, and `None` had none. A report has one `place` for each store, with one verdict for each
+backup. `KEEP_ONE` keeps only the last backup, but a prune always keeps the newest drilled one too.
+"""
 
 from __future__ import annotations
 
@@ -48,7 +53,7 @@ def run_prune(
 
 @pytest.fixture
 def five_backups(tmp_path: Path) -> Folder:
-    """Five hourly backups, of which the newest two were not drilled."""
+    """Five backups that are 0 to 4 hours old. The newest two have failed their test restore."""
     folder = Folder(tmp_path / "full")
     for hours in range(5):
         store(folder, manifest(NOW - hours * HOUR, drilled=hours > 1))
@@ -104,13 +109,13 @@ def test_future_dated_backup_does_not_count_for_the_age_check(tmp_path: Path) ->
 
 def test_prune_keeps_the_newest_by_date_and_the_newest_by_revision(tmp_path: Path) -> None:
     folder = Folder(tmp_path / "backups")
-    dated = manifest(NOW)
-    higher = manifest(NOW - HOUR)
-    assert higher.content
-    store(folder, dated)
-    store(folder, replace(higher, content=replace(higher.content, revision=5000)))
+    latest_by_date = manifest(NOW)
+    highest_revision = manifest(NOW - HOUR)
+    assert highest_revision.content
+    store(folder, latest_by_date)
+    store(folder, replace(highest_revision, content=replace(highest_revision.content, revision=5000)))
     report = list_backups(folder)
-    assert report.places[0].newest_drilled == dated
+    assert report.places[0].newest_drilled == latest_by_date
     assert run_prune(folder).deleted == ()
 
 
@@ -129,7 +134,8 @@ def test_metrics_give_the_newest_backup_time_per_store_or_zero(five_backups: Fol
 def test_prune_deletes_old_backups_with_their_manifests_oldest_first(five_backups: Folder) -> None:
     events: list[Event] = []
     result = run_prune(five_backups, events=events)
-    gone = [manifest(NOW - hours * HOUR).name for hours in (4, 3, 1)]  # 0 is the newest, 2 the newest drilled
+    # The newest (0 hours old) and the newest drilled one (2 hours old) stay.
+    gone = [manifest(NOW - hours * HOUR).name for hours in (4, 3, 1)]
     assert [each.name for _, each in result.deleted] == gone
     assert [each.step for each in events if isinstance(each, StepDone)] == [f"delete {name}" for name in gone]
     remaining = {manifest(NOW - hours * HOUR).name for hours in (0, 2)}
@@ -173,7 +179,7 @@ def test_prune_keeps_the_newest_intact_backup_and_the_newest_intact_drilled_one(
             )
             store(folder, backup)
             if is_damaged:
-                (folder.path / backup.name).write_text(backup.name.upper())
+                (folder.path / backup.name).write_text(backup.name.upper())  # the same size, another checksum
             elif not backup.failed:
                 intact.append(backup)
         assert run_prune(folder, keep=replace(KEEP_ONE, last=last)).problems == ()
@@ -201,7 +207,12 @@ def test_prune_reads_no_backup_if_it_has_nothing_to_delete(five_backups, monkeyp
 
 
 @pytest.mark.parametrize(
-    ("content", "deleted"), [(b"keys", 1), (b"kexs", 0), (None, 0)], ids=["intact", "damaged", "missing"]
+    ("content", "deleted"),
+    [
+        pytest.param(b"keys", 1, id="intact"),
+        pytest.param(b"kexs", 0, id="damaged"),
+        pytest.param(None, 0, id="missing"),
+    ],
 )
 def test_prune_keeps_older_certificates_if_the_newest_are_damaged_or_missing(tmp_path, content, deleted):
     folder = Folder(tmp_path / "backups")
@@ -211,7 +222,7 @@ def test_prune_keeps_older_certificates_if_the_newest_are_damaged_or_missing(tmp
         store(folder, sign_manifest(backup, signer))
         (folder.path / backup.pki).write_bytes(b"keys")
 
-    # Give the newest backup's certificates this content.
+    # Give the newest backup's certificates this content. `backup` is the last one of the loop.
     folder.remove(backup.pki)
     if content:
         (folder.path / backup.pki).write_bytes(content)
@@ -266,6 +277,7 @@ class InterruptingStore(Folder):
 def test_interrupted_prune_leaves_no_certificate_archive_after_a_rerun(
     five_backups: Folder, removed: int
 ) -> None:
+    """The old backup has three files: the snapshot, its manifest and its certificates. `removed` of them are deleted."""
     old = manifest(NOW - 9 * HOUR)
     for each in (old, manifest(NOW + HOUR)):
         store(five_backups, replace(each, pki=pki_of(each.name)))
@@ -318,9 +330,9 @@ def test_prune_never_deletes_unrelated_files(
 
         result = run_prune(folder, keep=replace(KEEP_ONE, last=last))
 
-        ours = {f"{each.name}{suffix}" for _, each in result.deleted for suffix in ("", ".json")}
-        assert before - file_names(folder) == ours
-        assert ours.isdisjoint(strangers)
+        deleted_files = {f"{each.name}{suffix}" for _, each in result.deleted for suffix in ("", ".json")}
+        assert before - file_names(folder) == deleted_files
+        assert deleted_files.isdisjoint(strangers)
         assert all((folder.path / name).read_text() == f"{name} is mine" for name in strangers)
 
 
@@ -351,7 +363,8 @@ def test_unsigned_backups_stop_counting_once_a_signing_key_exists(tmp_path: Path
     store(folder, sign_manifest(ours, signer))
     report = read_listings(spec, [folder], NOW)
     assert "newest drilled backup is 26 h old" in BackupsView(report).text(plain)
-    assert ours.name not in BackupsView(report).text(plain).partition("cannot verify the origin")[2]
+    _, _, unverified = BackupsView(report).text(plain).partition("cannot verify the origin")
+    assert ours.name not in unverified
     result = prune(
         read_listings(spec, [folder], LATER), [folder], agreed=lambda: True, tell=lambda event: None
     )

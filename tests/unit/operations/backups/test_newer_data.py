@@ -1,6 +1,11 @@
 """A member with newer data than the serving members is reported until the operator chooses which data to keep.
 
-In these tests, n1 and n2 were rolled back and serve, while n3 has the newer data. Later writes must not hide that.
+In these tests, n1 and n2 were rolled back to the first 4 (`STALE_WRITES`) of the 8 `WRITES` and serve, while the stopped
+n3 has all 8. Later writes must not hide that. So a task that sees it writes a *record* into the journal, which is why
+many tests begin with `operator.status()`.
+
+`recover --node n3` chooses n3's data, and an *accepted* backup (`backup --accept`) chooses the serving data.
+`advised_command` is the first task that `status` advises, and `world.holds()` lists the keys in each host's data.
 """
 
 from __future__ import annotations
@@ -28,7 +33,7 @@ both_installations = pytest.mark.parametrize("operator", ["ours", "attached"], i
 
 @pytest.fixture
 def operator(request, tmp_path, monkeypatch):
-    """Return an operator who runs tasks on such a cluster, which is simulated."""
+    """Return an operator who runs tasks on the simulated cluster. It is one that we manage, unless a test asks otherwise."""
     operator = new_disaster_operator(getattr(request, "param", "ours"), tmp_path, monkeypatch)
     operator.apply_fates(Fate.ROLLED_BACK, Fate.ROLLED_BACK, Fate.CURRENT)
     return operator
@@ -178,6 +183,7 @@ def test_after_an_accepted_backup_the_member_is_replaced_with_a_danger_and_never
 
 
 def test_an_accepted_backup_recorded_by_0_6_0_without_a_member_still_counts(operator):
+    """Release 0.6.0 recorded only the accepted revision, and no decision about the member."""
     journal = operator.session().journal
     journal.start("backup", "demo", {"accept": True})
     cluster_id, _ = operator.world.ids("n1")
@@ -205,10 +211,11 @@ def test_recover_keeps_the_longer_log_although_the_majority_agrees_on_other_keys
 
 
 def test_recover_does_not_choose_a_side_once_the_quorum_is_lost(operator):
+    """With n1's data gone, n2 and n3 are left with one history each."""
     operator.status()
     write_keys(operator)
     operator.world.stop_all()
-    operator.world.machines["n1"].log = None
+    operator.world.machines["n1"].log = None  # n1 loses its data
     assert commands_in(operator.status().advice[0]) == ["recover --node n3", "recover --node n2"]
     with pytest.raises(Refused, match="different clusters or histories"):
         operator.recover()
@@ -255,6 +262,7 @@ def test_a_backup_accepted_in_another_folder_counts_in_this_folder(operator):
 
 
 def test_a_folder_that_knows_only_of_the_fall_asks_before_it_gives_up_the_member(operator):
+    """The *fall* is the drop of the cluster's revision. The backup's manifest records it, so other folders see it too."""
     operator.save_backup()
     write_keys(operator)
     with in_another_folder(operator):
@@ -300,6 +308,7 @@ def test_the_warning_stays_after_the_node_is_deleted_from_the_inventory(operator
 
 @pytest.mark.parametrize("other", [{}, {"log_id": "2-2"}, {"member_id": 7}, {"cluster_id": 7}], ids=str)
 def test_a_record_applies_only_to_the_data_that_was_seen(operator, other):
+    """`other` changes one field of the record, so that it describes other data than n3 has now."""
     session = operator.session()
     state = session.observe()
     state = replace(state, hosts={**state.hosts, "n3": replace(state.hosts["n3"], log_id="1-1")})

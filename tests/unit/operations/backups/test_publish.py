@@ -1,4 +1,8 @@
-"""A snapshot is encrypted during its drill."""
+"""A snapshot is encrypted during its drill.
+
+The *drill* is the test restore. Both need room on this computer's disk; `ROOM` is what the drill needs besides the
+database.
+"""
 
 from __future__ import annotations
 
@@ -28,14 +32,15 @@ def snapshot(tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("room_for_drill", "files_after_drill"), [(0, 2), (1 << 60, 1)], ids=["enough room", "a small disk"]
+    ("room_for_drill", "files_after_drill"),
+    [pytest.param(0, 2, id="enough room"), pytest.param(1 << 60, 1, id="a small disk")],
 )
 def test_encryption_waits_for_the_drill_only_on_a_small_disk(
     snapshot, monkeypatch, room_for_drill, files_after_drill
 ):
     monkeypatch.setattr(publish, "ROOM", room_for_drill)
     with snapshot.encrypting():
-        pass
+        pass  # the drill would run here
     assert len(list(snapshot.path.parent.iterdir())) == files_after_drill  # 2 if it is encrypted already
 
     # Either way, the stores get the encrypted file.

@@ -1,4 +1,8 @@
-"""Which member a backup is taken from, and where it is stored."""
+"""Which member a backup is taken from, and where it is stored.
+
+A *store* is a backup location, and the *drill* is the test restore. n1 is the leader, so the snapshot comes from n3
+unless a test says otherwise. A backup *counts* if it may be taken as `latest`.
+"""
 
 from __future__ import annotations
 
@@ -109,6 +113,7 @@ def test_no_member_is_chosen_that_is_unhealthy_or_without_quorum(tmp_path: Path)
     assert caught.value.hint == "`status` shows why, and what to do"
 
 
+# The end of the advised command that gives a node's certificate the role root.
 GRANT = "user grant-role etcdctl-{} root`"
 
 
@@ -153,6 +158,8 @@ def save(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> SaveBackup:
     """Return a function that backs up a fake snapshot into the given stores.
 
     `ok` is the outcome of the drill. `diverged` has the members whose data differs, each with a label of its data.
+    `messages` collects what the task says, `pki` is the archive of certificates, and `clock_skew` is how far the hosts'
+    clocks are ahead.
     """
     state = deployed_world(desired_cluster(tmp_path)).observe()
 
@@ -172,6 +179,7 @@ def save(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> SaveBackup:
         clock_skew: timedelta | None = None,
         diverged: dict[str, str] | None = None,
     ) -> SavedBackup:
+        # A clock of 0 means unknown.
         host_clock = time.time() + clock_skew.total_seconds() if clock_skew is not None else 0.0
         observed = replace(
             state, hosts={name: replace(host, clock=host_clock) for name, host in state.hosts.items()}
@@ -203,7 +211,12 @@ def save(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> SaveBackup:
 
 
 @pytest.mark.parametrize(
-    ("reported", "recorded"), [("3.5.16+dfsg", "3.5.16"), ("3.7.0-rc.1", "3.7.0"), ("", "3.6.14")]
+    ("reported", "recorded"),
+    [
+        pytest.param("3.5.16+dfsg", "3.5.16", id="vendor build"),
+        pytest.param("3.7.0-rc.1", "3.7.0", id="release candidate"),
+        pytest.param("", "3.6.14", id="unknown, so the inventory's"),
+    ],
 )
 def test_manifest_records_the_upstream_version_of_a_vendor_build(
     save: SaveBackup, tmp_path: Path, reported: str, recorded: str
@@ -214,12 +227,16 @@ def test_manifest_records_the_upstream_version_of_a_vendor_build(
 
 @pytest.mark.parametrize(
     ("hours", "offset_hours"),
-    [(-2, -2), (0, 0), (2, 0)],
-    ids=["the hosts are behind", "no skew", "the hosts are ahead"],
+    [
+        pytest.param(-2, -2, id="the hosts are behind"),
+        pytest.param(0, 0, id="no skew"),
+        pytest.param(2, 0, id="the hosts are ahead"),
+    ],
 )
 def test_clock_skew_is_reported_and_no_backup_is_dated_in_the_future(
     save: SaveBackup, tmp_path: Path, hours: int, offset_hours: int
 ) -> None:
+    """`hours` is how far the hosts' clocks are ahead. The backup gets the earlier time: `offset_hours` from ours."""
     messages = list[str]()
     manifest = save(
         Folder(tmp_path / "folder"), messages=messages, clock_skew=timedelta(hours=hours)
@@ -246,11 +263,12 @@ def test_newly_created_backup_folder_is_reported(
 ) -> None:
     old = Folder(tmp_path / "old")
     new = Folder(tmp_path / "nas")
-    own = Folder(tmp_path / "old/backups")
+    beside_inventory = Folder(tmp_path / "old/backups")
     old.path.mkdir()
+    # A new folder may be a disk that is not mounted. That is not reported for a folder beside the inventory.
     monkeypatch.chdir(old.path)
-    saved = save(old, new, own)
-    assert own.newly_created, "beside the inventory nothing is mounted"
+    saved = save(old, new, beside_inventory)
+    assert beside_inventory.newly_created, "beside the inventory nothing is mounted"
     assert (
         saved_text(saved).splitlines()[-1].startswith(f"created the folder {new.url}; if you expected a disk")
     )
@@ -303,16 +321,18 @@ def test_mismatching_snapshot_is_stored_but_marked_as_failed(save: SaveBackup, t
 @pytest.mark.parametrize(
     ("diverged", "node", "verdict", "members", "others", "counts"),
     [
-        ({}, "n3", "confirmed", ("n1", "n2", "n3"), (), True),
-        ({"n3": "x"}, "n2", "confirmed", ("n1", "n2"), ("n3",), True),
-        ({"n1": "x"}, "n3", "confirmed", ("n2", "n3"), ("n1",), True),
-        ({"n1": "x", "n2": "y"}, "n3", "disputed", ("n3",), ("n1", "n2"), False),
+        pytest.param({}, "n3", "confirmed", ("n1", "n2", "n3"), (), True, id="all agree"),
+        pytest.param(
+            {"n3": "x"}, "n2", "confirmed", ("n1", "n2"), ("n3",), True, id="the first choice differs"
+        ),
+        pytest.param({"n1": "x"}, "n3", "confirmed", ("n2", "n3"), ("n1",), True, id="the leader differs"),
+        pytest.param({"n1": "x", "n2": "y"}, "n3", "disputed", ("n3",), ("n1", "n2"), False, id="all differ"),
     ],
-    ids=["all agree", "the first choice differs", "the leader differs", "all differ"],
 )
 def test_backup_counts_only_if_a_majority_holds_its_data(
     save, tmp_path, diverged, node, verdict, members, others, counts
 ):
+    """`node` gave the snapshot. `members` have the same data as it has, and `others` differ."""
     folder = Folder(tmp_path / "folder")
     saved = save(folder, diverged=diverged)
     (stored,) = read_listing(folder, "demo").manifests
@@ -340,6 +360,7 @@ def test_identity_that_cannot_decrypt_the_backups_is_refused(tmp_path: Path) -> 
         refuse_locked_out(replace(cluster_spec(), backup=spec))
 
     check_identity(mine, key)
+    # Without an identity, or with one that is not here now, nothing can be checked.
     check_identity(other, None)
     check_identity(other, tmp_path / "on a stick")
     with pytest.raises(UsageError, match="cannot decrypt backups encrypted for"):

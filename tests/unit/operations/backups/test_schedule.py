@@ -1,4 +1,8 @@
-"""Plan the nodes' backup timers in a simulated cluster."""
+"""Plan the nodes' backup timers in a simulated cluster.
+
+The nodes take turns at the backup. `desired` is the inventory with its certificates, `world` the simulated hosts, and
+`run` executes a plan on them. An empty plan is false.
+"""
 
 from __future__ import annotations
 
@@ -69,6 +73,7 @@ def observe_schedule(desired: DesiredState, world: ClusterWorld, at: datetime = 
     for name, machine in world.machines.items():
         script = machine.paths.get(cluster.paths.backup_script)
         installed = schedule.read((script.text or "") if script else "")
+        # The last of the units is the timer.
         timer_is_on = schedule.UNITS[-1] in machine.paths
         has_backup = taken and name == max(world.machines)  # the last node has taken it
         reports[name] = OnNode(name, installed, timer_is_on, backups=(manifest(AT),) if has_backup else ())
@@ -140,7 +145,7 @@ def test_a_script_of_a_former_release_is_replaced(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path)
     world = scheduled_world(desired, ScheduleRequest(every=HOUR, keep=5))
     for name in world.machines:
-        script = schedule.files(desired.cluster, Schedule(("n1", "n2", "n3"), every=HOUR, keep=5), name)[0]
+        script, *_ = schedule.files(desired.cluster, Schedule(("n1", "n2", "n3"), every=HOUR, keep=5), name)
         former = script.data.decode().replace(f"name={name}\n", "")  # as a former release wrote it
         world.write_files(name, [replace(script, content=former.encode())])
     changes = plan_schedule(desired, world)
@@ -163,6 +168,7 @@ def test_new_node_gets_the_schedule_of_the_other_nodes(tmp_path: Path) -> None:
 
 
 def test_a_backup_is_taken_if_only_a_removed_node_has_a_recent_one(tmp_path):
+    """Only n3 has a backup, and its etcd is no longer installed."""
     desired = desired_cluster(tmp_path)
     observed = observe_schedule(desired, scheduled_world(desired))
     hosts = {**observed.state.hosts, "n3": replace(observed.state.hosts["n3"], installed=None)}
@@ -222,6 +228,7 @@ def test_a_timer_that_was_switched_off_is_started(tmp_path: Path) -> None:
     observed = observe_schedule(desired, scheduled_world(desired))
     reports = {**observed.reports, "n2": replace(observed.reports["n2"], timer_is_on=False)}
     changes = plan(desired.cluster, replace(observed, reports=reports), ScheduleRequest())
+    # One step on n2, which changes no file.
     assert [(step.host, step.diff) for stage in changes.stages for step in stage.steps] == [("n2", "")]
 
 
@@ -275,25 +282,23 @@ def test_destroy_removes_the_backup_timer_first(tmp_path: Path) -> None:
 
 
 def test_conflicting_or_invalid_flags_are_refused() -> None:
-    for flags in (
-        {"show": True, "remove": True},
-        {"show": False, "remove": True},
-        {"show": True, "remove": False},
+    hourly = parse_schedule_flags(every="1h", keep=0, days=0, max_size="")
+    for request, flags in (
+        (ScheduleRequest(), {"show": True, "remove": True}),
+        (hourly, {"show": False, "remove": True}),
+        (hourly, {"show": True, "remove": False}),
     ):
-        request = (
-            ScheduleRequest()
-            if all(flags.values())
-            else parse_schedule_flags(every="1h", keep=0, days=0, max_size="")
-        )
         with pytest.raises(UsageError, match="cannot be combined"):
             refuse_mixed(request, **flags)
     refuse_mixed(parse_schedule_flags(every="1d", keep=1, days=2, max_size="3G"), show=False, remove=False)
+    # Five hours do not divide a day.
     with pytest.raises(UsageError, match="--every"):
         parse_schedule_flags(every="5h", keep=0, days=0, max_size="")
 
 
 def test_cron_line_uses_absolute_quoted_paths(tmp_path: Path) -> None:
     cluster = replace(desired_cluster(tmp_path).cluster, source=Path("/home/ann's/100%/inventory.yaml"))
+    # The minute 48 follows from the name demo. `'"'"'` is a quoted apostrophe, and cron needs `%` escaped.
     assert cron(cluster, Path("/opt/x y/etcdctl-remote")) == (
         "48 */12 * * * { '/opt/x y/etcdctl-remote' backup -i '/home/ann'\"'\"'s/100\\%/inventory.yaml' && "
         "'/opt/x y/etcdctl-remote' backup.prune -y -i '/home/ann'\"'\"'s/100\\%/inventory.yaml'; } "
@@ -303,7 +308,8 @@ def test_cron_line_uses_absolute_quoted_paths(tmp_path: Path) -> None:
     encrypted = replace(cluster, backup=replace(cluster.backup, encrypt=("age1…",)))
     assert "--with-pki" not in cron(encrypted, Path("x")), "this folder has no certificates"
 
-    hour_fields = {48: "3", 24: "*/12", 7: "*/3", 1: "*"}  # cron's hour field, by `max_age` in hours
+    # cron's hour field, by `max_age` in hours. The job runs at least twice within that age; a daily one after 03:00.
+    hour_fields = {48: "3", 24: "*/12", 7: "*/3", 1: "*"}
     for hours, hour_field in hour_fields.items():
         line = cron(replace(cluster, backup=replace(cluster.backup, max_age=hours * HOUR)), Path("x"))
         assert line.startswith(f"48 {hour_field} * * * {{ x backup ")

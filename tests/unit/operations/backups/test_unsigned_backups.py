@@ -26,7 +26,7 @@ from tests.unit.backups import manifests
 from tests.unit.program import PROGRAM, Done, run
 
 DATA = Path(manifests.__file__).parent / "data"
-SNAPSHOT = b"x" * 512 + hashlib.sha256(b"x" * 512).digest()
+SNAPSHOT = b"x" * 512 + hashlib.sha256(b"x" * 512).digest()  # a snapshot ends with its own SHA-256
 INVENTORY = 'cluster: demo\nversion: "3.6.14"\nnodes: {n1: 127.0.0.1}\nssh: {port: 9, user: nobody}\n'
 
 
@@ -43,7 +43,7 @@ def laptop(tmp_path: Path) -> Path:
         document = json.loads((DATA / file).read_bytes())
         path = tmp_path / "backups" / document["name"]
         path.write_bytes(SNAPSHOT)
-        if ".age" in file:  # no encryption gives the same bytes twice
+        if ".age" in file:  # the identity is new, so encrypt again and correct the manifest
             sealed = pyrage.encrypt(SNAPSHOT, [identity.to_public()])
             path.write_bytes(sealed)
             document |= {"stored_size": len(sealed), "stored_sha256": hashlib.sha256(sealed).hexdigest()}
@@ -55,10 +55,11 @@ def test_unsigned_backups_are_fetched_and_marked_as_unverified(laptop: Path) -> 
     cluster = reader.load(laptop / "inventory.yaml")
     store = Store.beside(cluster)
     store.save(store.prepare(cluster, datetime.now(UTC)))
-    assert read_provenance(cluster) == Provenance()
+    assert read_provenance(cluster) == Provenance()  # no signing key, and no checksums in the journal
 
     folder = Folder(laptop / "backups")
     plain, sealed = sorted(name for name in folder.sizes() if not name.endswith(".json"))
+    # Each pair is the name that is asked for, and the backup that is fetched.
     for number, (name, expected) in enumerate((("latest", sealed), (sealed, sealed), (plain, plain))):
         spool = laptop / f"own{number}"
         spool.mkdir()
@@ -90,6 +91,7 @@ def test_former_release_shares_certificates_but_rejects_signed_backups(laptop: P
     folder = Folder(laptop / "backups")
     _, plain, *_ = read_listing(folder, "demo").manifests  # the newest is the encrypted one
     store_manifest(folder, sign_manifest(plain, signer))
+    # A manifest is never changed, so the signed one is stored beside it as NAME.2.json.
     assert (
         f"{plain.name}.2.json: was written by a newer release of this program"
         in run_former("backup.list").stdout

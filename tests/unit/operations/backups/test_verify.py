@@ -1,4 +1,8 @@
-"""`backup.verify` records only a backup's own faults in its manifest, because `latest` relies on that."""
+"""`backup.verify` records only a backup's own faults in its manifest, because `latest` relies on that.
+
+A *drill* is a test restore. A manifest lists its drills, and is `drilled` if the last one passed. `manifest()` has one
+that passed. `doubt` says why a backup's origin is not proven.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +31,10 @@ SNAPSHOT = BODY + hashlib.sha256(BODY).digest()
 
 
 def store_backup(folder: Folder, **changes: object) -> Manifest:
-    """Store a backup whose checksums are those of a valid snapshot."""
+    """Store a backup whose checksums are those of a valid snapshot.
+
+    `changes` apply only to the stored manifest, and not to the returned one.
+    """
     backup = replace(manifest(), size=len(SNAPSHOT), sha256=hashlib.sha256(SNAPSHOT).hexdigest())
     backup = replace(backup, stored_size=backup.size, stored_sha256=backup.sha256)
     store(folder, replace(backup, **changes))  # type: ignore[arg-type]
@@ -47,7 +54,7 @@ class FakeRestore:
         return DrillResult(self.outcome, alarms=(), auth=False, where="laptop", seconds=1.0)
 
 
-Drill = Callable[[Content | Problem], VerifyResult]
+VerifyNewest = Callable[[Content | Problem], VerifyResult]
 
 
 @pytest.fixture
@@ -56,19 +63,20 @@ def folder(tmp_path: Path) -> Folder:
 
 
 @pytest.fixture
-def drill(folder: Folder, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Drill:
+def drill(folder: Folder, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> VerifyNewest:
     """Return a function that verifies the newest backup, with a given outcome of the test restore."""
 
     def run(outcome: Content | Problem) -> VerifyResult:
         monkeypatch.setattr(DrillSite, "restore", lambda *args: FakeRestore(outcome)(*args))
         (verified,) = verify(fake_session(), [folder], tmp_path).backups
+        # The download, which is not encrypted, must be gone.
         assert [path.name for path in tmp_path.iterdir()] == ["backups"], "nothing is left in the clear"
         return verified
 
     return run
 
 
-def test_successful_test_restore_is_recorded_in_the_manifest(folder: Folder, drill: Drill) -> None:
+def test_successful_test_restore_is_recorded_in_the_manifest(folder: Folder, drill: VerifyNewest) -> None:
     backup = store_backup(folder, content=None, drills=())
     assert backup.content
     assert drill(backup.content).problem == ""
@@ -76,7 +84,7 @@ def test_successful_test_restore_is_recorded_in_the_manifest(folder: Folder, dri
     assert (after.drilled, after.content) == (True, backup.content)
 
 
-def test_failed_test_restore_is_recorded_in_the_manifest(folder: Folder, drill: Drill) -> None:
+def test_failed_test_restore_is_recorded_in_the_manifest(folder: Folder, drill: VerifyNewest) -> None:
     backup = store_backup(folder)
     assert backup.content
 
@@ -101,7 +109,7 @@ def test_failed_test_restore_is_recorded_in_the_manifest(folder: Folder, drill: 
     [NoRoom("no room"), Refused("there is no etcd 3.6.14 to restore it with"), Locked("somebody is at work")],
 )
 def test_failure_unrelated_to_the_backup_is_reported_but_not_recorded(
-    folder: Folder, drill: Drill, problem: Problem
+    folder: Folder, drill: VerifyNewest, problem: Problem
 ) -> None:
     backup = store_backup(folder)
     assert drill(problem).problem == problem.message
@@ -109,7 +117,7 @@ def test_failure_unrelated_to_the_backup_is_reported_but_not_recorded(
 
 
 def test_failing_store_is_reported_and_other_stores_are_still_verified(
-    folder: Folder, drill: Drill, tmp_path: Path
+    folder: Folder, drill: VerifyNewest, tmp_path: Path
 ) -> None:
     backup = store_backup(folder)
     assert backup.content
@@ -123,7 +131,7 @@ def test_failing_store_is_reported_and_other_stores_are_still_verified(
         verify(fake_session(), [unmounted], tmp_path)
 
 
-def test_verify_skips_a_backup_dated_in_the_future(folder: Folder, drill: Drill) -> None:
+def test_verify_skips_a_backup_dated_in_the_future(folder: Folder, drill: VerifyNewest) -> None:
     """Otherwise it would be chosen each time, and no other backup would be tested for years."""
     backup = store_backup(folder)
     assert backup.content
@@ -145,7 +153,10 @@ def recorded_drill(folder: Folder) -> tuple[bool, str]:
 
 
 def test_verify_does_not_sign_unsigned_or_foreign_backups(
-    folder: Folder, drill: Drill, tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.MonkeyPatch
+    folder: Folder,
+    drill: VerifyNewest,
+    tmp_path_factory: pytest.TempPathFactory,
+    monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     laptop = tmp_path_factory.mktemp("laptop")
     monkeypatch.chdir(laptop)
@@ -185,7 +196,7 @@ class ChangingStore(Folder):
 
 
 def test_result_is_not_recorded_if_the_manifest_changes_during_verify(
-    folder: Folder, drill: Drill, tmp_path: Path
+    folder: Folder, drill: VerifyNewest, tmp_path: Path
 ) -> None:
     backup = store_backup(folder)
     assert backup.content

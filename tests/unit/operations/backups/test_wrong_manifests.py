@@ -24,7 +24,7 @@ from tests.unit.backups.manifests import NOW, manifest, store
 from tests.unit.operations.backups.backup_files import put_backup
 from tests.unit.operations.backups.retention_specs import KEEP_ONE, retention_spec
 
-# For each field of a manifest, a value that is invalid.
+# For each field of a manifest, a value that is invalid. The time lacks its zone.
 DAMAGED = {
     "taken_at": "2026-12-20T10:15:00",
     "size": "24",
@@ -36,6 +36,7 @@ DAMAGED = {
 }
 
 
+# Each parameter is a field that gets its invalid value, or a way to damage the whole file.
 @pytest.fixture(params=[*DAMAGED, "missing", "a list", "half"])
 def damaged_store(request: pytest.FixtureRequest, tmp_path: Path) -> tuple[Folder, Manifest]:
     """Store three backups, and damage the newest one's manifest. Return the store and that backup."""
@@ -68,7 +69,7 @@ def test_damaged_manifest_is_reported_and_skipped_by_all_backup_tasks(
     # restore --from latest
     latest = find_latest([folder], "demo", datetime.now(UTC), Provenance())
     assert latest.best_first[0].name == manifest(NOW - timedelta(hours=1)).name
-    assert [bad.name in note for note in latest.notes] == [True]
+    assert [bad.name in note for note in latest.notes] == [True]  # exactly one note, which names it
 
     # backup.verify
     messages: list[str] = []
@@ -88,6 +89,7 @@ def test_damaged_manifest_is_reported_and_skipped_by_all_backup_tasks(
 def test_latest_follows_the_journal_when_dates_and_revisions_disagree(tmp_path: Path) -> None:
     """The clock was two hours ahead when the older backup was taken. Without the journal, the operator must choose."""
     folder = Folder(tmp_path / "backups")
+    # `older` was taken first, but has the later date.
     older = manifest(NOW)
     newer = manifest(NOW - timedelta(hours=1))
     assert newer.content

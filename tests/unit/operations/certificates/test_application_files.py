@@ -1,4 +1,7 @@
-"""Write certificate files into an application's folder, which may belong to another user."""
+"""Write certificate files into an application's folder, which may belong to another user.
+
+`issue` makes a new certificate, and `export` writes an existing one. Both write the CA, certificate and key into `out`.
+"""
 
 from __future__ import annotations
 
@@ -55,7 +58,8 @@ def test_reissued_key_keeps_the_owner_and_mode_of_the_old_key(
     issue(spec, IssueOptions(kind="patroni", out=str(out)), NOW)
     give_folder_to(out, owner, group=POSTGRES, key_mode=mode)
     before = owners_and_modes(out)
-    first = (out / "patroni.key").read_bytes()
+    old_key = (out / "patroni.key").read_bytes()
+    # Record the owners and modes in the folder at each sync, to see temporary files too.
     listings = []
     sync = os.fsync
 
@@ -69,7 +73,7 @@ def test_reissued_key_keeps_the_owner_and_mode_of_the_old_key(
     assert export(spec, IssueOptions(out=str(out), name="patroni"), NOW).notes == ()
 
     assert owners_and_modes(out) == before
-    assert (out / "patroni.key").read_bytes() != first
+    assert (out / "patroni.key").read_bytes() != old_key
     keys = [access for listing in listings for name, access in listing.items() if "patroni.key" in name]
     assert len(keys) > 4
     assert set(keys) == {before["patroni.key"]}  # at every sync, even for temporary files
@@ -84,6 +88,7 @@ def test_first_issue_says_which_user_must_be_able_to_read_the_key(spec: ClusterS
         (note,) = issue(spec, replace(options, out=str(out)), NOW).notes
         assert note.startswith(f"only you can read {out / out.name}.key")
         assert f"runs, into a folder that belongs to {user}" in note
+    # An export for the operator, and the API server's certificate, get no such note.
     assert export(spec, IssueOptions(out=str(tmp_path / "own")), NOW).notes == ()
     assert issue(spec, IssueOptions(kind="apiserver", out=str(tmp_path / "api")), NOW).notes == ()
 
@@ -91,6 +96,7 @@ def test_first_issue_says_which_user_must_be_able_to_read_the_key(spec: ClusterS
 @as_root
 def test_inaccessible_output_folder_is_refused(spec: ClusterSpec, tmp_path: Path) -> None:
     (tmp_path / "theirs").mkdir(0o700)
+    # The bundle is the set of files to write. `refuse_others` checks its folder, here as the user POSTGRES.
     bundle = Bundle(tmp_path / "theirs" / "out", {"ca.crt": frozenset()}, frozenset())
     os.setresuid(POSTGRES, POSTGRES, ROOT)
     try:
@@ -129,7 +135,8 @@ def test_root_refuses_to_follow_another_users_symlink(spec: ClusterSpec, tmp_pat
     assert not list(elsewhere.iterdir())
 
     issue(spec, IssueOptions("app", out=str(tmp_path / "mine")), NOW)
-    assert len(list(elsewhere.iterdir())) == 4  # root's own link is followed
+    # Root's own link is followed. The files are the CA, the certificate, its key and a .gitignore.
+    assert len(list(elsewhere.iterdir())) == 4
 
     # Nor is a pipe in place of the key written to.
     os.mkfifo(theirs / "app.key")
@@ -142,6 +149,7 @@ def test_changed_ca_file_prints_a_note_to_restart_applications(spec: ClusterSpec
     export(spec, IssueOptions(out=out), NOW)
     assert export(spec, IssueOptions(out=out), NOW).notes == ()
     store = Store.beside(spec)
+    # A CA replacement begins, so ca.crt now holds two CAs.
     store.save(rotation.trust_both(store.prepare(spec, NOW), spec, NOW))
     (note,) = (note for note in export(spec, IssueOptions(out=out), NOW).notes if "ca.crt" in note)
     assert "restart programs that read this file only at startup (such as kube-apiserver)" in note

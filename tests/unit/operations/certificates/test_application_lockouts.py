@@ -1,4 +1,11 @@
-"""A CA replacement waits for applications, and names the commands that update their certificates."""
+"""A CA replacement waits for applications, and names the commands that update their certificates.
+
+A replacement has three states: (1) `TRUST_BOTH`, in which the members trust both CAs; (2) `NEW_LEAVES`, in which they use
+certificates of the new CA; and (3) only the new CA is trusted. An application is *locked out* unless it gets both CAs
+before state 2, and a new certificate before state 3. `before-leaves` and `before-drop` pause at those two points.
+
+`ca_state` is None once no replacement is under way. A `Person` answers the questions; without one there is no terminal.
+"""
 
 from __future__ import annotations
 
@@ -42,7 +49,7 @@ def advised_commands(deployment: Deployment, **options: Any) -> list[str]:
 
 
 def run_commands(deployment: Deployment, *commands: str) -> None:
-    """Run commands as they were printed."""
+    """Run commands as they were printed. Each is a task and pairs of `--flag value`."""
     for command in commands:
         task, *words = shlex.split(command)
         flags = dict(zip([word.removeprefix("--") for word in words[::2]], words[1::2], strict=True))
@@ -115,6 +122,7 @@ def test_without_a_terminal_a_lockout_keeps_its_exit_code_and_json_code(
 ) -> None:
     deployment = make_deployment()
     issue_certificate(deployment, tmp_path / "sql", kind="patroni")
+    # The first run reaches state 1. A rerun and a dry run are then refused in the same way.
     for dry_run in (False, False, True):
         with pytest.raises(Refused, match="The next state would lock out patroni") as caught:
             deployment.replace_ca(dry_run=dry_run)
@@ -160,9 +168,10 @@ def test_confirmed_lockout_does_not_cover_an_application_that_appears_later(
 
     deployment = make_deployment()
     issue_certificate(deployment, tmp_path / "sql", kind="patroni")
+    # The name billing has two folders. One is updated below, and the other is hidden until the question is answered.
     for folder in ("billing", "updated"):
         issue_certificate(deployment, tmp_path / folder, name="billing")
-    late = (tmp_path / "billing").rename(tmp_path / "away")  # hidden until the question is answered
+    late = (tmp_path / "billing").rename(tmp_path / "away")
     advised_commands(deployment)  # reaches state 1
     run_commands(deployment, f"certs.export --name billing --out {tmp_path / 'updated'}")
 
@@ -237,9 +246,8 @@ def test_new_output_folder_replaces_a_folder_owned_by_another_user(
 ) -> None:
     deployment = make_deployment()
     out = tmp_path / "new"
-    monkeypatch.setattr(
-        ExistingFile, "can_be_kept", property(lambda file: file.owner == os.geteuid())
-    )  # as for a user other than root
+    # Act like a user other than root, who cannot keep another user as a file's owner.
+    monkeypatch.setattr(ExistingFile, "can_be_kept", property(lambda file: file.owner == os.geteuid()))
     issue_certificate(deployment, tmp_path / "sql", kind="patroni")
     for path in (tmp_path / "sql", tmp_path / "sql" / "patroni.key"):
         os.chown(path, OTHER_USER, OTHER_USER)
@@ -259,6 +267,7 @@ def test_refusal_lists_every_output_folder_owned_by_another_user(
     """Two applications under one name: the later folder does not hide the earlier one."""
     deployment = make_deployment()
     folders = (tmp_path / "first", tmp_path / "second")
+    # Act like a user other than root, who cannot keep another user as a file's owner.
     monkeypatch.setattr(ExistingFile, "can_be_kept", property(lambda file: file.owner == os.geteuid()))
     for folder in folders:
         issue_certificate(deployment, folder, kind="patroni")
@@ -272,6 +281,7 @@ def test_refusal_lists_every_output_folder_owned_by_another_user(
 def test_old_register_without_folders_learns_them_from_an_export(
     make_deployment: DeploymentFactory, tmp_path: Path
 ) -> None:
+    """The *register* lists the issued certificates. Without `--out`, an entry has no folder, like an old one."""
     deployment = make_deployment()
     out = tmp_path / "billing"
     issue_certificate(deployment, name="billing")
@@ -305,6 +315,7 @@ def test_certificate_issued_from_a_csr_needs_a_csr_again(
     )
     issue(deployment.cluster, IssueOptions("app", csr=str(request), out=str(out)), datetime.now(UTC))
 
+    # The first advice is the export of both CAs.
     run_commands(deployment, *advised_commands(deployment))
     assert advised_commands(deployment) == [f"certs.issue --name app --out {out} --csr FILE"]
 
@@ -353,6 +364,7 @@ def test_repeated_export_is_recorded_once_and_a_damaged_record_is_named(
 
 
 def test_locking_a_colleague_out_advises_a_revocation_before_any_new_files(make_deployment, tmp_path) -> None:
+    """`fresh` replaces the CAs to lock out someone who had their keys."""
     deployment = make_deployment()
     issue_certificate(deployment, tmp_path / "bob", name="bob")
     assert advised_commands(deployment, fresh=True) == [

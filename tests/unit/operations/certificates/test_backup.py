@@ -1,4 +1,9 @@
-"""Back up the whole store as one encrypted file, and restore it. A faulty file changes nothing."""
+"""Back up the whole store as one encrypted file, and restore it. A faulty file changes nothing.
+
+The *store* is the folder with a cluster's CAs and certificates. A *generation* is one set of the nodes' certificates, and
+`Due(force=True)` makes a new one. `tree` maps each path in a folder to its content. A restore returns its message, which
+is empty if there was nothing to do.
+"""
 
 from __future__ import annotations
 
@@ -134,7 +139,7 @@ def test_backup_can_be_encrypted_with_a_passphrase(cluster: ClusterSpec, store: 
 
 
 def write_archive(path: Path, identity: Path, entries: dict[str, bytes | str]) -> Path:
-    """Write an encrypted backup with arbitrary entries."""
+    """Write an encrypted backup with arbitrary entries. Bytes make a file, and a text makes a link to that path."""
     path.write_bytes(encrypt(pack(StoreArchive("demo", entries)), recipients(identity)))
     return path
 
@@ -145,8 +150,8 @@ def test_restore_of_an_invalid_file_changes_nothing(
     out = save_backup(cluster, store, identity)
     before = tree(store.root)
 
-    other = tmp_path / "other.txt"
-    other.write_text(str(pyrage.x25519.Identity.generate()))
+    wrong_identity = tmp_path / "other.txt"
+    wrong_identity.write_text(str(pyrage.x25519.Identity.generate()))
     content = out.read_bytes()
     (tmp_path / "cut.age").write_bytes(content[:-100])
     (tmp_path / "changed.age").write_bytes(content[:-100] + bytes([content[-100] ^ 1]) + content[-99:])
@@ -167,12 +172,13 @@ def test_restore_of_an_invalid_file_changes_nothing(
         (tmp_path / "plain.age", identity, "is not an age-encrypted file"),
         (tmp_path / "text.age", identity, "is not a backup"),
         (tmp_path / "none.age", identity, "cannot be read: No such file"),
-        (out, other, r"other\.txt is wrong"),
+        (out, wrong_identity, r"other\.txt is wrong"),
         (outside, identity, "does not belong in a certificate store"),
         (linked, identity, "is not a regular file or the link"),
         (damaged, identity, r"contains a damaged certificate store: \S+/ca/0001/ca\.crt is missing"),
         (empty, identity, "contains no certificates"),
     ):
+        # Restore over the existing store, and where none exists.
         for place in (store, replace(store, root=tmp_path / "certs" / "nothing-yet")):
             with pytest.raises(UsageError, match=message):
                 restore(cluster, place, path, keyring_of(identity_file), NOW)
@@ -203,23 +209,23 @@ def test_a_restore_killed_anywhere_is_finished_by_the_next(
 ) -> None:
     out = save_backup(cluster, store, identity)
     backed_up = tree(store.root)
-    for change in itertools.count():  # the number of the rename before which the restore is killed
+    for killed_before in itertools.count():  # the number of a rename, from 0
         store.save(store.prepare(cluster, NOW, Due(force=True)))
         present = tree(store.root)
 
         def run_restore() -> None:
             restore(cluster, store, out, keyring_of(identity), NOW)
 
-        status = killed_at(change, run_restore, kind="rename")
+        status = killed_at(killed_before, run_restore, kind="rename")
         restore(cluster, store, out, keyring_of(identity), NOW)
         assert tree(store.root) == backed_up
         aside = store.root.with_name("demo.moved-aside.20300517T120000")
         assert tree(aside) == present
         assert sorted(path.name for path in store.root.parent.iterdir()) == ["demo", aside.name]
-        aside.rename(store.root.parent.parent / f"aside-{change}")
+        aside.rename(store.root.parent.parent / f"aside-{killed_before}")
         if not os.WIFSIGNALED(status):
             break
-    assert change == 2  # a restore renames twice, so the third run was not killed
+    assert killed_before == 2  # a restore renames twice, so the third run was not killed
 
 
 def test_non_age_file_is_refused_before_asking_for_a_passphrase(
@@ -258,14 +264,14 @@ def test_restoring_an_old_copy_keeps_the_backup_signing_key(
     new = save_backup(cluster, store, identity, "new.age")
 
     # The old copy has no key, so the store's key stays. Each restore needs its own time, to name the moved-aside folder.
-    for change in (0, 1, 2):  # killed before the first rename, before the second, and not at all
+    for killed_before in (0, 1, 2):  # the first rename, the second, and not at all
         store.save(store.prepare(cluster, NOW, Due(force=True)))
 
-        def run_restore(at: datetime = NOW + timedelta(seconds=2 * change)) -> None:
+        def run_restore(at: datetime = NOW + timedelta(seconds=2 * killed_before)) -> None:
             restore(cluster, store, old, keyring_of(identity), at)
 
-        assert os.WIFSIGNALED(killed_at(change, run_restore, kind="rename")) is (change < 2)
-        restore(cluster, store, old, keyring_of(identity), NOW + timedelta(seconds=2 * change + 1))
+        assert os.WIFSIGNALED(killed_at(killed_before, run_restore, kind="rename")) is (killed_before < 2)
+        restore(cluster, store, old, keyring_of(identity), NOW + timedelta(seconds=2 * killed_before + 1))
         assert store.ensure_backup_signer().has_signed(b"x", signer.sign(b"x"))
     assert restore(cluster, store, old, keyring_of(identity), NOW) == ""
 

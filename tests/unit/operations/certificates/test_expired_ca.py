@@ -1,4 +1,9 @@
-"""Expired CAs are replaced in one go, with consent, and an interrupted replacement is finished."""
+"""Expired CAs are replaced in one go, with consent, and an interrupted replacement is finished.
+
+`deployment` is a simulated cluster: `rotate` is `rotate-certs`, and `replace_ca` is `rotate-certs --ca`. Both return
+their plan, which is false if it is empty. `world.done` lists the steps that have run, and `starts()` counts each member's
+starts. `assert_converged` checks that nothing is left to do. A *leaf* is a node's certificate.
+"""
 
 from __future__ import annotations
 
@@ -44,7 +49,7 @@ def test_expired_ca_is_replaced_and_all_members_restart_together(
     )
     assert deployment.starts() == {name: count + 1 for name, count in starts_before.items()}
     assert deployment.stored_certificates.authorities != old.authorities
-    assert deployment.stored_certificates.rotation is None
+    assert deployment.stored_certificates.rotation is None  # no CA replacement is left unfinished
     assert not deployment.rotate()
     deployment.assert_converged()
 
@@ -102,7 +107,7 @@ def test_unreachable_host_is_skipped_and_updated_by_a_later_run(make_deployment:
     assert (plan.left_out, plan.incomplete) == (("n3",), True)
     assert "n3 is left out: no route to host; run the task again when it is back" in plan.notes
     assert set(step_hosts(plan)) == {"n1", "n2"}
-    deployment.lost.clear()
+    deployment.lost.clear()  # n3 is back
     deployment.replace_ca()
     deployment.assert_converged()
 

@@ -1,4 +1,12 @@
-"""The certs folder is lost. The store is rebuilt from the nodes' files, and new CAs are installed without an outage."""
+"""The certs folder is lost. The store is rebuilt from the nodes' files, and new CAs are installed without an outage.
+
+The nodes have no CA keys, so the rebuilt store cannot sign anything until its CAs are replaced. A replacement first
+trusts both CAs (`TRUST_BOTH`), then gives the nodes certificates of the new one (`NEW_LEAVES`), and last drops the old
+one; `before-drop` pauses before that.
+
+`deployment` is a simulated cluster. Its tasks return their plan, which is false if it is empty. `rotate(FORCED)` renews
+all the nodes' certificates.
+"""
 
 from __future__ import annotations
 
@@ -32,7 +40,7 @@ from tests.unit.operations.certificates.application_trust import BOTH_WAYS, mutu
 
 
 def lose_and_rebuild_store(deployment: Deployment, *nodes: str) -> None:
-    """Delete the store, and rebuild it from the files of these nodes."""
+    """Delete the store, and rebuild it from the files of these nodes, or else of all nodes."""
     generation = deployment.stored_certificates
     all_files = files_on_nodes(deployment)
     files = {node: all_files[node] for node in nodes or all_files}
@@ -99,6 +107,7 @@ def test_store_lost_during_a_ca_replacement_is_rebuilt_and_replaceable(
 def test_ca_replacement_refuses_to_lock_out_unknown_applications(
     make_deployment: DeploymentFactory, tmp_path: Path
 ) -> None:
+    """The list of issued certificates was lost with the store, so nobody knows which applications exist."""
     deployment = make_deployment()
     out = tmp_path / "sql"
     now = datetime.now(UTC)
@@ -187,7 +196,7 @@ class HostWithFiles:
         self.files = files
 
     def run(self, command: Command) -> Result:
-        if command is DETECT_RECORDING:
+        if command is DETECT_RECORDING:  # asks whether sudo logs the output
             return Result(exit=0, stdout=b"", stderr=b"")
         if self.files is None:
             raise CommandFailed(self.name, command.about, exit_status=1, stderr="cd: no such directory")
@@ -215,13 +224,8 @@ def test_host_without_certificates_is_skipped_and_reported(
     read_files, left_out = from_hosts._read_hosts(session, state.hosts)
     assert (list(read_files), list(left_out)) == (["n1", "n3"], ["n2"])
     lose_and_rebuild_store(deployment, *read_files)
-    (note,) = [
-        each
-        for each in from_hosts._notes(
-            deployment.cluster, deployment.stored_certificates, read_files, left_out
-        )
-        if "n2" in each
-    ]
+    notes = from_hosts._notes(deployment.cluster, deployment.stored_certificates, read_files, left_out)
+    (note,) = [each for each in notes if "n2" in each]
     assert note.startswith("n2 was left out: ")
 
     # Its CAs cannot be replaced without n2.
@@ -254,7 +258,7 @@ def test_added_names_must_wait_until_the_lost_ca_is_replaced(make_deployment: De
 
 def test_revocation_lists_are_recovered_from_hosts(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
-    leaf = deployment.stored_certificates.leaves[next(iter(deployment.stored_certificates.leaves))]
+    leaf = next(iter(deployment.stored_certificates.leaves.values()))  # any node's certificate
     store = Store.beside(deployment.cluster)
     now = datetime.now(UTC)
     generation = deployment.stored_certificates
@@ -281,6 +285,7 @@ def test_journal_shows_a_cluster_as_deployed_until_destroy_succeeds(
 ) -> None:
     deployment = make_deployment()
     assert not was_deployed(deployment.cluster)
+    # The runs add up in one journal, and each has a step on a host.
     for task, exit_code, is_deployed in (
         ("deploy", 0, True),
         ("destroy", exit_codes.REFUSED, True),

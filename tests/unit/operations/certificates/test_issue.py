@@ -1,4 +1,9 @@
-"""Certificates for applications: their content, where they are written, and what is never overwritten."""
+"""Certificates for applications: their content, where they are written, and what is never overwritten.
+
+The *store* is the folder with the cluster's CAs. Its *register*, `issued/0001` and so on, lists the certificates issued
+to applications. `issue` makes a new one, and `export` writes an existing one; without a name, the operator's. `document`
+is a task's JSON.
+"""
 
 from __future__ import annotations
 
@@ -46,6 +51,7 @@ def store_root(spec: ClusterSpec) -> Path:
 
 
 def write_csr(folder: Path) -> str:
+    """Write a certificate signing request with an empty subject, and return its path."""
     name = x509.Name([])
     request = x509.CertificateSigningRequestBuilder(name).sign(
         ec.generate_private_key(ec.SECP256R1()), hashes.SHA256()
@@ -70,7 +76,7 @@ def test_a_client_is_signed_by_the_ca_for_clients_and_registered(spec: ClusterSp
     assert entry == issuance.certificate
     assert generation.authorities.client.has_signed(entry.leaf.certificate)
     assert (entry.name, entry.leaf.subject, entry.leaf.usages) == ("app", "app", ("client",))
-    assert entry.authority == "0001"
+    assert entry.authority == "0001"  # the number of the CA in the store
     assert entry.leaf.not_after == NOW + timedelta(days=spec.pki.leaf_days)
     assert entry.credential is not None
     assert modes(store_root(spec) / "issued" / "0001") == dict.fromkeys(
@@ -95,6 +101,7 @@ def test_each_kind_gets_its_files_and_a_configuration_snippet(
 ) -> None:
     issuance = issue(spec, IssueOptions(kind=kind, out=str(tmp_path / "out")), NOW)
     assert issuance.certificate.leaf.subject == subject
+    # The only alternative name is a URN.
     assert [name.split(":")[0] for name in issuance.certificate.leaf.names] == ["urn"]
     assert modes(tmp_path / "out") == {
         ".gitignore": "600",
@@ -174,16 +181,18 @@ def test_export_advises_reissuing_an_old_patroni_certificate(spec: ClusterSpec, 
 
 
 def test_issue_warns_while_the_signing_ca_is_being_replaced(spec: ClusterSpec) -> None:
+    """A CA replacement has three states: both CAs are trusted, the new one signs, and the old one is dropped."""
     store = Store.beside(spec)
 
     def notes_now() -> list[str]:
+        # Keep only the advice, which follows ", so ".
         return [note.rpartition(", so ")[2] for note in issue(spec, IssueOptions("app"), NOW).notes]
 
     generation = store.prepare(spec, NOW)
     store.save(rotation.trust_both(generation, spec, NOW, {"peer"}))  # this CA signs no application
     assert notes_now() == []
 
-    # State 1 for both CAs: the old one still signs.
+    # State 1 for both CAs: the old one still signs. A save needs the store's present `state_when_read`.
     store.save(
         rotation.trust_both(
             replace(generation, state_when_read=store.prepare(spec, NOW).state_when_read), spec, NOW
@@ -258,8 +267,8 @@ def test_issue_is_refused_without_a_ca(tmp_path: Path) -> None:
     spec = replace(cluster_spec(), source=tmp_path / "inventory.yaml")
     with pytest.raises(Refused, match="the certificates of demo are not in certs/demo") as caught:
         issue(spec, IssueOptions("app"), NOW)
-    first = caught.value.hint.split("`")[1]
-    assert first == "certs.restore --from-hosts"
+    first_command = caught.value.hint.split("`")[1]
+    assert first_command == "certs.restore --from-hosts"
     assert "For a new cluster, `certs.init`" in caught.value.hint
     assert contents(tmp_path) == {}
 
@@ -305,10 +314,10 @@ def test_issue_from_a_csr_writes_certificates_but_no_key(spec: ClusterSpec, tmp_
 
     # kubeadm's section names the application's own key.
     issue(spec, IssueOptions(kind="apiserver", csr=write_csr(tmp_path)), NOW)
-    _, theirs = applications.export_result(
+    _, apiserver_document = applications.export_result(
         spec, export(spec, IssueOptions(out=str(tmp_path / "api"), name="apiserver"), NOW)
     )
-    assert f"{application_config.OWN_KEY} → /etc/kubernetes" in str(theirs["kubeadm"])
+    assert f"{application_config.OWN_KEY} → /etc/kubernetes" in str(apiserver_document["kubeadm"])
     assert issuance.certificate.leaf.subject == "app"
 
 
@@ -356,7 +365,7 @@ def test_export_of_an_application_prints_no_kubeadm_section(
     )
     assert "kubeadm" not in document
     assert "ClusterConfiguration" not in text
-    assert (kind in document) == bool(kind)
+    assert (kind in document) == bool(kind)  # a kind gets its own section
 
 
 def test_reissue_command_repeats_the_requested_days(spec: ClusterSpec) -> None:
