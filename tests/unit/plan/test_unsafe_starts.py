@@ -1,4 +1,9 @@
-"""A start that may erase the data needs a copy, and a start that has erased it is a failure."""
+"""A start that may erase the data needs a copy, and a start that has erased it is a failure.
+
+Another tool's unit or container may erase the data directory at each start. The loss shows in the ID of etcd's log.
+`ExecutorHarness` runs stages without hosts. Its `state` gives the result of each observation, by its number from 1.
+A stage waits `until` its condition returns None, which `OPEN` always does.
+"""
 
 from __future__ import annotations
 
@@ -44,7 +49,7 @@ class IdleStart(StartEtcd):
 @dataclass
 class HostThatCannotCopy:
     name: str = "n1"
-    container_verbs: list[str] = field(default_factory=list)
+    container_verbs: list[str] = field(default_factory=list)  # what Docker was told to do, such as `stop`
 
     def run(self, command):
         if command.script == scripts.load("attach/copy_data"):
@@ -59,6 +64,7 @@ def test_a_plan_that_makes_no_copy_is_refused():
     assert unsafe_start(start_steps(ATTACHED, state, ["n1"]), state) is None
 
 
+# A restart stops the container before it copies the data. Neither step gets as far as `start`.
 @pytest.mark.parametrize(("kind", "verbs"), [(StartEtcd, []), (RestartByRunner, ["stop"])])
 def test_a_member_is_not_started_after_its_copy_has_failed(kind, verbs):
     host = HostThatCannotCopy()
@@ -83,6 +89,7 @@ def test_advice_to_start_such_a_member_begins_with_a_backup(remedy):
     ],
     ids=["anew", "deleted", "another cluster"],
 )
+# How many observations still show the old log. The first precedes the start, and the second ends its stage.
 @pytest.mark.parametrize("observations_before", [1, 2], ids=["at once", "in the next stage"])
 def test_a_start_that_loses_the_log_fails_although_the_member_serves(after, observations_before):
     harness = ExecutorHarness(

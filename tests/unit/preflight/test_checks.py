@@ -52,6 +52,7 @@ def test_without_network_checks_a_running_member_is_only_inspected() -> None:
 
 
 def test_every_failure_is_in_the_refusal() -> None:
+    # `@@NAME` begins a section of the output. Here gzip is missing, and process 1 is not systemd.
     text = member_output().replace("@@missing\n", "@@missing\ngzip\n").replace("\nsystemd\n", "\ninit\n")
     host = RecordedHost(text)
     with pytest.raises(Refused) as caught:
@@ -64,19 +65,21 @@ def test_progress_counts_each_host_once() -> None:
     progress: dict[str, list[int]] = {}
 
     @contextmanager
-    def part(what: str, size: int) -> Iterator[checks.Sent]:
+    def record_progress(what: str, size: int) -> Iterator[checks.Sent]:
+        """Stand in for a progress bar of `size` hosts: yield the function that advances it."""
         progress[what] = [size]
         yield progress[what].append
 
     hosts: Any = {name: RecordedHost(member_output(), name) for name in ("n1", "n2", "n3")}
     hosts["n3"] = None  # its inspection fails, so its unit is not verified
-    scope = checks.Scope(network=False, units=("n1", "n2", "n3"), part=part)
+    scope = checks.Scope(network=False, units=("n1", "n2", "n3"), part=record_progress)
     checks.run(cluster(3), certificates(), Fleet(hosts), scope)
     # Each list has the total, and then a 1 for each finished host.
     assert progress == {"inspect the hosts": [3, 1, 1, 1], "verify the systemd unit": [2, 1, 1]}
 
 
 def test_all_hosts_are_asked_at_once() -> None:
+    # No host answers until all twelve were asked. One at a time, the barrier would time out instead.
     meeting = threading.Barrier(12, timeout=PATIENCE)
 
     class Waiting(RecordedHost):

@@ -1,4 +1,8 @@
-"""The facts of a host, from what the script really prints."""
+"""The facts of a host, from what the script really prints.
+
+`deployed_facts()` parses output that was recorded on Debian 12, on a running member of the cluster `pre`. Other tests run
+the script on this machine. *Foreign* means not installed or started by us.
+"""
 
 from __future__ import annotations
 
@@ -55,7 +59,7 @@ def test_ports_of_the_managed_etcd_are_not_foreign() -> None:
 
 
 def test_etcd_listener_without_the_unit_digest_is_foreign() -> None:
-    unit = replace(deployed_facts().unit, digest=None)
+    unit = replace(deployed_facts().unit, digest=None)  # only our unit gives its process a digest
     host_facts = replace(deployed_facts(), unit=unit)
     assert not host_facts.serves(2379)
     assert {owner.name for _, owner in host_facts.other_listeners(2379)} == {"etcd"}
@@ -114,8 +118,9 @@ def test_foreign_unit_and_program_files_are_detected(tmp_path: Path) -> None:
     unit = tmp_path / "etcd.service"
     program = tmp_path / "etcd"
     link = tmp_path / "etcdctl"
+    # A link is not reported, unlike the plain file `program` below.
     link.symlink_to("/nowhere/etcdctl")
-    unit.write_text("Environment=ETCDCTL_REMOTE_DIGEST=0\n")
+    unit.write_text("Environment=ETCDCTL_REMOTE_DIGEST=0\n")  # this variable marks a unit as ours
     assert foreign_files(tmp_path) == ()
 
     program.write_text("")
@@ -152,6 +157,7 @@ def foreign_files(folder: Path) -> tuple[str, ...]:
 
 
 def read_facts(folder: Path) -> facts.Facts:
+    """Run the script here, with `folder` as the directory of both the unit and the binaries."""
     spec = replace(cluster(), paths=replace(cluster().paths, bin=str(folder), data="/nowhere/a"))
     command = facts_command.command(spec)
     args = tuple(str(folder / "etcd.service") if arg == Layout.UNIT else arg for arg in command.args)
@@ -161,7 +167,8 @@ def read_facts(folder: Path) -> facts.Facts:
 
 
 OURS = ("pki/current -> 0123456789abcdef", "pki/0123456789abcdef/ca.crt", "identity", "member -> identity")
-# The directory's entries (`a/` is a folder, `a -> b` a link), and then, by folder, the first four that are not ours.
+# Each row has the entries of the config directory (`a/` is a folder, `a -> b` a link), and the names that are reported.
+# At most four are reported for the directory itself (the key ""), and four for its subfolder `pki`.
 # In a directory that a deploy of ours has set up, other files are not reported.
 CONFIGS = [
     ((), {}),
@@ -200,6 +207,7 @@ def test_foreign_files_in_the_config_directory_are_detected(
 
     reported = [(place.path.removeprefix(str(config)), place.names) for place in occupied]
     assert reported == list(expected.items())
+    # The mode depends on this machine's umask. If nothing is expected, the directory may not exist.
     owner = f"{config.owner()}:{config.group()}" if expected else ""
     assert {place.rights for place in occupied} <= {f"{mode} {owner}" for mode in ("0755", "0775")}
 
@@ -208,12 +216,13 @@ def test_every_program_that_scripts_run_is_checked_for() -> None:
     """A minimal image that lacks one of these programs must fail in the preflight, not in the middle of a deploy."""
     checked = set(facts_command.NEEDED.split())
     names = {f"{path.parent.name}/{path.stem}" for path in scripts.FOLDER.glob("*/*.sh")}
-    # These look for their programs themselves, and no change depends on them.
+    # The three scripts that are left out look for their programs themselves, and no change depends on them.
     text = "".join(map(scripts.load, names - {"preflight/firewall", "diagnose/log", "diagnose/sample"}))
+    # What precedes a command in shell code. A program counts as run if an option or a quoted argument follows it.
     starts = r"(?:^|[;|&({]|do|then|if|exec|!) *"
     programs = "|".join(PROGRAMS)
     run = set(re.findall(f'{starts}({programs}) [-"]', text, re.M))
-    assert {"find", "rmdir", "mountpoint"} <= run
+    assert {"find", "rmdir", "mountpoint"} <= run  # the pattern does find programs
     assert run - checked == set()
 
 
@@ -238,6 +247,7 @@ def needed_programs(spec: ClusterSpec) -> set[str]:
 
 
 def test_crash_looping_member_is_not_a_foreign_listener():
+    # Between two crashes the unit has no process. `last_pid` is its latest one, read after the sockets.
     crashing = replace(deployed_facts(), unit=UnitState("activating"))
     assert replace(crashing, last_pid=deployed_facts().unit.pid).other_listeners(2379) == ()
     assert replace(crashing, last_pid=1).other_listeners(2379), (

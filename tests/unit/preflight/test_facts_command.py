@@ -19,7 +19,7 @@ from tests.simulation.fake_hosts import LocalHost, cluster_spec
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="changes owners, so it runs as root only")
 def test_only_member_files_with_the_wrong_owner_are_reported(tmp_path: Path) -> None:
-    user = pwd.getpwuid(65534)
+    user = pwd.getpwuid(65534)  # `nobody` plays etcd's user
     data = tmp_path / "data"
     log = data / "member/wal"
     for folder in (
@@ -29,6 +29,7 @@ def test_only_member_files_with_the_wrong_owner_are_reported(tmp_path: Path) -> 
         data / "lost+found",
     ):
         folder.mkdir(parents=True)
+    # The other three folders stay root's. etcd does not use them, so they are not reported.
     for path in (data, data / "member", log):
         os.chown(path, user.pw_uid, user.pw_gid)
     spec = replace(cluster_spec(paths=Layout(data=str(data))), user=user.pw_name)

@@ -20,6 +20,7 @@ def test_times_are_read_from_dd() -> None:
 
 
 def test_percentile_uses_the_nearest_rank() -> None:
+    # The 99th percentile of the times 1 to 100 ms is 99. Of 1 to 10 ms it is 10: nothing is interpolated.
     assert "at most 99 ms" in speed_finding("n1", "/d", range(1, 101)).message
     assert "at most 10 ms" in speed_finding("n1", "/d", range(1, 11)).message
 
@@ -53,6 +54,7 @@ def test_the_probe_writes_measures_and_removes(tmp_path: Path) -> None:
 def test_a_directory_of_data_is_never_written_to(tmp_path: Path) -> None:
     data = tmp_path / "etcd"
     data.mkdir()
+    # Even a file that is created and removed again would change the directory's mtime.
     before = data.stat().st_mtime_ns
     probe = command(str(data))
     subprocess.run(sh(probe.script, *probe.args), capture_output=True, check=True)

@@ -1,4 +1,8 @@
-"""Each host check passes a good host, and otherwise names the bad value or the fix."""
+"""Each host check passes a good host, and otherwise names the bad value or the fix.
+
+A test changes the `Facts` of a good host, and reads the findings. `fresh_facts()` is a host before the first deploy, and
+`deployed_facts()` one with a running member. The cluster's name is `pre`, and its certificates were issued at `NOW`.
+"""
 
 from __future__ import annotations
 
@@ -106,18 +110,24 @@ def test_member_without_local_certificates_fails_the_check() -> None:
     assert "no certs/pre next to the inventory" in lost.message
 
 
-def places_with(path: str, **changes: object) -> Mapping[str, FileSystem]:
+def file_systems_with(path: str, **changes: object) -> Mapping[str, FileSystem]:
     """Return a host's file systems, with one of them changed."""
     places = fresh_facts().file_systems
     return {**places, path: replace(places[path], **changes)}  # type: ignore[arg-type]
 
 
 # A listener on the client port. The state 0A is LISTEN, and `owners` names its process by the inode.
-FOREIGN = Socket(local=End(ip_address("::"), 2379), remote=End(ip_address("::"), 0), state="0A", inode=7)
-ON_ONE_ADDRESS = replace(FOREIGN, local=End(ip_address("10.0.0.9"), 2379))
+LISTENER = Socket(local=End(ip_address("::"), 2379), remote=End(ip_address("::"), 0), state="0A", inode=7)
+ON_ONE_ADDRESS = replace(LISTENER, local=End(ip_address("10.0.0.9"), 2379))
 
 Change = Callable[[Facts], Facts]
 # The check, a change to the facts of a good host, the expected grade, and a part of the message.
+# Some fields of the facts:
+# - `foreign`: files that we did not install, at paths that we would use.
+# - `occupied`: config directories that hold files of other programs.
+# - `marker`: the name of the cluster whose member has run on the host.
+# - `token`: the cluster token in the unit. Ours is "0123456789abcdef" * 2.
+# - `misowned`: paths in the data directory that do not belong to etcd's user.
 CASES: list[tuple[str, Change, Grade, str]] = [
     ("sudo", lambda f: replace(f, uid=1000), Grade.FAIL, "uid 1000"),
     ("architecture", lambda f: replace(f, machine="armv7l"), Grade.FAIL, "armv7l"),
@@ -147,12 +157,12 @@ CASES: list[tuple[str, Change, Grade, str]] = [
     ("clock", lambda f: replace(f, clock=f.clock + 3), Grade.WARN, "3.0 s ahead"),
     ("clock", lambda f: replace(f, clock=f.clock - 61), Grade.FAIL, "61.0 s behind"),
     ("clock", lambda f: replace(f, clock=f.clock - 3600), Grade.FAIL, "valid from"),
-    ("clock", lambda f: replace(f, clock=f.clock + 4e7), Grade.FAIL, "valid from"),
+    ("clock", lambda f: replace(f, clock=f.clock + 4e7), Grade.FAIL, "valid from"),  # 15 months ahead
     ("clock", lambda f: replace(f, clock=f.clock + 0.6, clock_uncertainty=0.2), Grade.PASS, "0.6 s ahead"),
     ("address", lambda f: replace(f, addresses=(("eth0", "10.9.9.9/24"),)), Grade.FAIL, "eth0 10.9.9.9/24"),
     (
         "ports",
-        lambda f: replace(f, listening=(FOREIGN,), owners={7: Process(42, "nginx")}),
+        lambda f: replace(f, listening=(LISTENER,), owners={7: Process(42, "nginx")}),
         Grade.FAIL,
         "port 2379 (client) is in use by nginx (pid 42) on all addresses: stop that process",
     ),
@@ -164,7 +174,8 @@ CASES: list[tuple[str, Change, Grade, str]] = [
     ),
     (
         "ports",
-        lambda f: replace(f, listening=(FOREIGN,), owners={7: Process(42, "systemd-socket-")}),
+        # The preflight's own listener, systemd-socket-activate. Linux cuts the names of processes short.
+        lambda f: replace(f, listening=(LISTENER,), owners={7: Process(42, "systemd-socket-")}),
         Grade.FAIL,
         "another check or deploy holds the port for a few seconds, so try again",
     ),
@@ -249,49 +260,49 @@ CASES: list[tuple[str, Change, Grade, str]] = [
     ),
     (
         "disk",
-        lambda f: replace(f, file_systems=places_with("/opt/etcd", free=100 * MIB)),
+        lambda f: replace(f, file_systems=file_systems_with("/opt/etcd", free=100 * MIB)),
         Grade.FAIL,
         "100 MiB free",
     ),
     (
         "disk",
-        lambda f: replace(f, file_systems=places_with("/var/lib/etcd", free=64 * MIB)),
+        lambda f: replace(f, file_systems=file_systems_with("/var/lib/etcd", free=64 * MIB)),
         Grade.FAIL,
         "64 MiB free",
     ),
     (
         "disk",
-        lambda f: replace(f, file_systems=places_with("/var/lib/etcd", inodes=3)),
+        lambda f: replace(f, file_systems=file_systems_with("/var/lib/etcd", inodes=3)),
         Grade.FAIL,
         "3 inodes",
     ),
     (
         "mounts",
-        lambda f: replace(f, file_systems=places_with("/opt/etcd", options=frozenset({"noexec"}))),
+        lambda f: replace(f, file_systems=file_systems_with("/opt/etcd", options=frozenset({"noexec"}))),
         Grade.FAIL,
         "noexec",
     ),
     (
         "mounts",
-        lambda f: replace(f, file_systems=places_with("/usr/local/bin", options=frozenset({"noexec"}))),
+        lambda f: replace(f, file_systems=file_systems_with("/usr/local/bin", options=frozenset({"noexec"}))),
         Grade.WARN,
         "bin",
     ),
     (
         "mounts",
-        lambda f: replace(f, file_systems=places_with("/var/lib/etcd", type="tmpfs")),
+        lambda f: replace(f, file_systems=file_systems_with("/var/lib/etcd", type="tmpfs")),
         Grade.WARN,
         "reboot",
     ),
     (
         "mounts",
-        lambda f: replace(f, file_systems=places_with("/var/lib/etcd", type="nfs4")),
+        lambda f: replace(f, file_systems=file_systems_with("/var/lib/etcd", type="nfs4")),
         Grade.WARN,
         "nfs4",
     ),
     (
         "mounts",
-        lambda f: replace(f, file_systems=places_with("/etc/etcd", options=frozenset({"ro"}))),
+        lambda f: replace(f, file_systems=file_systems_with("/etc/etcd", options=frozenset({"ro"}))),
         Grade.FAIL,
         "read-only",
     ),
@@ -321,7 +332,7 @@ CASES: list[tuple[str, Change, Grade, str]] = [
     ("needrestart", lambda f: replace(f, needrestart=True, uses_libraries=True), Grade.WARN, "override_rc"),
     (
         "mounts",
-        lambda f: replace(f, file_systems=places_with("/usr/local/bin", options=frozenset({"ro"}))),
+        lambda f: replace(f, file_systems=file_systems_with("/usr/local/bin", options=frozenset({"ro"}))),
         Grade.FAIL,
         "`paths: {bin: /opt/bin}`",
     ),
@@ -332,10 +343,12 @@ CASES: list[tuple[str, Change, Grade, str]] = [
 
 # The check, and a problem on the host of a running member.
 RUNNING_MEMBER_PROBLEMS: list[tuple[str, Change]] = [
-    ("disk", lambda f: replace(f, file_systems=places_with("/var/lib/etcd", free=64 * MIB))),
-    ("disk", lambda f: replace(f, installed=True, file_systems=places_with("/opt/etcd", free=MIB))),
+    ("disk", lambda f: replace(f, file_systems=file_systems_with("/var/lib/etcd", free=64 * MIB))),
+    # `installed`: the wanted release is unpacked already, so it needs no room.
+    ("disk", lambda f: replace(f, installed=True, file_systems=file_systems_with("/opt/etcd", free=MIB))),
     ("data", lambda f: replace(f, misowned=("/var/lib/etcd/member/x",))),
     ("memory", lambda f: replace(f, memory={"MemTotal": 1 << 30, "MemAvailable": 1 << 26})),
+    # Without the unit's digest, the etcd that holds the ports counts as a foreign process.
     ("ports", lambda f: replace(f, unit=replace(f.unit, digest=None))),
     ("programs", lambda f: replace(f, foreign=("/usr/local/bin/etcd",))),
 ]
@@ -391,7 +404,7 @@ def test_unit_with_another_data_directory_is_reported(
 
 def test_a_full_disk_forbids_the_next_release_on_a_running_member() -> None:
     """Otherwise the rolling change would fail halfway."""
-    facts = replace(deployed_facts(), file_systems=places_with("/opt/etcd", free=MIB))
+    facts = replace(deployed_facts(), file_systems=file_systems_with("/opt/etcd", free=MIB))
     assert only_finding(facts, "disk").result is Grade.FAIL
 
 
@@ -405,19 +418,19 @@ def test_each_finding_names_the_bad_value_or_the_fix(
 
 
 def test_free_space_below_the_quota_is_a_warning() -> None:
-    facts = replace(fresh_facts(), file_systems=places_with("/var/lib/etcd", free=1 << 30))
+    facts = replace(fresh_facts(), file_systems=file_systems_with("/var/lib/etcd", free=1 << 30))
     finding = findings_by_check(facts)["disk"][0]
     assert finding.result is Grade.WARN
+    # etcd's default quota for its database.
     assert "2 GiB" in finding.message
 
 
 # In MiB: 1024 for the database, and 256 for the log.
 @pytest.mark.parametrize(("free", "fails"), [(1279, True), (1280, False)])
 def test_a_new_member_needs_room_for_the_database_and_its_log(free: int, fails: bool) -> None:
-    facts = replace(fresh_facts(), file_systems=places_with("/var/lib/etcd", free=free * MIB))
-    assert [each.result for each in room_to_join(cluster(), facts, database=1 << 30)] == (
-        [Grade.FAIL] if fails else []
-    )
+    facts = replace(fresh_facts(), file_systems=file_systems_with("/var/lib/etcd", free=free * MIB))
+    grades = [finding.result for finding in room_to_join(cluster(), facts, database=1 << 30)]
+    assert grades == ([Grade.FAIL] if fails else [])
 
 
 def test_the_wal_directory_is_judged_like_the_data() -> None:
@@ -453,6 +466,7 @@ def test_small_clock_offset_of_the_local_computer_passes() -> None:
 
 def test_large_clock_offset_names_the_clock_to_fix() -> None:
     ago = (NOW - timedelta(hours=2)).timestamp()
+    # n1 is two hours behind this computer. If the other hosts agree with n1, it is this computer that is wrong.
     for others_clock, expected in (
         (ago, "fix this computer's clock (`sudo timedatectl"),
         (NOW.timestamp(), "synchronize the host's clock with NTP"),

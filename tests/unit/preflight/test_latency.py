@@ -1,4 +1,8 @@
-"""Heartbeat and election timeout against the round trips between members."""
+"""Heartbeat and election timeout against the round trips between members.
+
+etcd's tuning guide asks for a heartbeat interval of 0.5 to 1.5 round trips, and an election timeout of at least ten.
+The defaults are 100 ms and 1000 ms. The check allows for a measurement that is off by a tenth.
+"""
 
 from __future__ import annotations
 
@@ -24,6 +28,7 @@ SS_OUTPUT = """\
 
 
 def latency_findings(ms: float, **settings: str) -> list[Finding]:
+    """Judge a cluster with these etcd settings, whose longest round trip, from n1 to n3, takes `ms`."""
     nodes = tuple(replace(node, settings=settings) for node in cluster().nodes)
     trips = {("n1", "n2"): 0.2, ("n1", "n3"): ms, ("n2", "n3"): ms / 2}
     return list(latency(replace(cluster(), nodes=nodes), trips))
@@ -56,6 +61,7 @@ def test_moderate_latency_gives_no_finding(ms: float) -> None:
 @pytest.mark.parametrize("ms", [115, 150, 200, 333, 700, 2000])
 def test_suggested_timeouts_follow_the_etcd_guide_and_end_the_warning(ms: float) -> None:
     (finding,) = latency_findings(ms)
+    # The lines are `settings:`, `heartbeat-interval: N` and `election-timeout: N`.
     beat, election = (line.split()[1] for line in finding.lines[1:])
     assert 0.5 * ms <= int(beat) <= 1.5 * ms
     assert int(election) >= 10 * ms
@@ -64,6 +70,7 @@ def test_suggested_timeouts_follow_the_etcd_guide_and_end_the_warning(ms: float)
 
 def test_custom_timeouts_that_follow_the_etcd_guide_give_no_warning() -> None:
     assert latency_findings(151.2, **{"heartbeat-interval": "150", "election-timeout": "1500"}) == []
+    # A heartbeat interval of less than half the round trip does give a warning.
     assert latency_findings(151.2, **{"heartbeat-interval": "50", "election-timeout": "1500"})
 
 

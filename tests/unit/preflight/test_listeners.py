@@ -1,4 +1,8 @@
-"""Which ports the preflight opens before etcd does, and which it leaves to etcd."""
+"""Which ports the preflight opens before etcd does, and which it leaves to etcd.
+
+To test the network before etcd runs, the preflight listens on etcd's ports itself. `fresh_facts()` is a host before the
+first deploy, and `deployed_facts()` one on which our etcd listens at 10.226.82.11.
+"""
 
 from __future__ import annotations
 
@@ -21,6 +25,8 @@ PORTS = {"client": 2379, "peer": 2380}
 
 @dataclass
 class HeldCommand:
+    """The script that keeps the ports open. It prints a `|` for each port, followed by the error if there is one."""
+
     first_line: str = "listeners||"
 
     def close(self, patience: float = 2.0) -> None:
@@ -66,8 +72,8 @@ def test_a_fresh_hosts_ports_are_opened_by_a_command_that_writes() -> None:
 def test_ports_are_left_to_an_etcd_that_may_start(unit: UnitState) -> None:
     """If the probe held the ports, they could be in use just when systemd restarts the member."""
     host = ListeningHost()
-    open, why = open_ports(host, replace(fresh_facts(), unit=unit))
-    assert open == {}
+    opened, why = open_ports(host, replace(fresh_facts(), unit=unit))
+    assert opened == {}
     assert set(why) == {"client", "peer"}
     assert "etcd is installed and not listening" in why["peer"]
     assert host.asked == []
@@ -80,14 +86,17 @@ def test_a_running_etcd_is_probed_as_it_is() -> None:
 
 
 def test_new_port_of_a_running_etcd_is_reported_as_not_listening() -> None:
-    open, why = open_ports(ListeningHost(), deployed_facts(), replace(cluster(), ports=PortsSpec(peer=2390)))
-    assert open == {"client": "etcd"}
+    opened, why = open_ports(
+        ListeningHost(), deployed_facts(), replace(cluster(), ports=PortsSpec(peer=2390))
+    )
+    assert opened == {"client": "etcd"}
     assert why["peer"].startswith("etcd is running but not listening on it")
 
 
 def test_ports_are_opened_on_the_new_address_of_a_moving_member() -> None:
     host = ListeningHost()
     first, *others = cluster().nodes
+    # `moved` is the inventory with n1's new address. `moving` says that etcd will not take the inventory's ports.
     moved = replace(cluster(), nodes=(replace(first, address="10.226.82.99"), *others))
     moving = replace(deployed_facts(), etcd_on_other_ports=True)
     assert open_ports(host, moving, moved).open == dict.fromkeys(PORTS, "plain")
@@ -98,6 +107,7 @@ def test_ports_are_opened_on_the_new_address_of_a_moving_member() -> None:
 
 
 @pytest.mark.parametrize(
+    # `listen` is the inventory's list for the peer port, in which `address` stands for the node's address.
     ("listen", "sockets"),
     [
         ((), ["10.226.82.11:2380"]),

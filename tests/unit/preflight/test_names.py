@@ -21,7 +21,10 @@ def check_names(
     hosts: Mapping[str, Mapping[str, tuple[str, ...]]],
     lines: tuple[tuple[int, str], ...] = (),
 ) -> list[Finding]:
-    """Check three hosts that resolve all names. `hosts` has the names that a host resolves differently."""
+    """Check three hosts that resolve all names rightly, except as `hosts` says. `lines` are from their /etc/hosts.
+
+    For example, `{"n3": {"n1.example": ()}}` means that n3 finds no address for n1.example.
+    """
     facts = {
         name: replace(
             fresh_facts(name), names={**RIGHT_ADDRESSES, **hosts.get(name, {})}, etc_hosts_lines=lines

@@ -1,4 +1,8 @@
-"""The real script reads needrestart's files, and the advised line ends the warning."""
+"""The real script reads needrestart's files, and the advised line ends the warning.
+
+needrestart restarts services after apt has updated their libraries. Its settings are Perl. `restart` is its mode:
+`a` restarts automatically, `i` asks, and `l` only lists.
+"""
 
 from __future__ import annotations
 
@@ -15,6 +19,7 @@ from .host_facts import cluster
 
 pytestmark = runs()
 
+# The hook by which apt calls needrestart.
 DEBIAN = 'DPkg::Post-Invoke {"test -x /usr/lib/needrestart/apt-pinvoke && /usr/lib/needrestart/apt-pinvoke || true"; };'
 UBUNTU = DEBIAN.replace(" || true", " -m u || true")  # in Ubuntu's mode, the default is to restart
 AUTOMATIC = "$nrconf{restart} = 'a';"
@@ -28,6 +33,7 @@ def restarts(folder, hook, settings, *, installed=True):
     (folder / "needrestart.conf").write_text("#$nrconf{restart} = 'i';\n#$nrconf{defno} = 1;\n")
     (folder / "conf.d/mine.conf").write_text(f"{settings}\n")
     swapped = {
+        # Any program that exists can stand in for the installed needrestart.
         "/usr/lib/needrestart/apt-pinvoke": "/bin/sh" if installed else folder / "removed",
         "/etc/apt/apt.conf.d": folder / "hooks",
         "/etc/needrestart": folder,
@@ -44,10 +50,11 @@ def restarts(folder, hook, settings, *, installed=True):
     [
         (DEBIAN, "", False),
         (DEBIAN, AUTOMATIC, True),
-        (UBUNTU, "# etcd", True),
+        (UBUNTU, "# etcd", True),  # a comment exempts nothing
         (UBUNTU, '$nrconf{"restart"} = q(l);', False),
-        (DEBIAN, f"{AUTOMATIC} $nrconf{{defno}} = 1;", False),
+        (DEBIAN, f"{AUTOMATIC} $nrconf{{defno}} = 1;", False),  # the default answer is no
         (UBUNTU, "$nrconf{blacklist_rc} = [\n  qr(^etcd),\n];", False),
+        # 1 selects the service, and 0 would exempt it.
         (UBUNTU, "$nrconf{override_rc}{qr(^etcd)} = 1;", True),
     ],
 )

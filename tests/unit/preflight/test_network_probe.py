@@ -1,4 +1,10 @@
-"""Which connections the probe tries, which source address each peer sees, and what the outcome means."""
+"""Which connections the probe tries, which source address each peer sees, and what the outcome means.
+
+The probe connects from each node to the others before etcd does. The nodes n1 to n3 are at 10.226.82.11 to .13.
+A `Trial` is one connection with its outcome: `tls` if the handshake succeeded, `connected` if only TCP was to be tested,
+`lost` if nothing answered, `certificate` if the handshake failed. The *source address* is the address from which the target
+sees a peer connect. etcd rejects a peer whose certificate lacks it.
+"""
 
 from __future__ import annotations
 
@@ -73,15 +79,15 @@ def test_a_node_without_ssh_is_left_out() -> None:
 
 def test_large_cluster_probes_each_node_over_tls_from_two_peers() -> None:
     # Up to nine nodes, each is probed by all 8 others on 2 ports, and by itself. With ten, 2 others do that.
-    for count, by_tls in ((9, 9 * 8 * 2 + 9), (10, 10 * 2 * 2 + 10)):
+    for count, tls_peers in ((9, 8), (10, 2)):
         nodes = cluster(count).nodes
         todo = list(among(cluster(count), [node.name for node in nodes]))
         with_tls, without_tls = split(todo, [node.name for node in nodes])
-        assert len(with_tls) == by_tls
+        assert len(with_tls) == count * tls_peers * 2 + count
         assert {*with_tls, *without_tls} == {*todo}
         assert len(with_tls) + len(without_tls) == len(todo) == count * (count - 1) * 2 + count
         dialled = Counter((conn.target, conn.kind) for conn in with_tls if conn.source != conn.target)
-        assert set(dialled.values()) == {min(count - 1, 2) if count > 9 else 8}
+        assert set(dialled.values()) == {tls_peers}
 
 
 def test_connection_tried_without_tls_is_not_reported_as_tls() -> None:
@@ -96,6 +102,7 @@ def test_connection_tried_without_tls_is_not_reported_as_tls() -> None:
 
 
 def addresses(conn: Connection) -> list[Address]:
+    """Resolve the target of a connection. Only IP addresses resolve here."""
     address = as_address(conn.host)
     return [address] if address else []
 
@@ -132,7 +139,7 @@ def test_source_address_is_derived_from_both_socket_tables() -> None:
 def test_connection_of_a_running_member_is_not_taken_for_another_nodes() -> None:
     """Only n1's probe is connected, but n3's etcd has a connection to n2 as well."""
     misrouted = socket_tables("10.226.82.11")
-    misrouted["n2"] = misrouted["n2"][1:]
+    misrouted["n2"] = misrouted["n2"][1:]  # n2 sees only the connection from n3
     assert sources(2380, [connection("n1", "n2", "peer")], misrouted, addresses) == {}
 
 
@@ -211,7 +218,8 @@ def test_tls_failure_names_source_target_and_address() -> None:
 
 
 def test_members_may_reject_only_the_placeholder_of_a_new_node():
-    # n1's peer certificate is a placeholder, so n2 may reject it. n1 → n3 fails because n1 rejects n3's certificate.
+    # n1's peer certificate is not signed yet, so the probe uses a placeholder. The alert UNKNOWN_CA means that the
+    # target rejects the source, which is excused only for n1. n1 → n3 fails because n1 rejects n3's certificate.
     planned = replace(certificates(), pending_requests={("n1", Kind.PEER): None})
     trials = (
         Trial(connection("n1", "n2", "peer"), "certificate", "TLSV1_ALERT_UNKNOWN_CA"),
@@ -275,7 +283,10 @@ def test_unreadable_socket_table_gives_a_warning() -> None:
 
 
 def refused_at(advertise, **changes):
-    """Judge the refused connections to n2, whose host has a second address."""
+    """Judge the refused connections to the address that n2 advertises. `changes` are made to the inventory.
+
+    n2's host has the second address 192.0.2.2, to which n2.example resolves. It does not have 192.0.2.99.
+    """
     n1, n2, n3 = cluster().nodes
     spec = replace(cluster(), nodes=(n1, replace(n2, advertise=advertise), n3), **changes)
     facts = {name: replace(each, names={"n2.example": ("192.0.2.2",)}) for name, each in FACTS.items()}

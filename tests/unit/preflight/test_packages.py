@@ -17,6 +17,7 @@ from .host_facts import cluster
 
 pytestmark = runs()
 
+# From Debian 12 and 13: what the etcd package runs after it is installed, and after it is removed or purged.
 POSTINST = """#!/bin/sh
 # deb-systemd-invoke restart 'etcd.service', says a comment
 adduser --system --group --home /var/lib/etcd/ etcd
@@ -29,7 +30,6 @@ if [ "$1" = "purge" ]; then
 	rm -rf /var/lib/etcd || true
 fi
 """
-"""The package's scripts in Debian 12 and 13."""
 
 
 def run_script(folder: Path, **files: str) -> list[str]:
@@ -63,6 +63,7 @@ def test_host_without_an_etcd_package_reports_none(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
+    # The inventory's paths and user, and which of them POSTRM would delete.
     ("paths", "user", "deletes"),
     [
         (Layout(data="/srv/etcd"), "kv", ()),
@@ -91,9 +92,7 @@ def test_rpm_package_is_detected_with_a_safe_removal_command() -> None:
 
 
 def test_invalid_package_lines_are_ignored() -> None:
-    assert (
-        read_packages(
-            cluster(), ["dpkg x;reboot systemctl restart etcd", "apt etcd systemctl restart etcd", "", "rpm"]
-        )
-        == ()
-    )
+    # A valid line has the package manager, the package's name, and a line of the package's script.
+    bad_name = "dpkg x;reboot systemctl restart etcd"
+    unknown_manager = "apt etcd systemctl restart etcd"
+    assert read_packages(cluster(), [bad_name, unknown_manager, "", "rpm"]) == ()

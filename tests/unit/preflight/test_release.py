@@ -47,4 +47,5 @@ def test_archive_is_checked_for_every_architecture_that_needs_it(tmp_path: Path)
 
 def test_without_an_architecture_there_is_no_finding(tmp_path: Path) -> None:
     assert check_release(tmp_path) == []
+    # We know no release for this machine.
     assert check_release(tmp_path, host_without_release("riscv64")) == []

@@ -24,6 +24,7 @@ from tests.shells import runs, sh
 from .host_facts import certificates, cluster, fresh_facts
 
 PROGRAM = "/usr/local/bin/etcd"
+# Two messages of systemd-analyze. The test fills in the unit's path and PROGRAM.
 IGNORED = "{unit}:3: Unknown key 'Foo' in section [Service], ignoring."
 MISSING = "etcd.service: Command {program} is not executable: No such file or directory"
 
@@ -83,6 +84,7 @@ def test_ignored_drop_in_line_is_a_warning() -> None:
 
 def test_option_unknown_to_an_old_systemd_passes_with_a_note() -> None:
     """On RHEL 8 and Debian 10, etcd runs without these options, and a deploy continues."""
+    # The script prints `without LINE` for each line of ours that systemd ignores, and that etcd can do without.
     old = replace(fresh_facts(), systemd=239)
     (finding,) = lint_findings(
         LintingHost(output="without ProtectClock=true\nwithout ProtectHostname=true\n"), old
@@ -139,16 +141,19 @@ def test_lint_is_skipped_without_systemd() -> None:
 def test_lint_ignores_that_etcd_is_not_installed_yet(
     tmp_path: Path, output: str, status: int, refused: str
 ) -> None:
-    run = tmp_path / "run"
+    temporary = tmp_path / "run"
     tool = tmp_path / "systemd-analyze"
-    run.mkdir()
+    temporary.mkdir()
     text = output.format(unit="$unit", program=PROGRAM)
+    # A fake systemd-analyze. The empty loop leaves its last argument, the unit's path, in `$unit`.
     tool.write_text(f'#!/bin/sh\nfor unit do :; done\necho "{text}" >&2\nexit {status}\n', encoding="ascii")
     tool.chmod(0o755)
 
     command = units.lint(PROGRAM, service.LINES)
     process = subprocess.run(
-        sh(command.script, *command.args[:-1], run / "XXXXXX"),
+        # The last argument is the template for `mktemp`.
+        sh(command.script, *command.args[:-1], temporary / "XXXXXX"),
+        # Line 2 is one of ours, which systemd may ignore. Line 3 is not.
         input="[Service]\nNice=-10\nFoo=1\n",
         env={**os.environ, "PATH": f"{tmp_path}:{os.environ['PATH']}"},
         capture_output=True,
@@ -165,4 +170,4 @@ def test_lint_ignores_that_etcd_is_not_installed_yet(
     assert ("without Nice=-10" in process.stdout) == ("'Nice'" in output), (
         "a line of ours that systemd may ignore is reported"
     )
-    assert list(run.iterdir()) == []
+    assert list(temporary.iterdir()) == []

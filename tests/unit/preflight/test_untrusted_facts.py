@@ -1,4 +1,7 @@
-"""A host that answers garbage fails only its own check. The others are still checked, and its error is one line."""
+"""A host that answers garbage fails only its own check. The others are still checked, and its error is one line.
+
+The script's output consists of sections, each of which begins with a line `@@NAME`. `GOOD` is a real, recorded output.
+"""
 
 from __future__ import annotations
 
@@ -16,6 +19,7 @@ from tests.unit import untrusted_input
 from .host_facts import OUTPUT, certificates, cluster, deployed_facts
 
 GOOD = OUTPUT.read_text("utf-8")
+LISTENING_SOCKETS = GOOD.partition("@@listen\n")[2].partition("\n\n")[0]
 SECTIONS = [line[2:] for line in GOOD.split("\n") if line.startswith("@@")]
 
 
@@ -49,19 +53,20 @@ def test_arbitrary_fact_lines_do_not_crash_the_checks(text: str) -> None:
 
 
 @pytest.mark.long
-# The first 14 pieces are the line breaks, the space and the tab.
+# DEEP is JSON that Python cannot parse. The first 14 PIECES are the line breaks, the space and the tab.
 @pytest.mark.parametrize(
     "text", [*untrusted_input.DEEP, *untrusted_input.PIECES[:14], "9" * 20], ids=lambda text: repr(text)[:8]
 )
 def test_garbage_in_any_section_does_not_crash_the_checks(text: str) -> None:
     for name in SECTIONS:
+        # The garbage alone, and in the fields of lines that look like the script's own.
         for line in (text, f"a {text} {text} {text} {text}% /", f"MainPID={text}", f"[{text}] {text} {text}"):
             if host_facts := parse_facts(f"\n@@{name}\n{line}\n"):
                 assert_good_host_is_unaffected(host_facts)
 
 
 @untrusted_input.few_examples
-@given(untrusted_input.garbled_output(GOOD.partition("@@listen\n")[2].partition("\n\n")[0]))
+@given(untrusted_input.garbled_output(LISTENING_SOCKETS))
 def test_arbitrary_socket_table_gives_only_valid_ports_and_inodes(text: str) -> None:
     for socket in sockets.parse(text.split("\n")):
         assert 0 <= socket.local.port < 65536
@@ -69,6 +74,7 @@ def test_arbitrary_socket_table_gives_only_valid_ports_and_inodes(text: str) -> 
 
 
 def test_process_name_cannot_inject_a_section_header() -> None:
+    # 5218 is etcd's pid. U+2028 is a line break to `str.splitlines`, but not to the script.
     text = GOOD.replace("5218 etcd", "5218 \u2028@@token\u2028x")
     assert facts.read(cluster(), "n1", text).token == deployed_facts().token
 

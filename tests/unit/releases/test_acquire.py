@@ -1,4 +1,8 @@
-"""Download archives from a loopback server: truncated, damaged, cached, and never unverified."""
+"""Download archives from a loopback server: truncated, damaged, cached, and never unverified.
+
+The archive has the file name `NAME`, the bytes `CONTENT` (1.2 MiB) and the SHA-256 `SUM`. A sum is *pinned* if the
+inventory has it; otherwise it comes from the mirror's SHA256SUMS. A mirror's `asked` lists the requested files.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +23,7 @@ from etcdctl_remote.desired.etcd import release as names
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.desired.inventory.model import ReleaseSpec
 from etcdctl_remote.errors import Failed, Problem, UsageError
-from etcdctl_remote.releases import acquire as module
+from etcdctl_remote.releases import acquire as acquire_module
 from etcdctl_remote.releases import download
 from etcdctl_remote.releases.acquire import Archive, acquire
 from tests import exit_codes
@@ -102,7 +106,7 @@ def pinned_release(mirror: Mirror, sum: str = SUM) -> ReleaseSpec:
 
 
 def check_availability(release: ReleaseSpec, tmp_path: Path) -> str:
-    return module.check_availability(release, VERSION, "amd64", tmp_path / "cache", lambda line: None)
+    return acquire_module.check_availability(release, VERSION, "amd64", tmp_path / "cache", lambda line: None)
 
 
 def test_availability_check_downloads_only_the_checksums(
@@ -125,9 +129,9 @@ def test_availability_check_fails_with_the_same_error_as_the_download(
     mirror: Mirror, https_mirror: Mirror, acquire_archive: AcquireArchive, tmp_path: Path
 ) -> None:
     for release in (
-        ReleaseSpec(mirror.url),
-        ReleaseSpec("https://127.0.0.1:9"),
-        pinned_release(Mirror(url=mirror.url + "/x")),
+        ReleaseSpec(mirror.url),  # plain http without a pinned sum
+        ReleaseSpec("https://127.0.0.1:9"),  # nothing listens there
+        pinned_release(Mirror(url=mirror.url + "/x")),  # no such file
     ):
         with pytest.raises(Problem) as download_error:
             acquire_archive(release)
@@ -203,7 +207,7 @@ def test_a_cut_transfer_is_resumed(
 def test_download_keeps_retrying_while_it_makes_progress(
     mirror: Mirror, acquire_archive: AcquireArchive, pauses
 ) -> None:
-    mirror.cut_at = [1000] * 8
+    mirror.cut_at = [1000] * 8  # eight answers end after 1000 bytes each
     assert acquire_archive(pinned_release(mirror)).sha256 == SUM
     assert pauses == [1] * 8  # progress resets the pause to 1 s
 
@@ -233,7 +237,7 @@ def test_cut_checksums_are_fetched_again(
     https_mirror: Mirror, acquire_archive: AcquireArchive, pauses
 ) -> None:
     for _ in range(2):
-        https_mirror.cut_at = [70]
+        https_mirror.cut_at = [70]  # the next answer ends in the file name after the sum
         assert acquire_archive(ReleaseSpec(https_mirror.url)).sha256 == SUM
     assert pauses == [1]  # the second run does not retry, because the archive is cached
 
@@ -253,12 +257,14 @@ def test_truncated_checksums_are_not_reported_as_an_unknown_version(
     assert "version exists" not in caught.value.hint
 
 
+# The redirect's target refuses the connection, answers 403, has an untrusted certificate, or lies behind a proxy.
 @pytest.mark.parametrize("fault", ["refuses", "forbids", "untrusted", "proxy"])
 def test_a_failure_after_a_redirect_names_that_host(
     mirror: Mirror, https_mirror: Mirror, acquire_archive: AcquireArchive, fault, monkeypatch
 ):
     other = "https://127.0.0.1:9" if fault == "refuses" else https_mirror.url
     mirror.redirect = {f"/v3.6.14/{NAME}": f"{other}/asset?token=secret"}
+    # `mirror` still redirects. It answers 403 only in its second role, as the proxy.
     https_mirror.status = mirror.status = 403
     if fault == "untrusted":
         monkeypatch.setenv("SSL_CERT_FILE", "/nonexistent")
@@ -312,6 +318,7 @@ def test_http_error_is_reported_and_only_server_errors_are_retried(
 
 
 def test_inventory_line_in_the_hint_loads_as_printed(tmp_path: Path) -> None:
+    # The hint quotes a line for the inventory in backticks.
     line = download.BY_HAND.split("`")[1].replace("FOLDER", str(tmp_path))
     cluster = reader.parse(
         f"cluster: demo\nversion: {VERSION}\nnodes: {{n1: 10.0.0.1}}\n{line}\n", tmp_path / "i.yaml"
@@ -435,6 +442,7 @@ def test_concurrent_downloads_all_get_the_whole_archive(mirror: Mirror, tmp_path
 def test_only_a_long_download_prints_progress(
     mirror: Mirror, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    # `gap` is the number of seconds between two lines of progress.
     for gap, expected in ((3600.0, False), (0.0, True)):
         monkeypatch.setattr(download, "PROGRESS_GAP", gap)
         lines: list[str] = []

@@ -27,6 +27,7 @@ def archive(tmp_path: Path) -> Path:
 
 
 def local_release(path: Path, **sums: str) -> ReleaseSpec:
+    """Return a release in the folder of `path`. `sums` are the checksums that the inventory pins, by file name."""
     return ReleaseSpec(archive=f"{path.parent}/etcd-v{{version}}-linux-{{arch}}.tar.gz", sha256=sums)
 
 

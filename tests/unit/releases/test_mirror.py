@@ -77,27 +77,27 @@ def test_login_in_the_url_is_used_and_never_printed(
 def test_netrc_login_is_sent_only_to_its_host_and_on_demand(
     denial: int, make_mirror: MakeMirror, tmp_path: Path
 ) -> None:
-    open_ = make_mirror()
-    closed = make_mirror()
-    closed.login = "me:secret"
-    closed.denial_status = denial
+    public = make_mirror()
+    protected = make_mirror()
+    protected.login = "me:secret"
+    protected.denial_status = denial  # its answer to a request without the login
     write_netrc(tmp_path, "machine 127.0.0.1 login me password secret")
 
-    assert download_archive(closed.url, tmp_path) == CONTENT
-    assert download_archive(open_.url, tmp_path) == CONTENT
-    assert open_.logins == [None]  # one request, without a login
+    assert download_archive(protected.url, tmp_path) == CONTENT
+    assert download_archive(public.url, tmp_path) == CONTENT
+    assert public.logins == [None]  # one request, without a login
 
     # Neither the login of another machine nor the default one is sent.
     write_netrc(tmp_path, "machine elsewhere login me password secret\ndefault login me password secret")
     with pytest.raises(Problem, match=str(denial)):
-        download_archive(closed.url + "/", tmp_path / "anew")
+        download_archive(protected.url + "/", tmp_path / "anew")
 
 
 def test_login_is_not_forwarded_on_a_redirect_to_another_host(
     make_mirror: MakeMirror, tmp_path: Path
 ) -> None:
     mirror = make_mirror()
-    store = make_mirror()
+    other_host = make_mirror()
     mirror.login = "me:secret"
     path = f"/v3.6.14/{NAME}"
 
@@ -106,9 +106,9 @@ def test_login_is_not_forwarded_on_a_redirect_to_another_host(
     mirror.redirect = {path: "/moved"}
     assert download_archive(with_login(mirror, "me:secret@"), tmp_path / "one") == CONTENT
 
-    mirror.redirect = {path: f"{store.url}{path}"}
+    mirror.redirect = {path: f"{other_host.url}{path}"}
     assert download_archive(with_login(mirror, "me:secret@"), tmp_path / "two") == CONTENT
-    assert store.logins == [None]
+    assert other_host.logins == [None]
 
 
 @pytest.mark.parametrize("login_is_right", [True, False])
@@ -178,6 +178,7 @@ def test_the_debug_log_names_only_the_mirror(
     mirror.next_statuses = [503]
     mirror.retry_after = "0"
     watch_debug_log(caplog)
-    assert download_archive(mirror.url.replace("//", f"//{URL_LOGIN}"), tmp_path) == CONTENT
+    assert download_archive(with_login(mirror), tmp_path) == CONTENT
     request = "127.0.0.1 | GET a file of a release"
+    # `ends` lists the log's lines about finished requests.
     assert ends(caplog) == [f"{request}: HTTP 503, HTTPError", f"{request}: ok"]

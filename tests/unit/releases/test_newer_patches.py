@@ -1,4 +1,8 @@
-"""Asking a release site, here a server on loopback, for versions that the table lacks."""
+"""Asking a release site, here a server on loopback, for etcd versions that are newer than those this program knows.
+
+A site has no index. So the search asks for the SHA256SUMS of each next patch, and ends after three missing ones in a row.
+Of each minor version, it reports only the newest patch.
+"""
 
 from __future__ import annotations
 
@@ -32,9 +36,9 @@ def site() -> Iterator[Mirror]:
     server.server_close()
 
 
-def later_patch(line: str, patches: int) -> Version:
+def later_patch(minor: str, patches: int) -> Version:
     """Return the version that is this many patches after the newest known one of a minor version."""
-    return replace(versions.newest(line), patch=versions.newest(line).patch + patches)
+    return replace(versions.newest(minor), patch=versions.newest(minor).patch + patches)
 
 
 def publish(site: Mirror, *new: Version) -> None:
@@ -55,17 +59,17 @@ def test_site_without_newer_releases_gets_few_requests(site: Mirror) -> None:
 
 
 def test_newer_patches_past_gaps_and_the_next_minor_version_are_found(site: Mirror) -> None:
-    following = Version(3, versions.newest().minor + 1, 0)
+    next_minor = Version(3, versions.newest().minor + 1, 0)
     publish(
         site,
         later_patch("3.6", 1),
         later_patch("3.6", 2),
         later_patch("3.6", 5),
         later_patch("3.7", 1),
-        following,
+        next_minor,
     )
     assert ask(site.url) == PublishedPatches(
-        site.url, (later_patch("3.6", 5), later_patch("3.7", 1), following)
+        site.url, (later_patch("3.6", 5), later_patch("3.7", 1), next_minor)
     )
 
 

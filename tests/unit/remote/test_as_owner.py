@@ -1,4 +1,8 @@
-"""In another user's directory, scripts run as that user, with no more rights. This needs two users, and so root."""
+"""In another user's directory, scripts run as that user, with no more rights. This needs two users, and so root.
+
+The fixture `data` is a directory of etcd's user, played by `daemon`, inside a directory of root. A *closed* directory is
+one that this user cannot pass: root's, with mode 0700. `run(script, a, b)` runs shell code as root, with $1 and $2.
+"""
 
 from __future__ import annotations
 
@@ -67,7 +71,7 @@ def test_symlink_gives_no_access_to_files_of_root(data: Path) -> None:
 
 
 def test_lock_descriptor_is_not_inherited_by_the_owners_command(data: Path) -> None:
-    busy = data.parent / "busy"
+    busy = data.parent / "busy"  # opened as descriptor 9, as the lock is
     script = f'{AS_OWNER}exec 9>>"$2"; as_owner "$1" ls /proc/self/fd; ls /proc/self/fd'
     # Each listing begins with descriptor 0.
     owners_descriptors, roots_descriptors = run(script, data, busy).stdout.split("0\n")[1:]
@@ -76,6 +80,8 @@ def test_lock_descriptor_is_not_inherited_by_the_owners_command(data: Path) -> N
 
 
 def test_terminated_command_waits_for_the_owners_cleanup(data: Path) -> None:
+    # The script creates `mine`, and runs until a signal comes. Its cleanup then creates `clearing`, waits until
+    # the test creates `go`, and removes `mine`.
     clearing = """trap ': >"$1/clearing"; until [ -e "$1/go" ]; do sleep 0.05; done; rm "$1/mine"' EXIT
     trap 'trap "" HUP INT TERM PIPE; exit 143' HUP INT TERM PIPE; : >"$1/mine"; while :; do sleep 0.1; done"""
     words = sh(as_owner(clearing), data)
@@ -97,7 +103,7 @@ def test_terminated_command_waits_for_the_owners_cleanup(data: Path) -> None:
 
 def test_terminating_the_outer_shell_ends_the_command(data: Path) -> None:
     """The outer shell is the process that an operator is told to end."""
-    words = sh(as_owner("echo; exec sleep 600"), data)
+    words = sh(as_owner("echo; exec sleep 600"), data)  # the empty line says that it has started
     with subprocess.Popen(words, stdout=subprocess.PIPE) as process:
         assert process.stdout
         assert process.stdout.readline()
@@ -133,6 +139,7 @@ def test_hand_over_changes_the_owner_without_following_symlinks(data: Path) -> N
     assert owners.pop("backups") == 0
     assert set(owners.values()) == {ETCD.pw_uid}
 
+    # These patterns name all entries.
     assert run(f"{HAND_OVER}hand_over \"$1\" '* .[!.]*'", data).returncode == 0
     assert (data / "backups").stat().st_uid == ETCD.pw_uid
     assert (data.parent / "secret").stat().st_uid == 0
@@ -144,6 +151,8 @@ def test_hand_over_changes_the_owner_without_following_symlinks(data: Path) -> N
 def test_user_directory_is_given_to_root_before_removal(data: Path, mounted: str) -> None:
     (data / "member").mkdir()
     (data / "link").symlink_to(data.parent)
+    # `take_away` calls `mountpoint` just before it removes anything. This fake prints the directory's mode and
+    # owner at that moment, and answers `mounted`. A mount point is only emptied.
     print_rights = f"stat -c '%a %u' {shlex.quote(str(data))} >&2"
     script = f'{TAKE_AWAY}mountpoint() {{ {print_rights}; {mounted}; }}\ntake_away "$1"'
 
@@ -159,7 +168,7 @@ def test_user_directory_is_given_to_root_before_removal(data: Path, mounted: str
 
 
 def write_as_data_owner(directory):
-    """Try to create a file there, and return its owner; None if that fails."""
+    """Have `as_data_owner` create the file `made` in the directory. Return the file's owner; None if that fails."""
     run(f"""{scripts.load("lib/as_data_owner")}as_data_owner "$1" ': >"$1/made"' "$1" """, directory)
     return (directory / "made").stat().st_uid if (directory / "made").exists() else None
 
@@ -212,6 +221,7 @@ def prepare_restore(data, tool):
 def test_restore_in_an_empty_group_writable_directory_runs_as_the_named_user(data):
     share_with_group(data)
     (data / "member").rmdir()
+    # The script holds the data directory open as descriptor 6.
     tool = ("sh", "-c", ": >/proc/self/fd/6/made")
     prepare_restore(data, tool)
     assert (data / "made").stat().st_uid == ETCD.pw_uid
@@ -219,6 +229,7 @@ def test_restore_in_an_empty_group_writable_directory_runs_as_the_named_user(dat
 
 def test_restore_below_a_closed_directory_works_with_gnu_mv_and_else_says_why_not(data):
     data.parent.chmod(0o700)
+    # Like etcdutl, the tool makes `member` in the directory that `--data-dir` names.
     tool = ("sh", "-c", 'mkdir -p "${1#--data-dir=}/member"')
     process = prepare_restore(data, tool)
     if "GNU" in run("mv --version").stdout:
@@ -238,6 +249,7 @@ def test_free_space_is_read_below_a_closed_directory(data):
 @runs("attach/copy_data", "attach/copy_data.owner")
 def test_a_copy_replaces_only_that_of_the_same_log_and_holds_only_what_the_owner_can_read(data):
     def copy():
+        """Pack the data into a tar in `copies`, and return the exit code."""
         return run(scripts.load("attach/copy_data"), data, data / "wal", copies).returncode
 
     copies = data.parent / "copies"
@@ -255,6 +267,7 @@ def test_a_copy_replaces_only_that_of_the_same_log_and_holds_only_what_the_owner
     (data / "secret").touch(mode=0o600)  # root's, so the owner cannot read it
     assert copy() == 1
 
+    # The failed copy has left no file, not even a temporary `*.new`.
     (second,) = {*copies.glob("*.tar"), *copies.glob("*.new")} - {first}
     with tarfile.open(first) as old, tarfile.open(second) as new:
         assert (old.getnames(), sorted(new.getnames())) == ([".", "./wal"], [".", "./moved-aside.1", "./wal"])
@@ -274,5 +287,6 @@ def test_prepared_data_is_removed_below_a_closed_directory(data):
     (data / "prepared").mkdir()
     os.chown(data / "prepared", ETCD.pw_uid, ETCD.pw_gid)
     data.parent.chmod(0o700)
+    # The arguments: no directory of certificates, and up to `--` the paths to remove.
     assert run(scripts.load("files/remove"), "", data / "prepared", "--").returncode == 0
     assert list(data.iterdir()) == []

@@ -1,4 +1,8 @@
-"""Snapshots are compressed in transit only if that is faster, and arrive unchanged."""
+"""Snapshots are compressed in transit only if that is faster, and arrive unchanged.
+
+The *line* is the connection to a host. Before a snapshot of at least `compression.SMALL` bytes, a *probe* times the line
+with a sample. The hosts here run the real scripts on this machine, and only pretend the speed.
+"""
 
 from __future__ import annotations
 
@@ -21,6 +25,7 @@ from tests.shells import runs
 from tests.simulation.fake_hosts import CannedHost, LocalHost, command_result
 
 SIZE = compression.SMALL + 12345
+# SIZE bytes that compress well, and SIZE bytes that do not. The leading zero keeps both from looking like gzip.
 DATA = {
     "text": b"\0" + b"".join(b"key %09d: value\n" % n for n in range(SIZE // 20))[: SIZE - 1],
     "random": b"\0" + os.urandom(SIZE - 1),
@@ -43,6 +48,7 @@ class HostBehindLine(LocalHost):
         result = super().run(command, data, check=check, sent=sent)
         if command.script == scripts.load("transfer/probe_up"):
             assert int(result.text) >= 0
+            # The probe answers with the microseconds that the upload took.
             return command_result(f"{len(data) / self.speed * 1e6:.0f}\n")
         self.last_input = data
         self.last_output = result.stdout
@@ -76,6 +82,7 @@ def test_upload_is_compressed_only_if_that_is_faster(tmp_path, kind, speed, comp
     (tmp_path / "db").write_bytes(DATA[kind])
     host = HostBehindLine("n1", speed=speed)
     sent = []
+    # `gzip -cdf` unpacks compressed input, and passes plain input on.
     assert compression.upload(host, Command("gzip -cdf"), tmp_path / "db", sent.append).stdout == DATA[kind]
     if compressed:
         assert len(host.last_input) < SIZE / 3
@@ -130,6 +137,7 @@ def test_the_line_is_timed_with_a_small_part_and_only_for_a_large_snapshot(tmp_p
 
 
 def test_a_host_that_answers_the_probe_without_end_is_stopped() -> None:
+    # The host gives this answer to the command `time the line`.
     host = CannedHost("n1", {"time": command_result("0" * (compression.SAMPLE + 1))})
     with pytest.raises(Failed, match=r"^n1: time the line: the host sent more than was asked for"):
         compression.download(host, Command("", about="save"), size=None, out=discard, err=discard)
@@ -169,6 +177,7 @@ def test_a_compressed_snapshot_has_the_plain_checksum_and_damage_is_refused(
     tmp_path, monkeypatch, damage
 ) -> None:
     pages = DATA["text"][: 1 << 20]
+    # A snapshot ends with the SHA-256 of its pages.
     whole = pages + hashlib.sha256(pages).digest()
     packed = gzip.compress(whole)
     save = Command("", about="save")
@@ -186,9 +195,9 @@ def test_a_compressed_snapshot_has_the_plain_checksum_and_damage_is_refused(
 @runs("transfer/slow_line")
 def test_the_speed_of_the_line_is_passed_on_without_its_argument() -> None:
     host = LocalHost("n1")
-    first = scripts.load("transfer/slow_line")
-    assert host.run(Command(first, ("7",))).exit == 0
-    assert (
-        host.run(Command("""sh -c 'echo "$LINE_SPEED $1"' sh "$1" """, ("own",)).after(first, "7")).text
-        == "7 own\n"
-    )
+    set_speed = scripts.load("transfer/slow_line")
+    assert host.run(Command(set_speed, ("7",))).exit == 0
+
+    # `after` puts `set_speed` before the command. It exports the speed, and leaves the command its own $1.
+    show = Command("""sh -c 'echo "$LINE_SPEED $1"' sh "$1" """, ("own",))
+    assert host.run(show.after(set_speed, "7")).text == "7 own\n"

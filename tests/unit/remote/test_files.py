@@ -1,4 +1,8 @@
-"""What is sent for a set of files: names and sums in the command, contents only in the payload."""
+"""What is sent for a set of files: names and sums in the command, contents only in the payload.
+
+The payload is a tar. The host unpacks each file into a temporary directory `.etcdctl-remote.NONCE` beside its place, and
+then renames it. A *generation* is a directory with one set of certificates, such as `pki/1`; `current` links to one.
+"""
 
 from __future__ import annotations
 
@@ -42,6 +46,8 @@ def test_command_names_sum_directories_owners_and_places() -> None:
         [KEY, UNIT], dirs=[DirSpec("/etc/etcd", 0o750, "root", "etcd")], links=[LINK], nonce="77"
     )
     assert command.args[0] == "sum=" + hashlib.sha256(b"key[Unit]\n").hexdigest()
+    # args[1] is the room needed. `aside` is a temporary directory, `file` a file in one, and `path` its place.
+    # `dir` gives the path, mode and owner of a directory. `root:etcd=` names a file that gets this owner.
     assert command.args[2:] == (
         "dir=/etc/etcd", "dir=00750", "dir=root:etcd",
         "aside=/etc/etcd/pki/1/.etcdctl-remote.77",
@@ -87,6 +93,7 @@ def test_keys_of_old_generations_do_not_stay(tmp_path: Path) -> None:
         (tmp_path / name).mkdir()
     (tmp_path / "current").symlink_to(names[3])
 
+    # `retire` removes old generations. `$former` is the one that `current` named before the write.
     run('former=$2; retire "$1"', str(tmp_path), names[2])
     kept = {"current", names[2], names[3], "a-directory-of-16", "0" * 15}
     assert {path.name for path in tmp_path.iterdir()} == kept

@@ -1,4 +1,7 @@
-"""The fan-out, on hosts that are only names."""
+"""The fan-out: doing work for several hosts or items side by side, in threads.
+
+`Fleet.each` works on the fleet's hosts. `Fleet.spread` works on any named items, so its tests use a fleet without hosts.
+"""
 
 from __future__ import annotations
 
@@ -23,13 +26,14 @@ def fleet() -> Fleet:
 
 
 def test_results_keep_the_order_of_the_items() -> None:
-    first = threading.Event()
+    # The first item waits for the second, so they finish in the opposite order.
+    second_is_done = threading.Event()
 
     def work(item: int) -> int:
         if item == 3:
-            first.wait(PATIENCE)
+            second_is_done.wait(PATIENCE)
         else:
-            first.set()
+            second_is_done.set()
         return item * 2
 
     assert list(fleet().spread({"c": 3, "a": 1}, work).items()) == [("c", 6), ("a", 2)]
@@ -86,6 +90,8 @@ def test_an_interrupt_waits_less_than_a_second_for_all_threads(monkeypatch: pyte
     now = [100.0]
 
     class Stuck:
+        """A thread that never ends. Waiting for it only advances the fake clock `now`."""
+
         def is_alive(self) -> bool:
             return True
 
@@ -106,6 +112,7 @@ def test_an_interrupt_waits_less_than_a_second_for_all_threads(monkeypatch: pyte
     assert 100.5 < now[0] < 101  # the five threads share one time limit
 
 
+# A program in which one thread asks for a password. At its end it prints whether the terminal echoes.
 PROMPT = """
 import signal, termios
 from etcdctl_remote.remote import fleet

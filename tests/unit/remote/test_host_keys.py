@@ -82,9 +82,10 @@ def test_fingerprint_has_the_openssh_format() -> None:
 def test_read_only_run_records_new_keys_only_in_memory(tmp_path: Path) -> None:
     file = tmp_path / "known_hosts"
     plain = Server("10.0.0.1", 22, "root", known_hosts=(file,), accept_new=True)
+    # What a read-only run does: new keys go into this list instead of the file.
     server = Route(plain).with_keys_in_memory([]).target
-    verify(server, OfferedKey("ssh-ed25519", BLOB), "n1")
-    verify(server, OfferedKey("ssh-ed25519", BLOB), "n1")
+    verify(server, OfferedKey("ssh-ed25519", BLOB), "n1")  # a new key is accepted
+    verify(server, OfferedKey("ssh-ed25519", BLOB), "n1")  # now it is known
     assert not file.exists()
     with pytest.raises(HostKeyRefused, match="has changed"):
         verify(server, OfferedKey("ssh-ed25519", BLOB[:-1] + b"x"), "n1")

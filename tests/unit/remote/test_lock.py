@@ -1,4 +1,7 @@
-"""A lock on a majority of hosts: which hosts are left out, and that at most one of two runs proceeds."""
+"""A lock on a majority of hosts: which hosts are left out, and that at most one of two runs proceeds.
+
+`hold_most` is a context manager. Tests that expect it to fail call only its `__enter__()`.
+"""
 
 from __future__ import annotations
 
@@ -37,7 +40,7 @@ class Node:
     """A node's lock as its kernel sees it."""
 
     name: str
-    owner: str = ""
+    owner: str = ""  # JSON that describes the run that holds the lock; empty if it is free
     beats: int = 0  # the heartbeats that it got
     mutex: threading.Lock = field(default_factory=threading.Lock)
     asked: list[str] = field(default_factory=list)  # who has asked for the lock
@@ -110,7 +113,7 @@ LOCK_ERRORS = (
 def test_host_that_cannot_be_locked_is_left_out(
     monkeypatch: pytest.MonkeyPatch, error: Exception, expected: str, name: str
 ) -> None:
-    monkeypatch.setattr(locks, "PATIENCE", 0.0)
+    monkeypatch.setattr(locks, "PATIENCE", 0.0)  # do not wait for a busy host
     cluster = nodes(3)
     fleet = fleet_of(cluster, **{name: error})
     with hold_most(fleet, unreachable={}, who="ann", task="start") as lock:
@@ -118,7 +121,7 @@ def test_host_that_cannot_be_locked_is_left_out(
         assert sorted(lock.held) == sorted(lock.guard_fleet(fleet).hosts) == rest
         assert list(lock.left_out) == [name]
         assert expected in lock.left_out[name].message
-        lock.require()
+        lock.require()  # raises if the lock was lost
     assert [node.owner for node in cluster] == [""] * 3
 
 
@@ -146,6 +149,7 @@ def test_two_nodes_on_one_host_are_a_mistake() -> None:
     assert [node.owner for node in (first, second)] == ["", ""]
 
 
+# The last node is unreachable as well, which leaves half of the nodes or fewer.
 @pytest.mark.parametrize(("size", "unhealthy"), [(2, ()), (3, ("n1",)), (4, ("n2",)), (5, ("n1", "n4"))])
 def test_less_than_a_majority_is_not_enough(size: int, unhealthy: tuple[str, ...]) -> None:
     *cluster, last = nodes(size)
@@ -208,7 +212,8 @@ def test_at_most_one_of_two_runs_gets_the_lock(size: int) -> None:
         assert len(winners) <= 1, (unhealthy_for_ann, unhealthy_for_bob)
         if unhealthy_for_ann == unhealthy_for_bob:
             # If both runs see the same hosts, exactly one wins, provided that a majority is healthy.
-            assert len(winners) == (2 * len(unhealthy_for_ann) < size), unhealthy_for_ann
+            majority_is_healthy = 2 * len(unhealthy_for_ann) < size
+            assert len(winners) == (1 if majority_is_healthy else 0), unhealthy_for_ann
 
 
 def race_for_lock(cluster: list[Node], unhealthy: dict[str, tuple[str, ...]]) -> list[str]:
@@ -225,12 +230,12 @@ def race_for_lock(cluster: list[Node], unhealthy: dict[str, tuple[str, ...]]) ->
                 task="start",
             ):
                 winners.append(who)
-                tried.wait()
+                tried.wait()  # a winner keeps the lock until the other run has tried
             return
-        tried.wait()
+        tried.wait()  # only a run that has failed gets here
 
     with ThreadPoolExecutor() as pool:
-        for _ in pool.map(attempt, unhealthy):
+        for _ in pool.map(attempt, unhealthy):  # raises what a thread has raised
             pass
     return winners
 

@@ -75,10 +75,9 @@ def test_openssh_login_is_retried_only_after_a_dropped_connection(monkeypatch: p
     monkeypatch.setattr(opening, "log_in_with_ssh", lambda *_: errors.pop(0))
     monkeypatch.setattr(opening, "pause", lambda _: None)
     server = Server("10.0.0.1", 22, "ops")
-    assert (
-        opening._connect_by_ssh(server, hops=(), patience=opening.Timeouts(), runs=5)
-        == "Permission denied (publickey)."
-    )
+    # Five tries are allowed, but the second error ends them. An error is returned as text.
+    error = opening._connect_by_ssh(server, hops=(), patience=opening.Timeouts(), runs=5)
+    assert error == "Permission denied (publickey)."
 
 
 def test_key_in_an_unreadable_folder_is_assumed_to_exist(monkeypatch: pytest.MonkeyPatch) -> None:

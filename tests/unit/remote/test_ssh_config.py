@@ -11,6 +11,7 @@ from etcdctl_remote.errors import UsageError
 from etcdctl_remote.remote import ssh_config
 from etcdctl_remote.remote.ssh_config import endpoint, jump_of, parse_answer, parse_hop, route
 
+# What `ssh -G bastion` prints: the settings that the user's SSH configuration gives that host.
 ANSWER = """\
 host bastion
 hostname 10.0.0.1
@@ -58,13 +59,14 @@ def test_ssh_config_supplies_values_missing_from_the_inventory() -> None:
     assert server.identities_only
     assert server.agent is None
     assert server.known_hosts[1:] == (Path("/tmp/second"), Path("/etc/ssh/ssh_known_hosts"))
-    assert server.key_name == "[10.0.0.1]:2222"
+    assert server.key_name == "[10.0.0.1]:2222"  # the host's name in known_hosts
     assert not server.accept_new
     assert server.ssh_command == "ssh -p 2222 ann@bastion"
 
 
 def test_proxy_tokens_are_expanded_and_quotes_are_kept() -> None:
     """The tokens are those of ssh_config(5). `ssh -G` leaves tokens and quotes as they were written."""
+    # %r is the user, %p the port, %n the name as given, %h the host name, and %% a percent sign.
     config = parse_answer('proxyjump %r@gate-%p,%n.gate\nproxycommand "my nc" %h "%%p"\nuser ann\nport 7\n')
     assert jump_of(config, "n1") == ("ann@gate-7", "n1.gate")
     assert endpoint(SshSpec(), "n1", config).proxy_command == '"my nc" n1 "%p"'

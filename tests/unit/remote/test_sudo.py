@@ -1,4 +1,8 @@
-"""The one line a login shell sees, and the script behind it."""
+"""How a command reaches a host, and when the sudo password is used.
+
+The user's login shell may be any shell, so it gets only one simple `line`. That line starts `sh`, through sudo if needed,
+which reads `size` bytes of the real `script` from its input. `limit` is the time limit in seconds.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +24,7 @@ MODES: tuple[Mode, ...] = ("plain", "free", "password")
 @pytest.mark.parametrize("mode", MODES)
 def test_line_holds_nothing_that_shells_read_differently(mode: Mode) -> None:
     text = line(mode, nonce="0123abcd", size=100, limit=60)
-    before, quoted, after = text.split("'")
+    before, quoted, after = text.split("'")  # the quoted part is the program for `sh -c`
     assert after == f" sh READY-0123abcd 100 {mode}"
     assert not set("\\!\n`") & set(text)
     assert not set('$"*?~#<>|&;()[]{}') & set(before)
@@ -40,10 +44,12 @@ def test_limit_is_rounded_up_and_may_be_absent() -> None:
     assert "timeout" not in line("plain", nonce="x", size=1, limit=None)
 
 
+# Any text that can be an argument: without NUL, and without surrogates (Cs).
 @given(st.lists(st.text(st.characters(exclude_characters="\0", exclude_categories=["Cs"]))))
 def test_arguments_come_back_as_they_went_in(args: list[str]) -> None:
     text = script(Command('printf "%s\\0" "$@"; echo "$#"', tuple(args)))
     output = subprocess.run(["sh"], input=text, capture_output=True, check=True).stdout
+    # Without arguments, printf still prints its format once.
     expected = "".join(arg + "\0" for arg in args) if args else "\0"
     assert output == f"{expected}{len(args)}\n".encode()
 

@@ -1,4 +1,4 @@
-"""Commands for systemd, as strings."""
+"""The commands for systemd, and the lint that refuses a unit if systemd would ignore one of its lines."""
 
 from __future__ import annotations
 
@@ -33,6 +33,7 @@ def test_start_stop_load_and_forget_are_write_commands() -> None:
     assert all(command.writes and command.root for command in commands)
 
 
+# As systemd-analyze gets it, `Old=1` is line 2, all of ExecStart is line 3, and ReadOnlyPaths is line 4.
 UNIT = """\
 # A comment,
 
@@ -64,6 +65,7 @@ ReadOnlyPaths=a/b
             0,
             "ignore ReadOnlyPaths=a/b: Unknown lvalue 'ReadOnlyPaths'",
         ),
+        # A deprecated line still works.
         ("$unit:4: Unit uses ReadOnlyPaths=; please use Paths= instead.", 0, ""),
         ("$unit:3: Unbalanced", 0, "ignore ExecStart=/bin/etcd    --name=n1    --data-dir=x"),
         ("$unit: has a bad unit file setting.", 1, "bad unit file setting"),
@@ -76,8 +78,10 @@ def test_unit_lines_that_systemd_would_ignore_are_refused(
     tool = tmp_path / "systemd-analyze"
     unit.parent.mkdir()
     unit.write_text(UNIT, encoding="ascii")
+    # A fake systemd-analyze. The empty loop leaves its last argument, the unit's path, in `$unit`.
     tool.write_text(f'#!/bin/sh\nfor unit do :; done\necho "{output}" >&2\nexit {status}\n', encoding="ascii")
     tool.chmod(0o755)
+    # `ignorable` has the lines that systemd may ignore without a refusal.
     words = sh(scripts.load("lib/lint") + 'ignorable=Old=1; lint_each "$1"', unit)
     env = {**os.environ, "PATH": f"{tmp_path}:{os.environ['PATH']}"}
     process = subprocess.run(words, env=env, capture_output=True, text=True, check=False)

@@ -1,4 +1,7 @@
-"""What a member's files say about its revision, its cluster's members, and the writes that it may lack."""
+"""What a member's files say about its revision, its cluster's members, and the writes that it may lack.
+
+A member's log has the writes of `keys`, followed by the entries `later`. `lost` names the file that is destroyed.
+"""
 
 from __future__ import annotations
 
@@ -27,6 +30,7 @@ def examine_member(tmp_path):
 def test_the_end_of_a_lease_may_raise_the_revision(examine_member):
     """If the revocation were not counted, an older backup could seem newer than the member."""
     # The revision starts at 1, and each of the three keys adds one.
+    # `publish` is the request, here with the ID 9, by which a member announces its name. It changes no key.
     assert examine_member(later=(publish(9),)).highest_revision() == 4
     assert examine_member(later=(revoke_lease(),)).highest_revision() == 5
 
@@ -55,18 +59,18 @@ def test_a_removal_that_a_later_leader_has_overwritten_does_not_count(tmp_path):
 
 
 @pytest.mark.parametrize(
-    # `other` is how the second member differs. `birth` tells the first leaders apart: 1 is the usual one, and 0 none.
+    # `other` is how the second member differs. It is a witness if its whole log is a beginning of the chosen member's.
+    # `birth` is the ID of the cluster's first request, which is 1 for the chosen member. 0: there never was a leader.
     ("other", "is_witness"),
     [
-        ({"keys": KEYS[:1]}, True),
-        ({"keys": (*KEYS, "d")}, False),
-        ({"keys": (), "birth": 0}, False),
-        ({"keys": (), "birth": 2}, False),
-        ({"lost": "log"}, False),
-        ({"cluster": 0xC2}, False),
-        ({"member": 1}, False),
+        pytest.param({"keys": KEYS[:1]}, True, id="behind"),
+        pytest.param({"keys": (*KEYS, "d")}, False, id="ahead"),
+        pytest.param({"keys": (), "birth": 0}, False, id="started empty"),
+        pytest.param({"keys": (), "birth": 2}, False, id="elected anew"),
+        pytest.param({"lost": "log"}, False, id="no log"),
+        pytest.param({"cluster": 0xC2}, False, id="another cluster"),
+        pytest.param({"member": 1}, False, id="a clone"),
     ],
-    ids=["behind", "ahead", "started empty", "elected anew", "no log", "another cluster", "a clone"],
 )
 def test_no_write_is_lost_only_if_a_second_member_has_a_beginning_of_the_log(
     examine_member, other, is_witness

@@ -27,6 +27,7 @@ def ignore_progress(done):
 def database(path, values):
     """Write a database with one key. `values` maps each revision to the key's value."""
     keys = [
+        # etcd stores each change under `REVISION_SUBREVISION`, two numbers of 8 bytes.
         # The fields of etcd's KeyValue: 1 is the key, 3 the revision of its last change, 5 the value.
         (revision.to_bytes(8) + b"_" + bytes(8), message({1: b"/key", 3: revision, 5: value}))
         for revision, value in values.items()
@@ -46,6 +47,7 @@ def refusal(tmp_path, monkeypatch):
 
     def refuse(**changes):
         with pytest.raises(Problem) as caught:
+            # The lambda stands in for a progress bar. It yields `int` as a callback that does nothing.
             salvage_copy(replace(request, **changes), lambda *stage: nullcontext(int), print)
         assert not request.out.exists()
         return caught.value.message
@@ -84,6 +86,7 @@ def test_too_little_room(refusal, tmp_path, monkeypatch):
 
 
 def test_a_computer_that_cannot_run_etcd(refusal):
+    # The unchanged request is valid, but its folder `etcd` has no binaries.
     assert "cannot run etcd" in refusal()
 
 
@@ -91,6 +94,7 @@ def test_a_computer_that_cannot_run_etcd(refusal):
     "ending", [bytes(2000), bytes(8), b'\x1a\0"\0'], ids=["zeros", "a counter", "Kubernetes"]
 )
 def test_zeros_that_clients_wrote_are_no_damage(tmp_path, ending):
+    """Each value is one byte longer than the last, so the endings fall at many different places in a disk sector."""
     state = database(
         tmp_path / "db", {revision: b"x" * (2000 + revision) + ending for revision in range(2, 700)}
     )
@@ -111,15 +115,20 @@ def test_a_sector_of_zeros_in_a_value_and_a_missing_revision_are_damage(tmp_path
 
 
 def entry(term, index, data=b""):
+    """Return the log record of a raft entry. The keys are protobuf fields; field 1 is the type, and 0 a normal entry."""
     return wal.ENTRY, message({1: 0, 2: term, 3: index, 4: data})
 
 
 def hard_state(term, commit):
+    """Return the log record that marks the entries up to the index `commit` as committed."""
     return wal.STATE, message({1: term, 3: commit})
 
 
 def extent_of(path, *records):
-    """Write a log of these records, and return its extent. A record that contains `spoil` is written damaged."""
+    """Write a log of these records, and return its extent: what is known about the entries that can be used.
+
+    A record that contains `spoil` is changed after its checksum was computed, and so is damaged.
+    """
     content = b""
     checksum = 0
     for kind, data in ((wal.CRC, b""), *records):

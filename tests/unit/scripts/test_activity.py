@@ -1,4 +1,8 @@
-"""The quick observation of a host that was fully read a few seconds ago."""
+"""The quick observation of a host that was fully read a few seconds ago.
+
+It asks systemd only whether anything has happened to the unit. `host.add` creates a fake program, and `host.run` runs a
+script among such programs, with the paths in `swapped` replaced.
+"""
 
 from types import SimpleNamespace
 
@@ -16,6 +20,7 @@ from tests.simulation.fake_hosts import command_result
     "change", ["", "MainPID=8", "Job=12", "ActiveState=deactivating", "SystemState=stopping"]
 )
 def test_a_new_process_a_job_and_a_shutdown_are_noticed(host, tmp_path, change):
+    # systemd reports the state of `previous` below, and then the change, which overrides it.
     host.add("systemctl", f"printf '%s\\n' ActiveState=active MainPID=7 Job= {change}")
     elsewhere = {"/var/lib/": f"{tmp_path}/", "/run/": f"{tmp_path}/"}
 

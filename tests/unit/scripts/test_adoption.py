@@ -1,4 +1,12 @@
-"""The scripts of an adoption and of a distribution's package, with a fake systemd and a fake apt."""
+"""The scripts of an adoption and of a distribution's package, with a fake systemd and a fake apt.
+
+An adoption puts our unit and programs in the place of another installation's. Its *record* is a directory that keeps the
+old ones, so that they can be given back.
+
+The fixture `host` is this machine. `host.add(name, code)` puts a fake program first in PATH, and `host.calls` lists the
+calls of all fakes. `host.run(script, *arguments)` returns the exit code, stdout and stderr; its `swapped` replaces
+texts in the script. The head of each file in `etcdctl_remote/scripts/` explains its arguments.
+"""
 
 from __future__ import annotations
 
@@ -29,6 +37,7 @@ ETCD = "#!/bin/sh\necho 'etcd Version: 3.5.16'\n"
 @pytest.fixture
 def same_user(host):
     """Add a fake setpriv that does not change the user, so that these tests need no root."""
+    # Skip the options, and run the command that follows them.
     host.add("setpriv", 'while case $1 in --*) ;; *) false ;; esac; do shift; done; exec "$@"')
 
 
@@ -55,7 +64,7 @@ def test_taking_over_and_giving_back_restores_every_file_however_often_each_runs
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(f"old {path.name}")
     before = tree(root)
-    elsewhere = {f"{top}/systemd/": f"{tmp_path}{top}/" for top in ("/run", "/usr/lib")}
+    elsewhere = {"/run/systemd/": f"{tmp_path}/run/", "/usr/lib/systemd/": f"{tmp_path}/usr/lib/"}
 
     def twice(script, *words, **options):
         for _ in range(2):
@@ -68,6 +77,7 @@ def test_taking_over_and_giving_back_restores_every_file_however_often_each_runs
         path.symlink_to("/opt/etcd/v3.5.16/etcd")
     (record / "staged.service").write_text(OUR_UNIT)
     twice("take_over", unit, swapped=elsewhere)
+    # An old unit of another name is masked. If `old` is etcd.service, the second entry replaces the first.
     assert tree(root / "units") == {old: "/dev/null", "etcd.service": OUR_UNIT}
     assert ("systemctl disable --quiet --now -- " + old in host.calls) == (old != "etcd.service")
 
@@ -89,7 +99,7 @@ def test_taking_over_and_giving_back_restores_every_file_however_often_each_runs
 @pytest.mark.parametrize("old", ["etcd.service", "etcd3.service"])
 def test_retiring_a_unit_renames_its_files_except_those_of_a_package(host, tmp_path, old):
     host.add("systemctl", ":")
-    host.add("dpkg-query", "case $3 in */packaged) ;; *) exit 1 ;; esac")
+    host.add("dpkg-query", "case $3 in */packaged) ;; *) exit 1 ;; esac")  # a package owns only `packaged`
     host.add("rpm", "exit 1")
     root = tmp_path / "host"
     for name in (f"units/{old}", "config/settings", "packaged"):
@@ -97,6 +107,7 @@ def test_retiring_a_unit_renames_its_files_except_those_of_a_package(host, tmp_p
         (root / name).write_text(name)
     files = [root / name for name in ("missing", f"units/{old}", "packaged", "config")]
 
+    # "date" is the ending that the renamed files get.
     assert host.run("adoption/retire", old, root / "units/etcd.service", "date", *files) == SILENT_SUCCESS
     masked = {} if old == "etcd.service" else {f"units/{old}": "/dev/null"}
     moved = {f"units/{old}.date": f"units/{old}", "config.date/settings": "config/settings"}
@@ -106,6 +117,7 @@ def test_retiring_a_unit_renames_its_files_except_those_of_a_package(host, tmp_p
 
 @runs("adoption/other_data")
 def test_an_unmounted_disk_is_reported_even_if_etcd_has_begun_a_log_below_it(host, tmp_path):
+    # Each directory's mount unit is named after its last part, and only disk.mount exists. It has failed.
     host.add("systemd-escape", 'echo "${4##*/}.mount"')
     host.add("systemctl", 'case $* in *disk.mount) printf "LoadState=loaded\\nActiveState=failed\\n" ;; esac')
     data = tmp_path / "disk/etcd"
@@ -139,6 +151,7 @@ def test_files_are_read_and_etcdctl_runs_as_the_user_of_the_process(host, tmp_pa
     assert host.run("adoption/read", os.getpid(), db, tmp_path / "absent", tmp_path) == (0, "ZGI=\n\n\n", "")
 
     etcdctl = host.add("etcdctl", "echo @@members; echo answer; exit 3")
+    # This process plays etcd, and holds the database and the log open.
     with db.open(), (tmp_path / "0.wal").open("w"):
         _, output, _ = host.run(
             "adoption/ask", os.getpid(), tmp_path, tmp_path, db, tmp_path / "absent", "--", etcdctl
@@ -146,10 +159,11 @@ def test_files_are_read_and_etcdctl_runs_as_the_user_of_the_process(host, tmp_pa
     answer = sections(output)
     assert sorted(answer["open"]) == ["database", "log"]
     assert answer["exist"] == [str(db)]
+    # The exit code, and the output without its forged section header.
     assert answer["members"] == ["3", "answer"]
-    assert [call.split()[1] for call in host.calls if call.startswith("setpriv")] == [
-        f"--reuid={os.getuid()}"
-    ] * 5
+    # `adoption/read` has called setpriv once, and `adoption/ask` once for each of its four questions.
+    users = [call.split()[1] for call in host.calls if call.startswith("setpriv")]
+    assert users == [f"--reuid={os.getuid()}"] * 5
 
 
 @runs("adoption/copy_release")
@@ -172,7 +186,7 @@ def test_only_an_etcd_of_the_expected_version_is_copied(host, tmp_path):
 
 @runs("adoption/old_files")
 def test_old_files_are_missing_or_unowned_unless_a_package_has_them(host, tmp_path):
-    host.add("dpkg-query", "case $3 in */packaged) ;; *) exit 1 ;; esac")
+    host.add("dpkg-query", "case $3 in */packaged) ;; *) exit 1 ;; esac")  # a package owns only `packaged`
     host.add("rpm", "exit 1")
     for name in ("packaged", "own"):
         (tmp_path / name).touch()
@@ -188,6 +202,7 @@ def test_old_files_are_missing_or_unowned_unless_a_package_has_them(host, tmp_pa
 def test_the_offer_is_apts_candidate_and_a_failed_update_is_reported(host):
     host.add("apt-get", "echo 'W: Failed to fetch'")
     host.add("apt-cache", "echo '  Candidate: 1:3.5.16+dfsg-4'")
+    # `dpkg --compare-versions OFFER gt INSTALLED`: the offer is newer only if nothing is installed.
     host.add("dpkg", '[ -z "$4" ]')
     # The arguments are the version that the host has, and whether to update the package lists first.
     new = read_offer(host.run("install/offer", "", "refresh").stdout)
@@ -202,13 +217,14 @@ def test_the_offer_is_apts_candidate_and_a_failed_update_is_reported(host):
 @runs("install/offer")
 def test_dnf_is_refused_by_name(host):
     host.add("dnf")
-    host.path = str(host.folder)
+    host.path = str(host.folder)  # hides this machine's apt
     assert "only apt, and this host has dnf" in str(read_offer(host.run("install/offer", "", "").stdout))
 
 
 @runs("install/package")
 @pytest.mark.usefixtures("same_user")
 def test_a_rebuild_replaces_the_programs_and_keeps_the_former_ones(host, tmp_path):
+    # apt-get downloads an empty package. dpkg-deb unpacks an etcd, and an etcdctl that holds the build's name.
     host.add("apt-get", ": >a.deb")
     release = tmp_path / "opt/v3.5.16"
     for build in ("3.5.16-1", "3.5.16-2"):
@@ -250,6 +266,7 @@ def test_data_changes_owner_only_while_etcd_is_stopped(host, tmp_path):
 @pytest.mark.slow
 @runs("observe/plain_clients")
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root sees packets")
+# 17 03 03 begins a TLS record.
 @pytest.mark.parametrize(("data", "expected"), [(b"GET / HTTP/1.1", "plain"), (b"\x17\x03\x03\0\1x", "tls")])
 def test_packets_show_whether_a_connection_uses_tls(host, data, expected):
     host.add("ss")
@@ -258,7 +275,7 @@ def test_packets_show_whether_a_connection_uses_tls(host, data, expected):
         socket.create_connection(server.getsockname()) as client,
     ):
         port = server.getsockname()[1]
-        with host.start("observe/plain_clients", port, 1) as process:
+        with host.start("observe/plain_clients", port, 1) as process:  # watches for 1 s
             while process.poll() is None:
                 client.sendall(data)
                 with suppress(subprocess.TimeoutExpired):
@@ -282,11 +299,13 @@ def test_force_new_cluster_is_found_in_every_spelling_unless_it_is_off(host, tmp
         "--force-new-cluster=false",
         "force-new-cluster: false",
     ]
-    (old := tmp_path / "old").mkdir()
+    old = tmp_path / "old"
+    old.mkdir()
     for number, line in enumerate((*on, *off)):
         (old / str(number)).write_text(f"{line}\n")
     # The first file is behind a link, and the unit names the link's target as its environment file.
-    (old / "0").symlink_to((old / "0").rename(tmp_path / "linked"))
+    (old / "0").rename(tmp_path / "linked")
+    (old / "0").symlink_to(tmp_path / "linked")
     (old / "unit").write_text(f"EnvironmentFile=-{tmp_path}/linked\n")
     code, output, *_ = host.run("adoption/forced", old, "", tmp_path / "absent")
     assert code == 0
@@ -295,6 +314,8 @@ def test_force_new_cluster_is_found_in_every_spelling_unless_it_is_off(host, tmp
 
 @runs("adoption/agents")
 def test_an_agent_and_its_files_are_found(host, tmp_path):
+    # An agent is a service such as Puppet, which would undo our changes. A comment that names Ansible proves none,
+    # and `salt` is only a value here.
     host.add("systemctl", "echo puppet.service loaded active running")
     for name, text in {"unit": "# MANAGED BY PUPPET", "env": "# Ansible managed\nETCD_NAME=salt"}.items():
         (tmp_path / name).write_text(text)
@@ -315,12 +336,10 @@ def test_the_directories_are_as_before_once_the_record_ends(host, tmp_path):
     assert (host.run("adoption/secure", record, releases).code, releases.stat().st_mode & 0o777) == (1, 0o775)
 
     (releases / "v3.6.18").rmdir()
+    # `secure` gives the releases' directory to root, and `link_log` makes the log reachable as wal/wal.
     for _ in range(2):
-        assert (
-            host.run("adoption/secure", record, releases)
-            == host.run("adoption/link_log", wal)
-            == SILENT_SUCCESS
-        )
+        assert host.run("adoption/secure", record, releases) == SILENT_SUCCESS
+        assert host.run("adoption/link_log", wal) == SILENT_SUCCESS
     assert (releases.stat().st_mode & 0o777, (wal / "wal/0.wal").read_text()) == (0o755, "log")
 
     assert host.run("adoption/end_record", record, releases, wal) == SILENT_SUCCESS

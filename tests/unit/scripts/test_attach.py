@@ -1,4 +1,8 @@
-"""The scripts that read a member which we do not manage."""
+"""The scripts that read a member which we do not manage.
+
+They run on this machine, among fake programs. The head of each file in `etcdctl_remote/scripts/` explains its
+arguments; an empty argument means that there is no such thing, for example no unit.
+"""
 
 from __future__ import annotations
 
@@ -45,9 +49,11 @@ def test_only_the_certificates_of_a_file_leave_the_host(tmp_path):
 
 @runs("attach/read")
 def test_a_file_is_read_with_the_groups_that_the_unit_adds(tmp_path):
+    # We are root, etcd's user has the groups 990 and 4, and the group `keys` is 120. setpriv prints its options.
     fake_program(tmp_path / "id", '[ "$1" = -u ] && echo 0 || echo 990 4')
     fake_program(tmp_path / "getent", '[ "$3" = keys ] && echo keys:x:120:ops')
     fake_program(tmp_path / "setpriv", 'echo "$1 $2 $3"')
+    # Of the unit's groups, only `keys` and 77 are usable. The others are empty, unknown or malformed.
     reader = Reader("etcd", ("keys", "", "77", "deleted", "bad:0"))
     line = script_output("attach/read", *reader.arguments, "whole", tmp_path / "id", programs=tmp_path)
     assert base64.b64decode(line) == b"--reuid=etcd --regid=990 --groups=990,4,77,120\n"
@@ -75,10 +81,12 @@ def test_the_etcdctl_beside_etcd_is_preferred_to_that_in_the_path(tmp_path):
 @runs("attach/find")
 def test_a_stopped_unit_is_found_and_a_stopped_docker_is_not_asked(tmp_path):
     (tmp_path / "store.service").write_text("ExecStart=/opt/etcd --name a\n")
+    # `systemctl show` describes a stopped unit. Any other call says that a unit, such as Docker's, is inactive.
     show = "echo Id=store.service; echo MainPID=0; echo 'ExecStart={ argv[]=/opt/etcd --name a ; ignore_errors=no }'"
     show += """; echo 'Environment=ETCD_ROOT_PASSWORD=hidden "AWS_SECRET_KEY=also hidden" ETCD_DATA_DIR=/d'"""
     fake_program(tmp_path / "systemctl", f'[ "$1" = show ] || exit 3; {show}')
     fake_program(tmp_path / "docker", f"touch {tmp_path}/asked")
+    # Keep the script from finding this machine's own units, processes and containers.
     swapped = dict.fromkeys(("/lib/systemd/system", "/proc", "/var/lib/containers"), tmp_path)
     output = script_output("attach/find", tmp_path, "", swapped=swapped, programs=tmp_path)
     assert b"hidden" not in base64.b64decode(output.partition("show=")[2])
@@ -136,9 +144,11 @@ def test_only_the_cluster_token_is_read_from_an_environment_file(tmp_path):
 def test_the_log_of_a_pod_reaches_back_beyond_its_last_start(tmp_path):
     folder = tmp_path / "kube-system_etcd-n1_1/etcd"
     folder.mkdir(parents=True)
-    for at, (name, text) in enumerate({"9.log": "a\nb\n", "9.log.1.gz": "packed\n", "10.log": "c\n"}.items()):
+    # Each start of the pod has its own file. The oldest comes first here.
+    logs = {"9.log": "a\nb\n", "9.log.1.gz": "packed\n", "10.log": "c\n"}
+    for mtime, (name, text) in enumerate(logs.items()):
         (folder / name).write_text(text)
-        os.utime(folder / name, (at, at))
+        os.utime(folder / name, (mtime, mtime))
     # The last two lines of the log.
     assert script_output("attach/pod_log", 2, "", swapped={"/var/log/pods": tmp_path}) == "b\nc\n"
 
@@ -186,6 +196,7 @@ def test_a_manifest_comes_back_as_the_same_file_and_the_log_is_kept(tmp_path):
 
 @runs("attach/await_process")
 def test_the_wait_for_a_process_has_an_end():
+    # Wait 0 s for a program that does not exist: it has ended, but it will never run.
     waits = [
         sh(scripts.load("attach/await_process"), "no-such-name", state, 0) for state in ("ended", "running")
     ]
@@ -205,6 +216,7 @@ def test_swapped_data_is_put_back_and_neither_is_deleted(tmp_path):
 
 @pytest.mark.parametrize(("verb", "in_place"), [("swap", "new"), ("put_back", "old")])
 def test_a_member_that_a_boot_made_between_the_renames_is_moved_aside_too(tmp_path, verb, in_place):
+    # The restore was cut off after it had moved the old data to `kept`. A boot then made an empty member.
     for path in ("kept/member/wal/old", "member/wal/empty", "etcdctl-remote.restored/member/wal/new"):
         (tmp_path / path).mkdir(parents=True)
     script_output(f"restore/{verb}", tmp_path, "", "", "kept", "made")
@@ -214,6 +226,7 @@ def test_a_member_that_a_boot_made_between_the_renames_is_moved_aside_too(tmp_pa
 
 @runs("attach/before_restore")
 def test_stray_manifests_are_found_but_other_pods_are_no_strays(tmp_path):
+    # A stray is a second manifest of etcd or of the API server, which the kubelet would start as well.
     strays = {"etcd.yaml.bak": "", "old.yaml": "  name: etcd\n", "api.json": '{"name":"kube-apiserver"}'}
     others = {"etcd.yaml": "name: etcd", ".etcd.yaml.swp": "", "vip.yaml": "name: etcd-certs"}
     others["api.yaml"] = "- --etcd-servers=https://127.0.0.1:23790"
@@ -226,11 +239,12 @@ def test_stray_manifests_are_found_but_other_pods_are_no_strays(tmp_path):
         script_output("attach/before_restore", tmp_path, 0, "", 2379, *manifests, NO_PROCESS).splitlines()
     )
     assert set(facts["strays"].split()) == {str(tmp_path / name) for name in strays}
-    assert facts["api_server"] == ""
+    assert facts["api_server"] == ""  # its manifest names another port than 2379
 
 
 def test_the_open_database_proves_the_data_directory(tmp_path):
     def other_database(data):
+        """Return the database that etcd, played by this process, has open, unless it is the one in `data`."""
         output = script_output(
             "attach/before_restore", data, 0, "", 2379, *[tmp_path / "none"] * 4, os.getpid()
         )

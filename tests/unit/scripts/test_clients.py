@@ -1,4 +1,11 @@
-"""The scripts for the hosts of clients, and the login of etcdctl."""
+"""The scripts for the hosts of clients, and the one that lists the connections to etcd.
+
+A client's certificate, key and password are a *set*, which has a directory of its own. The link `current` names the newest
+set, and `loaded` the one that the client uses.
+
+The fixture `host` is this machine. `host.add(name, code)` puts a fake program first in PATH, and `host.calls` lists the
+calls of all fakes. `host.run(script, *arguments)` runs a script, and returns its exit code, stdout and stderr.
+"""
 
 from __future__ import annotations
 
@@ -71,7 +78,7 @@ def test_nothing_is_read_below_a_directory_that_others_can_change(host, roots_fo
     (roots_folder / "app/current").mkdir(parents=True)
     roots_folder.chmod(0o777)
     _, answer = observe_client(host, roots_folder / "app", "no-such-group")
-    assert "".join(answer["open"]) == f"{roots_folder}/"
+    assert "".join(answer["open"]) == f"{roots_folder}/"  # the directory that others can change
     assert answer["group"] == []
     assert "current" not in answer
 
@@ -94,7 +101,10 @@ def deliver(host, folder, number, *extra_files):
 
 @contextmanager
 def container(folder):
-    """Mount `current` in a namespace of its own, and yield what is seen there."""
+    """Play a container: mount `current` in a namespace of its own, and yield the path of that mount.
+
+    The mount stays on the set that `current` names now, wherever the link points later.
+    """
     (folder / "inside").mkdir()
     words = ["unshare", "--mount", "sh", "-c", "mount --bind current inside && echo && exec cat"]
     with subprocess.Popen(words, cwd=folder, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
@@ -113,6 +123,7 @@ def texts(folder):
 def test_a_container_gets_each_new_set_until_it_ends(host, roots_folder):
     deliver(host, roots_folder, 1)
     with container(roots_folder) as inside:
+        # A set with one more file, then the mounted set itself again, then two new ones.
         for number, *extra_files in ((2, "password"), (1,), (3,), (4,)):
             deliver(host, roots_folder, number, *extra_files)
             expected = dict.fromkeys(("client.key", *extra_files), str(number))
@@ -139,9 +150,11 @@ def test_outdated_mounts_are_seen_and_those_of_other_users_get_no_key(host, root
         deliver(host, roots_folder, 12)
         assert mount_flags() == {"outdated": False, "deleted": False}
 
+        # The container has the old key again.
         (inside / "client.key").write_text("11")
         assert mount_flags() == {"outdated": True, "deleted": False}
 
+        # A mounted set that another user owns is deleted instead of updated.
         shutil.chown(inside, "nobody")
         deliver(host, roots_folder, 13)
         assert mount_flags() == {"outdated": False, "deleted": True}
@@ -166,7 +179,7 @@ def test_each_reload_changes_the_manifest_and_fails_while_the_old_process_runs(h
     manifest.chmod(0o600)
     (tmp_path / "endpoints").write_text("https://a:1,https://[::1]:2\n")
 
-    # The old process keeps running.
+    # The old process, which the script knows by this flag, keeps running until its input is closed.
     with subprocess.Popen(
         ["sh", "-c", "read _", f"--etcd-certfile={tmp_path}/client.crt"], stdin=subprocess.PIPE
     ):
@@ -205,6 +218,7 @@ def test_a_manifest_stays_if_it_cannot_be_updated(host, tmp_path, text, endpoint
 
 @runs("clients/reload")
 @pytest.mark.parametrize(
+    # The client's two shell commands from the inventory, the script's exit code, and the fakes that were called.
     ("reload", "ready", "code", "calls"),
     [
         ("restart app", "ready", 0, ["restart app", "ready "]),
@@ -225,6 +239,7 @@ def test_a_reload_is_recorded_only_once_the_client_is_ready(host, tmp_path, relo
 def test_patroni_is_asked_for_its_version_without_roots_rights(host):
     host.add("sed")  # a Patroni that runs on this machine is not found
     host.add("patroni", "echo patroni 4.0.7")
+    # This fake skips its options, and runs the command after `--`. 65534 is `nobody`.
     host.add("setpriv", 'while [ "$1" != -- ]; do shift; done; shift; exec "$@"')
     assert host.run("clients/patroni")[:2] == (0, "patroni 4.0.7\n")
     assert any(call.startswith("setpriv --reuid=65534") for call in host.calls) == (os.geteuid() == 0)
@@ -242,5 +257,7 @@ def test_connections_of_etcd_and_of_sshd_are_no_clients(host):
 """
     host.add("ss", f"cat <<'END'{lines}END")
     connections = read_connections(host.run("observe/connections", 2379).stdout.splitlines())
-    clients = {end for ends in connections for end in ends if end[1] != "2379"} - own_ends(connections, pid=7)
+    # An end is an address and a port. Those of etcd itself (pid 7) and of sshd are our own.
+    calling_ends = {end for ends in connections for end in ends if end[1] != "2379"}
+    clients = calling_ends - own_ends(connections, pid=7)
     assert clients == {("10.0.0.9", "1000"), ("127.0.0.1", "1003")}

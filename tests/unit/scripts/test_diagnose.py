@@ -1,4 +1,8 @@
-"""The scripts of `diagnose`, with their readers."""
+"""The scripts of `diagnose`, with their readers.
+
+The scripts run on this machine. `host.add(name, code)` puts a fake program into `host.path`. The journal is read with its
+newest line first, and a log's `complete_since` is the time before which events may be missing.
+"""
 
 from __future__ import annotations
 
@@ -22,6 +26,7 @@ from tests.simulation.fake_hosts import LocalHost
 
 
 def journal_line(at, message, **fields):
+    """Return a warning of etcd as journalctl prints it. `at` is its Unix time."""
     return f"{at:.6f} n1 etcd[7]: {json.dumps({'level': 'warn', 'msg': message, 'ts': 0, **fields})}"
 
 
@@ -34,6 +39,7 @@ def read_log(host, lines, then=""):
 
 @runs("diagnose/log")
 def test_a_flood_is_thinned_and_hides_no_rare_event(host):
+    # Ten lines a second, from the time 9000 back to 8500.
     flood = [
         journal_line(9000 - number / 10, EventKind.SLOW_APPLY.value, took="1.5s") for number in range(5000)
     ]
@@ -55,6 +61,7 @@ def test_a_flood_is_thinned_and_hides_no_rare_event(host):
 @runs("diagnose/log")
 def test_a_key_cannot_pose_as_an_event_and_a_journal_that_ends_early_says_so(host):
     lines = [
+        # An event's words in a key, and a message that only begins like an event.
         journal_line(9, "trace", key="slow fdatasync"),
         journal_line(8, "Starting over"),
         journal_line(7, "a short cut"),
@@ -66,15 +73,18 @@ def test_a_key_cannot_pose_as_an_event_and_a_journal_that_ends_early_says_so(hos
 
 @runs("diagnose/sample")
 def test_counters_of_this_process_are_read_twice(host):
-    host.add("systemctl", f"echo {os.getpid()}")
+    host.add("systemctl", f"echo {os.getpid()}")  # this process plays etcd
+    # `ss` shows one peer connection: its two ends, and then its counters.
     ends = "[::ffff:10.0.0.1]:2380,[fd00::2]:9"
     host.add(
         "ss", f"echo 0 0 {ends.replace(',', ' ')}; printf '\\t cubic rtt:1.5/9 retrans:1/7 minrtt:0.2\\n'"
     )
     output = LocalHost("n1", host.path).run(
+        # The seconds between the two readings, the peer port and the client port.
         Command(scripts.load("diagnose/sample"), ("0.05", "2380", "2379"))
     )
     samples = Samples.parse(unpack_text(output.stdout))
+    # `rise` is the growth between the readings. `samples[name]` is the second reading, or 0 if it is missing.
     assert samples.rise("uptime") > 0
     assert min(samples[name] for name in ("ticks", "MemTotal:", "MemAvailable:")) > 0
     assert samples.second["stopped"] == 0

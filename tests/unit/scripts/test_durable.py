@@ -1,4 +1,7 @@
-"""No script goes around `lib/durable.sh`, and the check with strace notices what a power cut would lose."""
+"""No script goes around `lib/durable.sh`, and the check with strace notices what a power cut would lose.
+
+That library syncs each change to the disk. The first tests search the scripts' text for writes that do not use it.
+"""
 
 from __future__ import annotations
 
@@ -47,12 +50,15 @@ STAGING = {
     "lib/write": ['mkdir -- "$@"', "tar -xmpf - -C / --no-same-owner || {", 'chown -h -- "$owner" "$@"']
 }
 """Lines that fill several temporary directories at once, so that `$new` cannot name them."""
+# Programs that write. The lookaheads except `mktemp -u`, which only prints a name, and a tar to standard output.
 PROGRAMS = (
     "mv|cp|ln|rm|rmdir|unlink|mkdir|mktemp(?! -u)|install|touch|tee|truncate|tar(?! -cSf - )"
     "|chown|chgrp|chmod|restorecon --"
 )
 WRITES = re.compile(
+    # Such a program as a word of its own, `find -delete` or `dd of=`;
     rf"(?<![\w$/.-])({PROGRAMS}|systemctl (enable|disable|mask|unmask)|sed -i) | -delete| of="
+    # or a redirection with `>` or `>>` to a file outside /dev and /proc.
     r"|(?<![<\\])>>? ?(?!/dev/|/proc/)[\"$/a-z]"
 )
 
@@ -66,9 +72,10 @@ def unsynced_writes(lines):
     """Find lines that write, unless they prepare `$new` or a sync follows at once."""
     writes = []
     for line, next_line in pairwise([*lines, ""]):
-        command = re.sub(r'echo "[^"]*"', "", line)
-        # `$new` is a temporary file. A `mv` only prepares it if `$new` is the target.
-        prepares = '"$new' in command and not re.search(r'\bmv (?!.* "\$new[^"]*"( &&|$))', command)
+        command = re.sub(r'echo "[^"]*"', "", line)  # a message is not a command
+        # Scripts call their temporary file `$new`. `mv a "$new"` only prepares it, but `mv "$new" a` is a real write.
+        moves_elsewhere = re.search(r'\bmv (?!.* "\$new[^"]*"( &&|$))', command)
+        prepares = '"$new' in command and not moves_elsewhere
         is_synced = re.search(r"\bsync_(paths|parents|tree) ", f"{command}\n{next_line}")
         if WRITES.search(command) and not prepares and not is_synced:
             writes.append(line)
@@ -78,6 +85,7 @@ def unsynced_writes(lines):
 def test_no_script_writes_around_the_library():
     writes = {name: unsynced_writes(code_lines(name)) for name in NAMES if name != "lib/durable"}
     assert {name: lines for name, lines in writes.items() if lines and name not in NOTHING_TO_KEEP} == STAGING
+    # No script is excused without need.
     assert {name for name in NOTHING_TO_KEEP - set(sync_order.TRIALS) if not writes[name]} == set()
 
 
@@ -139,6 +147,7 @@ def test_a_failed_sync_fails_the_write_and_keeps_the_old_content(host, tmp_path)
 @runs()
 def test_the_identity_changes_without_room_for_a_second_file(tmp_path):
     (tmp_path / "identity").write_text("old")
+    # Writing the temporary file fails as on a full disk. The marker `member` becomes a link to the identity.
     (tmp_path / ".etcdctl-remote.new").symlink_to("/dev/full")
     command = sh(
         scripts.load("lib/mark") + 'mark_member "$@"', tmp_path / "member", tmp_path / "identity", "new\n"

@@ -1,4 +1,11 @@
-"""A unit that was edited and not reloaded is judged by its files, and reloaded only when its member starts."""
+"""A unit that was edited and not reloaded is judged by its files, and reloaded only when its member starts.
+
+systemd still shows what it has loaded (`LOADED`), while the files hold what the next start would get. In a unit, `%p` is
+its name, here `store`, and `%b` is the boot ID, which our reader does not know.
+
+The fixture `host` is this machine. `host.add(name, code)` puts a fake program first in PATH, and `host.calls` lists the
+calls of all fakes. `host.run(script, *arguments)` runs a script, and returns its exit code, stdout and stderr.
+"""
 
 from __future__ import annotations
 
@@ -33,6 +40,8 @@ def install(host, folder, unit, drop_in="", noticed="yes"):
         (folder / "store.service.d/new.conf").write_text(f"[Service]\n{drop_in}")
     shown = f"Id=store.service\nMainPID=0\n{LOADED}\nNeedDaemonReload={noticed}\n"
     (folder / "shown").write_text(f"{shown}FragmentPath={folder}/store.service\n")
+    # `show` prints the file `shown`, and `--value` prints nothing, except for LoadState. `start` keeps a copy of the
+    # trial's unit as `started`, and reports the exit code 0 as the trial would. All else fails.
     host.add(
         "systemctl",
         f"""cd {folder}; case $* in
@@ -47,6 +56,7 @@ def install(host, folder, unit, drop_in="", noticed="yes"):
 
 
 def scan(host, folder):
+    """Run the script that finds etcd, with `folder` in the place of this machine's units, processes and containers."""
     swapped = dict.fromkeys(("/lib/systemd/system", "/proc", "/var/lib/containers"), folder)
     _, output, _ = host.run("attach/find", folder, "", swapped=swapped)
     assert "systemctl daemon-reload" not in host.calls
@@ -102,6 +112,7 @@ def test_secrets_in_the_files_stay_on_the_host(host, tmp_path):
     ("setting", "code"), [("EnvironmentFile=-/lost", NOT_LOADED), ("EnvironmentFile=/lost", 1)]
 )
 def test_the_trial_takes_the_edited_files(host, tmp_path, setting, code):
+    """The trial starts a copy of the unit, t.service, to learn whether the member would start again."""
     place = tmp_path / "trial"
     drop_in = f"{setting}\nExecStart=\nExecStart={host.add('etcd')} --name new"
     install(host, tmp_path, f"User={getpass.getuser()}\nExecStart=/gone/etcd", drop_in, noticed="no")
@@ -125,5 +136,6 @@ def test_only_an_edited_unit_is_reloaded_before_its_start(host, step, edited):
     host.add("systemctl")
     planned = step("n1", runner=Unit("store.service", edited=edited))
     planned.run(LocalHost("n1", host.path), lambda *_: None)
-    assert (host.calls[0] == "systemctl daemon-reload") == ("reloaded" in str(planned)) == edited
+    assert (host.calls[0] == "systemctl daemon-reload") == edited
+    assert ("reloaded" in str(planned)) == edited  # the plan says so
     assert "start --no-block" in host.calls[-1]

@@ -1,4 +1,8 @@
-"""The folder `scripts` has all that runs on hosts. These tests check what docs/architecture.md promises an auditor."""
+"""The folder `scripts` has all that runs on hosts. These tests check what docs/architecture.md promises an auditor.
+
+Most tests search the syntax trees of the package, or the text of the scripts. A script's name is its path in the folder
+without `.sh`, such as `systemd/lint`.
+"""
 
 from __future__ import annotations
 
@@ -53,10 +57,10 @@ def loaded_script_name(node: ast.expr) -> str | None:
 
 def commands() -> Iterator[tuple[str, ast.Call]]:
     """Find the calls that create a `Command` for a host. Files that define a class of that name are skipped."""
-    defines = {
+    with_own_class = {
         file for file, tree in sources().items() if "Command" in (getattr(n, "name", "") for n in tree.body)
     }
-    return ((file, call) for file, call in calls("Command") if file not in defines)
+    return ((file, call) for file, call in calls("Command") if file not in with_own_class)
 
 
 # -- nothing else runs -------------------------------------------------------------------------
@@ -73,6 +77,7 @@ def test_a_commands_script_is_only_changed_by_prepending_another_script() -> Non
     prepended = {loaded_script_name(call.args[0]) for _, call in calls("after") if call.args} - {None}
     assert prepended == {"lock/under", "lock/beside", "lock/due", "local/guard", "transfer/slow_line"}
 
+    # All calls of the form `replace(..., script=...)`.
     changed = [
         (file, word.value)
         for file, call in calls("replace")
@@ -89,6 +94,7 @@ def test_there_are_two_ways_to_start_a_program_over_ssh() -> None:
     # One of the two starts a shell that waits for a command.
     assert [file for file, _ in calls("exec_command")] == ["remote/connection.py"] * 2
     assert not calls("invoke_shell")
+    # What the callers have a connection run: the line that starts a `Command`, and the checksum on an SFTP server.
     opened = [
         call
         for _, call in (*calls("session"), *calls("shell"))
@@ -102,6 +108,7 @@ def test_there_are_two_ways_to_start_a_program_over_ssh() -> None:
 
 def test_no_argument_is_a_program_for_a_shell() -> None:
     assert [name for name in TEXTS if re.search(r"\beval\b", code(name))] == ["ssh/boot", "ssh/wait"]
+    # The PROGRAM of each tuple or list that has `"sh", "-c", PROGRAM`, or the same with bash.
     shell_programs = {
         file: node.elts[at + 2]
         for file, tree in sources().items()
@@ -115,6 +122,7 @@ def test_no_argument_is_a_program_for_a_shell() -> None:
 
 
 def test_no_python_string_is_a_shell_program() -> None:
+    # Signs of shell code: `"$1` and the like, `; do`, `; then`, a line `done`, `fi` or `esac`, and `2>/dev/null`.
     shell = re.compile(r'"\$[@1-9{(]|; (do|then)$|^ *(done|fi|esac)$|2>/dev/null', re.M)
     for path in PACKAGE.rglob("*.py"):
         for line, text in strings(path.read_text("utf-8")):
@@ -164,6 +172,7 @@ def code(name: str) -> str:
 
 def test_every_file_is_used() -> None:
     by_python = {loaded_script_name(call) for _, call in calls("load")}
+    # A script includes another with a line `. NAME.sh`, or quotes it with `$(cat NAME.sh)`.
     by_scripts = {
         included for name in TEXTS for included in re.findall(r"(?:^\. |\(cat )(\S+)\.sh", code(name), re.M)
     }
@@ -183,6 +192,7 @@ def test_every_script_is_run_under_both_shells() -> None:
 
 
 def test_every_script_has_a_header() -> None:
+    # The shebang, a description, `# Arguments:` and `# Writes:`. Each comment may have several lines.
     header = re.compile(r"#!/bin/(sh|bash)\n(# .*\n)+# Arguments: (.*\n# )+Writes: ")
     assert {name for name in SCRIPT_NAMES if not header.match(TEXTS[name])} == set()
 
@@ -201,18 +211,20 @@ def test_read_only_commands_use_scripts_declared_to_write_nothing() -> None:
 def test_no_comment_is_sent_and_each_script_fits_in_an_argument() -> None:
     """Linux allows 128 KiB for one argument, and a streamed script is passed as one, together with its own arguments."""
     for name in SCRIPT_NAMES:
+        # No comment is left, and no reference to another script.
         assert not re.search(r"^ *(#|\. lib/)|\(cat \S+\.sh\)", scripts.load(name), re.M), name
         assert len(scripts.load(name)) < 32 << 10, name
 
 
 def test_dropping_comments_changes_no_program(tmp_path: Path) -> None:
     def parse_with_bash(texts: list[str]) -> list[str]:
+        """Make each script the body of a function, and have bash print that function in its normal form."""
         program = tmp_path / "functions.sh"  # from a pipe, bash reads one byte at a time
         program.write_text("".join(f"f() {{\n{text}}}\ndeclare -f f\n" for text in texts), "utf-8")
         process = subprocess.run(["bash", program], capture_output=True, text=True, check=True)
         return process.stdout.splitlines()
 
-    sent = [scripts._UNSENT.sub("", text) for text in TEXTS.values()]
+    sent = [scripts._UNSENT.sub("", text) for text in TEXTS.values()]  # without comments and empty lines
     assert parse_with_bash(sent) == parse_with_bash(list(TEXTS.values()))
     flat = parse_with_bash([scripts._INDENTATION.sub("", text) for text in sent])
     assert [line.lstrip() for line in flat] == [line.lstrip() for line in parse_with_bash(sent)]

@@ -1,4 +1,7 @@
-"""The first start of a learner, beside the data of a member that we do not manage."""
+"""The first start of a learner, beside the data of a member that we do not manage.
+
+The script runs etcd in the folder `PREPARED` of the data directory, and stops it once its log says that it is ready.
+"""
 
 from __future__ import annotations
 
@@ -21,10 +24,12 @@ def join(data, etcd, patience=60):
 
 @runs("attach/join", "attach/join.owner")
 def test_a_learner_that_is_ready_is_stopped_and_its_data_stays(tmp_path):
+    # This etcd writes its flags into `member`, in the place of data.
     process = join(tmp_path, 'echo "$@" >member; echo ready to serve client requests; exec sleep 60')
     assert process.returncode == 0, process.stderr
     assert "--initial-cluster-state=existing" in (tmp_path / PREPARED / "member").read_text()
     with pytest.raises(ProcessLookupError):
+        # Signal 0 only asks whether the process exists.
         os.kill(int((tmp_path / PREPARED / "pid").read_text()), 0)
 
 

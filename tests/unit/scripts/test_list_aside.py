@@ -1,4 +1,8 @@
-"""The folders of old data are found wherever a task, or its advice, has moved them."""
+"""The folders of old data are found wherever a task, or its advice, has moved them.
+
+The data directory is `etcd`, and `log` is the separate directory of the write-ahead log, if there is one. Old data lies
+beside them (`etcd.DATE`), or in them (`etcd/moved-aside.DATE`).
+"""
 
 from __future__ import annotations
 
@@ -20,14 +24,16 @@ def touch_files(root, *files):
 
 
 def list_folders(host, root, wal=""):
-    words = (str(root / "etcd"), wal and str(root / wal))
-    code, text, *_ = host.run("data/list_aside", *words)
+    data_dir = str(root / "etcd")
+    wal_dir = str(root / wal) if wal else ""
+    code, text, *_ = host.run("data/list_aside", data_dir, wal_dir)
     assert code == 0
-    return parse_folders("n1", text, *words)
+    return parse_folders("n1", text, data_dir, wal_dir)
 
 
 @runs("data/list_aside")
 @pytest.mark.parametrize(
+    # Where the old data is, where its log is, and the name under which they are listed.
     ("member", "log", "name"),
     [
         (f"etcd.{DATE}/member", f"log.{DATE}", f"etcd.{DATE}"),
@@ -48,11 +54,13 @@ def test_a_folder_is_found_with_its_own_log_and_never_with_the_one_in_use(host, 
 
 @runs("data/list_aside")
 def test_the_newest_folder_comes_first_and_a_folder_without_data_is_left_out(host, tmp_path):
+    # Besides these two, one folder has no database, and one has a line break in its name.
     undone = f"etcd/moved-aside.{DATE}-undone/member/snap/db"
     older = f"etcd.{LATER}/member/snap/db"
     touch_files(
         tmp_path, undone, older, f"etcd/moved-aside.{DATE}/whole", "etcd/moved-aside.a\nb/member/snap/db"
     )
+    # The time of the database counts, not the date in the name.
     os.utime(tmp_path / older, (1000, 1000))
     first, second = list_folders(host, tmp_path)
     assert (first.name, second.name) == (f"moved-aside.{DATE}-undone", f"etcd.{LATER}")
