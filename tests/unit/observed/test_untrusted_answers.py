@@ -117,7 +117,7 @@ def test_damaged_gateway_json_gives_only_safe_values(status: str, members: str) 
 def test_invalid_member_name_is_replaced_by_the_id() -> None:
     output = [
         (1, "x\nExecStartPre=+/bin/true", ["https://10.0.0.1:2380", 'https://a,b="c$d:2380']),
-        (2, "1", ["https://10.0.0.2:2380"]),  # valid, but member 1 now goes by this name
+        (2, "1", ["https://10.0.0.2:2380"]),  # could be mistaken for the ID of member 1
         (3, "etcd-0.etcd", ["https://etcd-0.etcd:2380"]),
         (171, "$(id)", ["https://[::1]:99999"]),
     ]
