@@ -1,7 +1,7 @@
 """A learner whose disk fills up keeps running, and the leader sends it the database for ever.
 
 In each lab n1 to n3 are the members (`list_only_base`), and n4 is to be added. `disks` gives each node a small disk, in
-MB.
+MiB.
 """
 
 from __future__ import annotations
