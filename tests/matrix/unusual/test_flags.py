@@ -1,4 +1,9 @@
-"""Settings of etcd that few clusters have. etcd works with each, so the tasks must accept it: see acceptance.py."""
+"""Settings of etcd that few clusters have. etcd works with each, so the tasks must accept it: see acceptance.py.
+
+The fixture `cluster` is an etcd that was installed by hand. A setup is one member's settings, unit options and files.
+`assert_accepted` applies a change to every member's usual setup, proves that etcd works, and runs the tasks. `reissue`
+replaces certificates with ones that differ as given. `host.second` is a host's second address.
+"""
 
 from __future__ import annotations
 
@@ -21,6 +26,7 @@ CREATE_FOLDER = f"install -d -o {USER} /srv/etcd"
 
 
 def settings(changes):
+    """Return a change that only sets these settings."""
     return lambda setup: setup.with_settings(changes)
 
 
@@ -72,6 +78,7 @@ def test_allowed_names_that_only_the_peer_certificate_has(cluster):
         allowed = {"peer-cert-allowed-cn": "peer", "client-cert-allowed-hostname": "client.test"}
         return reissue(setup, [PEER_FILE], names=("client.test",)).with_settings(allowed)
 
+    # `application` is the certificate with which the test itself asks the members. It needs the allowed name too.
     cluster.application = replace(cluster.application, names=("client.test",))
     assert_accepted(cluster, restrict, style="flags")
 
@@ -79,12 +86,13 @@ def test_allowed_names_that_only_the_peer_certificate_has(cluster):
 def test_revocation_lists(cluster):
     now = datetime.datetime.now(datetime.UTC)
     issuer = x509.load_pem_x509_certificate(cluster.ca.pem()).subject
+    # A valid list from the cluster's CA, which revokes no certificate.
     builder = x509.CertificateRevocationListBuilder(issuer, now, now + datetime.timedelta(days=30))
-    revoked = builder.sign(cluster.ca.key, hashes.SHA256()).public_bytes(serialization.Encoding.DER)
+    empty_list = builder.sign(cluster.ca.key, hashes.SHA256()).public_bytes(serialization.Encoding.DER)
     path = f"{PKI}/revoked.crl"
 
     def revoke(setup):
-        return setup.with_files({path: File(revoked)}).with_settings(
+        return setup.with_files({path: File(empty_list)}).with_settings(
             {"client-crl-file": path, "peer-crl-file": path}
         )
 
@@ -112,6 +120,7 @@ def test_unix_socket_and_a_separate_port_for_http(cluster):
 
 
 def test_relative_paths_in_a_config_file(cluster):
+    # Both paths are relative to the working directory, /var/lib/etcd.
     def relative(setup):
         setup = replace_in_settings(setup, PKI, "../../../etc/etcd/ssl").with_settings({"data-dir": "data"})
         return setup.with_options(f"WorkingDirectory={DATA}")

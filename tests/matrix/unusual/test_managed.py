@@ -1,4 +1,4 @@
-"""A managed cluster has checks of its own, which must accept what works too."""
+"""`check` and `restart` accept an unusual firewall that works for etcd, also on a cluster that we have deployed."""
 
 from __future__ import annotations
 
@@ -15,6 +15,7 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 def test_check_accepts_a_firewall_that_admits_only_etcds_user(lab3, target):
     saved_cluster.restore(lab3)
     n2 = lab3.node("n2")
+    # On n2, only etcd's user may connect to the peers, so a test as any other user fails.
     execute(n2, f"iptables -w -A OUTPUT -p tcp --dport 2380 -m owner ! --uid-owner etcd -j {target}")
     drive.must(lab3, "check")
     drive.must(lab3, "restart", "--node", "n2", "-y")

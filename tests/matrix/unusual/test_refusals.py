@@ -1,4 +1,9 @@
-"""A harmful change since the members started still causes a refusal, however unusual their set-up is."""
+"""A harmful change since the members started still causes a refusal, however unusual their set-up is.
+
+The fixture `cluster` is an etcd that was installed by hand. A setup is one member's settings, unit options and files.
+`attach_working` starts it with a change to each setup, and attaches it. `cluster.edit` writes files without a restart. Our
+library cannot parse a certificate with EXPLICIT_CA_FALSE, but etcd can.
+"""
 
 from __future__ import annotations
 
@@ -41,6 +46,7 @@ def test_files_that_have_changed_since_the_start_are_judged(cluster):
 
 
 def test_a_config_file_that_now_names_an_older_and_wrong_ca_is_judged(cluster):
+    # This file exists before the members start, so only the config file is newer than their processes.
     other = "/etc/etcd/other-ca.pem"
     attach_working(
         cluster, lambda setup: setup.with_files({other: File(Certificate("other CA").pem())}), style="file"
@@ -54,6 +60,7 @@ def test_members_whose_client_port_is_closed_to_us_do_not_restart_together(clust
     before = attached.processes(cluster.lab)
     for target in ("DROP", "REJECT"):
         for node in cluster.lab.nodes:
+            # `--syn` blocks only new connections, so the members keep serving.
             execute(node, 'iptables -w -I OUTPUT -p tcp --syn --dport 2379 -j "$1"', target)
         refused = attached.run(cluster.lab, f"restart --confirm {cluster.lab.name}", exit_codes.REFUSED)
         assert "could not be asked" in refused.err
@@ -85,6 +92,7 @@ def test_a_firewall_that_also_blocks_etcds_user_is_refused(cluster):
 
 def test_restart_is_refused_once_nat_no_longer_works(cluster):
     attach_behind_nat(cluster)
+    # n1's name resolves to an address that no host has, and NAT translates it. The new rule exempts it from NAT on n3.
     unused = cluster.working["n1"].host.unused
     execute(
         cluster.lab.node("n3"),

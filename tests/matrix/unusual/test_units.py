@@ -1,4 +1,9 @@
-"""Options of systemd that change what etcd sees, or how it starts. The tasks must accept each: see acceptance.py."""
+"""Options of systemd that change what etcd sees, or how it starts. The tasks must accept each: see acceptance.py.
+
+The fixture `cluster` is an etcd that was installed by hand. A setup is one member's settings, unit options and files.
+`assert_accepted` applies a change to every member's usual setup, proves that etcd works, and runs the tasks. An option
+with an empty value, such as `ExecStart=`, drops the unit's earlier values.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +17,7 @@ from .changes import give_keys_to_root, move_files, replace_in_settings
 
 pytestmark = pytest.mark.cluster
 
-VAULT = "/etc/etcd/vault"
+VAULT = "/etc/etcd/vault"  # another folder for the certificates, which are usually in PKI
 SANDBOX = (
     "ProtectSystem=strict",
     f"ReadWritePaths={DATA}",
@@ -30,6 +35,7 @@ SANDBOX = (
 
 
 def options(*lines):
+    """Return a change that only adds these lines to the unit."""
     return lambda setup: setup.with_options(*lines)
 
 
@@ -45,6 +51,7 @@ def with_credentials(setup, folder):
     real host, but not in a container.
     """
     setup = setup.with_commands("mount --make-shared /run")
+    # systemd names each file of the folder after the credential: ca.pem becomes tls_ca.pem.
     return replace_in_settings(in_vault(setup), f"{PKI}/", f"{folder}/tls_").with_options(
         f"LoadCredential=tls:{VAULT}"
     )
@@ -106,6 +113,7 @@ def test_data_directory_named_by_a_variable_of_systemd(cluster):
 def test_keys_copied_into_a_private_tmp_before_each_start(cluster):
     def copy(setup):
         setup = replace_in_settings(in_vault(setup), PKI, "/tmp/ssl")
+        # With `!`, the command runs as root, but sees the service's private /tmp.
         command = f"ExecStartPre=!/bin/sh -c 'cp -r {VAULT} /tmp/ssl && chown -R {USER} /tmp/ssl'"
         return setup.with_options("PrivateTmp=yes", command)
 

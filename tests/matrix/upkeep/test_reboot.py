@@ -1,4 +1,8 @@
-"""Patch day: hosts reboot one at a time, and a failure leaves the others untouched."""
+"""Patch day: hosts reboot one at a time, and a failure leaves the others untouched.
+
+`reboot --run COMMAND` stops a member, runs the command on its host, and then reboots that host. `drive.start` runs a task
+in the background, and `drive.finish` waits for its end.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +19,7 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 
 def boot_times(lab):
-    # Field 22 is the start time of the process.
+    # Field 22 is the start time of process 1, which changes with each boot.
     started = each(lab.nodes, lambda node: execute(node, "cut -d' ' -f22 /proc/1/stat"))
     return dict(zip((node.name for node in lab.nodes), started, strict=True))
 
@@ -29,10 +33,12 @@ def test_every_host_is_patched_while_stopped_and_locked_again_after_its_reboot(l
     clients.equip(lab3, tmp_path)
     before = boot_times(lab3)
     earlier_runs = len(drive.document(lab3, "audit")["runs"])
+    # `hunter2` stands for a secret in the command, which must not reach the journal.
     command = "echo etcd is $(systemctl is-active etcd) # hunter2"
 
     with clients.writing_patiently(lab3, tmp_path) as writes:
         process = drive.start(lab3, "reboot", "--run", command, "-y", "-o", "json")
+        # Once the first host is back, the task must hold its lock there again.
         drive.await_event(lab3, process, "done", "start etcd", runs=earlier_runs)
         (first,) = rebooted_hosts(lab3, before)
         assert execute(lab3.node(first), "flock -n /run/etcdctl-remote.lock true || echo held") == "held\n"
@@ -61,6 +67,7 @@ def test_if_needed_reboots_only_where_the_system_asks(lab3):
     assert all(drive.pids(lab3)[name] == pids[name] for name in ("n1", "n3"))
 
     before = boot_times(lab3)
+    # A patch that needs a reboot only on n3.
     patch = '[ "$(hostname)" != n3 ] || touch /run/reboot-required'
     drive.must(lab3, "reboot", "--if-needed", "--run", patch, "--node", "n1", "--node", "n3", "-y")
     assert rebooted_hosts(lab3, before) == ["n3"]
@@ -98,6 +105,7 @@ def test_the_command_outlives_a_killed_run_and_the_next_run_waits_for_it(lab3):
     until(lambda: execute(node, "ls /var/tmp").count("begun"))
     process.kill()
     drive.finish(process)
+    # The second command succeeds only if the first one has ended before it.
     done = drive.must(lab3, "reboot", "--node", "n2", "--run", "test -e /var/tmp/ended", "-y")
     drive.assert_line(done, "waiting for a command of another run", "reboot --run")
     drive.must(lab3, "health")
@@ -106,6 +114,7 @@ def test_the_command_outlives_a_killed_run_and_the_next_run_waits_for_it(lab3):
 def test_after_an_interrupt_the_member_starts_by_itself_when_the_command_has_ended(lab3):
     saved_cluster.restore(lab3)
     node = lab3.node("n2")
+    # This command runs until the test creates /run/etcd-go.
     wait = "touch /run/etcd-begun; until [ -e /run/etcd-go ]; do sleep 0.2; done"
     process = drive.start(lab3, "reboot", "--node", "n2", "--run", wait, "-y")
     until(lambda: execute(node, "ls /run").count("etcd-begun"))
@@ -128,6 +137,7 @@ def test_the_stopped_member_returns_without_a_reboot_if_another_fails_meanwhile(
     before = boot_times(lab3)
     wait = "until [ -e /run/etcd-go ]; do sleep 0.2; done"
     process = drive.start(lab3, "reboot", "--node", "n1", "--run", wait, "-y")
+    # The file for the command's output appears once the command runs.
     until(lambda: execute(lab3.node("n1"), "ls /run").count("etcdctl-remote.output"))
     execute(lab3.node("n3"), "systemctl stop etcd")
     execute(lab3.node("n1"), "touch /run/etcd-go")

@@ -30,6 +30,7 @@ from tests.reporting import SUMMARY_LINE
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 MB = 1_000_000
+# etcd defragments into a copy of the database, `db.tmp.*`. This prints how many such copies there are.
 COUNT_COPIES = "ls /var/lib/etcd/member/snap/ | grep -c db.tmp || true"
 
 
@@ -72,12 +73,16 @@ def revision(lab: Lab) -> int:
 def fragment_databases(lab: Lab, client: GatewayClient, megabytes: int, keep: int) -> None:
     """Grow the databases to `megabytes`, and then delete and compact all but `keep` megabytes."""
     database_load.fill(client, megabytes)
+    # The keys are numbered by megabyte, so this deletes the first `megabytes - keep` of them.
     database_load.delete(client, "fill", f"{megabytes - keep:05}")
     drive.must(lab, "compact", "-y", "--revision", str(revision(lab)))
 
 
 def check_downtimes(lab: Lab, silences: Mapping[str, float]) -> str:
-    """Assert that no member was unresponsive for longer than the plan predicted. Return each one's time, for the summary."""
+    """Assert that no member was unresponsive for longer than the plan predicted. Return a line for the summary.
+
+    `silences` has the longest time, in seconds, for which each member did not answer.
+    """
     (plan, *_) = (entry for entry in last_run(lab) if entry["event"] == "plan")
     steps = [step for stage in plan["stages"] for step in stage["steps"]]
     estimates = {
@@ -98,6 +103,7 @@ def test_defrag_shrinks_files_within_the_estimated_downtime(
 ) -> None:
     lab = upkeep.lab
     fragment_databases(lab, upkeep.client(), megabytes=30, keep=10)
+    # Defragment only databases that are larger, and have more free space, than these limits.
     limits = ("--size", "20", "--free", "30")
     # Kill the run 0.05 s after its first step began.
     done = drive.run(lab, "any", "0", "0.05", "defrag", "-y", *limits, program=PROGRAM_KILLED_AT)
@@ -123,6 +129,7 @@ def test_defrag_through_the_etcdctl_task_is_refused(upkeep: UpkeepCluster) -> No
 
 
 def test_a_full_database_takes_writes_again(upkeep: UpkeepCluster) -> None:
+    # The causes of the NOSPACE alarm: old revisions, and too many keys.
     full_database.resolve_both_causes(upkeep.lab, upkeep.client())
     invariants.assert_consistent(upkeep.lab.nodes)
 
@@ -139,7 +146,8 @@ def test_member_with_corrupt_data_is_found_and_replaced(upkeep: UpkeepCluster) -
     drive.put(lab.nodes[0], "gold", PRECIOUS)
     time.sleep(0.3)  # etcd writes to its database every tenth of a second
     execute(node, CORRUPT_VALUE, PRECIOUS)
-    # 3.4 compares nothing while the newest revision is the compacted one
+    # Newer versions compare their data after a compaction. 3.4 compares nothing while the newest revision is the compacted
+    # one, so a write follows.
     execute(lab.nodes[0], 'etcdctl.sh compact "$1"; etcdctl.sh put next one || true', str(revision(lab)))
 
     deadline = time.monotonic() + 30
@@ -159,7 +167,7 @@ def test_member_with_corrupt_data_is_found_and_replaced(upkeep: UpkeepCluster) -
     drive.must(lab, "replace-node", "-y", "--name", "n3", "--confirm", lab.name)
     drive.must(lab, "alarms.resolve", "-y")
     assert {drive.get(member, "gold") for member in lab.nodes} == {PRECIOUS}
-    # A member that took part in a compaction reports another hash for that revision.
+    # Move on to a new revision: for the compacted one, the old members and the new one would report different hashes.
     drive.put(lab.nodes[1], "after", "all")
     invariants.assert_consistent(lab.nodes)
 

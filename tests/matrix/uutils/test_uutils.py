@@ -17,7 +17,8 @@ from tests.lives.script import Script
 pytestmark = pytest.mark.cluster
 
 ROOT = Path(__file__).parents[3]
-# First the cluster: origin, etcd's version and options. Then each step, as `STEP:OPERATOR'S FOLDER:VARIANT`.
+# A life is a sequence of tasks and accidents on one cluster, with checks after each step: see `tests/lives/`. Its first word
+# is the cluster: origin, etcd's version and options. Each step is `STEP:OPERATOR'S FOLDER:VARIANT`.
 LIFE = """deployed,3.5.37,debian14-uutils,auth,clients,schedule replace-ca:a:1 killed-replacement:b:5 finish:b:1 reboot:a:3
 stop-start:b:6 passwords:b:9 diagnose:b:0 replace-host:b:7 upgrade-3.6:a:9 destroy-undo:a:9 backup:b:8 restore:a:1
 undo:a:1 lost-majority:b:6 quota:a:7 killed-deploy:a:0 lost-disk:b:0 renew:a:7 full-database:a:3
@@ -27,7 +28,7 @@ add-node:a:2 remove-node:b:3"""
 @pytest.mark.timeout(1200)
 @pytest.mark.parametrize("os", image.UUTILS)
 def test_the_tests_of_the_scripts_pass(os):
-    """They run in the nodes' image, with this machine's Python."""
+    """The unit tests of the hosts' scripts run in a container of the nodes' image, with this machine's Python mounted."""
     if sys.base_prefix == "/usr":
         pytest.skip("the system's own Python cannot be mounted into another system")
     container = engine.connect().containers.run(
@@ -41,6 +42,7 @@ def test_the_tests_of_the_scripts_pass(os):
             "-pno:cacheprovider",
             "-mruns",  # only the tests that run scripts for hosts
             "-kdash",  # and only under dash
+            # Only the files that use the shell helpers.
             *(
                 str(path)
                 for path in sorted(ROOT.glob("tests/unit/**/test_*.py"))
@@ -73,6 +75,7 @@ def test_the_common_tasks_work_also_with_a_sudo_password(lab_factory, os):
     drive.must(lab, "rotate-certs", "--force", *confirm)
     drive.must(lab, "backup.schedule", "--every", "1d", "-y")
     drive.must(lab, "backup")
+    # The time of the timer's next run could be read.
     assert drive.document(lab, "backup.schedule", "--show")["nodes"][0]["next"]
     drive.must(lab, "restore", "--from", "latest", *confirm)
     drive.assert_converged(lab)

@@ -95,6 +95,7 @@ def test_aws_profile_is_read_and_overridden_by_environment_and_url(tmp_path: Pat
 
 
 KEYS = "aws_access_key_id = A\naws_secret_access_key = B\n"
+# A profile that names a server for one service. `%s` is that service, such as s3.
 SERVICES = f"[default]\n{KEYS}services = own\n[services own]\n%s =\n  endpoint_url = https://nas\n"
 ACCOUNT = "AZURE_STORAGE_ACCOUNT_NAME=account"
 
@@ -161,7 +162,7 @@ def test_a_services_section_that_does_not_matter_is_accepted(tmp_path: Path) -> 
 
 
 def test_missing_obstore_library_gives_the_install_command(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setitem(sys.modules, "obstore", None)
+    monkeypatch.setitem(sys.modules, "obstore", None)  # makes its import fail
     with pytest.raises(UsageError, match="the library for s3:// is not installed") as caught:
         Bucket("s3://backups/etcd", S3)
     assert caught.value.hint.startswith(f"{sys.executable} -m pip install 'obstore")
@@ -176,9 +177,10 @@ class ScriptedS3(BaseHTTPRequestHandler):
     def answer(self) -> None:
         content = self.rfile.read(int(self.headers.get("Content-Length") or 0))
         status, code = self.answers.get(self.command, (200, ""))
-        # Only a conditional request is answered with NotImplemented.
+        # An error is sent to every request of its method, but NotImplemented only to a conditional request.
         if code and (code != "NotImplemented" or "If-None-Match" in self.headers):
             return self.respond(status, f"<Error><Code>{code}</Code><Message>No.</Message></Error>".encode())
+        # Otherwise act as a store. A GET is answered as a range that covers the whole file.
         if self.command == "PUT":
             self.uploaded[self.path] = content
         stored = self.uploaded.get(self.path, b"")
@@ -232,6 +234,7 @@ def test_store_with_a_private_ca_needs_aws_ca_bundle(tmp_path: Path, monkeypatch
 
     with serve_over_tls(leaf.certificate, leaf.key) as bucket:
         with pytest.raises(Unreachable, match="its certificate is not accepted: UnknownIssuer") as caught:
+            # Any request would do. This one needs no file.
             bucket.remove("one")
         assert "AWS_CA_BUNDLE" in caught.value.message, "some tasks show no hint for a location"
 
@@ -245,6 +248,7 @@ def test_store_with_a_private_ca_needs_aws_ca_bundle(tmp_path: Path, monkeypatch
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
+    # The certificate is a CA's, names no host, or is of X.509 version 1. `why` is the TLS library's word for that.
     ("extensions", "why"),
     [
         (
@@ -319,12 +323,13 @@ def test_store_error_is_reported_with_its_code_and_message(
 
 @pytest.mark.parametrize("variable", ["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL", "AWS_ENDPOINT"])
 def test_the_address_wins_over_a_variable(scripted_store: Bucket, variable, tmp_path, monkeypatch) -> None:
-    """The variable names another path of the same server. An empty variable counts as unset."""
+    """The `endpoint` of the store's URL wins. The variable first names another path of that server, and is then empty."""
     (tmp_path / "one").write_bytes(b"one")
     for name, value in (("set", f"{scripted_store.place.options['endpoint']}/other"), ("empty", "")):
         monkeypatch.setenv(variable, value)
         Bucket(scripted_store.url, scripted_store.place).put(name, tmp_path / "one", lambda count: None)
     assert list(ScriptedS3.uploaded) == ["/backups/etcd/set", "/backups/etcd/empty"]
+    # The empty variable was removed, so that the library does not take it for a URL.
     assert variable not in os.environ
 
 
@@ -355,6 +360,6 @@ def test_store_without_conditional_put_still_refuses_to_overwrite(
     ScriptedS3.answers = {"PUT": (501, "NotImplemented")}
     scripted_store.put("name", tmp_path / "one", lambda count: None)
     assert list(ScriptedS3.uploaded.values()) == [b"one"]
-    scripted_store.put("name", tmp_path / "one", lambda count: None)
+    scripted_store.put("name", tmp_path / "one", lambda count: None)  # the same content again is no error
     with pytest.raises(Refused, match="a different file named name already exists"):
         scripted_store.put("name", tmp_path / "two", lambda count: None)

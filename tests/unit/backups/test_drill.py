@@ -1,4 +1,8 @@
-"""The result of a test restore (a drill), from canned output or from the real script with fake etcd programs."""
+"""The result of a test restore (a drill), from canned output or from the real script with fake etcd programs.
+
+A `CannedHost` gives fixed answers, and a `LocalHost` runs the scripts on this machine. Both record their commands in
+`asked`. The mark `runs` names the scripts that a test executes.
+"""
 
 from __future__ import annotations
 
@@ -54,8 +58,11 @@ def test_drill_reports_content_at_the_revision_of_the_snapshot(tmp_path: Path) -
 
 
 MALFORMED = (
+    # Nothing, an incomplete answer, a negative revision, or a wrong JSON type.
     "", "\n", "[]\n", HASH % 6, HASH % 6 + "{}\n", HASH % 6 + KEYS % -6, HASH % 6 + "null\n", "[]\n" + KEYS % 6,
+    # A count that is no number, a negative hash, and endless nesting.
     HASH % 6 + (KEYS % 6).replace(":5}", ':"many"}'), (HASH % 6).replace(":7,", ":-7,") + KEYS % 6, "[" * 99999,
+    # A hash beyond 32 bits.
     (HASH % 6).replace(":7,", ":4294967296,") + KEYS % 6,
 )  # fmt: skip
 """Answers that do not describe a snapshot's content."""
@@ -88,18 +95,19 @@ def stub(folder: Path, name: str, text: str) -> None:
 def run_drill_script(tmp_path: Path) -> DrillResult:
     """Run the script with `bin` first in PATH."""
     (tmp_path / "x.db").write_text("a snapshot")
+    # Stand-ins for two folders of a host: where drills work now, and where our first release kept them.
+    places = {Layout.OWN: str(tmp_path / "drills"), Layout.FORMER_DRILLS: str(tmp_path / "former")}
     host: Any = LocalHost(
         "n1", path=f"{tmp_path}/bin:{LocalHost.path}", rename=lambda arg: places.get(arg, arg)
     )
-    places = {Layout.OWN: str(tmp_path / "drills"), Layout.FORMER_DRILLS: str(tmp_path / "former")}
     return drill_on_node(host, str(tmp_path / "bin"), tmp_path / "x.db")
 
 
 def test_leftovers_of_the_first_release_are_removed_unless_symlinked(tmp_path: Path) -> None:
     stub(tmp_path / "bin", "etcdutl", 'echo "Error: no snapshot" >&2; exit 1')
-    left = tmp_path / "former/drill.abcdef/held"
+    leftover = tmp_path / "former/drill.abcdef/held"
     theirs = tmp_path / "theirs/drill.abcdef/held"
-    for file in (left, theirs):
+    for file in (leftover, theirs):
         file.parent.mkdir(parents=True)
         file.touch()
 
@@ -125,6 +133,7 @@ def test_concurrent_drills_do_not_remove_each_others_folders(tmp_path: Path) -> 
     with suppress(Failed):
         drill_on_node(recorder, str(tmp_path / "bin"), tmp_path / "x.db")
     (tmp_path / "drill").write_text(recorder.asked[0].script)
+    # Keep the first four arguments, and replace the last two, which are the folders.
     words = shlex.join([*recorder.asked[0].args[:4], str(tmp_path / "drills"), ""])
 
     # After each call of the programs below, a second drill runs and cleans up. AGAIN prevents a third.
@@ -134,6 +143,7 @@ def test_concurrent_drills_do_not_remove_each_others_folders(tmp_path: Path) -> 
 
     with pytest.raises(Unrestorable, match="no snapshot"):
         run_drill_script(tmp_path)
+    # Every second drill got as far as the fake etcdutl too, so none has lost its folder.
     assert set((tmp_path / "others").read_text().splitlines()) == {"Error: no snapshot"}
     assert list((tmp_path / "drills").iterdir()) == []
 
@@ -174,6 +184,7 @@ def test_fatal_line_is_picked_from_the_etcd_log(tmp_path: Path, why: str) -> Non
     stack = "".join(f"bbolt@v1.4.3/db.go:{at} +0x26 fp=0x1\n" for at in range(9))
     before = "2026-12-20 18:59:28.581000 I | embed: snapshot count = 100000\n"
     (tmp_path / "log").write_text(f"{before}{why}\n{stack}")
+    # Call the script's function that prints, from the file `log`, why etcd exited.
     process = subprocess.run(
         sh(scripts.load("lib/etcd_log") + "exit_reason"), cwd=tmp_path, capture_output=True, check=True
     )
@@ -181,6 +192,7 @@ def test_fatal_line_is_picked_from_the_etcd_log(tmp_path: Path, why: str) -> Non
 
 
 def test_missing_etcd_log_prints_no_error(tmp_path: Path) -> None:
+    # This function searches the file `log` for a rejected certificate.
     process = subprocess.run(
         sh(scripts.load("lib/etcd_log") + "rejection"), cwd=tmp_path, capture_output=True, check=False
     )
@@ -191,6 +203,7 @@ def test_missing_etcd_log_prints_no_error(tmp_path: Path) -> None:
 @runs("etcdctl/hash")
 def test_hashkv_gets_a_ten_minute_timeout(tmp_path: Path) -> None:
     """Hashing 860 MB of small values took 12 s, and etcdctl's default timeout is 5 s."""
+    # A fake etcdctl, whose `hashkv` succeeds only with the long timeout.
     tool = tmp_path / "etcdctl"
     tool.write_text(
         f"""#!/bin/sh
@@ -232,6 +245,7 @@ def test_the_scripts_for_this_computer_pass_on_the_tools_error(tmp_path: Path) -
 
 @runs("local/guard")
 def test_the_guard_kills_its_group_once_its_input_ends() -> None:
+    """The guard is a background process that ends a local drill if our program dies. `sleep` stands for etcd."""
     pipe = subprocess.PIPE
     with subprocess.Popen(sh(scripts.load("local/guard")), stdin=pipe, process_group=0) as guard:
         guard.wait()  # the script ends at once, and leaves its guard in the group

@@ -1,4 +1,8 @@
-"""A backup folder writes files atomically, never overwrites one, and leaves foreign files alone."""
+"""A backup folder writes files atomically, never overwrites one, and leaves foreign files alone.
+
+`put` writes to `.NAME.part` first, and reports its progress to its third argument. Some tests use that callback to
+interfere in mid-copy. A folder that we create gets a `.gitignore`.
+"""
 
 from __future__ import annotations
 
@@ -94,6 +98,7 @@ def test_put_removes_only_stale_partial_backups(folder: Folder, source: Path) ->
     dead, alive = (f".demo-2026121{day}T101500Z.db.age.part" for day in (8, 9))
     for name in (dead, alive, ".film.part", "film.part"):
         (folder.path / name).write_bytes(b"half")
+    # Make these files old. The films are not ours, so they stay anyway.
     for name in (dead, ".film.part", "film.part"):
         os.utime(folder.path / name, (0, 0))
 
@@ -111,6 +116,7 @@ def test_second_concurrent_writer_of_a_name_is_refused(folder: Folder, source: P
     other = tmp_path / "other"
     other.write_bytes(b"other")
 
+    # Another writer finishes the same name during our copy.
     def meanwhile(count: int) -> None:
         if NAME not in folder.sizes():
             folder.put(NAME, other, ignore_progress)
@@ -199,7 +205,7 @@ def test_listing_fails_when_the_parent_folder_is_missing(tmp_path: Path) -> None
 
 
 def take_over(folder, source):
-    """Add a file to the folder under its own name, with its right checksum."""
+    """Hand a file over with its right checksum. The folder stores it under its own name, by a hard link if it can."""
     folder.take_over(source, hashlib.sha256(source.read_bytes()).hexdigest(), ignore_progress)
 
 

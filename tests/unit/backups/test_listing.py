@@ -1,4 +1,10 @@
-"""Which files in a store count as a cluster's backups."""
+"""Which files in a store count as a cluster's backups.
+
+A manifest is the JSON file that describes a backup, and a drill is a test restore. `manifest(TIME)` makes one for the
+cluster demo, by default at NOW and with a passed drill; `drilled=False` is a failed drill, and None is none. `store`
+writes a backup and its manifest. The first manifest is stored as NAME.json, and its updates as NAME.2.json and so on.
+`listing.unknown` says why a file does not count.
+"""
 
 from __future__ import annotations
 
@@ -54,6 +60,7 @@ def test_updated_manifest_replaces_the_previous_manifest(folder: Folder) -> None
     backup = manifest(drilled=None)
     store(folder, backup)
     for number in range(2, 12):
+        # Each further drill updates the manifest. Numbers of two digits show that they are not sorted as text.
         backup = backup.after(Drill(NOW + number * HOUR, "laptop", ok=number % 2 == 0, seconds=1.0))
         store_manifest(folder, backup)
         assert read_listing(folder, "demo").manifests == (backup,)

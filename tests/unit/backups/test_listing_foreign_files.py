@@ -1,4 +1,10 @@
-"""Others write into the store. Our backups are still found, and no foreign file is mistaken for one."""
+"""Others write into the store. Our backups are still found, and no foreign file is mistaken for one.
+
+A manifest is the JSON file that describes a backup, and a drill is a test restore. `manifest(TIME)` makes an unsigned one,
+by default at NOW. The first manifest is stored as NAME.json, and its updates as NAME.2.json and so on. A `Provenance`
+proves a backup's origin, by its signature or by the journal. `listing.doubts` has the backups without such proof, and
+`listing.unknown` the files without a usable manifest.
+"""
 
 from __future__ import annotations
 
@@ -46,10 +52,10 @@ def test_forged_manifest_with_a_higher_number_does_not_hide_the_signed_manifest(
     updated = sign_manifest(ours.after(FAILED_DRILL), provenance.signer)
     store_manifest(folder, updated)
     for number, forgery in (
-        (7, manifest().encode()),
-        (8, b"{"),
-        (9, other.encode()),
-        (10, b"x" * (MAX_MANIFEST_BYTES + 1)),
+        (7, manifest().encode()),  # unsigned
+        (8, b"{"),  # damaged
+        (9, other.encode()),  # signed, but for another backup
+        (10, b"x" * (MAX_MANIFEST_BYTES + 1)),  # too large
     ):
         (folder.path / f"{ours.name}.{number}.json").write_bytes(forgery)
 
@@ -89,9 +95,10 @@ def test_hundreds_of_forged_manifests_cost_a_bounded_number_of_reads(
     assert counting.downloads == MANIFESTS_TRIED + 1  # the highest numbers, and then the original
 
     assert read_listing(counting, "demo").manifests == (manifest(),)
-    # With no way to prove an origin, only the last one is read.
+    # With no way to prove an origin, only the manifest with the highest number is read: one more download.
     assert counting.downloads == MANIFESTS_TRIED + 2
 
+    # The journal's checksum finds our manifest too, without the key.
     by_journal = Provenance(journal_checksums=frozenset({ours.sum}))
     assert read_listing(counting, "demo", by_journal).doubts == {}
 
@@ -123,7 +130,7 @@ def test_manifest_update_is_refused_at_the_highest_number(folder: Folder, proven
 
 
 class DenyingFolder(Folder):
-    """A store that refuses the download of one file."""
+    """A store that raises `kind` for the files of the backup at NOW + HOUR."""
 
     kind: type[Problem] = Refused
 
@@ -142,6 +149,7 @@ def test_unreadable_foreign_file_does_not_hide_other_backups(folder: Folder, pro
     assert read_listing(denying, "demo", provenance).unknown == {
         manifest(NOW + HOUR).name: "Permission denied"
     }
+    # A lost connection, however, fails the whole listing.
     denying.kind = Unreachable
     with pytest.raises(Unreachable):
         read_listing(denying, "demo", provenance)
@@ -170,6 +178,7 @@ def test_download_stops_when_larger_than_expected(tmp_path: Path) -> None:
     assert [path.name for path in tmp_path.iterdir()] == ["endless"]
 
 
+# Any text, or one that looks like a backup's path.
 NAMES = st.text(max_size=300) | st.builds(
     "{}{}{}".format,
     st.sampled_from(["", "../", "/", "demo-"]),
@@ -198,6 +207,7 @@ def test_unsafe_file_names_are_dropped_from_the_listing(names: Mapping[str, int]
 
     with tempfile.TemporaryDirectory() as empty:
         listing = read_listing(Listing(Path(empty)), "demo")
+    # Only the exact name of a backup is reported as unknown, if it is among the names.
     assert (listing.manifests, set(listing.unknown)) == ((), {BACKUP_NAME} & set(names))
 
 

@@ -1,4 +1,8 @@
-"""The last backup from before a loss of data outlives the retention policy."""
+"""The last backup from before a loss of data outlives the retention policy.
+
+A loss is a fall of the revision, or of most keys, from one backup to the next. A drill is a test restore; every
+`backup_with_keys` has passed one.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +26,7 @@ ONLY_ONE = KeepSpec(last=1, hourly=0, daily=0, weekly=0, monthly=0)
 
 
 def kept_backups(backups, now=NOW, unproven=()):
-    """Return the backups that stay under the smallest policy."""
+    """Return the backups that stay under the smallest policy. `unproven` names those whose origin is not proven."""
     return [
         decision.manifest
         for decision in decide_retention(backups, ONLY_ONE, now, unproven)
@@ -54,6 +58,7 @@ def test_a_lower_revision_is_a_loss_only_under_the_same_cluster_id():
     )
 
 
+# `replace` without changes returns an equal backup.
 @pytest.mark.parametrize("variant", [replace, without_drill], ids=["drilled", "not drilled"])
 @pytest.mark.parametrize(("keys", "revision"), [(4, 289), (195, 7)], ids=["keys deleted", "revision fell"])
 def test_daily_pruning_keeps_the_last_good_backup_for_30_days_while_the_cluster_fills_again(
@@ -61,6 +66,8 @@ def test_daily_pruning_keeps_the_last_good_backup_for_30_days_while_the_cluster_
 ):
     good = variant(backup_with_keys(keys=195, revision=288, hours_ago=24))
     backups = [good]
+    # `keys` and `revision` describe the cluster just after the loss. Each day adds a backup (a negative age is in the
+    # future), and prunes.
     for day in range(32):
         new = variant(
             backup_with_keys(keys=keys + 100 * day, revision=revision + 500 * day, hours_ago=-24 * day)
@@ -98,6 +105,8 @@ def test_latest_names_the_fuller_backup_while_most_of_its_keys_are_missing(tmp_p
     assert any(f"`--from {full.name}`" in note for note in copies.notes) is named
 
 
+# The new fields: the revision from before a loss, and the keys that were counted without a drill. `text` is the part of a
+# manifest that is signed.
 @pytest.mark.parametrize("field", [{"fell_from": 288}, {"counted": KeyCount(revision=7, keys=4)}])
 def test_only_a_manifest_with_a_new_field_has_format_4_and_its_signature_covers_that(field):
     usual = backup_with_keys(keys=4, revision=7, hours_ago=0)

@@ -1,4 +1,9 @@
-"""A manifest is read back exactly as it was written, or refused as a whole."""
+"""A manifest is read back exactly as it was written, or refused as a whole.
+
+A manifest is the JSON file that describes a backup, and a drill is a test restore. `manifest(TIME)` makes one for the
+cluster demo, by default at NOW and with a passed drill; `drilled=False` is a failed drill, and None is none.
+`backup.after(drill)` adds a drill, and DRILLS is how many a manifest keeps.
+"""
 
 from __future__ import annotations
 
@@ -54,6 +59,7 @@ MANIFESTS = st.builds(
 @given(MANIFESTS)
 def test_manifest_round_trips_signed_and_unsigned(backup: Manifest) -> None:
     assert Manifest.decode(backup.encode(), "x.json") == backup
+    # `pki` names the file with the encrypted certificate store beside a backup.
     signed = replace(backup, pki=pki_of(backup.name), pki_sha256="ab" * 32, signature="cd" * 64)
     assert Manifest.decode(signed.encode(), "x.json") == signed
 
@@ -130,7 +136,7 @@ def test_arbitrary_fields_give_a_valid_manifest_or_an_error(
         assert len(decoded.message) < 300
         assert decoded.message.isprintable()
         return
-    words = (
+    text_fields = (
         decoded.name,
         decoded.cluster,
         decoded.node,
@@ -138,9 +144,10 @@ def test_arbitrary_fields_give_a_valid_manifest_or_an_error(
         decoded.sha256,
         decoded.stored_sha256,
     )
-    assert all(re.fullmatch(r"[A-Za-z0-9_][A-Za-z0-9._:@+-]*", word) for word in words)
+    assert all(re.fullmatch(r"[A-Za-z0-9_][A-Za-z0-9._:@+-]*", word) for word in text_fields)
     assert decoded.pki in ("", pki_of(decoded.name))
     assert min(decoded.size, decoded.stored_size, decoded.seconds) >= 0
+    # `ahead` is a warning for a date in the future. It must work for every date that was accepted.
     assert decoded.ahead(NOW) == "" or decoded.taken_at > NOW
     assert all(drill.said.isprintable() and len(drill.said) <= MESSAGE_LENGTH for drill in decoded.drills)
     assert Manifest.decode(decoded.encode(), "x.json") == decoded
@@ -168,6 +175,7 @@ def test_drill_history_is_capped_and_oversized_manifests_are_refused() -> None:
 def test_damaged_manifest_decodes_or_fails_without_a_crash(data: st.DataObject) -> None:
     text = manifest().encode()
     at = data.draw(st.integers(0, len(text) - 1))
+    # The text is cut at this position, or the byte there is replaced.
     for damaged in (text[:at], text[:at] + data.draw(st.binary(min_size=1, max_size=1)) + text[at + 1 :]):
         try:
             decoded = Manifest.decode(damaged, "x.json")

@@ -1,4 +1,8 @@
-"""What nodes report about their backups is untrusted data. One node's garbage does not hide the others' backups."""
+"""What nodes report about their backups is untrusted data. One node's garbage does not hide the others' backups.
+
+A script on each node prints the backup timer's script and state, its last log line (`said`), and each backup's manifest.
+`parse` turns that into an `OnNode`.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +30,7 @@ from tests.simulation.fake_hosts import CannedHost, LocalHost, cluster_spec, com
 
 NOW = datetime(2026, 11, 21, 6, 0, 0, tzinfo=UTC)
 SCHEDULE = Schedule(("n1", "n2", "n3"))
-NOBODY = 65534
+NOBODY = 65534  # the ID of the user nobody
 SUM = "0" * 64
 FILE = "demo-20261121T060000Z.db.json"
 
@@ -52,9 +56,10 @@ def manifest(at: datetime = NOW, **changed: object) -> str:
 def answer(*manifests: str, script: str = "", **sections: str) -> str:
     """Return a node's output, in which any section can be replaced. Each section follows a line `@@NAME`."""
     defaults = {
+        # The first file of a schedule is the timer's script.
         "schedule": script or schedule.files(cluster_spec(), SCHEDULE, "n1")[0].data.decode(),
         "timer": "active\nenabled",
-        "next": "1795219200",
+        "next": "1795219200",  # 2026-11-21 00:00 UTC, as is the log line's time
         "result": "success",
         "said": '{"MESSAGE": "it is the turn of n2", "__REALTIME_TIMESTAMP": "1795219200000000"}',
         "backups": "\n".join(f" {FILE} {backup}" for backup in manifests),
@@ -146,6 +151,7 @@ def place() -> Iterator[Path]:
 
 def read_folder(place: Path, folder: Path) -> OnNode:
     """Read a backup folder on this machine, which has no schedule."""
+    # Both programs print nothing, and `folder` replaces the script's argument for the backup folder.
     for name in ("systemctl", "journalctl"):
         (place / name).write_text("#!/bin/sh\n")
         (place / name).chmod(0o755)
@@ -165,7 +171,7 @@ def test_only_regular_manifest_files_with_a_backup_are_read(place: Path) -> None
     (folder / "a.json").write_text(manifest().replace(", ", ",\n@@end\n"))
     os.mkfifo(folder / "b.json")
     (folder / "c.json").mkdir()
-    (folder / "d.json").write_text(manifest())
+    (folder / "d.json").write_text(manifest())  # there is no backup "d"
 
     on_node = read_folder(place, folder)
     assert (len(on_node.backups), on_node.invalid) == (0, 1)
@@ -189,5 +195,6 @@ def test_symlinked_manifest_is_read_with_the_rights_of_the_folder_owner(place: P
     (folder / "a.json").symlink_to(secret)
     os.chown(folder, NOBODY, NOBODY)
     assert len(read_folder(place, folder).backups) == 1
+    # Now only root could read the link's target.
     secret.chmod(0o600)
     assert (read_folder(place, folder).backups, read_folder(place, folder).invalid) == ((), 1)

@@ -14,6 +14,7 @@ from etcdctl_remote.backups.sftp import SftpFolder
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.errors import UsageError
 
+# An inventory. `%s` is the list of backup locations, in which a plain `b` is a folder beside the inventory.
 HEAD = 'cluster: demo\nversion: "3.6.14"\nnodes: {n1: 10.0.0.1}\nbackup: {to: [%s]}\n'
 
 
@@ -45,6 +46,7 @@ def test_missing_credentials_of_all_stores_are_reported_together(tmp_path: Path)
 
 
 @pytest.mark.parametrize(
+    # What the user types, and the store that it names. A relative path starts at the inventory's folder.
     ("text", "where"),
     [
         ("x.db", "."),

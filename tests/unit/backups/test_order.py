@@ -1,4 +1,8 @@
-"""Backups in their true order, whatever the clocks said when they were taken."""
+"""Backups in their true order, whatever the clocks said when they were taken.
+
+The journal on this computer knows the order of the backups that were made here: `journal_order`, oldest first. Others sort
+by date. With `by_revision`, a clock counts as wrong wherever the revisions contradict the dates.
+"""
 
 from __future__ import annotations
 
@@ -40,18 +44,19 @@ def test_journal_order_wins_over_backup_dates() -> None:
 
 
 def test_backups_missing_from_the_journal_sort_by_date_or_by_revision() -> None:
-    """Either a clock was ahead when the first was taken, or the cluster was restored by hand in between."""
-    first = backup_at(NOW - HOUR, revision=200)
-    second = backup_at(NOW - 2 * HOUR, revision=300)
-    third = backup_at(NOW - 3 * HOUR, revision=100)
-    for journal_order in ((), (first.name,), (second.name, third.name)):
-        assert newest_first([third, first, second], journal_order=journal_order)[0] == first
-        assert (
-            newest_first([third, first, second], journal_order=journal_order, by_revision=True)[0] == second
-        )
+    """The latest date has a lower revision: a clock was ahead, or the cluster was restored by hand in between."""
+    latest_date = backup_at(NOW - HOUR, revision=200)
+    highest_revision = backup_at(NOW - 2 * HOUR, revision=300)
+    oldest = backup_at(NOW - 3 * HOUR, revision=100)
+    backups = [oldest, latest_date, highest_revision]
+    # No journal has both of the newer backups, so none decides between them.
+    for journal_order in ((), (latest_date.name,), (highest_revision.name, oldest.name)):
+        assert newest_first(backups, journal_order=journal_order)[0] == latest_date
+        assert newest_first(backups, journal_order=journal_order, by_revision=True)[0] == highest_revision
 
 
 def test_backups_with_different_cluster_ids_sort_by_date() -> None:
+    """A restore gave the cluster a new ID and a huge revision. Then the restore was undone."""
     first = backup_at(NOW - 5 * HOUR, revision=100)
     restored = backup_at(NOW - 4 * HOUR, revision=10**15, cluster_id=OTHER_CLUSTER)
     undone = backup_at(NOW - 3 * HOUR, revision=120)
@@ -71,6 +76,7 @@ def test_prune_keeps_the_newer_backup_or_both_when_the_order_is_unknown() -> Non
     old = backup_at(NOW - 9 * HOUR, revision=50)
     ahead = backup_at(NOW - HOUR, revision=200)
     after = backup_at(NOW - 2 * HOUR, revision=300)
+    # If the journal says that `after` came later despite its date, only it stays. Without the journal, both do.
     for journal_order, expected in (((ahead.name, after.name), [after]), ((), [ahead, after])):
         # The policy keeps only the last backup. A decision with `reasons` keeps its backup.
         decisions = decide_retention(

@@ -33,6 +33,7 @@ def make_zip(files, method=zipfile.ZIP_DEFLATED, flags=0):
 
 
 def make_tar(files):
+    """Return a tar archive of these files, and of a link `latest` to the last one."""
     with tarfile.open(fileobj=(data := io.BytesIO()), mode="w") as archive:
         for name, content in files.items():
             entry = tarfile.TarInfo(name)
@@ -46,6 +47,7 @@ def make_tar(files):
 
 
 def fetch_backup(folder, data):
+    """Store the data as the file `stored`, and fetch it as a restore would, into the temporary folder `spool`."""
     (folder / "stored").write_bytes(data)
     (folder / "spool").mkdir()
     return Fetcher(cluster_spec(), [Folder(folder)], folder / "spool").take("stored")
@@ -69,7 +71,7 @@ REFUSED = {
     r"2 snapshots \(a, b\)": make_zip({"a": SNAPSHOT, "b": SNAPSHOT}),
     "its files: a.gz": make_tar({"a.gz": FORMS["gzip"]}),
     "its files: none": make_zip({}),
-    "with a password": make_zip({"a": SNAPSHOT}, flags=1),
+    "with a password": make_zip({"a": SNAPSHOT}, flags=1),  # this flag marks an entry as encrypted
     "another method": make_zip({"a": SNAPSHOT}, zipfile.ZIP_BZIP2),
     "cannot be unpacked": FORMS["gzip"][:-20],
     "not a complete snapshot": gzip.compress(SNAPSHOT[:-1]),
@@ -93,6 +95,7 @@ def test_what_cannot_be_read_is_refused_with_its_cause(tmp_path, cause):
     assert list((tmp_path / "spool").iterdir()) == []
 
 
+# Each of these archives has more than one entry.
 @pytest.mark.parametrize("form", ["RKE", "tar", "tar.gz"])
 @pytest.mark.parametrize(("limit", "value"), [("MAX_UNPACKED_BYTES", len(SNAPSHOT) - 1), ("ENTRIES", 1)])
 def test_an_archive_beyond_a_limit_is_refused(tmp_path, monkeypatch, form, limit, value):
@@ -102,6 +105,7 @@ def test_an_archive_beyond_a_limit_is_refused(tmp_path, monkeypatch, form, limit
 
 
 def test_unpacking_stops_before_the_disk_is_full(tmp_path, monkeypatch):
+    # SPARE is the space that must stay free. Demand more than the whole disk.
     monkeypatch.setattr(packed, "SPARE", shutil.disk_usage(tmp_path).total + 1)
     with pytest.raises(Failed, match="are free"):
         fetch_backup(tmp_path, FORMS["gzip"])

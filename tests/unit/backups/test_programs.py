@@ -19,7 +19,7 @@ from etcdctl_remote.lab.releases import PROGRAMS
 from tests.macos import darwin_zip
 
 NEW = Version(3, 6, 14)
-OLD = Version(3, 4, 23)
+OLD = Version(3, 4, 23)  # has no etcdutl
 
 
 @pytest.fixture(autouse=True)
@@ -28,15 +28,15 @@ def on_linux(monkeypatch):
 
 
 def release(path: Path) -> ReleaseSpec:
-    """A release archive, laid out as the official ones are."""
+    """Write an archive in the official layout, in which each file holds its own name. Return a spec that names it."""
     with tarfile.open(path, "w:gz") as tar:
         for name in ("etcd", "etcdctl", "etcdutl", "README.md", "Documentation/etcd"):
             member = tarfile.TarInfo(f"etcd-v3/{name}")
             member.size = len(name)
             member.mode = 0o600
             tar.addfile(member, io.BytesIO(name.encode()))
-    sum_ = hashlib.sha256(path.read_bytes()).hexdigest()
-    path.with_name("SHA256SUMS").write_text(f"{sum_}  {path.name}\n")
+    checksum = hashlib.sha256(path.read_bytes()).hexdigest()
+    path.with_name("SHA256SUMS").write_text(f"{checksum}  {path.name}\n")
     return ReleaseSpec(archive=str(path))
 
 
@@ -57,6 +57,7 @@ def test_drill_programs_are_unpacked_only_once(tmp_path: Path, version: Version,
 def test_unpacked_without_extraction_filters(tmp_path, monkeypatch):
     """Debian 12's Python 3.11.2 has no extraction filters, and every backup and restore unpacks a release."""
     extract = tarfile.TarFile.extract
+    # This `extract` has no parameter `filter`.
     monkeypatch.setattr(tarfile.TarFile, "extract", lambda tar, member, path="": extract(tar, member, path))
     folder = unpack_local_programs(release(tmp_path / "etcd.tar.gz"), NEW, tmp_path / "cache")
     assert (folder / "etcdutl").read_text() == "etcdutl"
@@ -82,6 +83,7 @@ def test_a_mac_takes_the_zip_beside_the_archive_for_linux(tmp_path, on_a_mac):
     (tmp_path / "mac").mkdir()
     for name in ("etcd", "etcdctl", "etcdutl", "README.md"):
         (tmp_path / "mac" / name).write_text("for macOS")
+    # Pack that folder as the release for macOS, beside the archive for Linux.
     darwin_zip(tmp_path / "mac", tmp_path, str(NEW), "arm64")
     folder = unpack_local_programs(spec, NEW, tmp_path / "cache")
     assert {path.name: path.read_text() for path in folder.iterdir()} == dict.fromkeys(PROGRAMS, "for macOS")

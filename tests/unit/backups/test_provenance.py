@@ -1,4 +1,7 @@
-"""What proves a backup's origin: a signature over its whole manifest, or this computer's journal."""
+"""What proves a backup's origin: a signature over its whole manifest, or this computer's journal.
+
+`provenance.doubt(backup)` says why a backup's origin is not proven. It is empty if the origin is proven.
+"""
 
 from __future__ import annotations
 
@@ -22,6 +25,7 @@ from tests.simulation.fake_hosts import cluster_spec
 from tests.unit.backups.manifests import NOW, manifest, with_signing_key
 
 TO_SIGN = replace(manifest(), pki=pki_of(manifest().name), pki_sha256="ab" * 32)
+# For each field of a manifest, a value that differs from TO_SIGN's.
 CHANGED_FIELDS: dict[str, Any] = {
     "name": "demo-20261220T101501Z.db",
     "cluster": "other",
@@ -55,7 +59,6 @@ def signer(tmp_path: Path) -> Signer:
 def test_changing_any_manifest_field_invalidates_the_signature(signer: Signer) -> None:
     backup = sign_manifest(TO_SIGN, signer)
     provenance = Provenance(signer)
-    # `doubt` says why a backup's origin is not proven. It is empty if the origin is proven.
     assert provenance.doubt(Manifest.decode(backup.encode(), "x.json")) == ""
     assert CHANGED_FIELDS.keys() == {field.name for field in fields(Manifest)}
     for key, value in CHANGED_FIELDS.items():
@@ -66,11 +69,12 @@ def test_changing_any_manifest_field_invalidates_the_signature(signer: Signer) -
 
 
 def test_agreement_is_signed_and_cannot_be_taken_out(signer):
+    """The agreement says whether the other members had the same data. It needs format 3 of the manifest."""
     backup = sign_manifest(replace(TO_SIGN, agreement=CHANGED_FIELDS["agreement"]), signer)
     provenance = Provenance(signer)
     decoded = Manifest.decode(backup.encode(), "x.json")
-    # The origin is proven, but a disputed backup does not count: it cannot be the `latest`.
     assert json.loads(backup.encode())["format"] == 3
+    # The origin is proven, but a disputed backup does not count: it cannot be the `latest`.
     assert provenance.doubt(decoded) == ""
     assert decoded.counts is False
     assert provenance.doubt(replace(decoded, agreement=None))
@@ -85,7 +89,7 @@ def test_journal_verifies_an_unchanged_manifest_without_the_key(tmp_path: Path, 
     (tmp_path / "certs" / "demo" / backup_key.FILE).unlink()
     assert "this computer has no backups.key" in read_provenance(spec).doubt(backup)
 
-    # The journal records the backup.
+    # Record the backup in the journal beside the inventory. Calling a journal writes an event.
     Journal(beside(spec.source))(BackedUp(backup.name, sha256=backup.stored_sha256, manifest=backup.sum))
     with beside(spec.source).open("a") as file:
         file.write('{"event": "backup"}\n[]\n7\n{"event": "backup", "mani')  # damaged lines
@@ -128,5 +132,6 @@ def test_unverified_manifest_is_reported_with_the_reason(tmp_path: Path, signer:
 
 
 def test_signed_text_of_format_2_stays_the_same() -> None:
+    # `text` is the bytes that are signed. If they changed, the signatures of existing backups would fail.
     assert TO_SIGN.text == (Path(__file__).parent / "data" / "signed.txt").read_bytes().rstrip(b"\n")
     assert json.loads(TO_SIGN.text)["format"] == 2

@@ -1,6 +1,7 @@
 """Which backups are kept, for any history and any policy.
 
-A decision with `reasons` keeps its backup.
+A decision with `reasons` keeps its backup. A drill is a test restore: `drilled` is True if it passed (the default), False if
+it failed, and None if there was none. A backup with `pki` also has a copy of the certificate store.
 """
 
 from __future__ import annotations
@@ -82,9 +83,10 @@ def test_backups_selected_by_the_policy_are_kept(backups: list[Manifest], policy
         (policy.weekly, lambda at: tuple(at.isocalendar())[:2]),
         (policy.monthly, lambda at: (at.year, at.month)),
     ]
-    for count, period in periods:
-        for chosen in sorted({period(backup.taken_at) for backup in backups})[::-1][:count]:
-            in_period = [backup for backup in backups if period(backup.taken_at) == chosen]
+    for count, period_of in periods:
+        newest_first = sorted({period_of(backup.taken_at) for backup in backups}, reverse=True)
+        for chosen in newest_first[:count]:
+            in_period = [backup for backup in backups if period_of(backup.taken_at) == chosen]
             assert any(backup.name in kept for backup in in_period)
             good = [backup for backup in in_period if backup.drilled]
             assert not good or any(backup.name in kept for backup in good)
@@ -121,6 +123,7 @@ def test_default_policy_keeps_28_of_a_year_of_hourly_backups() -> None:
     year = [manifest(NOW - timedelta(hours=hours)) for hours in range(365 * 24)]
     kept = [decision for decision in decide_retention(year, KeepSpec(), LATER) if decision.reasons]
     assert kept[0].reasons == ("newest", "newest drilled", "last", "daily", "weekly", "monthly")
+    # Count the backups for each of the policy's four reasons, which follow the two "newest".
     counts = {reason: sum(reason in decision.reasons for decision in kept) for reason in kept[0].reasons[2:]}
     assert counts == {"last": 7, "daily": 7, "weekly": 5, "monthly": 12}
     assert len(kept) == 28  # 7 + 7 + 5 + 12, less 3 because the newest is in all four groups
@@ -144,6 +147,8 @@ def test_future_dated_backup_is_kept_and_displaces_no_other_backup() -> None:
     good = manifest(NOW)
     old = manifest(NOW - timedelta(days=1))
     ahead = manifest(NOW + timedelta(days=1500))
+    # This computer's clock is four minutes behind `good`, which is within the tolerance. `ahead` of a decision is its
+    # warning.
     first, *rest = decide_retention([old, ahead, good], keep_only(last=1), NOW - timedelta(minutes=4))
     assert (first.manifest, first.reasons) == (ahead, ("its age is not known",))
     assert "dated 2031-01-28 10:15 UTC, but the time on this computer is 2026-12-20 10:11 UTC" in first.ahead
@@ -194,11 +199,12 @@ def test_backups_of_a_long_outage_push_out_no_confirmed_one():
     backups = [manifest(NOW - timedelta(hours=hours)) for hours in range(6)]
     backups[:3] = [replace(each, agreement=outage) for each in backups[:3]]
     is_kept = [bool(each.reasons) for each in decide_retention(backups, keep_only(last=2), LATER)]
-    # Newest first: the last two of all backups stay, and so do the last two from before the outage.
+    # Newest first: three from the outage, then three from before it. The newest two of each group stay.
     assert is_kept == [True, True, False, True, True, False]
 
 
 def test_after_a_downgrade_the_newest_backup_that_restores_stays():
+    # The newest backup is of 3.6, which the cluster's 3.5 could not restore.
     older, old = (replace(manifest(NOW - timedelta(days=days)), version="3.5.37") for days in (2, 1))
     decisions = decide_retention(
         [manifest(), old, older], keep_only(last=1), LATER, version=Version(3, 5, 37)
@@ -215,5 +221,6 @@ def test_backups_that_failed_their_drill_push_out_no_other(backups, policy):
 
 
 def test_a_week_of_failed_drills_keeps_the_good_days_before_it():
+    # The drills of the last seven days failed, and those of the seven days before passed.
     backups = [manifest(NOW - timedelta(days=days), drilled=days >= 7) for days in range(14)]
     assert kept_names(backups, keep_only(daily=7)) == {backup.name for backup in backups}

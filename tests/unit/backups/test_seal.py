@@ -1,4 +1,8 @@
-"""An encrypted backup is decrypted by its recipients, also with plain age, and never only in part."""
+"""An encrypted backup is decrypted by its recipients, also with plain age, and never only in part.
+
+`seal` encrypts a file, and returns the checksum of the result. `unseal` decrypts it. Both report their progress to their
+last argument.
+"""
 
 from __future__ import annotations
 
@@ -56,8 +60,8 @@ def test_each_recipient_can_decrypt_the_backup(
 ) -> None:
     sealed = tmp_path / "sealed.age"
     sent = list[int]()
-    stored = seal(plain, sealed, [age.recipient, ssh.recipient], sent.append)
-    assert stored == hashlib.sha256(sealed.read_bytes()).hexdigest()
+    checksum = seal(plain, sealed, [age.recipient, ssh.recipient], sent.append)
+    assert checksum == hashlib.sha256(sealed.read_bytes()).hexdigest()
     assert sum(sent) == SIZE
     for name, (identity, _) in {"one": age, "two": ssh}.items():
         unseal(sealed, tmp_path / name, identity, ignore_progress)
@@ -76,6 +80,7 @@ def test_encrypted_backup_is_a_standard_age_file(plain: Path, age: KeyPair, tmp_
         assert opened.stdout == plain.read_bytes()
 
 
+# Where the damage is: from the header to the last chunk.
 @pytest.mark.parametrize("at", [0, 30, 250, 70_000, SIZE])
 def test_damaged_file_fails_to_decrypt_and_leaves_no_output(
     plain: Path, age: KeyPair, tmp_path: Path, at: int
@@ -116,11 +121,11 @@ def test_wrong_identity_or_invalid_recipient_is_a_usage_error(
 def test_encryption_neither_overwrites_nor_leaves_a_partial_file(
     plain: Path, age: KeyPair, tmp_path: Path
 ) -> None:
-    there = tmp_path / "there"
-    there.write_bytes(b"mine")
+    existing = tmp_path / "there"
+    existing.write_bytes(b"mine")
     with pytest.raises(Refused, match="a different file named there already exists"):
-        seal(plain, there, [age.recipient], ignore_progress)
-    assert there.read_bytes() == b"mine"
+        seal(plain, existing, [age.recipient], ignore_progress)
+    assert existing.read_bytes() == b"mine"
 
     def interrupt(count: int) -> None:
         raise KeyboardInterrupt
@@ -138,6 +143,7 @@ def test_write_error_is_reported_and_leaves_no_file(plain: Path, age: KeyPair, t
     import resource
 
     soft, hard = resource.getrlimit(resource.RLIMIT_FSIZE)
+    # Let no file grow beyond half of the snapshot's size.
     resource.setrlimit(resource.RLIMIT_FSIZE, (SIZE // 2, hard))
     try:
         with pytest.raises(Failed, match="cannot be written: File too large"):

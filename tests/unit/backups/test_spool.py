@@ -1,4 +1,8 @@
-"""A run's spool folder is private, and is removed however the run ends."""
+"""A run's spool folder is private, and is removed however the run ends.
+
+The spool is the temporary folder in which a run tests and encrypts its snapshot. `spool(place)` creates one below `place`,
+locks it, and removes those there that nobody has locked.
+"""
 
 from __future__ import annotations
 
@@ -43,23 +47,23 @@ def test_next_run_removes_the_spool_of_a_killed_run(tmp_path: Path) -> None:
     process = subprocess.run(
         [sys.executable, "-c", KILLED_RUN_SCRIPT, str(tmp_path)], capture_output=True, text=True
     )
-    left = tmp_path / process.stdout.strip()
-    assert (left / "demo.db").exists()
+    leftover = tmp_path / process.stdout.strip()
+    assert (leftover / "demo.db").exists()
     with spool(tmp_path):
-        assert not left.exists()
+        assert not leftover.exists()
 
 
 def test_cleanup_spares_the_spool_of_a_run_that_is_just_starting(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """One run cleans up while another has created its folder, but not yet locked it."""
-    lock = fcntl.flock
+    real_flock = fcntl.flock
 
     def late(file: IO[str], how: int) -> None:
         """Let another run start and clean up just before this run takes its lock."""
-        monkeypatch.setattr(fcntl, "flock", lock)
+        monkeypatch.setattr(fcntl, "flock", real_flock)
         with spool(tmp_path):
-            lock(file, how)
+            real_flock(file, how)
 
     monkeypatch.setattr(fcntl, "flock", late)
     with spool(tmp_path) as folder:
@@ -75,4 +79,5 @@ def test_unusable_or_full_spool_folder_fails_up_front(tmp_path: Path) -> None:
 
     refuse_full(tmp_path, need=1)
     with pytest.raises(Failed, match=r"are free, but .* are needed"):
+        # Twice the size of the whole disk.
         refuse_full(tmp_path, need=os.statvfs(tmp_path).f_frsize * os.statvfs(tmp_path).f_blocks * 2)

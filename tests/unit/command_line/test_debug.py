@@ -1,4 +1,7 @@
-"""`--debug` turns on our own log, and no library's, at any position on the command line."""
+"""`--debug` turns on our own log, and no library's, at any position on the command line.
+
+`run` starts our own program, or with `program=CHECKOUT` Invoke on this repository.
+"""
 
 from __future__ import annotations
 
@@ -11,8 +14,10 @@ from tests import exit_codes
 from tests.ports import free_port
 from tests.unit.program import CHECKOUT, run
 
+# A line of our log, such as `debug: 2026-11-21T05:12:33.123Z TEXT`. The group is TEXT.
 LINE = re.compile(r"debug: \d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z (.*)")
 ETCDCTL = ("etcdctl", "-c", "--user root:hunter2 get a")
+# A user's tasks.py with our tasks, and one more that logs as a library does.
 TASKS_FILE = """
 import logging
 from invoke import task
@@ -68,12 +73,12 @@ def test_debug_flag_in_any_position_adds_only_our_lines(words, folder):
 
 @pytest.mark.slow
 def test_invoke_also_prints_its_own_lines_if_the_flag_comes_first(folder):
-    before = run("-d", *ETCDCTL, folder=folder, program=CHECKOUT).stderr
-    after = run(*ETCDCTL, "-d", folder=folder, program=CHECKOUT).stderr
+    flag_first = run("-d", *ETCDCTL, folder=folder, program=CHECKOUT).stderr
+    flag_last = run(*ETCDCTL, "-d", folder=folder, program=CHECKOUT).stderr
     # Invoke's own lines quote the command line, and with it the password.
-    assert ("invoke.executor" in before, "hunter2" in before) == (True, True)
-    assert ("invoke.executor" in after, "hunter2" in after) == (False, False)
-    assert (before.count(" start login "), after.count(" start login ")) == (1, 1)
+    assert ("invoke.executor" in flag_first, "hunter2" in flag_first) == (True, True)
+    assert ("invoke.executor" in flag_last, "hunter2" in flag_last) == (False, False)
+    assert (flag_first.count(" start login "), flag_last.count(" start login ")) == (1, 1)
 
 
 @pytest.mark.slow
@@ -82,7 +87,7 @@ def test_invoke_also_prints_its_own_lines_if_the_flag_comes_first(folder):
     [
         (("-d", "audit", "library"), {}, False),
         (("audit", "library"), {"INVOKE_DEBUG": "1"}, False),
-        (("-d", "library"), {}, True),
+        (("-d", "library"), {}, True),  # no task is ours, so Invoke's logging is left alone
     ],
 )
 def test_libraries_stay_silent_under_invoke_if_a_task_is_ours(words, env, logs_token, folder):

@@ -1,4 +1,7 @@
-"""The forms that people type, and what the Tab key offers."""
+"""The forms that people type, and what the Tab key offers.
+
+LOADED starts our own program, and CHECKOUT starts Invoke on this repository.
+"""
 
 from __future__ import annotations
 
@@ -20,14 +23,14 @@ INVENTORY = 'cluster: prod\nversion: "3.6.18"\nnodes: {alpha: 10.0.0.11, beta: 1
         ("-i a.yaml backup list --check", "backup.list -i a.yaml --check"),
         ("--inventory=a.yaml -o json status", "status --inventory=a.yaml -o json"),
         ("overview a.yaml -o json b.yaml", "overview --file=a.yaml -o json --file=b.yaml"),
-        ("-i a.yaml backup -y deploy", "-i a.yaml backup -y deploy"),
+        ("-i a.yaml backup -y deploy", "-i a.yaml backup -y deploy"),  # two tasks: unchanged
         ("-i a.yaml -d backup list", "backup.list -i a.yaml -d"),
         ("-i a.yaml may --act restart", "may -i a.yaml --act restart"),
         ("may restart --node n1", "may --act restart --node n1"),
         ("-i a.yaml may stop --node n1", "may -i a.yaml --act stop --node n1"),
         ("may -o json move-leader --node n1", "may -o json --act move-leader --node n1"),
         ("may --node n1 restart --node n1", "may --node n1 restart --node n1"),
-        ("certs backup", "certs backup"),
+        ("certs backup", "certs backup"),  # could be two tasks, so it is not read as `certs.backup`
         ("health status", "health status"),
         ("-i a.yaml", "-i a.yaml"),
     ],
@@ -59,6 +62,7 @@ def folder(tmp_path, monkeypatch):
     (tmp_path / "inventory.yaml").write_text(INVENTORY)
     (tmp_path / "other.yaml").write_text(INVENTORY.replace("alpha", "delta"))
     (tmp_path / "backups").mkdir()
+    # A backup, its manifest, and a name that is unsafe in a shell. Only the first may be offered.
     for name in ("prod-20260101T000000Z.db", "prod-20260101T000000Z.db.json", "$(reboot).db"):
         (tmp_path / "backups" / name).touch()
     monkeypatch.chdir(tmp_path)
@@ -82,6 +86,7 @@ def folder(tmp_path, monkeypatch):
     ],
 )
 def test_completion_offers(folder, typed, offered):
+    # After a trailing space, the last word is empty: the user has begun a new one.
     assert candidates(typed.split(" ")) == offered
 
 

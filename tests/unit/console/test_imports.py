@@ -1,4 +1,4 @@
-"""What the console loads: start-up time is part of every command."""
+"""The console's modules import no library that is slow to load, because every command would wait for it."""
 
 import subprocess
 import sys
@@ -29,6 +29,7 @@ def test_nothing_heavy_is_imported(module: str) -> None:
 
 
 def test_a_run_without_a_terminal_never_loads_rich() -> None:
+    # Show progress, a plan, a table and an error. All go to standard error, because `heavy_imports` reads standard output.
     code = (
         "from etcdctl_remote.console.terminal import failures, output, tables\n"
         "from etcdctl_remote.console.run import plans, progress\n"

@@ -1,4 +1,8 @@
-"""Output for terminals only: wrapped lines, diffs summarised in words, a readable log, a grid of checks."""
+"""Output for terminals only: wrapped lines, diffs summarised in words, a readable log, a grid of checks.
+
+`terminals()` returns an `Output` with its standard output and error, as buffers that claim to be a terminal. A `width` of
+None means a pipe.
+"""
 
 from __future__ import annotations
 
@@ -36,6 +40,7 @@ def test_wrapped_line_keeps_its_words_and_gets_no_newline(text, width):
 
 
 def test_no_gap_is_widened_inside_quotes():
+    # `soft_wrap` pads with spaces. Inside quotes, those would change the command when it is copied.
     command = """sudo sh -c 'echo a b c >file' && rule add family="ip v4" accept"""
     for width in range(8, 60):
         assert shlex.split(soft_wrap(command, width)) == shlex.split(command), width
@@ -57,6 +62,7 @@ def test_a_narrow_terminal_leaves_out_optional_columns():
     assert first_headings(width=20) == ["A", "B", "D"]  # C is the first optional column
 
 
+# The unit has a digest of all that etcd reads at its start. If that changes, the member restarts.
 DIGEST = "@@ -9,3 +9,3 @@\n-Environment=ETCDCTL_REMOTE_DIGEST=a\n+Environment=ETCDCTL_REMOTE_DIGEST=b\n"
 
 
@@ -64,12 +70,14 @@ DIGEST = "@@ -9,3 +9,3 @@\n-Environment=ETCDCTL_REMOTE_DIGEST=a\n+Environment=ET
     ("diff", "words"),
     [
         (
+            # `--initial-cluster` is not named: it matters only at the first start.
             f"{DIGEST}-  --snapshot-count=1 \\\n+  --snapshot-count=2 \\\n+Nice=5\n-  --initial-cluster=a \\",
             ["snapshot-count: 1 → 2", "Nice: not set → 5"],
         ),
         (DIGEST, ["the restart loads a changed file, such as a drop-in"]),
+        # Of a long list, only the added and the removed items are named.
         (f"{DIGEST}-  --urls={'a' * 60},b\n+  --urls={'a' * 60},c", ["urls: +c −b"]),
-        ("@@ -0,0 +1,2 @@\n+Nice=5", []),
+        ("@@ -0,0 +1,2 @@\n+Nice=5", []),  # a new file changes no setting
     ],
 )
 def test_diff_is_summarised_in_words(diff, words):
@@ -129,6 +137,7 @@ def test_the_log_names_members_that_have_logged_their_id():
             LogLine(at=0, node="n2", message=json.dumps(other)),
         ]
     )
+    # n1's ID is replaced by its name. No member has logged the other ID as its own, so it stays.
     assert out.getvalue().endswith("n2 info  n1 leads  peer-id=4d451d34bd30806d\n")
 
 

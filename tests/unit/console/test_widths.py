@@ -1,4 +1,8 @@
-"""Every table fits a terminal of 80 columns."""
+"""Every table fits a terminal of 80 columns.
+
+`screens(sample)` draws every view with made-up data, and maps its name to its text and the names that it must show. The
+samples SHORT and LONG differ in the length of their names.
+"""
 
 from __future__ import annotations
 
@@ -17,6 +21,7 @@ from tests.unit.syntax import nodes_of
 
 MOVED_CELL = re.compile(r"  [a-z][a-z0-9/ ]*: ")
 """A cell that was moved below its row. The terminal wraps it, like the prose around a table."""
+# The screens that people see most.
 COMMON = ("status", "members", "certs", "backup.list", "audit", "usage", "versions", "schedule", "adopt")
 
 
@@ -44,6 +49,7 @@ def without_prose(text, tables):
 @pytest.mark.parametrize("sample", [SHORT, LONG], ids=["short names", "long names"])
 def test_no_row_is_wider_than_the_terminal(sample, created_tables):
     """Each table is also drawn alone, because `status --watch` would hide a wide row by breaking it."""
+    # Each text comes with its origin: a screen's name, or the file and line of a table.
     texts = [(screen, text) for screen, (text, _) in screens(sample).items()]
     texts += [(place, table.text(plain, WIDTH)) for table, place in created_tables.items()]
     rows = [(where, line) for where, text in texts for line in without_prose(text, created_tables)]

@@ -32,6 +32,7 @@ QUIET = CanaryReport(
     leader_changes=0,
     stops={"n1": 0.0, "n2": None},
 )
+# As after a rolling restart.
 ROLLED = replace(QUIET, longest_gap=1.34, leader_changes=1, stops={"n1": 1.94, "n2": 0.0, "n3": 2.1})
 
 
@@ -69,6 +70,7 @@ def test_report_is_summarised_in_one_line(report: CanaryReport, line: str) -> No
 
 
 def test_summary_omits_short_pauses_of_members_that_were_not_stopped() -> None:
+    # Only n1 was stopped. n2's short pause is left out, but n3's long one is reported.
     busy = replace(ROLLED, stops={"n1": 1.94, "n2": 0.84, "n3": 7.1})
     end = summary(busy, stopped=("n1",)).partition("1 leader change")[2]
     assert end == "; longest stop: n1 1.94 s; n3 did not respond for 7.10 s, although no step stopped it"
@@ -84,6 +86,7 @@ def test_summary_omits_short_pauses_of_members_that_were_not_stopped() -> None:
 )
 def test_serious_canary_finding_fails_the_task(report: CanaryReport, fails: bool) -> None:
     plan = Plan("restart demo", (Stage("Restart n1", (RestartEtcd("n1"),)),))
+    # `finish` prints a task's result, and raises `Exit` if the task has failed.
     with pytest.raises(Exit) if fails else nullcontext():
         finish(Output("json"), plan, "all serve", report)
 
@@ -114,6 +117,7 @@ def test_report_is_shown_at_the_end_of_a_task_in_text_and_json(capsys: pytest.Ca
 
 
 def test_report_is_shown_when_the_task_fails(capsys: pytest.CaptureFixture[str]) -> None:
+    # Run a task that fails after the canary has sent this report, if there is one.
     def fail(report: CanaryReport | None) -> None:
         with canary_listener(Output("json")) as listener:
             if report:

@@ -1,6 +1,9 @@
 """Progress on a terminal: the live display.
 
 `live(event)` gives the display an event. `StageStarted(1, 3, …)` is the start of stage 1 of 3.
+
+`files()` and `terminals()` return an `Output` with its standard output and error, as buffers. Those of `terminals()` claim
+to be a terminal.
 """
 
 from __future__ import annotations
@@ -84,6 +87,7 @@ def test_display_shows_one_line_per_node() -> None:
 
     assert lines[0] == "[1/3] Install on all hosts  2.0 s"
     assert lines[1].split() == ["✓", "n1", "install", "etcd", "0.8", "s"]
+    # A spinner, the step, and a bar that is half full. 12 MiB in 2 s give the speed.
     assert re.fullmatch(r"\S n2 install etcd +━{7}╸? *━* *12 MiB of 24 MiB, 6 MiB/s", lines[2])
     assert lines[3] == "✗ n3 install etcd: no space left"
     assert lines[4] == "· n4"
@@ -111,7 +115,8 @@ def test_long_step_without_progress_stays_animated() -> None:
     assert frames[-1][1].endswith("1 KiB transferred, working for 21 s")
     assert frames[-1][2].endswith("for 21 s")
     # n2's line must change also between its spinner and its time, where the bar is.
-    assert len({frame[2][1:].partition("for")[0] for frame in frames}) > 1, "the bar stands still"
+    bars = {frame[2][1:].partition("for")[0] for frame in frames}
+    assert len(bars) > 1, "the bar stands still"
 
 
 def test_download_shows_size_and_speed_only_on_a_terminal(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -139,6 +144,7 @@ def test_successful_run_leaves_one_line_per_stage() -> None:
     assert "n1: not quite\n" in written
     assert "✓ [1/2] Install (n1 n2, 1.5 s)\n" in written
     assert "✓ [2/2] Start (n1 n2, 0.5 s)\n" in written
+    # The cursor is visible at the end.
     assert written.rindex(SHOW_CURSOR) > written.rindex(HIDE_CURSOR)
 
 
@@ -165,7 +171,7 @@ def test_nothing_is_drawn_before_the_first_stage() -> None:
     """A redraw would erase what the operator is typing."""
     with display() as (live, output, err):
         output.inform("the plan")
-        time.sleep(0.25)
+        time.sleep(0.25)  # long enough for a redraw
         assert err.getvalue() == "the plan\n"
         live(StageStarted(1, 1, "Install", ("n1",)))
         assert HIDE_CURSOR in err.getvalue()
@@ -181,6 +187,7 @@ def test_question_between_stages_is_not_overdrawn() -> None:
         time.sleep(0.25)
         assert err.getvalue().endswith("Type the name of the cluster (demo) to continue: ")
         live(StageStarted(1, 1, "Install", ("n1",)))
+        # The display has started again.
         assert err.getvalue().endswith(HIDE_CURSOR)
 
 
@@ -257,26 +264,26 @@ try:
 except KeyboardInterrupt:
     raise SystemExit(130)
 """
-    ours, theirs = pty.openpty()
+    test_end, program_end = pty.openpty()
     environ = {**os.environ, "TERM": "xterm", "PYTHONPATH": os.pathsep.join(sys.path)}
     environ.pop("NO_COLOR", None)
     process = subprocess.Popen(
         [sys.executable, "-c", script],
-        stdin=theirs,
-        stdout=theirs,
-        stderr=theirs,
+        stdin=program_end,
+        stdout=program_end,
+        stderr=program_end,
         env=environ,
         start_new_session=True,
         preexec_fn=_set_controlling_terminal,
     )
-    os.close(theirs)
+    os.close(program_end)
 
-    drawn = _read_until(ours, "install etcd")
-    os.write(ours, b"\x03")  # Ctrl-C
-    drawn += _read_until(ours, SHOW_CURSOR)
+    drawn = _read_until(test_end, "install etcd")
+    os.write(test_end, b"\x03")  # Ctrl-C
+    drawn += _read_until(test_end, SHOW_CURSOR)
 
     assert process.wait(PATIENCE) == exit_codes.INTERRUPTED
-    os.close(ours)
+    os.close(test_end)
     assert HIDE_CURSOR in drawn
     assert drawn.rindex(SHOW_CURSOR) > drawn.rindex(HIDE_CURSOR)
     assert "install etcd" in clean(drawn[drawn.rindex(HIDE_CURSOR) :])
@@ -306,6 +313,7 @@ def test_progress_of_items_shows_a_count_without_a_speed() -> None:
         live(StepStarted("laptop", "look at the hosts"))
         live(Transferred("laptop", done=12, total=30, things=True))
         lines = frame_lines(live)
+    # A spinner, the step, a bar, and the count.
     assert re.fullmatch(r"\S laptop look at the hosts +━+╸? *━* *12 of 30", lines[1])
 
 

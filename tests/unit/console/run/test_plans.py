@@ -1,4 +1,8 @@
-"""Plans as text and as documents."""
+"""Plans as text and as documents.
+
+With `diffs=False`, a plan is in its short form, as at the question before a run. A `width` means that it goes to a
+terminal. There, a stage that repeats an earlier one for another host is folded into one line.
+"""
 
 from __future__ import annotations
 
@@ -14,6 +18,7 @@ from etcdctl_remote.remote.host import Host
 NEW_FILE_DIFF = (
     "--- /etc/etcd/e.env\n+++ /etc/etcd/e.env (new, 0644 root:root)\n@@ -0,0 +1,2 @@\n+A=1\n+B={node}"
 )
+# Replaces `--old-flag`. With the diff's own dash, that line begins like a header.
 CHANGED_FILE_DIFF = "--- /u\n+++ /u\n@@ -3,2 +3,2 @@\n same\n---old-flag\n+--new-flag"
 
 
@@ -95,8 +100,8 @@ def test_long_changes_are_counted_in_the_question() -> None:
 def test_empty_plan_prints_nothing_to_do() -> None:
     assert render(Plan("deploy demo")) == "deploy demo\nnothing to do"
 
-    keys = Plan("restore", if_empty="no key is missing").then(Plan(""))
-    assert render(keys) == "restore\nnothing to do: no key is missing"
+    no_keys = Plan("restore", if_empty="no key is missing").then(Plan(""))
+    assert render(no_keys) == "restore\nnothing to do: no key is missing"
 
     incomplete = Plan("recover demo", left_out=("n2", "n3"), incomplete=True)
     assert render(incomplete) == "recover demo\nnothing can be done yet; left out: n2 n3"
@@ -152,6 +157,7 @@ def test_counting_leaves_the_headers_out() -> None:
 
 
 def test_json_lists_risks_and_whether_the_cluster_name_is_needed() -> None:
+    # Return the document's risks, and whether the operator must type the cluster's name.
     def answer_for(*risks: Risk) -> tuple[object, object]:
         gate = Permit((Intent(Act.RESTART, "n1"),), frozenset(risks))
         document = plans.document(
@@ -197,6 +203,7 @@ def test_only_stages_that_read_the_same_are_folded_and_only_on_a_terminal():
 
 def test_a_stage_that_reverts_another_edit_is_not_folded():
     steps = [
+        # Seven equal steps, but on n2 the step also undoes an edit by hand.
         FakeStep(f"n{n}", "write a file", "@@ -1 +1 @@\n-by hand\n+new" if n == 2 else "")
         for n in range(1, 8)
     ]
@@ -207,6 +214,7 @@ def test_a_stage_that_reverts_another_edit_is_not_folded():
 
 
 def test_loss_warning_comes_last_and_needs_no_cluster_name():
+    # A `LossNote` says what the plan can cost, such as data.
     plan = Plan("p", notes=(LossNote("history is lost"), "a remark"))
     assert render(plan) == "p\nnote: a remark\nnothing to do\n\nwarning: history is lost"
     assert plans.document(plan)["notes"] == ["history is lost", "a remark"]
@@ -214,12 +222,14 @@ def test_loss_warning_comes_last_and_needs_no_cluster_name():
 
 
 def test_a_loss_is_shown_although_the_plan_lacks_the_danger_that_it_restates():
+    """A note that `restates` a danger is shown in its place. This plan has only the note."""
     assert plans.losses(Plan("p", notes=(LossNote("no service", restates=Risk.OUTAGE.value),))) == [
         "no service"
     ]
 
 
 def test_an_outline_hides_no_changed_setting():
+    """An outline shows only the title and the hosts of a stage, unless the stage changes a setting."""
     unit = FakeStep("n1", "write the unit", "@@ -1 +1 @@\n-Nice=0\n+Nice=5")
     plan = Plan("p", (Stage("Stop", (FakeStep("n1", "stop etcd"),)), Stage("Switch", (unit,)))).as_outline()
     text = plans.PlanView(plan, diffs=False).text(width=80)

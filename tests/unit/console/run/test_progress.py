@@ -1,4 +1,8 @@
-"""Progress without a terminal: timestamped lines."""
+"""Progress without a terminal: timestamped lines.
+
+`files()` returns an `Output` without a terminal, with its standard output and error as buffers. `Lines` prints the events
+that it is called with. Its second argument gives the timestamps, and its third the clock for intervals.
+"""
 
 from __future__ import annotations
 
@@ -56,6 +60,7 @@ def test_waiting_reason_is_printed_only_when_it_changes() -> None:
     output, _, err = files()
     clock = Clock()
     listener = Lines(output, lambda: datetime(2026, 11, 21, tzinfo=UTC), clock)
+    # Ten events a second, for four seconds. The reason changes once.
     for tick in range(40):
         clock.now = 100 + tick / 10
         listener(Waiting("n1: starting" if tick < 5 else "n2: starting"))
@@ -110,6 +115,7 @@ def test_five_threads_write_whole_lines() -> None:
 def test_a_long_step_is_named_while_it_runs(monkeypatch) -> None:
     output, _, err = files()
     listener = Lines(output, lambda: datetime(2026, 11, 21, 5, 12, 33, tzinfo=UTC))
+    # Every step counts as long at once. A timer then prints the line, so wait for it.
     monkeypatch.setattr(progress_module, "LONG_STEP", 0.0)
     listener(StepStarted("n2", "reboot"))
     until(err.getvalue)
@@ -121,6 +127,6 @@ def test_a_terminal_gets_plain_lines_beside_the_debug_log(
 ) -> None:
     output, _, _ = files()
     monkeypatch.setattr(type(output), "terminal", True)
-    watch_debug_log(caplog)
+    watch_debug_log(caplog)  # as with `--debug`
     with progress(output) as listener:
         assert isinstance(listener, Lines)

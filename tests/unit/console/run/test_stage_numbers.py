@@ -1,4 +1,9 @@
-"""The numbers of a run's progress."""
+"""Stages are numbered by the plan that the operator saw.
+
+A task may run that plan in parts, each of which counts its own stages. `StageNumbers` passes each event on with a new
+number. `follow` gives it the whole plan, in which only stages with steps count. They are numbered in the order in which
+they start.
+"""
 
 from etcdctl_remote.console.run.stage_numbers import StageNumbers
 from etcdctl_remote.plan.events import StageStarted

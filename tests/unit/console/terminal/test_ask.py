@@ -1,4 +1,8 @@
-"""Questions and consent."""
+"""Questions and consent.
+
+`files()` and `terminals()` return an `Output` with its standard output and error, as buffers. Those of `terminals()` claim
+to be a terminal. `Terminal(text)` is such a buffer, from which the answer is read.
+"""
 
 import io
 from dataclasses import replace
@@ -31,7 +35,7 @@ def test_only_an_explicit_yes_confirms(answer: str, agreed: bool) -> None:
 
 
 def test_ctrl_c_at_a_question_says_that_nothing_happened(capsys: pytest.CaptureFixture[str]) -> None:
-    """It is still raised as an interrupt, so that the run does not wait for a frozen host."""
+    """`LeftAtQuestion` is still an interrupt, so that the run does not wait for a frozen host."""
 
     class CtrlC(Terminal):
         def readline(self, size: int | None = -1, /) -> NoReturn:
@@ -72,17 +76,17 @@ def test_without_a_terminal_the_flag_is_named(redirected: str) -> None:
     stdin = io.StringIO("y\n") if redirected == "stdin" else Terminal("y\n")
     asker = TerminalAsker(output, stdin, read_without_echo=lambda prompt: pytest.fail("asked for a password"))
 
-    with pytest.raises(UsageError) as yes:
+    with pytest.raises(UsageError) as yes_error:
         asker.confirm("Run this plan?")
-    with pytest.raises(UsageError) as name:
+    with pytest.raises(UsageError) as name_error:
         asker.confirm_by_name("demo", "data is lost")
-    with pytest.raises(UsageError) as password:
+    with pytest.raises(UsageError) as password_error:
         asker.password("sudo password")
 
-    assert "--yes" in yes.value.hint
-    assert yes.value.message == "Run this plan? Cannot ask without a terminal"
-    assert name.value.message == (
+    assert "--yes" in yes_error.value.hint
+    assert yes_error.value.message == "Run this plan? Cannot ask without a terminal"
+    assert name_error.value.message == (
         "this plan needs your confirmation, and there is no terminal; nothing was changed. The risk: data is lost"
     )
-    assert password.value.hint == "run the task from a terminal"
+    assert password_error.value.hint == "run the task from a terminal"
     assert stdin.tell() == 0  # the waiting answer was not read

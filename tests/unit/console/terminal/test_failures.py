@@ -1,4 +1,8 @@
-"""How errors are shown."""
+"""How errors are shown.
+
+`files()` and `terminals()` return an `Output` with its standard output and error, as buffers. Those of `terminals()` claim
+to be a terminal.
+"""
 
 import json
 
@@ -6,6 +10,7 @@ from etcdctl_remote.console.terminal import failures
 from etcdctl_remote.errors import CommandFailed, Unreachable, gather
 from tests.unit.console.streams import files, terminals
 
+# The message, the hint, and each host's error. n2's has an escape sequence, which must be removed.
 UNREACHABLE = Unreachable(
     "connect failed on 2 hosts",
     "check the addresses",
@@ -40,6 +45,7 @@ def test_json_output_has_the_error_as_a_document_and_as_text() -> None:
 
 def test_one_host_is_named_once() -> None:
     output, out, err = files("json")
+    # `gather` combines the errors of several hosts into one.
     failures.show(output, gather({"n3": Unreachable("n3: timed out", "see that it is up")}, "connect"))
     assert json.loads(out.getvalue()) == {
         "error": "n3: timed out",
@@ -53,6 +59,7 @@ def test_one_host_is_named_once() -> None:
 
 def test_a_failure_after_the_document_is_text_only() -> None:
     output, out, err = files("json")
+    # Standard output has room for one JSON document only.
     output.result("a plan", {"changes": 1})
     failures.show(output, UNREACHABLE)
     assert json.loads(out.getvalue()) == {"changes": 1}

@@ -1,4 +1,8 @@
-"""Standard output and standard error."""
+"""Standard output and standard error.
+
+`files()` and `terminals()` return an `Output` with its standard output and error, as buffers. Those of `terminals()` claim
+to be a terminal. `output.result` takes a result twice: as text, and as the document for JSON.
+"""
 
 from __future__ import annotations
 
@@ -15,6 +19,7 @@ from tests.waiting import PATIENCE
 
 
 def coloured_line(line: str, style: str) -> Table:
+    """Return a table that has only one line above it, as the simplest thing to show in colour."""
     return Table(headings=(), rows=(), before=(Cell(line, style),))
 
 
@@ -33,6 +38,7 @@ def test_json_is_one_document_on_standard_output() -> None:
     output.show("a line")
     output.show("a plan")
     output.result("text of the first", {"changes": 1, "name": "größer"})
+    # Only the first result becomes the document. A later one goes to standard error as text.
     output.result("text of the second", {"changes": 2})
     assert json.loads(out.getvalue()) == {"changes": 1, "name": "größer"}
     assert err.getvalue() == "a line\na plan\ntext of the second\n"

@@ -1,4 +1,7 @@
-"""Passing a remote program's output through to the operator."""
+"""Passing a remote program's output through to the operator.
+
+`passthrough(stream)` returns a function that writes bytes to that stream.
+"""
 
 import io
 import os
@@ -9,7 +12,8 @@ from hypothesis import strategies as st
 
 from etcdctl_remote.console.terminal.passthrough import passthrough
 
-# It sets the title and clears the screen. Then come a valid ä, an invalid byte, and an 8-bit control sequence.
+# Between a, b and c, escape sequences set the title and clear the screen.
+# Then come a valid ä, an invalid byte, and an 8-bit control sequence.
 HOSTILE = b"a\x1b]0;title\x07b\x1b[2Jc\r\n \xc3\xa4\xff \x9b31m\n"
 
 
@@ -34,6 +38,7 @@ def on_a_terminal(*pieces: bytes) -> bytes:
 
 
 def test_a_terminal_gets_text_only() -> None:
+    # U+FFFD replaces each invalid byte. The terminal itself turns a line feed into CR LF.
     assert on_a_terminal(HOSTILE).decode() == "abc\r\n ä\ufffd \ufffd31m\r\n"
 
 
@@ -41,5 +46,6 @@ def test_a_terminal_gets_text_only() -> None:
 @given(at=st.integers(0, len(HOSTILE)))
 def test_escape_sequence_split_across_chunks_is_neutralised(at: int) -> None:
     received = on_a_terminal(HOSTILE[:at], HOSTILE[at:] + b".").decode()
+    # No control character is left, 7-bit or 8-bit, except the line ends.
     assert not [char for char in received if (char < " " and char not in "\r\n") or "\x7f" <= char <= "\x9f"]
     assert "ä" in received

@@ -1,4 +1,7 @@
-"""A silent task shows its running time, and erases that line again. The terminal is tmux."""
+"""A silent task shows its running time, and erases that line again. The terminal is tmux.
+
+That line is the sign. It appears after QUIET_SECONDS without output, and is redrawn every TICK_SECONDS.
+"""
 
 from __future__ import annotations
 
@@ -38,7 +41,7 @@ task(Context())
 print("ended")
 """
 SHORT_DELAYS = "output.QUIET_SECONDS = output.TICK_SECONDS = 0.02"
-MANY_TICKS_SECONDS = 0.5
+MANY_TICKS_SECONDS = 0.5  # with SHORT_DELAYS, a sign would appear within this time
 
 
 @pytest.fixture
@@ -63,6 +66,7 @@ def finish(terminal, tmp_path):
         """End the work, and return the lines that the task has left on the screen."""
         (tmp_path / "go").touch()
         terminal.wait_for("ended")
+        # The first line is the command that was typed.
         return terminal.text().partition("\nended")[0].splitlines()[1:]
 
     return finish
@@ -84,6 +88,7 @@ def test_a_silent_task_shows_a_sign_within_five_seconds_and_keeps_counting(termi
     ],
 )
 def test_a_short_line_replaces_the_whole_sign(terminal, start, finish, write, shell):
+    # After the work, keep the sign from returning, and write `ok`, which is shorter than the sign.
     start("work()", "output.QUIET_SECONDS = 99", write, "time.sleep(0.2)", shell=shell)
     terminal.wait_for(SIGN)
     assert finish() == ["ok"]
@@ -109,6 +114,7 @@ def test_the_visible_prompt_of_another_program_is_not_covered(terminal, start, f
         "out.note('1')",
         settings=f"{SHORT_DELAYS}; output.QUIET_SECONDS = 0.5",
     )
+    # The sign appears after the prompt, and erasing it leaves the prompt.
     terminal.wait_for(f"Code: {SIGN}")
     assert finish() == ["Code: 1"]
 

@@ -1,4 +1,8 @@
-"""A closed pipe or a full disk on output gives at most one line of error, and no bug report."""
+"""A closed pipe or a full disk on output gives at most one line of error, and no bug report.
+
+PROGRAM starts our own program, and CHECKOUT starts Invoke on this repository. /dev/full acts as a full disk, and `>&-`
+closes a stream.
+"""
 
 from __future__ import annotations
 
@@ -59,6 +63,7 @@ def test_closed_or_full_outputs_keep_the_exit_code(tmp_path: Path) -> None:
     for words in ("audit -i none -o json", "deply"):
         code, _ = run(words, tmp_path, "2>/dev/full")
         assert code == exit_codes.USAGE
+    # The JSON error cannot be written. Standard error stays short, without a traceback.
     code, stderr = run("audit -i none -o json", tmp_path, ">/dev/full")
     assert (code, stderr.count("\n")) == (exit_codes.USAGE, 2), stderr
 

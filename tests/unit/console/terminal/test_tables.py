@@ -1,4 +1,8 @@
-"""Aligned tables."""
+"""Aligned tables.
+
+A `Table` takes its headings and its rows; `after` has the lines below it. `plain` renders it without colours, and `ansi`
+with them. On a narrow terminal, a cell that does not fit moves below its row, as `heading: text`.
+"""
 
 from etcdctl_remote.console.terminal.style import ansi, plain
 from etcdctl_remote.console.terminal.tables import Cell, Table
@@ -29,6 +33,7 @@ def test_the_last_column_wraps_on_a_narrow_terminal() -> None:
     assert table.text(plain, width=32) == (
         "NODE  MESSAGE\nn1    one two three four five\n      six seven\nn2    short"
     )
+    # Too narrow to wrap in, so the column moves below.
     assert (
         table.text(plain, width=12)
         == "NODE\nn1\n  message: one two three four five six seven\nn2\n  message: short"

@@ -1,4 +1,7 @@
-"""Past runs, read back from the journal."""
+"""Past runs, read back from the journal.
+
+Calling a `Journal` writes an event. `runs(lines)` reads all runs with their entries, oldest first.
+"""
 
 from __future__ import annotations
 
@@ -28,7 +31,7 @@ def journal(tmp_path: Path) -> Path:
     path = tmp_path / "inventory.journal.jsonl"
     for ending in ("done", "failed", "killed"):
         run = Journal(path, lambda: WHEN)
-        run.run = f"20261121T051233-{ending}"
+        run.run = f"20261121T051233-{ending}"  # the run's ID
         run.start("deploy", "demo", {"yes": True})
         run.plan(Plan("deploy demo"))
         run(StageStarted(1, 1, "Install", ("n1",)))
@@ -98,7 +101,7 @@ def test_mode_flag_such_as_undo_is_shown_with_the_task_name(tmp_path: Path) -> N
 
 
 def test_single_run_shows_its_entries_and_error(journal: Path) -> None:
-    run = audit.find_run(read_backwards(journal), "20261121T051233-f")
+    run = audit.find_run(read_backwards(journal), "20261121T051233-f")  # a prefix of the ID is enough
     when = "2026-11-21T05:12:33Z"
     assert audit.run_table(run).text(plain) == (
         f"run 20261121T051233-failed: deploy by {run.who}, failed, 0 steps done\n"
@@ -173,6 +176,7 @@ def test_newest_runs_are_listed_without_reading_the_whole_journal(tmp_path: Path
     path = tmp_path / "inventory.journal.jsonl"
     path.write_text("\n".join(journal_lines(5000)) + "\n")
     lines_read: list[str] = []
+    # Record each line as it is read. `append` returns None, so the line itself is yielded.
     backwards = (lines_read.append(line) or line for line in read_backwards(path))
 
     past_runs, has_older = audit.newest_runs(backwards, last=20)
@@ -194,6 +198,7 @@ def test_damaged_line_among_the_newest_runs_is_reported(journal: Path) -> None:
 
 def test_short_journal_is_listed_in_full(journal: Path) -> None:
     past_runs, has_older = audit.newest_runs(read_backwards(journal), last=20)
+    # `newest_runs` leaves out each run's entries. Its second result says whether there are older runs.
     assert [replace(run, entries=()) for run in read_runs(journal)] == list(past_runs)
     assert not has_older
     assert audit.newest_runs(read_backwards(journal), last=2) == (past_runs[1:], True)

@@ -1,4 +1,8 @@
-"""The output of `backup` claims no more than was checked."""
+"""The output of `backup` claims no more than was checked.
+
+`manifest()` describes a backup from n1 with one passed test restore (a drill) of 1.5 s. A `SavedBackup` takes the
+manifest, the locations that have stored it, and the problems.
+"""
 
 from __future__ import annotations
 
@@ -13,6 +17,7 @@ from tests.unit.backups.manifests import manifest
 
 
 @pytest.mark.parametrize(
+    # Whether the drill passed, its remark, and the end of the summary's first line.
     ("ok", "why", "proof"),
     [
         (True, "", "test restore passed on this computer in 1.5 s"),
@@ -39,6 +44,7 @@ def test_summary_states_the_result_of_the_test_restore(ok: bool, why: str, proof
     ],
 )
 def test_summary_states_which_members_agreed(verdict, line):
+    # The agreement is the result of comparing the members' data. A backup that does not count is never the `latest`.
     backup = replace(manifest(), agreement=Agreement(Confirmation(verdict), ("n1", "n2"), why="a reason"))
     assert line in saved_text(SavedBackup(backup, ())).splitlines()
 

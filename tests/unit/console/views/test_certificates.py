@@ -1,4 +1,9 @@
-"""`certs` as it is shown."""
+"""`certs` as it is shown.
+
+A row is one certificate at one place: "laptop" is the certificate store, "disk" a node's file, and "wire:PORT" what the
+member serves. A `Flaw` has a kind, a detail and a fix. The second argument of a view is the limit: what expires within it
+fails.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +30,7 @@ DAY = timedelta(days=1)
 
 
 def leaf(subject: str, digest: str, days: int = 365) -> Leaf:
-    """A certificate whose numbers are the same in every run."""
+    """Return a certificate whose serial and fingerprint come from `digest`, so that they are the same in every run."""
     real = read_leaf(generation().credential("n1", Kind.SERVER).certificate_pem)
     return replace(
         real,
@@ -55,7 +60,8 @@ def row(
 CLIENT_CA = leaf("demo etcd CA 1f2e3d4c", "aa11bb22", days=3650)
 PEER_CA = leaf("demo etcd peer CA 5a6b7c8d", "cc33dd44", days=3650)
 PEER = leaf("etcd-peer-n2", "33334444", days=100)
-OTHER = leaf("etcd-peer-n2", "55556666", days=20)
+OTHER = leaf("etcd-peer-n2", "55556666", days=20)  # on n2's disk, instead of PEER
+# The rows of both CAs. The first is the client CA in the store, where the node is "-".
 AUTHORITIES = tuple(
     row(node, role, place, ca, signs=True)
     for role, ca in (("client CA", CLIENT_CA), ("peer CA", PEER_CA))
@@ -123,6 +129,7 @@ def test_no_renewal_is_advised_that_would_not_last() -> None:
     """A new certificate would expire within the limit too, so the alert would keep firing."""
     rows = (row("n1", "server", "disk", leaf("x", "11112222", days=365)), AUTHORITIES[0])
     report = CertReport("demo", BORN, rows, leaf_days=365, ca_days=3650)
+    # For each limit in days, the settings whose lifetime is too short for it.
     for limit, settings in ((365, ["pki.leaf_days"]), (4000, ["pki.leaf_days", "pki.ca_days"])):
         text = CertificatesView(report, limit * DAY).text(plain)
         fails = [line for line in text.splitlines() if line.startswith("fails: ")]
@@ -154,6 +161,7 @@ def test_json_lists_every_certificate_with_the_verdict(snapshot: SnapshotAsserti
 def test_no_key_is_shown() -> None:
     from etcdctl_remote.observed.certificates.report_rows import judge
 
+    # n1's ports serve nothing. Not even the hash of a key file may be shown.
     survey: Survey = with_node(healthy_certificates(), "n1", wire=Wire(Served(error="x"), Served(error="y")))
     report = CertReport("demo", BORN, judge(survey))
     text = json.dumps(document(report)) + CertificatesView(report).text(plain)

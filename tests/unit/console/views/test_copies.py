@@ -1,4 +1,8 @@
-"""The table of the copies of the data, and its JSON."""
+"""The table of the copies of the data, and its JSON.
+
+A copy is a member's data or a backup; a timer backup is one that a node has made on its schedule. `rank` orders the
+copies. Those of one history continue each other, so only they can be compared by revision.
+"""
 
 from __future__ import annotations
 
@@ -17,6 +21,7 @@ def test_a_stale_member_is_shown_although_older_backups_are_not():
         rank([member("n1", revision=5), *(backup(f"b{n}", revision=10 * n, hour=n) for n in range(1, 6))])
     )
     assert rows(table) == [
+        # With one history, its column is empty. Only the best three backups are shown.
         ("b5", "", "50", "best"),
         ("b4", "", "40", ""),
         ("b3", "", "30", ""),

@@ -1,4 +1,4 @@
-"""A finding of `status` as a block."""
+"""`status` shows each finding as a block: the problem after an arrow, then labelled lines of evidence and fixes."""
 
 from __future__ import annotations
 
@@ -10,6 +10,7 @@ from etcdctl_remote.values.codes import Coded
 
 
 def down_finding(node, fix="mend it, then run `start`", log_line="open /x: denied"):
+    """Return the finding that a member is down, with a line of its log as the evidence."""
     advice = Coded("unhealthy", f'{node} is down. Its log says:\n      "{log_line}"').with_fix(fix)
     return StatusFinding(advice, Layer.MEMBER, Basis.SEEN, (node,), (Clue("etcd says", log_line),))
 
@@ -50,6 +51,7 @@ def test_a_command_is_advised_once():
 
 
 def test_a_sentence_without_parts_is_split_at_its_first_command():
+    """This advice has no separate fix, as `with_fix` would give it."""
     advice = Coded(
         "no-tls", "members talk without TLS: set `tls.peers: on` under `tls`, then run `deploy` or `start`"
     )
@@ -66,6 +68,7 @@ def test_a_quotation_is_wrapped_and_a_command_never():
     lines = render(
         down_finding("n1", f"run {command}", log_line='"one two three four five six seven"'), width=40
     )
+    # Only the command is wider than the terminal.
     assert [line for line in lines if len(line) > 40] == [f"    {command}"]
 
 

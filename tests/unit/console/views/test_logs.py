@@ -1,4 +1,8 @@
-"""The journals of several nodes are merged into one."""
+"""The journals of several nodes are merged into one.
+
+`follow` collects entries for a short time, a window, and then yields them in time order. `files()` and `terminals()`
+return an `Output` with its standard output and error, as buffers. Those of `terminals()` claim to be a terminal.
+"""
 
 from __future__ import annotations
 
@@ -101,6 +105,7 @@ def test_a_flood_does_not_hold_entries_back() -> None:
 
     stream = follow({"n1": flood()}, fail_on_loss)
     times = [next(stream).at for _ in range(20)]
+    # Entries came out while the flood was still going on.
     assert not ended.is_set()
     assert times == sorted(times)
     stop.set()
@@ -151,16 +156,19 @@ def test_each_node_has_its_colour() -> None:
 
 
 def warning(second, node, text, **fields):
+    """Return a warning in etcd's JSON format, logged this many seconds after midnight."""
     return LogLine(at=second * 10**6, node=node, message=json.dumps({"level": "warn", "msg": text, **fields}))
 
 
 def readable_lines(*lines):
+    """Return what a terminal shows for these entries, without the first line, which has the date."""
     output, out, _ = terminals(environ={"NO_COLOR": "1"})
     ReadableLog(output, ("n1", "n2")).show(lines)
     return out.getvalue().splitlines()[1:]
 
 
 def test_alternating_repeats_are_counted_and_the_last_event_stays_last():
+    # Each text is a node and its message, one second after the previous one. An hour later, "lost" is no longer a repeat.
     logged = ["n1 lost", "n1 back", "n2 lost", "n2 back", "n1 lost", "n1 back", "n2 lost"]
     lines = (warning(second, *line.split()) for second, line in enumerate(logged))
     assert readable_lines(*lines, warning(3600, "n1", "lost")) == [
@@ -179,7 +187,7 @@ def test_alternating_repeats_are_counted_and_the_last_event_stays_last():
         ("error", ("dial 10.0.0.1:2379", "dial 10.0.0.1:2380"), False),
         ("path", ("x" * 99 + "a", "x" * 99 + "b"), False),
         ("remote-addr", ("10.0.0.1:40001", "10.0.0.2:40001"), False),
-        ("remote-addr", ("10.0.0.1:40001", "10.0.0.1:40002"), True),
+        ("remote-addr", ("10.0.0.1:40001", "10.0.0.1:40002"), True),  # only a client's port differs
     ],
 )
 def test_a_distinct_error_is_no_repeat(name, values, repeat):
@@ -196,6 +204,7 @@ def test_following_reports_a_repeat_although_no_line_comes_after_it():
     # `follow` calls this instead of sleeping for one window. It writes the counts after `WINDOWS_PER_TICK` windows.
     def during_window(seconds):
         screens.append(out.getvalue())
+        # n1 logs the warning in the first window, and n2 repeats it in the second.
         if len(screens) <= 2:
             journal.send(warning(0, f"n{len(screens)}", "disk full"))
         if len(screens) == WINDOWS_PER_TICK + 1:
