@@ -1,4 +1,9 @@
-"""The operation `certs` reads all hosts at once, in any state of the store and the hosts."""
+"""The operation `certs` reads all hosts at once, in any state of the store and the hosts.
+
+Its report has a row for each certificate in each place, such as "laptop" (the certificate store) or "disk" (a node's
+files). A leaf is a node's server, peer or client certificate. The register is the store's list of the certificates that
+were issued to applications.
+"""
 
 from __future__ import annotations
 
@@ -78,8 +83,9 @@ def test_unreachable_hosts_are_listed_with_their_reasons(folder: Path) -> None:
         assert set(report.unreachable) == {"n1", "n2", "n3"}
         assert report.unreachable["n3"] == "no route to host"
         assert {fault.fix for row in report.rows if row.node == "n3" for fault in row.faults} == {"is it up?"}
+        # n2 was connected, but its command failed.
         assert ("disk", Validity.NOT_SEEN) in verdicts(report, "n2")
-        assert sum(row.place == "laptop" for row in report.rows) == 2 + 9  # 2 CAs, and 3 leaves a node
+        assert sum(row.place == "laptop" for row in report.rows) == 2 + 3 * 3  # 2 CAs; 3 leaves for each node
         assert report.deployed
 
 
@@ -112,7 +118,8 @@ def test_ca_replacement_in_progress_is_reported_with_its_state(folder: Path) -> 
         "a CA is being replaced (state 1 of 3, trust both CAs): run `rotate-certs --ca` to continue",
     )
     # For clients and for peers: the old CA still signs, and the new one does not yet.
-    assert [row.signs for row in report.rows if row.authority and row.place == "laptop"] == [True, False] * 2
+    stored_cas = [row for row in report.rows if row.authority and row.place == "laptop"]
+    assert [row.signs for row in stored_cas] == [True, False] * 2
     generation = store.load()
     assert generation
     store.save(next_ca_state(generation))
@@ -170,17 +177,20 @@ def test_application_certificates_are_listed(folder: Path) -> None:
     ]
     assert not report.damaged
 
-    # The table.
+    # The table, without colours, shows each certificate's expiry, verdict and issuer.
     ca = generation.authorities.client.common_name
     text = CertificatesView(report).text(lambda text, style: text)
     app, *gone = [line for line in text.splitlines() if " application " in line]
-    assert app.split()[3:5] == [f"{leaves['app'][1].not_after:%Y-%m-%d}", str(listed[0].days)]
+    expiry_and_days_left = app.split()[3:5]
+    assert expiry_and_days_left == [f"{leaves['app'][1].not_after:%Y-%m-%d}", str(listed[0].days)]
     assert app.endswith(f"ok, issued by {ca}")
     assert all(line.endswith(f"revoked: issued by {ca}") for line in gone)
 
     # Revoked certificates cause no alert, and have no metrics.
-    assert not [row for row in listed[1:] if row.failing(timedelta(days=10000))]
-    assert listed[0].failing(timedelta(days=10000))
+    app_row, *revoked_rows = listed
+    alert_period = timedelta(days=10000)  # so long that every certificate expires within it
+    assert not [row for row in revoked_rows if row.failing(alert_period)]
+    assert app_row.failing(alert_period)
     assert 'node="app"' in exposition(report)
     assert 'node="gone"' not in exposition(report)
 

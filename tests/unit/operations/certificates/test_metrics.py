@@ -1,4 +1,7 @@
-"""The textfile for Prometheus: its format, and how it is written."""
+"""The textfile for Prometheus: its format, and how it is written.
+
+The reports are about three nodes whose certificates were issued at the time `BORN`, for 365 days.
+"""
 
 from __future__ import annotations
 
@@ -16,11 +19,14 @@ from etcdctl_remote.observed.certificates.report_rows import judge
 from etcdctl_remote.operations.certificates import metrics
 from tests.unit.observed.certificates.certificate_states import BORN, healthy_certificates, with_files
 
-# A sample has the form name{label="value",…} NUMBER.
-LINE = re.compile(r'([a-z_]+)\{((?:[a-z_]+="(?:[^"\\\n]|\\[\\"n])*",?)*)\} (-?\d+)')
+# A label is name="value". In the value, a backslash, a quote and a newline must be escaped.
+LABEL = r'[a-z_]+="(?:[^"\\\n]|\\[\\"n])*"'
+# A sample has the form name{LABEL,…} NUMBER. The groups are the name, all labels, and the number.
+LINE = re.compile(r"([a-z_]+)\{((?:" + LABEL + r",?)*)\} (-?\d+)")
 
 
 def make_report(survey: Survey | None = None) -> CertReport:
+    """Return the report on `survey`, by default healthy certificates, with one more host that is unreachable."""
     survey = survey or healthy_certificates()
     return CertReport("demo", BORN, judge(survey), unreachable={"n9": "gone"})
 
@@ -57,18 +63,20 @@ def test_expiry_dates_are_exported_as_unix_timestamps() -> None:
         for (name, labels), value in values.items()
         if name.endswith("certificate_not_after_timestamp_seconds")
     }
-    assert len(expiry_dates) == 24  # 3 nodes: 3 leaves each here and on disk, and 2 served
+    # Each of the 3 nodes has 3 certificates in the store, 3 on its disk, and 2 that its ports present (`wire:PORT`).
+    assert len(expiry_dates) == 24
     assert set(expiry_dates.values()) == {int((BORN + timedelta(days=365)).timestamp())}
     assert sum('place="wire:2380"' in labels for labels in expiry_dates) == 3
     assert all(
         'subject="etcd' in labels and re.search(r'serial="[0-9a-f]+"', labels) for labels in expiry_dates
     )
-    run = values["etcdctl_remote_certs_last_run_timestamp_seconds", 'cluster="demo"']
-    assert run == int(BORN.timestamp())
+    last_run = values["etcdctl_remote_certs_last_run_timestamp_seconds", 'cluster="demo"']
+    assert last_run == int(BORN.timestamp())
     assert values["etcdctl_remote_certs_unreachable_hosts", 'cluster="demo"'] == 1
 
 
 def test_missing_certificate_sets_the_ok_metric_to_zero() -> None:
+    # n1 lacks its server certificate. After 300 days the others are still valid.
     lost = with_files(healthy_certificates(), "n1", {"server.crt": None})
     values = parse_samples(metrics.exposition(make_report(replace(lost, now=BORN + timedelta(days=300)))))
     bad = [

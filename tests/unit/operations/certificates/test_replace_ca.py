@@ -1,4 +1,13 @@
-"""CAs are replaced under a running cluster, in three phases, with a kill at any step."""
+"""CAs are replaced under a running cluster.
+
+A replacement has three states: (1) members trust both CAs, (2) they use leaves of the new CA, (3) they trust only the new
+CA. A leaf is a node's server, peer or client certificate. `pause="before-leaves"` stops the run after state 1, and
+`pause="before-drop"` after state 2.
+
+`make_deployment` gives a simulated cluster of n1 to n3 with a real certificate store. `rotate(FORCED)` renews every leaf,
+due or not. `world.done` lists the steps that have run. `steps_until_kill` is the number of steps that still run before
+the task is killed, which raises `Crash`.
+"""
 
 from __future__ import annotations
 
@@ -26,6 +35,7 @@ from tests.unit.pki import openssl
 
 
 def step_types_in_state(number: int, plan: object) -> list[str]:
+    """Return the class names of the steps that the plan has for state 1, 2 or 3."""
     return [
         type(step).__name__
         for stage in plan.stages  # type: ignore[attr-defined]
@@ -42,6 +52,7 @@ def test_replacement_takes_two_rolling_restarts_and_none_for_leaves(
     deployment = make_deployment(size, pki=pki)
     starts_before = deployment.starts()
     old = deployment.stored_certificates
+    # Restarting the only member is an outage, which must be confirmed with the cluster's name.
     if size == 1:
         with pytest.raises(UsageError, match="nobody to ask"):
             deployment.replace_ca()
@@ -56,6 +67,7 @@ def test_replacement_takes_two_rolling_restarts_and_none_for_leaves(
 
     new = deployment.stored_certificates
     assert new.rotation is None
+    # A bundle holds the CAs that members trust. Each now has only the new CA.
     assert new.ca_bundle == new.authorities.client.certificate != old.ca_bundle
     assert new.peer_ca_bundle == new.authorities.peer.certificate != old.peer_ca_bundle
     assert not old.authorities.client.has_signed(new.leaf("n1", Kind.SERVER).certificate)
@@ -84,7 +96,7 @@ def test_dry_run_shows_the_same_stages_as_the_real_run(make_deployment: Deployme
 def test_the_plan_on_a_terminal_is_short_and_says_why_members_restart(make_deployment):
     text = PlanView(make_deployment().replace_ca(dry_run=True), diffs=False).text(width=80)
     assert text.count("the restart loads the new list of trusted CAs") == 2  # in states 1 and 3
-    assert text.count("(like ") == 10  # stages that only refer to an earlier one
+    assert text.count("(like ") == 10  # a repeated stage only says "(like …)" instead of its steps
     assert text.count("note: ") == 5
     assert len(text.splitlines()) < 50
 
@@ -125,7 +137,8 @@ def test_replacing_one_ca_keeps_the_other_ca_and_its_leaves(
     assert (new.ca_bundle == old.ca_bundle) is (which == "peer")
     assert (new.peer_ca_bundle == old.peer_ca_bundle) is (which == "client")
     for (node, kind), leaf in new.leaves.items():
-        stays = (kind is Kind.PEER) is (which == "client")
+        signing_ca = "peer" if kind is Kind.PEER else "client"
+        stays = signing_ca != which
         assert (leaf == old.leaves[node, kind]) is stays
     assert restarts_since(deployment, starts_before) == dict.fromkeys(starts_before, 2)
     deployment.assert_never_disrupted()
@@ -184,13 +197,13 @@ def test_status_reports_an_unfinished_ca_replacement(
         "a CA is being replaced (state 1 of 3, trust both CAs): run `rotate-certs --ca` to continue"
     )
 
-    # A pause before the last state is not.
+    # A replacement that was paused before the last state is not reported.
     deployment.replace_ca(pause="before-drop")
     assert not [line for line in status(session).advice if "CA" in line]
 
 
 def test_replacement_is_refused_if_a_host_is_unreachable(make_deployment: DeploymentFactory) -> None:
-    """The last phase would lock that host's member out."""
+    """The last state would lock that host's member out."""
     deployment = make_deployment()
     deployment.lose("n2")
     store_before = deployment.stored_certificates.state_when_read
@@ -228,6 +241,7 @@ def test_replacement_succeeds_while_the_leader_keeps_changing(make_deployment: D
         apply(step)  # type: ignore[arg-type]
         if isinstance(step, RestartEtcd):
             others = [name for name in deployment.world.machines if name != deployment.world.leader]
+            # Pick either of the two others, by the number of steps so far.
             deployment.world.leader = others[len(deployment.world.done) % 2]
 
     deployment.world.apply = apply_and_move_leader  # type: ignore[method-assign]
@@ -265,6 +279,7 @@ def test_outdated_store_is_refused_and_no_member_restarts(make_deployment: Deplo
     deployment = make_deployment()
     older = deployment.stored_certificates
     deployment.replace_ca()
+    # Put the older certificates back. `save` demands the store's current `state_when_read`, and a named change.
     deployment.store.save(
         replace(
             older,
@@ -307,9 +322,10 @@ def test_plan_lists_the_certificates_an_external_ca_must_sign(
         for kind in ("server", "peer", "client")
     )
     assert "the task then stops with exit code 4; when they are signed, run the task again" in plan.notes
+    # The plan was made with a placeholder CA named stand-in, which the operator must not see.
     assert not [note for note in plan.notes if "stand-in" in note]
 
-    # The run writes them, and stops.
+    # The run writes the requests, and stops.
     with pytest.raises(
         Refused, match=r"9 of 9 certificates must be signed by the external CA before the task can continue"
     ):
@@ -332,6 +348,7 @@ def test_replacement_is_refused_if_peers_could_not_reconnect(
     make_deployment: DeploymentFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def cut_off(session, state, nodes, *, tls, tell):
+        """Stand in for the test of new connections between the members, and fail it."""
         assert (set(nodes), tls) == ({"n1", "n2", "n3"}, False)
         raise Refused("would not be able to reconnect to each other after a restart")
 

@@ -1,4 +1,12 @@
-"""A CA replacement pauses between its phases, for minutes or weeks, while other tasks run."""
+"""A CA replacement pauses between its states, for minutes or weeks, while other tasks run.
+
+A replacement has three states: (1) members trust both CAs, (2) they use leaves of the new CA, (3) they trust only the new
+CA. A leaf is a node's server, peer or client certificate. `pause="before-leaves"` stops the run after state 1, and
+`pause="before-drop"` after state 2.
+
+`make_deployment` gives a simulated cluster of n1 to n3 with a real certificate store. `rotate(FORCED)` renews every leaf,
+due or not. A plan without steps is false.
+"""
 
 from __future__ import annotations
 
@@ -36,7 +44,7 @@ def test_a_pause_is_kept_and_a_later_run_finishes(
     deployment.replace_ca(pause=pause)
     assert ca_state(deployment) is stopped
 
-    # Without the flag, it ends.
+    # A run without `pause` finishes the replacement. Members restart a second time, for state 3.
     deployment.replace_ca()
     assert ca_state(deployment) is None
     assert restarts_since(deployment, starts_before) == dict.fromkeys(starts_before, 2)
@@ -62,6 +70,7 @@ def test_old_client_certificate_is_accepted_until_the_old_ca_is_dropped(
     old = deployment.stored_certificates.client("n1").certificate_pem.decode()
     for pause, accepted in (("before-leaves", True), ("before-drop", True), ("", False)):
         deployment.replace_ca(pause=pause)
+        # Connect to the client port of each member with the old certificate.
         assert {deployment.world.dial(f"10.0.0.{n}", 2379, old).accepted for n in (1, 2, 3)} == {accepted}
 
 
@@ -111,11 +120,11 @@ def test_leaves_are_renewed_during_a_pause(make_deployment: DeploymentFactory) -
 def test_leaves_that_a_running_member_would_reject_are_not_installed(
     make_deployment: DeploymentFactory,
 ) -> None:
-    """n3's disk and digest say that it trusts both CAs, but its process does not. Only a real handshake shows that."""
+    """n3 seems to have restarted with both CAs, but its process trusts only the old ones. Only a handshake shows that."""
     deployment = make_deployment()
-    old = deployment.world.machines["n3"].trusts
+    only_old_cas = deployment.world.machines["n3"].trusts  # what n3's process has loaded
     deployment.replace_ca(pause="before-leaves")
-    deployment.world.machines["n3"].trusts = old
+    deployment.world.machines["n3"].trusts = only_old_cas
     store_before = deployment.stored_certificates.state_when_read
     step_count = len(deployment.world.done)
 

@@ -1,4 +1,8 @@
-"""A revocation succeeds only once every member has refused the certificate, and accepted a good one."""
+"""A revocation succeeds only once every member has refused the certificate, and accepted a good one.
+
+The check connects to each member over gRPC (`h2`) and over HTTP (`http/1.1`). These connections, the probes, are faked
+here. `accepted=None` means that a probe had no clear result. `issue_client` issues a certificate named `app`.
+"""
 
 from __future__ import annotations
 
@@ -36,6 +40,7 @@ def fake_probes(
 ) -> list[Credential]:
     """Fake the probes: a revoked certificate is refused and any other accepted, unless `answers` overrides that.
 
+    `answers` has the results of a probe's successive attempts.
     The returned list collects the revoked certificates presented.
     """
     good = [credential.certificate_pem for credential in desired.generation.credentials.values()]
@@ -107,11 +112,13 @@ def test_check_presents_the_revoked_certificate_if_its_key_is_stored(
 ) -> None:
     desired = desired_with_store(tmp_path)
     issued = issue_client(desired)
-    busy = (
+    timeout_then_refusal = (
         Acceptance(accepted=None, detail="it did not respond in time"),
         Acceptance(accepted=False, detail="closed"),
     )
-    presented = fake_probes(desired, monkeypatch, {Probe("n1", revoked=True, protocol="h2"): busy})
+    presented = fake_probes(
+        desired, monkeypatch, {Probe("n1", revoked=True, protocol="h2"): timeout_then_refusal}
+    )
     verify(desired, RevokeOptions("app"))
     assert presented == [issued.credential] * 7  # 3 members by 2 protocols, and one retry on n1
 
@@ -119,6 +126,7 @@ def test_check_presents_the_revoked_certificate_if_its_key_is_stored(
 def test_check_presents_a_certificate_of_the_same_serial_without_the_key(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    """The store has no certificate with this serial. So each CA signs one just for the probe, and it is not saved."""
     desired = desired_with_store(tmp_path)
     presented = fake_probes(desired, monkeypatch, {})
     before = set(tmp_path.rglob("*"))
@@ -134,6 +142,7 @@ def test_check_presents_a_certificate_of_the_same_serial_without_the_key(
 
 
 def test_check_fails_as_unverified_without_any_key(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Without the certificate's key and without the CA's key, there is nothing that a probe could present."""
     desired, _ = without_ca_key(desired_with_store(tmp_path))
     fake_probes(desired, monkeypatch, {})
     with pytest.raises(Failed, match="is not verified that members refuse"):

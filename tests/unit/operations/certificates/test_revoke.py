@@ -1,4 +1,11 @@
-"""Revocation: what may be revoked, when it has no effect, what it restarts, and how it is verified."""
+"""Revocation: what may be revoked, when it has no effect, what it restarts, and how it is verified.
+
+`desired` holds the inventory and the stored certificates, and `world` is a simulated cluster. `issue_client` issues a
+certificate to an application, by default `app`, and enters it in the store's register. A target is a certificate that is
+to be revoked. A plan without steps is false.
+
+Each port has its own revocation list. etcd needs a restart to be told of a port's first list, but not for a newer one.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +20,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.serialization import Encoding
 
-from etcdctl_remote.engine.rollout import planner as converge
+from etcdctl_remote.engine.rollout import planner as deploy_planner
 from etcdctl_remote.engine.rollout import switch_certificates
 from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.errors import Refused, UsageError
@@ -46,12 +53,13 @@ from tests.unit.operations.certificates.revocations import (
 def deploy_world(desired: DesiredState) -> ClusterWorld:
     world = blank_world(desired)
     with_archive = replace(desired, archives={"amd64": Archive(Path("etcd.tar.gz"), sha256="0" * 64, size=1)})
-    run(converge.plan(with_archive, world.observe()), world)
+    run(deploy_planner.plan(with_archive, world.observe()), world)
     world.write("first")
     return world
 
 
 def revocation_planner(before: Generation, targets: Any) -> Any:
+    """Return a function from a desired and an observed state to a plan. `before` is the store before the revocation."""
     return partial(plan_revocation, before=before, targets=targets)
 
 
@@ -86,7 +94,7 @@ def test_the_first_revocation_restarts_one_by_one_and_the_next_none(tmp_path: Pa
     run(plan, world)
     assert world.fewest_serving == 2  # the fewest members that served at any time
     assert not make_plan(first, world.observe())
-    assert not converge.plan(first, world.observe())
+    assert not deploy_planner.plan(first, world.observe())
 
     # The second one only switches the lists.
     second, make_plan = revoke_and_save(desired, RevokeOptions("other"))
@@ -101,7 +109,7 @@ def test_the_first_revocation_restarts_one_by_one_and_the_next_none(tmp_path: Pa
         "the stages count as switches under a running member"
     )
     assert all(len(stage.hosts) == 1 for stage in plan.stages)
-    assert all(stage.until for stage in plan.stages)
+    assert all(stage.until for stage in plan.stages)  # each stage ends by waiting for a condition
 
 
 def test_revocation_interrupted_after_any_stage_is_finished_by_the_next_run(tmp_path: Path) -> None:
@@ -115,6 +123,7 @@ def test_revocation_interrupted_after_any_stage_is_finished_by_the_next_run(tmp_
         plan = make_plan(later, world.observe())
         run(replace(plan, stages=plan.stages[:stages_done]), world)
 
+        # The next run finds the revocation in the store already.
         plan_again = revocation_planner(later.generation, revocation_targets(desired, RevokeOptions("app")))
         run(plan_again(later, world.observe()), world)
         assert not plan_again(later, world.observe())
@@ -136,7 +145,7 @@ def test_first_peer_revocation_list_restarts_every_member(tmp_path: Path) -> Non
 
 @pytest.mark.parametrize("release", ["3.4.23", "3.5.16", "3.5.30", "3.6.12"])
 def test_revocation_is_planned_for_every_etcd_release(tmp_path: Path, release: str) -> None:
-    """GHSA-3wh4-j44w-pg92 applies only with `listen-client-http-urls`, which we never set (see test_revoked.py)."""
+    """etcd's bug GHSA-3wh4-j44w-pg92 admits revoked clients, but only with `listen-client-http-urls`, which we never set."""
     desired = desired_with_store(tmp_path, release)
     state = deploy_world(desired).observe()
     hosts = {
@@ -173,12 +182,13 @@ def test_revoke_includes_pending_deploy_changes_and_says_so(tmp_path: Path) -> N
         "also includes the changes of `deploy`" in note for note in make_plan(later, world.observe()).notes
     )
 
-    # With such changes, an unknown serial is refused.
+    # With such changes, an unknown serial is refused: it may be an old certificate that a node still uses.
     plan_unknown_serial = revocation_planner(
         stored_generation(desired), revocation_targets(desired, RevokeOptions(serial="abc"))
     )
     with pytest.raises(Refused, match="may still use the certificate"):
         plan_unknown_serial(later, world.observe())
+    # The refusal has not undone the revocation of `app`.
     assert issued.leaf.serial in stored_generation(desired).revocations.serials
 
 
@@ -200,6 +210,7 @@ def test_a_certificate_that_a_node_uses_is_refused(tmp_path: Path) -> None:
     store.save(store.prepare(desired.cluster, NOW, Due(force=True)))
     (target,) = revocation_targets(desired, RevokeOptions(serial=leaf.serial))
     assert (target.revoked.ports, target.in_register) == (("peer",), False)
+    # The store still has the old certificate and its key.
     assert target.credential is not None
     assert "peer certificate of n2" in str(target)
 

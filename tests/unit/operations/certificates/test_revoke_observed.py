@@ -1,4 +1,12 @@
-"""A revocation checks the nodes' actual state, and the lists that they use."""
+"""A revocation looks at the certificates and revocation lists that the nodes really have.
+
+A `deployment` is a simulated cluster with a real certificate store. `ca.crl` is the revocation list of the client port,
+2379, and `peer-ca.crl` that of the peer port, 2380. `abc`, `def` and `77` are serial numbers in hex. A plan without steps
+is false.
+
+`refuse_clients` fakes the final check that members refuse a revoked certificate, and returns the set of the ports that it
+has tried.
+"""
 
 from __future__ import annotations
 
@@ -123,9 +131,11 @@ def test_imported_list_is_saved_even_if_the_nodes_already_have_it(
     ports = refuse_clients(monkeypatch, deployment)
     options = RevokeOptions(serial=serial, crl=str(newer))
     consent = unattended_consent(deployment.shown, dry_run=True)
+    # `KNOWN_THERE` is the note that every node has this list, so that it is only imported.
     assert KNOWN_THERE in revoke(deployment.session(), consent, options).notes
-    assert deployment.stored_certificates.revocations.serials == {"abc"}, "a dry run takes nothing in"
+    assert deployment.stored_certificates.revocations.serials == {"abc"}, "a dry run imports nothing"
 
+    # The real run has no steps for the hosts, but saves the list.
     assert not revoke(deployment.session(), unattended_consent(deployment.shown), options)
     assert deployment.stored_certificates.revocations.serials == {"abc", "def"}
     assert not plan_deploy(deployment)
@@ -214,6 +224,7 @@ def test_revoking_an_unknown_serial_requires_the_cluster_name(
     refuse_clients(monkeypatch, deployment)
     deployment.world.done.clear()
 
+    # Without the name, or with a wrong one, nothing is revoked.
     for confirm, message in (
         ("", "there is nobody to ask"),
         ("other", "--confirm other is not the cluster's name"),
@@ -250,8 +261,8 @@ def test_deploy_replaces_an_unreadable_revocation_list(tmp_path: Path) -> None:
 def test_expired_certificates_may_be_dropped_from_the_revocation_list() -> None:
     now = datetime(2026, 11, 21, tzinfo=UTC)
     ca = Authority.create("demo", "ecdsa-p256", days=900, now=now)
-    short = Revoked("abc", name="app", when=now, until=now + timedelta(days=1), ports=("client",))
-    older = crl.revoke(Revocations(), [short], {"client": ca}, now)
+    expires_tomorrow = Revoked("abc", name="app", when=now, until=now + timedelta(days=1), ports=("client",))
+    older = crl.revoke(Revocations(), [expires_tomorrow], {"client": ca}, now)
     later = crl.revoke(
         older,
         [Revoked("def", name="", when=now, until=None, ports=("client",))],

@@ -1,4 +1,10 @@
-"""Leaves are renewed in a running cluster, one member at a time and without a restart. A killed run can be finished."""
+"""Leaves are renewed in a running cluster, one member at a time and without a restart. A killed run can be finished.
+
+A leaf is a node's server, peer or client certificate. `make_deployment` gives a simulated cluster of n1 to n3 with a real
+certificate store. `rotate()` renews the leaves that are in the last third of their lifetime, as does `Due(within=None)`.
+`rotate(FORCED)` renews every leaf, due or not. A plan without steps is false. `world.done` lists the steps that have run.
+`steps_until_kill` is the number of steps that still run before the task is killed, which raises `Crash`.
+"""
 
 from __future__ import annotations
 
@@ -54,10 +60,10 @@ def test_nothing_is_planned_if_no_leaf_is_due(make_deployment: DeploymentFactory
 
 
 def test_leaves_are_due_in_the_last_third_of_their_validity(make_deployment: DeploymentFactory) -> None:
-    deployment = make_deployment(born=days_ago(250))
+    deployment = make_deployment(born=days_ago(250))  # the leaves are valid for 365 days
     assert not deployment.rotate(Due(within=timedelta(days=30)), dry_run=True)
     plan = deployment.rotate()
-    assert plan.notes[0].startswith("server certificate for n1 (expires in 11")  # about 115 days
+    assert plan.notes[0].startswith("server certificate for n1 (expires in 11")  # the start of about 115
     deployment.assert_never_disrupted()
     deployment.assert_converged()
 
@@ -65,9 +71,21 @@ def test_leaves_are_due_in_the_last_third_of_their_validity(make_deployment: Dep
 @pytest.mark.parametrize(
     ("due", "renewed"),
     [
-        (Due(within=None, kinds=(Kind.PEER,), force=True), {("n1", "peer"), ("n2", "peer"), ("n3", "peer")}),
-        (Due(within=None, only=("n2",), force=True), {("n2", "server"), ("n2", "peer"), ("n2", "client")}),
-        (Due(within=timedelta(days=400), kinds=(Kind.SERVER,), only=("n3",)), {("n3", "server")}),
+        pytest.param(
+            Due(within=None, kinds=(Kind.PEER,), force=True),
+            {("n1", "peer"), ("n2", "peer"), ("n3", "peer")},
+            id="one kind",
+        ),
+        pytest.param(
+            Due(within=None, only=("n2",), force=True),
+            {("n2", "server"), ("n2", "peer"), ("n2", "client")},
+            id="one node",
+        ),
+        pytest.param(
+            Due(within=timedelta(days=400), kinds=(Kind.SERVER,), only=("n3",)),
+            {("n3", "server")},
+            id="one kind of one node, due within 400 days",
+        ),
     ],
 )
 def test_only_the_selected_kinds_and_nodes_are_renewed(
@@ -177,6 +195,7 @@ def test_a_member_that_is_seen_between_two_crashes_is_started(make_deployment, m
     observe = deployment.world.observe
 
     def with_young_n2(*args):
+        """Observe n2 with a process that is 0.1 s old and does not answer, as between two crashes."""
         state = observe(*args)
         n2 = state.hosts["n2"]
         young = replace(n2, endpoint=None, members=None, unit=replace(n2.unit, age=0.1))
@@ -197,10 +216,8 @@ def test_host_certificates_that_differ_from_the_store_are_replaced(
     machine = deployment.world.machines["n2"]
     for name, content in former.items():
         if isinstance(content, bytes):
-            machine.paths[f"/etc/etcd/pki/old/{name}"] = replace(
-                next(state for path, state in machine.paths.items() if path.endswith(f"/{name}")),
-                text=content.decode(),
-            )
+            same_name = next(state for path, state in machine.paths.items() if path.endswith(f"/{name}"))
+            machine.paths[f"/etc/etcd/pki/old/{name}"] = replace(same_name, text=content.decode())
     link = machine.paths["/etc/etcd/pki/current"]
     machine.paths["/etc/etcd/pki/current"] = replace(link, target="old")
 
@@ -230,6 +247,7 @@ def test_an_unreachable_host_is_left_out(make_deployment: DeploymentFactory) -> 
     plan = deployment.rotate(FORCED)
     assert set(step_hosts(plan)) == {"n1", "n3"}
     assert (plan.left_out, plan.incomplete) == (("n2",), True)
+    # A `Fact` is a note that only confirms what was asked for. The other notes are warnings.
     assert [note for note in plan.notes if not isinstance(note, Fact)] == ["n2 is left out: no route to host"]
 
     # When it is back, the next run updates it.
@@ -253,6 +271,7 @@ def test_rotate_exits_3_if_no_host_is_reachable(make_deployment: DeploymentFacto
 
 def test_rotate_is_refused_if_a_host_is_not_a_member(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
+    # n2 is now a blank host at the same address.
     deployment.world.machines["n2"] = Machine("n2", deployment.world.machines["n2"].peer)
     store_before = deployment.stored_certificates.state_when_read
     with pytest.raises(Refused, match="not every host is a member of demo; nothing was changed") as caught:
@@ -287,6 +306,7 @@ def test_rotation_stops_when_a_member_goes_down_after_planning(make_deployment: 
     deployment = make_deployment()
     session = deployment.session()
     plan = deployment.rotate(FORCED, dry_run=True)
+    # The safety check refuses the first stage, and also the later ones if they are run without it.
     first = replace(plan, stages=plan.stages[:1])
     rest = replace(plan, stages=plan.stages[1:])
     deployment.world.stop("n3")
@@ -342,12 +362,13 @@ def test_plan_advises_replacing_a_ca_in_the_last_third_of_its_validity(
 
 
 def test_rotate_fails_if_the_final_check_finds_differences(make_deployment: DeploymentFactory) -> None:
-    """A host loses its file again during the run. Success is reported only for what is observed."""
+    """A file on n2 gets a wrong mode after n2 was updated. Success is reported only for what is observed."""
     deployment = make_deployment()
     apply = deployment.world.apply
 
     def apply_and_damage_n2(step: object) -> None:
         apply(step)  # type: ignore[arg-type]
+        # n1 is the leader, so its step is the last one, and n2 has been updated already.
         if getattr(step, "host", "") == "n1":
             change_pki_file(deployment.world, "n2", "server.crt", mode=0o666)
 

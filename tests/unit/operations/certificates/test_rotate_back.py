@@ -1,4 +1,10 @@
-"""Rolling back to the previous leaves, and renewing expired ones."""
+"""Rolling back to the previous leaves, and renewing expired ones.
+
+A leaf is a node's server, peer or client certificate. `make_deployment` gives a simulated cluster of n1 to n3 with a real
+certificate store. `rotate(FORCED)` renews every leaf, due or not. `rotate(Due())` renews only expired leaves.
+`steps_until_kill` is the number of steps that still run before the task is killed, which raises `Crash`. A machine with
+`failed` set has crashed, rather than been stopped.
+"""
 
 from __future__ import annotations
 
@@ -73,6 +79,7 @@ def test_expired_leaves_are_replaced_under_members_that_still_run(make_deploymen
 
 def test_members_that_crashed_on_expired_leaves_are_started(make_deployment: DeploymentFactory) -> None:
     deployment = with_expired_leaves(make_deployment)
+    # Open connections outlive the expiry, so close them.
     deployment.world.cut_links()
     for name in ("n1", "n2", "n3"):
         deployment.world.stop(name)
@@ -85,7 +92,7 @@ def test_members_that_crashed_on_expired_leaves_are_started(make_deployment: Dep
 def test_interrupted_renewal_of_expired_leaves_is_finished_by_a_rerun(
     make_deployment: DeploymentFactory,
 ) -> None:
-    """Some hosts have new certificates, and the others expired ones."""
+    """After the kill, some hosts may have new certificates, and the others expired ones."""
     for steps_done in range(6):  # three steps write the certificates, and three start the members
         deployment = with_expired_leaves(make_deployment)
         for name in ("n1", "n2", "n3"):
@@ -115,7 +122,7 @@ def test_store_older_than_a_revocation_is_refused(make_deployment: DeploymentFac
     deployment.store.save(replace(older, revocations=lists, unsaved_changes=("revoked",)))
     deployment.deploy()
 
-    # Put the store from before the revocation back.
+    # Put the store from before the revocation back. `save` demands the current `state_when_read`, and a named change.
     deployment.store.save(
         replace(
             older,

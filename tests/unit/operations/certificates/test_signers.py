@@ -1,4 +1,9 @@
-"""Certificates for applications with each kind of signer: a sealed key, an intermediate CA, an external CA."""
+"""Certificates for applications with each kind of signer: a sealed key, an intermediate CA, an external CA.
+
+A sealed key is a CA key that is stored encrypted. An external CA signs either through a command, or through a folder: the
+task writes requests there and stops, and a later run finds the certificates. The register is the store's list of the
+certificates that were issued to applications. `export` without a name writes the operator's own certificate.
+"""
 
 from __future__ import annotations
 
@@ -46,6 +51,7 @@ PASSPHRASE = "correct horse"
 
 @pytest.fixture
 def tmp_path(tmp_path: Path) -> Iterator[Path]:
+    """Replace pytest's folder by one in memory."""
     with in_memory(tmp_path) as folder:
         yield folder
 
@@ -95,12 +101,12 @@ def sign_requests(spec: ClusterSpec, ca: openssl.CaFiles) -> None:
 
 def create_store_by_folder(spec: ClusterSpec, ca: openssl.CaFiles) -> ClusterSpec:
     """Return a cluster whose node certificates have been signed through a folder."""
-    with pytest.raises(Refused):
+    with pytest.raises(Refused):  # the first attempt only writes the requests
         create_store(spec)
     sign_requests(spec, ca)
     create_store(spec)
     store = Store.beside(spec)
-    store.tidy(spec, tuple(load_generation(spec).credentials.values()))
+    store.tidy(spec, tuple(load_generation(spec).credentials.values()))  # removes the answered requests
     return spec
 
 
@@ -115,6 +121,7 @@ def store_root(spec: ClusterSpec) -> Path:
 
 
 def keyring_and_typist(spec: ClusterSpec, passphrase: str = PASSPHRASE) -> tuple[Keyring, PassphraseTypist]:
+    """Return a keyring, and the simulated person who types its passphrase. `person.asked` collects the prompts."""
     person = PassphraseTypist(passphrase)
     return Keyring(spec.pki.ca_key, person), person
 
@@ -160,7 +167,7 @@ def test_a_sealed_key_is_opened_once(sealed: ClusterSpec, tmp_path: Path) -> Non
     issue(sealed, IssueOptions("app", out=str(tmp_path / "app")), now, keys=keys)
     issue(sealed, IssueOptions("theirs", csr=write_csr(tmp_path)), now, keys=keys)
     export(sealed, IssueOptions(out=str(tmp_path / "out")), now, keys=keys)
-    assert [what.split(" of ")[0] for what in person.asked] == ["Passphrase"]
+    assert [what.split(" of ")[0] for what in person.asked] == ["Passphrase"]  # one prompt for all three
     assert handshake_with_member(sealed, tmp_path / "app", "app", tmp_path) == ("etcd-server-n1", "app")
     assert handshake_with_member(sealed, tmp_path / "out", "operator", tmp_path) == (
         "etcd-server-n1",
@@ -198,6 +205,7 @@ def test_conflicting_files_are_refused_before_asking_for_the_passphrase(
 
 
 def revoke_app(spec: ClusterSpec, keys: Keyring | None, *, planned: bool = False) -> crl.Revocations:
+    """Return the lists that revoke `app`, without saving them. With `planned`, they are placeholders for a plan."""
     generation = Store.beside(spec, keys).load()
     now = datetime.now(UTC)
     assert generation is not None
@@ -243,11 +251,11 @@ def test_certificate_files_include_the_intermediate_ca(
     assert handshake_with_member(spec, tmp_path / "app", "app", tmp_path) == ("etcd-server-n1", "app")
 
 
-@pytest.mark.parametrize("outside", [False, True])
+@pytest.mark.parametrize("external", [False, True])
 def test_certificate_signed_by_an_intermediate_is_listed_as_ok(
-    plain: ClusterSpec, ca: openssl.CaFiles, tmp_path: Path, *, outside: bool
+    plain: ClusterSpec, ca: openssl.CaFiles, tmp_path: Path, *, external: bool
 ) -> None:
-    if outside:
+    if external:
         spec = create_store(with_external_ca(plain, ca, command=openssl.command(ca, tmp_path)))
     else:
         spec = replace(plain, pki=PkiSpec(peer_ca="same"))
@@ -255,7 +263,8 @@ def test_certificate_signed_by_an_intermediate_is_listed_as_ok(
         create_store(spec)
     issue_certificate(spec)
     now = datetime.now(UTC)
-    used = for_listing(store_root(spec), revoked=(), now=now)
+    applications = for_listing(store_root(spec), revoked=(), now=now)
+    # The application's row is the last of the report.
     *_, row = judge(
         Survey(
             spec,
@@ -264,7 +273,7 @@ def test_certificate_signed_by_an_intermediate_is_listed_as_ok(
             unreachable={},
             now=now,
             within=timedelta(0),
-            applications=used,
+            applications=applications,
         )
     )
     assert (row.node, row.verdict) == ("app", Validity.OK)
@@ -279,10 +288,10 @@ def test_external_command_signs_an_application_certificate(
     spec = create_store(with_external_ca(plain, ca, command=openssl.command(ca, tmp_path)))
     issuance = issue(spec, IssueOptions("app", days=20, out=str(tmp_path / "app")), datetime.now(UTC))
     output = (tmp_path / "log").read_text().splitlines()[-1]
-    # The signing command has logged what it was asked for.
+    # The signing command has logged what it was asked for: the name, the kind, the usage and the URI.
     assert output == "app application clientAuth urn:etcdctl-remote:demo:application:app"
     assert handshake_with_member(spec, tmp_path / "app", "app", tmp_path) == ("etcd-server-n1", "app")
-    assert issuance.certificate.authority == "0001"
+    assert issuance.certificate.authority == "0001"  # the CA's folder in the store
     assert issuance.certificate.leaf.days_left(datetime.now(UTC)) == 19  # 20 days, rounded down
 
     # An export uses the stored certificate, and the operator's is signed only once.
@@ -319,7 +328,7 @@ def test_issue_waits_for_an_external_ca_to_sign_through_a_folder(
     spec = create_store_by_folder(with_external_ca(plain, ca), ca)
     folder = tmp_path / "requests"
     serials = []
-    for _ in range(2):
+    for _ in range(2):  # the second round renews the certificate
         # Until the request is signed, each run stops.
         with pytest.raises(Refused, match="must be signed by the external CA") as caught:
             issue_certificate(spec, out=str(tmp_path / "out"))
@@ -349,6 +358,7 @@ def test_externally_signed_certificate_is_imported_only_once(
         issue_certificate(spec)
     sign_requests(spec, ca)
     with monkeypatch.context() as patch:
+        # `tidy` would remove the answered request.
         patch.setattr(Store, "tidy", lambda *_: None)
         issue_certificate(spec)
     with pytest.raises(Refused, match="must be signed by the external CA"):
@@ -423,6 +433,7 @@ def test_only_the_issuing_cas_revocation_list_is_accepted(
 
 
 def test_holders_are_the_newest_valid_certificates_of_each_application(plain: ClusterSpec) -> None:
+    """A holder is an application with a certificate that members accept, which the removal of its CA would cut off."""
     now = datetime.now(UTC)
     spec = create_store(plain)
     assert holders(store_root(spec), load_generation(spec), now) == ()

@@ -1,4 +1,9 @@
-"""An external CA or a sealed key signs only after the plan is confirmed."""
+"""An external CA or a sealed key signs only after the plan is confirmed.
+
+A sealed key is a CA key that is stored encrypted, here with age. An identity is the private age key that decrypts it.
+`rotate` with `FORCED` renews every node certificate, and so needs the CA key. `world.done` lists the steps that have run.
+A plan without steps is false.
+"""
 
 from __future__ import annotations
 
@@ -45,11 +50,12 @@ class FixedAnswer:
 def sealed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Deployment:
     """Return a cluster whose CA key is sealed for an identity that is not available."""
     age_key = pyrage.x25519.Identity.generate()
-    identity = tmp_path / "away.txt"
+    identity = tmp_path / "identity.txt"
     identity.write_text(f"{age_key}\n")
     sealing = f"{{protect: age, recipients: [{age_key.to_public()}], identity: {identity}}}"
     deployment = new_deployment(tmp_path, pki=f"ca_key: {sealing}")
-    identity.rename(tmp_path / "kept.txt")
+    identity.rename(tmp_path / "hidden.txt")
+    # New certificates are tried against the simulated members, instead of over SSH.
     monkeypatch.setattr(
         "etcdctl_remote.engine.rollout.trials.new_certificates.request_port",
         simulated_handshake(deployment.world),
@@ -58,7 +64,7 @@ def sealed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Deployment:
 
 
 def bring_identity_back(tmp_path: Path) -> None:
-    (tmp_path / "kept.txt").rename(tmp_path / "away.txt")
+    (tmp_path / "hidden.txt").rename(tmp_path / "identity.txt")
 
 
 def test_a_declined_plan_opens_no_key(sealed: Deployment) -> None:
@@ -129,4 +135,5 @@ def test_a_key_that_should_be_sealed_is_named_in_every_plan(
     ]
     assert [bool(plan) for plan in plans] == [False, False, True, True]  # the first two have no steps
     warning = "the key of ca/0001/ca.crt is stored unencrypted, but the inventory says `pki.ca_key.protect: passphrase`"
-    assert all([note.startswith(warning) for note in plan.notes].count(True) == 1 for plan in plans)
+    for plan in plans:
+        assert sum(note.startswith(warning) for note in plan.notes) == 1

@@ -1,4 +1,8 @@
-"""Rebuilt hosts get certificates that are really signed, and that are in this computer's store."""
+"""Rebuilt hosts get certificates that are really signed, and that are in this computer's store.
+
+The CA key is sealed (stored encrypted), so a plan is made with placeholder certificates. A task that rebuilds the cluster
+must replace them by signed ones before it writes to the hosts.
+"""
 
 from __future__ import annotations
 
@@ -30,6 +34,7 @@ def run_undo(deployment: Deployment, folder: Path) -> None:
 
 
 def run_recover(deployment: Deployment, folder: Path) -> None:
+    """Let n2 and n3 lose their data, and recover the cluster from n1."""
     for name in ("n2", "n3"):
         deployment.world.stop(name)
         deployment.world.machines[name].log = None
@@ -49,6 +54,7 @@ def test_sealed_key_signs_due_leaves_for_rebuilt_hosts(
         f"ca_key: {{protect: age, recipients: [{age_key.to_public()}], identity: {tmp_path}/identity.txt}}"
     )
     deployment = new_deployment(tmp_path, pki=sealing)
+    # The same cluster, in a simulation that knows snapshots. The backup holds the key `first`.
     world = deployment.world = SnapshotWorld(**vars(deployment.world), snapshots={BACKUP.path: ["first"]})
 
     # Skip what needs a real etcd or real files.
@@ -64,6 +70,7 @@ def test_sealed_key_signs_due_leaves_for_rebuilt_hosts(
     desired = DesiredState(deployment.cluster, deployment.session().certs.prepare(), archives={})
     run(plan_restore(desired, world.observe(), BACKUP), world)
 
+    # The new name needs new certificates.
     deployment.cluster = parse_inventory(tmp_path, pki=f"{sealing}, names: [db.example.org]")
     task(deployment, tmp_path)
     assert ENCRYPTED_KEY_NOTE in deployment.shown[0].notes

@@ -1,4 +1,8 @@
-"""How tasks compare the certificate store with what they observe."""
+"""How tasks compare the certificate store with what they observe.
+
+The store records which cluster it belongs to: by a random token, which is also in each member's unit, and by the
+cluster's ID once it has served. A plan without steps is false.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +30,7 @@ from tests.simulation.consent import unattended_consent
 from tests.simulation.fake_hosts import CannedHost, cluster_spec, command_result, fake_session
 
 NOW = datetime(2030, 5, 17, 12, tzinfo=UTC)
-BLANK = {"observe": command_result("@@data\nabsent\n\n@@end\n")}
+BLANK = {"observe": command_result("@@data\nabsent\n\n@@end\n")}  # the answers of a host without etcd
 
 
 @pytest.fixture
@@ -40,6 +44,7 @@ def spec(tmp_path: Path) -> ClusterSpec:
 
 def on_other_hosts(spec: ClusterSpec) -> ClusterSpec:
     """Another inventory in the same folder: the same names, other hosts."""
+    # n1 is at 10.7.0.1, and so on.
     return replace(spec, nodes=tuple(replace(node, address=f"10.7.0.{node.name[1]}") for node in spec.nodes))
 
 
@@ -76,6 +81,7 @@ def test_hosts_with_our_token_are_accepted_at_new_addresses(spec: ClusterSpec) -
         endpoint="https://10.0.0.1:2379",
         token=load_generation(spec).token,
     )
+    # Refused for a blank host; accepted if its unit has our token, or if there is no store.
     with pytest.raises(Refused):
         refuse_other_store(other, load_generation(spec), ClusterState({"n1": HostState("n1")}))
     refuse_other_store(other, load_generation(spec), ClusterState({"n1": HostState("n1", installed=config)}))

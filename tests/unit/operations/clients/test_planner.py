@@ -1,4 +1,10 @@
-"""The order of changes to etcd's users. None may lock out a client whose host is still behind (has old credentials)."""
+"""The order of changes to etcd's users. None may lock out a client whose host is still behind (has old credentials).
+
+`planner.access` plans the changes that give access, and `planner.restrictions` those that take it away. `pg` is a
+Patroni, which uses etcd's JSON gateway and so needs a password; `app` logs in by its certificate. In `DesiredClients`,
+`auth=None` means that the task leaves auth as it is. `etcdctl-n9` is the user of a node n9, which is not in the
+inventory.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +31,7 @@ APP = Place("app", "laptop")
 
 
 def accounts(desired=DESIRED, *, enabled=True, **extra_users):
-    """Return etcd's users and roles once `desired` is applied."""
+    """Return etcd's users and roles once `desired` is applied. `extra_users` has more users, each with its roles."""
     # The role MARK shows that we made a user.
     users = {each.user: frozenset({MARK, each.role}) for each in desired.accounts}
     roles = {each.role: each.permissions for each in desired.accounts} | {MARK: frozenset()}
@@ -33,6 +39,7 @@ def accounts(desired=DESIRED, *, enabled=True, **extra_users):
 
 
 def state_with(existing):
+    """Return an observation in which etcd has these users and roles."""
     return ClientState(
         cluster_state=None, places={}, problems={}, admin=Admin("n1", connect=None, accounts=existing)
     )
@@ -74,12 +81,13 @@ def test_the_old_user_stays_until_every_host_has_the_new_password():
     assert desired.logins["pg"].user == "pg@2"
     assert desired.logins["pg"].password != LOGIN.password
 
-    both = accounts(desired, pg=frozenset({MARK}))
+    both = accounts(desired, pg=frozenset({MARK}))  # the new user pg@2, and the old user pg
     assert restriction_titles(desired, both, behind=(PG,)) == []
     assert restriction_titles(desired, both) == ["delete the user pg"]
 
 
 def test_an_old_store_does_not_bring_an_old_password_back():
+    """etcd has the user pg@2, but our store knows only pg. A third user is made, with a new password."""
     existing = accounts(replace(DESIRED, logins={"pg": Login("pg@2", Secret(b"new"))}))
     login = with_logins(DESIRED, existing, renew=False).logins["pg"]
     assert login.user == "pg@3"

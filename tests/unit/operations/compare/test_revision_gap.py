@@ -1,4 +1,8 @@
-"""A member has other data if its revision is still lower when it is read again."""
+"""A member has other data if its revision is still lower when it is read again.
+
+A member may be behind for a moment, so those below the highest revision are asked a second time. A gap is the finding
+that one is still behind.
+"""
 
 from __future__ import annotations
 
@@ -41,7 +45,10 @@ def revision_answer(revision):
 
 
 def compare(revisions, second_read, **n3_changes):
-    """Return the gap, and the nodes that were read again. n1 to n3 first report `revisions`, and then `second_read`."""
+    """Return the gap or None, and the nodes that were read again.
+
+    n1 to n3 first report `revisions`. Each that is read again answers `second_read`. `n3_changes` alters n3's first status.
+    """
     statuses = {f"n{number}": replace(STATUS, revision=each) for number, each in enumerate(revisions, 1)}
     statuses["n3"] = replace(statuses["n3"], **n3_changes)
     hosts = {name: CannedHost(name, {"read the revision": second_read}) for name in statuses}
@@ -72,10 +79,11 @@ def test_a_learner_or_another_cluster_is_not_compared(other):
 @pytest.mark.parametrize(
     "answer",
     [
-        CommandFailed("n3", "read", exit_status=1, stderr="etcdserver: permission denied"),
-        command_result('{"header": {}}'),
+        pytest.param(
+            CommandFailed("n3", "read", exit_status=1, stderr="etcdserver: permission denied"), id="denied"
+        ),
+        pytest.param(command_result('{"header": {}}'), id="invalid"),
     ],
-    ids=["denied", "invalid"],
 )
 def test_a_failed_read_proves_nothing(answer):
     assert compare(revisions=(9, 9, 1), second_read=answer) == (None, ["n3"])
@@ -102,6 +110,7 @@ def test_a_gap_fails_any_change_but_a_repair_only_if_it_started_that_member(with
     def restart_one(node, *, repair):
         return with_empty_n3._run(replace(upkeep_policy("restart"), repairs_data=repair), restart, [node])
 
+    # A task that repairs data succeeds if it has started only n2. It fails for n3, and any other task fails even for n2.
     assert restart_one("n2", repair=True)
     for node, repair in (("n2", False), ("n3", True)):
         with pytest.raises(Failed, match="the plan ran, but the members serve different data"):
@@ -113,4 +122,5 @@ def test_a_new_member_without_the_keys_is_not_told_to_join_again(with_empty_n3):
     session.observe()
     plan = Plan("add", (Stage("Promote", (PromoteMember(host="n1", target="n3", peer_url="", client=()),)),))
     with pytest.raises(Failed, match="`backup`, then `restore --from latest`"):
+        # The comparison that follows a task's plan, here a plan that has added n3.
         RevisionsPart(is_repair=False).finish(ChangeRun(session, consent=None, parts=()), plan)

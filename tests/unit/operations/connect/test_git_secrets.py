@@ -16,6 +16,7 @@ from tests.unit.operations.team.team import OperatorFolder
 
 @pytest.fixture
 def folder(tmp_path):
+    """Return an operator's folder with a certificate store, an application's key and a backup."""
     folder = OperatorFolder(tmp_path / "my etcd").write_inventory(clients={"web": {}}).deploy()
     cluster = folder.unchecked_session().cluster
     issue(cluster, IssueOptions("app", out=str(folder.path / "app")), datetime.now(UTC))
@@ -47,6 +48,7 @@ def test_new_folders_ignore_themselves_before_there_is_a_repository(folder):
 
 @pytest.mark.parametrize("tracked", [False, True])
 def test_older_folders_hide_their_secrets_but_not_the_operators_files(folder, tracked):
+    """`guard` writes the missing `.gitignore` files. With `tracked`, git has the secrets already, so it also warns."""
     imitate_older_release(folder)
     if tracked:
         stage_files(folder)
@@ -54,11 +56,12 @@ def test_older_folders_hide_their_secrets_but_not_the_operators_files(folder, tr
     session = folder.unchecked_session()
     guard(session.cluster, session.ui)
 
-    assert len(folder.warnings) == (4 if tracked else 0)
+    assert len(folder.warnings) == (4 if tracked else 0)  # one for each folder with secrets
     assert ("`rotate-certs --ca`" in "".join(folder.warnings)) == tracked
 
     for warning in folder.warnings:
-        stage_files(folder, warning.split("`")[1])  # runs the command that the warning advises
+        advised_command = warning.split("`")[1]  # the first text in backticks
+        stage_files(folder, advised_command)
     tracked_files = stage_files(folder)
     secrets = [name for name in tracked_files if name.endswith((".key", ".db", "password"))]
     assert "backups/notes.txt" in tracked_files

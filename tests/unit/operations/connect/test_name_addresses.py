@@ -21,9 +21,14 @@ OWN = "own 10.0.0.1\nown 10.9.0.1\nown fd00::1\n"  # the addresses of n1, as the
 
 
 def choose_address(on_n1: str, on_n2: str = "", before: str = "") -> str | Problem:
-    """Return the address that n1 binds if n1 and n2 resolve its name to these addresses. It has bound `before`."""
+    """Return the address that is chosen for n1, whose DNS name is etcd1, or the problem that prevents a choice.
+
+    `on_n1` and `on_n2` are the addresses to which each host resolves that name. `before` is the address that n1 has
+    used so far, if any.
+    """
     answers = {"n1": OWN, "n2": ""}
     for host, addresses in (("n1", on_n1), ("n2", on_n2)):
+        # The format of `getent ahosts`.
         answers[host] += "".join(f"{address}   STREAM etcd1\n" for address in addresses.split())
     fleet = Fleet(
         {host: CannedHost(host, {"resolve etcd1": command_result(text)}) for host, text in answers.items()}
@@ -36,22 +41,13 @@ def choose_address(on_n1: str, on_n2: str = "", before: str = "") -> str | Probl
 @pytest.mark.parametrize(
     ("on_n1", "on_n2", "before", "address"),
     [
-        ("fd00::1 10.0.0.1 192.0.2.1", "", "", "10.0.0.1"),
-        ("fd00::1", "", "", "fd00::1"),
-        ("127.0.1.1 10.0.0.1", "", "", "10.0.0.1"),
-        ("127.0.1.1", "10.9.0.1", "10.0.0.1", "10.9.0.1"),
-        ("10.0.0.1 10.9.0.1", "", "10.9.0.1", "10.9.0.1"),
-        ("10.0.0.1 fd00::1", "", "fd00::1", "fd00::1"),
-        ("", "", "10.9.0.1", "10.9.0.1"),
-    ],
-    ids=[
-        "its own IPv4 address",
-        "only IPv6",
-        "not loopback",
-        "loopback, so n2's answer counts",
-        "it keeps one of several",
-        "it keeps IPv6",
-        "it keeps its address without DNS",
+        pytest.param("fd00::1 10.0.0.1 192.0.2.1", "", "", "10.0.0.1", id="its own IPv4 address"),
+        pytest.param("fd00::1", "", "", "fd00::1", id="only IPv6"),
+        pytest.param("127.0.1.1 10.0.0.1", "", "", "10.0.0.1", id="not loopback"),
+        pytest.param("127.0.1.1", "10.9.0.1", "10.0.0.1", "10.9.0.1", id="loopback, so n2's answer counts"),
+        pytest.param("10.0.0.1 10.9.0.1", "", "10.9.0.1", "10.9.0.1", id="it keeps one of several"),
+        pytest.param("10.0.0.1 fd00::1", "", "fd00::1", "fd00::1", id="it keeps IPv6"),
+        pytest.param("", "", "10.9.0.1", "10.9.0.1", id="it keeps its address without DNS"),
     ],
 )
 def test_one_of_the_hosts_own_addresses_is_chosen(on_n1: str, on_n2: str, before: str, address: str) -> None:
@@ -62,16 +58,28 @@ def test_one_of_the_hosts_own_addresses_is_chosen(on_n1: str, on_n2: str, before
 @pytest.mark.parametrize(
     ("on_n1", "on_n2", "before", "message"),
     [
-        ("10.9.0.1 10.0.0.1", "", "", "n1: etcd1 resolves to several of its addresses: 10.0.0.1, 10.9.0.1"),
-        (
+        pytest.param(
+            "10.9.0.1 10.0.0.1",
+            "",
+            "",
+            "n1: etcd1 resolves to several of its addresses: 10.0.0.1, 10.9.0.1",
+            id="several of its own",
+        ),
+        pytest.param(
             "127.0.1.1",
             "10.0.0.2",
             "",
             "n1: etcd1 resolves to 127.0.1.1 on this host, whose addresses are 10.0.0.1,",
+            id="none of its own",
         ),
-        ("", "", "10.5.0.1", "n1: etcd1 does not resolve on this host"),
+        pytest.param(
+            "",
+            "",
+            "10.5.0.1",
+            "n1: etcd1 does not resolve on this host",
+            id="no DNS, and the former address is gone",
+        ),
     ],
-    ids=["several of its own", "none of its own", "no DNS, and the former address is gone"],
 )
 def test_no_address_is_guessed(on_n1: str, on_n2: str, before: str, message: str) -> None:
     problem = choose_address(on_n1, on_n2, before)
@@ -83,6 +91,8 @@ def test_no_address_is_guessed(on_n1: str, on_n2: str, before: str, message: str
 def test_dns_is_asked_only_if_the_name_is_loopback(tmp_path: Path) -> None:
     host = Programs(tmp_path)
     host.add("ip", "echo '2: eth0    inet 10.0.0.1/24 scope global eth0'")
+    # A fake `getent`. In `getent ahosts NAME`, $2 is the name: `plain` resolves to the host's address, `debian` to
+    # loopback (as in Debian's /etc/hosts), and any other not at all. In `getent -s dns ahosts NAME`, $2 is `dns`.
     host.add(
         "getent",
         'case $2 in dns|plain) echo "10.0.0.1 STREAM";; debian) echo "127.0.1.1 STREAM";; *) exit 2;; esac',

@@ -1,4 +1,9 @@
-"""Before any task acts, it checks once which cluster the inventory's hosts belong to."""
+"""Before any task acts, it checks once which cluster the inventory's hosts belong to.
+
+Our cluster is `demo`. A partial task, such as `status`, works without some hosts; `deploy` needs all. A marker is the
+file on a host that names its member and cluster. A session that is returned unchanged means that no host was refused or
+skipped.
+"""
 
 from __future__ import annotations
 
@@ -61,9 +66,9 @@ def test_hosts_of_another_installation_are_refused(
     assert "disable" not in str(caught.value)
 
 
-@pytest.mark.parametrize("other", [member_answer("demo"), BLANK])
-def test_foreign_host_is_skipped_by_partial_tasks_and_refused_by_others(other: Answer) -> None:
-    mine = CannedHost("n1", {"observe": other})
+@pytest.mark.parametrize("our_answer", [member_answer("demo"), BLANK])
+def test_foreign_host_is_skipped_by_partial_tasks_and_refused_by_others(our_answer: Answer) -> None:
+    mine = CannedHost("n1", {"observe": our_answer})
     theirs = CannedHost("n2", {"observe": FOREIGN})
     session = refuse_foreign_hosts(fake_session(mine, theirs), read_policy("status"))
     assert set(session.fleet.hosts) == {"n1"}
@@ -74,11 +79,11 @@ def test_foreign_host_is_skipped_by_partial_tasks_and_refused_by_others(other: A
 
 
 def test_silent_blank_or_unreadable_hosts_are_not_refused_as_foreign() -> None:
-    torn = command_result("@@marker\n{}\n@@end\n")
-    unhealthy = TimedOut("n2: late")
+    unreadable = command_result("@@marker\n{}\n@@end\n")
+    silent = TimedOut("n2: late")
     hosts = [
         CannedHost(f"n{number}", {"observe": answer})
-        for number, answer in enumerate((member_answer("demo"), unhealthy, torn, BLANK), 1)
+        for number, answer in enumerate((member_answer("demo"), silent, unreadable, BLANK), 1)
     ]
     session = fake_session(*hosts, spec=cluster_spec(4))
     assert refuse_foreign_hosts(session, TaskPolicy("deploy")) is session
@@ -92,6 +97,7 @@ def test_other_etcd_with_different_unit_paths_and_ports_is_tolerated() -> None:
 
 def test_certificates_of_another_cluster_of_the_same_name_are_refused(tmp_path: Path) -> None:
     """If all hosts agree, the local store is the wrong one, for example because a new CA was created."""
+    # Our unit, but with a token that is not the store's.
     unit = (
         "@@installed\ndata=/var/lib/etcd\nconfig=/etc/etcd\netcdctl=/usr/local/bin/etcdctl\ntoken=another\n"
     )
@@ -104,6 +110,7 @@ def test_certificates_of_another_cluster_of_the_same_name_are_refused(tmp_path: 
     )
     with pytest.raises(NotOurs, match="demo was not deployed with the certificates in certs/demo") as caught:
         refuse_foreign_hosts(session, read_policy("status"))
-    first = caught.value.hint.split("`")[1]
-    assert first == "certs.restore --from-hosts"
+    first_command = caught.value.hint.split("`")[1]  # commands are in backticks
+    assert first_command == "certs.restore --from-hosts"
+    # The task that replaces the store is not refused.
     assert refuse_foreign_hosts(session, read_policy("certs.restore", store=StoreUse.REPLACES)) is session

@@ -1,4 +1,12 @@
-"""The order of a change's parts, and the one question that covers them. Each part's own work is only recorded."""
+"""The order of a change's parts, and the one question that covers them. Each part's own work is only recorded.
+
+A part is work that follows a task's own plan: updating the clients, then the backup schedule, then resuming Patroni. Its
+forecast is what it expects to do, and is added to the plan that the operator is asked about. Its hook, `before_stage`, is
+called before each stage of the task and of earlier parts.
+
+Each fake plan has one stage, whose title says whose it is: "task", "clients" or "schedule". After a plan with steps, the
+schedule cannot forecast its own, and only adds the note `AFTERWARDS`.
+"""
 
 from __future__ import annotations
 
@@ -50,7 +58,8 @@ class Run:
     """Runs a task and records what happens. The clients and the schedule each have one stage to run."""
 
     events: list[str] = field(default_factory=list)
-    shown: list[Plan] = field(default_factory=list)
+    """The title of each stage that ran, "resume" for Patroni, and "record" whenever a change was recorded."""
+    shown: list[Plan] = field(default_factory=list)  # one plan for each question
     forecasts: list[tuple[str, list[str]]] = field(default_factory=list)
     """Each forecast that was computed, with the stages that it saw."""
     hooks: dict[str, list[str]] = field(default_factory=dict)
@@ -87,6 +96,7 @@ def run(monkeypatch):
     run = Run()
 
     def hook(part):
+        """Return a `before_stage` that notes this part under the title of the stage, its last argument."""
         return lambda *arguments: run.hooks.setdefault(arguments[-1].title, []).append(part)
 
     def forecast_endpoints(_, plan):
@@ -95,7 +105,7 @@ def run(monkeypatch):
 
     def forecast_pause(outage, plan):
         run.forecasts.append(("patroni", titles(plan)))
-        outage.may_have_paused = True
+        outage.may_have_paused = True  # so that Patroni is resumed at the end
         return real_forecast(outage, plan)
 
     def plan_schedule(session, reports):
@@ -120,6 +130,7 @@ def run(monkeypatch):
     monkeypatch.setattr(clients_part, "deliver", deliver)
     monkeypatch.setattr(schedule, "read_node_reports", lambda session: {"n1": SimpleNamespace()})
     monkeypatch.setattr(schedule_part, "_plan_update", plan_schedule)
+    # The schedule may run only certain kinds of steps. Let it run the `Remove` of `plan_of`.
     monkeypatch.setattr(schedule_part, "WriteFiles", Remove)
     monkeypatch.setattr(patroni_part, "resume", resume)
     return run
@@ -173,7 +184,7 @@ def test_missing_users_get_a_question_of_their_own_and_no_record_of_a_change(run
 def test_a_task_may_ask_by_itself_or_run_a_plan_without_the_forecasts(run):
     def task(session, consent):
         consent.obtain(Plan("task", notes=("only a note",)))
-        own_task(session, replace(consent, extend=lambda plan: plan))
+        own_task(session, replace(consent, extend=lambda plan: plan))  # `extend` would add the forecasts
         return Plan("task")
 
     run.perform(task)

@@ -1,4 +1,4 @@
-"""A task needs every host, and one is gone. The error names the task that works without it, with both node names."""
+"""A task needs every host, but n3 is unreachable. The error advises the command that replaces or removes n3."""
 
 from __future__ import annotations
 
@@ -21,6 +21,7 @@ def hint_for(spec: ClusterSpec, hosts: dict[str, HostState], problem: Problem = 
     """Return the error's hint if these hosts are observed, and n3 fails with this problem."""
     session: Any = fake_session(*map(CannedHost, hosts), unreachable={"n3": problem}, spec=spec)
 
+    # A session is frozen, so copy it into a subclass with another `observe`.
     class FixedSession(type(session)):  # type: ignore[misc]
         def observe(self, *_: object) -> ClusterState:
             return ClusterState(hosts, {"n3": "no route to host"})
@@ -37,6 +38,7 @@ def test_hint_for_a_lost_host_names_replace_node_or_remove_node(monkeypatch: pyt
     )
     remove_hint = "see that the host is up; if n3 is lost permanently, run `remove-node --name n3`"
 
+    # `hosts_without("n3")` are the healthy n1 and n2. If the inventory has a blank n4, that host can replace n3.
     assert hint_for(four, hosts_without("n3", n4=BLANK_HOST)) == replace_hint
     assert hint_for(three, hosts_without("n3")).startswith(remove_hint)
 

@@ -1,4 +1,12 @@
-"""The planner of destroy, against a simulated cluster."""
+"""The planner of destroy, against a simulated cluster.
+
+The `world` holds the simulated hosts, and `run` executes a plan in it. A machine's `log` is its data: the list of written
+keys, or None if it has no data. A deployed cluster has one key, `first`. `aside` and `deleted` list the data that a
+machine has moved aside or deleted. A plan without steps is false.
+
+Three things show that a host is ours: the identity file, which names the cluster; the marker, a link to that file which
+appears once the member has served; and the random token in the unit.
+"""
 
 from __future__ import annotations
 
@@ -42,7 +50,7 @@ def plan_destroy(desired: DesiredState, world: ClusterWorld, *, delete_data: boo
 def is_uninstalled(machine: Machine) -> bool:
     """Whether all that deploy installed is gone, except directories that may hold other files."""
     left = [path for path, state in machine.paths.items() if state.kind != "directory"]
-    return not (machine.running or machine.releases or left or machine.log is not None)
+    return not machine.running and not machine.releases and not left and machine.log is None
 
 
 @pytest.mark.parametrize("size", [1, 3])
@@ -65,7 +73,7 @@ def test_data_is_deleted_only_with_delete_data(tmp_path: Path) -> None:
     destruction = plan_destroy(desired, world, delete_data=True)
     assert destruction.notes[0] == "data directories are DELETED"
 
-    # The deletion is the last of the losses, even if a danger is added later.
+    # `losses` are the dangers that the question lists. The deletion is the last, even if a danger is added later.
     shown = _with_dangers(desired.cluster, destruction, delete_data=True)
     shown = shown.with_dangers([Coded("outage", "added by a shared duty")])
     assert losses(shown)[-2:] == [
@@ -104,6 +112,7 @@ def test_all_members_stop_before_anything_is_removed(tmp_path: Path) -> None:
     destruction = plan_destroy(desired_cluster(tmp_path), deployed_world(desired_cluster(tmp_path)))
     stopping, removing = destruction.stages
     others = ("https://10.0.0.2:2380", "https://10.0.0.3:2380")
+    # n1, the leader, stops after the others no longer respond.
     assert stopping.steps == (StopEtcd("n1", after=others), StopEtcd("n2"), StopEtcd("n3"))
     assert removing.hosts == ("n1", "n2", "n3")
 
@@ -111,10 +120,11 @@ def test_all_members_stop_before_anything_is_removed(tmp_path: Path) -> None:
 def test_marker_identity_file_and_unit_are_removed_last(tmp_path: Path) -> None:
     destruction = plan_destroy(desired_cluster(tmp_path), deployed_world(desired_cluster(tmp_path)))
     n2_steps = [step for step in destruction.stages[-1].steps if step.host == "n2"]
-    assert isinstance(n2_steps[0], MoveAside)
-    assert isinstance(n2_steps[-1], ForgetUnit)
-    assert isinstance(n2_steps[-2], Remove)
-    assert n2_steps[-2].paths[-2:] == (MARKER, IDENTITY)
+    first_step, *_, removal, last_step = n2_steps
+    assert isinstance(first_step, MoveAside)
+    assert isinstance(last_step, ForgetUnit)
+    assert isinstance(removal, Remove)
+    assert removal.paths[-2:] == (MARKER, IDENTITY)
 
 
 @pytest.mark.parametrize("lost", ["nothing", "marker", "identity"])
@@ -129,6 +139,7 @@ def test_data_is_moved_aside_with_the_identity_of_its_member(tmp_path: Path, los
     state = replace(state, hosts={**state.hosts, "n2": host})
     destruction = plan(desired.cluster, state, DATES, token=desired.generation.token, delete_data=False)
     (move,) = (step for step in destruction.steps if isinstance(step, MoveAside) and step.host == "n2")
+    # `whose` is the identity that is stored with the moved data.
     assert move.whose.encode().decode() == intact.paths[IDENTITY].text
 
 
@@ -181,6 +192,7 @@ def test_deploy_works_again_after_a_destroy(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path)
     world = deployed_world(desired)
     run(plan_destroy(desired, world), world)
+    # The same machines in a new world, which has forgotten the old cluster's members and writes.
     again = ClusterWorld({name: replace(machine, aside=[]) for name, machine in world.machines.items()})
     run(planner.plan(desired, again.observe()), again)
     assert again.has_quorum()

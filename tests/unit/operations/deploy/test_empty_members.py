@@ -1,4 +1,8 @@
-"""An empty member does not start under its old ID beside members that were restored by hand."""
+"""An empty member does not start under its old ID beside members that were restored by hand.
+
+An `installation` is "ours" if we deployed the cluster, or "attached" if somebody else's units run it. The `operator` runs
+tasks on the simulated cluster, and knows the command that the last one has advised.
+"""
 
 from __future__ import annotations
 
@@ -39,6 +43,7 @@ def test_a_crashing_attached_member_is_refused(task, has_log, tmp_path, monkeypa
 
 
 def test_deploy_refuses_a_host_that_has_lost_its_marker_too(tmp_path, monkeypatch):
+    """Without the marker, the file that shows that its member has served, n3 looks like a host that has yet to start."""
     operator = two_restored("ours", tmp_path, monkeypatch)
     monkeypatch.setattr(deploy, "package_warnings", lambda *args: ())
     del operator.world.machines["n3"].paths[MARKER]
@@ -53,4 +58,5 @@ def test_the_restored_members_start_without_it(tmp_path, monkeypatch):
     leave_failed_first_start(operator.world)
     assert operator.start().left_out == ("n3",)
     operator.run_advised(operator.advised_command())
-    assert operator.world.holds() == [list(WRITES[:STALE_WRITES])] * 3  # the keys in each host's data
+    restored_keys = list(WRITES[:STALE_WRITES])  # the snapshot had only the first writes
+    assert operator.world.holds() == [restored_keys] * 3  # the keys in each host's data

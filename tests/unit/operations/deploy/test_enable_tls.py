@@ -1,4 +1,9 @@
-"""Only `deploy` changes which ports use TLS, and peers get their files before any URL changes."""
+"""Only `deploy` changes which ports use TLS, and peers get their files before any URL changes.
+
+`TlsSpec` has the setting of the client port, and then that of the peer port; both are "on" by default. "off" is http,
+"on" is https, and "both" serves the two on one port. `as_deployed` returns a state in which every host matches a desired
+state.
+"""
 
 from __future__ import annotations
 
@@ -26,6 +31,7 @@ def tls_change(tmp_path):
 
     def change(running_tls, desired_tls):
         cluster = with_tls(running_tls).cluster
+        # Give the member list the peer URLs, http or https, of the running setting.
         members = tuple(
             replace(each, peer_urls=(cluster.peer_url(cluster.node(each.name)),)) for each in state.members
         )
@@ -55,12 +61,14 @@ def test_a_cluster_with_tls_moves_no_peers(tls_change):
 def test_other_tasks_leave_a_change_of_tls_to_deploy(tls_change, running_tls, desired_tls):
     desired, state = tls_change(TlsSpec(running_tls), TlsSpec(desired_tls))
     assert "run `deploy` first" in tls_differs(desired, state)["n1"]
+    # `enables_tls` is set only by `deploy`.
     assert not any(tls_differs(replace(desired, enables_tls=True), state).values())
 
 
 def test_a_member_can_be_replaced_half_way_through_a_change(tls_change):
     desired, state = tls_change(TlsSpec("off"), TlsSpec("both"))
     assert tls_differs_everywhere(desired, state)
+    # Now n1 has the new setting, and the others do not.
     half = replace(state, hosts={**state.hosts, "n1": as_deployed(desired, state).hosts["n1"]})
     assert tls_differs_everywhere(desired, half) == {}
 
@@ -70,5 +78,6 @@ def test_a_member_can_be_replaced_half_way_through_a_change(tls_change):
     [("on", "both", ["no-tls"]), ("both", "off", ["no-tls"]), ("both", "on", [])],
 )
 def test_a_step_back_from_tls_needs_the_clusters_name(tls_change, running_tls, desired_tls, codes):
+    """A plan with a danger must be confirmed by typing the cluster's name."""
     plan = enable_tls.with_notes(Plan("deploy"), *tls_change(TlsSpec(running_tls), TlsSpec(desired_tls)))
     assert [danger.code for danger in plan.dangers] == codes

@@ -16,20 +16,20 @@ from tests.unit.program import run
 FLAGS = ("--cluster", "demo", "--node", "n1=10.0.0.11")
 
 
-def write(path: Path) -> Path:
+def init_at(path: Path) -> Path:
     return operation.init(str(path), cluster="demo", nodes=["n1=10.0.0.11"], version="", login=SshFlags())
 
 
 def test_init_does_not_overwrite_an_existing_file(tmp_path: Path) -> None:
-    path = write(tmp_path / "inventory.yaml")
+    path = init_at(tmp_path / "inventory.yaml")
     path.write_text("mine")
     with pytest.raises(UsageError, match="already exists"):
-        write(path)
+        init_at(path)
     assert path.read_text() == "mine"
 
 
 def test_an_inventory_that_would_be_refused_is_not_written(tmp_path: Path) -> None:
-    """Each address is valid by itself. A leftover file would block the corrected command."""
+    """A loopback address is refused only if there are several nodes. A leftover file would block the corrected command."""
     process = run(
         "init", "--cluster", "demo", "--node", "n1=127.0.0.1", "--node", "n2=127.0.0.2", folder=tmp_path
     )
@@ -57,7 +57,7 @@ def test_a_full_disk_leaves_no_file(tmp_path: Path, monkeypatch: pytest.MonkeyPa
 
     monkeypatch.setattr(Path, "write_text", fail_with_full_disk)
     with pytest.raises(UsageError, match="No space left on device"):
-        write(tmp_path / "inventory.yaml")
+        init_at(tmp_path / "inventory.yaml")
     assert list(tmp_path.iterdir()) == []
 
 
@@ -74,7 +74,7 @@ def test_missing_folder_is_a_usage_error(tmp_path: Path) -> None:
 def test_unwritable_folder_is_a_usage_error() -> None:
     """Not even root can create a file in sysfs."""
     with pytest.raises(UsageError, match=r"/sys/b\.yaml cannot be written: ") as caught:
-        write(Path("/sys/b.yaml"))
+        init_at(Path("/sys/b.yaml"))
     assert (
         caught.value.hint == "choose another path with --inventory, in a folder that exists and is writable"
     )

@@ -1,4 +1,9 @@
-"""Restart: one member at a time, the leader last; after an interrupted run the next one begins again."""
+"""Restart: one member at a time, the leader last; after an interrupted run the next one begins again.
+
+The `world` is a simulated cluster whose leader is n1, and `run` executes a plan in it. `nodes=()` means all members. An
+observed host with `endpoint=None` and `members=None` has a member that does not answer. `Risk.OUTAGE` means that the
+cluster will be unavailable, and `Risk.SPARE` that one more failure during a restart would stop it.
+"""
 
 from __future__ import annotations
 
@@ -39,7 +44,8 @@ def test_every_member_restarts_once_and_the_leader_last(tmp_path: Path, size: in
     run(plan, world)
     assert restart_order(plan)[-1] == leader
     assert starts_since(world, before) == dict.fromkeys(before, 1)
-    assert world.fewest_serving == (size - 1 if size > 2 else 0)  # the fewest members that served at any time
+    # The fewest members that served at any time. A cluster of one or two has no quorum during a restart.
+    assert world.fewest_serving == (size - 1 if size > 2 else 0)
     assert world.machines["n1"].log == world.acknowledged
 
 
@@ -155,8 +161,11 @@ def test_a_member_that_does_not_serve_restarts_first(tmp_path: Path) -> None:
     assert restart_order(plan_restart(desired, state, nodes=())) == ["n3", "n2", "n1"]
 
 
-def without_quorum(world, active):
-    """Return an `observe` in which no member answers until all have restarted, as with a wrong setting on each."""
+def observer_without_quorum(world, active):
+    """Return an `observe` in which no member answers until all have restarted, as with a wrong setting on each.
+
+    `active` is the state that systemd reports until then: "activating" or "active".
+    """
     before = start_counts(world)
 
     def observe(dials=()):
@@ -174,7 +183,7 @@ def without_quorum(world, active):
 
 def state_without_quorum(desired):
     """Return a state in which systemd reports all members as active, but none answers."""
-    observe = without_quorum(deployed_world(desired), active="active")
+    observe = observer_without_quorum(deployed_world(desired), active="active")
     return observe()
 
 
@@ -183,7 +192,7 @@ def test_members_without_a_quorum_restart_together(tmp_path, active, expected_ri
     """If systemd reports them as active, they may serve clients although they do not answer us."""
     desired = desired_cluster(tmp_path)
     world = deployed_world(desired)
-    observe = without_quorum(world, active)
+    observe = observer_without_quorum(world, active)
     plan = plan_restart(desired, observe(), nodes=())
     assert risks(plan) == expected_risks
     run(plan, world, observe=observe)
@@ -197,6 +206,7 @@ def test_some_members_that_cannot_be_asked_do_not_restart_together(tmp_path):
 
 
 def test_the_members_of_a_split_cluster_do_not_restart_together(tmp_path):
+    """`without_answers` gives the state as tasks see it if the hosts belong to several clusters."""
     desired = desired_cluster(tmp_path)
     with pytest.raises(Refused, match="the cluster is split") as refused:
         plan_restart(desired, without_answers(deployed_world(desired).observe()), nodes=())
@@ -205,10 +215,13 @@ def test_the_members_of_a_split_cluster_do_not_restart_together(tmp_path):
 
 @pytest.mark.parametrize(
     "host_fields",
-    [{"unasked": True}, {"wire": Wire(Served(b"its certificate"), Served())}],
-    ids=["no key", "rejected"],
+    [
+        pytest.param({"unasked": True}, id="no key"),
+        pytest.param({"wire": Wire(Served(b"its certificate"), Served())}, id="rejected"),
+    ],
 )
 def test_members_do_not_restart_together_if_one_could_not_be_asked(tmp_path, host_fields):
+    """We have no key to connect with, or n2 shows its certificate and rejects ours. Either way it may serve others."""
     desired = desired_cluster(tmp_path)
     state = with_host_fields(state_without_quorum(desired), "n2", **host_fields)
     with pytest.raises(Refused, match="could not be asked") as refused:
@@ -228,7 +241,10 @@ def test_members_that_deny_our_login_do_not_restart_together(tmp_path):
 def test_a_quorum_that_has_come_back_is_not_interrupted(tmp_path, active):
     desired = desired_cluster(tmp_path)
     world = deployed_world(desired)
-    plan = plan_restart(desired, without_quorum(world, active)(), nodes=())
+    observe = observer_without_quorum(world, active)
+    plan = plan_restart(desired, observe(), nodes=())
+
+    # The run observes the world itself, in which all members serve.
     world.reset_run()
     with pytest.raises(Refused, match="have elected a leader"):
         run(plan, world)

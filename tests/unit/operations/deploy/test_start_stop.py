@@ -1,4 +1,12 @@
-"""The planners of start and stop, against a simulated cluster."""
+"""The planners of start and stop, against a simulated cluster.
+
+The `world` holds the simulated hosts, and `run` executes a plan in it. A machine's `log` is its data: the list of written
+keys, or None if it has no data. An observed host with `endpoint=None` and `members=None` has a member that does not
+answer. `UnitState()` is a stopped unit. `growing_cluster` has `start` members, and an inventory of `end` nodes.
+
+A plan without steps is false. Its `left_out` names the nodes that it should start but cannot, and `incomplete` makes the
+task fail.
+"""
 
 from __future__ import annotations
 
@@ -121,7 +129,7 @@ def test_only_stopped_members_are_started(tmp_path: Path) -> None:
     plan = start_plan(desired, world)
     assert step_hosts(plan) == ["n2"]
     run(plan, world)
-    assert world.machines["n1"].starts == 1
+    assert world.machines["n1"].starts == 1  # only the start by the deploy
 
 
 def test_all_are_started_together(tmp_path: Path) -> None:
@@ -138,12 +146,12 @@ def test_all_are_started_together(tmp_path: Path) -> None:
     )
 
 
-@pytest.mark.parametrize(("members", "named"), [(1, 3), (3, 5)])
+@pytest.mark.parametrize(("members", "nodes"), [(1, 3), (3, 5)])
 def test_nodes_not_yet_added_do_not_prevent_starting_the_members(
-    tmp_path: Path, members: int, named: int
+    tmp_path: Path, members: int, nodes: int
 ) -> None:
     """The inventory names new nodes before they join, so the size of the majority is taken from the members' units."""
-    desired, world = growing_cluster(tmp_path, members, named)
+    desired, world = growing_cluster(tmp_path, members, nodes)
     world.stop_all()
     state = observe(desired, world)
 
@@ -193,18 +201,18 @@ def test_a_member_without_its_data_is_not_started(tmp_path: Path) -> None:
     world.machines["n2"].log = None
     plan = start_plan(desired, world)
     assert step_hosts(plan) == ["n1", "n3"]
-    lost = (
+    notes = (
         "n2 is not started: /var/lib/etcd does not exist: a member without its data must be replaced, never started "
         '(docs/troubleshooting.md, "A member lost its data")',
     )
-    assert (plan.notes, plan.left_out) == (lost, ("n2",))
+    assert (plan.notes, plan.left_out) == (notes, ("n2",))
     assert plan.incomplete
 
     # A second run has no steps, but says the same.
     run(plan, world)
     again = start_plan(desired, world)
     assert not again
-    assert (again.notes, again.left_out) == (lost, ("n2",))
+    assert (again.notes, again.left_out) == (notes, ("n2",))
     assert again.incomplete
     assert not world.machines["n2"].running
     assert world.has_quorum()
@@ -262,7 +270,7 @@ def test_member_waiting_in_its_first_start_can_be_stopped(tmp_path: Path) -> Non
     """Its identity file shows that it is ours, even before it has a marker."""
     desired = desired_cluster(tmp_path)
     world = deployed_world(desired)
-    world.machines["n1"].paths.pop("/etc/etcd/member")
+    world.machines["n1"].paths.pop("/etc/etcd/member")  # the marker, which appears once it has served
     state = observe(desired, world)
     waiting = replace(state.hosts["n1"], marker=None, endpoint=None, members=None)
     assert step_hosts(plan_stop(desired.cluster, replace(state, hosts={"n1": waiting}))) == ["n1"]
@@ -368,7 +376,7 @@ def test_start_skips_blank_masked_or_unknown_hosts(tmp_path: Path) -> None:
     state = observe(desired, deployed_world(desired))
     stopped = replace(state.hosts["n2"], unit=UnitState(), endpoint=None, members=None)
     for host, why in (
-        (HostState("n2"), lost),
+        (HostState("n2"), lost),  # a blank host
         (
             replace(stopped, data=Data.UNKNOWN),
             "its data directory cannot be read: check the directory",
@@ -411,11 +419,13 @@ def test_stop_and_may_refuse_a_running_member_that_lost_its_certificate(tmp_path
     state = replace(state, hosts={**state.hosts, "n2": host})
     with pytest.raises(Refused, match="n2 would not start again after a stop"):
         plan_stop(desired.cluster, state)
+    # The safety check before a stop gives the same reason.
     assert "server.crt is missing" in would_start("n2")(state)
 
 
 @pytest.mark.parametrize("edited", [True, False])
 def test_start_loads_the_edited_unit_of_a_member_that_runs_between_two_crashes(tmp_path, edited):
+    """systemd retries n2 by itself. So `start` has a step for it only if its unit was edited, and must be loaded again."""
     desired = desired_cluster(tmp_path)
     state = deployed_world(desired).observe()
     host = state.hosts["n2"]

@@ -14,6 +14,7 @@ from tests.simulation.cluster import run
 
 @pytest.mark.parametrize("stopped", [False, True])
 def test_only_a_member_on_none_of_the_hosts_is_found(tmp_path, stopped):
+    """The members are read from the member list, or from the units' `initial-cluster` if all are stopped."""
     desired = desired_cluster(tmp_path)
     cluster = desired.cluster
     world = deployed_world(desired)
@@ -25,6 +26,10 @@ def test_only_a_member_on_none_of_the_hosts_is_found(tmp_path, stopped):
 
     # Now no observed host has the member n3.
     state = replace(state, hosts={name: state.hosts[name] for name in ("n1", "n2")})
-    assert unlisted_members(replace(cluster, ports=replace(cluster.ports, peer=1)), state) == {}
+    other_port = replace(cluster, ports=replace(cluster.ports, peer=1))
+    # The inventory still has n3's address, and the port is ignored.
+    assert unlisted_members(other_port, state) == {}
+
+    # n3 is found if the inventory has it at another address, or not at all.
     for inventory in (moved, replace(cluster, nodes=cluster.nodes[:2])):
         assert unlisted_members(inventory, state) == {"n3": cluster.peer_url(cluster.nodes[2])}

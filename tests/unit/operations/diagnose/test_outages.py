@@ -17,7 +17,10 @@ from tests.unit.observed.host_states import (
 
 
 def findings(*causes, **changed_hosts):
-    """Return the code and node of each finding, given the causes of slowness that the rules have found."""
+    """Return the code and node of each finding, most urgent first.
+
+    `causes` are the causes of slowness that were found. The hosts n1 to n3 are healthy, except those in `changed_hosts`.
+    """
     hosts = {**healthy_hosts(), **changed_hosts}
     return [
         (each.rule.code, each.node)
@@ -26,6 +29,7 @@ def findings(*causes, **changed_hosts):
 
 
 def test_outage_comes_first_and_a_symptom_after_what_may_explain_it():
+    """n2 is down. n3 hangs, which its slow disk may explain. The pause of n1 is over, so it comes last."""
     ongoing = FoundCause(CauseKind("slow-disk", title=""), "n3", Sign(numbers="", help=""))
     # A cause whose sign has a time has ended.
     ended = FoundCause(CauseKind("paused", title=""), "n1", Sign(numbers="", help="", ended_at=5.0))
@@ -42,6 +46,7 @@ def test_node_that_has_not_joined_yet_is_no_finding():
 
 
 def test_member_between_two_crashes_is_found_but_old_crashes_are_not():
+    """`age` is the number of seconds for which the current process has run."""
     host = serving_host("n3")
     assert findings(n3=replace(host, unit=replace(host.unit, crashes=4, age=2))) == [("crashing", "n3")]
     assert findings(n3=replace(host, unit=replace(host.unit, crashes=4, age=900))) == []

@@ -1,4 +1,10 @@
-"""The planner of add-node, in a world whose member list changes."""
+"""The planner of add-node, in a world whose member list changes.
+
+The `world` holds the simulated hosts, and `run` executes a plan in it. A machine's `log` is its data: the list of written
+keys, or None if it has no data. `world.roster` is etcd's member list, by ID. `growing_cluster` has `start` members, and
+an inventory of `end` nodes, whose other hosts are blank. A plan without steps is false. A stage's `gate` is its safety
+check: it returns the reason to refuse, or None.
+"""
 
 from __future__ import annotations
 
@@ -55,7 +61,7 @@ def test_nodes_become_members_one_after_the_other(tmp_path: Path, start: int, en
     assert not any(isinstance(step, RestartEtcd | StopEtcd) for step in addition.steps)
     run(addition, world)
     assert_converged(desired, world)
-    assert world.most_learners == 1
+    assert world.most_learners == 1  # never two learners at once
     assert {name: world.machines[name].starts for name in before} == before
 
 
@@ -80,7 +86,7 @@ def test_add_finishes_on_a_host_rebooted_before_it_became_a_member(tmp_path: Pat
     """Its unit is enabled, so systemd keeps starting etcd, which exits because it is no member yet."""
     desired, world = growing_cluster(tmp_path, start=3, end=4)
     addition = plan(desired, world.observe(), ["n4"])
-    run(replace(addition, stages=addition.stages[:1]), world)
+    run(replace(addition, stages=addition.stages[:1]), world)  # only the installation
     machine = world.machines["n4"]
     machine.stuck = True  # its etcd exits at once, on a database that a first start has left
     machine.looping = True  # systemd restarts it again and again
@@ -111,7 +117,7 @@ def test_an_added_member_that_lost_its_data_is_replaced(tmp_path: Path) -> None:
     with pytest.raises(Refused) as caught:
         add_missing_nodes(desired, world)
     assert "`replace-node --name n4`" in caught.value.hosts["n4"]
-    run(plan_replacement(desired, world.observe(), "n4", by=""), world)
+    run(plan_replacement(desired, world.observe(), "n4", by=""), world)  # on the same host
     assert_converged(desired, world)
     assert old_id not in world.roster
     assert world.member_id_on["n4"] != old_id
@@ -123,6 +129,7 @@ def test_deploy_refuses_new_nodes_and_advises_add_node(tmp_path: Path) -> None:
         planner.plan(desired, world.observe())
     assert "`add-node --name n4`" in caught.value.hosts["n4"]
     add_missing_nodes(desired, world)
+    # Afterwards `deploy` has nothing to do, whatever the order of the nodes.
     reordered = replace(desired, cluster=replace(desired.cluster, nodes=desired.cluster.nodes[::-1]))
     assert not planner.plan(reordered, world.observe())
 
@@ -171,13 +178,18 @@ def test_unknown_names_change_nothing(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    "marker", [Marker("", cluster_id=0, member_id=0, name=""), None], ids=["was ready", "is starting"]
+    "marker",
+    [
+        pytest.param(Marker("", cluster_id=0, member_id=0, name=""), id="was ready"),
+        pytest.param(None, id="is starting"),
+    ],
 )
 @pytest.mark.parametrize("own_log", [True, False])
 def test_a_learner_without_identity_gets_it_only_from_its_own_log(tmp_path: Path, marker, own_log) -> None:
+    """n4 lacks its identity file, which holds its IDs. The plan writes it only if n4's log has the ID of that learner."""
     desired, world = growing_cluster(tmp_path, start=3, end=4)
     addition = plan(desired, world.observe(), ["n4"])
-    run(replace(addition, stages=addition.stages[:3]), world)
+    run(replace(addition, stages=addition.stages[:3]), world)  # install, add as a learner, start
     state = world.observe()
     learner = state.hosts["n4"]
     path = desired.cluster.paths.identity
@@ -202,6 +214,7 @@ def test_learner_catch_up_progress_is_reported(tmp_path: Path) -> None:
     state = world.observe()
 
     def progress_at_bytes(received_bytes: int, at: float) -> str | None:
+        """Return the progress text at second `at`, when n4 has received this much of a 400 MiB database."""
         n1_endpoint = state.hosts["n1"].endpoint
         assert n1_endpoint
         hosts = {
@@ -212,15 +225,18 @@ def test_learner_catch_up_progress_is_reported(tmp_path: Path) -> None:
         return catch_up(replace(state, hosts=hosts, taken_at=at))
 
     def progress_at_entries(entries: int, at: float) -> str | None:
+        """Return the progress text at second `at`, when n4 has applied this many of 90000 log entries."""
         n4_endpoint = state.hosts["n4"].endpoint
         assert n4_endpoint
-        ends = {name: host.endpoint for name, host in state.hosts.items()}
-        endpoints = {name: end and replace(end, raft_index=90000) for name, end in ends.items()}
+        endpoints = {
+            name: replace(host.endpoint, raft_index=90000) if host.endpoint else None
+            for name, host in state.hosts.items()
+        }
         endpoints["n4"] = replace(n4_endpoint, raft_applied=entries)
         hosts = {name: replace(host, endpoint=endpoints[name]) for name, host in state.hosts.items()}
         return catch_up(replace(state, hosts=hosts, taken_at=at))
 
-    catch_up = CatchUp("n4")
+    catch_up = CatchUp("n4")  # remembers earlier calls, from which it computes the rate
     assert progress_at_bytes(0, at=9.0) == "n4: etcd does not respond yet"
     assert progress_at_bytes(20 << 20, at=10.0) == "n4 has received 20 MiB of the database's 400 MiB"
     assert progress_at_bytes(100 << 20, at=12.0) == (
@@ -232,7 +248,7 @@ def test_learner_catch_up_progress_is_reported(tmp_path: Path) -> None:
         progress_at_entries(40100, at=23.0)
         == "n4 has applied 40100 of 90000 entries, 20000 per second, about 2 s left"
     )
-    assert catch_up(state) is None
+    assert catch_up(state) is None  # n4 has caught up
 
 
 def test_add_is_refused_while_too_few_voters_are_healthy(tmp_path: Path) -> None:

@@ -40,10 +40,11 @@ WITH_FOLDED_ADDRESS = HEAD + "  n1: 10.0.0.1\n  n2: >-\n    10.0.0.2\n  n3: 10.0
 
 @dataclass(frozen=True, kw_only=True)
 class InventorySession(SimulatedSession):
-    """A session that holds these certificates."""
+    """A simulated session that keeps its certificates in memory, and records whose ports it tests."""
 
     generation: Generation
     dialled: list[tuple[str, ...]] = field(default_factory=list)
+    """For each observation, the nodes whose ports were tested with new connections."""
 
     def observe(
         self, paths: Mapping[str, Sequence[str]] | None = None, dials: Collection[str] = ()
@@ -58,6 +59,8 @@ class InventorySession(SimulatedSession):
 
 @dataclass(frozen=True)
 class HeldCertificates(LocalCertificates):
+    """A certificate store that always returns `generation`."""
+
     generation: Generation
 
     def load(self) -> Generation:
@@ -90,14 +93,14 @@ def open_session(desired: DesiredState, world: MembershipWorld, *lost: str) -> I
     )
 
 
-TASKS: list[tuple[str, Callable[..., Plan], tuple[str, ...]]] = [
-    (WITH_ANCHOR, remove_node, ("n2",)),
-    (WITH_ANCHOR, replace_node, ("n2", "n3")),
-    (WITH_FOLDED_ADDRESS, readdress_to_address, ("n2", "10.0.0.9")),
-]
-
-
-@pytest.mark.parametrize(("text", "task", "arguments"), TASKS, ids=["remove", "replace", "readdress"])
+@pytest.mark.parametrize(
+    ("text", "task", "arguments"),
+    [
+        pytest.param(WITH_ANCHOR, remove_node, ("n2",), id="remove"),
+        pytest.param(WITH_ANCHOR, replace_node, ("n2", "n3"), id="replace"),
+        pytest.param(WITH_FOLDED_ADDRESS, readdress_to_address, ("n2", "10.0.0.9"), id="readdress"),
+    ],
+)
 def test_an_edit_that_cannot_be_made_is_refused_first(
     make_deployment: Callable[..., Deployment],
     text: str,
@@ -107,6 +110,7 @@ def test_an_edit_that_cannot_be_made_is_refused_first(
     deployment = make_deployment()
     deployment.cluster.source.write_text(text)
     step_count = len(deployment.world.done)
+    # The task would have to edit the inventory at its end. Line 5 is that of n2.
     with pytest.raises(Refused, match=r"at the end, and cannot; nothing was changed: .*inventory\.yaml:5"):
         task(deployment.session(), unattended_consent([], confirm="demo"), *arguments)
     assert len(deployment.world.done) == step_count
@@ -116,6 +120,7 @@ def test_an_edit_that_cannot_be_made_is_refused_first(
 def test_a_node_that_is_no_member_leaves_the_inventory_only_if_agreed_to(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path)
     desired.cluster.source.write_text(THREE_NODES)
+    # n1 and n2 are members, and n3 is a blank host.
     world = membership_world(desired_cluster(tmp_path, size=2), extra=[desired])
     asker = DecliningOperator()
     with pytest.raises(Declined):
@@ -145,13 +150,16 @@ def test_removed_nodes_certificates_are_dropped_from_the_store(
     deployment.cluster.source.write_text(THREE_NODES)
     before = deployment.session().certs.load()
     state = deployment.session().observe()
+    # Build the state after n2's removal: its host is not observed, and no member lists it.
     remaining = {name: host for name, host in state.hosts.items() if name != "n2"}
-    left = {
+    after_removal = {
         name: replace(host, members=tuple(member for member in host.members or () if member.name != "n2"))
         for name, host in remaining.items()
     }
 
-    remove_from_inventory(deployment.session(), replace(state, hosts=left), deployment.cluster.node("n2"))
+    remove_from_inventory(
+        deployment.session(), replace(state, hosts=after_removal), deployment.cluster.node("n2")
+    )
 
     after = deployment.session().certs.load()
     assert before
@@ -173,6 +181,7 @@ def test_node_stays_in_the_inventory_while_a_member_has_its_name(tmp_path: Path)
     desired = desired_cluster(tmp_path)
     desired.cluster.source.write_text(THREE_NODES)
     world = membership_world(desired_cluster(tmp_path, size=2), extra=[desired])
+    # n3's host is blank, but the member list has a member of that name at another address.
     world.roster[0x77] = MemberEntry(0x77, "n3", "https://10.9.9.9:2380")
     with pytest.raises(Failed, match=r"n3 stays in inventory\.yaml: .*member 77 at https://10\.9\.9\.9:2380"):
         remove_from_inventory(open_session(desired, world), world.observe(), desired.cluster.node("n3"))

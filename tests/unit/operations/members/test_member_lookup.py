@@ -1,4 +1,9 @@
-"""Which member a task means if hosts, names and the member list disagree."""
+"""Which member a task means if hosts, names and the member list disagree.
+
+The `world` is a simulated cluster. `world.roster` is etcd's member list, by ID. `world.member_id_on` has the ID of the
+member whose data each host has. A marker is the file on a host that names its member. `find` returns the member that a
+task's `--name` means.
+"""
 
 from __future__ import annotations
 
@@ -57,6 +62,7 @@ def test_removing_a_host_rebuilt_at_a_new_address_drops_the_old_member(tmp_path:
     desired, world = cluster_with_rebuilt_host(tmp_path)
     state = world.observe()
     node = desired.cluster.node("n5")
+    # The final check of a removal: it says why the members other than n5 do not confirm that n5 is gone, or gives None.
     reason = membership.why_unconfirmed(state, partial(listed_as, desired.cluster, state, node), but="n5")
     assert "at https://10.0.0.5:2380 is still in the member list" in (reason or "")
 
@@ -78,6 +84,7 @@ def test_adding_a_host_rebuilt_at_a_new_address_is_refused(tmp_path: Path) -> No
 
 
 def test_unreachable_renamed_node_is_refused_as_ambiguous(tmp_path: Path) -> None:
+    """The inventory now calls n3 `db3` and gives no address, and the host is down. So nothing links the node to a member."""
     desired = desired_cluster(tmp_path)
     world = membership_world(desired)
     world.stop("n3")
@@ -95,9 +102,9 @@ def test_node_with_a_copy_of_another_members_disk_is_refused(tmp_path: Path) -> 
     desired = desired_cluster(tmp_path, size=5)
     six_nodes = desired_cluster(tmp_path, size=6)
     state = membership_world(desired).observe()
-    first = state.hosts["n1"]
-    idle = replace(first.unit, active="inactive", sub="dead", pid=0)
-    copied = replace(first, node="n6", unit=idle, endpoint=None, members=None)
+    n1 = state.hosts["n1"]
+    idle = replace(n1.unit, active="inactive", sub="dead", pid=0)
+    copied = replace(n1, node="n6", unit=idle, endpoint=None, members=None)
     state = replace(state, hosts={**state.hosts, "n6": copied})
     assert member_of(six_nodes.cluster, state, six_nodes.cluster.node("n6")) is None
     for name, reason in (("n6", "is marked as the member n1"), ("n1", "n6 also claims to be member")):
@@ -107,6 +114,7 @@ def test_node_with_a_copy_of_another_members_disk_is_refused(tmp_path: Path) -> 
 
 
 def test_matching_member_id_with_another_name_and_address_is_refused(tmp_path: Path) -> None:
+    """The marker on db3 has the ID of the member n3, but both the name and the address differ from that member's."""
     desired = desired_cluster(tmp_path)
     state = membership_world(desired).observe()
     cluster = with_node_fields(desired.cluster, "n3", name="db3", address="10.0.0.33")
@@ -129,4 +137,4 @@ def test_second_member_with_a_nodes_name_must_be_removed_by_id_first(tmp_path: P
         plan_removal(desired, world.observe(), "n3")
     assert "member 77 at https://10.9.9.9:2380 is also named n3" in caught.value.hosts["n3"]
     assert "`remove-node --name 77`" in caught.value.hosts["n3"]
-    assert find(desired.cluster, world.observe(), "77").node is None
+    assert find(desired.cluster, world.observe(), "77").node is None  # found by its ID, it belongs to no node

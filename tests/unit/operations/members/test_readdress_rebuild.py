@@ -1,4 +1,8 @@
-"""All addresses have changed, and no member reaches another. The cluster is rebuilt with every acknowledged write."""
+"""All addresses have changed, and no member reaches another. The cluster is rebuilt with every acknowledged write.
+
+`moved_deployment` is a simulated cluster whose hosts and inventory have the new addresses. A machine's `log` is its data:
+the list of written keys, or None. At the start there is one key, `first`.
+"""
 
 from __future__ import annotations
 
@@ -54,7 +58,7 @@ def test_readdress_killed_after_any_step_is_finished_by_a_rerun(
     shutil.copytree(deployment.store.root, certs, symlinks=True)
 
     for kill_step in range(0, readdress(deployment, tmp_path, dry_run=True).changes, stride):
-        # Return the hosts and the certificate store to their state before the move.
+        # Return the hosts and the certificate store to their state before the readdress.
         vars(deployment.world).update(deepcopy(before))
         shutil.rmtree(deployment.store.root)
         shutil.copytree(certs, deployment.store.root, symlinks=True)
@@ -82,10 +86,11 @@ def test_readdress_is_refused_if_a_host_has_data_of_an_older_cluster(
     world = deployment.world
     world.machines["n3"].token = "before"  # the token of the older cluster
     world.machines["n3"].log = ["old"]
-    world.terms = {"before": 7}
+    world.terms = {"before": 7}  # the raft term of that cluster
     world.machines["n1"].log = world.machines["n2"].log = ["first", "second"]
     with pytest.raises(Refused, match="data of different clusters or histories") as caught:
         readdress(deployment, tmp_path)
+    # The hint has two commands in backticks, one for each of the two clusters.
     assert sorted(re.findall("`(.*?)`", caught.value.hint)) == ["recover --node n2", "recover --node n3"]
 
     # Follow the advice, with a node that has the newer data.
@@ -93,6 +98,7 @@ def test_readdress_is_refused_if_a_host_has_data_of_an_older_cluster(
         proven_session(deployment), unattended_consent(deployment.shown, confirm="demo"), tmp_path, "n2"
     )
     assert world.holds() == [["first", "second"]] * 3
+    # The plan does not warn that another host has writes that would be lost.
     assert not any("to keep them" in note for note in deployment.shown[-1].notes)
 
 
@@ -107,9 +113,11 @@ def test_outdated_unit_does_not_make_a_minority_count_as_a_quorum(
         world.machines[name].log = None
     unit = world.machines["n1"].paths["/etc/systemd/system/etcd.service"]
     assert unit.text
-    short = unit.text.replace(",n4=https://10.0.0.4:2380,n5=https://10.0.0.5:2380", "")
-    assert short != unit.text
-    world.machines["n1"].paths["/etc/systemd/system/etcd.service"] = PathState("file", text=short)
+    with_three_members = unit.text.replace(",n4=https://10.0.0.4:2380,n5=https://10.0.0.5:2380", "")
+    assert with_three_members != unit.text
+    world.machines["n1"].paths["/etc/systemd/system/etcd.service"] = PathState(
+        "file", text=with_three_members
+    )
     with pytest.raises(Refused, match="only 2 of 5 members of demo have their data") as caught:
         readdress(deployment, tmp_path)
     assert "`recover --node n2`" in caught.value.hint
@@ -122,7 +130,8 @@ def test_rerun_after_a_kill_at_the_very_end_restarts_no_member(
     deployment = moved_deployment(tmp_path, monkeypatch)
     readdress(deployment, tmp_path)
 
-    # Leave the note and the moved-aside data of a run that has not recorded its end.
+    # Imitate a run that has not recorded its end: each host has the note that a rebuild has begun, and the old data that it
+    # has moved aside.
     began = datetime.now(UTC) - timedelta(hours=hours_ago)
     path = deployment.cluster.paths.restore_note
     for machine in deployment.world.machines.values():
