@@ -1,4 +1,11 @@
-"""The inventory has new addresses. The members move one at a time, and `deploy` names the task for that."""
+"""The inventory has new addresses. The members move one at a time, and `deploy` names the task for that.
+
+`plan` is the planner of `deploy`, which `readdress` shares. It moves only the nodes in `desired.moving`; for `deploy`
+that set is empty. `follow_inventory` is the whole `readdress`, for one node or, with an empty name, for all.
+
+The `world` is a simulated cluster, and `run` executes a plan in it. `world.roster` is etcd's member list by ID, and
+`world.member_id_on` has the ID of each host's member. A plan without steps is false.
+"""
 
 from __future__ import annotations
 
@@ -41,7 +48,7 @@ def before_move(tmp_path: Path, size: int = 3, **addresses: str) -> tuple[Desire
     """Return the desired state with these new addresses, and a cluster that serves on the old ones."""
     desired = desired_cluster(tmp_path, size)
     world = membership_world(desired)
-    world.fewest_serving = None
+    world.fewest_serving = None  # forget the first start, when few members served
     return with_addresses(desired, **addresses), world
 
 
@@ -74,10 +81,10 @@ def test_each_moving_member_is_updated_in_the_list_and_then_restarted(
 ) -> None:
     desired, world = before_move(tmp_path, **moving)
     move = plan(desired, world.observe())
-    turns = [host for step_name, host in moves_and_restarts(move) if step_name == "RestartEtcd"]
-    assert set(turns) == set(moving)
+    restart_order = [host for step_name, host in moves_and_restarts(move) if step_name == "RestartEtcd"]
+    assert set(restart_order) == set(moving)
     assert moves_and_restarts(move) == [
-        (step_name, host) for host in turns for step_name in ("MoveMember", "RestartEtcd")
+        (step_name, host) for host in restart_order for step_name in ("MoveMember", "RestartEtcd")
     ]
     run(move, world)
     assert not plan(desired, world.observe())
@@ -91,20 +98,20 @@ def test_blank_host_must_be_replaced_before_members_move(tmp_path: Path, moving:
     desired, world = before_move(tmp_path, **moving)
     lose_data(world, "n3", all_of_it=True)
     world.machines["n3"].peer = desired.cluster.peer_url(desired.cluster.node("n3"))
-    for variant in (desired, replace(desired, moving=frozenset())):
+    for variant in (desired, replace(desired, moving=frozenset())):  # as `readdress`, and as `deploy`
         with pytest.raises(Refused) as caught:
             plan(variant, world.observe())
         reason = caught.value.hosts["n3"]
         assert reason.startswith(f"was member {world.member_id_on['n3']:x}, but /var/lib/etcd does not exist")
         assert reason.split("`")[1] == "replace-node --name n3"  # the first command that it names
-    run(plan_replacement(desired, world.observe(), "n3", by=""), world)
+    run(plan_replacement(desired, world.observe(), "n3", by=""), world)  # on the same host
     run(plan(desired, world.observe()), world)
     assert not plan(desired, world.observe())
     assert all(machine.log == world.acknowledged for machine in world.machines.values())
 
 
 def test_member_moves_from_an_ip_address_to_a_dns_name_and_back(tmp_path: Path) -> None:
-    plain, world = before_move(tmp_path, n3="10.0.0.3")
+    plain, world = before_move(tmp_path, n3="10.0.0.3")  # n3 may move, but keeps its address for now
     node = replace(plain.cluster.node("n3"), advertise="n3.example.net")
     with_dns_name = replace(plain, cluster=replace(plain.cluster, nodes=(*plain.cluster.nodes[:2], node)))
     for desired, url in ((with_dns_name, "https://n3.example.net:2380"), (plain, "https://10.0.0.3:2380")):
@@ -137,6 +144,7 @@ def test_two_members_can_swap_addresses(tmp_path: Path) -> None:
 
 def test_deploy_advises_readdress_before_adding_nodes(tmp_path: Path) -> None:
     desired, world = before_move(tmp_path, size=1, n1="10.1.0.1")
+    # The inventory also gets two new nodes, on blank hosts.
     three = desired_cluster(tmp_path, size=3)
     nodes = (*desired.cluster.nodes, *three.cluster.nodes[1:])
     for node in nodes[1:]:
@@ -161,6 +169,7 @@ def test_loopback_error_in_the_inventory_advises_readdress(tmp_path: Path) -> No
 def test_without_a_quorum_deploy_start_and_recover_advise_readdress(tmp_path: Path) -> None:
     desired, world = before_move(tmp_path, **ALL_MOVED)
     state = world.observe()
+    # The members answer, but have no leader.
     hosts = {
         name: replace(
             host, members=None, endpoint=replace(host.endpoint, leader=0) if host.endpoint else None
@@ -179,6 +188,7 @@ def test_without_a_quorum_deploy_start_and_recover_advise_readdress(tmp_path: Pa
 
 
 def test_address_that_the_hosts_certificate_does_not_name_is_refused(tmp_path: Path) -> None:
+    """`keep_running_address` takes n2's address from its running process, and believes it only if it is certified."""
     desired, world = before_move(tmp_path, n1="10.1.0.1", n2="10.1.0.2")
     cluster = keep_running_address(desired.cluster, world.observe(), "n2", desired.generation)
     assert cluster.node("n2").bind_address == "10.0.0.2"
@@ -208,6 +218,7 @@ def test_readdress_advises_replace_node_for_a_blank_host(
 def test_certificates_name_the_old_address_until_all_is_done(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    # Skip the checks that need real hosts.
     for module, name in (
         (apply, "_refuse_unready"),
         (apply, "refuse_rejected_leaves"),
@@ -241,6 +252,7 @@ def test_a_new_address_is_in_the_inventory_before_the_first_step(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A dry run does not write the address. After a kill at any step, `readdress` without arguments finishes the move."""
+    # Skip the checks that need real hosts.
     for module, name in (
         (apply, "_refuse_unready"),
         (apply, "refuse_rejected_leaves"),
@@ -258,7 +270,7 @@ def test_a_new_address_is_in_the_inventory_before_the_first_step(
             session, unattended_consent([], dry_run=True), "n2", "10.1.0.2"
         )
         assert source.read_text() == THREE_NODES
-        if kill_step == move.changes:
+        if kill_step == move.changes:  # every step has had its kill
             break
 
         world.steps_until_kill = kill_step
@@ -277,6 +289,7 @@ def test_the_inventory_stays_until_the_certificates_are_signed(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """An external CA may take days. With the new address in the inventory, `deploy` and `upgrade` would refuse meanwhile."""
+    # Skip the checks that need real hosts.
     for module, name in (
         (apply, "_refuse_unready"),
         (readdress_rolling, "read_source_addresses"),

@@ -17,13 +17,15 @@ NEW = "10.0.0.77"
 
 
 def test_readdress_refuses_learners_non_members_and_taken_addresses(tmp_path: Path) -> None:
-    """etcd has had a bug that made a voter of a learner whose URL was changed."""
+    """A learner is refused because of a bug in etcd: changing its URL could turn it into a voter."""
     desired = desired_cluster(tmp_path)
     world = membership_world(desired)
     moved = with_address(desired.cluster, "n2", NEW)
+    # n2 is a voter and the new address is free, so neither check refuses.
     refuse_non_voter(moved, world.observe(), "n2")
     refuse_taken(moved, world.observe(), ["n2"])
 
+    # `roster` is etcd's member list, by ID.
     world.roster[0x77] = MemberEntry(0x77, "old", f"https://{NEW}:2380")
     with pytest.raises(Refused, match=f"https://{NEW}:2380 is the address of member 77; nothing was changed"):
         refuse_taken(moved, world.observe(), ["n2"])
@@ -44,8 +46,8 @@ def test_readdress_refuses_learners_non_members_and_taken_addresses(tmp_path: Pa
         ("n2", "10.0.0", "is not an IP address"),
         ("n2", "127.0.0.1", "which other members cannot reach"),
         ("n2", "10.0.0.3", "is the address of n3"),
-        ("ported", NEW, "configured with `interface`"),
-        ("behind", NEW, "configured with `advertise`"),
+        ("byinterface", NEW, "configured with `interface`"),
+        ("advertised", NEW, "configured with `advertise`"),
     ],
 )
 def test_bad_input_is_refused_before_any_host_is_contacted(
@@ -53,7 +55,8 @@ def test_bad_input_is_refused_before_any_host_is_contacted(
 ) -> None:
     text = (
         'cluster: demo\nversion: "3.6.14"\nnodes:\n  n2: 10.0.0.2\n  n3: 10.0.0.3\n'
-        "  ported: {host: h, interface: eth0}\n  behind: {host: g, address: 10.0.0.5, advertise: 192.0.2.5}\n"
+        "  byinterface: {host: h, interface: eth0}\n"
+        "  advertised: {host: g, address: 10.0.0.5, advertise: 192.0.2.5}\n"
     )
     (tmp_path / "inventory.yaml").write_text(text)
     with pytest.raises(UsageError, match=error) as caught:

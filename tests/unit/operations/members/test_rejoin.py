@@ -1,4 +1,11 @@
-"""`replace-node` on a simulated cluster that another tool runs."""
+"""`replace-node` on a simulated cluster that another tool runs.
+
+Such a cluster is attached: we do not own its units. The task removes n1's member, and lets a new one join on the same
+host. If n1 starts without data, it founds a cluster of one and "serves alone".
+
+`world.roster` is etcd's member list by ID, and `world.member_id_on` has the ID of each host's member. A machine's `log`
+is its data: the list of written keys, or None if it has no data.
+"""
 
 from __future__ import annotations
 
@@ -35,9 +42,11 @@ from tests.unit.operations.members.replacement_plans import with_ending
 
 
 class RejoinHost(AttachedHost):
+    """A simulated host that also answers the commands which `replace-node` runs outside of its plan."""
+
     def run(self, command):
         if command.script == scripts.load("files/remove"):
-            return self.world.machines[self.name].paths.pop(Layout.PENDING_CHANGE)
+            return self.world.machines[self.name].paths.pop(Layout.PENDING_CHANGE)  # the note of the change
         if command.script == scripts.load("etcdctl/hash"):
             return HashingHost(self.name, {}).run(command)
         if command.script in map(scripts.load, ("attach/find_etcdctl", "data/list_aside")):
@@ -50,7 +59,10 @@ def desired(tmp_path, monkeypatch):
     desired = desired_cluster(tmp_path)
     desired.cluster.source.write_text(THREE_NODES)
     monkeypatch.setattr(
-        AttachedInstallation, "with_release", lambda self, *_, **__: replace(self, archives=desired.archives)
+        # Use the fake release instead of a download.
+        AttachedInstallation,
+        "with_release",
+        lambda self, *_, **__: replace(self, archives=desired.archives),
     )
     return desired
 
@@ -86,7 +98,9 @@ def remove_n1(world):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("boots", [False, True], ids=["killed", "killed and rebooted"])
+@pytest.mark.parametrize(
+    "boots", [pytest.param(False, id="killed"), pytest.param(True, id="killed and rebooted")]
+)
 @pytest.mark.parametrize("fault", [stop_n1, empty_n1, start_n1_empty, remove_n1])
 def test_a_run_that_is_killed_at_any_step_is_finished_by_the_next(desired, world, fault, boots):
     fault(world)
@@ -100,7 +114,7 @@ def test_a_run_that_is_killed_at_any_step_is_finished_by_the_next(desired, world
             killed.stop("n1")
             killed.start("n1")
         killed.write("meanwhile")
-        if killed.roster != world.roster:
+        if killed.roster != world.roster:  # the killed run has changed the member list
             advice = pending_change.advice(desired.cluster, killed.observe())
             assert "`replace-node --name n1` has not finished" in advice["n1"]
         rejoin(desired, killed)
@@ -108,15 +122,17 @@ def test_a_run_that_is_killed_at_any_step_is_finished_by_the_next(desired, world
 
 
 def assert_rejoined(before, after):
+    """Assert that n1 has a new member in the world `after`, and that its host is otherwise as in `before`."""
     old = before.machines["n1"]
     new = after.machines["n1"]
     assert after.serving_voters() == len(after.roster) == 3
     assert before.member_id_on["n1"] not in after.roster
-    assert new.paths.keys() - {Layout.OWN} == old.paths.keys()
+    assert new.paths.keys() - {Layout.OWN} == old.paths.keys()  # only our own folder may be new
     assert new.unit == old.unit
     assert old.log is None or new.aside[0][: len(old.log)] == old.log  # the old data was moved aside
     assert not after.outages  # no step has cost the quorum
     assert not after.tools  # the uploaded programs are gone
+    # No Kubernetes API server is left stopped, or still runs with what it read from the cluster of one.
     assert not after.stopped_api_servers | after.stale_api_servers
 
 
@@ -147,9 +163,9 @@ def test_beside_a_majority_a_member_that_serves_alone_is_advised_to_rejoin(desir
 
 
 def test_no_member_is_removed_whose_settings_have_another_peer_url(desired, world, monkeypatch):
-    member = attached.found_member
+    found_member = attached.found_member  # reads a member's settings from its host
     monkeypatch.setattr(
-        attached, "found_member", lambda machine: member(replace(machine, peer="http://old:1"))
+        attached, "found_member", lambda machine: found_member(replace(machine, peer="http://old:1"))
     )
     with pytest.raises(Refused, match="set initial-advertise-peer-urls"):
         rejoin(desired, world)
@@ -157,9 +173,11 @@ def test_no_member_is_removed_whose_settings_have_another_peer_url(desired, worl
 
 
 def test_no_member_is_removed_without_room_for_the_new_data(desired, world, monkeypatch):
-    host = world._host
+    observe_host = world._host
     monkeypatch.setattr(
-        world, "_host", lambda *args: replace(host(*args), disk=Disk("/", size=1 << 30, free=200 << 20))
+        world,
+        "_host",
+        lambda *args: replace(observe_host(*args), disk=Disk("/", size=1 << 30, free=200 << 20)),
     )
     with pytest.raises(Refused, match=r"/ has 200 MiB free.*: free up [\d.]+ MiB there"):
         rejoin(desired, world)
@@ -215,6 +233,7 @@ def test_no_commands_are_printed_that_would_give_up_newer_data(desired, world, m
     state = world.observe()
     monkeypatch.setattr(Observer, "last_seen", state)
     (cluster_id,) = state.cluster_ids
+    # An earlier task has noted in the journal that n1 has newer data than the others.
     record = NewerMember(
         "n1", cluster_id, world.member_id_on["n1"], log_id="", revision=9, at=datetime.now(UTC)
     )

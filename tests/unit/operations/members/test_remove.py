@@ -1,4 +1,12 @@
-"""The planners of remove-node, replace-node, promote and move-leader, in a world whose member list changes."""
+"""The planners of remove-node, promote and move-leader, and the rows of `members`.
+
+The `world` is a simulated cluster, and `run` executes a plan in it. `world.roster` is etcd's member list by ID, and
+`world.member_id_on` has the ID of each host's member. A machine's `log` is its data: the list of written keys, or None if
+it has no data. A plan without steps is false.
+
+A stage's `gate` is checked before the stage, and its `until` is awaited afterwards. Each returns None if it is satisfied,
+and otherwise the reason. `Risk.THIN` means that no spare member is left.
+"""
 
 from __future__ import annotations
 
@@ -60,7 +68,7 @@ def test_any_member_can_be_removed_without_restarting_the_others(
     plan = plan_removal(desired, world.observe(), name)
     run(plan, world)
     assert_removed(desired, world, name)
-    assert all(machine.starts == 1 for machine in world.machines.values())
+    assert all(machine.starts == 1 for machine in world.machines.values())  # only the first start
     assert not plan_removal(desired, world.observe(), name)
 
 
@@ -113,6 +121,7 @@ def test_member_is_matched_by_its_whole_address_not_a_prefix(tmp_path: Path) -> 
     text = (
         'cluster: demo\nversion: "3.6.14"\nnodes: {a: 10.0.0.21, b: 10.0.0.2, c: 10.0.0.22, d: 10.0.0.212}\n'
     )
+    # b's address is a prefix of all the others. `base` only supplies the release archives.
     base = desired_cluster(tmp_path, size=1)
     cluster = reader.parse(text, tmp_path / "inventory.yaml")
     other = tmp_path / "other"
@@ -213,7 +222,13 @@ def test_move_leader_transfers_to_the_named_member_or_a_follower(tmp_path: Path)
     assert [(step.host, step.to) for step in steps if isinstance(step, MoveLeader)] == [("n1", "n3")]
 
 
-@pytest.mark.parametrize("fields", [{"halting": "reboot at noon"}, {"packaging": "dpkg"}])
+@pytest.mark.parametrize(
+    "fields",
+    [
+        pytest.param({"halting": "reboot at noon"}, id="a shutdown is scheduled"),
+        pytest.param({"packaging": "dpkg"}, id="a package manager runs"),
+    ],
+)
 def test_leadership_is_not_moved_to_a_host_about_to_go_down(tmp_path: Path, fields: dict[str, str]) -> None:
     desired = desired_cluster(tmp_path)
     world = membership_world(desired)
@@ -240,20 +255,20 @@ def test_move_leader_waits_for_a_host_that_just_booted(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path)
     world = membership_world(desired)
     world.leader = "n1"
-    later = world.observe()
+    long_after_boot = world.observe()
 
     def state_after_boot(*names: str) -> ClusterState:
-        return replace(
-            later, hosts={**later.hosts, **{n: replace(later.hosts[n], booted=4.0) for n in names}}
-        )
+        just_booted = {name: replace(long_after_boot.hosts[name], booted=4.0) for name in names}
+        return replace(long_after_boot, hosts={**long_after_boot.hosts, **just_booted})
 
+    # A follower that has run for longer is preferred. If there is none, the gate waits.
     assert move_leader.plan(desired.cluster, state_after_boot("n3"), ANY_NODE).stages[0].steps[0].to == "n2"
     for to in (ANY_NODE, "n3"):
         gate = move_leader.plan(desired.cluster, state_after_boot("n2", "n3"), to).stages[0].gate
         reason = gate(state_after_boot("n2", "n3"))
-        assert isinstance(reason, Transient)
+        assert isinstance(reason, Transient)  # a reason that goes away by itself
         assert reason == "n3 booted only 4 s ago"
-        assert gate(later) is None
+        assert gate(long_after_boot) is None
 
 
 def test_only_learners_are_promoted(tmp_path: Path) -> None:
@@ -302,6 +317,8 @@ def test_every_member_is_listed_with_its_role_and_a_fix(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path, size=5)
     world = membership_world(desired_cluster(tmp_path, size=4), extra=[desired])
     world.leader = "n1"
+    # n2 is a learner, n3 has lost its data, n4 is at another address, and n5 has not joined. Member 77 is a "ghost": the
+    # inventory lacks it.
     world.roster[world.member_id_on["n2"]].learner = True
     world.roster[world.member_id_on["n4"]].peer = world.machines["n4"].peer = "https://10.0.0.44:2380"
     world.roster[0x77] = MemberEntry(0x77, "", "https://10.9.9.9:2380", learner=True, started=False)
@@ -345,6 +362,7 @@ def test_removing_an_unreachable_member_that_may_still_vote_is_a_risk(tmp_path: 
     world = membership_world(desired)
     world.leader = "n1"
     state = world.observe()
+    # `links` are the peers that a member is connected to. With `linked`, n1 still has a link to the unreachable n3.
     ids = {name: host.member_id or 0 for name, host in state.hosts.items()}
     links = frozenset({ids["n2"], ids["n3"]} if linked else {ids["n2"]})
     hosts = {
@@ -361,6 +379,7 @@ def test_removing_an_unreachable_member_that_may_still_vote_is_a_risk(tmp_path: 
 
 
 def test_follower_can_be_removed_while_the_leaders_host_is_unreachable(tmp_path: Path) -> None:
+    """The stage that transfers the leadership only waits until n4 does not lead, so it needs no answer from n5."""
     desired = desired_cluster(tmp_path, size=5)
     world = membership_world(desired)
     world.leader = "n5"

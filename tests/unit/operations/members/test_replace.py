@@ -1,4 +1,11 @@
-"""The planner of replace-node, in a world whose member list changes."""
+"""The planner of replace-node, in a world whose member list changes.
+
+The `world` is a simulated cluster, and `run` executes a plan in it. `world.roster` is etcd's member list by ID, and
+`world.member_id_on` has the ID of each host's member. A machine's `log` is its data: the list of written keys, or None if
+it has no data. A plan without steps is false. `by` is the node of the new member; empty means the same host. While a
+replacement is under way, a note on the host of the new member records it, so that a second run continues instead of
+beginning again.
+"""
 
 from __future__ import annotations
 
@@ -33,14 +40,17 @@ def delete_notes(world: ClusterWorld) -> None:
 
 
 def assert_converged(desired: DesiredState, world: MembershipWorld, gone: str = "") -> None:
-    """Assert that all expected members are voters with all data, and that a deploy has nothing to do."""
+    """Assert that all expected members are voters with all data, and that a deploy has nothing to do.
+
+    `gone` is a node that has left the cluster.
+    """
     left = replace(desired, cluster=without_node(desired.cluster, gone))
     state = world.observe()
     hosts = {name: host for name, host in state.hosts.items() if name != gone}
     assert not planner.plan(left, replace(state, hosts=hosts))
     assert len(world.voters()) == len(left.cluster.nodes) == len(world.roster)
     assert all(world.machines[node.name].log == world.acknowledged for node in left.cluster.nodes)
-    assert world.removed_leading == []
+    assert world.removed_leading == []  # no member was removed while it was the leader
 
 
 # The member to replace, the node that replaces it (empty: the same host), and the node that has lost its data.
@@ -55,6 +65,7 @@ CASES = [
 
 
 def before_replacement(tmp_path: Path, by: str, lost: str) -> tuple[DesiredState, MembershipWorld]:
+    """Return a cluster of n1 to n3, with a blank n4 if `by` is given. See `CASES` for the arguments."""
     desired = desired_cluster(tmp_path, size=4) if by else desired_cluster(tmp_path)
     world = membership_world(desired_cluster(tmp_path), extra=[desired])
     world.leader = "n3" if lost else "n1"
@@ -76,7 +87,7 @@ def test_member_is_replaced_by_a_new_member_with_a_new_id(
     assert all(
         world.machines[node].starts == count for node, count in starts.items() if node not in (name, by)
     )
-    assert len(world.machines[name].aside) == (0 if lost else 1)
+    assert len(world.machines[name].aside) == (0 if lost else 1)  # any old data was moved aside
 
 
 def test_etcd_is_on_the_host_before_the_old_member_is_removed(tmp_path: Path) -> None:
@@ -95,7 +106,7 @@ def test_recently_booted_host_does_not_require_the_cluster_name(tmp_path: Path) 
     state = membership_world(desired_cluster(tmp_path), extra=[desired]).observe()
     hosts = {**state.hosts, "n1": replace(state.hosts["n1"], booted=4.0)}
     plan = plan_replacement(desired, replace(state, hosts=hosts), "n3", by="n4")
-    assert [risk for risk in risks(plan) if risk.severe] == []
+    assert [risk for risk in risks(plan) if risk.severe] == []  # only a severe risk needs the name
 
 
 def test_replace_is_refused_before_removal_if_another_learner_exists(tmp_path: Path) -> None:
@@ -136,18 +147,18 @@ def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path, name: str,
         assert_converged(desired, world, gone=name if by else "")
         assert len(world.machines[name].aside) == (0 if lost else 1)
         assert not plan_replacement(desired, world.observe(), name, by), (
-            "killed once more, before it was verified"
+            "a third run, after a kill before the final check, must have nothing to do"
         )
 
 
 def test_rerun_keeps_the_new_member_while_the_pending_note_exists(tmp_path: Path) -> None:
     desired, world = before_replacement(tmp_path, by="", lost="")
-    before = plan_replacement(desired, world.observe(), "n2", by="")
-    run(before, world)
+    first_plan = plan_replacement(desired, world.observe(), "n2", by="")
+    run(first_plan, world)
     again = plan_replacement(desired, world.observe(), "n2", by="")
     assert not again
     assert "already added the new member, and it is kept" in " ".join(again.notes)
-    assert plan_replacement(desired, world.observe(), "n3", by="").changes == before.changes, (
+    assert plan_replacement(desired, world.observe(), "n3", by="").changes == first_plan.changes, (
         "the note is about n2"
     )
 
@@ -160,22 +171,22 @@ def test_rerun_keeps_the_new_member_while_the_pending_note_exists(tmp_path: Path
 
     # Without the note, the same command begins another replacement.
     delete_notes(world)
-    assert plan_replacement(desired, world.observe(), "n2", by="").changes == before.changes
+    assert plan_replacement(desired, world.observe(), "n2", by="").changes == first_plan.changes
 
 
 def test_learner_without_data_is_replaced_despite_a_kill_at_any_step(tmp_path: Path) -> None:
-    """It was the new member of an interrupted replacement; it never starts again under its id."""
+    """The learner is the new member of an interrupted replacement. Without its data it must not start under its ID."""
     for kill_step in itertools.count():
         desired, world = before_replacement(tmp_path, by="", lost="n2")
         first = plan_replacement(desired, world.observe(), "n2", by="")
-        run(replace(first, stages=first.stages[:-1]), world)
+        run(replace(first, stages=first.stages[:-1]), world)  # all but the promotion
         learner = world.member_id_on["n2"]
         assert world.roster[learner].learner
         lose_data(world, "n2")
         world.steps_until_kill = kill_step
         with suppress(Crash):
             run(plan_replacement(desired, world.observe(), "n2", by=""), world)
-            break
+            break  # the run has ended before the kill, so every step was tried
         world.steps_until_kill = None
         run(plan_replacement(desired, world.observe(), "n2", by=""), world)
         assert_converged(desired, world)
@@ -213,6 +224,7 @@ def test_existing_voter_cannot_be_the_replacement(tmp_path: Path) -> None:
     ("host", "text", "resumed"),
     [
         # The host with the note, and the note: the task, the old node, and the old member's ID.
+        # `{n5:x}` stands for the ID of n5's member, in hex.
         ("n4", "replace-node n5 {n5:x}", True),
         ("n4", "replace-node n5 77", False),
         ("n4", "replace-node n3 {n5:x}", False),
@@ -259,7 +271,9 @@ def test_a_replaced_leader_is_promoted_through_its_successor(tmp_path, leader):
     desired, world = before_replacement(tmp_path, by="", lost="")
     world.leader = leader
     state = world.observe()
-    backwards = {name: replace(host, members=host.members[::-1]) for name, host in state.hosts.items()}
-    steps = plan_replacement(desired, replace(state, hosts=backwards), leader, by="").steps
+    with_reversed_lists = {
+        name: replace(host, members=host.members[::-1]) for name, host in state.hosts.items()
+    }
+    steps = plan_replacement(desired, replace(state, hosts=with_reversed_lists), leader, by="").steps
     (successor,) = (step.to for step in steps if isinstance(step, MoveLeader))
     assert [step.host for step in steps if isinstance(step, PromoteMember)] == [successor]

@@ -25,22 +25,31 @@ def cluster_with_node(tmp_path: Path, node: str) -> ClusterSpec:
 
 
 @pytest.mark.parametrize(
-    ("node", "follows", "expected"),
+    ("entry", "follows", "expected"),
     [
-        (OLD, True, f"SSH will use {NEW} after the move"),
-        (f"{{address: {OLD}}}", True, f"SSH will use {NEW} after the move"),
-        (f"{{host: {OLD}, address: {OLD}}}", False, f"{OLD} must not be removed from its host while SSH"),
-        (
+        pytest.param(OLD, True, f"SSH will use {NEW} after the move", id="only an address"),
+        pytest.param(
+            f"{{address: {OLD}}}", True, f"SSH will use {NEW} after the move", id="an address without a host"
+        ),
+        pytest.param(
+            f"{{host: {OLD}, address: {OLD}}}",
+            False,
+            f"{OLD} must not be removed from its host while SSH",
+            id="the host is the old address",
+        ),
+        pytest.param(
             f"{{host: gate, address: {OLD}}}",
             False,
             "SSH keeps using gate, the `host` of n2 in inventory.yaml",
+            id="the host is another name",
         ),
     ],
 )
 def test_ssh_follows_the_new_address_unless_host_is_set_explicitly(
-    tmp_path: Path, node: str, follows: bool, expected: str
+    tmp_path: Path, entry: str, follows: bool, expected: str
 ) -> None:
-    cluster = cluster_with_node(tmp_path, node)
+    """`entry` is n2's entry in the inventory, `follows` whether SSH uses the new address, and `expected` the note."""
+    cluster = cluster_with_node(tmp_path, entry)
     assert ssh_address.ssh_uses_new_address(cluster, cluster.node("n2"), OLD, NEW) == follows
     (note,) = ssh_address.notes(cluster, cluster.node("n2"), OLD, NEW)
     assert expected in note
@@ -51,11 +60,19 @@ def host_with_boot_id(boot_id: str) -> CannedHost:
     return CannedHost("n2", {"read the boot id": command_result(f"{boot_id}\n")})
 
 
-@pytest.mark.parametrize("boot_id", ["a", "b"], ids=["the same machine", "another machine"])
+@pytest.mark.parametrize(
+    "boot_id",
+    [
+        pytest.param("a", id="the same machine"),
+        pytest.param("b", id="another machine"),
+    ],
+)
 def test_move_is_refused_if_the_new_address_reaches_another_machine(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, boot_id: str
 ) -> None:
+    """The kernel's boot ID tells machines apart. n2 has "a", and the machine at the new address answers `boot_id`."""
     closed: list[bool] = []
+    # The connection to the new address. The second argument is called when it is closed.
     fleet = Fleet({"n2": host_with_boot_id(boot_id)}, [lambda: closed.append(True)])  # type: ignore[dict-item]
     monkeypatch.setattr(Fleet, "connect", lambda *_, **__: (fleet, {}))
     cluster = cluster_with_node(tmp_path, OLD)

@@ -1,4 +1,10 @@
-"""Which plans get a pause of Patroni."""
+"""Which plans get a pause of Patroni.
+
+A paused Patroni keeps its primary while etcd is down. So it is paused before a planned outage that the task itself ends.
+An installation is "ours" if we deployed the cluster, or "attached" if somebody else's units run it. `WORLDS` has both.
+The `operator` runs whole tasks on a simulated cluster; its default backup has the key `first`, and the backup `other` has
+the key `other`.
+"""
 
 from __future__ import annotations
 
@@ -26,6 +32,7 @@ def test_a_restart_pauses_only_if_it_costs_the_quorum(installation, size, pauses
 
 
 def test_a_stop_sets_no_pause(tmp_path, monkeypatch):
+    """The outage of a `stop` is not temporary: the task does not start the members again."""
     deployment = new_operator("ours", tmp_path, monkeypatch).deployment
     plan = plan_stop(deployment.cluster, deployment.world.observe(), deployment.stored_certificates)
     assert plan
@@ -38,6 +45,7 @@ def test_the_rerun_of_a_restore_that_left_patroni_paused_keeps_newer_writes(
 ):
     operator = new_operator(installation, tmp_path, monkeypatch)
     with monkeypatch.context() as without_primary:
+        # No primary appears, so the pause cannot be ended.
         without_primary.setattr(part, "resume", lambda session: Plan("", incomplete=True))
         assert operator.restore().incomplete
     operator.world.write("newer")

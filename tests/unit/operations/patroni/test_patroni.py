@@ -27,11 +27,14 @@ from tests.unit.desired.inventories import parse_inventory
     ],
 )
 def test_a_pair_that_fails_is_named(patroni, etcd, expected):
+    """With auth on, these versions give one message that contains `expected`, or none if that is empty."""
     messages = list(failures(Version.parse(patroni), Version.parse(etcd)))
-    assert [expected in each for each in messages] == ([True] if expected else [])
+    assert len(messages) == (1 if expected else 0)
+    assert all(expected in each for each in messages)
 
 
 def test_debians_build_of_etcd_counts_as_a_later_version():
+    """Debian's etcd 3.5 has the JSON gateway of 3.6, with which this Patroni fails."""
     patroni = Version(4, 0, 7)
     etcd = Version(3, 5, 16)
     assert list(failures(patroni, etcd, debians=False)) == []
@@ -48,11 +51,13 @@ def test_debians_build_of_etcd_counts_as_a_later_version():
     ],
 )
 def test_a_pause_is_advised_only_before_etcd_3_4_restarts_under_patroni(client, etcd, step, times_advised):
+    # All that `restart_notes` reads of the hosts: n1 runs this version of etcd, and n2 does not answer.
     hosts = {
         "n1": SimpleNamespace(endpoint=SimpleNamespace(version=etcd)),
         "n2": SimpleNamespace(endpoint=None),
     }
     cluster = parse_inventory(extra=f"clients: {{pg: {{{client}}}}}\n")
     session = SimpleNamespace(cluster=cluster, contact=SimpleNamespace(last_seen=hosts))
-    lines = restart_notes(session, Plan("", (Stage("", (step("n1"),)),)))
+    plan = Plan("", stages=(Stage("", steps=(step("n1"),)),))
+    lines = restart_notes(session, plan)
     assert "".join(lines).count("`patronictl pause --wait`") == times_advised

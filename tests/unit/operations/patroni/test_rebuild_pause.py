@@ -1,4 +1,9 @@
-"""The pause that a rebuild writes into its snapshot. Here the snapshot is unreadable, so the plan's keys are used."""
+"""The pause of Patroni in a rebuild. The snapshot here is an empty file, so the keys known from the plan are used.
+
+A rebuild, such as a restore, starts etcd from a snapshot. It writes a pause of Patroni into that snapshot, with a record
+of the Patroni members that must report before the pause ends. `scopes` turns members into Patroni's keys, as a task reads
+them from etcd.
+"""
 
 from __future__ import annotations
 
@@ -10,11 +15,15 @@ from etcdctl_remote.operations.patroni.record import RECORD
 from etcdctl_remote.plan.steps.edit_snapshot import request
 from tests.unit.operations.patroni.patroni_keys import PREFIX, member, scopes
 
-BOTH = {"a": member("primary"), "b": member()}
+BOTH = {"a": member("primary"), "b": member()}  # a primary and a replica
 
 
 def requests(folder, old, today, later=dict):
-    """Return the writes to the snapshot, from Patroni's keys in the backup, at the plan, and after the question."""
+    """Return the writes to the snapshot.
+
+    `old` has Patroni's keys in the backup, and `today` those in etcd when the plan was made. `later` is a function that
+    reads them again after the operator's confirmation; by default it finds none.
+    """
     (folder / "db").touch()
     return list(Pause(OldKeys(revision=1, scopes=old), today, folder, later).requests(folder / "db"))
 
@@ -28,7 +37,7 @@ def requests(folder, old, today, later=dict):
     ],
 )
 def test_patroni_is_paused_for_all_known_members(tmp_path, old, today, awaited):
-    # That key lists the members that must report before the pause ends, one a line.
+    # The record lists the members that must report before the pause ends, one a line.
     assert request("put", RECORD + PREFIX, awaited) in requests(tmp_path, scopes(old), today)
 
 
@@ -36,4 +45,5 @@ def test_pause_that_the_operator_sets_after_the_plan_stays_theirs(tmp_path):
     writes = requests(
         tmp_path, old=scopes(BOTH), today=scopes(BOTH), later=lambda: scopes(BOTH, config={"pause": True})
     )
+    # The operator's configuration is written as it is.
     assert request("put", PREFIX + b"config", b'{"pause": true}') in writes

@@ -1,4 +1,8 @@
-"""The plan of a restore names the copies that may be better than its backup."""
+"""The plan of a restore names the copies that may be better than its backup.
+
+A copy is a backup, a backup that a host's timer has taken, or a member's data. `hour` is when it was taken. Copies share
+a history if one continues the other; another `cluster_id` means another history.
+"""
 
 from __future__ import annotations
 
@@ -10,6 +14,7 @@ CHOSEN = backup("chosen", revision=50, hour=2, keys=10)
 
 
 def notes(*others):
+    """Return the notes of a restore from `CHOSEN`, if these other copies exist."""
     return list(compare_with(CHOSEN, rank([CHOSEN, *others])))
 
 
@@ -31,7 +36,7 @@ def test_a_copy_of_another_history_is_named_only_if_it_was_taken_later():
 
 
 def test_a_backup_from_before_an_accepted_fall_is_not_called_newer():
-    # A later backup with a lower revision counts, so the operator has accepted that fall.
+    # `CHOSEN` is a later, usable backup with a lower revision. So the operator has accepted that the revision fell.
     assert notes(backup("before", revision=900, hour=1)) == []
 
 

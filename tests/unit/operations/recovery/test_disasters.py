@@ -1,4 +1,10 @@
-"""After any damage to three members, following the advice of `status` brings back the newest state of any copy."""
+"""After any damage to three members, following the advice of `status` brings back the newest state of any copy.
+
+Clients have written the eight keys of `WRITES`. Then each member meets a `Fate`, which says how many writes it had
+(`writes`), how many can still be recovered from its files (`gives`), and who has started it again (`started_by`). There
+may also be a stored backup, and one that a timer has left on a host. An installation is "ours" if we deployed the
+cluster, or "attached" if somebody else's units run it.
+"""
 
 from __future__ import annotations
 
@@ -17,16 +23,16 @@ from tests.simulation.damaged_cluster import STALE_WRITES, WRITES, Fate
 from tests.simulation.disasters import WITHOUT_QUORUM, new_disaster_operator
 from tests.simulation.rebuilds import WORLDS
 
-CURRENT = Fate.CURRENT
-STALE = Fate.STALE
-DAMAGED = Fate.DAMAGED
-STALE_DAMAGED = Fate.STALE_DAMAGED
-WITHOUT_LOG = Fate.WITHOUT_LOG
-EMPTIED = Fate.EMPTIED
-GONE = Fate.GONE
-STARTED_EMPTY = Fate.STARTED_EMPTY
-ROLLED_BACK = Fate.ROLLED_BACK
-RESTORED_BY_HAND = Fate.RESTORED_BY_HAND
+CURRENT = Fate.CURRENT  # stopped, with all writes
+STALE = Fate.STALE  # stopped early, with only `STALE_WRITES`
+DAMAGED = Fate.DAMAGED  # had all writes, but its database is damaged
+STALE_DAMAGED = Fate.STALE_DAMAGED  # stopped early, and its database is damaged
+WITHOUT_LOG = Fate.WITHOUT_LOG  # has lost its write-ahead log
+EMPTIED = Fate.EMPTIED  # has lost its data directory
+GONE = Fate.GONE  # its host is lost
+STARTED_EMPTY = Fate.STARTED_EMPTY  # systemd has started it without data
+ROLLED_BACK = Fate.ROLLED_BACK  # systemd has started it with stale data
+RESTORED_BY_HAND = Fate.RESTORED_BY_HAND  # the operator has started it from a stale snapshot
 LOSSLESS = "No acknowledged write is lost"
 # Numbers of writes in a backup. A stale member has `STALE_WRITES`, and a current one has more than `NEWEST`.
 OLDER = STALE_WRITES - 1
@@ -74,23 +80,26 @@ class Disaster:
 
     @property
     def acknowledged(self):
-        """How many writes were acknowledged. One that a majority never had was not, unless a copy proves it."""
+        """How many writes were acknowledged.
+
+        If a majority is stale, it may never have had the later writes. Then only those count that some copy proves.
+        """
         has_stale_majority = sum(fate.writes == STALE_WRITES for fate in self.fates) > 1
         return self.newest if has_stale_majority else len(WRITES)
 
     @property
     def may_overlook_backup(self):
-        """Whether older data can serve without a sign of the loss. Copies are ranked only after such a sign.
+        """Whether `status` may miss a newer backup. It looks only after a sign of a loss, such as a fall in revision.
 
         A fall in the revision is not measured against a timer's backup, or against one of ours taken without a quorum.
         If only one member was restored, it applies the others' log again, which raises its revision.
         """
         older = [fate for fate in self.fates if fate in (STALE, ROLLED_BACK, RESTORED_BY_HAND)]
-        serves = sum(bool(fate.started_by) for fate in older) > 1
-        without_baseline = (self.timer_writes and serves) or (
-            self.unconfirmed and self.installation == "ours"
-        )
-        return len(older) > 1 and (without_baseline or older.count(RESTORED_BY_HAND) == 1)
+        older_majority_serves = sum(bool(fate.started_by) for fate in older) > 1
+        misses_timer_backup = self.timer_writes and older_majority_serves
+        misses_unconfirmed_backup = self.unconfirmed and self.installation == "ours"
+        only_one_restored = older.count(RESTORED_BY_HAND) == 1
+        return len(older) > 1 and (misses_timer_backup or misses_unconfirmed_backup or only_one_restored)
 
     @property
     def is_possible(self):
@@ -110,6 +119,7 @@ def all_disasters():
         disasters = (Disaster(installation, mix[::-1], *pair, stopped=stopped) for pair in BACKUPS)
         possible = [disaster for disaster in disasters if disaster.is_possible]
         yield from (possible[:1] + possible[-1:]) if beats_all_backups else possible
+        # Three variants of the first: a backup without a quorum, clients that write meanwhile, and a later outage.
         if possible and not beats_all_backups:
             yield replace(possible[0], backup_writes=NEWER, unconfirmed=True)
         if possible:
@@ -137,7 +147,7 @@ EXPECTED_TASKS = {
 }
 ALL_DISASTERS = list(all_disasters())
 SAMPLE_STRIDE = 37  # every 37th disaster is marked as slow, and the others as long
-KEY_NUMBERS = itertools.count()
+KEY_NUMBERS = itertools.count()  # gives each key that clients write a name of its own
 
 
 def cause_disaster(disaster, folder, monkeypatch):
@@ -153,7 +163,7 @@ def cause_disaster(disaster, folder, monkeypatch):
 
 
 def write_and_check_health(operator, count, written):
-    """Let clients write, and add their keys to `written`. Afterwards, `health` must not pass different revisions."""
+    """Let clients write, and add their keys to `written`. If members then differ, `health` must say so."""
     world = operator.world
     for _ in range(count if world.has_quorum() else 0):
         written.append(f"later{next(KEY_NUMBERS)}")
@@ -202,12 +212,12 @@ def follow_advice(disaster, folder, monkeypatch):
     # All members serve the best copy, and what clients have written since.
     if disaster.newest:
         assert operator.world.has_quorum()
-        (served,) = set(map(tuple, operator.world.served().values()))
-        least = (
-            max(fate.gives for fate in disaster.fates) if disaster.may_overlook_backup else disaster.newest
-        )
+        (served,) = set(map(tuple, operator.world.served().values()))  # the same keys on all members
+        best_member = max(fate.gives for fate in disaster.fates)
+        least = best_member if disaster.may_overlook_backup else disaster.newest
         expected = [[*WRITES[:count], *written] for count in range(least, disaster.newest + 1)]
-        assert list(dict.fromkeys(served)) in expected
+        assert list(dict.fromkeys(served)) in expected  # a key that was applied twice counts once
+    # A plan may promise that nothing is lost only if the best copy has every acknowledged write.
     if LOSSLESS in str([plan.notes for plan in plans.values()]):
         assert disaster.newest == disaster.acknowledged
     return plans
@@ -230,13 +240,17 @@ def test_start_does_not_let_a_stale_majority_overwrite_the_newest_log(tmp_path, 
 @pytest.mark.parametrize(
     ("fates", "refusal"),
     [
-        ((STALE, STALE, STALE), r"is newer than the data of every member.*\n.*`restore --from demo-"),
-        (
+        pytest.param(
+            (STALE, STALE, STALE),
+            r"is newer than the data of every member.*\n.*`restore --from demo-",
+            id="backup",
+        ),
+        pytest.param(
             (STALE, STALE, DAMAGED),
             r"n3 has the newest data, but its files are damaged.*\n.*`recover --node n3`",
+            id="damaged member",
         ),
     ],
-    ids=["backup", "damaged member"],
 )
 def test_a_move_to_new_addresses_gives_up_no_better_copy(fates, refusal, tmp_path, monkeypatch):
     operator = new_disaster_operator("ours", tmp_path, monkeypatch)

@@ -1,4 +1,9 @@
-"""A recovery from salvaged data on the simulator, killed before each step."""
+"""A recovery from salvaged data on the simulator, killed before each step.
+
+A salvage builds a snapshot from the files of a damaged member. The `operator` runs whole tasks on a cluster of one member
+with the keys `first` and `second`, once deployed by us and once attached. `note()` is the hosts' record of the run.
+`world.kept` has the data that was moved aside: by host and time stamp, its cluster's token and its keys.
+"""
 
 import pytest
 
@@ -39,7 +44,7 @@ def operator(request, tmp_path, monkeypatch):
 def test_a_plain_recover_continues_a_killed_salvage(operator):
     operator.world.stop("n1")
     for killed in operator.killed_everywhere(salvage):
-        if killed.note() is None:
+        if killed.note() is None:  # killed before anything was recorded
             salvage(killed)
         elif not killed.note().done:
             killed.recover()
@@ -54,6 +59,7 @@ def test_a_cluster_with_a_quorum_is_not_salvaged(operator):
 
 @pytest.mark.parametrize("task", [Operator.restore, lambda operator: operator.recover("n1"), salvage])
 def test_the_lost_undo_is_listed_among_the_losses_before_the_loss_of_data(operator, task):
+    """An undo goes back only one run. So a second run warns that no undo reaches the data from before the first."""
     assert "no undo reaches" not in str(operator.restore("other").notes)
     operator.world.stop("n1")
     *earlier_losses, last_loss = losses(task(operator))

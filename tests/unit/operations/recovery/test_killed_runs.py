@@ -2,6 +2,11 @@
 
 The cluster has the keys `first` and `second`. The default backup has only `first`, and the backup `other` only `other`.
 `kill_before` takes the beginning of a stage's title.
+
+`killed_everywhere` yields a copy of the operator for each step, killed before that step. `operator.note()` is the hosts'
+record of the last run, or None; recording that it is `done` is the run's ending. A host swaps its data by two renames:
+the old data aside, then the new data into place. `world.kept` has the data that was moved aside: by host and time stamp,
+its cluster's token and its keys.
 """
 
 from __future__ import annotations
@@ -20,15 +25,16 @@ from etcdctl_remote.plan.steps.restore import SwapData
 from tests.simulation import attached
 from tests.simulation.rebuilds import WORLDS, Operator, new_operator
 
-RECORD = "/var/lib/etcdctl-remote/restore-2379.unfinished"
+RECORD = "/var/lib/etcdctl-remote/restore-2379.unfinished"  # the note of a run on an attached cluster
 only_attached = pytest.mark.parametrize("operator", ["attached"], indirect=True)
-attached_in_the_matrix = pytest.mark.parametrize(
+attached_only_in_long_runs = pytest.mark.parametrize(
     "operator", ["ours", pytest.param("attached", marks=pytest.mark.long)], indirect=True
 )
 
 
 @pytest.fixture
 def size():
+    """The number of members. A test overrides it by a parameter of this name."""
     return 3
 
 
@@ -46,6 +52,7 @@ def lose_data(world, *names):
 def boot_between_the_renames(operator):
     """Leave n1 with its old data moved aside and its new data not yet in place, and let its etcd start."""
     operator.kill_before("Start", Operator.restore)
+    # Turn n1's swapped data back into prepared data that waits for the second rename.
     operator.world.restored["n1"] = operator.world.data_at("n1", "")
     lose_data(operator.world, "n1")
     operator.world.start("n1")
@@ -56,7 +63,7 @@ def is_done(operator):
 
 
 @pytest.mark.slow
-@attached_in_the_matrix
+@attached_only_in_long_runs
 @pytest.mark.parametrize("size", [1, 3])
 def test_a_killed_restore_is_finished_by_the_next_and_can_then_be_undone(operator):
     for killed in operator.killed_everywhere(Operator.restore):
@@ -79,7 +86,7 @@ def test_a_killed_restore_is_undone(operator):
 
 
 @pytest.mark.slow
-@attached_in_the_matrix
+@attached_only_in_long_runs
 def test_a_killed_undo_is_finished_by_the_next(operator):
     operator.restore()
     for killed in operator.killed_everywhere(Operator.undo):
@@ -138,6 +145,7 @@ def test_an_undo_of_another_backup_brings_back_the_writes_to_an_unfinished_resto
     operator.world.write("meanwhile")
     notes = " ".join(operator.restore("other").notes)
     operator.assert_serves("other")
+    # The folder with the data from before the first restore, which alone has `second`.
     (stamp,) = {stamp for (_, stamp), (_, log) in operator.world.kept.items() if "second" in log}
     assert f"stays in moved-aside.{stamp}, but no undo reaches it" in notes
     operator.undo()
@@ -194,6 +202,7 @@ def test_the_undo_of_a_restore_that_changed_nothing_leaves_the_one_before_to_the
 
 @pytest.mark.parametrize(("title", "keys"), [("Switch", ("first", "second")), ("Start", ("first",))])
 def test_start_ends_a_killed_restore_with_the_data_in_place(operator, title, keys):
+    """Before the stage Switch the old data is in place, and before the stage Start the restored data."""
     operator.kill_before(title, Operator.restore)
     operator.start()
     operator.assert_serves(*keys)
@@ -221,6 +230,7 @@ def test_start_does_not_take_an_empty_member_for_the_restored_one(operator):
 def test_recover_uses_no_other_survivor_than_the_plan_names(operator, monkeypatch):
     lose_data(operator.world, "n3", "n4", "n5")
     with monkeypatch.context() as during_question:
+        # While the operator is asked, n1's log grows beyond that of the chosen survivor.
         during_question.setattr(
             Consent, "obtain", lambda *args: operator.world.machines["n1"].log.append("late")
         )
@@ -236,6 +246,7 @@ def test_a_record_that_was_written_before_any_change_hides_no_earlier_restore(op
     """Version 0.4.0 wrote its record before any other step."""
     operator.restore()
     for machine in operator.world.machines.values():
+        # Write the record of a later run that has only begun, made from that of the finished restore.
         last = json.loads(machine.paths[RECORD.replace("unfinished", "last")].text)
         begun = last | {"stamp": "20990101T000000", "ids": [*last["ids"], "abc"]}
         machine.paths[RECORD] = PathState("file", text=json.dumps(begun))
@@ -260,9 +271,12 @@ def test_start_says_that_the_old_data_serves_if_only_a_minority_was_swapped(oper
 @only_attached
 def test_a_rerun_takes_the_peer_urls_that_the_member_list_had(operator, monkeypatch):
     """`member update` does not change a member's settings."""
-    member = attached.found_member
+    # Let each member's settings have another peer URL than the member list.
+    found_member = attached.found_member
     monkeypatch.setattr(
-        attached, "found_member", lambda machine: member(replace(machine, peer=f"http://{machine.name}:1"))
+        attached,
+        "found_member",
+        lambda machine: found_member(replace(machine, peer=f"http://{machine.name}:1")),
     )
     operator.kill_before("Start", Operator.restore)
     operator.restore()
@@ -272,6 +286,7 @@ def test_a_rerun_takes_the_peer_urls_that_the_member_list_had(operator, monkeypa
 @pytest.mark.parametrize("title", ["Move the previous data back", "Record that the data is in place"])
 @pytest.mark.parametrize("restore_finished", [True, False])
 def test_a_killed_undo_by_renames_is_reported_as_an_undo(operator, monkeypatch, title, restore_finished):
+    # If the release cannot raise revisions, an undo only renames the old data back.
     monkeypatch.setattr(revisions, "can_raise", lambda version: False)
     if restore_finished:
         operator.restore()

@@ -1,4 +1,10 @@
-"""The planner of `recover` on a simulated cluster: its plan, its refusals, and reruns after a kill."""
+"""The planner of `recover` on a simulated cluster: its plan, its refusals, and reruns after a kill.
+
+The cluster has the key `first`. In `world_after_loss`, the last `gone` members, by default n2 and n3, have lost their
+data. A machine's `log` is its data: the list of written keys, or None if it has no data. `world.holds()` lists the keys
+in each host's data; None stands for no data. `refuse_if_alive` makes the first checks of `recover`, and `node` is its
+`--node`. A run's note is the file on each host that records the run and how far it has come.
+"""
 
 from __future__ import annotations
 
@@ -74,7 +80,7 @@ def test_recover_rebuilds_the_cluster_from_one_surviving_member(tmp_path: Path) 
 
 
 def test_second_recovery_raises_revisions_by_time_not_cumulatively(tmp_path: Path) -> None:
-    """A new cluster starts at a multiple of the Unix time. Bumps do not add up, so revisions stay exact integers in JSON."""
+    """A recovered cluster starts at a revision that depends only on the time. So it stays below 2^53, exact in JSON."""
     desired = desired_cluster(tmp_path)
     world = world_after_loss(desired)
     first_revisions = []
@@ -84,7 +90,8 @@ def test_second_recovery_raises_revisions_by_time_not_cumulatively(tmp_path: Pat
             machine.log = None
         world.stop_all()
         run(plan_recovery(desired, world, at), world)
-        first_revisions.append(world.raised[world.machines["n1"].token] + 1)  # the log has 1 write
+        raised_by = world.raised[world.machines["n1"].token]  # the token names the new cluster
+        first_revisions.append(raised_by + 1)  # the log has 1 write
     assert first_revisions == [
         int(at.timestamp()) * REVISIONS_PER_SECOND for at in (AT, AT + timedelta(days=1))
     ]
@@ -163,6 +170,7 @@ def test_advice_names_a_silent_member_only_if_no_other_host_may_have_data(tmp_pa
 
 def test_rerun_after_a_kill_during_the_start_starts_the_remaining_members(tmp_path: Path) -> None:
     deployment = new_deployment(tmp_path)
+    # Imitate the killed run: each host has its note and has moved its old data aside, but n3 was not started.
     path = deployment.cluster.paths.restore_note
     stamp = f"{datetime.now(UTC):%Y%m%dT%H%M%S}"
     for machine in deployment.world.machines.values():
@@ -185,7 +193,7 @@ def test_rerun_after_a_kill_during_the_start_starts_the_remaining_members(tmp_pa
 def test_recover_stops_if_the_quorum_returns_after_planning(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path)
     record_stage = plan_recovery(desired, world_after_loss(desired)).stages[1]
-    assert record_stage.gate
+    assert record_stage.gate  # the safety check, which returns None or the reason to stop
     assert record_stage.gate(world_after_loss(desired).observe()) is None
     assert "have elected a leader since" in str(
         record_stage.gate(world_after_loss(desired, gone=1).observe())
@@ -202,7 +210,7 @@ def test_undo_hint_is_printed_only_once_an_undo_is_possible(
     expected: bool,
     error_type: type[BaseException],
 ) -> None:
-    """This also holds at Ctrl-C. Until the old data is recorded, an undo would undo an earlier restore."""
+    """The task runs several plans, and the first records the old data. Before that, an undo would undo an earlier run."""
     deployment = new_deployment(tmp_path)
     for name in ("n2", "n3"):
         deployment.world.stop(name)
@@ -236,7 +244,7 @@ def test_recover_is_refused_if_the_database_exceeds_the_quota(
         Refused, match=r"the database of n1 is 2 GiB, .* of 2 GiB would reject all writes"
     ) as caught:
         recover.recover(deployment.session(), unattended_consent([], confirm="demo"), tmp_path)
-    assert "more than 2149056512" in caught.value.hint
+    assert "more than 2149056512" in caught.value.hint  # 2 GiB and 1.5 MiB for one write
     assert deployment.world.machines["n1"].running
 
 
@@ -265,6 +273,7 @@ def test_running_member_outside_the_inventory_is_refused(
     state = replace(state, hosts={"n1": state.hosts["n1"]})
     member_list = '[{"id":1,"peerURLs":["https://10.0.0.1:2380"],"name":"n1"}]'
     list_without_our_members = member_list.replace("0.1:", "0.11:")
+    # The inventory has only n1. n2 and n3 are no danger if they do not answer, or belong to another cluster.
     for answer in ("", list_without_our_members):
         monkeypatch.setattr(
             other_members, "request_peer_url", lambda *args, answer=answer: (Served(), answer)
@@ -299,6 +308,7 @@ def test_data_of_an_interrupted_run_is_kept_once_a_leader_was_elected(
     log = tmp_path / "member/wal/0.wal"
     log.parent.mkdir(parents=True)
     log.write_bytes(Log().entry(term=1, index=1).entry(term=1, index=2).file)  # no election yet
+    # Without an election, the interrupted run is continued from the data that it has moved aside.
     earlier, before = resume.find_data_to_recover(OurInstallation(session), state)
     assert (earlier, before.hosts["n1"].installed.data) == (note, f"{tmp_path}/moved-aside.{note.stamp}")
     log.write_bytes(Log().entry(term=1, index=1).entry(term=2, index=2).file)  # term 2: a leader was elected
@@ -327,6 +337,7 @@ def test_third_recover_keeps_writes_made_between_two_interrupted_runs(
         stages = recover.recover(
             proven_session(deployment), unattended_consent([], dry_run=True), tmp_path
         ).stages
+        # Count the steps before the stage with this title.
         world.steps_until_kill = sum(
             len(each.steps) for each in takewhile(lambda each: each.title != title, stages)
         )

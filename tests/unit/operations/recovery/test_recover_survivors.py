@@ -1,4 +1,8 @@
-"""How `recover` reads the survivors' logs, whose data it chooses, and which lost writes it reports."""
+"""How `recover` reads the survivors' logs, whose data it chooses, and which lost writes it reports.
+
+A survivor is a host that still has its data. `survivor(node, index)` describes its raft log, which ends at that index, by
+default in term 2. A `Choice` has all logs, and then the chosen one. In `world_after_loss`, only n1 has data.
+"""
 
 from __future__ import annotations
 
@@ -67,6 +71,7 @@ def test_survivor_with_the_newest_log_is_chosen_unless_a_node_is_named() -> None
     ],
 )
 def test_damaged_survivor_data_is_reported_as_damaged(tmp_path: Path, why: str, kind: type[Failed]) -> None:
+    """The copy fails with the error text `why`. A crash of etcd means damaged data, but a lack of room does not."""
     step = SnapshotFromData(
         "n1",
         data="/var/lib/etcd",
@@ -103,9 +108,8 @@ def test_hint_after_damaged_data_names_the_next_best_survivor(tmp_path: Path) ->
 def test_loss_note_says_which_writes_may_be_lost(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path)
     state = observe_for_restore(desired, world_after_loss(desired))
-    assert loss_note(
-        state, size=3, choice=Choice({"n1": survivor("n1", index=9)}, survivor("n1", index=9))
-    ) == (
+    only_n1 = Choice({"n1": survivor("n1", index=9)}, best=survivor("n1", index=9))
+    assert loss_note(state, size=3, choice=only_n1) == (
         "any writes that the other 2 members acknowledged after entry 9 of n1 (2026-11-21 05:00:00 UTC) will be lost"
     )
 
@@ -140,7 +144,10 @@ def test_loss_note_names_the_nodes_that_have_newer_writes(tmp_path: Path) -> Non
 
 
 def test_a_growing_log_of_another_history_never_outranks_the_chosen_one(tmp_path, monkeypatch):
-    """Members that have started empty elect a new leader while they stop, and so get a later term."""
+    """n1's log gets a later term after the plan. That stops the task, unless n1 is known to have unrelated data.
+
+    This happens to members that have started empty: they elect a new leader while they stop.
+    """
     deployment = new_deployment(tmp_path)
     state = deployment.world.observe()
     planned_logs = {"n1": survivor("n1", index=5), "n3": survivor("n3", index=30)}
@@ -201,6 +208,7 @@ def test_wal_is_read_from_its_directory_and_a_missing_wal_is_reported(
         ui=UserInterface(tell=messages.append),
     )
 
+    # n1 has the log, n2 has a data directory without one, and n3 has no etcd.
     logs = read_logs(session, state)
     assert {name: (log.tail.index, log.last_file_name) for name, log in logs.items()} == {"n1": (2, "1.wal")}
     assert len(messages) == 1
@@ -211,6 +219,8 @@ def test_wal_is_read_from_its_directory_and_a_missing_wal_is_reported(
 @pytest.mark.parametrize("endless_stream", ["out", "err"])
 def test_endless_log_output_is_reported_without_filling_memory(tmp_path: Path, endless_stream: str) -> None:
     class Endless(CannedHost):
+        """A host that sends 1000 MiB on standard output or standard error."""
+
         def stream(self, command: Command, stdin: object, out: Take, err: Take) -> int:
             for _ in range(1000):
                 (out if endless_stream == "out" else err)(b"x" * (1 << 20))
@@ -236,6 +246,7 @@ def test_unreadable_log_is_refused_unless_a_node_is_named(
     for name in ("n3", "n4", "n5"):
         deployment.world.stop(name)
         deployment.world.machines[name].log = None
+    # n1 and n2 have data, but only n1's log can be read.
     monkeypatch.setattr(recover, "read_logs", lambda session, state: {"n1": survivor("n1", index=9)})
     monkeypatch.setattr(apply, "acquire_archives", lambda *args: {})
     with pytest.raises(

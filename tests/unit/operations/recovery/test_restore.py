@@ -1,6 +1,12 @@
 """The planners of restore and its undo, against a simulated cluster.
 
 The backup has the key `first`. The cluster wrote `second` after the backup, and writes `third` after the restore.
+
+The `world` is a simulated cluster, and `run` executes a plan in it. `world.holds()` lists the keys in each host's data;
+None stands for no data. `world.kept` has the data that was moved aside: by host and time stamp, its cluster's token and
+its keys. `restored_world` is after the restore, and has `first` and `third`. `killed_runs` yields a copy of a
+world for each step of a plan, killed before that step. `AT`, `LATER` and `LAST` are successive times. The restore's note
+is the file on each host that records the run and how far it has come.
 """
 
 from __future__ import annotations
@@ -47,18 +53,20 @@ from tests.unit.operations.recovery.restore_plans import (
     world_with_backup,
 )
 
-on_live_and_blank_hosts = pytest.mark.parametrize("live", [True, False], ids=["the same hosts", "blank ones"])
+on_live_and_blank_hosts = pytest.mark.parametrize(
+    "live", [pytest.param(True, id="the same hosts"), pytest.param(False, id="blank ones")]
+)
 
 
 @on_live_and_blank_hosts
 def test_restore_serves_the_backup_and_undo_brings_the_old_data_back(tmp_path: Path, live: bool) -> None:
     desired = desired_cluster(tmp_path)
     world = world_with_backup(desired, live=live)
-    before = set(world.observe().cluster_ids)
+    old_cluster_ids = set(world.observe().cluster_ids)
     run(observe_and_plan(desired, world), world)
     assert world.holds() == [["first"]] * 3  # the keys in each host's data
     assert world.has_quorum()
-    assert not before & set(world.observe().cluster_ids)
+    assert not old_cluster_ids & set(world.observe().cluster_ids)
     world.write("third")
     if not live:
         with pytest.raises(
@@ -109,7 +117,7 @@ def test_undo_killed_after_any_step_is_finished_by_a_rerun(tmp_path: Path) -> No
     # A restore after the killed undo can be undone too.
     for world in killed_undos():
         if ["first", "second"] not in world.holds():
-            continue
+            continue  # the undo has brought the old data back on no host
         run(observe_and_plan(desired, world, LATER + timedelta(minutes=1)), world)
         assert world.holds() == [["first"]] * 3
         run_undo(desired, world, LAST)
@@ -131,6 +139,7 @@ def test_writes_after_an_interrupted_restore_survive_restore_and_undo(tmp_path: 
     """Applications use the cluster, although the restore was never recorded as done. The next run must keep their writes."""
     desired = desired_cluster(tmp_path)
     world = world_with_backup(desired)
+    # Kill the restore before its last step.
     world.steps_until_kill = observe_and_plan(desired, world_with_backup(desired)).changes - 1
     with pytest.raises(Crash):
         run(observe_and_plan(desired, world), world)
@@ -149,7 +158,7 @@ def test_rerun_of_an_almost_finished_undo_keeps_new_writes(tmp_path: Path) -> No
     run(replace(plan, stages=plan.stages[:-1]), world)
     world.write("fourth")
     assert note_to_continue(ours(desired, world), observe_for_restore(desired, world), {}) is None, (
-        "another restore keeps what there is now"
+        "another restore must start afresh, so that it keeps the present data"
     )
     run_undo(desired, world, LAST)
     assert world.holds() == [["first", "second", "fourth"]] * 3
@@ -163,7 +172,8 @@ def test_interrupted_undo_is_reported_with_advice_to_rerun_undo(tmp_path: Path) 
     for world in killed_runs(restored_world(desired), lambda world: plan_undo(desired, world, LATER)):
         state = observe_for_restore(desired, world)
         last_restore = unfinished_note(desired.cluster, state)
-        if last_restore and last_restore.undo_cluster_id and not state.has_quorum:
+        undo_has_begun = last_restore and last_restore.undo_cluster_id
+        if undo_has_begun and not state.has_quorum:
             assert str(last_restore).startswith("the undo of the restore that started on")
             assert "run `restore --undo` to finish it" in advice(last_restore)
             assert "`restore` again" not in advice(last_restore)
@@ -185,7 +195,8 @@ def test_half_finished_restore_is_refused_until_every_host_is_switched(tmp_path:
     refusals = 0
     for world in killed_runs(world_with_backup(desired), lambda world: observe_and_plan(desired, world)):
         state = observe_for_restore(desired, world)
-        if state.has_quorum or all(held == world.holds()[0] for held in world.holds()):
+        all_have_same_data = all(held == world.holds()[0] for held in world.holds())
+        if state.has_quorum or all_have_same_data:
             refuse_half_swapped(ours(desired, world), state)
             continue
         with pytest.raises(Refused, match="has not reached every host") as caught:
@@ -205,9 +216,18 @@ def without_old_data(world: SnapshotWorld, *names: str) -> SnapshotWorld:
     return world
 
 
-@pytest.mark.parametrize("noted", [True, False], ids=["done", "cut off before that was noted"])
+@pytest.mark.parametrize(
+    "noted",
+    [
+        pytest.param(True, id="done"),
+        pytest.param(False, id="cut off before that was noted"),
+    ],
+)
 def test_undo_by_renames_is_refused_if_a_host_has_no_earlier_data(tmp_path: Path, noted: bool) -> None:
-    """After the renames, such a host would be left alone in the restored cluster. The refusal names an alternative."""
+    """Renaming the old data back would leave such a host alone in the restored cluster. The refusal names an alternative.
+
+    Without `noted`, the restore was killed before its note said that the data is in place.
+    """
     desired = desired_cluster(tmp_path)
 
     def world_in_use() -> SnapshotWorld:
@@ -219,6 +239,7 @@ def test_undo_by_renames_is_refused_if_a_host_has_no_earlier_data(tmp_path: Path
                 )
         return world
 
+    # n3 has no earlier data, once without the note and once with it.
     world = without_old_data(world_in_use(), "n3")
     del world.machines["n3"].paths[desired.cluster.paths.restore_note]
     for each in (world, without_old_data(world_in_use(), "n3")):

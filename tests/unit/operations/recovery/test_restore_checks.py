@@ -1,4 +1,9 @@
-"""What a restore checks: the hosts and the backup before it, and the members' data afterwards."""
+"""What a restore checks: the hosts and the backup before it, and the members' data afterwards.
+
+Our cluster is `demo`, with n1 to n3 at 10.0.0.1 to 10.0.0.3, on etcd 3.6.14. `BACKUP` is the file demo.db, without a
+manifest (the description that is stored with a backup). Its `members` are the peer URLs in the snapshot, and `doubt` says
+why its origin is not proven. A marker is the file on a host that names its member and cluster.
+"""
 
 from __future__ import annotations
 
@@ -86,6 +91,7 @@ def test_snapshot_that_lists_only_unknown_members_is_refused(
 ) -> None:
     deployment = new_deployment(tmp_path)
     strangers = {"a": "https://10.9.0.1:2380", "b": "https://10.9.0.2:2380"}
+    # Stop the task at its first look at the hosts, which comes after the check of the backup.
     monkeypatch.setattr(apply, "observe", lambda *args: pytest.fail("it goes on to the hosts"))
     with pytest.raises(Refused, match="is a backup of another cluster") as caught:
         restore(deployment.session(), unattended_consent([]), replace(BACKUP, members=strangers), tmp_path)
@@ -121,6 +127,7 @@ def test_plan_says_when_the_backup_is_of_another_cluster(tmp_path: Path) -> None
     assert "demo.db is a backup of another cluster, other: demo gets its data" in lines
     assert "was saved before a restore" not in lines
     assert "another cluster" not in notes(replace(BACKUP, manifest=manifest()))
+    # Without a manifest, the snapshot's members decide. One known name is enough.
     strangers = {"a": "https://10.9.0.1:2380"}
     assert "this is a backup of another cluster, and demo gets its data" in notes(
         replace(BACKUP, members=strangers)
@@ -156,6 +163,8 @@ def test_plan_warns_when_the_backups_origin_is_not_verified(tmp_path: Path) -> N
         notes = plan_restore(desired, state, source).notes
         assert sum(warning in note for note in notes) == times
         assert backup_checks.describe_danger(desired.cluster, source).count(warning) == times
+
+    # A malformed peer URL in such a backup counts as unknown, and causes no crash.
     with pytest.raises(Refused, match="is a backup of another cluster"):
         refuse_other_cluster(desired.cluster, replace(BACKUP, members={"x": "https://[:::]:2380"}))
 

@@ -1,4 +1,8 @@
-"""Which keys a restore writes, and when it needs the cluster's name as confirmation."""
+"""Which keys a restore writes, and when it needs the cluster's name as confirmation.
+
+This is the restore of single keys into a running cluster. A plan with a danger needs the name. In a step, a key's
+`modified` is the revision that the key must still have when it is written; 0 means that it must not exist.
+"""
 
 from __future__ import annotations
 
@@ -37,7 +41,11 @@ def by_key(entries):
 
 
 def plan(request, former, present, patroni_keys=()):
-    return KeyPlanner(request, former, {}, present, WriteKeys("n1", "", (), None), None, patroni_keys).plan()
+    """Plan to restore the `former` keys over the `present` ones. None of them is a Kubernetes object."""
+    template = WriteKeys("n1", "", (), None)  # only names the member to write through
+    return KeyPlanner(
+        request, former, objects={}, present=present, step=template, live=None, patroni_keys=patroni_keys
+    ).plan()
 
 
 def plan_all_keys(former=FORMER, source=5, overwrite=False):
@@ -54,7 +62,7 @@ def test_by_default_only_missing_keys_without_a_lease_are_created():
         == "missing: 1; with another value: 1; unchanged: 1; only in the cluster, and kept: 1"
     )
     assert key_plan.notes[1].endswith("`--overwrite`: changed")
-    assert key_plan.notes[2].endswith(": had-lease has-lease")
+    assert key_plan.notes[2].endswith(": had-lease has-lease")  # left out for their leases
 
 
 def test_overwriting_needs_the_name_and_compares_the_present_revision():
@@ -83,7 +91,7 @@ def test_a_selection_that_matches_nothing_is_an_error():
 def test_the_question_lists_the_first_keys(width):
     key_plan = plan_all_keys([KeyValue(b"k%03d" % number, b"") for number in range(100)])
     shown = PlanView(key_plan, diffs=False).text(width=width)
-    assert shown.count("+k") == MAX_LISTED_LINES
+    assert shown.count("+k") == MAX_LISTED_LINES  # each key has a line such as +k007
     assert f"and {100 - MAX_LISTED_LINES} more" in shown
     assert PlanView(key_plan, diffs=True).text(width=width).count("+k") == 100
 
@@ -91,12 +99,17 @@ def test_the_question_lists_the_first_keys(width):
 @pytest.mark.parametrize(
     ("running", "config", "restored"),
     [
-        (True, {"ttl": 60}, {b"config"}),
-        (True, {"standby_cluster": {"host": "far"}}, set()),
-        (False, {"ttl": 60}, {b"config", b"initialize"}),
+        pytest.param(True, {"ttl": 60}, {b"config"}, id="a running Patroni gets only its config"),
+        pytest.param(
+            True, {"standby_cluster": {"host": "far"}}, set(), id="not a config that makes it a standby"
+        ),
+        pytest.param(
+            False, {"ttl": 60}, {b"config", b"initialize"}, id="a stopped Patroni also gets initialize"
+        ),
     ],
 )
 def test_no_key_comes_back_that_could_change_patronis_primary(running, config, restored):
+    """The former keys are `config`, `initialize`, `sync` and `failover`. The last two never come back."""
     former = by_key(keys({}, config=config, sync={"leader": "a"}, failover={"member": "a"}))
     risky = set(risky_patroni_keys(former, scopes({"b": member()}) if running else {}))
     key_plan = plan(KeyRequest(Selection(), source=5), former, present={}, patroni_keys=risky)

@@ -1,4 +1,9 @@
-"""A restore and its undo raise the revision, or warn if the release cannot."""
+"""A restore and its undo raise the revision, or warn if the release cannot.
+
+Clients that watch keys miss changes if the revision falls. So a restored cluster begins at least `MIN_REVISION_GAP` above
+every known revision, and at least at a million times the Unix time. `world.raised` says, for each cluster by its token,
+how far the revision was raised. `LATER` is two hours after `AT`.
+"""
 
 from __future__ import annotations
 
@@ -52,6 +57,7 @@ def test_undo_warns_watchers_if_the_release_cannot_raise_revisions(tmp_path: Pat
     last_restore = read_note(desired.cluster, state)
     assert last_restore
     moved_aside = {name: MovedAside(had_data=True, cluster_id=1) for name in state.hosts}
+    # A majority has its old data, so only the release is the reason for an undo by renames.
     assert old_members(state, last_restore, moved_aside)
     notes = undo_renames.plan(ours(old, restored_world(desired)), state, LATER).notes
     assert any("cannot raise revisions: restart every client that watches keys" in note for note in notes)
@@ -67,11 +73,13 @@ def first_revision(desired: DesiredState, state: ClusterState, revision: int | N
 def test_revisions_only_go_up(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path)
     state = world_with_backup(desired).observe()
-    down = replace(state, hosts={name: replace(host, endpoint=None) for name, host in state.hosts.items()})
+    none_answers = replace(
+        state, hosts={name: replace(host, endpoint=None) for name, host in state.hosts.items()}
+    )
     first = first_revision(desired, state, revision=1000, at=AT)
     written = first + 2 * 3600 * 1500  # 1500 writes a second, for the two hours until LATER
-    assert first_revision(desired, down, revision=1000, at=LATER) > written
-    assert first_revision(desired, down, revision=written, at=LATER) >= written + MIN_REVISION_GAP
+    assert first_revision(desired, none_answers, revision=1000, at=LATER) > written
+    assert first_revision(desired, none_answers, revision=written, at=LATER) >= written + MIN_REVISION_GAP
 
     # A member's revision counts if it is ahead of the clock.
     host = state.hosts["n1"]
@@ -82,7 +90,7 @@ def test_revisions_only_go_up(tmp_path: Path) -> None:
         == (1 << 51) + MIN_REVISION_GAP
     )
 
-    # A restore only 10 s later still begins a whole jump higher.
+    # A restore only 10 s later still begins a whole gap higher, even if the first was undone and left no trace.
     assert (
         first_revision(desired, state, revision=1000, at=AT + timedelta(seconds=10))
         >= first + MIN_REVISION_GAP
@@ -131,7 +139,7 @@ def test_plan_warns_when_the_release_cannot_raise_revisions(
     assert command[0] == f"/opt/etcd/v{version}/{tool}"
     assert ("--mark-compacted" in command) == can_raise
     plan = plan_restore(old, world_with_backup(desired).observe(), BACKUP)
-    assert (
-        any("cannot raise revisions: restart every client that watches keys" in note for note in plan.notes)
-        != can_raise
+    warns = any(
+        "cannot raise revisions: restart every client that watches keys" in note for note in plan.notes
     )
+    assert warns != can_raise

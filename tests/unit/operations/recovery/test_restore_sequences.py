@@ -1,4 +1,9 @@
-"""Restores, undos, starts, reboots and kills in any order lose no data, and never split the cluster."""
+"""Restores, undos, starts, reboots and kills in any order lose no data, and never split the cluster.
+
+Hypothesis chooses a sequence of the methods of `Scenario`. After each, every key that was ever acknowledged must be in
+some host's data: in place (`machine.log`) or moved aside (`world.kept`). A machine's `token` names the cluster that its
+data belongs to; each restore makes a new one.
+"""
 
 from __future__ import annotations
 
@@ -39,9 +44,9 @@ from tests.unit.operations.recovery.restore_plans import (
 class TimedWorld(SnapshotWorld):
     """A world whose logs record when their member last had a leader."""
 
-    at: datetime = AT
+    at: datetime = AT  # the simulated time
     led_at: dict[tuple[str, str | None], datetime] = field(default_factory=dict)
-    """By host and cluster."""
+    """When each member last had a leader, by host and cluster token."""
 
     def settle(self) -> None:
         super().settle()
@@ -49,10 +54,11 @@ class TimedWorld(SnapshotWorld):
             self.led_at[machine.name, machine.token] = self.at
 
     def logs(self) -> dict[str, Survivor]:
+        """Return where each host's log ends. Only the term and the time matter here; the other values are arbitrary."""
         logs = {}
         for name, machine in self.machines.items():
             written = self.led_at.get((name, machine.token))
-            term = RESTORED_TERM + bool(written)  # a restored log's term, which the first election raises
+            term = RESTORED_TERM + 1 if written else RESTORED_TERM  # the first election raises it
             if machine.log is not None:
                 tail = Tail(term, index=9, state=HardState(term, vote=0, commit=1), end=100, crc=0, member=7)
                 logs[name] = Survivor(
@@ -69,7 +75,7 @@ class Scenario:
     world: TimedWorld
     promised: list[str] | None = None
     """The keys that an undo must bring back, according to the plan of the last restore."""
-    count: Iterator[int] = field(default_factory=lambda: iter(range(1000)))
+    count: Iterator[int] = field(default_factory=lambda: iter(range(1000)))  # numbers the keys
 
     def completes(self, action_plan: Plan, kill_step: int | None) -> bool:
         """Run a plan, and return whether it completed without being killed."""
@@ -92,12 +98,14 @@ class Scenario:
         before = list(self.world.acknowledged) if state.has_quorum else None
         resumes = any("was interrupted" in note for note in restore_plan.notes)
         ended = self.completes(restore_plan, kill_step)
+        # A killed restore promises nothing, and one that continues an earlier run keeps the promise as it is.
         if not ended:
             self.promised = None
         elif not resumes:
             self.promised = before
 
     def undo(self, kill_step: int | None) -> None:
+        """Run the undo, with a `start` before its last stage, and check that the promised keys are back."""
         cluster = self.desired.cluster
         undo_plan = plan_undo(self.desired, self.world, self.world.at)
         data_stages = undo_plan.stages[:-1]
@@ -122,10 +130,11 @@ class Scenario:
         start_plan = with_restore_ended(
             ours(self.desired, self.world), state, plan_start(cluster, state, self.desired.generation)
         )
-        before = {name for name, machine in self.world.machines.items() if machine.running}
+        ran_before = {name for name, machine in self.world.machines.items() if machine.running}
         self.completes(start_plan, kill_step)
         machines = self.world.machines.values()
-        running = [each for each in machines if each.running and (each.ready or each.name not in before)]
+        # The members that serve, or that this `start` has started.
+        running = [each for each in machines if each.running and (each.ready or each.name not in ran_before)]
         assert len({machine.token for machine in running}) <= 1, "it starts no member of a second cluster"
 
     def boot(self, kill_step: int | None) -> None:
@@ -142,6 +151,7 @@ class Scenario:
             self.world.write(f"key {next(self.count)}")
 
 
+# Restores and undos are listed twice, so that they are chosen more often.
 ACTIONS = st.sampled_from(("restore", "restore", "undo", "undo", "start", "boot", "stop", "write"))
 MINUTES = st.sampled_from((1, 50, 90, 3000))
 

@@ -1,4 +1,9 @@
-"""A backup gets a test restore before any change, which detects a manifest with false claims."""
+"""A backup gets a test restore before any change, which detects a manifest with false claims.
+
+The manifest is the description that is stored with a backup. `manifest()` is of etcd 3.6.14, has 56 keys at revision
+1234, and records a passed test restore, which is also called a drill. `doubt` says why a backup's origin is not proven;
+with `doubt=""` it is our own. An outcome of `Refused` shows whether the drill was run.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +28,7 @@ from tests.simulation.fake_hosts import fake_session
 from tests.unit.backups.manifests import manifest
 
 Trial = Callable[..., DrillResult | None]
-VERSION_BUCKET = {b"cluster": [(b"clusterVersion", b"3.6.0")]}
+VERSION_BUCKET = {b"cluster": [(b"clusterVersion", b"3.6.0")]}  # the content of a minimal database
 
 
 @pytest.fixture
@@ -71,6 +76,7 @@ def trial(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, events: list[Event]) 
 def test_backup_that_does_not_match_its_manifest_is_refused(trial: Trial) -> None:
     recorded = manifest()
     assert recorded.content
+    # Accepted: a manifest that matches, one that says nothing of the content, and none at all.
     for result in (
         trial(recorded, recorded),
         trial(recorded, replace(recorded, content=None)),
@@ -102,8 +108,11 @@ def test_drill_is_not_repeated_for_our_own_backup_of_this_version(trial: Trial, 
 
 @pytest.mark.parametrize(
     "recorded",
-    [manifest(drilled=None), manifest(drilled=False), replace(manifest(), version="3.5.16")],
-    ids=["never tested", "failed its drill", "another version"],
+    [
+        pytest.param(manifest(drilled=None), id="never tested"),
+        pytest.param(manifest(drilled=False), id="failed its drill"),
+        pytest.param(replace(manifest(), version="3.5.16"), id="another version"),
+    ],
 )
 def test_our_own_backup_is_tested_if_its_manifest_proves_too_little(trial: Trial, recorded: Manifest) -> None:
     with pytest.raises(Refused, match="the drill ran"):

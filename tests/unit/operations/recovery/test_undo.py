@@ -1,6 +1,11 @@
 """A whole undo: which member's old data is used, and what happens if that is damaged.
 
 The old data has the key `first`, and the restored data only `since`.
+
+`world.holds()` lists the keys in each host's data; None stands for no data. An undo rebuilds the cluster from a snapshot
+of one host's old data, and then each host swaps that in. If that is impossible, it may fall back to renaming each host's
+old data back into place, which cannot raise the revision. The restore's note is the file on each host that records the
+run and how far it has come.
 """
 
 from __future__ import annotations
@@ -48,8 +53,9 @@ class DamagedWorld(SnapshotWorld):
 
     damaged: set[str] = field(default_factory=set)
     fails: dict[type[Step], Problem] = field(default_factory=dict)
+    """Kinds of steps that fail, each with its error."""
     killed_in_swap: str = ""
-    """The host whose swap is interrupted by a kill: it then has its marker, but no data."""
+    """The host whose swap is interrupted by a kill: it then has the new member's identity, but no data."""
 
     def _do(self, step: Step) -> None:
         if isinstance(step, SnapshotFromData) and step.host in self.damaged:
@@ -82,6 +88,7 @@ def restored_deployment(
     def read(session: Session, state: ClusterState) -> Mapping[str, Survivor]:
         return survivor_logs(world, state)
 
+    # Replace all that reads real files of etcd.
     monkeypatch.setattr(undo, "read_logs", read)
     monkeypatch.setattr(undo.resume, "read_logs", read)
     monkeypatch.setattr(old_keys, "on_host", lambda *args: OldKeys(revision=2))
@@ -120,6 +127,7 @@ def test_second_undo_is_refused_and_changes_nothing(tmp_path: Path, monkeypatch:
     close_run(OurInstallation(deployment.session()), world)
     with pytest.raises(Refused, match="no host of demo has a record of a restore") as caught:
         undo.undo(deployment.session(), unattended_consent([], confirm="demo"), tmp_path)
+    # The undo has moved the restored data aside, under a stamp with this ending.
     (stamp,) = {stamp for _, stamp in world.kept if stamp.endswith("-undone")}
     assert caught.value.hint.endswith(f"run `restore --from n1:moved-aside.{stamp}`")
     assert world.holds() == [["first"]] * 3
@@ -141,7 +149,7 @@ def test_undo_is_refused_unless_a_majority_of_logs_is_readable(
 
 
 def kill_undo_during_swap(folder: Path, monkeypatch: pytest.MonkeyPatch) -> tuple[Deployment, DamagedWorld]:
-    """Kill an undo when the last host has its marker, but no data yet."""
+    """Kill an undo in the middle of the last host's swap, when that host has no data."""
     deployment, world = restored_deployment(folder, monkeypatch)
     world.killed_in_swap = "n3"
     with pytest.raises(Crash):
@@ -203,16 +211,17 @@ def test_undo_killed_before_the_swap_leaves_the_restored_data_in_place(
 @pytest.mark.parametrize(
     ("step", "problem"),
     [
-        (
+        pytest.param(
             PrepareData,
             Refused("n1: it cannot be restored there: /var/lib/etcd has 9 KiB free, 99 KiB are needed"),
+            id="no room",
         ),
-        (
+        pytest.param(
             SnapshotFromData,
             Incomplete("n3", about="save all it holds", why="etcdserver: user name not found", size=0),
+            id="no root of etcd's auth",
         ),
     ],
-    ids=["no room", "no root of etcd's auth"],
 )
 def test_undo_falls_back_to_renames_if_the_data_cannot_be_rebuilt(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, step: type[Step], problem: Problem
@@ -226,7 +235,8 @@ def test_undo_falls_back_to_renames_if_the_data_cannot_be_rebuilt(
     rebuild_notes, rename_notes = ("\n".join(plan.notes) for plan in shown)
     assert "restart every client that watches keys" not in rebuild_notes
     assert "restart every client that watches keys" in rename_notes
-    assert problem.message.partition(": ")[2] in rename_notes
+    reason_without_host = problem.message.partition(": ")[2]
+    assert reason_without_host in rename_notes
     assert "restart every client that watches keys" in deployment.messages[-1]
 
 
@@ -255,15 +265,21 @@ def test_undo_does_not_fall_back_to_renames_while_patroni_runs(tmp_path, monkeyp
 @pytest.mark.parametrize(
     ("old", "reason"),
     [
-        (OldKeys(), "could be downloaded and read"),
-        (
+        pytest.param(OldKeys(), "could be downloaded and read", id="the old data is unreadable"),
+        pytest.param(
             OldKeys(revision=2, cluster=StoredCluster(frozenset({"https://gone:2380"}))),
             "lacks: https://gone:2380",
+            id="it has a member that the inventory lacks",
         ),
-        (OldKeys(revision=2, cluster=StoredCluster(auth=True)), "older root password"),
+        pytest.param(
+            OldKeys(revision=2, cluster=StoredCluster(auth=True)),
+            "older root password",
+            id="it may have an older root password",
+        ),
     ],
 )
 def test_data_that_may_be_outdated_is_not_renamed_back(tmp_path, monkeypatch, old, reason):
+    """The rebuild fails, and `old` is what was read from the old data. Here etcd knows us only by the root password."""
     deployment, world = restored_deployment(tmp_path, monkeypatch)
     world.fails[SnapshotFromData] = Refused("n1: there is no room")
     monkeypatch.setattr(old_keys, "on_host", lambda *args: old)

@@ -1,4 +1,9 @@
-"""What a member's files must show before its installation is replaced."""
+"""What a member's files must show before its installation is replaced.
+
+An installation may be replaced only if nobody has used it. `sign_of_use` says what shows a use, or why one cannot be
+ruled out; it is empty for an unused member. `MemberData` writes the real files of a member of n1 to n3, and `later` has
+further entries for its log. `message` encodes protobuf fields by their numbers.
+"""
 
 from __future__ import annotations
 
@@ -34,7 +39,7 @@ def v2_request(method, path):
 
 # Log entries that a cluster writes even if nobody uses it.
 HARMLESS = (
-    publish(9),
+    publish(9),  # a member announces its name and URLs
     revoke_lease(),
     v2_request(b"PUT", b"/0/members/1/attributes"),
     v2_request(b"QGET", b""),
@@ -45,6 +50,7 @@ HARMLESS = (
 USES = (
     put("key"),
     v2_request(b"PUT", b"/1/key"),
+    # The key is inside the request's txn (6), its failure branch (3), and a put (2).
     (REQUEST, message({6: message({3: message({2: message({1: b"in a transaction"})})})})),
     (REQUEST, message({1100: message({1: b"root"})})),  # adds the user root
 )
@@ -65,6 +71,7 @@ def test_a_log_shows_use_exactly_if_an_entry_has_a_key_or_a_user(entries, uncomm
 def test_no_damage_to_the_log_hides_its_only_key(choices):
     data = MemberData(later=(put("key"), publish(9)))
     log = bytearray(data.log())
+    # Change any byte before the log's padding of zeros.
     position = choices.draw(st.integers(0, len(log.rstrip(b"\0")) - 1))
     log[position] ^= choices.draw(st.integers(1, 255))
     with TemporaryDirectory() as folder:
@@ -84,6 +91,7 @@ def test_no_damage_to_the_log_hides_its_only_key(choices):
     ],
 )
 def test_a_database_without_a_log_is_judged_by_itself(tmp_path, buckets, use):
+    """`buckets` is the content of the database, and `use` the expected sign of use."""
     write_database(tmp_path / "db", buckets)
     assert read_contents(MemberFiles({"db": tmp_path / "db"})).sign_of_use == use
 
@@ -96,6 +104,7 @@ def test_a_database_without_a_log_is_judged_by_itself(tmp_path, buckets, use):
     ],
 )
 def test_a_lost_file_proves_nothing(data, use):
+    """A lost file is no proof that the member was unused: the other file is read, or the loss itself is reported."""
     assert contents(data).sign_of_use.startswith(use)
 
 

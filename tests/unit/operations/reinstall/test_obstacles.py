@@ -1,4 +1,8 @@
-"""Which installations may be replaced, and which of their files are moved."""
+"""Which installations may be replaced, and which of their files are moved.
+
+`deploy --replace` replaces an etcd that somebody else has installed. `in_data` and `in_installation` list the obstacles
+to that, as pairs of a node and a reason.
+"""
 
 from __future__ import annotations
 
@@ -27,6 +31,7 @@ ON_OTHER_PORTS = {"listen-client-urls": "http://[::]:4001", "listen-peer-urls": 
 
 
 def other_etcd(node="n1", etcd=ETCD, **flags):
+    """Return the other installation's etcd on a node, with these additional flags."""
     return OtherEtcd(node, replace(etcd, flags={**etcd.flags, **flags}), is_started=True)
 
 
@@ -39,7 +44,11 @@ def other_etcd(node="n1", etcd=ETCD, **flags):
 def test_wrong_addresses_and_names_neither_hide_nor_invent_a_member_elsewhere(
     wrong_addresses, with_log, same_name, outsider
 ):
-    """`outsider` is the name of a listed member that is on none of the hosts; empty if there is no such member."""
+    """Only a member outside our hosts is an obstacle, and then on every node.
+
+    `outsider` is the name of that member; empty if there is none. The nodes in `wrong_addresses` are listed under an
+    address that is not theirs. Those in `with_log` have a member list in their data; the others have only their flags.
+    """
     names = {node: "etcd" if same_name else node for node in NODES}
     addresses = NODES | {node: f"10.9.9.{node[1:]}" for node in wrong_addresses}
     urls = {node: f"https://{address}:2380" for node, address in addresses.items()}
@@ -61,21 +70,35 @@ def test_wrong_addresses_and_names_neither_hide_nor_invent_a_member_elsewhere(
 @pytest.mark.parametrize(
     ("others", "foreign", "reason"),
     [
-        ([other_etcd()], (), None),
-        ([other_etcd(etcd=replace(ETCD, runner=KUBEADM_ETCD))], (), "only a plain systemd unit"),
-        (
+        pytest.param([other_etcd()], (), None, id="a plain unit"),
+        pytest.param(
+            [other_etcd(etcd=replace(ETCD, runner=KUBEADM_ETCD))],
+            (),
+            "only a plain systemd unit",
+            id="a static pod of kubeadm",
+        ),
+        pytest.param(
             [other_etcd(etcd=replace(ETCD, runner=Container("docker", "etcd"), mounts={}))],
             (),
             "only a plain systemd",
+            id="a container",
         ),
-        ([other_etcd(etcd=replace(ETCD, differs_from_unit=("data-dir",)))], (), "does not show the data-dir"),
-        ([other_etcd(**{"data-dir": "/"})], (), "no plain paths"),
-        (
+        pytest.param(
+            [other_etcd(etcd=replace(ETCD, differs_from_unit=("data-dir",)))],
+            (),
+            "does not show the data-dir",
+            id="flags that the unit does not show",
+        ),
+        pytest.param(
+            [other_etcd(**{"data-dir": "/"})], (), "no plain paths", id="the data directory is the root"
+        ),
+        pytest.param(
             [],
             (Foreign("/root/default.etcd", runs=True, unit="session-1.scope"),),
             "Only a plain systemd unit",
+            id="started from a login session",
         ),
-        (
+        pytest.param(
             [
                 other_etcd(
                     etcd=replace(ETCD, runner=Unit("events.service")),
@@ -85,13 +108,16 @@ def test_wrong_addresses_and_names_neither_hide_nor_invent_a_member_elsewhere(
             ],
             (),
             "a second etcd",
+            id="a second etcd on other ports",
         ),
     ],
 )
 def test_only_plain_units_are_replaced(others, foreign, reason):
+    """`others` are etcds whose settings were found, and `foreign` is what the host's observation shows of another etcd."""
     state = ClusterState({"n1": HostState("n1", foreign=foreign)})
     reasons = [text for _, text in in_installation(CLUSTER, state, others)]
-    assert [reason in text for text in reasons] == ([True] if reason else [])
+    assert len(reasons) == (1 if reason else 0)
+    assert all(reason in text for text in reasons)
 
 
 def test_files_that_other_programs_may_share_stay():
@@ -118,5 +144,6 @@ def test_files_that_other_programs_may_share_stay():
         f"{units}/etcd.service.d/own.conf",
         "/etc/default/etcd",
     )
+    # The drop-in for all services and /etc/environment stay. /etc/etcd is moved only if this etcd has a file there.
     assert moved_files() == own
     assert moved_files(**{"cert-file": "/etc/etcd/server.pem"}) == (*own, "/etc/etcd")

@@ -1,4 +1,9 @@
-"""`deploy --replace` on the simulator."""
+"""`deploy --replace` on the simulator.
+
+Three hosts have an etcd that somebody else has installed, and that has never had a leader. `world.old` has that etcd by
+host. `terminal.run` runs a command line and types the cluster's name if asked; `terminal.must` also asserts that it
+succeeds. `terminal.at_step` is called before and after each step, with a title such as "before n3: stop …".
+"""
 
 from __future__ import annotations
 
@@ -27,20 +32,21 @@ def assert_replaced(terminal):
     for old in world.old.values():
         assert not old.running
         assert not old.has_unit
-        assert len(old.aside) == 1
-    assert terminal.run("plan").code == 0
+        assert len(old.aside) == 1  # its data was moved aside
+    assert terminal.run("plan").code == 0  # nothing is left to do
 
 
 def give_key(world, name):
     """Give a host's old etcd a key, so that it counts as used."""
+    # `birth=1` means that it has had a leader.
     world.old[name].data = replace(world.old[name].data, birth=1, keys=("late",))
 
 
 def test_the_refusal_of_a_plain_deploy_leads_to_a_cluster_once_the_name_is_typed(terminal):
-    attach, command, *_ = commands_in(terminal.run("deploy").err.splitlines())
+    attach, replace_command, *_ = commands_in(terminal.run("deploy").err.splitlines())
     assert attach.startswith("attach --cluster demo --host 10.0.0.1")
-    terminal.must(command)
-    assert any(line.startswith(TYPED) for line in terminal.transcript)
+    terminal.must(replace_command)
+    assert any(line.startswith(TYPED) for line in terminal.transcript)  # the name was asked for
     assert_replaced(terminal)
 
 
@@ -86,7 +92,7 @@ def test_data_that_cannot_be_seen_is_not_taken_for_unused(terminal, change, reas
     ],
 )
 def test_members_that_are_not_found_must_not_have_been_able_to_write(terminal, unseen, birth, code):
-    """With `birth` 0, the log of n1 has never had a leader."""
+    """The hosts in `unseen` have no etcd, although n1 lists them. `birth` is 1 if n1 has ever had a leader, and else 0."""
     old = terminal.world.old
     old["n1"].data = replace(old["n1"].data, birth=birth)
     old.update({name: OldInstallation(None, running=False, has_unit=False) for name in unseen})

@@ -1,6 +1,12 @@
 """After an interrupted upgrade or downgrade, every member serves again, and a rerun continues.
 
 `world.broken` has pairs of a node and a release that exits at once on that node.
+
+`deploy_release` gives a simulated cluster of that version. `OLD` is 3.5.37, `NEW` 3.6.18 and `NEWEST` 3.7.5, the default
+target of `upgrade`. With `pause=True`, an upgrade stops after one member. Members restart in the order n2, n3, n1,
+because n1 leads. `kill_after_step` kills a run right after it has restarted that node, or done another given kind of
+step. `world.runs` has the release of each member's process, and `linked_program` the path of the one that it would start
+next. `world._do` applies a step, so tests wrap it to cause faults.
 """
 
 from __future__ import annotations
@@ -36,7 +42,11 @@ from tests.unit.operations.releases.upgrades import (
 )
 
 EARLY = Version(3, 7, 3)
-"""A release that crashes on log entries of 3.5. So an upgrade first makes a checkpoint: a downgrade, cancelled at once."""
+"""A release that crashes on log entries of 3.5.
+
+So an upgrade to it first makes a *checkpoint*: it enables a downgrade, and cancels that at once. A run that is killed
+in between leaves the downgrade enabled.
+"""
 
 
 def move_to_3_6(deployment: Deployment, task: str) -> None:
@@ -132,7 +142,8 @@ def test_rerun_rolls_back_a_failed_member_if_there_is_no_quorum(
     world.broken = {(node, "3.6.18")}
     kill_after_step(deployment, node, lambda: upgrade(deployment, NEW))
     assert not world.machines[node].ready
-    assert [str(step) for stage in upgrade(deployment, NEW, dry_run=True).stages for step in stage.steps]
+    dry_run = upgrade(deployment, NEW, dry_run=True)
+    assert [str(step) for stage in dry_run.stages for step in stage.steps]  # it shows the rollback
     with pytest.raises(
         Failed, match=rf"{node} was rolled back to 3\.5\.37 and is healthy\. It did not come back"
     ):
@@ -252,6 +263,7 @@ def test_downgrade_that_restarted_no_member_can_be_cancelled(
     deploy_release: DeploymentFactory, start: str, target: str
 ) -> None:
     deployment = deploy_release(start)
+    # From 3.7 the downgrade is a real one. From 3.6 it is the checkpoint of an upgrade.
     run = (lambda: downgrade(deployment, "3.6")) if start == "3.7.5" else (lambda: upgrade(deployment, EARLY))
     kill_after_step(deployment, "n1", run, EnableDowngrade)
     assert release_world(deployment).downgrade
@@ -275,13 +287,14 @@ def test_paused_upgrade_is_reverted_by_downgrade(
 ) -> None:
     deployment = deploy_release(start)
     upgrade(deployment, target, pause=True)
+    start_minor = start[:3]  # such as 3.5
     with pytest.raises(Refused) as error:
         deployment.deploy()
-    assert f"`downgrade --to {start[:3]}`" in str(error.value)
+    assert f"`downgrade --to {start_minor}`" in str(error.value)
     before = deployment.starts()
-    downgrade(deployment, start[:3])
+    downgrade(deployment, start_minor)
     assert not hosts_with_step(deployment, "enable the downgrade")
-    assert sum(restarts_since(deployment, before).values()) == 1
+    assert sum(restarts_since(deployment, before).values()) == 1  # only the one upgraded member
     assert_runs_release(deployment, Version.parse(start))
 
 
@@ -424,4 +437,5 @@ def test_cancelling_a_downgrade_needs_no_peer_link_check(
     upgrade(deployment, NEW)
     assert release_world(deployment).downgrade == ""
     upgrade(deployment)
+    # Of the three runs, the killed one and the last one test all links. The second only cancels the downgrade.
     assert checked_nodes == [{"n1", "n2", "n3"}] * 2, "the second of three runs checks nothing"

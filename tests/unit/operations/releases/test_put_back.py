@@ -1,4 +1,10 @@
-"""A member that fails with a new release is rolled back to its previous files, or to the inventory's current settings."""
+"""A member that fails with a new release is rolled back to its previous files, or to the inventory's current settings.
+
+`deploy_release` gives a simulated cluster of that version. `OLD` is 3.5.37 and `NEW` 3.6.18. Members restart in the order
+n2, n3, n1, because n1 leads. `kill_after_step` kills a run right after it has restarted that node, or done another given
+kind of step. `world.runs` has the release of each member's process, and `linked_program` the path of the one that it
+would start next. `world.broken` has pairs of a node and a release that exits at once there.
+"""
 
 from __future__ import annotations
 
@@ -43,7 +49,7 @@ def add_fatal_setting(deployment: Deployment, node: str) -> None:
     """Give one node a setting with which its etcd exits at once."""
     address = f"{node}: 10.0.0.{node[1:]}"
     edit(deployment, address, f"{node}: {{address: 10.0.0.{node[1:]}, settings: {{{FATAL_SETTING}}}}}")
-    release_world(deployment).fatal_flag = f"--{FATAL_SETTING.replace(': ', '=')}"
+    release_world(deployment).fatal_flag = f"--{FATAL_SETTING.replace(': ', '=')}"  # as in the unit
 
 
 @pytest.mark.parametrize("node", ["n2", "n3", "n1"])
@@ -118,16 +124,16 @@ def test_upgrade_is_refused_and_writes_nothing_if_a_member_is_stopped(
 def crash_after_version_rises(deployment: Deployment) -> None:
     """Make the only member start with the new minor version, raise the cluster version, and crash unobserved."""
     world = release_world(deployment)
-    original = world.start
+    real_start = world.start
 
     def start(name: str) -> None:
-        original(name)
+        real_start(name)
         if world.runs[name] == NEW:
-            world.agreed = NEW.minor_version
-            world.start = original  # type: ignore[method-assign]
+            world.agreed = NEW.minor_version  # the cluster version
+            world.start = real_start  # type: ignore[method-assign]
             world.broken = {(name, str(NEW))}
             world.stop(name)
-            original(name)
+            real_start(name)
 
     world.start = start  # type: ignore[method-assign]
 
@@ -207,7 +213,7 @@ def test_member_failing_after_a_finished_upgrade_is_not_rolled_back(
 
 
 def test_rollback_does_not_restore_a_hand_edited_untried_unit(deploy_release: DeploymentFactory) -> None:
-    """The unit was edited without a restart. It has our digest, and a flag that was never tried."""
+    """The unit was edited by hand without a restart. It looks like the one that ran, but has a flag that was never tried."""
     deployment = deploy_release("3.5.37")
     world = release_world(deployment)
     unit = world.machines["n2"].paths[Layout.UNIT]
@@ -223,10 +229,17 @@ def test_rollback_does_not_restore_a_hand_edited_untried_unit(deploy_release: De
     assert world.machines["n2"].ready
 
 
-@pytest.mark.parametrize("halting", ["reboot", ""], ids=["announced", "unannounced"])
+@pytest.mark.parametrize(
+    "halting",
+    [
+        pytest.param("reboot", id="announced"),
+        pytest.param("", id="unannounced"),
+    ],
+)
 def test_host_going_down_during_its_restart_fails_and_a_rerun_finishes(
     deploy_release: DeploymentFactory, halting: str
 ) -> None:
+    """`halting` is the shutdown that n2 reports. If it reports one, the task does not try a rollback there."""
     deployment = deploy_release("3.5.37")
     world = release_world(deployment)
     do = world._do
@@ -234,6 +247,7 @@ def test_host_going_down_during_its_restart_fails_and_a_rerun_finishes(
     observations = []
 
     def observe_going_down(*args):
+        """Observe n2 once more, with `halting`. After that it is gone."""
         state = observe(*args)
         observations.append(state)
         hosts = {**state.hosts, "n2": replace(state.hosts["n2"], halting=halting)}

@@ -1,4 +1,15 @@
-"""`restore --namespace` on the simulated cluster: what it writes, and what its plan says."""
+"""`restore --namespace` on the simulated cluster: what it writes, and what its plan says.
+
+`kube` is a simulated Kubernetes on a simulated etcd. `kube.start` writes objects and returns a backup, and `kube.restore`
+restores the namespace `shop`, which is also the default namespace of a `Stored` object. `BASE` is that namespace with its
+default ServiceAccount and ConfigMap, and `OUTSIDE` has objects that are not in it. `back_up_and_delete` backs up both
+with further objects, and then deletes `shop`.
+
+`WEB` is a Deployment that owns the ReplicaSet `WEB_1`. `WIDGET` is a custom resource that owns the ConfigMap `PART`.
+`SECRET` is encrypted with key1; so is `OTHER_SECRET`, in the namespace `bank`, which shows that key1 is still in use.
+`losses` lists a plan's warnings. `kube.waits` has the seconds of each wait after the writes. A plan without steps is
+false.
+"""
 
 from __future__ import annotations
 
@@ -35,7 +46,7 @@ from tests.unit.operations.recovery.kubernetes.shop import (
 def test_every_object_is_restored_with_one_write_even_after_a_kill_at_any_transaction(
     kube, objects, transactions_until_kill
 ):
-    kube.etcd = KubeEtcd()
+    kube.etcd = KubeEtcd()  # Hypothesis reuses the fixture, so begin empty
     backup = kube.start(*OUTSIDE, *objects)
     before = kube.etcd.objects
     kube.delete_namespace()
@@ -52,7 +63,7 @@ def test_every_object_is_restored_with_one_write_even_after_a_kill_at_any_transa
 @settings(suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow])
 @given(generated_objects(encrypted=st.sampled_from(["", "key1"])))
 def test_with_encrypted_values_the_task_succeeds_exactly_if_all_is_back(kube, objects):
-    kube.etcd = KubeEtcd()
+    kube.etcd = KubeEtcd()  # Hypothesis reuses the fixture, so begin empty
     backup = kube.start(*OUTSIDE, OTHER_SECRET, *objects)
     before = kube.etcd.objects
     kube.delete_namespace()
@@ -64,7 +75,8 @@ def test_with_encrypted_values_the_task_succeeds_exactly_if_all_is_back(kube, ob
     lost = [each for key, each in before.items() if kube.etcd.objects.get(key) != each]
     assert bool(message) == bool(lost)
     assert all(f"{each.kind}/{each.name}" in message for each in lost)
-    assert max(map(written_keys(kube).count, written_keys(kube))) <= 2  # no key is written thrice
+    written = written_keys(kube)
+    assert max(written.count(key) for key in written) <= 2  # no key is written thrice
 
 
 def test_the_plan_counts_by_kind_and_warns_of_role_bindings_and_unfinished_jobs(kube):
@@ -76,6 +88,7 @@ def test_the_plan_counts_by_kind_and_warns_of_role_bindings_and_unfinished_jobs(
         *(Stored("Job", "migrate"), Stored("Job", "seed", body=completed), Stored("RoleBinding", "admins")),
     )
     plan = kube.restore(backup, dry_run=True)
+    # The nine are `BASE` and six of the above. The owned Pod, the Lease and the object in deletion are left out.
     assert plan.title == f"restore 9 objects of shop from {backup.name}"
     assert plan.notes[:2] == (
         f"shop in {backup.name}: 1 ConfigMap, 1 Deployment, 2 Jobs, 1 Namespace, 1 Pod, 1 ReplicaSet, 1 RoleBinding, "
@@ -102,7 +115,7 @@ def test_another_programs_key_is_left_out_and_named(kube):
     key = b"/registry/other-program/shop/lock"
     kube.etcd.commit({key: b"1"})
     backup = back_up_and_delete(kube)
-    kube.etcd.commit({key: None})
+    kube.etcd.commit({key: None})  # deletes it
     assert kube.restore(backup).notes[-1].endswith(f"are left out: {key.decode()}")
     assert set(written_keys(kube)) == {each.key for each in BASE}
 
@@ -116,6 +129,7 @@ def test_a_namespace_that_is_too_large_is_refused_with_advice_to_restore_by_pref
 
 
 def test_nothing_outside_the_namespace_is_written(kube):
+    # The claim is named data, and its volume disk-data. Volumes belong to no namespace.
     claim, volume = claim_and_volume("data")
     outside = (volume, Stored("ClusterRoleBinding", "shop"), Stored("ConfigMap", "shop", namespace="bank"))
     backup = back_up_and_delete(kube, claim, *outside)
@@ -132,7 +146,7 @@ def test_a_claim_is_warned_of_only_if_its_volume_cannot_be_bound(kube):
     claim, volume = claim_and_volume("data")
     backup = back_up_and_delete(kube, claim, volume)
     assert losses(kube.restore(backup, dry_run=True)) == []
-    kube.etcd.put(*claim_and_volume("data", namespace="bank"))
+    kube.etcd.put(*claim_and_volume("data", namespace="bank"))  # takes the same volume
     (warning,) = losses(kube.restore(backup, dry_run=True))
     assert warning.endswith("its volume disk-data belongs to another claim")
 

@@ -2,6 +2,15 @@
 
 `each.but(life="new")` is an object that was created again, and so has another UID. `NoTerminal` shows that a plan
 needs the cluster's name as its confirmation.
+
+`kube` is a simulated Kubernetes on a simulated etcd. `kube.start` writes objects and returns a backup, and `kube.restore`
+restores the namespace `shop`, which is also the default namespace of a `Stored` object. `BASE` is that namespace with its
+default ServiceAccount and ConfigMap, and `OUTSIDE` has objects that are not in it. `back_up_and_delete` backs up both
+with further objects, and then deletes `shop`.
+
+`WEB` is a Deployment that owns the ReplicaSet `WEB_1`. `WIDGET` is a custom resource that owns the ConfigMap `PART`.
+`SECRET` is encrypted with key1; so is `OTHER_SECRET`, in the namespace `bank`, which shows that key1 is still in use.
+`losses` lists a plan's warnings. `claim_and_volume("data")` is the claim data with its volume disk-data.
 """
 
 from __future__ import annotations
@@ -33,6 +42,7 @@ def test_a_terminating_namespace_is_refused_with_what_it_waits_for(kube):
     failure = {
         "type": "NamespaceDeletionDiscoveryFailure",
         "status": "True",
+        # The terminal escape and the backticks must not reach the operator's screen.
         "message": "metrics\x1b[2J `stop`",
     }
     kube.etcd.put(
@@ -80,6 +90,7 @@ def test_an_encryption_key_that_no_live_value_uses_needs_the_clusters_name(kube)
     [("old", "the key aesgcm:v1:old encrypts 1 Secret of"), ("", "this plan has 1 Secret without")],
 )
 def test_only_live_values_of_the_same_resource_show_that_a_value_can_be_read(kube, key, expected):
+    """The ConfigMaps use the key `old` or none, but the only live Secret uses key1. An empty `key` is no encryption."""
     settings = Stored("ConfigMap", "settings", encrypted="old")
     others = (settings.but(namespace="bank"), ROOT_CA.but(namespace="bank"), OTHER_SECRET)
     backup = back_up_and_delete(kube, SECRET.but(encrypted=key), settings, *others)
@@ -90,7 +101,7 @@ def test_only_live_values_of_the_same_resource_show_that_a_value_can_be_read(kub
 
 def test_a_namespace_whose_owner_is_gone_is_refused_until_it_is_created_by_hand(kube):
     tenant = Stored("Tenant", "t")
-    backup = kube.start(*OUTSIDE, tenant, SHOP.but(owners=(tenant,)), *BASE[1:], WEB)
+    backup = kube.start(*OUTSIDE, tenant, SHOP.but(owners=(tenant,)), *BASE[1:], WEB)  # BASE[0] is SHOP
     kube.delete_namespace()
     kube.etcd.delete(tenant)
     with pytest.raises(Refused, match="its owner is gone: the Tenant t"):
@@ -114,11 +125,16 @@ def test_a_claim_whose_owner_was_created_again_makes_the_run_incomplete(kube):
 
 
 @pytest.mark.parametrize(
-    ("selection", "shown_namespace"), [("shop", ""), (b"/registry/statefulsets/", "shop/")]
+    ("selection", "shown_namespace"),
+    [
+        pytest.param("shop", "", id="by namespace"),
+        pytest.param(b"/registry/statefulsets/", "shop/", id="by prefix"),
+    ],
 )
 def test_an_overwrite_that_orphans_objects_is_a_danger(kube, selection, shown_namespace):
     database = Stored("StatefulSet", "db")
     backup = kube.start(*OUTSIDE, *BASE, database, WEB)
+    # The StatefulSet was created again, and has new dependents. Only `shared` has another owner that stays.
     new = database.but(life="new")
     claim, volume = claim_and_volume("data", life="new", owners=(new,))
     of_claim = Stored("ConfigMap", "a", owners=(claim,))
@@ -161,7 +177,11 @@ def test_the_plan_says_which_checks_the_encryption_prevents(kube):
 
 
 @pytest.mark.parametrize(
-    ("ip", "port", "taken"), [("10.96.0.9", 0, "address 10.96.0.9"), ("10.96.0.8", 30001, "port 30001")]
+    ("ip", "port", "taken"),
+    [
+        pytest.param("10.96.0.9", 0, "address 10.96.0.9", id="the address is taken"),
+        pytest.param("10.96.0.8", 30001, "port 30001", id="the port is taken"),
+    ],
 )
 def test_a_service_whose_address_is_taken_comes_only_once_that_is_free(kube, ip, port, taken):
     web = service("web", ip="10.96.0.9", port=30001)
@@ -184,8 +204,11 @@ def test_a_service_whose_address_is_taken_comes_only_once_that_is_free(kube, ip,
 
 @pytest.mark.parametrize(
     "live_definition",
-    [None, definition().but(deleting=True), definition(version="v2")],
-    ids=["gone", "being deleted", "another version"],
+    [
+        pytest.param(None, id="gone"),
+        pytest.param(definition().but(deleting=True), id="being deleted"),
+        pytest.param(definition(version="v2"), id="another version"),
+    ],
 )
 def test_a_custom_resource_and_its_dependents_wait_for_their_definition(kube, live_definition):
     backup = back_up_and_delete(kube, WIDGET, PART)
@@ -218,6 +241,7 @@ def test_a_namespace_that_was_created_again_keeps_what_it_has(kube):
     with pytest.raises(NoTerminal):
         kube.restore(backup, overwrite=True)
     kube.restore(backup, overwrite=True, confirm="demo")
+    # Every object has its first UID again: "old" is the default `life`.
     assert [each.name for each in kube.contents().values() if each.life != "old"] == []
     assert WEB_1.key in kube.contents()
     assert len(kube.contents()) == 8  # the backup's seven objects, and the ConfigMap `new`
@@ -233,7 +257,12 @@ def test_overwriting_a_new_claim_warns_of_its_volume(kube):
 
 
 @pytest.mark.parametrize(
-    "volume_name", ["new", "", "disk-data"], ids=["bound", "pending", "waits for the old"]
+    "volume_name",
+    [
+        pytest.param("new", id="bound"),
+        pytest.param("", id="pending"),
+        pytest.param("disk-data", id="waits for the old"),
+    ],
 )
 def test_a_kept_claim_without_the_former_volume_is_warned_of_until_it_is_deleted(kube, volume_name):
     claim, volume = claim_and_volume("data")
@@ -278,4 +307,5 @@ def test_names_from_a_backup_are_escaped(kube):
         back_up_and_delete(kube, Stored("RoleBinding", odd), Stored(odd, "b"), Stored("Job", odd))
     )
     assert all(note.isprintable() and "`stop`" not in note for note in plan.notes)
+    # The name appears five times in the plan, always escaped.
     assert PlanView(plan).text().count(r"a\x1b[2J\x0a\x60stop\x60\xe2\x80\xae") == 5

@@ -1,4 +1,11 @@
-"""The advice of `restore --namespace` when the chosen backup or revision lacks the namespace."""
+"""The advice of `restore --namespace` when the chosen backup or revision lacks the namespace.
+
+`kube` is a simulated Kubernetes on a simulated etcd. `kube.start` writes objects and returns a backup, and `kube.restore`
+restores the namespace `shop`, which is also the default namespace of a `Stored` object. `BASE` is that namespace with its
+default ServiceAccount and ConfigMap, and `OUTSIDE` has objects that are not in it. `back_up_and_delete` backs up both
+with further objects, and then deletes `shop`. `WEB` and `WEB_1` are two objects in it. Each `kube.backup()` stores a
+newer backup, and `kube.told` has the messages to the operator.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +32,7 @@ def test_the_newest_sound_backup_with_the_active_namespace_is_named(kube):
     kube.etcd.put(SHOP.but(deleting=True))
     terminating = kube.backup()
     kube.delete_namespace()
-    *_, latest = (kube.backup() for _ in range(11))
+    *_, latest = (kube.backup() for _ in range(11))  # eleven backups without the namespace
 
     for backup, expected in (
         (latest, "has no namespace shop"),
@@ -75,13 +82,13 @@ def test_the_hint_says_when_the_other_backups_are_unreadable(kube):
 def test_a_revision_during_the_deletion_leads_to_the_last_one_before_it(kube):
     kube.start(*OUTSIDE, *BASE, WEB, WEB_1)
     before = kube.etcd.objects
-    last = len(kube.etcd.history) - 1  # the current revision
+    last_intact = len(kube.etcd.history) - 1  # the current revision
     kube.etcd.put(SHOP.but(deleting=True))
-    kube.etcd.control()
+    kube.etcd.control()  # lets the controllers delete its objects
     kube.etcd.put(SHOP.but(deleting=True, finalizers=("a",)))
     kube.delete_namespace()
     with pytest.raises(UsageError) as error:
-        kube.restore(len(kube.etcd.history) - 2)  # the namespace was terminating then
-    assert error.value.hint == f"run `restore --revision {last} --namespace shop`"
-    kube.restore(last)
+        kube.restore(len(kube.etcd.history) - 2)  # the previous revision, still terminating
+    assert error.value.hint == f"run `restore --revision {last_intact} --namespace shop`"
+    kube.restore(last_intact)
     assert kube.etcd.objects == before

@@ -1,4 +1,9 @@
-"""The order in which Kubernetes objects are written, tested on generated namespaces."""
+"""The order in which Kubernetes objects are written, tested on generated namespaces.
+
+Kubernetes deletes an object whose owner it cannot find, so owners come first. Objects are written in phases by their
+kind. A batch is one transaction, and a wave is a run of batches without a pause. `BASE` is the namespace `SHOP` with its
+two default objects, and an object's `home` is its namespace, if it has one.
+"""
 
 from __future__ import annotations
 
@@ -14,8 +19,12 @@ from tests.unit.operations.recovery.kubernetes.namespaces import BASE, SHOP, gen
 
 
 def in_waves(objects, others=()):
-    """Return the keys in their order: a list of waves, each a list of transactions. A pause separates the waves."""
-    entries = {each.key: each for each in (*(each.entry for each in objects), *others)}
+    """Return the keys in their order: a list of waves, each a list of transactions. A pause separates the waves.
+
+    `others` are keys that are no Kubernetes objects.
+    """
+    all_entries = [each.entry for each in objects] + list(others)
+    entries = {entry.key: entry for entry in all_entries}
     entry_waves = waves(entries, read_objects(entries.values()))
     return [[[entry.key for entry in batch] for batch in wave] for wave in entry_waves]
 
@@ -25,6 +34,7 @@ def in_batches(objects, others=()):
 
 
 def transaction_of(objects):
+    """Return the number of the transaction that writes each key."""
     return {key: number for number, batch in enumerate(in_batches(objects)) for key in batch}
 
 
@@ -40,8 +50,12 @@ def test_the_phases_follow_each_other():
         [Stored("Secret", "web", encrypted="key1")],
         [web, Stored("ReplicaSet", "web-1", owners=(web,))],
     ]
-    batches = in_batches([each for batch in reversed(phases) for each in batch], [KeyValue(b"/z", b"")])
-    assert [set(batch) for batch in batches] == [{b"/z"}, *({each.key for each in batch} for batch in phases)]
+    in_wrong_order = [each for phase in reversed(phases) for each in phase]
+    batches = in_batches(in_wrong_order, others=[KeyValue(b"/z", b"")])
+
+    # The key that is no object comes first, and then one transaction for each phase.
+    keys_by_phase = [{each.key for each in phase} for phase in phases]
+    assert [set(batch) for batch in batches] == [{b"/z"}, *keys_by_phase]
 
 
 @given(generated_objects(encrypted=st.just("")))
@@ -59,22 +73,25 @@ def test_no_object_is_written_before_its_owners_or_its_namespace(objects):
 
 @given(generated_objects(encrypted=st.just("")))
 def test_only_an_owner_with_an_owner_is_followed_by_a_pause(objects):
-    wave = {
+    wave_of = {
         key: number for number, batches in enumerate(in_waves(objects)) for batch in batches for key in batch
     }
     for each in objects:
-        after_owners = max((wave[owner.key] + bool(owner.owners) for owner in each.owners), default=0)
+        # An object may share the wave of its owner, unless that owner has an owner too.
+        earliest_waves = [wave_of[owner.key] + (1 if owner.owners else 0) for owner in each.owners]
+        after_owners = max(earliest_waves, default=0)
         if each.kind == "Endpoints":
-            assert wave[each.key] == wave[each.but(kind="Service").key]
+            assert wave_of[each.key] == wave_of[each.but(kind="Service").key]
         else:
-            assert wave[each.key] == after_owners
+            assert wave_of[each.key] == after_owners
 
 
 @given(st.lists(st.integers(0, 20), max_size=12), st.integers(0, 20_000))
 def test_a_workload_shares_a_transaction_with_its_replica_sets_within_the_limits(replica_set_counts, size):
     objects = []
     for name, count in enumerate(replica_set_counts):
-        objects.append(owner := Stored("Deployment", f"d{name}", body={"padding": "x" * size}))
+        owner = Stored("Deployment", f"d{name}", body={"padding": "x" * size})
+        objects.append(owner)
         objects += [
             owner.but(kind="ReplicaSet", name=f"d{name}-{old}", owners=(owner,)) for old in range(count)
         ]
@@ -91,6 +108,7 @@ def test_default_objects_are_written_right_after_their_namespace_despite_many_ac
 
 
 def test_an_encrypted_owner_is_known_by_its_name_and_its_resource():
+    """Its UID cannot be read. The Tenant has the same name, but is another resource, so `b` does not wait for the Secret."""
     secret = Stored("Secret", "web", encrypted="key1")
     of_secret = Stored("ConfigMap", "a", owners=(secret,))
     of_another_kind = Stored("ConfigMap", "b", owners=(Stored("Tenant", "web"),))
@@ -102,6 +120,7 @@ def test_an_encrypted_owner_is_known_by_its_name_and_its_resource():
 
 @given(st.lists(st.lists(st.integers(0, 5), max_size=3), min_size=6, max_size=6))
 def test_owners_in_cycles_lose_no_object(owners):
+    """`owners` has, for each of six objects, the numbers of its owners. These may form any cycles."""
     plain = [Stored("ConfigMap", str(number)) for number in range(6)]
     objects = [
         each.but(owners=tuple(plain[n] for n in indexes)) for each, indexes in zip(plain, owners, strict=True)
@@ -111,5 +130,6 @@ def test_owners_in_cycles_lose_no_object(owners):
 
 def test_a_long_chain_of_owners_needs_no_recursion():
     plain = [Stored("Widget", str(number)) for number in range(1500)]
+    # Each object is owned by the next one.
     chain = [each.but(owners=(owner,)) for owner, each in zip(plain[1:], plain, strict=False)]
     assert [key for batch in in_batches(chain) for key in batch] == [each.key for each in reversed(chain)]

@@ -1,4 +1,10 @@
-"""`restore --prefix` writes all the chosen keys, and warns where `--namespace` would refuse or leave out."""
+"""`restore --prefix` writes all the chosen keys, and warns where `--namespace` would refuse or leave out.
+
+`kube` is a simulated Kubernetes on a simulated etcd. `kube.start` writes objects and returns a backup, and `kube.restore`
+restores a prefix. A `Stored` object is by default in the namespace `shop`. `BASE` is that namespace with its default
+ServiceAccount and ConfigMap, and `OUTSIDE` has objects that are not in it. `each.but(life="new")` is an object that was
+created again, and so has another UID. `losses` lists a plan's warnings.
+"""
 
 from __future__ import annotations
 
@@ -47,6 +53,7 @@ def test_every_finding_is_a_warning_and_no_key_is_left_out(kube):
     kube.etcd.put(KUBE_SYSTEM, *BASE, *gone)
     backup = kube.backup()
     kube.etcd.delete(*gone, claim, missing_volume, missing_claim, volume)
+    # Since then Kubernetes was installed anew, shop is being deleted, and another Service has taken the address.
     kube.etcd.put(
         KUBE_SYSTEM.but(life="new"), SHOP.but(deleting=True), service("new", ip="10.96.0.9", namespace="bank")
     )
@@ -68,7 +75,8 @@ def test_every_finding_is_a_warning_and_no_key_is_left_out(kube):
         "their owners are gone: ConfigMap/shop/a",
         "another Kubernetes cluster",
     ]
-    assert [words for words, line in zip(expected, losses(plan), strict=True) if words not in line] == []
+    for words, line in zip(expected, losses(plan), strict=True):
+        assert words in line
 
 
 def test_keys_that_a_terminating_namespace_loses_again_fail_the_task(kube):
@@ -97,9 +105,11 @@ def test_the_pods_of_a_replica_set_that_was_made_anew_are_no_failure(kube):
     pod = Stored("Pod", "web-1-a", owners=(replicas,))
     backup = kube.start(*OUTSIDE, *BASE, WEB, replicas, pod)
     kube.etcd.delete(replicas, pod)
+    # During the task's wait, the controller replaces the ReplicaSet.
     kube.meanwhile = [lambda: (kube.etcd.delete(replicas), kube.etcd.put(replicas.but(life="new")))]
     kube.restore(backup, b"/registry/")
-    assert [line.rpartition(": ")[2] for line in kube.warnings] == [
+    named_objects = [line.rpartition(": ")[2] for line in kube.warnings]  # each warning ends with its object
+    assert named_objects == [
         "ReplicaSet/shop/web-1",
         "Pod/shop/web-1-a",
     ]
@@ -107,12 +117,14 @@ def test_the_pods_of_a_replica_set_that_was_made_anew_are_no_failure(kube):
 
 @pytest.mark.parametrize(
     "each",
-    [Stored("Secret", "db", encrypted="key1"), Stored("Pod", "a", owners=(WEB,))],
-    ids=["Secret", "Pod"],
+    [
+        pytest.param(Stored("Secret", "db", encrypted="key1"), id="Secret"),
+        pytest.param(Stored("Pod", "a", owners=(WEB,)), id="Pod"),
+    ],
 )
 def test_a_key_that_was_deleted_after_the_plan_is_neither_written_nor_excused(kube, each):
     backup = kube.start(*OUTSIDE, *BASE, WEB, each)
-    kube.etcd.put(each.but(finalizers=("a",)))
+    kube.etcd.put(each.but(finalizers=("a",)))  # any change, so that the plan overwrites the key
     after_the_plan(kube, lambda: kube.etcd.delete(each))
     with pytest.raises(Failed, match=f"deleted by someone else, and not written: {each.kind}/shop/"):
         kube.restore(backup, b"/registry/", overwrite=True, confirm="demo")
@@ -136,7 +148,7 @@ def test_a_volume_whose_claim_will_be_deleted_again_is_warned_of(kube, cause):
 def test_other_keys_need_no_wait(kube):
     kube.etcd.commit({b"/registry/other-program/a/b": b"1"})
     backup = kube.start(*OUTSIDE)
-    kube.etcd.commit({b"/registry/other-program/a/b": None})
+    kube.etcd.commit({b"/registry/other-program/a/b": None})  # deletes it
     plan = kube.restore(backup, b"/")
     assert kube.etcd.transactions == [[b"/registry/other-program/a/b"]]
     assert kube.waits == []

@@ -1,6 +1,16 @@
 """After its writes, `restore --namespace` checks which objects have stayed, and writes some of them once more.
 
 `kube.meanwhile` has what happens in the cluster during each of the task's waits. `kube.waits` has their seconds.
+
+`kube` is a simulated Kubernetes on a simulated etcd. `kube.start` writes objects and returns a backup, and `kube.restore`
+restores the namespace `shop`, which is also the default namespace of a `Stored` object. `BASE` is that namespace with its
+default ServiceAccount and ConfigMap, and `OUTSIDE` has objects that are not in it. `back_up_and_delete` backs up both
+with further objects, and then deletes `shop`.
+
+`WEB` is a Deployment that owns the ReplicaSet `WEB_1`. `WIDGET` is a custom resource that owns the ConfigMap `PART`.
+`SECRET` is encrypted with key1; so is `OTHER_SECRET`, in the namespace `bank`, which shows that key1 is still in use.
+`each.but(life="new")` is an object that was created again, and so has another UID. Changing an object's `finalizers`
+stands for any update. `kube.etcd.transactions` has the keys of each transaction of the task.
 """
 
 from __future__ import annotations
@@ -29,6 +39,7 @@ from tests.unit.operations.recovery.kubernetes.shop import (
 
 
 def test_an_encrypted_value_that_came_before_its_owner_is_written_once_more(kube):
+    """The Secret's owner cannot be read, so the Secret is written too early, and the garbage collector deletes it."""
     secret = SECRET.but(owners=(WEB,))
     kube.restore(back_up_and_delete(kube, WEB, secret, OTHER_SECRET))
     assert kube.etcd.collected == [secret]  # by the garbage collector
@@ -82,7 +93,13 @@ def test_a_replica_set_that_is_only_gone_is_a_failure(kube):
     assert kube.warnings == []
 
 
-@pytest.mark.parametrize("owners", [(), (Stored("CronJob", "bill"),)], ids=["alone", "of a CronJob"])
+@pytest.mark.parametrize(
+    "owners",
+    [
+        pytest.param((), id="alone"),
+        pytest.param((Stored("CronJob", "bill"),), id="of a CronJob"),
+    ],
+)
 def test_a_job_that_was_cleaned_up_does_not_run_again_and_is_no_failure(kube, owners):
     job = Stored("Job", "bill-1", owners=owners)
     backup = back_up_and_delete(kube, *owners, job, Stored("ConfigMap", "input", owners=(job,)))
@@ -120,6 +137,8 @@ def test_an_object_is_written_once_more_only_if_its_owner_lives_and_only_once(ku
     of_tenant = Stored("ConfigMap", "of-tenant", owners=(tenant,))
     backup = back_up_and_delete(kube, WEB, WEB_1, WIDGET, PART, tenant, of_tenant)
     kube.meanwhile = [lambda: kube.etcd.delete(WEB, PART, of_tenant), lambda: kube.etcd.delete(PART)]
+    # The Tenant is outside the namespace, and stays. WEB has no owner and WEB_1 has lost its own, so neither is written
+    # again. `of_tenant` and PART are, but PART is then deleted a second time.
     with pytest.raises(Failed, match="3 of 8 objects did not stay") as failure:
         kube.restore(backup)
     assert failure.value.message.endswith(": ConfigMap/part, Deployment/web, ReplicaSet/web-1")
@@ -129,12 +148,18 @@ def test_an_object_is_written_once_more_only_if_its_owner_lives_and_only_once(ku
 def test_nothing_is_written_again_into_a_namespace_that_was_deleted_again(kube):
     backup = back_up_and_delete(kube, SECRET, OTHER_SECRET)
     kube.meanwhile = [kube.delete_namespace]
-    with pytest.raises(Failed, match="4 of 4 objects"):
+    with pytest.raises(Failed, match="4 of 4 objects"):  # BASE and the Secret
         kube.restore(backup)
     assert kube.contents() == {}
 
 
-@pytest.mark.parametrize("each", [WEB, SECRET], ids=["plain", "encrypted"])
+@pytest.mark.parametrize(
+    "each",
+    [
+        pytest.param(WEB, id="plain"),
+        pytest.param(SECRET, id="encrypted"),
+    ],
+)
 def test_an_updated_object_is_no_failure_but_a_recreated_one_is(kube, each):
     backup = back_up_and_delete(kube, each, OTHER_SECRET)
     kube.meanwhile = [lambda: kube.etcd.put(each.but(finalizers=("new",)))]
